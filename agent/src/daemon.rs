@@ -27,8 +27,8 @@ use tokio_util::task::AbortOnDropHandle;
 use understudy_actions::replicas::lease_refusal;
 use understudy_config::Loaded;
 use understudy_core::{
-    Command, DataEffect, DurablePair, Ending, Event, Now, OperatorCommand, PairId, PairName, Policy, Record, Refusal,
-    Role, State, Ticket, resume, step,
+    Command, DataEffect, DurablePair, Ending, Event, Notice, Now, OperatorCommand, PairId, PairName, Policy, Record,
+    Refusal, Role, State, Ticket, resume, step,
 };
 use understudy_probes::clock;
 use understudy_words::sites::Sites;
@@ -530,6 +530,8 @@ impl Core {
                 }
             }
             Command::Withdraw { pair, step } => self.runner.withdraw(pair, step),
+            // Another replica may lead by now, and reports its own verdicts.
+            Command::Notify { notice: Notice::VerdictChanged { .. }, .. } if self.is_isolated() => {}
             Command::Notify { pair, notice } => self.notices.send(clock::now(), pair.as_ref(), notice),
             Command::Ack { ticket, go_on } => {
                 if let Some(Waiter::Ack(reply)) = self.waiting.remove(&ticket) {

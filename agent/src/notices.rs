@@ -20,7 +20,7 @@ use futures::future::join_all;
 use serde_json::json;
 use tokio_util::task::AbortOnDropHandle;
 use understudy_config::{EventName, Loaded, Receiver};
-use understudy_core::{Alert, AlertKind, Answer, Notice, Now, PairName, Payload, Record};
+use understudy_core::{Alert, AlertKind, Answer, Notice, Now, Outbox, PairName, Payload, Record};
 use understudy_probes::clock;
 use understudy_words::sites::Sites;
 
@@ -139,6 +139,11 @@ impl Notices {
         self.shared.has_begun.send_replace(true);
     }
 
+    /// Drops the events that still wait: another replica leads, and they are out of date.
+    pub fn drop_events(&self) {
+        self.receiver_tasks.values().for_each(|task| task.store.change(Outbox::drop_events));
+    }
+
     /// The scopes of a pair's alerts: the first pair has those of the daemon too.
     fn scopes_of<'a>(&self, pair: &'a str) -> impl Iterator<Item = &'a str> + use<'a> {
         std::iter::once(pair).chain(self.pairs.get(pair).is_some_and(|(n, _)| *n == 0).then_some(DAEMON))
@@ -172,7 +177,7 @@ impl Notices {
     }
 
     /// Leaves the alerts of `pair` to the leader, at which `open` are open. Others are resolved if only this replica knows them:
-    /// those of its own self-check, and all if it `has_led` until now. Events that still wait are out of date.
+    /// those of its own self-check, and all if it `has_led` until now.
     pub fn hand_over(&self, pair: &str, open: &[Alert], has_led: bool) {
         for task in self.receiver_tasks.values() {
             for scope in self.scopes_of(pair) {
@@ -181,9 +186,7 @@ impl Notices {
                     let announced = outbox.announced_alerts().filter(|(of, _)| *of == scope).map(|(_, alert)| alert);
                     let own =
                         announced.filter(|alert| (has_led || scope == DAEMON) && is_over(alert)).cloned().collect();
-                    outbox.drop_events(scope)
-                        | outbox.assume_delivered(scope, own)
-                        | outbox.sync_alerts(scope, [], clock::now().wall_ms)
+                    outbox.assume_delivered(scope, own) | outbox.sync_alerts(scope, [], clock::now().wall_ms)
                 });
             }
         }

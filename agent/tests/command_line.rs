@@ -157,7 +157,7 @@ fn a_daemon_tells_systemd_answers_and_ends_in_order() {
     assert_eq!(daemon.ended(), DONE);
     daemon.heard_until("STOPPING=1");
     let shown = text(&place.understudy(&["journal", "show"]));
-    assert!(shown.contains("understudy 0.1.0 started"), "{shown}");
+    assert!(shown.contains(concat!("understudy ", env!("CARGO_PKG_VERSION"), " started")), "{shown}");
     let verified = place.understudy(&["journal", "verify"]);
     assert_eq!(code(&verified), DONE, "{}", text(&verified));
     assert!(text(&verified).starts_with("sound: "), "{}", text(&verified));

@@ -7,7 +7,7 @@ use std::process::Command;
 use serde_json::{Value, json};
 
 /// Each package, and the packages that it may import.
-const ROOMS: [(&str, &[&str]); 11] = [
+const ROOMS: [(&str, &[&str]); 12] = [
     ("core", &[]),
     ("checker", &["core"]),
     ("config", &["core"]),
@@ -19,6 +19,7 @@ const ROOMS: [(&str, &[&str]); 11] = [
     ("scenario", &["config", "core", "words"]),
     ("agent", &["actions", "checker", "clients", "config", "core", "probes", "scenario", "setup", "words"]),
     ("tests", &["actions", "agent", "checker", "clients", "config", "core", "probes", "scenario", "words"]),
+    ("tools", &["tests"]),
 ];
 
 #[test]

@@ -244,7 +244,8 @@ fn visit(
         PairContext { id, rules, policy, self_check, automatic_wall_ms, others: &others, now, durable, watch, out };
     does(Pair { context, decision, run });
     // The next pair's decision counts this one.
-    automatic_wall_ms.extend_from_slice(&pair.durable.automatic_wall_ms[known..]);
+    // The state of another replica may have fewer.
+    automatic_wall_ms.extend(pair.durable.automatic_wall_ms.iter().skip(known));
 }
 
 /// Whether a pair starts to restore the rbd-mirror that others may share.

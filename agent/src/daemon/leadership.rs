@@ -12,7 +12,7 @@ use understudy_core::{DurablePair, Event, Now, PairId, Record, Refusal, Role};
 use understudy_probes::clock;
 
 use super::{Core, give, open_run};
-use crate::replica::{Change, Checkpoint, Replica, Resume};
+use crate::replica::{Change, Checkpoint, Replica, ReplicaRole, Resume};
 
 /// This file in the state directory says that the state is the same as that of the other replicas, or an earlier one.
 const JOINED: &str = "replica";
@@ -51,6 +51,10 @@ pub(super) fn once_stored(
 impl Core {
     pub(super) fn leads(&self, pair: PairId) -> bool {
         self.state().durable(pair).is_some_and(|durable| durable.leadership.leads())
+    }
+
+    pub(super) fn is_isolated(&self) -> bool {
+        self.replica.as_ref().is_some_and(|replica| replica.status().role == ReplicaRole::Isolated)
     }
 
     fn pairs(&self) -> impl Iterator<Item = PairId> + use<> {
@@ -121,6 +125,7 @@ impl Core {
     fn step_down(&mut self, leader: &str) {
         self.runner.stop();
         self.monitor.drop_leases();
+        self.notices.drop_events();
         for pair in self.pairs() {
             self.step(Event::Following { pair, leader: leader.to_owned() });
         }

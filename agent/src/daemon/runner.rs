@@ -114,9 +114,14 @@ impl Runner {
             gate: Arc::new(gate),
         };
         let (inbox, progress, sound) = (self.inbox.clone(), self.progress.clone(), self.sound.clone());
+        let access = self.access(pair, resources);
         let task = async move {
             let result = match order.step {
-                Step::Report => reported(&ctx).await,
+                // It writes at no site, but ends the run: a leader that is cut off must leave that to the next one.
+                Step::Report => match access.shared().await {
+                    Ok(()) => reported(&ctx).await,
+                    Err(error) => error.into_result(),
+                },
                 _ => {
                     // Before the step's limits count: checking years of a journal may take longer than they are.
                     ctx.gate.progress("waiting until the whole journal has been checked".into());

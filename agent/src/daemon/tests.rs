@@ -418,10 +418,12 @@ impl Receiver {
         let address = listener.local_addr().unwrap();
         let (told, beats) = mpsc::unbounded_channel();
         tokio::spawn(async move {
-            while let Ok((mut stream, _)) = listener.accept().await {
+            'calls: while let Ok((mut stream, _)) = listener.accept().await {
                 let mut head = Vec::new();
                 while !head.ends_with(b"\r\n\r\n") {
-                    head.push(stream.read_u8().await.unwrap());
+                    // A reload ends the call that is under way.
+                    let Ok(byte) = stream.read_u8().await else { continue 'calls };
+                    head.push(byte);
                 }
                 stream.write_all(b"HTTP/1.1 204 No Content\r\nconnection: close\r\n\r\n").await.unwrap();
                 let path = String::from_utf8(head).unwrap().split(' ').nth(1).unwrap().trim_matches('/').to_owned();

@@ -43,6 +43,7 @@ fn a_question_carries_all_that_whoever_answers_must_know() {
         "needs_loss_consent": true,
         "why_unknown": null,
         "obstacles": [],
+        "unproven": null,
         "fences": [
             "delete the workload at gz (custom resource, pods, volume attachments)",
             "demote the images at gz",

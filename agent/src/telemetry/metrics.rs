@@ -227,7 +227,11 @@ impl Metrics {
     /// OpenMetrics text of everything counted and of the state `view`.
     #[must_use]
     pub fn encode(&self, view: &View) -> String {
-        let (mut text, leads) = (String::new(), self.replica.get().map(|one| one.status().role == ReplicaRole::Leader));
+        self.encode_as(view, self.replica.get().map(|one| one.status().role == ReplicaRole::Leader))
+    }
+
+    fn encode_as(&self, view: &View, leads: Option<bool>) -> String {
+        let mut text = String::new();
         let parts = encode_registry(&mut text, &self.registry)
             .and_then(|()| encode_registry(&mut text, &view::registry(view, leads)))
             .and_then(|()| encode_eof(&mut text));
@@ -286,7 +290,7 @@ mod tests {
         let text = metrics.encode(&view());
 
         for line in [
-            "understudy_build_info{version=\"0.1.0\"} 1",
+            concat!("understudy_build_info{version=\"", env!("CARGO_PKG_VERSION"), "\"} 1"),
             "understudy_probe_latency_seconds_bucket{le=\"0.02\",pair=\"nexus\",probe=\"web\"} 1",
             "understudy_probe_readings_total{pair=\"nexus\",probe=\"web\",reading=\"down\"} 1",
             "understudy_probe_late_total{pair=\"nexus\",probe=\"web\"} 1",
@@ -414,7 +418,7 @@ mod tests {
         view.pairs[0].alerts.push(crate::samples::outage());
         view.pairs[0].drill = Some(understudy_core::Drill { at_wall_ms: 0, ready_after_ms: 1 });
 
-        let text = metrics.encode(&view);
+        let text = metrics.encode_as(&view, Some(true));
 
         let served: Vec<&str> = text.lines().filter_map(|line| line.strip_prefix("# TYPE understudy_")).collect();
         let names = served.iter().filter_map(|line| line.split(' ').next());

@@ -408,7 +408,7 @@ impl<'a, S: Subject> Promote<'a, S> {
 }
 
 fn text(ended: Option<&Ended>) -> String {
-    ended.map_or_else(|| "ended together with its keeper, and its result is unknown".into(), Ended::to_string)
+    ended.map_or_else(|| "ended together with its supervisor, and its result is unknown".into(), Ended::to_string)
 }
 
 /// Escapes a name for use as one component of a path.

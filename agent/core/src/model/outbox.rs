@@ -138,10 +138,10 @@ impl<E> Outbox<E> {
         true
     }
 
-    /// Drops the events of `scope` that still wait. Returns whether there were any.
-    pub fn drop_events(&mut self, scope: &str) -> bool {
+    /// Drops the events that still wait. Returns whether there were any.
+    pub fn drop_events(&mut self) -> bool {
         let before = self.queue.len();
-        self.queue.retain(|delivery| delivery.scope != scope || delivery.subject_alert().is_some());
+        self.queue.retain(|delivery| delivery.subject_alert().is_some());
         self.queue.len() != before
     }
 

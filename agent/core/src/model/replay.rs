@@ -8,13 +8,14 @@ use super::approval::{Answer, RequestKind};
 use super::copies::Mark;
 use super::drills::{DrillFailure, Drills, ExportChanges};
 use super::durable::{Drill, DurablePair};
+use super::event::Event;
 use super::fence::OldSite;
 use super::kind::RunKind;
 use super::loss::{LossBound, LossTerms, loss_bound, skew_ms};
 use super::mirror::{ImageFacts, consistency_point};
-use super::names::ImageName;
+use super::names::{ImageName, PairId};
 use super::plan::DataEffect;
-use super::record::Record;
+use super::record::{Record, SharedRecord};
 use super::result::{Failure, FenceOutcome, Finding, StepResult};
 use super::role::{Leadership, Role};
 use super::run::{Authority, BY_OUTAGE, Ending, KEEP_IMAGE, LEFT_BY, LEFTOVER, Phase, Run, StepEntry, StepStatus};
@@ -48,8 +49,19 @@ impl DurablePair {
         }
     }
 
+    /// The event that brings a follower to the leader's `stored` state; none if it is there already.
+    ///
+    /// - `records`, `last`: those that the follower lacks, and the number of the leader's last one.
+    #[must_use]
+    pub fn catch_up(&self, pair: PairId, records: Vec<SharedRecord>, last: u64, stored: &Self) -> Option<Event> {
+        let mut reached = self.shared();
+        records.iter().for_each(|shared| reached.apply_own(&shared.record, shared.at));
+        let state = (reached != *stored || last < self.copied).then(|| Box::new(stored.clone()));
+        (!records.is_empty() || state.is_some()).then_some(Event::LeaderStored { pair, records, last, state })
+    }
+
     /// Applies a record as the replica that wrote it did.
-    pub(super) fn apply_own(&mut self, record: &Record, at: Now) {
+    fn apply_own(&mut self, record: &Record, at: Now) {
         self.drills.take(record, self.run.as_ref(), at);
         match record {
             Record::Requested { request } => {

@@ -3,9 +3,7 @@
 //! A follower probes and keeps its own verdict and hold-down. Everything else it copies from the leader.
 
 use super::durable::DurablePair;
-use super::event::Event;
-use super::names::PairId;
-use super::record::{Record, SharedRecord};
+use super::record::Record;
 use super::role::Leadership;
 use super::step::Step;
 use super::time::Now;
@@ -53,17 +51,6 @@ impl DurablePair {
     #[must_use]
     pub fn shared(&self) -> Self {
         Self { leadership: Leadership::Leader, copied: 0, ..self.clone() }
-    }
-
-    /// The event that brings a follower to the leader's `stored` state; none if it is there already.
-    ///
-    /// - `records`, `last`: those that the follower lacks, and the number of the leader's last one.
-    #[must_use]
-    pub fn catch_up(&self, pair: PairId, records: Vec<SharedRecord>, last: u64, stored: &Self) -> Option<Event> {
-        let mut reached = self.shared();
-        records.iter().for_each(|shared| reached.apply_own(&shared.record, shared.at));
-        let state = (reached != *stored || last < self.copied).then(|| Box::new(stored.clone()));
-        (!records.is_empty() || state.is_some()).then_some(Event::LeaderStored { pair, records, last, state })
     }
 
     /// Replaces everything but this replica's own position.

@@ -50,7 +50,7 @@ fn a_new_leader_keeps_the_hold_down_that_it_has_witnessed_and_asks_at_once_in_a_
     world.run(1);
 
     assert!(world.request().is_some());
-    assert_eq!(world.pages(), [], "it has waited for the pair's lease");
+    assert!(!format!("{:?}", world.sent).contains("no failover can start"), "it has not waited for the pair's lease");
     assert_eq!(world.records(|r| matches!(r, Record::HoldDownBegan { .. })), 1);
     assert_eq!(world.durable().epoch, leader.durable().epoch + 1);
 }
@@ -90,7 +90,7 @@ fn a_new_leader_finishes_the_run_without_repeating_a_step_that_is_done() {
     let resumed: Vec<(Step, bool)> = world.inputs().iter().map(|input| (input.step, input.resumed)).collect();
     world.play_until(None);
 
-    assert_eq!(resumed, [(Step::Deploy, true)]);
+    assert_eq!(resumed, [(Step::MirrorBack, true), (Step::Deploy, true)]);
     assert_eq!(world.records(|r| matches!(r, Record::Intent { step: Step::Promote | Step::Fence, .. })), 0);
     assert_eq!(ending(&world), Some(Ending::Succeeded));
 }

@@ -319,7 +319,7 @@ key-unknown-and-unlike-any:
   change:
     'mode: confirm': "mode: confirm\ncolour: red"
   says:
-    - '3:1: unknown key "colour": known here: here, sites, notify, site, other_site, mode, state, listen, clusters, self_checks, doubt, telemetry, heartbeat, pairs'
+    - '3:1: unknown key "colour": known here: here, sites, notify, site, other_site, mode, state, listen, clusters, self_checks, doubt, telemetry, heartbeat, high_availability, pairs'
 key-unknown-in-a-probe:
   change:
     '- { name: web, nexus: status }': '- { name: web, nexus: status, perod: 5s }'

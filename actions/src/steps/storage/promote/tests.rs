@@ -375,7 +375,11 @@ async fn a_promotion_whose_supervisor_was_killed_is_waited_for_and_judged_by_the
     site.write("rbd/data/go", "");
     let done = promoting.await.unwrap().unwrap();
 
-    assert!(done.detail.contains("rbd/data is primary: its promote ended together with its keeper"), "{}", done.detail);
+    assert!(
+        done.detail.contains("rbd/data is primary: its promote ended together with its supervisor"),
+        "{}",
+        done.detail
+    );
     assert_eq!(forced(&site), 1);
 }
 
