@@ -59,7 +59,7 @@ where
     W: Clone + Into<OsString>,
 {
     let words: Vec<OsString> = words.iter().cloned().map(Into::into).collect();
-    // The keeper of a promote outlives the daemon. It starts before everything that could fail here.
+    // The supervisor of a promote outlives the daemon. It starts before everything that could fail here.
     if words.get(1).is_some_and(|word| word == promote_supervisor::SUPERVISOR_COMMAND) {
         return promote_supervisor::supervisor_main(words.into_iter().skip(2));
     }

@@ -62,7 +62,7 @@ const TOGETHER: usize = 64;
 pub enum Ended {
     /// It was asked to.
     Stopped,
-    /// The journal can not be written, so that no step may write.
+    /// The journal cannot be written, so that no step may write.
     JournalBroken,
     /// A task beside the loop has failed. The platform starts a new daemon.
     TaskFailed(&'static str),
@@ -121,7 +121,7 @@ impl Daemon {
         self.core.runner.progress()
     }
 
-    /// Runs until it is asked to stop, or the journal can not be written any more.
+    /// Runs until it is asked to stop, or the journal cannot be written any more.
     ///
     /// # Errors
     /// If not even the start can be journaled.
@@ -350,7 +350,7 @@ impl Core {
             }
             Incoming::StandsBy { pair, reply } => give(reply, self.stands_by(pair)),
             Incoming::TaskFailed { .. } => unreachable!("the loop ends on this message"),
-            Incoming::Judge { reply } => {
+            Incoming::Process { reply } => {
                 // Everything before this was judged. The time that has passed is judged, too (S2).
                 self.step(Event::Tick);
                 give(reply, ());
@@ -371,7 +371,7 @@ impl Core {
             match ask {
                 LoopRequest::Alive { reply } => give(reply, ()),
                 LoopRequest::View { reply } => looks.push(reply),
-                LoopRequest::Order { pair, by, order, reply } => self.command(&pair, by, order, reply),
+                LoopRequest::Command { pair, by, command, reply } => self.command(&pair, by, command, reply),
                 LoopRequest::Note { record } => self.carry_out(clock::now(), vec![Command::Journal(record)]),
             }
         }
@@ -484,10 +484,10 @@ impl Core {
         Ok(())
     }
 
-    /// What can not be journaled is not done: no command of this event is carried out, and no step writes any more (S10).
+    /// What cannot be journaled is not done: no command of this event is carried out, and no step writes any more (S10).
     fn halt(&mut self, error: &anyhow::Error) {
         self.halted.store(true, Ordering::Release);
-        tracing::error!("the journal can not be written, so that no step is started any more: {error:#}");
+        tracing::error!("the journal cannot be written, so that no step is started any more: {error:#}");
         self.notices.page_halted(&format!("{error:#}"));
     }
 
@@ -616,7 +616,7 @@ fn as_record(command: &Command) -> Option<&Record> {
     }
 }
 
-/// Whether the record can not be learnt again by reading, so that it needs a flush of its own.
+/// Whether the record cannot be learnt again by reading, so that it needs a flush of its own.
 fn must_last(record: &Record) -> bool {
     !matches!(
         record,

@@ -74,7 +74,7 @@ impl Gatekeeper for Background {
     fn permit(&self) -> BoxFuture<'_, Result<Permit, StepError>> {
         Box::pin(async {
             let permit = self.access.permit(self.epoch).await?;
-            self.access.judged().await?;
+            self.access.processed().await?;
             self.access.is_open()?;
             match self.withdrawn.is_cancelled() {
                 true => Err(StepError::NoLease("the pair was paused, or the settings have changed".into())),

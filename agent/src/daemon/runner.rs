@@ -259,7 +259,7 @@ impl Gatekeeper for StepGate {
                 permit = permit.begun_within(Duration::from_millis(end.saturating_sub(clock::now().boot_ms)));
             }
             // Events that arrived meanwhile may cancel this try.
-            self.access.judged().await?;
+            self.access.processed().await?;
             self.is_open()?;
             Ok(permit)
         })
@@ -359,7 +359,7 @@ mod tests {
         let judges = async {
             while let Some(message) = messages.recv().await {
                 match message {
-                    Incoming::Judge { reply } => reply.send(()).unwrap(),
+                    Incoming::Process { reply } => reply.send(()).unwrap(),
                     _ => runner.withdraw(PAIR, Step::Promote),
                 }
             }
@@ -485,11 +485,11 @@ mod tests {
         tokio::spawn(async move { axum::serve(listener, router).await });
         let client = kube::Client::try_from(kube::Config::new(url)).unwrap();
         let name = "understudy-nexus".to_owned();
-        let keeper = LeaseHolder::new(&client, "understudy", name, "we".into(), Duration::from_secs(600));
+        let holder = LeaseHolder::new(&client, "understudy", name, "we".into(), Duration::from_secs(600));
         answer.notify_one();
-        assert!(matches!(keeper.turn().await, LeaseState::Ours { .. }));
+        assert!(matches!(holder.turn().await, LeaseState::Ours { .. }));
         read.notified().await;
-        (Lease::AtB { keeper: Arc::new(keeper), margin: Duration::ZERO }, read, answer)
+        (Lease::InCluster { holder: Arc::new(holder), margin: Duration::ZERO }, read, answer)
     }
 
     /// Of a loop that judges at once.
@@ -497,7 +497,7 @@ mod tests {
         let (runner, mut messages) = runner_of_a_slow_loop();
         tokio::spawn(async move {
             while let Some(message) = messages.recv().await {
-                if let Incoming::Judge { reply } = message {
+                if let Incoming::Process { reply } = message {
                     reply.send(()).unwrap();
                 }
             }

@@ -77,7 +77,7 @@ async fn who_is_about_to_write_has_the_time_judged_that_went_by() {
     while clock::now().boot_ms == before {}
     let (reply, mut answer) = oneshot::channel();
 
-    daemon.core.take(Incoming::Judge { reply });
+    daemon.core.take(Incoming::Process { reply });
 
     assert_eq!(answer.try_recv(), Ok(()));
     let whys: Vec<Option<String>> = doubts.try_iter().collect();
@@ -149,7 +149,11 @@ async fn an_order_for_a_pair_that_there_is_not_is_journaled_before_it_is_refused
         accept_loss_ms: None,
         reason: None,
     };
-    running.asks.send(LoopRequest::Order { pair: "typo".into(), by: "uid 7".into(), order, reply }).await.unwrap();
+    running
+        .asks
+        .send(LoopRequest::Command { pair: "typo".into(), by: "uid 7".into(), command: order, reply })
+        .await
+        .unwrap();
 
     let refusal = timeout(PATIENCE, answer).await.unwrap().unwrap().unwrap_err();
     let (by, order, why) = seen.try_recv().expect("it is journaled by now");
@@ -299,7 +303,7 @@ fn reload(daemon: &mut Daemon, path: &Path) -> anyhow::Result<()> {
 
 fn pause(reply: oneshot::Sender<Result<String, Refusal>>) -> LoopRequest {
     let order = OperatorCommand::Pause { for_ms: None, reason: "a trial".into() };
-    LoopRequest::Order { pair: PairName::from("nexus"), by: "uid 0".into(), order, reply }
+    LoopRequest::Command { pair: PairName::from("nexus"), by: "uid 0".into(), command: order, reply }
 }
 
 /// How often the journal was flushed, as it is told to whoever asks for the metrics.

@@ -33,7 +33,7 @@ impl Access {
     /// [`StepError::NoLease`] if not.
     pub fn is_open(&self) -> Result<(), StepError> {
         match self.halted.load(Ordering::Acquire) {
-            true => Err(StepError::NoLease("writes are stopped, because the journal can not be written".into())),
+            true => Err(StepError::NoLease("writes are stopped, because the journal cannot be written".into())),
             false => Ok(()),
         }
     }
@@ -68,7 +68,7 @@ impl Access {
     ///
     /// # Errors
     /// [`StepError::NoLease`] if the daemon stops.
-    pub async fn judged(&self) -> Result<(), StepError> {
-        self.inbox.judged().await.map_err(|stopping| StepError::NoLease(stopping.to_string()))
+    pub async fn processed(&self) -> Result<(), StepError> {
+        self.inbox.processed().await.map_err(|stopping| StepError::NoLease(stopping.to_string()))
     }
 }

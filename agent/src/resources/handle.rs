@@ -30,13 +30,13 @@ pub enum LoopRequest {
         reply: oneshot::Sender<Arc<View>>,
     },
     /// A command: becomes an [`Event::Commanded`](understudy_core::Event::Commanded); its answer goes back.
-    Order {
+    Command {
         /// The pair. One that is not configured is refused.
         pair: PairName,
         /// Who: the peer's uid or the token's subject.
         by: String,
         /// What.
-        order: OperatorCommand,
+        command: OperatorCommand,
         /// Who waits for the answer.
         reply: oneshot::Sender<Result<String, Refusal>>,
     },
@@ -93,13 +93,13 @@ impl Handle {
     ///
     /// # Errors
     /// [`LoopUnavailable`] if the loop does not answer.
-    pub async fn order(
+    pub async fn command(
         &self,
         pair: PairName,
         by: String,
-        order: OperatorCommand,
+        command: OperatorCommand,
     ) -> Result<Result<String, Refusal>, LoopUnavailable> {
-        self.ask(|reply| LoopRequest::Order { pair, by, order, reply }).await
+        self.ask(|reply| LoopRequest::Command { pair, by, command, reply }).await
     }
 
     /// Has a refusal journaled. Nobody waits for it.
@@ -167,13 +167,14 @@ mod tests {
     async fn an_order_comes_back_with_its_answer() {
         let (handle, mut asks) = channel();
         let answering = tokio::spawn(async move {
-            let Some(LoopRequest::Order { pair, by, order: OperatorCommand::Resume, reply }) = asks.recv().await else {
+            let Some(LoopRequest::Command { pair, by, command: OperatorCommand::Resume, reply }) = asks.recv().await
+            else {
                 return false;
             };
             reply.send(Ok(format!("{pair} by {by}"))).is_ok()
         });
 
-        let answer = handle.order("nexus".into(), "uid 1".into(), OperatorCommand::Resume).await.unwrap();
+        let answer = handle.command("nexus".into(), "uid 1".into(), OperatorCommand::Resume).await.unwrap();
 
         assert_eq!(answer, Ok("nexus by uid 1".to_owned()));
         assert!(answering.await.unwrap());

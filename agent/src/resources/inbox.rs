@@ -50,7 +50,7 @@ pub enum Incoming {
         name: &'static str,
     },
     /// A step is about to write: everything that came in before this is judged first, also the time that has passed.
-    Judge {
+    Process {
         /// Done.
         reply: oneshot::Sender<()>,
     },
@@ -65,7 +65,7 @@ impl Incoming {
             Incoming::Seen { event, cancel } => (!cancel.is_cancelled()).then_some(event),
             Incoming::Note { .. }
             | Incoming::StandsBy { .. }
-            | Incoming::Judge { .. }
+            | Incoming::Process { .. }
             | Incoming::TaskFailed { .. } => None,
         }
     }
@@ -151,8 +151,8 @@ impl Inbox {
     ///
     /// # Errors
     /// [`Stopping`] if the loop ended first: nothing may be sent then.
-    pub async fn judged(&self) -> Result<(), Stopping> {
-        self.ask(|reply| Incoming::Judge { reply }).await
+    pub async fn processed(&self) -> Result<(), Stopping> {
+        self.ask(|reply| Incoming::Process { reply }).await
     }
 
     async fn ask<T>(&self, ask: impl FnOnce(oneshot::Sender<T>) -> Incoming) -> Result<T, Stopping> {

@@ -22,9 +22,9 @@ const HOLDER: &str = "holder";
 #[derive(Clone)]
 pub enum Lease {
     /// A Lease object at the API server of the standby site.
-    AtB {
+    InCluster {
         /// Takes and keeps it.
-        keeper: Arc<LeaseHolder>,
+        holder: Arc<LeaseHolder>,
         /// No write is sent when it expires sooner than this.
         margin: Duration,
     },
@@ -43,23 +43,25 @@ impl Lease {
         let Some(client) = standby else { return Lease::Directory { lasts } };
         let namespace = &pair.limits.lease_namespace;
         let name = understudy_actions::lease::name(&pair.name);
-        let keeper = LeaseHolder::new(client, namespace, name, holder.to_owned(), lasts);
-        Lease::AtB { keeper: Arc::new(keeper), margin: pair.limits.lease_margin.0 }
+        let holder = LeaseHolder::new(client, namespace, name, holder.to_owned(), lasts);
+        Lease::InCluster { holder: Arc::new(holder), margin: pair.limits.lease_margin.0 }
     }
 
     /// The same lease after a reload. A step under way holds it, too, and may go on writing.
     #[must_use]
     pub fn kept(&self, pair: &Pair) -> Self {
         match self {
-            Lease::AtB { keeper, .. } => Lease::AtB { keeper: keeper.clone(), margin: pair.limits.lease_margin.0 },
+            Lease::InCluster { holder, .. } => {
+                Lease::InCluster { holder: holder.clone(), margin: pair.limits.lease_margin.0 }
+            }
             Lease::Directory { .. } => Lease::Directory { lasts: pair.limits.lease.0 },
         }
     }
 
     /// Uses another client from now on.
     pub fn set_client(&self, standby: Option<&kube::Client>, pair: &Pair) {
-        if let (Lease::AtB { keeper, .. }, Some(client)) = (self, standby) {
-            keeper.set_client(client, &pair.limits.lease_namespace);
+        if let (Lease::InCluster { holder, .. }, Some(client)) = (self, standby) {
+            holder.set_client(client, &pair.limits.lease_namespace);
         }
     }
 
@@ -69,14 +71,14 @@ impl Lease {
     /// [`StepError::NoLease`] if it is not ours, about to expire, of a later epoch, or cannot be read.
     pub async fn permit(&self, epoch: u64) -> Result<Permit, StepError> {
         match self {
-            Lease::AtB { keeper, margin } => keeper.permit(*margin, epoch).await,
+            Lease::InCluster { holder, margin } => holder.permit(*margin, epoch).await,
             Lease::Directory { lasts } => Ok(Permit::until(Instant::now() + *lasts)),
         }
     }
 
     async fn turn(&self) -> LeaseState {
         match self {
-            Lease::AtB { keeper, .. } => keeper.turn().await,
+            Lease::InCluster { holder, .. } => holder.turn().await,
             // The journal in this directory has every epoch.
             Lease::Directory { lasts } => LeaseState::Ours { until: Instant::now() + *lasts, epoch: 0 },
         }
@@ -141,8 +143,8 @@ pub async fn keep(pair: PairId, lease: Lease, lasts: Duration, mut wanted: watch
 
 /// Releases the lease when the daemon stops.
 pub async fn release(lease: &Lease) {
-    if let Lease::AtB { keeper, .. } = lease {
-        keeper.release().await;
+    if let Lease::InCluster { holder, .. } = lease {
+        holder.release().await;
     }
 }
 

@@ -152,7 +152,7 @@ impl State {
         if caller.role < needed {
             return Err(forbid(self, caller, pair, &command, needed).await);
         }
-        let answer = self.deps.handle.order(pair, caller.name, command).await;
+        let answer = self.deps.handle.command(pair, caller.name, command).await;
         *self.shown.lock().await = None;
         answer?.map_err(|refusal| ApiError::error(StatusCode::CONFLICT, refusal.why))
     }

@@ -454,7 +454,7 @@ async fn answer(mut asks: mpsc::Receiver<LoopRequest>, heard: Arc<Mutex<Heard>>)
                 view.pairs[0].request = heard.lock().unwrap().request.clone();
                 drop(reply.send(Arc::new(view)));
             }
-            LoopRequest::Order { pair, by, order: command, reply } => {
+            LoopRequest::Command { pair, by, command, reply } => {
                 let answer = match &command {
                     OperatorCommand::Resume => Ok("resumed".to_owned()),
                     OperatorCommand::Approve { request, .. } if *request == RequestId::from("nexus-1") => {
