@@ -3,9 +3,10 @@
 use std::path::PathBuf;
 
 use anyhow::ensure;
+use understudy_agent::journal::Entry;
 use understudy_core::{Record, RequestKind, Role, Step, StepResult, Writes};
 
-use super::{RUN, SOON, WORD, b_serves};
+use super::{RUN, SOON, WORD, asked, b_serves};
 use crate::fake::side::Side;
 use crate::rehearse::console::Console;
 use crate::rehearse::driver::{ARTIFACT, PAYLOAD, Rehearsal};
@@ -31,9 +32,20 @@ async fn with_a_point(directory: PathBuf, console: Console) -> anyhow::Result<Re
 /// A goes down, and Nexus serves on a clone right after the approval.
 async fn taken_over(rehearsal: &mut Rehearsal) -> anyhow::Result<()> {
     rehearsal.kill_a().await;
-    let request = rehearsal.approval_request(RequestKind::Failover, SOON).await?;
+    let first = rehearsal.approval_request(RequestKind::Failover, SOON).await?.id;
     rehearsal.until("Nexus is ready at B", SOON, has_ended(Step::Check)).await?;
-    rehearsal.run_cli(&["approve", request.id.as_str(), "--accept-unfenced", WORD]).await?;
+    // On a busy machine a late reading ends the hold-down, and with it the request. An operator answers the next one.
+    let request = loop {
+        if let Some(open) = rehearsal.open_request() {
+            break open;
+        }
+        let seen = rehearsal.journal.newest();
+        let is_next = |entry: &Entry| entry.seq > seen && asked(&entry.record);
+        rehearsal.until_entry("approval is requested again", SOON, is_next).await?;
+    };
+    let was_broken = rehearsal.has(|r| matches!(r, Record::HoldDownBroken { .. }));
+    ensure!(request == first || was_broken, "{first} was withdrawn although the hold-down went on");
+    rehearsal.run_cli(&["approve", request.as_str(), "--accept-unfenced", WORD]).await?;
     ensure!(rehearsal.run_ends(RUN).await?, "the run did not succeed");
     b_serves(rehearsal).await
 }
