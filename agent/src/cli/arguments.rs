@@ -42,6 +42,7 @@ pub struct Arguments {
 
 /// The options of every command.
 #[derive(Debug, Args)]
+#[command(next_help_heading = "Global options")]
 pub struct GlobalArgs {
     /// The configuration file.
     #[arg(

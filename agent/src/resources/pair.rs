@@ -18,7 +18,7 @@ pub struct PairResources {
     pub pair: Arc<Pair>,
     /// What the settings call the two sites.
     pub sites: SiteNames,
-    /// The API server at the active site, for the fence alone.
+    /// The API server at the active site.
     pub primary: Option<kube::Client>,
     /// The API server at the standby site.
     pub standby: Option<kube::Client>,
