@@ -62,7 +62,7 @@ def main(active_conf, standby_conf, name, only=None):
     if differ:
         print(f"{name} differs from snapshot {snapshot} in object {', '.join(map(str, differ))}")
         return 1
-    print(f"{name} is the same as snapshot {snapshot}, in {len(objects)} objects")
+    print(f"{name} is the same as snapshot {snapshot}; objects compared: {len(objects)}")
     return 0
 
 
