@@ -187,18 +187,38 @@ user_may() { # MON-CAPS
   silent at b ceph -c "$LAB/ceph/b/ceph.conf" auth caps client.understudy mon "$1" osd 'profile rbd' mgr 'profile rbd'
 }
 
-# Each recovery point runs `sync` in the production pod, whose process 1 reaps no child. 10 s is the shortest period that the settings allow.
+# Each recovery point runs `sync` in the production pod, whose process 1 reaps no child. A pair takes at most one point in 10 s, so a second
+# daemon has six pairs, each with a small image of its own and the same Nexus.
 scenario_points() {
-  local wanted=${LAB_POINTS:-30} processes
-  processes=$(pod_processes a)
-  restart_with eval "settings rbd | sed 's/takeover: promote/takeover: clone/'"
-  slowly $((wanted * 20)) "the daemon has begun $wanted recovery points" has_begun_points "$wanted"
-  expect "they were synced in the pod, and have arrived" seen '.point > now * 1000 - 34000'
-  restart_with settings rbd
-  soon 20 "the pod at a has $processes processes, as before" has_processes a "$processes"
-  say "  $(records '.record == "point_begun"' | grep -c .) points were begun, $(records '.record == "point_arrived"' | grep -c .) were seen complete at b"
+  local wanted=${LAB_POINTS:-60} processes pod each images=(points-{1..6}) log=$LAB/run/us2/points.log
+  processes=$(pod_processes a) pod=$(pod_identity a)
+  for each in "${images[@]}"; do
+    expect "a has the image $each" rbd_at a create "rbd/$each" --size 4M
+    expect "it is mirrored" rbd_at a mirror image enable "rbd/$each" snapshot
+  done
+  soon 90 "they are complete at b" are_complete_at_b "${images[@]}"
+  settings_of_pairs "${images[@]}" >"$LAB/us/points.yaml"
+  expect "the settings are valid" "$programs/understudy" check "$LAB/us/points.yaml"
+  spawn us2 points "$programs/understudy" run --config "$LAB/us/points.yaml"
+  slowly $((60 + wanted * 5)) "$wanted recovery points have arrived at b" eval '[ "$(arrived_points)" -ge "$wanted" ]'
+  send_signal KILL us2
+  expect_not "a point was taken without a sync" grep "without a sync" "$log"
+  expect "the pod at a is the same" test "$(pod_identity a)" = "$pod"
+  soon 20 "after $(arrived_points) points it has $processes processes, as before" has_processes a "$processes"
+  for each in "${images[@]}"; do
+    expect "$each is removed" eval "rbd_at a mirror image disable rbd/$each && rbd_at a snap purge rbd/$each && rbd_at a rm rbd/$each"
+  done
+  rm -r "$LAB/us/points-state" "$log"
 }
-has_begun_points() { [ "$(records '.record == "point_begun"' | grep -c .)" -ge "$1" ]; } # COUNT
+settings_of_pairs() { # IMAGE...
+  local each all
+  all=$(settings rbd | sed 's|us/state|us/points-state|; s/takeover: promote/takeover: clone/; s/every: 10s/&, prepare: false/; /^    notify:/,+1d')
+  sed '/^pairs:/q' <<<"$all"
+  for each in "$@"; do
+    sed "1,/^pairs:/d; s/- name: $pair/- name: $each/; s|rbd/$image|rbd/$each|; /name: disk/d; /name: peer/d; s/period: 4s/period: 20s/" <<<"$all"
+  done
+}
+arrived_points() { cat "$LAB"/us/points-state/journal-*.jsonl | grep -c '"record":"point_arrived"'; }
 
 # The OSD at b goes down after the approval, and is full when it is back.
 scenario_standby() {
