@@ -69,10 +69,23 @@ impl PairContext<'_> {
         self.watch.verdict_since = self.now;
         let cause = self.cause(to, seen);
         self.journal(Record::Verdict { pair: self.name(), from, to, cause: cause.clone() });
+        if !self.is_only_watched() {
+            self.notify(Notice::VerdictChanged { from, to, cause: cause.clone() });
+        }
+        self.page_for_verdict(&cause);
+    }
+
+    /// Pages for a verdict that this replica reached as a follower. The leader may have been lost before it reached it.
+    pub(crate) fn report_verdict(&mut self) {
+        let seen = self.watch.seen.assess(self.rules, self.durable.role.active_site(), self.now);
+        self.page_for_verdict(&self.cause(self.watch.verdict, &seen));
+    }
+
+    fn page_for_verdict(&mut self, cause: &str) {
+        let to = self.watch.verdict;
         if self.is_only_watched() {
             return self.report_watched(to);
         }
-        self.notify(Notice::VerdictChanged { from, to, cause: cause.clone() });
         let (pair, active) = (self.name(), self.durable.role.active_site());
         let site = self.site(active).to_owned();
         if to == Verdict::ServiceDown && self.durable.open_run().is_some_and(|run| self.interrupts_service(run)) {

@@ -56,6 +56,22 @@ fn a_new_leader_keeps_the_hold_down_that_it_has_witnessed_and_asks_at_once_in_a_
 }
 
 #[test]
+fn a_new_leader_pages_once_for_a_verdict_that_it_reached_as_a_follower() {
+    let storage = Sees { ceph: DOWN, ..ALIVE };
+    for (sees, kind) in [(Sees { web: DOWN, ..ALIVE }, PageKind::ServiceDown), (storage, PageKind::StorageDown)] {
+        let mut world = follower_of(&World::healthy(policy()));
+        world.run(10);
+        world.sees = sees;
+        world.run(60);
+
+        elect(&mut world, 0);
+        world.run(60);
+
+        assert_eq!(world.pages(), [kind]);
+    }
+}
+
+#[test]
 fn the_request_of_the_predecessor_cannot_be_approved() {
     let leader = down_and_asked();
     let mut world = follower_of(&leader);
