@@ -85,6 +85,8 @@ pub struct LeaseHolder {
 struct State {
     /// Until when our last write keeps the lease.
     until: Option<End>,
+    /// The lease as our last write has left it.
+    written: Option<Box<Lease>>,
     /// Another holder's lease as first seen: its resourceVersion, and when.
     seen: Option<(String, Instant)>,
 }
@@ -132,6 +134,16 @@ impl LeaseHolder {
 
     async fn try_turn(&self) -> Result<LeaseState, String> {
         let _writing = self.writing.lock().await;
+        // A renewal needs no read: the write fails if anybody has changed the lease since our last one.
+        let written = self.lock().written.take();
+        if let Some(lease) = written {
+            let (epoch, began) = (epoch_of(&lease)?, Instant::now());
+            match self.write(Some(&lease), epoch).await {
+                Ok(until) => return Ok(LeaseState::Ours { until, epoch }),
+                Err(timed_out) if began.elapsed() >= CALL => return Err(timed_out),
+                Err(_) => {}
+            }
+        }
         let found = self.read().await?;
         let epoch = match &found {
             None => 0,
@@ -158,12 +170,12 @@ impl LeaseHolder {
         // The lease counts from before the write is sent, so we never assume that it lasts longer than others do.
         let (began, boot) = (Instant::now(), (self.boot)());
         let (params, taken) = (PostParams::default(), self.taken(found, epoch));
-        match found {
+        let written = match found {
             None => call(self.leases().create(&params, &taken)).await?,
             Some(_) => call(self.leases().replace(&self.name, &params, &taken)).await?,
         };
         let end = End { running: began + self.lasts, boot: boot + self.lasts };
-        *self.lock() = State { until: Some(end), seen: None };
+        *self.lock() = State { until: Some(end), written: Some(Box::new(written)), seen: None };
         Ok(end.running)
     }
 
@@ -263,7 +275,7 @@ impl LeaseHolder {
     /// Releases the lease, so that another daemon need not wait for its end.
     pub async fn release(&self) {
         let _writing = self.writing.lock().await;
-        if self.lock().until.take().is_none() {
+        if std::mem::take(&mut *self.lock()).until.is_none() {
             return;
         }
         let Ok(Some(mut lease)) = self.read().await else { return };

@@ -119,11 +119,16 @@ pub fn directory(state: &Path) -> anyhow::Result<String> {
 pub async fn keep(pair: PairId, lease: Lease, lasts: Duration, mut wanted: watch::Receiver<bool>, inbox: Inbox) {
     let mut turns = tokio::time::interval(lasts / 4);
     turns.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    // Many pairs would otherwise renew at the same moment forever, and the last ones would time out.
+    let mut second_after = Some(lasts / 4 * (64 - pair.0 % 64) / 64);
     loop {
         if wanted.wait_for(|wanted| *wanted).await.is_err() {
             return;
         }
         turns.tick().await;
+        if let Some(after) = second_after.take() {
+            turns.reset_after(after);
+        }
         // On the heap while it lasts: most pairs hold no lease, and their tasks stay small.
         let event = match Box::pin(lease.turn()).await {
             LeaseState::Ours { until, epoch } => {

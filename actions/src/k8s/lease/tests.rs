@@ -10,15 +10,15 @@ const LASTS: Duration = Duration::from_secs(30);
 const MARGIN: Duration = Duration::from_secs(12);
 
 #[tokio::test(start_paused = true)]
-async fn a_free_lease_is_taken_and_renewed_on_what_was_read() {
+async fn a_free_lease_is_taken_and_renewed_by_one_request() {
     let site = Site::new();
     let supervisor = site.supervisor("one");
 
     assert_eq!(supervisor.turn().await, LeaseState::Ours { until: Instant::now() + LASTS, epoch: 0 });
     assert_eq!(supervisor.turn().await, LeaseState::Ours { until: Instant::now() + LASTS, epoch: 0 });
 
-    let writes = site.asked.writes();
-    assert_eq!(writes.iter().map(|write| write.method.as_str()).collect::<Vec<_>>(), ["POST", "PUT"]);
+    let (all, writes) = (site.asked.all(), site.asked.writes());
+    assert_eq!(all.iter().map(|request| request.method.as_str()).collect::<Vec<_>>(), ["GET", "POST", "PUT"]);
     assert_eq!(writes[1].body["metadata"]["resourceVersion"], "1");
     assert_eq!(writes[1].body["spec"]["holderIdentity"], "one");
     // The server refuses a time without microseconds.
@@ -55,6 +55,18 @@ async fn a_silent_holders_lease_is_taken_after_it_was_seen_unchanged_for_its_who
 
     assert_eq!(site.lease()["spec"]["leaseTransitions"], 1);
     assert!(matches!(one.permit(MARGIN, 0).await, Err(StepError::NoLease(why)) if why.contains("is held by two")));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_renewal_does_not_write_over_a_new_holder() {
+    let site = Site::new();
+    let one = site.supervisor("one");
+    one.turn().await;
+
+    site.overtake(json!({ "metadata": { "name": "understudy-x" }, "spec": { "holderIdentity": "two" } }));
+
+    assert_eq!(one.turn().await, LeaseState::Theirs { holder: "two".into() });
+    assert_eq!(site.lease()["spec"]["holderIdentity"], "two");
 }
 
 #[tokio::test(start_paused = true)]
