@@ -250,7 +250,7 @@ fn expected_times(loaded: &Loaded) -> Page {
         page.line(match forecast(&policy, n).map(|time| time.map(millis).map(duration)) {
             [Some(refuses), Some(silent)] => {
                 let hold_down = duration(millis(rules.hold_down));
-                let what = if rules.plan.purpose == Purpose::Watch { "page" } else { "question" };
+                let what = if rules.plan.purpose == Purpose::Watch { "alert" } else { "approval request" };
                 format!(
                     "{name}: the {what} comes {refuses} after the loss of {site} if it refuses connections, {silent} if it is silent. Of that \
                      hold_down is {hold_down}"

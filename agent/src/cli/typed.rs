@@ -10,11 +10,11 @@ pub fn meant(typed: Typed) -> Result<(Option<String>, OperatorCommand), String> 
     let (pair, command) = match typed {
         Typed::Approve { request, accept, reason, .. } => {
             let Accept { accept_unfenced, accept_loss: accept_loss_ms } = accept;
-            let pair = pair_in(&request, "question")?;
+            let pair = pair_in(&request, "request")?;
             (pair, OperatorCommand::Approve { request: request.into(), accept_unfenced, accept_loss_ms, reason })
         }
         Typed::Deny { request, reason } => {
-            (pair_in(&request, "question")?, OperatorCommand::Deny { request: request.into(), reason })
+            (pair_in(&request, "request")?, OperatorCommand::Deny { request: request.into(), reason })
         }
         Typed::Failover { pair, force, reason, accept, .. } => {
             let Accept { accept_unfenced, accept_loss: accept_loss_ms } = accept;
