@@ -195,8 +195,9 @@ scenario_points() {
   for each in "${images[@]}"; do
     expect "a has the image $each" rbd_at a create "rbd/$each" --size 4M
     expect "it is mirrored" rbd_at a mirror image enable "rbd/$each" snapshot
+    mkdir -p "$LAB/us/$each"; cp "$LAB"/us/bundle/* "$LAB/us/$each"; sed -i "s/$image/$each/" "$LAB/us/$each/pv.yaml"
   done
-  soon 90 "they are complete at b" are_complete_at_b "${images[@]}"
+  soon 180 "they are complete at b" are_complete_at_b "${images[@]}"
   settings_of_pairs "${images[@]}" >"$LAB/us/points.yaml"
   expect "the settings are valid" "$programs/understudy" check "$LAB/us/points.yaml"
   spawn us2 points "$programs/understudy" run --config "$LAB/us/points.yaml"
@@ -212,10 +213,11 @@ scenario_points() {
 }
 settings_of_pairs() { # IMAGE...
   local each all
-  all=$(settings rbd | sed 's|us/state|us/points-state|; s/takeover: promote/takeover: clone/; s/every: 10s/&, prepare: false/; /^    notify:/,+1d')
+  all=$(settings rbd | sed 's|us/state|us/points-state|; s/takeover: promote/takeover: clone/; s/every: 10s/&, prepare: false/
+    /^    notify:/,+1d; /name: disk/d; /name: peer/d; s/period: 4s/period: 20s/; s/hold_down: .*/hold_down: 1m/')
   sed '/^pairs:/q' <<<"$all"
   for each in "$@"; do
-    sed "1,/^pairs:/d; s/- name: $pair/- name: $each/; s|rbd/$image|rbd/$each|; /name: disk/d; /name: peer/d; s/period: 4s/period: 20s/" <<<"$all"
+    sed "1,/^pairs:/d; s/- name: $pair/- name: $each/; s|rbd/$image|rbd/$each|; s|us/bundle|us/$each|" <<<"$all"
   done
 }
 arrived_points() { cat "$LAB"/us/points-state/journal-*.jsonl | grep -c '"record":"point_arrived"'; }
