@@ -214,7 +214,7 @@ scenario_points() {
 settings_of_pairs() { # IMAGE...
   local each all
   all=$(settings rbd | sed 's|us/state|us/points-state|; s/takeover: promote/takeover: clone/; s/every: 10s/&, prepare: false/
-    /^    notify:/,+1d; /name: disk/d; /name: peer/d; s/period: 4s/period: 20s/; s/hold_down: .*/hold_down: 1m/')
+    /^    notify:/,+1d; /name: disk/d; /name: peer/s/period: 4s/period: 8s/; s/period: 4s/period: 20s/; s/hold_down: .*/hold_down: 1m/')
   sed '/^pairs:/q' <<<"$all"
   for each in "$@"; do
     sed "1,/^pairs:/d; s/- name: $pair/- name: $each/; s|rbd/$image|rbd/$each|; s|us/bundle|us/$each|" <<<"$all"
