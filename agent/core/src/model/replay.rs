@@ -16,6 +16,7 @@ use super::mirror::{ImageFacts, consistency_point};
 use super::names::{ImageName, PairId};
 use super::plan::DataEffect;
 use super::record::{Record, SharedRecord};
+use super::replica::PROMOTED_ELSEWHERE;
 use super::result::{Failure, FenceOutcome, Finding, StepResult};
 use super::role::{Leadership, Role};
 use super::run::{Authority, BY_OUTAGE, Ending, KEEP_IMAGE, LEFT_BY, LEFTOVER, Phase, Run, StepEntry, StepStatus};
@@ -41,7 +42,7 @@ impl DurablePair {
             }
             Record::Elected { predecessor, state, .. } => {
                 self.adopt(state);
-                self.lead(predecessor.is_some(), at);
+                self.apply_election(predecessor.is_some(), at);
             }
             // A follower's state is the leader's, whatever its own probes show.
             _ if record.is_observation() && !self.leadership.leads() => {}
@@ -58,6 +59,28 @@ impl DurablePair {
         records.iter().for_each(|shared| reached.apply_own(&shared.record, shared.at));
         let state = (reached != *stored || last < self.copied).then(|| Box::new(stored.clone()));
         (!records.is_empty() || state.is_some()).then_some(Event::LeaderStored { pair, records, last, state })
+    }
+
+    /// Replaces everything but this replica's own position.
+    fn adopt(&mut self, state: &Self) {
+        *self = Self { leadership: self.leadership.clone(), copied: self.copied, ..state.clone() };
+    }
+
+    /// This replica leads from `now` on. As after a restart, the checks of an open run are repeated (S2).
+    ///
+    /// - `from_other`: whether the state is that of another replica.
+    fn apply_election(&mut self, from_other: bool, now: Now) {
+        self.leadership = Leadership::Leader;
+        self.invalidate_recheck();
+        self.invalidate_witness();
+        let Some(run) = self.run.as_mut().filter(|run| !run.has_ended()) else { return };
+        if let Some(entry) = run.entry(Step::Promote).filter(|_| from_other && run.may_be_promoting()) {
+            let attempt = entry.status.attempt().to_string();
+            run.notes.insert(format!("{}/{PROMOTED_ELSEWHERE}", Step::Promote), attempt);
+        }
+        run.rebase(now);
+        // This replica has seen the site alive before the outage. That must not cancel the run.
+        run.life_since_ms = now.boot_ms_at(run.started.wall_ms).min(now.boot_ms);
     }
 
     /// Applies a record as the replica that wrote it did.

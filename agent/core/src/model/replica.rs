@@ -5,8 +5,6 @@
 use super::durable::DurablePair;
 use super::record::Record;
 use super::role::Leadership;
-use super::step::Step;
-use super::time::Now;
 
 /// The note of `promote` with the attempt that was under way at another replica, whose processes cannot be seen here.
 pub const PROMOTED_ELSEWHERE: &str = "at-other-replica";
@@ -51,27 +49,5 @@ impl DurablePair {
     #[must_use]
     pub fn shared(&self) -> Self {
         Self { leadership: Leadership::Leader, copied: 0, ..self.clone() }
-    }
-
-    /// Replaces everything but this replica's own position.
-    pub(super) fn adopt(&mut self, state: &Self) {
-        *self = Self { leadership: self.leadership.clone(), copied: self.copied, ..state.clone() };
-    }
-
-    /// This replica leads from `now` on. As after a restart, the checks of an open run are repeated (S2).
-    ///
-    /// - `from_other`: whether the state is that of another replica.
-    pub(super) fn lead(&mut self, from_other: bool, now: Now) {
-        self.leadership = Leadership::Leader;
-        self.invalidate_recheck();
-        self.invalidate_witness();
-        let Some(run) = self.run.as_mut().filter(|run| !run.has_ended()) else { return };
-        if let Some(entry) = run.entry(Step::Promote).filter(|_| from_other && run.may_be_promoting()) {
-            let attempt = entry.status.attempt().to_string();
-            run.notes.insert(format!("{}/{PROMOTED_ELSEWHERE}", Step::Promote), attempt);
-        }
-        run.rebase(now);
-        // This replica has seen the site alive before the outage. That must not cancel the run.
-        run.life_since_ms = now.boot_ms_at(run.started.wall_ms).min(now.boot_ms);
     }
 }
