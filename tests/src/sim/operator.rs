@@ -140,6 +140,14 @@ impl Sim<'_> {
         }
     }
 
+    /// A `resume` that the API server had not stored is lost with the leader. Its answer said so, and the operator repeats it.
+    pub(super) fn repeat_lost_resume(&mut self) {
+        let is_paused = self.durable().is_some_and(|durable| durable.pause.is_some());
+        if is_paused && !self.world.faults.on(super::fault::Kind::OperatorPauses) {
+            self.schedule_act(1_000, Act::Give(OperatorCommand::Resume));
+        }
+    }
+
     /// An operator acts.
     pub fn operator_acts(&mut self, act: Act, tries: u8) {
         let deaf = !self.daemon.runs || self.is_electing() || self.world.t < self.daemon.hangs_until;

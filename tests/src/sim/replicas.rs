@@ -109,6 +109,13 @@ impl Sim<'_> {
         }
     }
 
+    /// A leader that has stalled or was cut off keeps its state, so it also journals the `rest` of the event's records.
+    pub(super) fn finish_writing(&mut self, machine: u64, now: Now, rest: impl Iterator<Item = Record>) {
+        if self.peer.as_ref().is_some_and(|peer| peer.daemon.machine == machine) {
+            self.peer_writes(now, rest.map(Command::Journal).collect());
+        }
+    }
+
     fn leads(&self) -> bool {
         self.durable().is_some_and(|durable| durable.leadership.leads())
     }
@@ -211,5 +218,6 @@ impl Sim<'_> {
         let clock_apart_ms = other.map_or(0, |by| by.1.abs_diff(self.daemon.wall) + CLOCK_READINGS);
         (self.shared.is_electing, self.daemon.awake_since) = (false, self.world.t);
         self.take(Event::Elected { pair: PAIR, predecessor, clock_apart_ms });
+        self.repeat_lost_resume();
     }
 }

@@ -246,8 +246,11 @@ impl Sim<'_> {
         let flush = effect || records.iter().any(must_last);
         let (generation, last) = (self.daemon.generation, records.len() - 1);
         let has_boundary = flush && !records.iter().all(is_about_an_alert);
-        for (n, record) in records.into_iter().enumerate() {
+        let machine = self.daemon.machine;
+        let mut records = records.into_iter().enumerate();
+        while let Some((n, record)) = records.next() {
             if flush && !is_about_an_alert(&record) && self.boundary(generation) {
+                self.finish_writing(machine, now, std::iter::once(record).chain(records.map(|(_, record)| record)));
                 return false;
             }
             self.say(|| {
