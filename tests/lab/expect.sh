@@ -27,7 +27,7 @@ failed() {
   {
     printf '\nlab: FAILED in scenario %s: %s\n' "$scenario" "$1"
     echo "output of the last command: $(tail -3 "$LAB/run/silent" | head -c 2000)"
-    understudy_ status; understudy_ why $pair; tail -3 "$LAB/run/users/pager.log" | head -c 2000
+    understudy_ status; understudy_ why "$pair"; tail -3 "$LAB/run/users/pager.log" | head -c 2000
     echo "the last records:"; records true "$from_record" | tail -15 | head -c 4000
   } >&2 2>&1 || true
   exit 1
@@ -49,7 +49,7 @@ is_healthy() { is_ready && seen '.verdict == "Up"'; }
 nothing_written() { ! recorded '.record == "intent" or .record == "role_changed"'; }
 routes_to() { # PLACE
   if [ -d "$LAB/balancer" ]; then [[ $(balancer_target) == *-$1 ]]
-  else [ "$(at users getent ahostsv4 $name | awk 'NR == 1 { print $1 }')" = "${address[$1]}" ]; fi; }
+  else [ "$(at users getent ahostsv4 "$name" | awk 'NR == 1 { print $1 }')" = "${address[$1]}" ]; fi; }
 comes_from() { [ "$(download "$2")" = "downloaded $2 from ${address[$1]}: intact" ]; } # PLACE NAME
 primary_at() { rbd_at "$1" info "rbd/$image" --format json | jq -e .mirroring.primary; } # SITE
 report_shows() { understudy_ report | grep -Eq "$1"; } # PATTERN
@@ -142,10 +142,10 @@ remounts() { # SITE
   # It would scale the StatefulSet back.
   send_signal STOP "$1/operator"
   # First: a kubelet keeps the grace period with which it began to stop a pod.
-  expect "the pod is deleted" kubectl_at "$1" -n $namespace delete pod "$pair-nxrm-ha-0" --grace-period 10 --wait=false
-  expect "Nexus is scaled to zero" kubectl_at "$1" -n $namespace scale "$set" --replicas 0
+  expect "the pod is deleted" kubectl_at "$1" -n "$namespace" delete pod "$pair-nxrm-ha-0" --grace-period 10 --wait=false
+  expect "Nexus is scaled to zero" kubectl_at "$1" -n "$namespace" scale "$set" --replicas 0
   soon 120 "its volume is detached" is_detached "$1"
-  expect "it is scaled to one" kubectl_at "$1" -n $namespace scale "$set" --replicas 1
+  expect "it is scaled to one" kubectl_at "$1" -n "$namespace" scale "$set" --replicas 1
   send_signal CONT "$1/operator"
   soon 300 "its pod is ready" pod_is_ready "$1"
 }

@@ -2,7 +2,7 @@
 #
 # A scenario begins and ends with a healthy pair, unless it has moved the service to b: then the next one needs a new lab.
 # To add one, write a function scenario_NAME and add its name to `scenarios`. The helpers are in expect.sh.
-# shellcheck shell=bash
+# shellcheck shell=bash disable=SC2154,SC2034,SC2016 # the variables are those of tests/lab/lab; `eval` expands the quoted ones
 
 scenarios=(split blind service disk storage control stalled frozen rights points unmoved standby killed hung isolated balancer obstacles crashes midsync stale addons ordered damaged volumes forced interrupted halfway)
 # After these b is active, or its rbd-mirror does not recover from the fault of its OSD.
@@ -23,7 +23,7 @@ scenario_split() {
   announce "now the witness is silent, too"
   cut_cable us witness
   soon 60 "without the witness an approval is requested" recorded "$(verdict_is SiteDown)"
-  soon 10 "the pager is notified" pager_received understudy.request.v1 $pair
+  soon 10 "the pager is notified" pager_received understudy.request.v1 "$pair"
   never 10 "a run without an answer" '.record == "run_started"'
   expect "the journal says why mode auto would not act" recorded '.record == "shadow" and .would_act == false'
   repair_cable us witness
@@ -57,7 +57,7 @@ scenario_service() {
   soon 10 "an alert names the forced failover" pager_received understudy.page.v1 "move the service with \`understudy failover $pair --force"
   expect "and what that costs" pager_received understudy.page.v1 "uploads that were not copied yet are lost then"
   never 25 "SiteDown, a request or a run while the site is up" "$outage_records"
-  expect_not "a failover that is not forced is accepted" understudy_ failover $pair --reason "it is down"
+  expect_not "a failover that is not forced is accepted" understudy_ failover "$pair" --reason "it is down"
   send_signal CONT a/kubelet
   soon 150 "the pair is healthy" is_healthy
   expect "users download from a" comes_from a first/1
@@ -160,7 +160,7 @@ scenario_frozen() {
   announce "SIGSTOP to everything at a"
   send_signal STOP a
   soon 80 "the verdict is SiteDown" recorded "$(verdict_is SiteDown)"
-  soon 10 "the pager is notified" pager_received understudy.request.v1 $pair
+  soon 10 "the pager is notified" pager_received understudy.request.v1 "$pair"
   send_signal CONT a
   soon 20 "the request is void" recorded '.record == "voided"'
   expect_not "a late approval is accepted" understudy_ approve "$(asked)" --accept-unfenced "it was frozen"
@@ -175,7 +175,7 @@ scenario_rights() {
   user_may "profile rbd"
   soon 40 "status says which right is missing" status_shows "give it mon 'profile rbd, allow r'"
   cut_cable a
-  soon 80 "the pager is notified" pager_received understudy.request.v1 $pair
+  soon 80 "the pager is notified" pager_received understudy.request.v1 "$pair"
   approved
   soon 120 "the run is stuck before the promote, and the pager says why" pager_received understudy.page.v1 "our Ceph user may not see it"
   abandon_run
@@ -225,7 +225,7 @@ arrived_points() { cat "$LAB"/us/points-state/journal-*.jsonl | grep -c '"record
 # The OSD at b goes down after the approval, and is full when it is back.
 scenario_standby() {
   cut_cable a
-  soon 80 "the pager is notified" pager_received understudy.request.v1 $pair
+  soon 80 "the pager is notified" pager_received understudy.request.v1 "$pair"
   approved
   # Until then a fault at b would cancel the run.
   soon 30 "the recheck is over" recorded '.record == "outcome" and .step == "recheck"'
@@ -270,7 +270,7 @@ scenario_killed() {
   on_disk_at_b
   outage send_signal KILL a
   soon 60 "the verdict is SiteDown" recorded "$(verdict_is SiteDown)"
-  soon 10 "the pager is notified" pager_received understudy.request.v1 $pair
+  soon 10 "the pager is notified" pager_received understudy.request.v1 "$pair"
   never 5 "a run without an answer" '.record == "run_started"'
   expect "the route still points to a" routes_to a
   approved
@@ -296,7 +296,7 @@ scenario_hung() {
   on_disk_at_b
   outage send_signal STOP a
   soon 80 "the verdict is SiteDown" recorded "$(verdict_is SiteDown)"
-  soon 10 "the pager is notified" pager_received understudy.request.v1 $pair
+  soon 10 "the pager is notified" pager_received understudy.request.v1 "$pair"
   approved
   moved_to_b
   expect "users download from b what they had uploaded to a" comes_from b hung/1
@@ -315,7 +315,7 @@ scenario_isolated() {
   on_disk_at_b
   outage cut_cable a
   soon 80 "the verdict is SiteDown" recorded "$(verdict_is SiteDown)"
-  soon 10 "the pager is notified" pager_received understudy.request.v1 $pair
+  soon 10 "the pager is notified" pager_received understudy.request.v1 "$pair"
   expect_not "users reach a" download isolated/1
   approved
   moved_to_b
@@ -359,7 +359,7 @@ UPDATE
   writes users "http://a:$port" # numbers.py tells a's uploads from b's by who answered
   on_disk_at_b
   outage send_signal KILL a
-  soon 80 "the pager is notified" pager_received understudy.request.v1 $pair
+  soon 80 "the pager is notified" pager_received understudy.request.v1 "$pair"
   expect "the balancer still points to a" routes_to a
   approved
   moved_to_b
@@ -376,7 +376,7 @@ scenario_obstacles() {
   expect "users upload to a" upload obstacles/1
   on_disk_at_b
   outage send_signal KILL a; send_signal KILL witness/named
-  soon 80 "the pager is notified" pager_received understudy.request.v1 $pair
+  soon 80 "the pager is notified" pager_received understudy.request.v1 "$pair"
   approved
   soon 60 "Nexus is deployed at b" recorded '.record == "intent" and .step == "deploy"'
   announce "SIGKILL to everything at us"
@@ -416,7 +416,7 @@ scenario_addons() {
   expect "none came before either" eval '! recorded ".record == \"requested\""'
   restart b/manager; restarted=$EPOCHSECONDS
   soon 60 "the new manager leads" renewed_since $restarted
-  soon 60 "now the pager is notified" pager_received understudy.request.v1 $pair
+  soon 60 "now the pager is notified" pager_received understudy.request.v1 "$pair"
   approved
   moved_to_b
   expect "b is primary according to csi-addons, too" said_at_b Primary
@@ -435,7 +435,7 @@ scenario_ordered() {
   announce "csi-addons is set to promote at b and to demote at a"
   restart_with moving_settings
   before=$(image_id)
-  expect "an operator forces a failover" understudy_ failover $pair --force --reason "a is to be switched off"
+  expect "an operator forces a failover" understudy_ failover "$pair" --force --reason "a is to be switched off"
   moved_to_b
   expect "csi-addons at a has said that b has all of it" report_shows 'csi-addons at the active site has demoted its volumes, and standby-b has all of their data'
   at users "$here/numbers.py" read "http://b:$port/repository/releases/by-users" "$LAB/users/by-users" "${address[a]}" >"$found"
@@ -451,7 +451,7 @@ moving_settings() {
 scenario_unmoved() {
   expect "users upload to a" upload unmoved/1
   announce "the manager of csi-addons at a is killed"; send_signal KILL a/manager
-  expect_not "a switchover succeeds" understudy_ switchover $pair --wait
+  expect_not "a switchover succeeds" understudy_ switchover "$pair" --wait
   expect "it was rolled back" recorded '.record == "run_ended" and (.ending.why | startswith("demote failed"))'
   expect "users download from a" comes_from a unmoved/1
   restart a/manager
@@ -468,7 +468,7 @@ scenario_damaged() {
   soon 90 "that is copied to b" snapshot_since "$EPOCHSECONDS"
   announce "a is killed"
   send_signal KILL a
-  soon 80 "the pager is notified" pager_received understudy.request.v1 $pair
+  soon 80 "the pager is notified" pager_received understudy.request.v1 "$pair"
   approved
   soon 180 "the run is stuck, and the pager says why" pager_received understudy.page.v1 "Nexus at standby-b: the database is damaged"
   never 10 "a step after deploy" '.record == "intent"'
@@ -481,7 +481,7 @@ scenario_crashes() {
   users_write
   on_disk_at_b
   outage send_signal KILL a
-  soon 80 "the pager is notified" pager_received understudy.request.v1 $pair
+  soon 80 "the pager is notified" pager_received understudy.request.v1 "$pair"
   approved
   for step in fence quiesce promote deploy route-check; do
     soon 120 "the step $step begins" recorded ".record == \"intent\" and .step == \"$step\""
@@ -502,7 +502,7 @@ scenario_midsync() {
   begin_slow_copy
   outage send_signal KILL a
   expect "the copy was not over" copy_under_way
-  soon 80 "the pager is notified" pager_received understudy.request.v1 $pair
+  soon 80 "the pager is notified" pager_received understudy.request.v1 "$pair"
   expect "the request knows of the broken copy" recorded '.record == "requested" and .request.evidence.points[0].mid_sync'
   approved
   moved_to_b
@@ -535,7 +535,7 @@ scenario_stale() {
   send_signal KILL b/rbd-mirror
   soon 120 "the copy is older than that, and why says so" why_shows 'CLOSED +rpo +possible loss .*, limit 90'
   outage send_signal KILL a
-  soon 80 "the pager is notified" pager_received understudy.request.v1 $pair
+  soon 80 "the pager is notified" pager_received understudy.request.v1 "$pair"
   expect_not "an approval without the loss is accepted" understudy_ approve "$(asked)" --accept-unfenced "it burns"
   expect_not "one that names less than may be lost" understudy_ approve "$(asked)" --accept-unfenced "it burns" --accept-loss 100s
   approved --accept-loss 10m
@@ -544,7 +544,7 @@ scenario_stale() {
   expect "the journal has who accepted which loss" recorded '.record == "answered" and .answer.accept_loss_ms == 600000'
   loss_is_bounded
 }
-why_shows() { understudy_ why $pair | grep -Eq "$1"; } # PATTERN
+why_shows() { understudy_ why "$pair" | grep -Eq "$1"; } # PATTERN
 
 # A pair of three images is promoted together, and each has its own content.
 scenario_volumes() {
@@ -576,15 +576,15 @@ scenario_forced() {
   send_signal STOP a/kubelet; send_signal KILL a/nexus
   soon 60 "the verdict is ServiceDown" recorded "$(verdict_is ServiceDown)"
   never 25 "a request or a run while the API server answers" "$outage_records"
-  expect_not "a failover that is not forced is accepted" understudy_ failover $pair --reason "it is down"
-  expect "a forced one is" understudy_ failover $pair --force --reason "Nexus is lost"
+  expect_not "a failover that is not forced is accepted" understudy_ failover "$pair" --reason "it is down"
+  expect "a forced one is" understudy_ failover "$pair" --force --reason "Nexus is lost"
   soon 300 "the run is cancelled" has_stopped
   expect_not "it tried to promote" recorded '.record == "intent" and .step == "promote"'
   expect "the route still points to a" routes_to a
   announce "the kubelet works again"; send_signal CONT a/kubelet
   soon 200 "the volume at a is detached" is_detached a
   from_record=$(newest)
-  expect "the failover is forced again" understudy_ failover $pair --force --reason "Nexus is lost"
+  expect "the failover is forced again" understudy_ failover "$pair" --force --reason "Nexus is lost"
   moved_to_b
   expect_not "the fence is unconfirmed" report_shows 'fence +NOT CONFIRMED'
   expect "users download from b" comes_from b first/1
@@ -622,7 +622,7 @@ scenario_halfway() {
   journal_verifies
 }
 kill_the_promote() { # SECONDS after its start
-  soon 120 "the pager is notified" pager_received understudy.request.v1 $pair
+  soon 120 "the pager is notified" pager_received understudy.request.v1 "$pair"
   approved --accept-loss 10m
   wait_until 300 silent compgen -G "$LAB/us/state/runs/*/promote-*/running" || failed "no promote started"
   sleep "$1"

@@ -7,24 +7,24 @@ write_settings() {
   mkdir -p "$us/bundle"; install -d -m 700 "$secrets"
   ( umask 077
     echo -n admin123 >"$secrets/nexus"; cp "$LAB/named/tsig" "$secrets/tsig"
-    if [ $daemon_dir = us ]; then
+    if [ "$daemon_dir" = us ]; then
       head -c 32 /dev/urandom | base64 -w0 >"$secrets/witness"; head -c 32 /dev/urandom | base64 -w0 >"$secrets/hook"
       echo -n "whsec_$(head -c 32 /dev/urandom | base64 -w0)" >"$secrets/pager"
     else cp "$LAB"/us/secrets/{witness,hook,pager} "$secrets"; fi
-    at $far ceph -c "$LAB/ceph/$far/ceph.conf" auth get-or-create client.watch mon 'profile rbd-read-only' \
+    at "$far" ceph -c "$LAB/ceph/$far/ceph.conf" auth get-or-create client.watch mon 'profile rbd-read-only' \
       osd 'profile rbd-read-only pool=rbd' >"$secrets/watch.keyring"
-    at $far ceph -c "$LAB/ceph/$far/ceph.conf" auth get-or-create client.points mon 'profile rbd' \
+    at "$far" ceph -c "$LAB/ceph/$far/ceph.conf" auth get-or-create client.points mon 'profile rbd' \
       osd 'profile rbd pool=rbd' mgr 'profile rbd pool=rbd' >"$secrets/points.keyring"
-    at $near ceph -c "$LAB/ceph/$near/ceph.conf" auth get-or-create client.understudy osd 'profile rbd' mgr 'profile rbd' \
+    at "$near" ceph -c "$LAB/ceph/$near/ceph.conf" auth get-or-create client.understudy osd 'profile rbd' mgr 'profile rbd' \
       mon 'profile rbd, allow r, allow command "osd blocklist" with blocklistop=rm' >"$secrets/understudy.keyring" )
-  account $far "$root/deploy/kubernetes/primary-fence.yaml" "$namespace" understudy-fence >"$secrets/$far.kubeconfig"
-  account $near "$root/deploy/kubernetes/understudy.yaml" understudy understudy >"$secrets/$near.kubeconfig"
+  account "$far" "$root/deploy/kubernetes/primary-fence.yaml" "$namespace" understudy-fence >"$secrets/$far.kubeconfig"
+  account "$near" "$root/deploy/kubernetes/understudy.yaml" understudy understudy >"$secrets/$near.kubeconfig"
   chmod 600 "$secrets"/*
   kubectl_at a -n "$namespace" get secret nexus-root-password -o yaml >"$us/bundle/secret.yaml"
   kubectl_at a -n "$namespace" get pvc "$claim" -o yaml >"$us/bundle/pvc.yaml"
   kubectl_at a get pv "$(volume)" -o yaml >"$us/bundle/pv.yaml"
-  kubectl_at a -n "$namespace" get nexus $pair -o yaml >"$us/nexus.yaml"
-  settings rbd >"$us/understudy.yaml"; [ $daemon_dir != us ] || witness_settings >"$us/witness.yaml"
+  kubectl_at a -n "$namespace" get nexus "$pair" -o yaml >"$us/nexus.yaml"
+  settings rbd >"$us/understudy.yaml"; [ "$daemon_dir" != us ] || witness_settings >"$us/witness.yaml"
 }
 # The rights of a shipped manifest at a site, and the kubeconfig of its account.
 account() { # SITE MANIFEST NAMESPACE ACCOUNT
@@ -91,7 +91,7 @@ $(witness_of_a)
     takeover: $takeover
     clone: { $clone, every: 10s }
     fence: { workload: true, within: 6s, polite: 3s }
-    restore: { bundle: $LAB/$daemon_dir/bundle, pool_id: $(at $near ceph -c "$LAB/ceph/$near/ceph.conf" osd pool stats rbd -f json | jq '.[0].pool_id') }
+    restore: { bundle: $LAB/$daemon_dir/bundle, pool_id: $(at "$near" ceph -c "$LAB/ceph/$near/ceph.conf" osd pool stats rbd -f json | jq '.[0].pool_id') }
     deploy: { manifest: $LAB/$daemon_dir/nexus.yaml, plural: nexuses, ready_within: 6m, conditions: [Initialized, Deployed] }
     verify: { repositories: [releases, dr-canary], within: 1m }
     route:
@@ -103,7 +103,7 @@ YAML
 }
 # The witness watches only a.
 witness_of_a() {
-  [ $far = a ] || { echo '    witnesses: []'; return; }
+  [ "$far" = a ] || { echo '    witnesses: []'; return; }
   cat <<YAML
     witnesses:
       - name: third
