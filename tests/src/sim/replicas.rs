@@ -2,7 +2,7 @@
 //!
 //! The daemon of the case is the replica that leads or is about to. The other one, the [`Peer`], gets the same readings, and none of its
 //! commands is carried out: it has no permit. State is stored before each write and answer, and otherwise once a second, so a leader
-//! may lose its last records. Start reading at [`Sim::lose_leader`].
+//! may lose its last records. Start reading at `Sim::lose_leader`.
 
 use understudy_checker::Checker;
 use understudy_core::{
