@@ -1,6 +1,6 @@
 //! Runs the `rehearse` program: one test per scenario, each with the real daemon in its own process.
 //!
-//! `killed-everywhere` takes minutes, so it runs a tenth of its moments here, a different tenth each day. To run all:
+//! `killed-everywhere` takes minutes, so it runs a tenth of its moments here: the same in CI, and otherwise another each day. To run all:
 //! `cargo run --release --bin rehearse -- killed-everywhere`.
 
 use std::process::Command;

@@ -31,7 +31,7 @@ const LIMIT: Duration = Duration::from_secs(90);
 const ACTIVE_WITHIN: Duration = Duration::from_secs(75);
 /// The expected total time on an idle machine. Exceeding it is reported but does not fail the test.
 const ALL_WITHIN: Duration = Duration::from_secs(180);
-/// If this variable is N, only every Nth moment is tested, with a different offset each day. CI sets it.
+/// If this variable is N, only every Nth moment is tested. `tests/run rehearse` sets it.
 const ONE_IN: &str = "REHEARSE_ONE_IN";
 /// The time for the last records after B is active.
 const LAST_WORDS: Duration = Duration::from_secs(3);
@@ -81,7 +81,7 @@ impl Way {
 async fn everywhere(directory: PathBuf, console: Console, way: Way) -> anyhow::Result<Table> {
     let began = Instant::now();
     let Undisturbed { moments, wanted, table } = undisturbed(&directory.join("undisturbed"), way, console).await?;
-    let moments = todays(moments, std::env::var(ONE_IN).ok().and_then(|n| n.parse().ok()).unwrap_or(1));
+    let moments = sample(moments, std::env::var(ONE_IN).ok().and_then(|n| n.parse().ok()).unwrap_or(1));
     let mut account = Tried::of(way, moments.len(), console);
     console.say(&format!(
         "undisturbed: {} moments; the daemon is killed at each of them now, in a failover of its own, whose end and effects \
@@ -109,11 +109,13 @@ async fn everywhere(directory: PathBuf, console: Console, way: Way) -> anyhow::R
     Ok(table)
 }
 
-/// One moment in `one_in`, beginning with another each day.
-fn todays(moments: Vec<Moment>, one_in: usize) -> Vec<Moment> {
+/// One moment in `one_in`. CI always begins with the first, so that it fails only for what was changed. Other runs begin with another
+/// each day.
+fn sample(moments: Vec<Moment>, one_in: usize) -> Vec<Moment> {
     let one_in = one_in.max(1);
     let day = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs() / 86_400);
-    let first = usize::try_from(day).unwrap_or(0) % one_in;
+    let is_ci = std::env::var("CI").is_ok_and(|value| value == "true");
+    let first = if is_ci { 0 } else { usize::try_from(day).unwrap_or(0) % one_in };
     moments.into_iter().skip(first).step_by(one_in).collect()
 }
 
