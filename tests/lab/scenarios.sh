@@ -283,7 +283,7 @@ scenario_killed() {
   announce "a comes back"
   restart a >/dev/null
   soon 120 "an alert reports two writers" recorded '.record == "paged" and .kind == "old_primary_returned"'
-  never 10 "the daemon does anything about it by itself" '.record == "intent"'
+  never 10 "the daemon starts a run by itself" '.record == "intent"'
   expect "the route still points to b" routes_to b
   expect "users still download from b" comes_from b killed/2
 }
@@ -328,20 +328,23 @@ scenario_isolated() {
   repair_cable a
   two_sites
 }
-# a is reachable again. A local client has kept uploading to it: those uploads exist only at a.
+
+# a is reachable again, and a local client keeps uploading to it until it is fenced. What a has accepted meanwhile exists only there.
 two_sites() {
   local at
   soon 60 "an alert reports two writers" recorded '.record == "paged" and .kind == "old_primary_returned"'
   say "  the pager: $(tail -n "+$((from_page + 1))" "$LAB/run/users/pager.log" | grep -F old_primary_returned | tail -n 1 | cut -c1-600)"
-  never 10 "the daemon does anything about it by itself" '.record == "intent"'
+  soon 60 "a is fenced" recorded '.record == "refence_ended" and .outcome.confirmed != null'
+  never 10 "the daemon starts a run by itself" '.record == "intent"'
+  expect_not "a accepts an upload" at users curl -sS -f -m 20 -u admin:admin123 -T "$LAB/users/by-a" "http://a:$port/repository/releases/fenced"
   expect "the route still points to b" routes_to b
   awk -v outage="$outage_ms" '$2 > outage' "$LAB/users/by-a" >"$LAB/users/since"
   for at in a b; do
     at users "$here/numbers.py" read "http://$at:$port/repository/releases/by-a" "$LAB/users/since" >"$LAB/users/since-$at"
   done
-  expect "uploads $(head -n 1 "$LAB/users/since" | cut -d' ' -f1) to $(tail -n 1 "$LAB/users/since" | cut -d' ' -f1) were accepted by a since then; all are intact there" \
-    eval '[ -s "$LAB/users/since-a" ] && ! grep -qv " intact$" "$LAB/users/since-a"'
-  expect "and none of them is at b" eval '! grep -qv " missing$" "$LAB/users/since-b"'
+  say "  a has accepted $(wc -l <"$LAB/users/since") uploads since the outage"
+  expect_not "one of them is not intact at a" grep -v ' intact$' "$LAB/users/since-a"
+  expect_not "one of them is at b" grep -v ' missing$' "$LAB/users/since-b"
 }
 
 # Users reach Nexus through a load balancer, which is switched by its hook. The name does not change.
