@@ -319,7 +319,7 @@ scenario_isolated() {
   expect_not "users reach a" download isolated/1
   approved
   moved_to_b
-  expect "the fence is not confirmed, and the report says so" report_shows 'fence +NOT CONFIRMED'
+  expect "the fence is not confirmed, and the report says so" report_shows 'fencing +NOT CONFIRMED'
   expect "users download from b what they had uploaded to a" comes_from b isolated/1
   loss_is_bounded
   expect "the image at a is still primary" primary_at a
@@ -589,7 +589,7 @@ scenario_forced() {
   from_record=$(newest)
   expect "the failover is forced again" understudy_ failover "$pair" --force --reason "Nexus is lost"
   moved_to_b
-  expect_not "the fence is unconfirmed" report_shows 'fence +NOT CONFIRMED'
+  expect_not "the fence is unconfirmed" report_shows 'fencing +NOT CONFIRMED'
   expect "users download from b" comes_from b first/1
 }
 
