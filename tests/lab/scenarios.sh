@@ -327,6 +327,7 @@ scenario_isolated() {
   announce "the cables of a are repaired"
   repair_cable a
   two_sites
+  expect "a had accepted uploads while it was cut off" test -s "$LAB/users/since-a"
 }
 
 # a is reachable again, and a local client keeps uploading to it until it is fenced. What a has accepted meanwhile exists only there.
