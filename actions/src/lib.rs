@@ -33,7 +33,7 @@ pub use self::{
     manifests::{bundle, ceph_csi, custom_resource, manifest, references},
     rbd::{demote, images_in_use, recovery_point},
     steps::storage::promote_supervisor,
-    steps::{failback, route, standing_fence, storage},
+    steps::{failback, route, sites, standing_fence, storage},
 };
 
 #[cfg(test)]

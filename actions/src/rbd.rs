@@ -4,15 +4,18 @@
 //! [`promote_supervisor`](crate::promote_supervisor). Start reading at [`change`].
 
 pub(crate) mod blocklist;
+pub(crate) mod claims;
 pub(crate) mod copying;
 pub mod demote;
 pub(crate) mod images;
 pub mod images_in_use;
 pub(crate) mod interrupted;
+pub(crate) mod marks;
 pub(crate) mod promotable;
 pub(crate) mod quiesce_notes;
 pub mod recovery_point;
 pub(crate) mod snapshots;
+pub(crate) mod trash;
 pub(crate) mod verdict;
 
 use understudy_clients::process::{Call, CallError};

@@ -5,6 +5,7 @@ pub(crate) mod fence;
 pub(crate) mod on_clone;
 pub(crate) mod reprotect;
 pub mod route;
+pub mod sites;
 pub mod standing_fence;
 pub mod storage;
 pub(crate) mod switchover;
@@ -13,7 +14,7 @@ pub(crate) mod workload;
 use std::future::ready;
 
 use futures::future::BoxFuture;
-use understudy_core::{Step, StepResult};
+use understudy_core::{RunKind, Step, StepResult};
 
 use self::route::route_check;
 use self::workload::{bound, deploy, restore, verify};
@@ -54,6 +55,7 @@ fn dispatch(ctx: &Context) -> BoxFuture<'_, Result<StepDone, StepError>> {
         Step::Start => Box::pin(on_clone::start::run(ctx)),
         Step::Check => Box::pin(on_clone::check::run(ctx)),
         Step::Release => Box::pin(on_clone::release::run(ctx)),
+        Step::Discard if is_return => Box::pin(failback::discard::run(ctx)),
         Step::Discard => Box::pin(on_clone::discard::run(ctx)),
         Step::LastPoint => Box::pin(on_clone::last_point::run(ctx)),
         Step::Flatten => Box::pin(on_clone::flatten::run(ctx)),
@@ -77,12 +79,23 @@ fn dispatch(ctx: &Context) -> BoxFuture<'_, Result<StepDone, StepError>> {
         Step::Survey => Box::pin(reprotect::survey::run(ctx)),
         Step::Clear => Box::pin(reprotect::clear::run(ctx)),
         Step::Copy => Box::pin(reprotect::copy::run(ctx)),
-        Step::Unfence => Box::pin(fence::unfence::run(ctx)),
+        Step::Unfence => Box::pin(async {
+            // A fault at this site must not keep the active one read-only, so only what was read counts.
+            if let Ok(Some(clone)) = on_clone::serving::served(ctx).await {
+                return Err(on_clone::serving::has_served(ctx, &clone));
+            }
+            fence::unfence::run(ctx).await
+        }),
     }
 }
 
 /// Runs the steps that verify the destination site and route traffic to it.
 async fn verify_and_route(ctx: &Context) -> Result<StepDone, StepError> {
+    match (ctx.input.kind, ctx.input.step) {
+        (RunKind::Return, Step::Route(_)) => failback::hand_over::confirm(ctx).await?,
+        (_, Step::Route(_)) => crate::nexus::last_write::confirm_fenced(ctx).await?,
+        _ => {}
+    }
     let turned = if ctx.input.kind.is_return() { Some(ctx.turned()?) } else { None };
     let ctx = turned.as_ref().unwrap_or(ctx);
     match ctx.input.step {

@@ -66,7 +66,12 @@ case "$*" in
   "clone "*) set -- $*; at="$dir/$5"; from="$dir/${4%@*}"; name="${4#*@}"
     grep -q "\"$name\"" "$from/snaps" || { echo "rbd: failed to open snapshot: (2) No such file or directory" >&2; exit 2; }
     mkdir "$at"; cp "$dir/cloned.info" "$at/info"; echo "[]" > "$at/snaps";;
-  "image-meta get "*) [ -f "$dir/$3/$4" ] || exit 2;;
+  "image-meta get "*) cat "$dir/$3/$4" 2> /dev/null || exit 2;;
+  "image-meta set "*) echo "$5" > "$dir/$3/$4";;
+  "rename "*) mv "$dir/$2" "$dir/$3";;
+  "trash mv "*) exists; rm -r "$at"; status="expired at"; [ "$3" != --expires-at ] || status="protected until"
+    echo "{\"id\":\"1\",\"name\":\"${image##*/}\",\"status\":\"$status then\"}" >> "$dir/trash";;
+  "trash ls "*) echo "[$(paste -sd, "$dir/trash" 2> /dev/null)]";;
   "image-meta remove "*) rm "$dir/$3/$4";;
   "resize "*) exists;;
   "rm "*) exists; rm -r "$at";;
@@ -85,6 +90,7 @@ case "$*" in
       grep -vF "$4 " "$watchers" > "$watchers.new"; mv "$watchers.new" "$watchers"
     done;;
   "osd blocklist rm "*) grep -vxF "$4" "$dir/blocklist" > "$dir/blocklist.new"; mv "$dir/blocklist.new" "$dir/blocklist";;
+  "rbd task add trash remove "*) sed -i /expired/d "$dir/trash";;
   "osd pool ls detail") cat "$dir/pools";;
   "df") echo "{\"pools\":[{\"name\":\"rbd\",\"stats\":{\"max_avail\":$(cat "$dir/room")}}]}";;
   "osd blocklist ls"*) printf '\n['

@@ -7,6 +7,7 @@ mod arguments;
 mod capture;
 mod client;
 mod commands;
+mod declare;
 mod dry_run;
 mod effects;
 mod init;
@@ -155,6 +156,9 @@ fn dispatch(arguments: Arguments, watcher: Watcher) -> Outcome {
             let mut loaded = local_settings(global)?;
             preflight::follow_images(&mut loaded)?;
             talk(dry_run::of_return(&loaded, &planned.pair, json))
+        }
+        Command::Change(arguments::Change::Declare { pair, site, yes, reason }) => {
+            talk(declare::declare(&endpoint(global)?, declare::Wanted { pair, site, yes, reason }, json))
         }
         Command::Change(change) => talk(commands::send(&endpoint(global)?, change, json)),
         Command::History { pair } if global.server.is_some() => {

@@ -237,6 +237,22 @@ pub fn every_kind() -> Vec<Record> {
         Record::RunEnded { pair: pair(), run: run_id(), ending: Ending::Succeeded },
         Record::RoleChanged { pair: pair(), role: Role::Moving { run: run_id() }, epoch: 1 },
         Record::RouteFollowed { pair: pair(), role: Role::AtLocal, moved: true },
+        Record::VolumesRead {
+            pair: pair(),
+            volumes: understudy_core::Volumes {
+                local: understudy_core::VolumeState::Absent,
+                remote: understudy_core::VolumeState::Other { image: Some("rbd/new".into()) },
+            },
+        },
+        Record::RouteConfirmed { pair: pair() },
+        Record::Overruled { pair: pair(), run: run_id() },
+        Record::RouteNotSwitched { pair: pair(), run: run_id() },
+        Record::Declared {
+            pair: pair(),
+            role: Role::AtRemote,
+            consent: Consent { by: "uid 1000".into(), reason: "users are back".into() },
+            unused_clone: Some(run_id()),
+        },
         Record::LeaseTakenOver { pair: pair(), epoch: 3 },
         Record::Following { pair: pair(), leader: Some("first".into()) },
         Record::Copied {
@@ -336,6 +352,7 @@ pub fn view() -> View {
             life: Some(("peer".into(), 70_000)),
             points: vec![point()],
             mirror: Some(mirror_facts()),
+            reading: None,
             broken: vec![],
             copies_in_doubt: vec![],
             bound: LossBound::AtMost(60_000),
@@ -470,6 +487,7 @@ pub fn policy() -> Policy {
         verify_valid: 60 * second,
         lease_margin: 5 * second,
         standing_fence: false,
+        reads_sites: false,
         overlap: None,
         clone: None,
     };

@@ -239,6 +239,7 @@ fn plan(pair: &Pair) -> core::PlanPolicy {
         verify_valid: pair.verify.valid.0,
         lease_margin: lease_margin.0,
         standing_fence: pair.purpose().is_failover(),
+        reads_sites: rbd.is_some() && pair.restore.is_some() && pair.nexus.is_some(),
         overlap: (pair.purpose() != Purpose::Watch).then_some(OVERLAP),
         clone: (pair.takeover == Takeover::Clone).then(|| core::ClonePolicy {
             every: pair.clone.every.0,

@@ -41,8 +41,11 @@ impl Nonce {
     /// # Errors
     /// [`StepError::Permanent`] if the note cannot be parsed.
     pub(crate) fn noted(input: &StepInput) -> Result<Option<Self>, StepError> {
-        let Some(note) = input.notes.get(&format!("{}/{NOTE}", Step::Verify)) else { return Ok(None) };
-        serde_json::from_str(note).map(Some).map_err(|source| {
+        input.notes.get(&format!("{}/{NOTE}", Step::Verify)).map(|note| Self::of_note(note)).transpose()
+    }
+
+    pub(super) fn of_note(note: &str) -> Result<Self, StepError> {
+        serde_json::from_str(note).map_err(|source| {
             StepError::permanent("the journal's note of the nonce artifact cannot be read").because(source)
         })
     }

@@ -13,13 +13,13 @@ const WITHIN: Duration = Duration::from_secs(3);
 /// The note that this run has made a Nexus read-only.
 pub(crate) const FROZEN: &str = "frozen";
 
-/// Makes a Nexus read-only, and reads the state back.
-pub(crate) async fn freeze(ctx: &Context, api: &NexusApi) -> Result<(), StepError> {
+/// Makes a Nexus read-only, and reads the state back. Returns the reason that Nexus gives for it.
+pub(crate) async fn freeze(ctx: &Context, api: &NexusApi) -> Result<String, StepError> {
     let permit = ctx.gate.permit().await?;
     let told = api.freeze(permit.remaining()).await;
     told.map_err(|error| of_command("failed to make Nexus read-only", error))?;
     match state(api).await? {
-        ReadOnly::Frozen { .. } => Ok(()),
+        ReadOnly::Frozen { reason } => Ok(reason),
         ReadOnly::Absent => Err(StepError::permanent("this Nexus has no read-only mode")),
         ReadOnly::Off | ReadOnly::ByTask => {
             Err(StepError::transient("Nexus was set to read-only, but does not report it"))

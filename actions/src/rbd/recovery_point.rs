@@ -20,7 +20,7 @@ use crate::k8s::pod_template::PodTemplate;
 use crate::k8s::pods;
 use crate::manifests::bundle::Bundle;
 use crate::nexus::second_instance;
-use crate::rbd::{change_again, snapshots};
+use crate::rbd::{change_again, claims, snapshots};
 use crate::{Gatekeeper, ReadContext, StepError};
 use understudy_clients::clock::wall_ms;
 
@@ -53,6 +53,8 @@ pub async fn take(
 ) -> Result<Taken, StepError> {
     let (pair, site) = (&*ctx.pair, ctx.active_site());
     let (cli, image) = at_active_site(pair, site)?;
+    // While the API server is down, no claim can be changed.
+    claims::refuse_unprotected(site, &claims::at_active_site(ctx).await.unwrap_or_default())?;
     refuse_second_instance(ctx, gate).await?;
     let Inventory { points, copied } = Inventory::read(ctx).await?;
     let keep = usize::try_from(pair.clone.keep).unwrap_or(usize::MAX);

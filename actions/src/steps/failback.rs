@@ -8,6 +8,7 @@
 //! hand-over  Nexus on the clone takes no more writes; the last pass, and a recovery point
 //! home       Nexus starts at the old site, on its own claim
 //! replicate  that recovery point is complete at this site
+//! discard    the clone goes to the trash, if it has taken no writes since
 //! refence    and `unfence`: undo a cancelled run
 //! ```
 //!
@@ -16,6 +17,7 @@
 
 pub(crate) mod carry;
 pub(crate) mod copy_back;
+pub(crate) mod discard;
 pub(crate) mod hand_over;
 pub(crate) mod home;
 mod ledger;
@@ -26,5 +28,6 @@ pub(crate) mod replicate;
 mod sites;
 pub(crate) mod survey;
 pub(crate) mod unfence;
+mod users;
 
 pub use self::survey::preview;

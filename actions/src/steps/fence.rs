@@ -19,6 +19,7 @@ use understudy_config::Hook;
 use understudy_core::{FenceMethod, FenceOutcome, Finding};
 
 use self::parts::Part;
+use crate::nexus::{api_of, last_write};
 use crate::rbd::demote::demote_primary;
 use crate::rbd::verdict::Verdict;
 use crate::{Context, StepDone, StepError, TemplateVars, hook};
@@ -93,10 +94,18 @@ async fn carry_out(ctx: &Context, part: &Part<'_>, share: Duration) -> Result<Ve
         })),
         // After a restart of the daemon Nexus may not answer any more.
         Part::Lossless(_) if stop::was_begun(ctx) => stop::gracefully(ctx).await,
-        Part::Lossless(nexus) => match freeze::freeze(ctx, nexus).await? {
-            Some(verdict) => Ok(verdict),
-            None => stop::gracefully(ctx).await,
-        },
+        Part::Lossless(nexus) => {
+            let site = ctx.active_site();
+            match async { last_write::upload(ctx, &api_of(&nexus.primary, nexus).await?, site).await }.await {
+                Err(error @ (StepError::NoLease(_) | StepError::NotNoted(_))) => return Err(error),
+                Err(error) => return Ok(Verdict::Unconfirmed(error.with_causes())),
+                Ok(()) => {}
+            }
+            match freeze::freeze(ctx, nexus).await? {
+                Some(verdict) => Ok(verdict),
+                None => stop::gracefully(ctx).await,
+            }
+        }
         Part::Workload => workload::stop(ctx, Instant::now() + share).await,
         Part::WorkloadKeepingClaims => match timeout(workload::GIVE_UP, stop::refuse_owned_claims(ctx)).await {
             Ok(Ok(())) => workload::stop(ctx, Instant::now() + share).await,

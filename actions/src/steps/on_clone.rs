@@ -5,15 +5,15 @@
 //! start       starts Nexus isolated (isolation), read-only (init_pod) and unpublished (private)
 //! check       checks Nexus through a port forward (inside)
 //! release     makes Nexus writable, publishes it, and ends the isolation
-//! discard     deletes all of it
+//! discard     deletes all of it, if users never had it (serving)
 //! flatten     makes the clone independent of its parent image
 //! last-point  takes a recovery point with every upload, for a planned move
 //! hold        keeps a Nexus on a kept snapshot up for an operator
 //! carry       copies uploads that only the old site has to the site that serves users
 //! ```
 //!
-//! Every object is annotated with the run that created it, and the journal names the clone. Nothing else is ever
-//! deleted (X3). Start reading at [`CloneRef::of`].
+//! Every object is annotated with the run that created it, and nothing else is ever deleted (X3). The journal names the
+//! clone, but only the site shows whether it has served (X9). Start reading at [`CloneRef::of`].
 
 mod blobs;
 pub(crate) mod carry;
@@ -77,7 +77,7 @@ impl CloneRef {
     }
 
     /// What a step has found by the claim is newer than what the step `clone` has noted.
-    fn noted(ctx: &Context) -> Option<Self> {
+    pub(crate) fn noted(ctx: &Context) -> Option<Self> {
         [Step::Survey, Step::Flatten, Step::Clone].into_iter().find_map(|step| Self::noted_by(ctx, step))
     }
 

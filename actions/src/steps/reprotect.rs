@@ -16,18 +16,14 @@ pub(crate) mod clear;
 pub(crate) mod copy;
 pub(crate) mod survey;
 
-use kube::api::DynamicObject;
 use serde_json::json;
-use understudy_clients::rbd::{Cli, pool_of};
+use understudy_clients::rbd::Cli;
 use understudy_config::{Rbd, Storage};
 use understudy_core::{ImageName, Step};
 
-use crate::k8s::object::Object;
 use crate::manifests::bundle::{Bundle, Claim};
-use crate::manifests::ceph_csi::image_of;
+use crate::rbd::claims::{self, ExistingObject, find};
 use crate::{Context, StepError};
-
-const CLAIM: &str = "PersistentVolumeClaim";
 
 /// Notes of `survey`: the image that Nexus uses at the active site, and the one that it used here.
 const THERE: &str = "there";
@@ -71,24 +67,12 @@ fn only_claim(bundle: &Bundle) -> Result<&Claim, StepError> {
     }
 }
 
-/// An object that exists, as it was read.
-type ExistingObject = Option<(Object, DynamicObject)>;
-
-async fn find(at: Object) -> Result<ExistingObject, StepError> {
-    Ok(at.get().await?.map(|found| (at, found)))
-}
-
 /// The claim of Nexus at a site and its volume, as far as they exist.
 pub(crate) async fn claim_and_volume(
     client: &kube::Client,
     bundle: &Bundle,
 ) -> Result<(ExistingObject, ExistingObject), StepError> {
-    let claim = find(Object::core(client, &bundle.namespace, CLAIM, &only_claim(bundle)?.claim.name)).await?;
-    let volume = match claim.as_ref().and_then(|(_, claim)| claim.data["spec"]["volumeName"].as_str()) {
-        Some(name) => find(Object::volume(client, name)).await?,
-        None => None,
-    };
-    Ok((claim, volume))
+    claims::with_volume(client, &bundle.namespace, &only_claim(bundle)?.claim.name).await
 }
 
 /// The image of Nexus at a site, in the pool of `images`; `None` if it has no volume there.
@@ -98,9 +82,8 @@ pub(crate) async fn image_at(
     bundle: &Bundle,
 ) -> Result<Option<ImageName>, StepError> {
     let (_, Some((at, volume))) = claim_and_volume(client, bundle).await? else { return Ok(None) };
-    let name = image_of(&json!(volume)).ok_or_else(|| StepError::permanent(format!("{at} names no image of Ceph")))?;
-    let pool = images.first().map_or("rbd", pool_of);
-    Ok(Some(format!("{pool}/{name}").into()))
+    let image = claims::image_behind(&json!(volume), images);
+    image.map(Some).ok_or_else(|| StepError::permanent(format!("{at} names no image of Ceph")))
 }
 
 #[cfg(test)]

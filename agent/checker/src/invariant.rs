@@ -45,6 +45,8 @@ pub enum Invariant {
     X7,
     /// Data is removed only when it is safe elsewhere.
     X8,
+    /// The sites are the truth.
+    X9,
     /// Independence.
     L1,
     /// Progress.
@@ -55,7 +57,7 @@ pub enum Invariant {
 
 impl Invariant {
     /// Every invariant, in the order of `docs/safety.md`.
-    pub const ALL: [Invariant; 21] = [
+    pub const ALL: [Invariant; 22] = [
         Invariant::S1,
         Invariant::S2,
         Invariant::S3,
@@ -74,6 +76,7 @@ impl Invariant {
         Invariant::X5,
         Invariant::X7,
         Invariant::X8,
+        Invariant::X9,
         Invariant::L1,
         Invariant::L2,
         Invariant::L3,
@@ -115,6 +118,7 @@ impl Invariant {
             Invariant::X8 => {
                 "the recovery point that a takeover needs never expires, and a clone goes only when its data is at both sites"
             }
+            Invariant::X9 => "nothing is deleted, overwritten or fenced unless a fresh reading of the sites allows it",
             Invariant::L1 => "no required step waits for the site that is down",
             Invariant::L2 => "a run ends, or it is stuck and somebody is paged, in bounded time",
             Invariant::L3 => "a watchdog that cannot watch reports it",

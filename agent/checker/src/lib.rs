@@ -33,6 +33,7 @@ mod replica;
 mod run;
 mod run_events;
 mod run_start;
+mod sites;
 mod snapshot;
 mod step_start;
 mod steps;

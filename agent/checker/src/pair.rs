@@ -6,6 +6,7 @@ use crate::invariant::Invariant;
 use crate::observed::Observed;
 use crate::permission::{OpenRequest, Permission};
 use crate::run::TrackedRun;
+use crate::sites::lacks_clone;
 use crate::storage::Storage;
 use crate::tally::Breach;
 
@@ -16,6 +17,8 @@ pub struct Pair {
     pub seen_alive: bool,
     /// This site was the active one from the beginning.
     pub at_home: bool,
+    /// The last reading has found no clone at this site that may have served.
+    pub lacks_clone: bool,
     /// The run that was abandoned after its promote had begun.
     pub incomplete_run: Option<RunId>,
     pub observed: Observed,
@@ -48,6 +51,7 @@ impl Pair {
             epoch: durable.epoch,
             seen_alive: durable.seen_alive,
             at_home: durable.at_home,
+            lacks_clone: lacks_clone(&durable.volumes),
             incomplete_run: durable.incomplete_run.clone(),
             observed: Observed::default(),
             permission: Permission {

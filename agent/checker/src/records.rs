@@ -63,6 +63,10 @@ impl Pair {
                 self.at_home = *role == Role::AtLocal && !moved;
                 self.follow_route(context, role)
             }
+            Record::VolumesRead { .. }
+            | Record::Overruled { .. }
+            | Record::RouteNotSwitched { .. }
+            | Record::Declared { .. } => self.check_sites_event(context, record),
             Record::LeaseTakenOver { epoch, .. } => {
                 let ours = self.epoch;
                 context.rule(Invariant::S1, *epoch > ours, || {
@@ -115,6 +119,7 @@ impl Pair {
             | Record::Shadow { .. }
             | Record::SwitchoverPlanned { .. }
             | Record::Exported { .. }
+            | Record::RouteConfirmed { .. }
             | Record::Refused { .. }
             | Record::Alerted { .. }
             | Record::AlertResolved { .. }
@@ -143,6 +148,7 @@ impl Pair {
         let free = self.open_run().is_none() && !matches!(role, Role::Moving { .. });
         context.rule(Invariant::S12, free, || "the role follows the route in the middle of a run".into())?;
         (self.role, self.seen_alive, self.storage.last_point) = (role.clone(), false, None);
+        self.incomplete_run = None;
         self.next_record = Some(NextRecord::Role);
         Ok(())
     }

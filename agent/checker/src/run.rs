@@ -76,6 +76,8 @@ pub struct TrackedRun {
     /// The run was cancelled, and only undoes its changes.
     pub stopping: bool,
     pub ended: bool,
+    /// The sites or an operator contradict the run, so it may end at any point without undoing anything.
+    pub overruled: bool,
     pub fence: Option<FenceOutcome>,
     pub consent: Option<Consent>,
     /// The fence proof journaled since the last promotion.
@@ -126,6 +128,7 @@ impl TrackedRun {
             steps: run.steps.iter().map(|entry| (entry.step, Progress::of(entry, epoch, at))).collect(),
             stopping: matches!(run.phase, Phase::RollingBack { .. }),
             ended: run.has_ended(),
+            overruled: false,
             fence: run.fence.clone(),
             consent: run.unfenced.clone(),
             proof: None,

@@ -353,7 +353,7 @@ impl Pair {
                 })?;
             }
             Ending::Abandoned { by, .. } => {
-                let begun = run.is_moving() && !by.is_empty();
+                let begun = (run.is_moving() || run.overruled) && !by.is_empty();
                 context
                     .rule(Invariant::S7, begun, || format!("run {id} was abandoned before its promote had begun"))?;
                 let moving = run.under_way().any(|(step, _)| rule(step).once);
@@ -394,7 +394,7 @@ impl Pair {
                 self.incomplete_run = Some(id.clone());
                 self.storage.copies.retain(|image| !run.has_promoted(image));
                 self.storage.promoted.extend(run.promoted());
-                self.next_record = Some(NextRecord::Page(PageKind::Stuck, Invariant::L2));
+                self.next_record = (!run.overruled).then_some(NextRecord::Page(PageKind::Stuck, Invariant::L2));
             }
         }
         Ok(())

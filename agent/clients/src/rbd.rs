@@ -6,6 +6,7 @@
 //! by [`answer`] or supervises. Start reading at [`Cli`].
 
 pub mod blocks;
+pub mod trash;
 
 use std::time::Duration;
 
@@ -249,12 +250,18 @@ impl<'a> Cli<'a> {
         self.rbd_call(&["resize", "--no-progress", "--size", &format!("{bytes}B"), image.as_str()])
     }
 
-    /// Whether an image has `key` in its metadata.
-    pub async fn has_metadata(&self, image: &ImageName, key: &str) -> Result<bool, RbdError> {
+    /// The value of `key` in the metadata of an image. `None` if it has no such key, or there is no such image.
+    pub async fn metadata(&self, image: &ImageName, key: &str) -> Result<Option<String>, RbdError> {
         match answer(self.rbd_call(&["image-meta", "get", image.as_str(), key])).await {
-            Err(error) if error.code() == Some(ENOENT) => Ok(false),
-            found => found.map(|_| true),
+            Err(error) if error.code() == Some(ENOENT) => Ok(None),
+            found => Ok(Some(String::from_utf8_lossy(&found?.stdout).trim().to_owned())),
         }
+    }
+
+    /// Sets a key in the metadata of an image. Safe to repeat.
+    #[must_use]
+    pub fn set_metadata(&self, image: &ImageName, key: &str, value: &str) -> Call {
+        self.rbd_call(&["image-meta", "set", image.as_str(), key, value])
     }
 
     /// Removes a key from the metadata of an image.

@@ -21,7 +21,7 @@ pub struct Unreadable {
     pub why: String,
 }
 
-fn parse<T: DeserializeOwned>(what: &'static str, json: &[u8]) -> Result<T, Unreadable> {
+pub(crate) fn parse<T: DeserializeOwned>(what: &'static str, json: &[u8]) -> Result<T, Unreadable> {
     let unreadable = |why: String| Unreadable { what, why: brief(&why) };
     // For unused keys serde_json skips the bytes without checking them.
     let json = std::str::from_utf8(json).map_err(|error| unreadable(error.to_string()))?;

@@ -50,7 +50,8 @@ pub(crate) struct Pair<'a> {
 impl Pair<'_> {
     pub fn take(&mut self, event: Event) {
         let context = &mut self.context;
-        if let Event::RouteRead { ttl_s: ttl_s @ Some(_), .. } = event {
+        if let Event::RouteRead { ttl_s: ttl_s @ Some(_), .. } | Event::SitesRead { ttl_s: ttl_s @ Some(_), .. } = event
+        {
             context.watch.route_ttl_s = ttl_s;
         }
         match event {
@@ -81,6 +82,7 @@ impl Pair<'_> {
                 context.read_witness(usize::from(witness), started_ms, report, speaker);
             }
             Event::Readiness { missing, .. } => context.watch.missing = Some(missing),
+            Event::SitesRead { started_ms, sites, .. } => context.read_sites(self.run, started_ms, &sites),
             Event::RouteRead { leads, .. } => match context.role_by_route(leads) {
                 // Remove the preparation first.
                 Some(_) if context.durable.open_run().is_some() => self.run.stop(context, "the service was moved"),

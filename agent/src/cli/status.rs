@@ -52,7 +52,7 @@ pub async fn watch(daemon: &Endpoint, options: &Options) -> Outcome {
     }
 }
 
-async fn fetch(daemon: &Endpoint, pair: Option<&str>) -> Result<Status, Failure> {
+pub(super) async fn fetch(daemon: &Endpoint, pair: Option<&str>) -> Result<Status, Failure> {
     let mut status = client::status(daemon).await?;
     let Some(wanted) = pair else { return Ok(status) };
     let pairs = &mut status.view.pairs;

@@ -1,5 +1,7 @@
 //! `status` and `why` as text.
 
+mod reading;
+
 use std::collections::BTreeMap;
 
 use understudy_core::{
@@ -12,6 +14,7 @@ use understudy_words::records::ending_words;
 use understudy_words::sites::{role, short};
 use understudy_words::text::{Page, bar, between, copy_words, data_words, date_time, duration, ended_at};
 
+pub use self::reading::reading_facts;
 use crate::http::bodies::Status;
 use crate::i18n::Language::English;
 use crate::i18n::is_idle;
@@ -162,6 +165,7 @@ fn facts(pair: &PairView, now: Now, exports: Option<&String>, verbose: bool) -> 
         }
     }
     if verbose {
+        reading_facts(pair).into_iter().for_each(|(name, value)| fact(&name, value));
         pair.points.iter().for_each(|point| fact("data here", data_words(point)));
         let images = pair.mirror.iter().flat_map(|mirror| &mirror.images);
         images.for_each(|image| fact("mirror", image_words(image)));

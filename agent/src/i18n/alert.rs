@@ -1,6 +1,6 @@
 //! The cause of an alert in a reader's language, for the web UI and for chat messages.
 
-use understudy_core::{Alert, AlertKind, INTERMITTENT, ProbeFault, Reason};
+use understudy_core::{AT_STANDBY, Alert, AlertKind, INTERMITTENT, ProbeFault, Reason, WRONG_VOLUME};
 use understudy_words::catalogue::in_chinese;
 
 use super::language::Language;
@@ -36,6 +36,7 @@ fn headline(alert: &Alert) -> String {
         (AlertKind::Outage, _) => format!("{site} 的服务不可用"),
         (AlertKind::Approval, _) => "有一项故障切换等待审批".into(),
         (AlertKind::Stuck, _) => "运行无法继续，需要人工处理".into(),
+        (AlertKind::OldPrimaryReturned, AT_STANDBY) => format!("备用站点 {site} 也在接受写入"),
         (AlertKind::OldPrimaryReturned, _) if alert.command.contains(" return ") => {
             format!("{site} 已恢复服务，但流量仍未切回")
         }
@@ -44,6 +45,7 @@ fn headline(alert: &Alert) -> String {
         (AlertKind::Halted, _) => "understudy 无法写入日志，已停止运行".into(),
         (AlertKind::Blind, _) => format!("无法通过探测判断 {site} 是否正常"),
         (AlertKind::NotReady, "service") => format!("备用站点 {site} 无法提供服务"),
+        (AlertKind::NotReady, WRONG_VOLUME) => format!("被镜像的卷不包含 {site} 的 Nexus 的数据"),
         (AlertKind::NotReady, "drill") => "演练失败，接管很可能在同一步骤失败".into(),
         (AlertKind::NotReady, _) => "现在进行故障切换将会失败".into(),
         (AlertKind::StaleCopy, "points") => "恢复点未能按配置生成".into(),

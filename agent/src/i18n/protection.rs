@@ -19,6 +19,9 @@ messages! {
 
     is_protected(from, to): "If {from} is lost, {to} can take over within the targets.", "如果 {from} 发生故障，{to} 可以在目标范围内接管。";
     old_site_writable(old, new): "{old} serves again and may take writes, as {new} does. Unless it is fenced within moments, keep users away from it and stop its Nexus.", "{old} 又开始提供服务，可能与 {new} 同时接受写入。如果未能很快被重新隔离，请阻止用户访问它，并停止其 Nexus。";
+    standby_writable(standby, active): "{standby} should stand by, and takes writes as {active} does. Make its Nexus read-only, or stop it.", "{standby} 应处于备用状态，却与 {active} 同时接受写入。请将其 Nexus 设为只读或停止。";
+    wrong_volume(active): "There is no standby: the mirrored image does not hold the data of Nexus at {active}.", "没有备用站点：被镜像的卷不包含 {active} 的 Nexus 的数据。";
+    stray_clone(standby): "No failover can start: an earlier clone is in the way at {standby}. Declare which site is active.", "无法启动故障切换：{standby} 上留有先前的克隆卷。请声明哪个站点是活动站点。";
     users_not_served(site): "Users are not served at {site}.", "{site} 无法为用户提供服务。";
     approval_pending: "An approval request waits for an answer.", "有一项审批请求等待答复。";
     step_is_stuck(run, step): "{run}: the step “{step}” is stuck. An operator must act.", "{run}：步骤“{step}”卡住，需要人工处理。";
@@ -121,6 +124,11 @@ impl Language {
         let active = pair.role.active_site();
         match concern {
             Concern::OldSiteWritable => self.old_site_writable(remote, local),
+            Concern::StandbyWritable => {
+                self.standby_writable(site_name(pair, active.other(), self), site_name(pair, active, self))
+            }
+            Concern::WrongVolume => self.wrong_volume(remote),
+            Concern::StrayClone { .. } => self.stray_clone(local),
             Concern::Outage | Concern::ProbesNotUp => self.service_state(pair, *concern == Concern::Outage),
             Concern::ApprovalPending { .. } => self.approval_pending().into(),
             Concern::StepStuck { kind, step, .. } => {
@@ -162,7 +170,8 @@ impl Language {
         let active = pair.role.active_site();
         let alerted = pair.alerts.iter().find(|alert| alert.kind == AlertKind::Outage && !alert.site.is_empty());
         let is_named = |name: &&String| alerted.is_some_and(|alert| alert.site == **name);
-        let site = pair.sites.local.as_ref().filter(is_named).map_or(site_name(pair, active, self), String::as_str);
+        let named = pair.sites.local.iter().chain(&pair.sites.remote).find(is_named);
+        let site = named.map_or(site_name(pair, active, self), String::as_str);
         let sentence = match (pair.purpose, pair.verdict, is_down) {
             (Purpose::Watch, _, true) => self.says_site(&pair.name),
             (Purpose::Watch, _, false) => self.says_suspect(&pair.name),

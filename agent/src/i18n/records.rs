@@ -73,6 +73,17 @@ pub fn chinese_sentence<'a>(record: &'a Record, sites: &SiteNames) -> Option<(St
             Role::AtLocal => format!("{to} 是活动站点，纪元 {epoch}"),
         },
         Record::RouteFollowed { .. } => "路由已指向另一站点，角色随之改变".into(),
+        Record::VolumesRead { volumes, .. } => match (volumes.local.served_clone(), volumes.remote.is_unprotected()) {
+            (Some(clone), _) => format!("{to} 的 PVC 指向已提供过服务的克隆卷 {}", clone.image),
+            (None, true) => format!("被镜像的卷不包含 {from} 的 Nexus 的数据"),
+            (None, false) => return None,
+        },
+        Record::RouteConfirmed { .. } => "路由已指向活动站点".into(),
+        Record::Overruled { run, .. } => format!("运行 {run} 结束，其更改不会被撤销"),
+        Record::RouteNotSwitched { run, .. } => format!("运行 {run} 未切换路由，可以撤销"),
+        Record::Declared { role, consent, .. } => {
+            format!("{} 声明 {} 为活动站点：{}", who(&consent.by), sites.argument(role.active_site()), consent.reason)
+        }
         Record::Following { leader: Some(leader), .. } => format!("副本 {leader} 成为领导者"),
         Record::Following { leader: None, .. } | Record::Adopted { .. } => return None,
         Record::Copied { shared, .. } => return chinese_sentence(&shared.record, sites),

@@ -153,7 +153,8 @@ impl Monitor {
             let look = readiness::watch(id, of_pair.clone(), self.of_settings());
             let first = READINESS_APART * (id.0 - id.0 % READINESS_TOGETHER);
             self.after(first, "readiness", look);
-            self.after(first, "route", readiness::route::watch(id, of_pair.clone(), self.of_settings()));
+            let reading = readiness::sites::watch(id, &now.policy.pairs[n], of_pair.clone(), self.of_settings());
+            self.after(first, "sites", reading);
             self.after(
                 first + FIRST_TRIAL,
                 "preflight",

@@ -3,7 +3,7 @@
 pub mod exports;
 pub mod files;
 mod programs;
-pub mod route;
+pub mod sites;
 pub mod trials;
 
 use std::time::Duration;

@@ -88,6 +88,19 @@ pub fn sentence(record: &Record, sites: &SiteNames) -> Option<String> {
         },
         Record::RoleChanged { role: to, epoch, .. } => format!("{}, epoch {epoch}", role(sites, to)),
         Record::RouteFollowed { .. } => "the route points to the other site, and the role follows".into(),
+        Record::VolumesRead { volumes, .. } => match (volumes.local.served_clone(), volumes.remote.is_unprotected()) {
+            (Some(clone), _) => {
+                format!("the claim at {} leads to the clone {}, which has served", to(sites), clone.image)
+            }
+            (None, true) => format!("the mirrored image does not hold the data of Nexus at {from}"),
+            (None, false) => return None,
+        },
+        Record::RouteConfirmed { .. } => "the route points to the active site".into(),
+        Record::Overruled { run, .. } => format!("run {run} ends, and nothing of it is undone"),
+        Record::RouteNotSwitched { run, .. } => format!("run {run} has not switched the route, and can be undone"),
+        Record::Declared { role, consent, .. } => {
+            format!("{} declared {} active: {}", consent.by, sites.argument(role.active_site()), consent.reason)
+        }
         Record::Following { leader: Some(leader), .. } => format!("replica {leader} leads"),
         Record::Following { leader: None, .. } | Record::Adopted { .. } => return None,
         Record::Copied { shared, .. } => format!("{}: {}", shared.replica, sentence(&shared.record, sites)?),

@@ -343,6 +343,7 @@ fn policy(rng: &mut Rng, environment: &Environment) -> Policy {
                 verify_valid: secs(20),
                 lease_margin: secs(if environment.lease > 15_000 { 6 } else { 4 }),
                 standing_fence: true,
+                reads_sites: true,
                 overlap: Some(secs(1)),
                 clone: None,
             },

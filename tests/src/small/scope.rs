@@ -157,6 +157,7 @@ fn pair(name: &str, mode: Mode, mirrored: bool, kubernetes: bool) -> PairPolicy 
             verify_valid: secs(2),
             lease_margin: secs(1),
             standing_fence: false,
+            reads_sites: false,
             overlap: None,
             ..of_tests.plan
         },

@@ -5,10 +5,12 @@
 //! reading at [`run`].
 
 use jiff::Timestamp;
-use understudy_core::WAITS;
+use understudy_core::{Step, WAITS};
 
 use super::sites::ReturnSites;
-use crate::nexus::read_only;
+use super::users;
+use crate::nexus::api_of;
+use crate::nexus::read_only::{self, FROZEN};
 use crate::rbd::snapshots;
 use crate::steps::fence::stop;
 use crate::steps::on_clone::carry::{copy_new_files, until_it_answers};
@@ -20,6 +22,7 @@ use crate::{Context, StepDone, StepError};
 /// # Errors
 /// [`StepError::Transient`] if a site stops answering.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
+    users::confirm_on_clone(ctx).await?;
     let (sites, from) = (ReturnSites::of(ctx).await?, ctx.turned()?);
     let there = sites.there.name();
     let names = snapshots::names(&sites.there.cli(), &sites.image).await?;
@@ -48,6 +51,11 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     // Later uploads would be missing from the list.
     if let Err(error @ StepError::NoLease(_)) = read_only::freeze(ctx, &api).await {
         return Err(error);
+    }
+    // An abandoned return has left the clone read-only.
+    if ctx.noted_by(Step::HandOver, FROZEN).is_some() {
+        let nexus = ctx.nexus()?;
+        read_only::release(ctx, &api_of(&nexus.standby, nexus).await?).await?;
     }
     copy_new_files(&from, parted).await
 }

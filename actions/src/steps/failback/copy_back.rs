@@ -8,6 +8,7 @@ use understudy_core::Failure;
 
 use super::pass::Passes;
 use super::sites::{ReturnSites, size};
+use super::users;
 use crate::rbd::{change_again, snapshots};
 use crate::{Context, StepDone, StepError};
 
@@ -31,6 +32,7 @@ const PAUSE: Duration = Duration::from_secs(5);
 /// # Errors
 /// [`StepError`] if the old site stays unreachable, or its image differs from what was written.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
+    users::confirm_on_clone(ctx).await?;
     let (sites, mut passes, mut failing_since) = (ReturnSites::of(ctx).await?, Passes::noted(ctx), None);
     loop {
         // The snapshot of a pass that is resumed may be old.

@@ -15,6 +15,7 @@ use understudy_clients::rbd_diff::{Diff, total, union};
 use understudy_core::Step;
 
 use super::ledger::{Comparison, Entry, Ledger};
+use super::preserve;
 use super::sites::{ReturnSites, size};
 use crate::context::under_lease;
 use crate::rbd::{change_again, snapshots};
@@ -57,6 +58,11 @@ impl Passes {
         note.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default()
     }
 
+    /// The snapshot of the last pass of `hand-over`.
+    pub fn handed_over(ctx: &Context) -> Option<String> {
+        serde_json::from_str::<Self>(ctx.noted_by(Step::HandOver, NOTE)?).ok()?.equal
+    }
+
     /// Completes the open pass, or makes a new one. Returns how many bytes it has written.
     ///
     /// # Errors
@@ -71,6 +77,7 @@ impl Passes {
     async fn complete(&mut self, ctx: &Context, sites: &ReturnSites) -> Result<u64, StepError> {
         let (local, remote, gate) = (sites.here.cli(), sites.there.cli(), &*ctx.gate);
         sites.confirm_stopped().await?;
+        preserve::confirm_marked(ctx, sites).await?;
         let pass = self.begin(ctx).await?;
         let path = ctx.folder_of(ctx.input.run.as_str()).join(format!("{}.blocks", pass.name));
         let mut ledger = Ledger::open(&path).map_err(unwritable(&path))?;

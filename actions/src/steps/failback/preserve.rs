@@ -2,24 +2,35 @@
 //! snapshot (X8).
 
 use understudy_clients::clock::wall_ms;
-use understudy_core::KeptSnapshot;
+use understudy_core::{ImageMark, KeptSnapshot, Step};
 
 use super::sites::ReturnSites;
-use crate::rbd::snapshots;
+use super::users;
+use crate::rbd::{marks, snapshots};
 use crate::steps::switchover::service;
 use crate::{Context, StepDone, StepError};
 
 /// The note with the name of the snapshot.
 const KEPT: &str = "kept";
 
+/// The note that the image has the mark [`ImageMark::Overwriting`].
+const MARKED: &str = "marked";
+
+/// The note that `hand-over` removes the mark.
+const UNMARKED: &str = "unmarked";
+
 /// Runs the step.
 ///
 /// # Errors
 /// [`StepError`] if Nexus does not stop, or the snapshot cannot be taken.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
+    users::confirm_on_clone(ctx).await?;
     let sites = ReturnSites::of(ctx).await?;
     service::stop(&sites.there).await?;
-    let kept = match ctx.noted(KEPT) {
+    let remote = sites.there.cli();
+    // Without the mark, Nexus may have run on the image since an earlier attempt.
+    let is_marked = marks::read(&remote, &sites.image).await? == Some(ImageMark::Overwriting);
+    let kept = match ctx.noted(KEPT).filter(|_| is_marked) {
         Some(name) => name.to_owned(),
         None => {
             let written = sites.difference(None, None).await?.written_there;
@@ -28,9 +39,34 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
             kept.to_string()
         }
     };
-    snapshots::ensure(&sites.there.cli(), &sites.image, &kept, &*ctx.gate).await?;
+    ctx.gate.note(MARKED, "true".into()).await?;
+    marks::set(&remote, &sites.image, ImageMark::Overwriting, &*ctx.gate).await?;
+    snapshots::ensure(&remote, &sites.image, &kept, &*ctx.gate).await?;
     let (image, there, pair) = (&sites.image, sites.there.name(), &ctx.pair.name);
     Ok(StepDone::with_detail(format!(
         "{image}@{kept} keeps all that {there} had; after the return, `understudy inspect {pair} {kept}` opens it"
     )))
+}
+
+/// Refuses to write to an image that has lost its mark: Nexus may have run on it since the snapshot was kept (X9).
+pub(super) async fn confirm_marked(ctx: &Context, sites: &ReturnSites) -> Result<(), StepError> {
+    let remote = sites.there.cli();
+    if marks::read(&remote, &sites.image).await? == Some(ImageMark::Overwriting) {
+        return Ok(());
+    }
+    // Earlier releases set no mark.
+    if ctx.noted_by(Step::Preserve, MARKED).is_none() || ctx.noted(UNMARKED).is_some() {
+        return marks::set(&remote, &sites.image, ImageMark::Overwriting, &*ctx.gate).await;
+    }
+    Err(StepError::permanent(format!(
+        "{} at {} has lost its mark, so it may hold uploads that no snapshot keeps: abandon this run, and start another return",
+        sites.image,
+        sites.there.name()
+    )))
+}
+
+/// Removes the mark from an image that equals the clone.
+pub(super) async fn clear_mark(ctx: &Context, sites: &ReturnSites) -> Result<(), StepError> {
+    ctx.gate.note(UNMARKED, "true".into()).await?;
+    marks::clear(&sites.there.cli(), &sites.image, &*ctx.gate).await
 }

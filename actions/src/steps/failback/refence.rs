@@ -6,6 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use understudy_core::Step;
 
+use super::users;
 use crate::rbd::verdict::Verdict;
 use crate::steps::fence::freeze::freeze;
 use crate::steps::fence::workload;
@@ -23,6 +24,11 @@ const STOP_WITHIN: Duration = Duration::from_secs(10);
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     if !CloneRef::is_noted_by(ctx, Step::Survey) {
         return Ok(StepDone::with_detail("nothing was changed"));
+    }
+    if users::confirm_on_clone(ctx).await.is_err() {
+        let warning = format!("{} is not fenced: nothing shows that users work on the clone", ctx.active_site());
+        ctx.gate.note("warning", warning.clone()).await?;
+        return Ok(StepDone::with_detail(warning));
     }
     if let Some(Verdict::Confirmed(how)) = freeze(ctx, ctx.nexus()?).await? {
         return Ok(StepDone::with_detail(how));

@@ -8,8 +8,10 @@ use understudy_core::Step;
 use super::hand_over::POINT;
 use super::sites::ReturnSites;
 use crate::rbd::{change_again, snapshots};
-use crate::steps::on_clone::discard::REPLICATED;
 use crate::{Context, StepDone, StepError};
+
+/// The note that all data of the clone is at both sites.
+pub(super) const REPLICATED: &str = "complete";
 
 /// Uploads are refused meanwhile, so a mirror that stalls for this long cancels the return.
 const STALL_LIMIT: Duration = Duration::from_secs(120);

@@ -11,13 +11,16 @@ use understudy_clients::rbd_diff::{Diff, total};
 use understudy_core::{ImageName, WAITS};
 
 use super::sites::{Difference, ReturnSites, size};
+use super::users;
 use crate::k8s::pods;
 use crate::nexus::api_of;
 use crate::nexus::read_only;
+use crate::rbd::claims::images_of;
 use crate::steps::fence::stop::refuse_owned_claims;
 use crate::steps::fence::workload::copy_path;
 use crate::steps::on_clone::serving;
 use crate::steps::reprotect::image_at;
+use crate::steps::route::current;
 use crate::steps::switchover::service;
 use crate::steps::switchover::side::Side;
 use crate::{Context, ReadContext, StepDone, StepError};
@@ -40,6 +43,7 @@ struct Survey {
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     ctx.gate.note(WAITS, SCAN_WITHIN.as_secs().to_string()).await?;
     ctx.turned()?;
+    users::refuse_unless_here(ctx, users::routed(ctx).await)?;
     let clone = serving::find(ctx).await?;
     let sites = ReturnSites::with(ctx, &clone).await?;
     ctx.gate.progress("reading what has changed at both sites".into());
@@ -63,9 +67,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 /// Why a return is not possible.
 pub async fn preview(ctx: ReadContext) -> Result<Vec<String>, StepError> {
     ctx.pair.turned().map_err(StepError::permanent)?;
-    let images: Vec<ImageName> =
-        ctx.pair.storage.rbd().iter().flat_map(|rbd| &rbd.images).map(|image| image.as_str().into()).collect();
-    let clone = serving::by_claim(&ctx, &images).await?;
+    users::refuse_unless_here(&ctx, current::now(&ctx).await.routed)?;
+    let images = images_of(&ctx);
+    let clone = serving::by_claim(&ctx).await?;
     serving::confirm_writable(&ctx).await?;
     let sites = ReturnSites::new(Side::local_and_remote(ctx.clone(), ctx.swapped())?, &clone, &images, None).await?;
     let Survey { difference, room, interruption } = survey(&ctx, &sites).await?;

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use understudy_core::{Step, StepInput};
+use understudy_core::{Routed, Step, StepInput};
 
 use super::hand_over::STOPPED;
+use super::users;
 use crate::nexus::api_of;
 use crate::nexus::read_only::{self, FROZEN};
 use crate::steps::on_clone::CloneRef;
@@ -16,6 +17,10 @@ use crate::{Context, StepDone, StepError};
 /// [`StepError::Transient`] while Nexus on the clone does not answer.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let (here, nexus) = (ctx.standby_site(), ctx.nexus()?);
+    if users::routed(ctx).await == Routed::There {
+        let there = ctx.active_site();
+        return Ok(StepDone::with_detail(format!("the route points to {there}, so Nexus at {here} is left as it is")));
+    }
     if ctx.noted_by(Step::HandOver, STOPPED).is_some() {
         // The resource must keep the mark of the run that made the clone, or no later `discard` would remove it.
         let input = StepInput { run: CloneRef::of(ctx)?.run.as_str().into(), ..(*ctx.input).clone() };

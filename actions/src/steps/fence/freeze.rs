@@ -29,7 +29,7 @@ pub(crate) async fn freeze(ctx: &Context, nexus: &Nexus) -> Result<Option<Verdic
     }
     ctx.gate.note(FROZEN, format!("Nexus at {site}")).await?;
     match read_only::freeze(ctx, &api).await {
-        Ok(()) => confirmed(),
+        Ok(_reason) => confirmed(),
         Err(error @ StepError::NoLease(_)) => Err(error),
         Err(error) => unconfirmed(&error.with_causes()),
     }

@@ -9,6 +9,7 @@ use understudy_clients::nexus::{NexusApi, ReadOnly};
 
 use super::CloneRef;
 use super::inside::PortForward;
+use crate::nexus::last_write;
 use crate::nexus::second_instance::{self, Layout, Suitability, shared};
 use crate::steps::workload::verify;
 use crate::{Context, StepDone, StepError};
@@ -27,7 +28,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         of_nexus(ctx, &inside.api, pod.as_ref(), deadline).await
     };
     let late = |_| StepError::transient(format!("the clone was not checked within {within:?}"));
-    timeout_at(deadline, observe).await.map_err(late)?.map(StepDone::with_detail)
+    let said = timeout_at(deadline, observe).await.map_err(late)??;
+    last_write::confirm_fenced(ctx).await?;
+    Ok(StepDone::with_detail(said))
 }
 
 /// The checks of the Nexus behind `api`.

@@ -9,17 +9,17 @@ use serde_json::json;
 use tokio::time::Instant;
 use understudy_clients::rbd::Cli;
 use understudy_clients::rbd_output::{Snapshot, complete, recovery_points};
-use understudy_core::{Finding, ImageName, ImagePoint, OLDER_THAN, RecoveryPoint, SNAPSHOT};
+use understudy_core::{Finding, ImageMark, ImageName, ImagePoint, OLDER_THAN, RecoveryPoint, SNAPSHOT};
 
 use super::provision::{self, Provisioned, exists_already};
-use super::{CloneRef, IMAGE, NAME, POINT, RUN, VOLUME, cli, discard, objects};
+use super::{CloneRef, IMAGE, NAME, POINT, RUN, VOLUME, cli, discard, isolation, objects, serving};
 use crate::context::poller::Poller;
 use crate::k8s::events;
-use crate::k8s::object::Object;
+use crate::k8s::object::{Object, run_of};
 use crate::manifests::bundle::{Bundle, Claim};
 use crate::manifests::ceph_csi::is_encrypted;
 use crate::rbd::images::exists;
-use crate::rbd::{change, change_again, snapshots};
+use crate::rbd::{change, change_again, marks, snapshots};
 use crate::steps::workload::{bound, restore};
 use crate::{Context, ReadContext, StepDone, StepError};
 
@@ -49,16 +49,19 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     };
     let exported = ctx.bundle()?;
     let claim = cloneable(&exported)?;
+    refuse_foreign_claim(ctx, &exported, claim).await?;
     let mut clone = match CloneRef::noted(ctx) {
-        Some(clone) => clone,
+        Some(clone) => serving::refuse_served(ctx).await.map(|()| clone)?,
         None => {
             // Nothing is created without a recovery point.
             arrived(ctx, &cli, source).await?;
             chosen(ctx, &cli, source).await?;
-            begin(ctx, &cli, &exported, claim, source).await?
+            begin(ctx, &cli, source).await?
         }
     };
     restore::put(ctx, &exported.without_claims()).await?;
+    // Before there is a claim: a clone without this policy counts as one that has served.
+    isolation::apply(ctx, &clone, &exported).await?;
     if clone.image.is_none() {
         choose_volume(ctx, &cli, &mut clone, &exported, claim, source).await?;
     }
@@ -99,21 +102,18 @@ pub(crate) fn cloneable(bundle: &Bundle) -> Result<&Claim, StepError> {
     Ok(claim)
 }
 
+/// Another Nexus may serve from a claim that this run has not made, and must not be isolated.
+async fn refuse_foreign_claim(ctx: &Context, bundle: &Bundle, Claim { claim, .. }: &Claim) -> Result<(), StepError> {
+    let at = Object::core(ctx.standby()?, &bundle.namespace, &claim.kind, &claim.name);
+    let is_ours = |found| CloneRef::noted(ctx).is_some_and(|clone| run_of(found) == Some(&clone.run));
+    if at.get().await?.as_ref().is_none_or(is_ours) { Ok(()) } else { Err(exists_already(ctx, &at)) }
+}
+
 /// Notes that this run creates a clone. From then on, objects with its annotations and names count as its own, so none
 /// may exist yet: a daemon with a new state directory numbers its runs from the beginning.
-async fn begin(
-    ctx: &Context,
-    cli: &Cli<'_>,
-    bundle: &Bundle,
-    Claim { claim, .. }: &Claim,
-    source: &ImageName,
-) -> Result<CloneRef, StepError> {
+async fn begin(ctx: &Context, cli: &Cli<'_>, source: &ImageName) -> Result<CloneRef, StepError> {
     let clone = CloneRef::new(ctx);
-    let (at, image) =
-        (Object::core(ctx.standby()?, &bundle.namespace, &claim.kind, &claim.name), clone.static_image(source));
-    if at.get().await?.is_some() {
-        return Err(exists_already(ctx, &at));
-    }
+    let image = clone.static_image(source);
     if exists(cli, &image).await? {
         return Err(exists_already(ctx, &image));
     }
@@ -182,6 +182,7 @@ async fn make(ctx: &Context, cli: &Cli<'_>, source: &ImageName, clone: &CloneRef
     ctx.gate.progress(format!("cloning {source}@{point}"));
     let call = cli.clone_snapshot(&format!("{source}@{point}"), image, data_pool.as_deref());
     change(call, ctx.gate.permit().await?).await?;
+    marks::set(cli, image, ImageMark::Prepared, &*ctx.gate).await?;
     Ok(point)
 }
 
@@ -211,7 +212,7 @@ async fn adjust(ctx: &Context, cli: &Cli<'_>, volume: &Provisioned) -> Result<()
     if cli.info(image).await?.size < volume.size {
         change_again(cli.grow(image, volume.size), ctx.gate.permit().await?).await?;
     }
-    if cli.has_metadata(image, DEMOTED_AT).await? {
+    if cli.metadata(image, DEMOTED_AT).await?.is_some() {
         change(cli.remove_metadata(image, DEMOTED_AT), ctx.gate.permit().await?).await?;
     }
     Ok(())

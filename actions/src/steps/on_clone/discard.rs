@@ -1,60 +1,57 @@
 //! Step `discard`: deletes Nexus on the clone, the clone, and everything that was created for it.
 //!
-//! Only objects that are annotated with the clone's run are deleted. Other objects and the namespace stay. Start
-//! reading at [`run`].
+//! Only objects that are annotated with the clone's run are deleted. Other objects and the namespace stay. Whether users
+//! have had the clone is read from the site, and never taken from the journal (X9). Start reading at [`run`].
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::Pod;
 use serde_json::json;
-use understudy_clients::nexus::ReadOnly;
-use understudy_core::{ImageName, KEEP_IMAGE, LEFTOVER, Step, StepInput};
+use understudy_clients::rbd::pool_of;
+use understudy_core::{CloneUsage, ImageMark, ImageName, KEEP_IMAGE, LEFTOVER, MADE_BY, Step, StepInput};
 
 use super::objects::{delete, delete_and_wait, delete_claim};
-use super::{CloneRef, cli, isolation, provision};
+use super::{CloneRef, cli, isolation, provision, serving};
 use crate::context::poller::Poller;
 use crate::k8s::object::{Object, run_of};
 use crate::k8s::pods;
 use crate::manifests::bundle::Bundle;
 use crate::manifests::references::is_part_of;
-use crate::nexus::api_of;
-use crate::nexus::read_only;
+use crate::nexus::writes_at;
 use crate::rbd::images::exists;
-use crate::rbd::{change_again, snapshots};
+use crate::rbd::marks;
+use crate::rbd::trash::{self, KEPT_DAYS, Keep};
+use crate::steps::route::current;
 use crate::steps::workload::deploy;
 use crate::{Context, StepDone, StepError};
 
 /// The pod is stopped within seconds, and its volume is released half a minute after that at the latest.
-const WITHIN: Duration = Duration::from_secs(150);
+pub(crate) const WITHIN: Duration = Duration::from_secs(150);
 
 /// The provisioner deletes a volume within a second. If it is down, it does so later: the next run needs no name of that volume.
 const PROVISIONER_WITHIN: Duration = Duration::from_secs(10);
 
-/// The note of the step `replicate`: all data of the clone is at both sites.
-pub(crate) const REPLICATED: &str = "complete";
+/// What becomes of the image of a clone.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Fate {
+    /// It has never served, as far as the site shows. It is removed if that is proven, and otherwise goes to the trash.
+    Unused,
+    /// It has served, and the other site has all of its data. It goes to the trash.
+    Copied,
+    /// It may hold the only copy of something, for this reason (X8).
+    Kept(&'static str),
+}
 
-/// The note that Nexus on the clone took writes after a return had copied it.
-const WRITABLE: &str = "clone-was-writable";
-
-const BY_FILES: &str = "an earlier release has copied only some of its files to the other site";
-
-/// Runs the step.
+/// Runs the step for a run that has not released its clone.
 ///
 /// # Errors
-/// [`StepError`] if something of it is left.
+/// [`StepError`] if the clone may have served, or something of it is left.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     leftover(ctx).await?;
     let Some(clone) = CloneRef::noted(ctx) else { return Ok(StepDone::with_detail("nothing was made")) };
-    let needed = why_needed(ctx).await?;
-    let gone = remove_objects(ctx, &clone).await?;
-    let Some(image) = &clone.image else { return Ok(StepDone::with_detail(format!("{gone} objects are gone"))) };
-    if let Some(why) = needed {
-        return Ok(StepDone::with_detail(format!("{gone} objects are gone; {}", keep(ctx, image, why).await?)));
-    }
-    remove(ctx, image, &mut Poller::within(WITHIN)).await?;
-    let left = delete_volume(ctx, &clone).await?;
-    Ok(StepDone::with_detail(format!("{image} and {gone} objects are gone{left}")))
+    let (clone, fate) = as_preparation(ctx, clone).await?;
+    remove(ctx, &clone, fate, WITHIN).await.map(StepDone::with_detail)
 }
 
 /// Removes what an earlier run has left, if the core has named one. Only its objects are in the way, so an image that
@@ -66,43 +63,105 @@ pub(crate) async fn leftover(ctx: &Context) -> Result<(), StepError> {
     let notes =
         ctx.input.notes.iter().filter_map(|(key, value)| Some((key.strip_prefix(LEFTOVER)?.to_owned(), value.clone())));
     let ctx = &Context { input: Arc::new(StepInput { notes: notes.collect(), ..(*ctx.input).clone() }), ..ctx.clone() };
-    let Some(clone) = CloneRef::noted(ctx) else { return Ok(()) };
+    // After `declare` only the run is known.
+    let declared = || ctx.input.notes.get(MADE_BY).map(|run| CloneRef::named(ctx, run));
+    let Some(clone) = CloneRef::noted(ctx).or_else(declared) else { return Ok(()) };
     ctx.gate.note("waits-leftover", WITHIN.as_secs().to_string()).await?;
     ctx.gate.progress(format!("removing what run {} has left", clone.run));
-    let needed =
-        if ctx.input.notes.contains_key(KEEP_IMAGE) { Some(BY_FILES) } else { changed_after_return(ctx).await? };
-    remove_objects(ctx, &clone).await?;
-    let Some(image) = &clone.image else { return Ok(()) };
-    let why = match needed {
-        Some(why) => why.to_owned(),
-        None => match remove(ctx, image, &mut Poller::within(PROVISIONER_WITHIN)).await {
-            Ok(()) => return delete_volume(ctx, &clone).await.map(drop),
-            Err(error) => error.with_causes(),
-        },
+    let (clone, fate) = if ctx.input.notes.contains_key(KEEP_IMAGE) || CloneRef::is_noted_by(ctx, Step::Survey) {
+        (as_retired(ctx, clone).await?, Fate::Kept("it may hold uploads that the other site lacks"))
+    } else {
+        as_preparation(ctx, clone).await?
     };
-    keep(ctx, image, &why).await.map(drop)
+    let Err(error) = remove(ctx, &clone, fate, PROVISIONER_WITHIN).await else { return Ok(()) };
+    // This fails again if it was an object that could not be deleted.
+    remove_workload(ctx, &clone).await?;
+    remove_rest(ctx, &clone).await?;
+    let Some(image) = &clone.image else { return Ok(()) };
+    keep(ctx, image, &error.with_causes()).await.map(drop)
 }
 
-/// Why the image may hold the only copy of something, if it may (X8).
-async fn why_needed(ctx: &Context) -> Result<Option<&'static str>, StepError> {
-    if ctx.input.kind.is_return() && ctx.noted_by(Step::Replicate, REPLICATED).is_none() {
-        return Ok(Some(BY_FILES));
+/// Reads the clone that the journal takes for a preparation, and refuses one that may have served.
+async fn as_preparation(ctx: &Context, noted: CloneRef) -> Result<(CloneRef, Fate), StepError> {
+    let cli = cli(ctx)?;
+    let Some(found) = serving::at_claim(ctx).await?.filter(|found| found.run == noted.run) else {
+        // Without a claim nothing serves from the image, but something may have.
+        let has_served = match &noted.image {
+            Some(image) if exists(&cli, image).await? => serving::usage(ctx, &noted).await? != CloneUsage::Prepared,
+            Some(_) | None => false,
+        };
+        return Ok((noted, if has_served { Fate::Kept("it may have served users") } else { Fate::Unused }));
+    };
+    if serving::usage(ctx, &found).await? != CloneUsage::Prepared {
+        return Err(serving::has_served(ctx, &found));
     }
-    changed_after_return(ctx).await
+    // The journal may be older than the clone. An image without our mark may be somebody else's.
+    let is_ours = noted.image.is_none() && marks::read(&cli, found.image()?).await? == Some(ImageMark::Prepared);
+    Ok((if is_ours { found } else { noted }, Fate::Unused))
 }
 
-/// The result is noted, because a later attempt finds no Nexus to query.
-async fn changed_after_return(ctx: &Context) -> Result<Option<&'static str>, StepError> {
-    if !CloneRef::is_noted_by(ctx, Step::Survey) {
-        return Ok(None);
+/// Reads a clone that has served, and refuses while users may still work on it.
+pub(crate) async fn as_retired(ctx: &Context, noted: CloneRef) -> Result<CloneRef, StepError> {
+    let Some(found) = serving::at_claim(ctx).await?.filter(|found| found.run == noted.run) else { return Ok(noted) };
+    let (route, nexus) = tokio::join!(current::now(ctx), writes_at(ctx, |nexus| &nexus.standby));
+    let has_left = route.routed.has_left_the_clone(serving::has_nexus(ctx).await?.then_some(nexus));
+    if !has_left && serving::usage(ctx, &found).await? != CloneUsage::Prepared {
+        return Err(StepError::transient(format!(
+            "users may still work on the clone at {}: nothing shows that the route points to {}, or that Nexus on the clone takes no \
+             writes",
+            ctx.standby_site(),
+            ctx.active_site()
+        )));
     }
-    let nexus = ctx.nexus()?;
-    let was_noted = ctx.input.notes.keys().any(|key| key.ends_with(WRITABLE));
-    if !was_noted && !matches!(read_only::state(&api_of(&nexus.standby, nexus).await?).await, Ok(ReadOnly::Off)) {
-        return Ok(None);
+    Ok(if noted.image.is_some() { noted } else { found })
+}
+
+/// Deletes the objects of `clone`, and deals with its image. Returns the step's message.
+///
+/// - `in_use_for`: how long to wait for an image that a client still has open.
+pub(crate) async fn remove(
+    ctx: &Context,
+    clone: &CloneRef,
+    fate: Fate,
+    in_use_for: Duration,
+) -> Result<String, StepError> {
+    let mut gone = remove_workload(ctx, clone).await?;
+    let Some(image) = &clone.image else {
+        return Ok(format!("{} objects are gone", gone + remove_rest(ctx, clone).await?));
+    };
+    let keep_in_trash = match fate {
+        Fate::Kept(why) => {
+            gone += remove_rest(ctx, clone).await?;
+            return Ok(format!("{gone} objects are gone; {}", keep(ctx, image, why).await?));
+        }
+        Fate::Unused if is_proven_unused(ctx, clone, image).await? => Keep::No,
+        Fate::Unused | Fate::Copied => Keep::ForDays,
+    };
+    let cli = cli(ctx)?;
+    let is_there = exists(&cli, image).await?;
+    trash::put(&cli, image, keep_in_trash, &mut Poller::within(in_use_for), &*ctx.gate).await?;
+    gone += remove_rest(ctx, clone).await?;
+    if let Err(error) = trash::purge(&cli, pool_of(image), &*ctx.gate).await {
+        let warning = format!("expired clones stay in Ceph's trash at {}: {}", ctx.standby_site(), error.with_causes());
+        ctx.gate.note("warning-trash", warning).await?;
     }
-    ctx.gate.note(WRITABLE, "true".into()).await?;
-    Ok(Some("its read-only mode was released after the last copy"))
+    let left = delete_volume(ctx, clone).await?;
+    Ok(match keep_in_trash {
+        Keep::ForDays if is_there => {
+            let name = trash::name_of(image);
+            format!("{gone} objects are gone; {image} is in Ceph's trash for {KEPT_DAYS} days, as {name}{left}")
+        }
+        Keep::ForDays | Keep::No => format!("{image} and {gone} objects are gone{left}"),
+    })
+}
+
+/// Reads again, now that nothing can write to the image any more: somebody may have published it meanwhile. In an outage
+/// people also reach a clone in ways that leave no evidence, so only the clone of a drill or an inspection is proven unused.
+async fn is_proven_unused(ctx: &Context, clone: &CloneRef, image: &ImageName) -> Result<bool, StepError> {
+    Ok(ctx.input.kind.is_isolated()
+        && clone.run == ctx.input.run.as_str()
+        && marks::read(&cli(ctx)?, image).await? == Some(ImageMark::Prepared)
+        && serving::usage(ctx, clone).await? == CloneUsage::Prepared)
 }
 
 async fn keep(ctx: &Context, image: &ImageName, why: &str) -> Result<String, StepError> {
@@ -112,19 +171,30 @@ async fn keep(ctx: &Context, image: &ImageName, why: &str) -> Result<String, Ste
     Ok(warning)
 }
 
-/// Returns the number of deleted objects.
-async fn remove_objects(ctx: &Context, clone: &CloneRef) -> Result<usize, StepError> {
-    let (client, bundle) = (ctx.standby()?, clone.bundle(ctx)?);
+/// Deletes Nexus and its claim. Returns the number of deleted objects.
+async fn remove_workload(ctx: &Context, clone: &CloneRef) -> Result<usize, StepError> {
+    let bundle = clone.bundle(ctx)?;
     let mut gone = stop_nexus(ctx, clone, &bundle).await?;
     let mut poller = Poller::within(WITHIN);
-    let core = |kind: &str, name: &str| Object::core(client, &bundle.namespace, kind, name);
-    gone += delete_and_wait(ctx, &core("Pod", &clone.name), clone, &mut poller).await?;
+    let init_pod = Object::core(ctx.standby()?, &bundle.namespace, "Pod", &clone.name);
+    gone += delete_and_wait(ctx, &init_pod, clone, &mut poller).await?;
     for claim in &bundle.claims {
         gone += delete_claim(ctx, clone, &bundle, claim, &mut poller).await?;
     }
-    let others = bundle.before.iter().filter(|item| item.kind != "Namespace").map(|item| core(&item.kind, &item.name));
-    let static_volume = Object::volume(client, &clone.name);
-    for object in others.chain([static_volume]).chain(isolation::policies(client, &bundle, clone)).collect::<Vec<_>>() {
+    Ok(gone)
+}
+
+/// Deletes the other objects. The NetworkPolicy must outlast the image, because it proves that the image has never served.
+async fn remove_rest(ctx: &Context, clone: &CloneRef) -> Result<usize, StepError> {
+    let (client, bundle) = (ctx.standby()?, clone.bundle(ctx)?);
+    let others = bundle.before.iter().filter(|item| item.kind != "Namespace");
+    let mut objects: Vec<_> =
+        others.map(|item| Object::core(client, &bundle.namespace, &item.kind, &item.name)).collect();
+    objects.push(Object::volume(client, &clone.name));
+    objects.extend(isolation::policies(client, &bundle, clone));
+    let mut poller = Poller::within(WITHIN);
+    let mut gone = 0;
+    for object in objects {
         gone += delete_and_wait(ctx, &object, clone, &mut poller).await?;
     }
     Ok(gone)
@@ -172,25 +242,6 @@ async fn stop_nexus(ctx: &Context, clone: &CloneRef, bundle: &Bundle) -> Result<
 async fn pods_of(client: &kube::Client, bundle: &Bundle, name: &str) -> Result<Vec<Pod>, StepError> {
     let all = pods::list(client, &bundle.namespace).await?;
     Ok(bundle.pods(&all).filter(|pod| is_part_of(&json!(pod), name)).cloned().collect())
-}
-
-/// Deletes the clone, unless it is mirrored or in use: then it holds someone's data.
-async fn remove(ctx: &Context, image: &ImageName, poller: &mut Poller) -> Result<(), StepError> {
-    let cli = cli(ctx)?;
-    while exists(&cli, image).await? {
-        if cli.info(image).await?.mirroring.is_some() {
-            return Err(StepError::permanent(format!(
-                "{image} is mirrored, so that it is more than a clone of this run: skip the step"
-            )));
-        }
-        if cli.watchers(image).await?.is_empty() {
-            snapshots::remove(&cli, image, snapshots::is_temporary, &*ctx.gate).await?;
-            change_again(cli.remove(image), ctx.gate.permit().await?).await?;
-        } else if !poller.next().await {
-            return Err(StepError::transient(format!("{image} is still in use after {WITHIN:?}")));
-        }
-    }
-    Ok(())
 }
 
 /// Leaves a provisioned volume, whose image is gone, to the provisioner. Returns the end of the step's message.

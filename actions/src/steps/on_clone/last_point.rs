@@ -9,7 +9,7 @@ use tokio::time::sleep;
 use understudy_core::{DB_FLUSH_MS, PointState, RecoveryPoint};
 
 use crate::context::poller::Poller;
-use crate::rbd::recovery_point;
+use crate::rbd::{claims, recovery_point};
 use crate::steps::fence::stop;
 use crate::{Context, StepDone, StepError};
 use understudy_clients::clock::wall_ms;
@@ -26,6 +26,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         return Err(StepError::permanent("only a pair with one image can be cloned"));
     };
     let site = ctx.active_site();
+    claims::refuse_unprotected(site, &claims::at_active_site(ctx).await?)?;
     let is_stopped = stop::was_begun(ctx);
     if !is_stopped {
         // The database flushes acknowledged writes to its file within this time.

@@ -51,20 +51,20 @@ pub(super) async fn delete_claim(
             return Err(StepError::transient(format!("pod {} still has {at}", pods::name(pod))));
         }
     }
-    if clone.image.is_none() {
-        release_unused(ctx, &found).await?;
-    }
+    settle_volume(ctx, clone, &found).await?;
     delete_and_wait(ctx, &at, clone, poller).await
 }
 
-/// Handles a volume that never got the clone. One that was provisioned for `claim` is empty, and is deleted with it.
-/// Any other existed before and may hold data, so it must outlive the claim whatever its reclaim policy was.
-async fn release_unused(ctx: &Context, claim: &DynamicObject) -> Result<(), StepError> {
+/// Decides whether the volume of `claim` goes with it. Only one that was provisioned for it and never got the clone is
+/// empty. Any other may hold data, so it must outlive the claim whatever its reclaim policy was.
+async fn settle_volume(ctx: &Context, clone: &CloneRef, claim: &DynamicObject) -> Result<(), StepError> {
     let Some(name) = claim.data["spec"]["volumeName"].as_str() else { return Ok(()) };
     let at = Object::volume(ctx.standby()?, name);
     let Some(volume) = at.get().await? else { return Ok(()) };
-    if claim.metadata.uid.as_deref().is_some_and(|uid| name.ends_with(uid)) {
+    if clone.image.is_none() && claim.metadata.uid.as_deref().is_some_and(|uid| name.ends_with(uid)) {
         provision::give_back(ctx, &at, &json!(volume)).await
+    } else if volume.data["spec"]["persistentVolumeReclaimPolicy"] == "Retain" {
+        Ok(())
     } else {
         at.retain(ctx, &json!(volume)).await.map(drop)
     }

@@ -1,14 +1,17 @@
 //! Step `release`: Nexus on the clone takes writes, and may be reached.
 //!
-//! It runs when Nexus is ready and the old site can no longer write. It releases the read-only mode, applies the
-//! regular custom resource, and removes the isolation. Each part is safe to repeat. Start reading at [`run`].
+//! It runs when Nexus is ready and the old site can no longer write. It marks the image, releases the read-only
+//! mode, applies the regular custom resource, and removes the isolation. Each part is safe to repeat. Start reading at [`run`].
 
 use std::time::Duration;
 
+use understudy_core::ImageMark;
+
 use super::inside::PortForward;
-use super::{CloneRef, isolation, objects};
+use super::{CloneRef, cli, isolation, objects};
 use crate::k8s::object::Object;
-use crate::nexus::read_only;
+use crate::nexus::{last_write, read_only};
+use crate::rbd::marks;
 use crate::steps::workload::deploy;
 use crate::{Context, StepDone, StepError};
 
@@ -20,7 +23,10 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let (client, clone) = (ctx.standby()?, CloneRef::of(ctx)?);
     let bundle = clone.bundle(ctx)?;
     let resource = deploy::load(ctx, Some(&bundle))?;
-    let inside = PortForward::open(ctx, client, &bundle, Duration::ZERO).await?;
+    last_write::confirm_fenced(ctx).await?;
+    let cli = cli(ctx)?;
+    let mark = marks::set(&cli, clone.image()?, ImageMark::Released, &*ctx.gate);
+    let (inside, ()) = tokio::try_join!(PortForward::open(ctx, client, &bundle, Duration::ZERO), mark)?;
     read_only::release(ctx, &inside.api).await?;
     let publish = async { resource.at(client).await?.apply(ctx, &resource.object).await };
     let [policy, _] = isolation::policies(client, &bundle, &clone);

@@ -1,26 +1,117 @@
-//! Finds the clone that serves users through its claim. The journal may not know it: it may be new, or end with an
-//! abandoned run.
+//! Finds the clone behind the claim of Nexus at this site, and whether users have had it (X9).
+//!
+//! The journal may not know: it may be new or old, and an operator may have published the clone by hand. Start reading at
+//! [`read`].
 
 use serde_json::json;
-use understudy_clients::nexus::Writable;
-use understudy_clients::rbd::pool_of;
-use understudy_core::{ImageName, Step};
+use understudy_clients::nexus::{ReadOnly, Writable};
+use understudy_core::{CloneEvidence, CloneUsage, FoundClone, Routed, Step, Writes};
 
 use super::provision::Provisioned;
 use super::{CloneRef, cli, isolation};
 use crate::k8s::object::run_of;
-use crate::manifests::ceph_csi::image_of;
-use crate::nexus::api_of;
-use crate::nexus::read_only::FROZEN;
-use crate::steps::reprotect::claim_and_volume;
+use crate::nexus::read_only::{self, FROZEN};
+use crate::nexus::{api_of, writes_at};
+use crate::rbd::images::exists;
+use crate::rbd::{claims, marks, snapshots};
+use crate::steps::route::current;
+use crate::steps::workload::deploy;
 use crate::{Context, ReadContext, StepError};
+
+/// The clone behind the claim, for the regular reading of the sites. `None` if it leads to an ordinary image.
+pub(crate) async fn read(ctx: &ReadContext) -> Result<Option<FoundClone>, StepError> {
+    let Some(clone) = at_claim(ctx).await? else { return Ok(None) };
+    let (cli, image) = (cli(ctx)?, clone.image()?);
+    if !cli.info(image).await?.is_clone {
+        return Ok(None);
+    }
+    let usage = usage(ctx, &clone).await?;
+    let point = snapshots::names(&cli, image).await?.iter().find_map(|name| snapshots::point_of_base(name));
+    // A `discard` deletes the claim long before the NetworkPolicy. Without the claim, a missing policy shows nothing.
+    if at_claim(ctx).await?.is_none_or(|again| again.image != clone.image) {
+        return Err(StepError::transient("the claim has changed while it was read"));
+    }
+    Ok(Some(FoundClone { image: image.clone(), run: clone.run.as_str().into(), usage, point }))
+}
+
+/// The volume behind the claim, if one of our runs has made that claim for an image of its own.
+pub(crate) async fn at_claim(ctx: &ReadContext) -> Result<Option<CloneRef>, StepError> {
+    let (bundle, images) = (ctx.bundle()?, claims::images_of(ctx));
+    let [exported] = &bundle.claims[..] else { return Ok(None) };
+    let (Some((_, claim)), Some((at, volume))) =
+        claims::with_volume(ctx.standby()?, &bundle.namespace, &exported.claim.name).await?
+    else {
+        return Ok(None);
+    };
+    let volume = json!(volume);
+    let image = claims::image_behind(&volume, &images).filter(|image| !images.contains(image));
+    let (Some(run), Some(image)) = (run_of(&claim), image) else { return Ok(None) };
+    let mut clone = CloneRef::named(ctx, run);
+    let csi = volume["spec"]["csi"].clone();
+    if csi["volumeAttributes"]["staticVolume"] == "true" {
+        clone.name = at.name;
+    } else {
+        // The size matters only while the clone is made.
+        clone.provisioned = Some(Provisioned { name: at.name, csi, image: image.clone(), size: 0 });
+    }
+    clone.image = Some(image);
+    Ok(Some(clone))
+}
+
+/// Reads whether users have had `clone`.
+pub(crate) async fn usage(ctx: &ReadContext, clone: &CloneRef) -> Result<CloneUsage, StepError> {
+    let (client, bundle) = (ctx.standby()?, ctx.bundle()?);
+    let [policy, _] = isolation::policies(client, &bundle, clone);
+    let cli = cli(ctx)?;
+    let (mark, policy, has_nexus) = tokio::try_join!(marks::read(&cli, clone.image()?), policy.get(), has_nexus(ctx))?;
+    let is_open = policy.is_some() && has_nexus && is_open(ctx).await;
+    Ok(CloneEvidence { mark, is_isolated: policy.is_some(), has_nexus, is_open }.usage())
+}
+
+/// Whether the custom resource exists at this site.
+pub(super) async fn has_nexus(ctx: &ReadContext) -> Result<bool, StepError> {
+    let nexus = deploy::load(ctx, Some(&ctx.bundle()?))?.at(ctx.standby()?).await?;
+    Ok(nexus.get().await?.is_some())
+}
+
+/// Whether Nexus takes writes at this site's own address, after its read-only mode was ended or with users routed to it.
+async fn is_open(ctx: &ReadContext) -> bool {
+    let Some(nexus) = &ctx.pair.nexus else { return false };
+    if writes_at(ctx, |nexus| &nexus.standby).await != Writes::Accepted {
+        return false;
+    }
+    let mode = async { read_only::state(&api_of(&nexus.standby, nexus).await?).await };
+    matches!(mode.await, Ok(ReadOnly::Off)) || current::now(ctx).await.routed == Routed::Here
+}
+
+/// The clone behind the claim, if this run has made it and it has served. The run then takes it for a preparation.
+pub(crate) async fn served(ctx: &Context) -> Result<Option<CloneRef>, StepError> {
+    let Some(clone) = at_claim(ctx).await?.filter(|clone| clone.run == ctx.input.run.as_str()) else { return Ok(None) };
+    Ok((usage(ctx, &clone).await? == CloneUsage::Served).then_some(clone))
+}
+
+/// Refuses to isolate or replace a clone that has served.
+pub(super) async fn refuse_served(ctx: &Context) -> Result<(), StepError> {
+    served(ctx).await?.map_or(Ok(()), |clone| Err(has_served(ctx, &clone)))
+}
+
+/// It is transient, because the next reading of the sites ends the run.
+pub(crate) fn has_served(ctx: &ReadContext, clone: &CloneRef) -> StepError {
+    StepError::transient(format!(
+        "the clone of run {} at {} may have served users, so it is left as it is. `understudy declare {}` shows both sites, and \
+         ends this run",
+        clone.run,
+        ctx.standby_site(),
+        ctx.pair.name
+    ))
+}
 
 /// The clone that the claim of Nexus at this site is bound to.
 ///
 /// # Errors
 /// [`StepError::Permanent`] if there is none, or nothing shows that it is the one that serves users.
 pub(crate) async fn find(ctx: &Context) -> Result<CloneRef, StepError> {
-    let clone = by_claim(ctx, &ctx.input.images).await?;
+    let clone = by_claim(ctx).await?;
     let is_known = CloneRef::noted(ctx).is_some_and(|noted| noted.image == clone.image)
         || ctx.noted_by(Step::HandOver, FROZEN).is_some();
     if !is_known {
@@ -29,31 +120,24 @@ pub(crate) async fn find(ctx: &Context) -> Result<CloneRef, StepError> {
     Ok(clone)
 }
 
-/// Like [`find`], without evidence that the clone's data is current. It is in the pool of `images`.
-pub(crate) async fn by_claim(ctx: &ReadContext, images: &[ImageName]) -> Result<CloneRef, StepError> {
-    let (client, bundle, here) = (ctx.standby()?, ctx.bundle()?, ctx.standby_site());
+/// Like [`find`], without evidence that the clone's data is current.
+pub(crate) async fn by_claim(ctx: &ReadContext) -> Result<CloneRef, StepError> {
+    let (cli, here) = (cli(ctx)?, ctx.standby_site());
     let refusal = |why: &str| StepError::permanent(format!("the service does not run on a clone at {here}: {why}"));
-    let (Some((_, claim)), Some((at, volume))) = claim_and_volume(client, &bundle).await? else {
-        return Err(refusal("Nexus has no volume there"));
-    };
-    let (run, volume) = (run_of(&claim).ok_or_else(|| refusal("understudy did not make its claim"))?, json!(volume));
-    let name = image_of(&volume).ok_or_else(|| refusal("its volume names no image of Ceph"))?;
-    let image: ImageName = format!("{}/{name}", images.first().map_or("rbd", pool_of)).into();
-    let info = cli(ctx)?.info(&image).await?;
+    let clone = at_claim(ctx).await?.ok_or_else(|| refusal("no run has made a claim and a volume for one"))?;
+    let image = clone.image()?;
+    if !exists(&cli, image).await? {
+        return Err(refusal(&format!("{image} does not exist")));
+    }
+    let info = cli.info(image).await?;
     if !info.is_clone || info.mirroring.is_some() {
         return Err(refusal(&format!("{image} is an ordinary image")));
     }
-    let csi = volume["spec"]["csi"].clone();
-    let mut clone = CloneRef::named(ctx, run);
-    if csi["volumeAttributes"]["staticVolume"] == "true" {
-        clone.name = name;
-    } else {
-        clone.provisioned = Some(Provisioned { name: at.name, csi, image: image.clone(), size: info.size });
-    }
-    clone.image = Some(image);
-    let [policy, _] = isolation::policies(client, &bundle, &clone);
-    if policy.get().await?.is_some() {
-        return Err(refusal(&format!("run {run} has prepared one, which is still isolated and has never served")));
+    if usage(ctx, &clone).await? == CloneUsage::Prepared {
+        return Err(refusal(&format!(
+            "run {} has prepared one, which is still isolated and has never served",
+            clone.run
+        )));
     }
     Ok(clone)
 }

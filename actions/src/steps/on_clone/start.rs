@@ -5,10 +5,11 @@
 
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
+use serde_json::json;
 use understudy_core::Step;
 
 use super::private::{published, unpublished};
-use super::{CloneRef, POINT, init_pod, isolation, ownership};
+use super::{CloneRef, POINT, init_pod, isolation, ownership, serving};
 use crate::k8s::events::DAMAGED_VOLUME;
 use crate::k8s::object::run_of;
 use crate::k8s::pod_shell::Shell;
@@ -19,6 +20,9 @@ use crate::nexus::log::DAMAGED;
 use crate::steps::workload::deploy::{self, Ready};
 use crate::{Context, StepDone, StepError};
 
+/// The annotation with the JSON patch that publishes the prepared Nexus. An operator applies it if the daemon is gone.
+const PUBLISH: &str = "understudy/publish";
+
 /// Runs the step.
 ///
 /// # Errors
@@ -27,7 +31,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let (client, clone) = (ctx.standby()?, CloneRef::of(ctx)?);
     let (bundle, template) = (clone.bundle(ctx)?, PodTemplate::read(&ctx.state, &ctx.pair)?);
     let mut resource = deploy::load(ctx, Some(&bundle))?;
+    let publish = json!([{ "op": "replace", "path": "/spec", "value": resource.object["spec"] }]);
     resource.object = unpublished(&resource.object, &ctx.pair.clone.private);
+    resource.object["metadata"]["annotations"][PUBLISH] = json!(publish.to_string());
     let nexus = resource.at(client).await?;
     let found = nexus.get().await?;
     if found.as_ref().is_some_and(|found| run_of(found) != Some(&clone.run)) {
@@ -36,6 +42,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
             "{nexus} exists at {site} already, and this run did not make it: delete it"
         )));
     }
+    serving::refuse_served(ctx).await?;
     isolation::check_others(ctx, &bundle.namespace, &template.labels, template.host_network).await?;
     isolation::apply(ctx, &clone, &bundle).await?;
     let started = async {

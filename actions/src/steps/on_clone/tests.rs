@@ -14,6 +14,8 @@ const NEXUS: &str = "/apis/operator.alaudadevops.io/v1alpha1/namespaces/nexus-dr
 const CLAIM: &str = "/api/v1/namespaces/nexus-dr/persistentvolumeclaims/data";
 const CLONE: &str = "rbd/understudy-nexus-7-failover-sh";
 
+const POLICY: &str = "/apis/networking.k8s.io/v1/namespaces/nexus-dr/networkpolicies/understudy-nexus-7-failover-sh";
+
 const CLASS: &str = "/apis/storage.k8s.io/v1/storageclasses/block";
 const POD: &str = "/api/v1/namespaces/nexus-dr/pods/nexus-0";
 
@@ -95,6 +97,11 @@ impl Site {
         };
         Context { input: Arc::new(input), ..base }.with(|read| read.standby = Some(self.client.clone()))
     }
+}
+
+fn of_drill(mut ctx: Context) -> Context {
+    Arc::make_mut(&mut ctx.input).kind = RunKind::Drill;
+    ctx
 }
 
 /// The binder of the cluster: a claim gets the volume that it names, or else the one of the provisioner if there is one.
@@ -231,6 +238,7 @@ async fn a_provisioned_volume_is_given_back_only_after_its_pod_and_its_image_are
         format!("DELETE {NEXUS}"),
         format!("DELETE {CLAIM}"),
         format!("DELETE {SECRET}"),
+        format!("DELETE {POLICY}"),
         format!("PATCH {NEW_VOLUME}"),
     ];
     assert_eq!(site.asked.write_lines()[before..], expected);
@@ -280,9 +288,9 @@ async fn a_clone_that_an_earlier_release_has_noted_is_discarded() {
         Arc::make_mut(&mut ctx.input).notes =
             notes.map(|(key, value)| (format!("clone/{key}"), value.into())).collect();
 
-        let done = discard::run(&ctx).await.unwrap();
+        let done = discard::run(&of_drill(ctx)).await.unwrap();
 
-        assert_eq!(done.detail, format!("{image} and 3 objects are gone"));
+        assert_eq!(done.detail, format!("{image} and 4 objects are gone"));
     }
 }
 
@@ -375,13 +383,14 @@ async fn what_was_made_goes_and_what_was_there_before_stays() {
     site.shelf.put(SECRET, before.clone());
     clone::run(&site.context(Step::Clone)).await.unwrap();
 
-    let done = discard::run(&site.context(Step::Discard)).await.unwrap();
-    let again = discard::run(&site.context(Step::Discard)).await.unwrap();
+    let done = discard::run(&of_drill(site.context(Step::Discard))).await.unwrap();
+    let again = discard::run(&of_drill(site.context(Step::Discard))).await.unwrap();
 
-    assert_eq!(done.detail, format!("{CLONE} and 2 objects are gone"));
+    assert_eq!(done.detail, format!("{CLONE} and 3 objects are gone"));
     assert_eq!(again.detail, format!("{CLONE} and 0 objects are gone"));
     assert_eq!((site.shelf.at(OWN_VOLUME), site.shelf.at(CLAIM), site.shelf.at(SECRET)), (None, None, Some(before)));
-    assert_eq!(site.ceph.calls("rbd rm"), [format!("rbd rm {CLONE}")]);
+    assert_eq!(site.ceph.calls("rbd trash mv"), ["rbd trash mv rbd/understudy-trash-understudy-nexus-7-failover-sh"]);
+    assert_eq!(site.ceph.calls("ceph rbd task"), ["ceph rbd task add trash remove rbd/1"]);
 }
 
 #[tokio::test]
@@ -397,7 +406,7 @@ async fn a_clone_that_is_mirrored_by_now_is_not_deleted() {
         "{}",
         error.with_causes()
     );
-    assert!(site.ceph.calls("rbd rm").is_empty());
+    assert!(site.ceph.path(CLONE).exists());
 }
 
 #[tokio::test]
@@ -431,7 +440,7 @@ async fn no_attempt_deletes_the_image_of_a_return_that_has_not_replicated_it() {
         let mut ctx = site.context(Step::Discard);
         let input = Arc::make_mut(&mut ctx.input);
         (input.kind, input.attempt) = (RunKind::Return, attempt);
-        let done = discard::run(&ctx).await.unwrap();
+        let done = crate::steps::failback::discard::run(&ctx).await.unwrap();
 
         assert!(done.detail.contains(&format!("the clone {CLONE} at sh is kept")), "{}", done.detail);
         assert!(site.shelf.at(CLAIM).is_none() && site.ceph.path(CLONE).exists());
@@ -452,4 +461,59 @@ async fn what_an_earlier_run_has_left_goes_unless_its_image_is_needed() {
 
         assert_eq!((site.shelf.at(CLAIM), site.ceph.path(CLONE).exists()), (None, keeps));
     }
+}
+
+#[tokio::test]
+async fn a_clone_that_has_served_is_neither_removed_nor_isolated_again() {
+    for is_released in [false, true] {
+        let site = Site::new();
+        clone::run(&site.context(Step::Clone)).await.unwrap();
+        if is_released {
+            site.ceph.write(&format!("{CLONE}/understudy.state"), &format!("released:{CLONE}"));
+        } else {
+            site.shelf.take(POLICY);
+        }
+        let before = site.asked.writes().len();
+
+        let removed = discard::run(&site.context(Step::Discard)).await;
+        let resumed = clone::run(&site.context(Step::Clone)).await;
+
+        for error in [removed.unwrap_err(), resumed.unwrap_err()] {
+            assert!(error.with_causes().contains("may have served users"), "{}", error.with_causes());
+        }
+        assert_eq!((site.asked.writes().len(), site.ceph.path(CLONE).exists()), (before, true));
+    }
+}
+
+#[tokio::test]
+async fn the_clone_of_an_outage_and_one_without_a_mark_stay_in_the_trash_for_a_week() {
+    for is_marked in [true, false] {
+        let site = Site::new();
+        clone::run(&site.context(Step::Clone)).await.unwrap();
+        let mut ctx = site.context(Step::Discard);
+        if !is_marked {
+            std::fs::remove_file(site.ceph.path(&format!("{CLONE}/understudy.state"))).unwrap();
+            ctx = of_drill(ctx);
+        }
+
+        let done = discard::run(&ctx).await.unwrap();
+
+        assert!(done.detail.contains("is in Ceph's trash for 7 days"), "{}", done.detail);
+        assert_eq!(
+            (site.ceph.calls("rbd trash mv --expires-at").len(), site.ceph.calls("ceph rbd task").len()),
+            (1, 0)
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_resumed_run_does_not_isolate_a_nexus_on_another_claim() {
+    let site = Site::new();
+    clone::run(&site.context(Step::Clone)).await.unwrap();
+    site.shelf.take(POLICY);
+    site.shelf.put(CLAIM, json!({ "metadata": { "name": "data" }, "status": {} }));
+
+    clone::run(&site.context(Step::Clone)).await.unwrap_err();
+
+    assert_eq!(site.shelf.at(POLICY), None);
 }

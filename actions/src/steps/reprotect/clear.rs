@@ -11,9 +11,9 @@ use kube::api::DynamicObject;
 use serde_json::json;
 use tokio::time::Instant;
 use understudy_clients::rbd::Cli;
-use understudy_core::ImageName;
+use understudy_core::{ImageName, Routed};
 
-use super::{ExistingObject, HERE, claim_and_volume, find, image_there, storage, surveyed};
+use super::{ExistingObject, HERE, claim_and_volume, find, image_at, image_there, storage, surveyed};
 use crate::context::poller::Poller;
 use crate::context::state_file::save;
 use crate::k8s::object::Object;
@@ -22,6 +22,7 @@ use crate::rbd::change;
 use crate::rbd::images::exists;
 use crate::rbd::verdict::Verdict;
 use crate::steps::fence::workload;
+use crate::steps::route::current;
 use crate::steps::storage::volume_replication::object::{OWNER, resource};
 use crate::{Context, StepDone, StepError};
 
@@ -37,10 +38,26 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         return Ok(StepDone::with_detail(format!("{} has no data that the other site lacks", ctx.standby_site())));
     };
     let bundle = ctx.bundle()?;
+    refuse_if_in_use(ctx, &bundle, &here).await?;
     stop(ctx).await?;
     remove_objects(ctx, &bundle).await?;
     let kept = set_aside(ctx, &here).await?;
     Ok(StepDone::with_detail(format!("Nexus at {} is gone; its data stays on {kept}", ctx.standby_site())))
+}
+
+/// The survey may be old: since then users may have come back to this site, or its claim may lead to other data (X9).
+async fn refuse_if_in_use(ctx: &Context, bundle: &Bundle, surveyed: &ImageName) -> Result<(), StepError> {
+    let site = ctx.standby_site();
+    if let Some(image) = image_at(&ctx.input.images, ctx.standby()?, bundle).await?.filter(|image| image != surveyed) {
+        return Err(StepError::permanent(format!(
+            "Nexus at {site} uses {image} by now, and not {surveyed}: abandon this run"
+        )));
+    }
+    match current::now(ctx).await.routed {
+        Routed::There | Routed::Unreadable => Ok(()),
+        Routed::Here => Err(StepError::permanent(format!("the route points to {site}, so its Nexus is not deleted"))),
+        Routed::Unknown => Err(current::unknown()),
+    }
 }
 
 async fn stop(ctx: &Context) -> Result<(), StepError> {

@@ -25,7 +25,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     if info.is_clone {
         let pair = &ctx.pair.name;
         let why = format!("{there} at {elsewhere} still needs the image that it was cloned from");
-        return Err(StepError::permanent(format!("{why}: say `understudy stay {pair}` at {elsewhere} first")));
+        return Err(StepError::permanent(format!(
+            "{why}. After a failover, run `understudy stay {pair}` at {elsewhere} first; otherwise `rbd flatten {there}` there"
+        )));
     }
     if info.mirroring.is_some_and(|mirroring| !mirroring.primary) {
         return Err(StepError::permanent(format!(

@@ -2,15 +2,17 @@
 
 use std::time::Duration;
 
+use futures::StreamExt;
 use futures::future::join_all;
-use tokio::time::timeout;
+use futures::stream::FuturesUnordered;
+use tokio::time::{Instant, timeout, timeout_at};
 use understudy_clients::http::shown;
 use understudy_config::{Pair, RouteTarget};
 use understudy_core::{Routed, Site, StepInput};
 
 use crate::steps::route::backend::Reading;
 use crate::steps::route::{dns_update, switch, webhook};
-use crate::{Context, ReadContext};
+use crate::{Context, ReadContext, StepError};
 
 /// The error message of a failed step waits at most this long for the other targets.
 const ACCOUNT_WITHIN: Duration = Duration::from_secs(3);
@@ -20,6 +22,8 @@ const ACCOUNT_WITHIN: Duration = Duration::from_secs(3);
 pub struct RouteState {
     /// The site that every target points to; `None` if they disagree, point to neither site, or one does not respond.
     pub leads: Option<Site>,
+    /// Where it points according to the targets that respond.
+    pub routed: Routed,
     /// The longest TTL that a target reports.
     pub ttl: Option<Duration>,
 }
@@ -38,7 +42,9 @@ fn can_be_read(target: &RouteTarget) -> bool {
 pub async fn now(ctx: &ReadContext) -> RouteState {
     let all = readings(ctx, None).await;
     let leads = all.iter().map(|one| one.site).reduce(|one, other| one.filter(|_| one == other)).flatten();
-    RouteState { leads, ttl: all.iter().filter_map(|one| one.ttl).max() }
+    let routed =
+        if all.is_empty() { Routed::Unreadable } else { routed(all.iter().filter_map(|one| one.site).collect()) };
+    RouteState { leads, routed, ttl: all.iter().filter_map(|one| one.ttl).max() }
 }
 
 /// Where the route points, according to the targets that respond in time. One may be at the site that is down.
@@ -46,13 +52,32 @@ pub(crate) async fn by_those_that_answer(ctx: &ReadContext) -> Routed {
     if !is_readable(&ctx.pair) {
         return Routed::Unreadable;
     }
-    let read = |target| async move { timeout(ACCOUNT_WITHIN, of(ctx, None, target)).await.unwrap_or_default().site };
-    let sites = join_all(ctx.pair.route.iter().map(read)).await;
-    match [Site::Local, Site::Remote].map(|site| sites.contains(&Some(site))) {
+    let deadline = Instant::now() + ACCOUNT_WITHIN;
+    let mut readings: FuturesUnordered<_> = ctx.pair.route.iter().map(|target| of(ctx, None, target)).collect();
+    let mut sites = Vec::new();
+    // No fence is applied without an answer, so the first one is waited for.
+    while let Some(reading) = match sites.is_empty() {
+        true => readings.next().await,
+        false => timeout_at(deadline, readings.next()).await.unwrap_or_default(),
+    } {
+        sites.extend(reading.site);
+    }
+    routed(sites)
+}
+
+fn routed(sites: Vec<Site>) -> Routed {
+    match [Site::Local, Site::Remote].map(|site| sites.contains(&site)) {
         [true, false] => Routed::Here,
         [false, true] => Routed::There,
         _ => Routed::Unknown,
     }
+}
+
+/// The error of a step that must know where users are.
+pub(crate) fn unknown() -> StepError {
+    StepError::transient(
+        "it is unknown where users work: the route cannot be read, or its targets do not point to one site",
+    )
 }
 
 /// The site that each readable target points to.

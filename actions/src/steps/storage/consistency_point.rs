@@ -9,7 +9,7 @@ use understudy_config::Rbd;
 use understudy_core::{Finding, ImageFacts, MirrorFacts};
 
 use crate::rbd::images::{orphan, read_facts};
-use crate::rbd::{copying, promotable};
+use crate::rbd::{copying, marks, promotable};
 use crate::{Context, StepDone, StepError};
 
 /// Reads every image of the pair.
@@ -25,6 +25,9 @@ pub(crate) async fn run(ctx: &Context, settings: &Rbd) -> Result<StepDone, StepE
     }
     if let Some(orphaned) = images.iter().find(|facts| facts.orphan) {
         return Err(StepError::permanent(orphan(&orphaned.image)));
+    }
+    if let [only] = &images[..] {
+        marks::refuse_overwritten(&cli, &only.image, ctx.standby_site()).await?;
     }
     promotable::check_all(ctx, &cli, &images).await?;
     let detail = images.iter().map(sentence).collect::<Vec<_>>().join("; ");

@@ -9,6 +9,7 @@ use kube::api::DeleteParams;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 use understudy_config::Span;
+use understudy_core::VolumeState;
 
 use super::side::Side;
 use crate::context::state_file::{load, save};
@@ -16,6 +17,7 @@ use crate::k8s::call::send_once;
 use crate::k8s::object::{Object, written};
 use crate::manifests::custom_resource::CustomResource;
 use crate::rbd::verdict::Verdict;
+use crate::rbd::{claims, marks};
 use crate::steps::fence::workload;
 use crate::steps::fence::workload::site::Site;
 use crate::steps::storage::promote_attempt::as_file_name;
@@ -64,6 +66,7 @@ pub(crate) async fn exists(side: &Side) -> Result<bool, StepError> {
 
 /// Creates the resource once an earlier one is gone, and does not wait for Nexus.
 pub(crate) async fn create(side: &Side) -> Result<(), StepError> {
+    refuse_overwritten(side).await?;
     let ((_, nexus), kept) = (resource(side).await?, kept(side)?);
     let left =
         || async { Ok(nexus.get().await?.map(|_| format!("{nexus} at {} is still being deleted", side.name()))) };
@@ -118,6 +121,7 @@ pub(crate) async fn stop(side: &Side) -> Result<String, StepError> {
 
 /// Starts Nexus, and waits until it is ready. The account at the other site may read the resource, but not watch it.
 pub(crate) async fn start(side: &Side) -> Result<String, StepError> {
+    refuse_overwritten(side).await?;
     let ((resource, nexus), kept) = (resource(side).await?, kept(side)?);
     let left = || async {
         let why = match nexus.get().await? {
@@ -129,6 +133,17 @@ pub(crate) async fn start(side: &Side) -> Result<String, StepError> {
     };
     side.until_within(within(side), left).await?;
     Ok(format!("{nexus} at {} is ready", side.name()))
+}
+
+/// Nothing starts on an image that a return has not finished (X8).
+async fn refuse_overwritten(side: &Side) -> Result<(), StepError> {
+    if !side.ctx.uses_clone() {
+        return Ok(());
+    }
+    match claims::volume_state(&side.ctx, &side.ctx.bundle()?, side.ctx.standby()?, Some(side.cli())).await? {
+        VolumeState::Overwritten { image } => Err(marks::overwritten(&image, side.name())),
+        _ => Ok(()),
+    }
 }
 
 async fn resource(side: &Side<impl Borrow<ReadContext>>) -> Result<(CustomResource, Object), StepError> {

@@ -27,7 +27,7 @@ use crate::context::poller::Poller;
 use crate::k8s::pods;
 use crate::k8s::watch::LAST_READ;
 use crate::nexus::nonce::{self, Nonce};
-use crate::nexus::{api_of, log};
+use crate::nexus::{api_of, last_write, log};
 use crate::{Context, Failed, Gatekeeper, ReadContext, StepDone, StepError};
 
 /// How often a missing artifact or answer is requested.
@@ -245,6 +245,7 @@ impl Checks<'_> {
         self.repositories(&self.ctx.pair.verify.repositories, summary).await?;
         self.artifacts(summary).await?;
         self.canaries(ctx, summary).await?;
+        self.last_write(ctx, summary).await?;
         if summary.is_unseen && summary.own == 0 {
             return Err(StepError::permanent(
                 "the login may not see the node's id, and there is neither a known artifact nor a canary to identify it by: name one under \
@@ -328,9 +329,33 @@ impl Checks<'_> {
             Err(_passing) => self.ask(|| self.api.assets(&self.nexus.canary_repository, &folder).boxed()).await?,
         };
         let survivor = canary::newest_intact(self.api, &self.nexus.canary_repository, listed).await;
+        canary::refuse_old_data(&survivor, ctx)?;
         summary.items += usize::from(survivor.newest.is_some());
         summary.own += usize::from(survivor.newest.is_some());
         summary.said.push(canary::describe(&survivor, ctx));
+        Ok(())
+    }
+
+    /// After a planned move, the file that was uploaded just before the fence.
+    async fn last_write(&self, ctx: &Context, summary: &mut Summary) -> Result<(), StepError> {
+        let Some(nonce) = last_write::noted(&ctx.input)? else { return Ok(()) };
+        let missing = || {
+            StepError::permanent(format!(
+                "Nexus at {} lacks {}, which was uploaded to {} just before its fence, so it lacks other uploads too",
+                self.ctx.standby_site(),
+                nonce.path,
+                self.ctx.active_site()
+            ))
+        };
+        match self.ask(|| self.api.content(&nonce.path).boxed()).await {
+            Ok(content) if content == nonce.content => {}
+            Ok(_) => return Err(missing()),
+            Err(error @ StepError::Permanent { .. }) => return Err(missing().because(error)),
+            Err(error) => return Err(error),
+        }
+        summary.items += 1;
+        summary.own += 1;
+        summary.said.push("the last upload before the fence is intact".into());
         Ok(())
     }
 

@@ -6,6 +6,9 @@ use crate::model::{DataEffect, PairPolicy, RunKind, Step};
 pub(super) fn how_to_continue(rules: &PairPolicy, kind: RunKind) -> &'static str {
     match kind.plan().data {
         DataEffect::Untouched => "check where the route points; `understudy failover --force` tries again",
+        DataEffect::CopyBack if rules.plan.reads_sites => {
+            "check where the route points. If it was switched, the daemon follows it. If not, `understudy return` tries again"
+        }
         DataEffect::CopyBack => "check where the route points. If it was not switched, `understudy return` tries again",
         DataEffect::SwapRoles if kind.is_return() => "Nexus runs at the other site: switch the route to it by hand",
         DataEffect::Clone => {

@@ -8,8 +8,8 @@ use std::time::Duration;
 use super::alerting::Cause;
 use crate::detect::PairContext;
 use crate::model::{
-    Alert, AlertKind, AlertSeverity, Domain, GateState, LossBound, Mode, Now, PageKind, ProbeFault, Purpose, Reading,
-    Role, Run, Site, StepStatus, Writes, millis,
+    AT_STANDBY, Alert, AlertKind, AlertSeverity, Domain, GateState, LossBound, Mode, Now, PageKind, ProbeFault,
+    Purpose, Reading, Role, Run, STRAY_CLONE, Site, StepStatus, WRONG_VOLUME, Writes, millis,
 };
 use crate::run::RunState;
 
@@ -42,6 +42,9 @@ impl PairContext<'_> {
             self.review(AlertKind::NotReady, "readiness", Self::standby_lacks_something),
             self.review(AlertKind::NoStandby, "", Self::no_standby),
             self.review(AlertKind::StaleCopy, "points", Self::failing_points),
+            self.review(AlertKind::OldPrimaryReturned, AT_STANDBY, Self::two_writers),
+            self.review(AlertKind::NotReady, WRONG_VOLUME, Self::wrong_volume),
+            self.review(AlertKind::NotReady, STRAY_CLONE, Self::clone_in_the_way),
         ] {
             opened.iter().for_each(|alert| self.announce(alert));
         }
@@ -309,6 +312,7 @@ impl PairContext<'_> {
         let active = self.durable.role.active_site();
         match (&self.watch.inputs.route, self.watch.alarms.elsewhere) {
             (Some(cause), Some((_, true))) => self.draft(AlertKind::RouteMismatch, active, cause, "status").into(),
+            (_, Some(_)) if self.misrouted_to().is_some() => Cause::Absent,
             (_, Some(_)) => Cause::Undecided,
             (_, None) if self.watch.alarms.routed_to == Some(active) => Cause::Absent,
             (_, None) => self.absent_once_settled(),

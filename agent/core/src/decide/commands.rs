@@ -1,6 +1,7 @@
 //! Executes or refuses operator commands.
 
 use super::advice::{how_to_continue, no_return};
+use super::declare::{cancel_run, declare, is_switching, is_unswitched};
 use super::gates::{Initiator, refuse_if_closed};
 use super::planned;
 use super::start::{last_run, start};
@@ -8,8 +9,8 @@ use super::state::DecisionState;
 use crate::detect::PairContext;
 use crate::model::{
     ANY_LOSS, Answer, Authority, Command, Consent, Ending, ImageName, LossBound, Notice, OperatorCommand, PageKind,
-    PairPolicy, Pause, Phase, PlannedSwitchover, Purpose, Record, Refusal, Request, RequestId, RequestKind, Role, Run,
-    RunId, RunKind, SET_ASIDE, Site, Step, StepStatus, Ticket, millis, signed,
+    PairPolicy, Pause, Phase, PlannedSwitchover, Purpose, Record, Refusal, Request, RequestId, RequestKind, Role,
+    Routed, Run, RunId, RunKind, SET_ASIDE, Site, Step, StepStatus, Ticket, millis, signed,
 };
 use crate::run::RunState;
 
@@ -159,6 +160,7 @@ impl DecisionState {
                 let notes = set_aside.iter().map(|image| (SET_ASIDE.to_owned(), image.to_string())).collect();
                 planned::start_kind(pair, RunKind::Reprotect, by, reason, notes)
             }
+            OperatorCommand::Declare { site, reason } => declare(run, pair, &site, Consent { by: by.into(), reason }),
         }
     }
 
@@ -347,8 +349,8 @@ fn abandon(memory: &mut RunState, pair: &mut PairContext<'_>, by: &str, id: &Run
         return Err(Refusal::new("a promote is under way and cannot be called back: wait until it ends or is stuck"));
     }
     let kind = run.kind;
-    if !run.is_past_no_return() {
-        memory.stop(pair, &format!("abandoned by {by}: {reason}"));
+    if !run.is_past_no_return() || is_unswitched(run) && is_route_still_here(pair, run) {
+        cancel_run(memory, pair, &format!("abandoned by {by}: {reason}"));
         return Ok(match kind.is_failover() {
             true => format!(
                 "abandoned before the promotion: mirroring is restored, and {} remains the active site",
@@ -369,13 +371,23 @@ fn abandon(memory: &mut RunState, pair: &mut PairContext<'_>, by: &str, id: &Run
         });
         return Ok(answer);
     }
-    let (after, how_to_continue) = (no_return(kind), how_to_continue(pair.rules, kind));
+    let after = no_return(kind);
+    let how_to_continue = how_to_continue(pair.rules, kind);
     let message =
         format!("run {id} was abandoned after {after} by {by}: {reason}. The move is incomplete: {how_to_continue}");
     pair.page(PageKind::Stuck, message);
     let how = format!("abandoned after {after} by {by}");
     pair.notify(Notice::RunEnded { run: id.clone(), how, succeeded: false });
     Ok(format!("abandoned after {after}: the move is incomplete; {how_to_continue}"))
+}
+
+/// Whether every target of the route points to this site, by a reading that began after the last attempt to switch it.
+fn is_route_still_here(pair: &PairContext<'_>, run: &Run) -> bool {
+    let Some((at_ms, _)) = pair.watch.sites.newest else { return false };
+    let tried = run.entry(Step::Route(0)).and_then(|entry| entry.unsure);
+    let is_later = tried.is_none_or(|tried| tried.boot_id != pair.now.boot_id || tried.boot_ms <= at_ms);
+    let is_here = pair.sites().is_some_and(|sites| sites.route == Routed::Here && sites.is_route_unanimous);
+    is_here && is_later && !is_switching(run)
 }
 
 fn name_of(command: &OperatorCommand) -> String {
@@ -401,5 +413,6 @@ fn name_of(command: &OperatorCommand) -> String {
         OperatorCommand::CancelSwitchover { .. } => "switchover --cancel".into(),
         OperatorCommand::Stay { .. } => "stay".into(),
         OperatorCommand::Reprotect { .. } => "reprotect".into(),
+        OperatorCommand::Declare { site, .. } => format!("declare {site}"),
     }
 }

@@ -124,7 +124,8 @@ impl PairContext<'_> {
         let Some((due, reason)) = self.next_drill() else { return };
         // A planned switchover waits only a few minutes for another run.
         let move_is_near = self.durable.planned.as_ref().is_some_and(|plan| plan.at_wall_ms < self.ahead(HOUR));
-        let is_calm = self.watch.hold.is_none() && self.watch.verdict == Verdict::Up;
+        let is_calm =
+            self.watch.hold.is_none() && self.watch.verdict == Verdict::Up && self.unprotected_volume().is_none();
         if due <= self.now.wall_ms && is_calm && !move_is_near && self.is_idle() {
             begin(
                 self,

@@ -71,6 +71,9 @@ impl PairContext<'_> {
     fn role_gate<T: GateAnswer>(&self, forced: bool) -> T {
         match (&self.durable.role, self.durable.open_run()) {
             (_, Some(run)) if !run.is_preparing() => T::of(Gate::Role, false, || format!("run {} is open", run.id)),
+            (Role::AtRemote, _) if self.durable.stray_clone().is_some() => {
+                T::of(Gate::Role, false, || self.why_clone_is_in_the_way().unwrap_or_default())
+            }
             (Role::AtRemote, _) => {
                 // An unnamed site is called "the active site", and "the active site is active" would be useless.
                 let named = self.rules.sites.remote.as_ref();

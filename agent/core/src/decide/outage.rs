@@ -47,6 +47,12 @@ impl PairContext<'_> {
     }
 
     fn outage(&self) -> Cause {
+        match (self.outage_by_route(), self.outage_by_probes()) {
+            (None, cause) | (Some(Cause::Undecided), cause @ Cause::Holds(_)) | (Some(cause), _) => cause,
+        }
+    }
+
+    fn outage_by_probes(&self) -> Cause {
         let site = self.serving_site();
         let watched = self.is_only_watched();
         let matters =

@@ -8,8 +8,8 @@ use super::gates::refuse_if_closed;
 use super::start::{begin, last_run};
 use crate::detect::PairContext;
 use crate::model::{
-    Authority, GateState, KeptSnapshot, PageKind, PlannedSwitchover, Purpose, Record, Refusal, Role, RunKind, SNAPSHOT,
-    Site, Step, Verdict, WAITS, millis, signed,
+    Authority, GateState, KeptSnapshot, PageKind, PlannedSwitchover, Purpose, Record, Refusal, Role, Routed, RunKind,
+    SNAPSHOT, Site, Step, Verdict, WAITS, millis, signed,
 };
 
 /// How long a scheduled switchover waits for an obstacle to clear.
@@ -45,6 +45,7 @@ pub(super) fn start_kind(
     if kind.is_switchover() {
         refuse_switchover(pair, kind)?;
     }
+    refuse_by_sites(pair, kind)?;
     match kind {
         RunKind::Switchover | RunKind::SwitchoverByPromote if pair.watch.verdict != Verdict::Up => {
             let (remote, verdict) = (pair.site(Site::Remote), pair.watch.verdict);
@@ -86,6 +87,31 @@ pub(super) fn start_kind(
     refuse_if_closed(&gates)?;
     begin(pair, kind, Authority::Commanded { by: by.into(), reason }, notes);
     Ok(format!("run {} begins", last_run(pair)))
+}
+
+/// Refuses a run that the last reading of the sites contradicts. Its steps read the sites again (X9).
+fn refuse_by_sites(pair: &PairContext<'_>, kind: RunKind) -> Result<(), Refusal> {
+    let needs_copy = kind.is_switchover() || kind.is_drill();
+    let needs_names = kind.is_switchover() || kind.is_isolated();
+    let obstacle = pair.why_unprotected().filter(|_| needs_copy);
+    if let Some(why) = obstacle.or_else(|| pair.why_clone_is_in_the_way().filter(|_| needs_names)) {
+        return Err(Refusal::new(why));
+    }
+    let is_routed_there = pair.sites().is_some_and(|sites| sites.route == Routed::There);
+    if kind.continues_on_clone()
+        && is_routed_there
+        && !pair.durable.is_declared_against_route(Site::Local)
+        && pair.durable.may_run_on_a_clone()
+    {
+        let there = pair.site(Site::Remote);
+        return Err(Refusal::new(format!(
+            "the route points to {there}, so users may work there, and not on the clone. If the clone has the data that counts, run \
+             `{}` first; otherwise `{}`",
+            pair.declare_command(Site::Local),
+            pair.declare_command(Site::Remote)
+        )));
+    }
+    Ok(())
 }
 
 /// The kind of run that an operator asks for, with or without `--promote`.

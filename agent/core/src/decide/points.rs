@@ -3,7 +3,10 @@
 //! Start reading at [`PairContext::take_points`].
 
 use crate::detect::PairContext;
-use crate::model::{ClonePolicy, Command, Domain, Record, RecoveryPoint, Run, Verdict};
+use crate::model::{ClonePolicy, Command, Domain, Record, RecoveryPoint, Run, Verdict, WRITTEN_UNTIL, signed};
+
+/// More than can be on their way to this site at once.
+const MAX_POINTS_IN_TRANSIT: usize = 8;
 
 impl PairContext<'_> {
     /// Called on every tick.
@@ -18,13 +21,33 @@ impl PairContext<'_> {
             || !self.may_write()
             || !self.durable.open_run().is_none_or(leaves_image_alone)
             || !self.is_storage_up()
+            || self.unprotected_volume().is_some()
         {
             return;
         }
         (self.watch.points.requested_ms, self.watch.points.under_way) = (Some(self.now.boot_ms), true);
         let (point, protected) = (RecoveryPoint { taken_ms: self.now.wall_ms }, self.protected_points());
+        self.note_health_at(point);
         self.journal(Record::PointBegun { pair: self.name(), point, protected: Some(protected.clone()) });
         self.out.push(Command::TakePoint { pair: self.id, point, protected, epoch: self.durable.epoch });
+    }
+
+    /// Remembers whether canaries were being written when `point` was requested.
+    fn note_health_at(&mut self, point: RecoveryPoint) {
+        let takes_canaries = self.watch.verdict == Verdict::Up && self.watch.alarms.warnings.is_empty();
+        if takes_canaries && self.rules.plan.reads_sites {
+            let known = &mut self.watch.points.taken_while_up;
+            known.drain(..known.len().saturating_sub(MAX_POINTS_IN_TRANSIT));
+            known.push(point);
+        }
+    }
+
+    /// The note [`WRITTEN_UNTIL`] for a run that clones the newest recovery point.
+    pub(super) fn written_until(&self) -> Option<(String, String)> {
+        let newest = self.durable.point?;
+        let healthy = self.watch.points.taken_while_up.iter().rfind(|point| **point <= newest)?;
+        let by_their_clock = healthy.taken_ms.saturating_sub(signed(self.durable.clock_error_ms?));
+        Some((WRITTEN_UNTIL.into(), by_their_clock.to_string()))
     }
 
     /// The attempt has ended.
@@ -49,6 +72,8 @@ impl PairContext<'_> {
     fn protected_points(&self) -> Vec<RecoveryPoint> {
         let cloned = self.durable.open_run().into_iter().flat_map(|run| &run.points);
         let cloned = cloned.filter_map(|point| Some(RecoveryPoint { taken_ms: point.source_time_ms? }));
+        // A later return copies only the changes since the point of a clone that has served.
+        let cloned = cloned.chain(self.durable.volumes.local.served_clone().and_then(|clone| clone.point));
         let mut all: Vec<_> = self.durable.point.into_iter().chain(self.watch.points.healthy).chain(cloned).collect();
         all.sort_unstable();
         all.dedup();

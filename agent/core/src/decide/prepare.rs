@@ -9,9 +9,9 @@ use crate::model::{Authority, Mode, Phase, Record, Role, RunKind, Verdict};
 use crate::run::RunState;
 
 impl PairContext<'_> {
-    /// Whether this daemon may write for the pair now, and the pair has no open run.
+    /// Whether this daemon may write for the pair now, and neither a run nor a clone is in the way of a new one.
     pub(super) fn is_idle(&self) -> bool {
-        self.durable.open_run().is_none() && self.may_write()
+        self.durable.open_run().is_none() && self.durable.stray_clone().is_none() && self.may_write()
     }
 
     /// Whether this daemon stands by, and may write.

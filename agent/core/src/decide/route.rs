@@ -1,6 +1,7 @@
 //! Follows the route: if something else has moved the service, the role changes, and nothing is written to a site.
 //!
-//! Start reading at [`PairContext::role_by_route`].
+//! The route decides alone only for a pair without claims and images; `sites.rs` has the others. Start reading at
+//! [`PairContext::role_by_route`].
 
 use std::time::Duration;
 
@@ -8,7 +9,7 @@ use crate::detect::{PairContext, due};
 use crate::model::{PageKind, Record, Role, Site};
 
 /// How long the route must point to the other site. During maintenance it may do so briefly.
-const SETTLED: Duration = Duration::from_secs(60);
+pub(super) const SETTLED: Duration = Duration::from_secs(60);
 
 impl PairContext<'_> {
     /// The role that the route implies, if it has differed from ours for long enough.
@@ -54,22 +55,39 @@ impl PairContext<'_> {
             ));
         }
         let was_never_switched = self.durable.route_skipped && self.watch.alarms.routed_to != Some(active);
-        let (there, here) = (self.site(active.other()), self.site(active));
-        was_never_switched.then(|| {
-            format!(
-                "The route still points to {there}, since its switch was skipped. {here} stays the active site: switch the route to it, \
-                 unless something else routes traffic to it"
-            )
-        })
+        was_never_switched.then(|| self.why_operator_outranks_route())
+    }
+
+    /// Why the route is not followed after a skipped switch or a declaration.
+    pub(super) fn why_operator_outranks_route(&self) -> String {
+        let active = self.durable.role.active_site();
+        let here = self.site(active);
+        let there = self.site(active.other());
+        if self.durable.declared {
+            return format!(
+                "The route points to {there}, and an operator has declared {here} active: switch the route to {here}"
+            );
+        }
+        format!(
+            "The route still points to {there}, since its switch was skipped. {here} stays the active site: switch the route to it, \
+             unless something else routes traffic to it"
+        )
+    }
+
+    /// Journals the role that the route implies.
+    ///
+    /// - `moved`: whether the service was at the other site before.
+    pub(super) fn change_role_by_route(&mut self, role: Role, moved: bool) {
+        self.void_request("the service was moved");
+        self.journal(Record::RouteFollowed { pair: self.name(), role: role.clone(), moved });
+        self.journal(Record::RoleChanged { pair: self.name(), role, epoch: self.durable.epoch });
+        self.watch.hold = None;
     }
 
     /// Adopts the role that the route implies.
     pub(crate) fn follow_route(&mut self, role: Role) {
         let moved = self.durable.seen_alive;
-        self.void_request("the service was moved");
-        self.journal(Record::RouteFollowed { pair: self.name(), role: role.clone(), moved });
-        self.journal(Record::RoleChanged { pair: self.name(), role, epoch: self.durable.epoch });
-        self.watch.hold = None;
+        self.change_role_by_route(role, moved);
         if moved {
             let (pair, here) = (&self.rules.name, self.this_site());
             let site = self.site(self.durable.role.active_site());
@@ -77,6 +95,8 @@ impl PairContext<'_> {
                 self.watch.seen.mirror.as_ref().is_some_and(|(_, of)| of.images.iter().all(|image| !image.primary));
             let swapped = copies && self.rules.plan.demotes && self.rules.plan.clone.is_none();
             let next = match self.durable.role {
+                // The mirror still leads here. What is left of a clone has its own alert.
+                Role::AtRemote if self.rules.plan.reads_sites && copies && !swapped => String::new(),
                 Role::AtRemote if swapped => {
                     format!(
                         ". The images at {here} are demoted: once they are in sync, `understudy switchover {pair}` here moves it back"

@@ -5,10 +5,11 @@
 
 use std::time::Duration;
 
+use super::start::new_run;
 use crate::detect::PairContext;
 use crate::model::{
-    Command, Domain, Ending, FenceOutcome, GateState, PageKind, Phase, Record, Role, Routed, Run, Site, Step,
-    StepInput, Writers, Writes, backoff, closed, millis,
+    Authority, Command, Domain, Ending, FenceOutcome, GateState, PageKind, Phase, Record, Role, Routed, Run, RunKind,
+    Site, Step, StepInput, Writers, Writes, backoff, closed, millis,
 };
 
 /// The longest pause between two attempts that have no effect.
@@ -65,7 +66,9 @@ impl PairContext<'_> {
     }
 
     fn refence(&mut self, writers: Writers) {
-        let Some(run) = &self.durable.run else { return };
+        // After a move by hand the journal may have no run.
+        let unjournaled = || new_run(self, RunKind::Takeover, Authority::Unapproved);
+        let run = &self.durable.run.clone().unwrap_or_else(unjournaled);
         let (epoch, lease_until_ms) = (self.durable.epoch, self.watch.lease_until_ms);
         let key = format!("{}/standing-fence/{}", run.id, self.now.wall_ms);
         let input = StepInput { epoch, key, ..self.input_for(run, Step::Fence, 1) };
@@ -97,28 +100,39 @@ impl PairContext<'_> {
         if let Some(gate) = closed(&gates) {
             return Some(format!("{}: {}", gate.gate, gate.value));
         }
-        let Some(run) = self.durable.run.as_ref().filter(|run| self.has_authority(run)) else {
+        let run = self.durable.run.as_ref().filter(|run| self.has_authority(run));
+        let is_moved_by_hand = self.durable.role == Role::AtLocal
+            && (self.durable.declared || self.durable.volumes.local.served_clone().is_some());
+        if run.is_none() && !is_moved_by_hand {
             return Some("no run of this daemon has moved the service".into());
-        };
-        if run.is_moving() && !run.has_ended() {
-            let is_committed = run.plan().no_return.is_some_and(|step| run.is_done(step));
-            return (!is_committed).then(|| format!("run {} has not made this site writable yet", run.id));
         }
-        // The other site's daemon may have moved the service back, and this daemon must not fence the active site. That
-        // is impossible while the service runs on a clone, because the other site has no copy of it.
-        let is_only_copy = self.durable.runs_on_a_clone();
-        let is_incomplete = matches!(self.durable.role, Role::Moving { .. });
-        match writers.route {
-            Routed::There => Some("the route points to it".into()),
-            Routed::Unknown | Routed::Unreadable if is_incomplete => {
-                Some(format!("run {} was abandoned, and nothing shows that the route points to this site", run.id))
+        let needs_evidence = self.rules.plan.reads_sites;
+        if let Some(run) = run.filter(|run| run.is_moving() && !run.has_ended()) {
+            let is_committed = run.plan().no_return.is_some_and(|step| run.is_done(step));
+            // A run that is about to switch the route fences the site that it points to. Otherwise users may be back there.
+            let is_about_to_switch = run.stuck().next().is_none() && !run.is_done(Step::Route(0));
+            if needs_evidence && !is_about_to_switch && !writers.route.spares_the_other_site() {
+                return Some("nothing shows that the route points to this site".into());
+            }
+            // The journal may be older than the sites (X9).
+            let is_outdated = needs_evidence && !self.serves_here(writers);
+            return (!is_committed || is_outdated)
+                .then(|| format!("run {} has not made this site writable yet", run.id));
+        }
+        // Recordings of releases that did not read the sites are replayed by their rule.
+        let is_only_copy = !needs_evidence && self.durable.runs_on_a_clone();
+        match (writers.route, &self.durable.role) {
+            (Routed::There, _) => Some("the route points to it".into()),
+            (Routed::Unknown | Routed::Unreadable, Role::Moving { run: incomplete }) => {
+                let id = run.map_or(incomplete, |run| &run.id);
+                Some(format!("run {id} was abandoned, and nothing shows that the route points to this site"))
             }
             _ if is_only_copy => None,
-            Routed::Unknown => Some("the route cannot be read, so that it may be the active site by now".into()),
-            Routed::Here | Routed::Unreadable if !self.serves_here(writers) => {
+            (Routed::Unknown, _) => Some("the route cannot be read, so that it may be the active site by now".into()),
+            (Routed::Here | Routed::Unreadable, _) if !self.serves_here(writers) => {
                 Some("Nexus here takes no writes, so that the service may be moving there".into())
             }
-            Routed::Here | Routed::Unreadable => None,
+            (Routed::Here | Routed::Unreadable, _) => None,
         }
     }
 
@@ -135,15 +149,26 @@ impl PairContext<'_> {
     }
 
     fn serves_here(&self, writers: Writers) -> bool {
-        let mut probes = self.watch.seen.voters(self.rules, Site::Local);
-        let is_down = probes.any(|(probe, signal)| probe.domain == Domain::Service && signal.state.is_down());
-        writers.local == Writes::Accepted || writers.local == Writes::Unknown && !is_down
+        let mut probes =
+            self.watch.seen.voters(self.rules, Site::Local).filter(|(probe, _)| probe.domain == Domain::Service);
+        match writers.local {
+            Writes::Accepted => true,
+            Writes::Refused | Writes::NoAnswer => false,
+            Writes::Unknown if self.rules.plan.reads_sites => probes.any(|(_, signal)| signal.state.is_up()),
+            Writes::Unknown => !probes.any(|(_, signal)| signal.state.is_down()),
+        }
     }
 
     /// For the alert about two writers: its state, and what is being done or must be done.
     pub(super) fn fence_advice(&self) -> (&'static str, String) {
         let (fence, remote) = (&self.watch.fence, self.site(Site::Remote));
-        let by_hand = format!("Make Nexus at {remote} read-only, or stop it");
+        let mut by_hand = format!("Make Nexus at {remote} read-only, or stop it");
+        if self.rules.plan.reads_sites && fence.reading.is_some_and(|(_, writers)| writers.route != Routed::Here) {
+            by_hand = format!(
+                "If users are meant to work at {remote}, run `{}`. Otherwise make Nexus there read-only, or stop it",
+                self.declare_command(Site::Remote)
+            );
+        }
         let Some((_, writers)) = fence.reading.filter(|_| self.watch.alarms.returned.serving) else {
             return ("", by_hand);
         };

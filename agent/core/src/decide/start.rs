@@ -5,7 +5,7 @@ use super::state::DecisionState;
 use crate::detect::PairContext;
 use crate::model::{
     Authority, Command, Consent, DB_FLUSH_MS, Gate, GateState, LossBound, Mode, Notice, OLDER_THAN, PageKind, Phase,
-    Record, RequestKind, Role, Run, RunId, RunKind, Site, Step, StepEntry, Verdict, millis,
+    ROUTE_IGNORED, Record, RequestKind, Role, Run, RunId, RunKind, Site, Step, StepEntry, Verdict, millis,
 };
 
 impl DecisionState {
@@ -139,13 +139,23 @@ pub(super) fn begin(pair: &mut PairContext<'_>, kind: RunKind, authority: Author
 pub(super) fn new_run(pair: &PairContext<'_>, kind: RunKind, authority: Authority) -> Run {
     let (now, rules) = (pair.now, pair.rules);
     let since = pair.watch.hold.map_or(now, |hold| hold.since);
-    let epoch = pair.durable.epoch + 1;
+    let id_of = |epoch: u64| RunId::from(format!("{}-{epoch}", rules.name));
+    // A restored journal repeats its numbers. A run must not take the clone of another one for its own (X9).
+    let next = pair.durable.epoch + 1;
+    let is_taken = pair.durable.volumes.local.as_clone().is_some_and(|clone| clone.run == id_of(next));
+    let epoch = next + u64::from(is_taken);
     let mut notes = pair.durable.inherited_notes(kind);
     if kind.is_takeover() {
         notes.extend(pair.damaged_point().map(|point| (OLDER_THAN.to_owned(), point.clone())));
     }
+    if kind.serves_from_clone() || kind.is_drill() {
+        notes.extend(pair.written_until());
+    }
+    if kind.is_return() && pair.durable.is_declared_against_route(Site::Local) {
+        notes.insert(ROUTE_IGNORED.into(), "true".into());
+    }
     Run {
-        id: RunId::from(format!("{}-{epoch}", rules.name)),
+        id: id_of(epoch),
         kind,
         destination: if kind.is_return() { rules.sites.remote.clone() } else { rules.sites.local.clone() },
         epoch,

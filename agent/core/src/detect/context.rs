@@ -62,6 +62,9 @@ impl PairContext<'_> {
             self.watch.role_since_ms = self.now.boot_ms;
             self.watch.alarms.forget_return();
         }
+        if matches!(record, Record::RunEnded { .. }) {
+            self.watch.sites.run_ended_ms = self.now.boot_ms;
+        }
         self.out.push(Command::Journal(record));
     }
 

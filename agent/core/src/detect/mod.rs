@@ -15,6 +15,7 @@ mod readings;
 mod recovery;
 mod self_check;
 mod signal;
+mod sites;
 mod standby;
 mod third_site;
 mod usable;

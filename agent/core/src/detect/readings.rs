@@ -135,6 +135,10 @@ impl PairContext<'_> {
         if self.durable.role != Role::AtRemote && !self.durable.open_run().is_some_and(copies) {
             return;
         }
+        // Newer snapshots hold none of the newer uploads, so they must not shorten the possible loss (X9).
+        if self.unprotected_volume().is_some() {
+            return;
+        }
         for image in &facts.images {
             let (Some(snapshot), Some(time_ms)) = (image.newest_complete, image.source_time_ms) else { continue };
             let trusted = self.durable.distrusted.get(&image.image).is_none_or(|last| snapshot > *last);

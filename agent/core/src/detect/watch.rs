@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::alarms::Alarms;
 use super::failure_history::AlertInputs;
 use super::observations::Observations;
-use crate::model::{Now, PairPolicy, RecoveryPoint, Verdict, Writers};
+use crate::model::{Now, PairPolicy, RecoveryPoint, SitesReading, Verdict, Writers};
 
 /// A hold-down that is running.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,6 +36,20 @@ pub(crate) struct Points {
     /// The newest one that was complete here while every probe was Up.
     #[serde(default)]
     pub healthy: Option<RecoveryPoint>,
+    /// The last ones that were requested while every probe was Up, oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub taken_while_up: Vec<RecoveryPoint>,
+}
+
+/// What the readings of both sites have shown since the last start (X9). Times are in milliseconds of `Now::boot_ms`.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub(crate) struct SiteReadings {
+    /// The newest one, and when it began.
+    pub newest: Option<(u64, SitesReading)>,
+    /// When a run last ended. A reading that began before may show what that run has changed since.
+    pub run_ended_ms: u64,
+    /// How many in a row have found that both sites take writes.
+    pub with_two_writers: u32,
 }
 
 /// What the standing fence remembers until the next restart (X7). Times are in milliseconds of `Now::boot_ms`.
@@ -91,6 +105,9 @@ pub(crate) struct WatchState {
     /// The fence of the site that the service has left.
     #[serde(default)]
     pub fence: StandingFence,
+    /// The readings of both sites.
+    #[serde(default)]
+    pub sites: SiteReadings,
     /// What alerts are derived from.
     #[serde(default)]
     pub inputs: AlertInputs,
@@ -121,6 +138,7 @@ impl WatchState {
             role_since_ms: now.boot_ms,
             points: Points::default(),
             fence: StandingFence::default(),
+            sites: SiteReadings::default(),
             inputs: AlertInputs::default(),
             elected_ms: None,
             clock_jumps_ms: 0,

@@ -1,7 +1,7 @@
 //! Alerts: what is wrong now. One is open for as long as its cause lasts, and outlives a restart (L4).
 //!
 //! To add a kind: a line in the table of [`AlertKind`], a function in `decide/alerts.rs`, a Chinese headline in the agent's
-//! `page/alert.rs`, and a section in `docs/on-call.md` and its translation.
+//! `i18n/alert.rs`, and a section in `docs/on-call.md` and its translation.
 
 use std::fmt;
 
@@ -155,6 +155,15 @@ pub struct Alert {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub silenced: bool,
 }
+
+/// The subject of an `old_primary_returned` about a site that should stand by, and takes writes.
+pub const AT_STANDBY: &str = "standby";
+
+/// The subject of a `not_ready` about an active site that does not use the mirrored image.
+pub const WRONG_VOLUME: &str = "volume";
+
+/// The subject of a `not_ready` about a clone that no run will remove.
+pub const STRAY_CLONE: &str = "clone";
 
 /// The `state` of an outage in which some requests succeed.
 pub const INTERMITTENT: &str = "intermittent";

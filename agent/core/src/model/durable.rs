@@ -14,6 +14,7 @@ use super::names::{ImageName, RunId};
 use super::recovery::RecoveryPoint;
 use super::role::{Leadership, Pause, Role};
 use super::run::Run;
+use super::sites::Volumes;
 use super::time::Now;
 
 /// The state of a pair that must survive a restart.
@@ -57,9 +58,16 @@ pub struct DurablePair {
     /// This site was already active when the daemon was installed: the service was not moved here.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub at_home: bool,
-    /// An operator has skipped a route switch. Traffic may be routed by something that the daemon cannot read.
+    /// An operator has skipped a route switch or declared the active site, and the route was not seen to agree since.
+    /// Traffic may be routed by something that the daemon cannot read.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub route_skipped: bool,
+    /// An operator has declared the active site, and nothing has moved the service since.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub declared: bool,
+    /// Where the claims led at the last reading. What a run may have changed is unknown until the next one.
+    #[serde(default, skip_serializing_if = "Volumes::is_unknown")]
+    pub volumes: Volumes,
     /// An operator declined a failover since the active site was last healthy: the next one needs approval too (S2).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub denied: bool,

@@ -12,6 +12,7 @@ use super::record::{Predecessor, Record, SharedRecord};
 use super::recovery::RecoveryPoint;
 use super::result::{FenceOutcome, StepResult};
 use super::run::StepInput;
+use super::sites::SitesReading;
 use super::step::Step;
 use super::witness::{Speaker, WitnessReport};
 
@@ -85,7 +86,19 @@ pub enum Event {
         /// What is missing, each with its remedy; empty = ready.
         missing: Vec<String>,
     },
-    /// The route was read.
+    /// Both sites and the route were read.
+    SitesRead {
+        /// The pair.
+        pair: PairId,
+        /// When the reading began, in milliseconds of `Now::boot_ms`.
+        started_ms: u64,
+        /// What was found.
+        sites: Box<SitesReading>,
+        /// The longest TTL of the route's DNS records, in seconds, if a target reports one.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        ttl_s: Option<u64>,
+    },
+    /// The route of a pair without claims and images was read.
     RouteRead {
         /// The pair.
         pair: PairId,
@@ -234,6 +247,7 @@ impl Event {
             | Event::Readiness { pair, .. }
             | Event::Tried { pair, .. }
             | Event::Exported { pair, .. }
+            | Event::SitesRead { pair, .. }
             | Event::RouteRead { pair, .. }
             | Event::PointTaken { pair, .. }
             | Event::WritersRead { pair, .. }
@@ -381,6 +395,13 @@ pub enum OperatorCommand {
         /// The image of this site that will not be used any more.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         set_aside: Option<ImageName>,
+    },
+    /// Say which site is active. It ends the open run, and deletes nothing.
+    Declare {
+        /// The name of the site; or `local` for the daemon's own, `remote` for the other.
+        site: String,
+        /// Why.
+        reason: String,
     },
 }
 

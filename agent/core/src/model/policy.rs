@@ -93,6 +93,26 @@ impl SiteNames {
         };
         configured.as_deref().unwrap_or(if site == active { "the active site" } else { "the standby site" })
     }
+
+    /// How a command names `site`.
+    #[must_use]
+    pub fn argument(&self, site: Site) -> &str {
+        match site {
+            Site::Remote => self.remote.as_deref().unwrap_or("remote"),
+            Site::Local => self.local.as_deref().unwrap_or("local"),
+        }
+    }
+
+    /// The site that a command names. `local` and `remote` also work for sites that have names.
+    #[must_use]
+    pub fn named(&self, argument: &str) -> Option<Site> {
+        let named = [Site::Local, Site::Remote].into_iter().find(|site| self.argument(*site) == argument);
+        named.or(match argument {
+            "local" => Some(Site::Local),
+            "remote" => Some(Site::Remote),
+            _ => None,
+        })
+    }
 }
 
 /// How one pair is monitored and moved.
@@ -250,6 +270,9 @@ pub struct PlanPolicy {
     /// Whether the site that the service has left is fenced again whenever it takes writes (X7). Earlier releases did not.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub standing_fence: bool,
+    /// Whether claims, images and Nexus are read at both sites, and not the route alone (X9). Earlier releases did not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub reads_sites: bool,
     /// Time between the extra readings that are started while a recheck is near; none = there are none, as in earlier releases.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub overlap: Option<Duration>,

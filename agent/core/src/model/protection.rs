@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::alert::{Alert, AlertKind, AlertSeverity};
+use super::alert::{Alert, AlertKind, AlertSeverity, STRAY_CLONE, WRONG_VOLUME};
 use super::kind::RunKind;
 use super::names::{ImageName, RequestId, RunId};
 use super::step::Step;
@@ -74,7 +74,9 @@ impl Alert {
                 Some(ProtectionState::TwoWriters)
             }
             (AlertKind::Outage, _) => Some(ProtectionState::Down),
-            (AlertKind::NoStandby, _) | (AlertKind::NotReady, "service") => Some(ProtectionState::Unprotected),
+            (AlertKind::NoStandby, _) | (AlertKind::NotReady, "service" | WRONG_VOLUME | STRAY_CLONE) => {
+                Some(ProtectionState::Unprotected)
+            }
             (AlertKind::NotReady | AlertKind::StaleCopy, _) => Some(ProtectionState::AtRisk),
             _ => None,
         }
@@ -98,6 +100,8 @@ pub struct Protection {
 pub enum Concern {
     /// The site that the service has left may take writes.
     OldSiteWritable,
+    /// The site that should stand by takes writes.
+    StandbyWritable,
     /// Users are not served.
     Outage,
     /// An approval request waits for an answer.
@@ -130,6 +134,13 @@ pub enum Concern {
     OnClone,
     /// The service has moved here, and the other site has no copy of its data.
     NotReplicated,
+    /// Nexus at the active site does not use the mirrored image, or that image is partly overwritten.
+    WrongVolume,
+    /// A clone at this site is in the way of a takeover, and an operator must say which site is active.
+    StrayClone {
+        /// How a command names the site that counts as active.
+        active: String,
+    },
     /// Traffic is routed to this site, and no failover leads back.
     Rerouted,
     /// The site that would take over is down.
@@ -197,7 +208,8 @@ impl Concern {
     pub fn state(&self) -> ProtectionState {
         let moves = |kind: &RunKind| kind.takes_over() || kind.is_return();
         match self {
-            Self::OldSiteWritable => ProtectionState::TwoWriters,
+            Self::OldSiteWritable | Self::StandbyWritable => ProtectionState::TwoWriters,
+            Self::WrongVolume | Self::StrayClone { .. } => ProtectionState::Unprotected,
             Self::Outage | Self::ApprovalPending { .. } => ProtectionState::Down,
             Self::Running { kind, .. } | Self::StepStuck { kind, .. } if moves(kind) => ProtectionState::Moving,
             Self::Running { kind, .. } if kind.is_isolated() => ProtectionState::Protected,
@@ -233,6 +245,7 @@ impl Concern {
             Self::StepStuck { run, step, .. } => format!("retry {run} {step}"),
             Self::RunAbandoned { run } | Self::DrillFailed { run } => format!("report {run}"),
             Self::OnClone | Self::Rerouted => format!("return {pair}"),
+            Self::StrayClone { active } => format!("declare {pair} {active}"),
             Self::Paused => format!("resume {pair}"),
             Self::NeverDrilled | Self::DrillOverdue | Self::DrillOutdated => format!("drill {pair} --wait"),
             Self::NotReady { .. } | Self::NoRecoveryPoint | Self::RecoveryPointsFail => format!("preflight {pair}"),
@@ -241,6 +254,8 @@ impl Concern {
                 format!("status {pair} --verbose")
             }
             Self::OldSiteWritable
+            | Self::StandbyWritable
+            | Self::WrongVolume
             | Self::Running { .. }
             | Self::NotReplicated
             | Self::JudgedByPeer

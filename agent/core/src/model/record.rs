@@ -18,6 +18,7 @@ use super::recovery::RecoveryPoint;
 use super::result::{FenceOutcome, FenceProof, StepResult};
 use super::role::{Pause, Role};
 use super::run::{Ending, Run};
+use super::sites::Volumes;
 use super::step::Step;
 use super::time::Now;
 use super::verdict::Verdict;
@@ -353,6 +354,44 @@ pub enum Record {
         /// Whether the service was moved. If not, this daemon has only learned where it always ran.
         moved: bool,
     },
+    /// A reading has found other volumes than the one before it (X9).
+    VolumesRead {
+        /// The pair.
+        pair: PairName,
+        /// What is known now.
+        volumes: Volumes,
+    },
+    /// The route points to the active site, after its switch was skipped or an operator declared that site active.
+    RouteConfirmed {
+        /// The pair.
+        pair: PairName,
+    },
+    /// The open run is about to end without undoing anything, because the sites or an operator contradict it (X9).
+    Overruled {
+        /// The pair.
+        pair: PairName,
+        /// The run.
+        run: RunId,
+    },
+    /// A return has not switched the route, so it can be cancelled again.
+    RouteNotSwitched {
+        /// The pair.
+        pair: PairName,
+        /// The run.
+        run: RunId,
+    },
+    /// An operator has said which site is active. [`Record::RoleChanged`] follows.
+    Declared {
+        /// The pair.
+        pair: PairName,
+        /// The role from now on.
+        role: Role,
+        /// Who, and why.
+        consent: Consent,
+        /// The run whose clone at this site is out of use from now on. Its image is kept.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        unused_clone: Option<RunId>,
+    },
     /// We acquired the lease after another daemon held it: the lease carries a higher epoch than ours (S1).
     #[serde(rename = "led")]
     LeaseTakenOver {
@@ -624,6 +663,11 @@ impl Record {
             | Record::RunEnded { pair, .. }
             | Record::RoleChanged { pair, .. }
             | Record::RouteFollowed { pair, .. }
+            | Record::VolumesRead { pair, .. }
+            | Record::RouteConfirmed { pair }
+            | Record::Overruled { pair, .. }
+            | Record::RouteNotSwitched { pair, .. }
+            | Record::Declared { pair, .. }
             | Record::Paused { pair, .. }
             | Record::Resumed { pair, .. }
             | Record::Blocked { pair, .. }

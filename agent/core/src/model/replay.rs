@@ -13,13 +13,18 @@ use super::fence::OldSite;
 use super::kind::RunKind;
 use super::loss::{LossBound, LossTerms, loss_bound, skew_ms};
 use super::mirror::{ImageFacts, consistency_point};
-use super::names::{ImageName, PairId};
+use super::names::{ImageName, PairId, RunId};
 use super::plan::DataEffect;
+use super::reading::Site;
 use super::record::{Record, SharedRecord};
 use super::replica::PROMOTED_ELSEWHERE;
 use super::result::{Failure, FenceOutcome, Finding, StepResult};
 use super::role::{Leadership, Role};
-use super::run::{Authority, BY_OUTAGE, Ending, KEEP_IMAGE, LEFT_BY, LEFTOVER, Phase, Run, StepEntry, StepStatus};
+use super::run::{
+    Authority, BY_OUTAGE, Ending, KEEP_IMAGE, LEFT_BY, LEFTOVER, MADE_BY, Phase, ROUTE_IGNORED, Run, StepEntry,
+    StepStatus,
+};
+use super::sites::{FoundClone, VolumeState};
 use super::step::Step;
 use super::time::{Now, millis, signed};
 use super::verdict::Verdict;
@@ -109,7 +114,10 @@ impl DurablePair {
                     // This record alone makes the pair Moving, so a crash before the next record leaves a consistent
                     // state.
                     self.role = Role::Moving { run: run.id.clone() };
-                    (self.role_unrecorded, self.route_skipped, self.old_site) = (true, false, OldSite::default());
+                    self.role_unrecorded = true;
+                    self.route_skipped = false;
+                    self.declared = false;
+                    self.old_site = OldSite::default();
                 }
                 if run.kind.is_switchover() {
                     self.planned = None;
@@ -124,6 +132,7 @@ impl DurablePair {
             }
             Record::RunEnded { ending, .. } => {
                 self.epoch += 1;
+                self.forget_volumes();
                 self.keep_leftover();
                 if self.run.as_ref().is_none_or(Run::is_moving) {
                     self.end_move(ending);
@@ -149,7 +158,17 @@ impl DurablePair {
                 (self.role, self.role_unrecorded) = (role.clone(), true);
                 // After this change, neither the health of the active site nor any copy of it is known.
                 (self.seen_alive, self.point) = (false, None);
+                self.declared = false;
+                if *role == Role::AtLocal && self.volumes.local.served_clone().is_some() {
+                    self.leftover.clear();
+                }
             }
+            Record::VolumesRead { volumes, .. } => {
+                self.volumes.clone_from(volumes);
+                self.at_home &= volumes.local.served_clone().is_none();
+            }
+            Record::RouteConfirmed { .. } => self.route_skipped = false,
+            Record::Declared { role, unused_clone, .. } => self.declare(role, unused_clone.as_ref()),
             Record::LeaseTakenOver { epoch, .. } => {
                 self.epoch = *epoch;
                 if let Some(run) = self.run.as_mut().filter(|run| !run.has_ended()) {
@@ -247,6 +266,37 @@ impl DurablePair {
                 self.apply_to_run(record, at);
             }
             _ => self.apply_to_run(record, at),
+        }
+    }
+
+    /// The run that ends may have changed the claim at this site, and some kinds the image at the other site.
+    fn forget_volumes(&mut self) {
+        self.volumes.local = VolumeState::Unknown;
+        let data = self.run.as_ref().map(|run| run.plan().data);
+        if matches!(data, Some(DataEffect::CopyBack | DataEffect::NewMirror)) {
+            self.volumes.remote = VolumeState::Unknown;
+        }
+    }
+
+    fn declare(&mut self, role: &Role, unused_clone: Option<&RunId>) {
+        if self.role.active_site() != role.active_site() {
+            self.seen_alive = false;
+            self.point = None;
+        }
+        self.role = role.clone();
+        self.role_unrecorded = true;
+        self.incomplete_run = None;
+        self.at_home = false;
+        self.declared = true;
+        self.route_skipped = true;
+        if let Some(run) = unused_clone {
+            let notes = [(LEFT_BY, run.as_str()), (MADE_BY, run.as_str()), (KEEP_IMAGE, "true")];
+            self.leftover = notes.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
+        } else if *role == Role::AtLocal {
+            self.leftover.clear();
+        }
+        if let Some(run) = self.run.as_mut().filter(|run| !run.has_ended()) {
+            run.notes.insert(ROUTE_IGNORED.into(), "true".into());
         }
     }
 
@@ -417,6 +467,10 @@ impl DurablePair {
                     run.accepted = *accepted;
                 }
             }
+            Record::RouteNotSwitched { .. } => {
+                let routes = run.steps.iter_mut().filter(|entry| matches!(entry.step, Step::Route(_)));
+                routes.for_each(|entry| entry.began = None);
+            }
             Record::RunStopping { why, .. } => run.phase = Phase::RollingBack { why: why.clone() },
             Record::RunEnded { ending, .. } => run.phase = Phase::Ended { at, ending: ending.clone() },
             _ => {}
@@ -460,9 +514,13 @@ impl DurablePair {
         self.run.as_ref().filter(|run| !run.has_ended())
     }
 
-    /// Whether users are served from a clone at this site, so that a return is still possible.
+    /// Whether users are served from a clone at this site, so that a return is still possible. The last run counts only
+    /// until the claim was read (X9).
     #[must_use]
     pub fn runs_on_a_clone(&self) -> bool {
+        if self.volumes.local != VolumeState::Unknown {
+            return self.role == Role::AtLocal && self.volumes.local.served_clone().is_some();
+        }
         let succeeded = |run: &Run| matches!(run.phase, Phase::Ended { ending: Ending::Succeeded, .. });
         let on_clone = |run: &Run| match run.plan().data {
             // If that run was cancelled, something else has moved the service here.
@@ -475,9 +533,12 @@ impl DurablePair {
         self.role == Role::AtLocal && self.run.as_ref().is_some_and(on_clone)
     }
 
-    /// Whether the journal allows that the service runs on a clone. The step that needs the clone checks the claim.
+    /// Whether the service may run on a clone. The step that needs the clone reads the claim again.
     #[must_use]
     pub fn may_run_on_a_clone(&self) -> bool {
+        if self.volumes.local.served_clone().is_some() {
+            return true;
+        }
         let Some(run) = &self.run else { return true };
         let succeeded = matches!(run.phase, Phase::Ended { ending: Ending::Succeeded, .. });
         match run.plan().data {
@@ -486,6 +547,24 @@ impl DurablePair {
             DataEffect::CopyBack | DataEffect::Flatten => !succeeded && !run.is_past_no_return(),
             _ => false,
         }
+    }
+
+    /// Whether an operator has declared `site` active, and the route was not seen to agree since.
+    #[must_use]
+    pub fn is_declared_against_route(&self, site: Site) -> bool {
+        self.declared && self.route_skipped && self.role.active_site() == site
+    }
+
+    /// The clone at this site that no run will remove, while the other site is active. It has the names that a
+    /// takeover needs.
+    #[must_use]
+    pub fn stray_clone(&self) -> Option<&FoundClone> {
+        let clone = self.volumes.local.as_clone().filter(|_| self.role == Role::AtRemote)?;
+        let is_of_open_run = self.open_run().is_some_and(|run| run.id == clone.run || run.kind.continues_on_clone());
+        let names = |key: &str| self.leftover.get(key).is_some_and(|run| run == clone.run.as_str());
+        let is_left_over = names("survey/run")
+            || names(MADE_BY) && (!clone.may_have_served() || self.leftover.contains_key(KEEP_IMAGE));
+        (!is_of_open_run && !is_left_over).then_some(clone)
     }
 
     /// The open run, if it takes the service over.

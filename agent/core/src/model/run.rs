@@ -39,6 +39,17 @@ pub const LEFT_BY: &str = "run";
 /// A leftover note: the clone's image may hold the only copy of some data, and must be kept (X8).
 pub const KEEP_IMAGE: &str = "keep-image";
 
+/// A leftover note: the run that has made the clone.
+pub const MADE_BY: &str = "clone/run";
+
+/// The note that an operator has declared this site active, whatever the route says. A return may then fence the other
+/// site.
+pub const ROUTE_IGNORED: &str = "survey/route-ignored";
+
+/// The note with a time until which Nexus took canaries, by its own clock, in milliseconds since the Unix epoch. A
+/// clone of a later recovery point must have them.
+pub const WRITTEN_UNTIL: &str = "check/written-until";
+
 /// The value of `by` when the daemon skips a step or ends a run that blocks a failover.
 pub const BY_OUTAGE: &str = "understudy";
 

@@ -6,8 +6,8 @@ use super::estimate::targets;
 use crate::decide::{DrillObstacle, DrillState};
 use crate::detect::PairContext;
 use crate::model::{
-    AlertKind, Concern, Domain, Ending, GateState, ImageName, LossBound, Mode, Phase, Protection, ProtectionState,
-    Purpose, Role, Run, RunKind, Site, Verdict, millis,
+    AT_STANDBY, AlertKind, Concern, Domain, Ending, GateState, ImageName, LossBound, Mode, Phase, Protection,
+    ProtectionState, Purpose, Role, Run, RunKind, Site, Verdict, millis,
 };
 
 /// What a running daemon knows from its probes and checks, and a reader of the journal from records.
@@ -101,7 +101,8 @@ fn incidents(pair: &PairContext<'_>, observed: &Observed) -> Vec<Concern> {
     let progresses = |run: &Concern| matches!(run, Concern::Running { .. }) && run.state() == ProtectionState::Moving;
     let is_moving = run.as_ref().is_some_and(progresses) && durable.request.is_none();
     let mut reasons = Vec::new();
-    reasons.extend(has_two_writers(pair).then_some(Concern::OldSiteWritable));
+    reasons.extend(has_two_writers(pair, "").then_some(Concern::OldSiteWritable));
+    reasons.extend(has_two_writers(pair, AT_STANDBY).then_some(Concern::StandbyWritable));
     reasons.extend((!is_moving && is_down(pair, observed)).then_some(Concern::Outage));
     reasons.extend(durable.request.as_ref().map(|request| Concern::ApprovalPending { request: request.id.clone() }));
     if let (Role::Moving { run }, None) = (&durable.role, &run) {
@@ -123,8 +124,9 @@ fn is_down(pair: &PairContext<'_>, observed: &Observed) -> bool {
 }
 
 /// Where no data moves, an old site that serves again is harmless.
-fn has_two_writers(pair: &PairContext<'_>) -> bool {
-    pair.rules.plan.purpose.is_failover() && has_alert(pair, AlertKind::OldPrimaryReturned)
+fn has_two_writers(pair: &PairContext<'_>, subject: &str) -> bool {
+    let mut alerts = pair.durable.alerts.iter();
+    pair.rules.plan.purpose.is_failover() && alerts.any(|alert| alert.is_about(AlertKind::OldPrimaryReturned, subject))
 }
 
 /// Whether the other site could take over from this one.
@@ -150,6 +152,11 @@ fn risks(pair: &PairContext<'_>, observed: Observed) -> Vec<Concern> {
     let Observed { verdict, self_check_fails, loss, findings, copies_in_doubt, standby_down, .. } = observed;
     let is_unsure = verdict != Verdict::Up || has_alert(pair, AlertKind::Blind);
     let flags = [
+        (pair.unprotected_volume().is_some(), Concern::WrongVolume),
+        (
+            pair.durable.stray_clone().is_some(),
+            Concern::StrayClone { active: pair.rules.sites.argument(Site::Remote).to_owned() },
+        ),
         (standby_down, Concern::StandbyDown),
         (self_check_fails, Concern::SelfCheckFailed),
         (is_unsure && !self_check_fails, Concern::ProbesNotUp),

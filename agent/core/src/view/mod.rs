@@ -14,7 +14,7 @@ use crate::detect::{DomainState, MIN_ROUNDS, PairContext, Signal};
 use crate::model::{
     Alert, Domain, Drill, GateState, ImageName, ImagePoint, LossBound, MirrorFacts, Mode, Now, PairId, Pause,
     PlannedSwitchover, Policy, Protection, Purpose, Reading, RecoveryPoint, Request, Role, Run, RunKind, Site,
-    SiteNames, Targets, Verdict, WitnessKind, WitnessReport, millis,
+    SiteNames, SitesReading, Targets, Verdict, WitnessKind, WitnessReport, millis,
 };
 use crate::step::State;
 
@@ -125,6 +125,9 @@ pub struct PairView {
     pub hold: Option<HoldView>,
     /// The last sign of life of the remote site, and how long ago it was, in milliseconds.
     pub life: Option<(String, u64)>,
+    /// The newest reading of claims, images, Nexus and the route; none = there is none yet, or the pair has no images.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reading: Option<ReadingView>,
     /// What a promote would leave.
     pub points: Vec<ImagePoint>,
     /// The mirrored images as last seen.
@@ -177,6 +180,15 @@ pub struct PairView {
     /// A silence in force.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub silence: Option<Pause>,
+}
+
+/// A reading of both sites.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
+pub struct ReadingView {
+    /// How long ago it began, in milliseconds.
+    pub age_ms: u64,
+    /// What it has found.
+    pub sites: SitesReading,
 }
 
 impl State {
@@ -253,6 +265,11 @@ impl PairView {
                 rounds_needed: MIN_ROUNDS,
             }),
             life: watch.seen.life_source(rules).map(|(what, at)| (what.to_string(), millis(now.since(at)))),
+            reading: watch
+                .sites
+                .newest
+                .clone()
+                .map(|(at_ms, sites)| ReadingView { age_ms: millis(now.since(at_ms)), sites }),
             points: pair.points(),
             mirror: watch.seen.mirror.as_ref().map(|(_, facts)| facts.clone()),
             copies_in_doubt: copies_in_doubt(pair),

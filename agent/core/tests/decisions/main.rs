@@ -2,6 +2,7 @@
 
 mod alerting;
 mod approval;
+mod by_hand;
 mod common;
 mod copies;
 mod drills;

@@ -134,6 +134,26 @@ pub enum Change {
         #[arg(long, value_name = "POOL/IMAGE")]
         set_aside: Option<String>,
     },
+    /// Say which site is active, when the daemon and the sites disagree.
+    ///
+    /// It first shows what the daemon sees at both sites, and changes nothing without --yes. It then ends the open run, and deletes
+    /// nothing. The route and Nexus stay as they are, with one exception: a return that has not switched the route is undone if you
+    /// declare this site.
+    #[command(
+        after_help = "Examples:\n  understudy declare nexus-ddrs\n  understudy declare nexus-ddrs gz --yes --reason \"users were sent back by hand\""
+    )]
+    Declare {
+        /// The pair.
+        pair: String,
+        /// The name of the site; or `local` for the daemon's own, `remote` for the other [default: only show the sites].
+        site: Option<String>,
+        /// Declare it, after you have read what the daemon sees.
+        #[arg(long, requires = "site")]
+        yes: bool,
+        /// Why, for the journal.
+        #[arg(long, default_value = "no reason given")]
+        reason: String,
+    },
     /// Try the stuck steps of a run again.
     ///
     /// Each step checks first what was already done.
@@ -281,7 +301,7 @@ impl Change {
             Change::Return { planned, .. } | Change::Inspect { planned, .. } => planned.follow.wait,
             Change::Switchover { planned, .. } | Change::Reprotect { planned, .. } => planned.follow.wait,
             Change::Deny { .. } | Change::Abandon { .. } | Change::Unblock { .. } | Change::TrustCopy { .. } => false,
-            Change::Pause { .. } | Change::Resume { .. } | Change::Silence { .. } => false,
+            Change::Pause { .. } | Change::Resume { .. } | Change::Silence { .. } | Change::Declare { .. } => false,
         }
     }
 }

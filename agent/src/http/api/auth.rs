@@ -124,6 +124,7 @@ pub fn role_for(command: &OperatorCommand) -> ApiRole {
         | OperatorCommand::Switchover { .. }
         | OperatorCommand::CancelSwitchover { .. }
         | OperatorCommand::Stay { .. }
+        | OperatorCommand::Declare { .. }
         | OperatorCommand::Reprotect { .. }
         | OperatorCommand::Retry { .. }
         | OperatorCommand::Skip { .. }

@@ -74,6 +74,15 @@ pub fn line(record: &Record, sites: &SiteNames) {
             warn!(pair, to = role_name(to), epoch, "role changed: {}", role(sites, to))
         }
         Record::RouteFollowed { .. } => info!(pair, "the route points to the other site"),
+        Record::VolumesRead { volumes, .. } => {
+            info!(pair, local = ?volumes.local, remote = ?volumes.remote, "volumes read")
+        }
+        Record::RouteConfirmed { .. } => info!(pair, "the route points to the active site"),
+        Record::Overruled { run, .. } => warn!(pair, %run, "the run ends, and nothing of it is undone"),
+        Record::RouteNotSwitched { run, .. } => info!(pair, %run, "the return has not switched the route"),
+        Record::Declared { role, consent, .. } => {
+            warn!(pair, ?role, by = consent.by, cause = consent.reason, "the active site was declared");
+        }
         Record::Following { leader, .. } => info!(pair, leader, "this replica follows"),
         Record::Copied { shared, .. } => debug!(pair, from = shared.replica, number = shared.number, "record copied"),
         Record::Adopted { .. } => debug!(pair, "state of the leader copied"),

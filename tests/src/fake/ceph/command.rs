@@ -260,10 +260,10 @@ impl Session<'_> {
                     self.open(1, |_, image| image.volume.read(|all| all.repositories.is_empty())).await?;
                 Ok(print(format!("{}\n", serde_json::json!({ "images": [{ "used_size": u8::from(!is_empty) }] }))))
             }
-            ["image-meta", "get", ..] => {
-                self.open(2, |_, _| ()).await?;
-                Err(fail(2, "rbd: getting metadata failed: (2) No such file or directory\n"))
-            }
+            ["image-meta", rest @ ..] => self.metadata(rest).await,
+            ["rename", ..] => self.rename().await,
+            ["trash", "mv", ..] => self.move_to_trash().await,
+            ["trash", "ls", ..] => self.list_trash(),
             ["flatten", ..] => {
                 let (name, _) = self.open(1, |_, _| ()).await?;
                 self.change(&name, |image| image.parent = None);
@@ -441,10 +441,10 @@ impl Session<'_> {
         let (_, found) = self
             .open(1, |_, image| {
                 let found = image.snaps.iter().find(|one| one.name == snap);
-                found.map(|found| (found.content.clone(), image.objects))
+                found.map(|found| (found.content.clone(), image.objects, image.metadata.clone()))
             })
             .await?;
-        let Some((content, objects)) = found else {
+        let Some((content, objects, metadata)) = found else {
             return Err(fail(2, "rbd: clone error: (2) No such file or directory\n"));
         };
         let mut state = self.shared.lock();
@@ -454,6 +454,7 @@ impl Session<'_> {
             return Err(fail(17, "rbd: clone error: (17) File exists\n"));
         }
         let mut image = Image::new(format!("11{client:x}f8bae1"), String::new(), objects, Volume::new(content));
+        image.metadata = metadata;
         image.parent = Some(format!("{source}@{snap}"));
         images.insert(name.clone(), image);
         self.shared.ledger.record(Kind::Clone, self.side.name(), &name, None, &snap);
@@ -642,6 +643,7 @@ impl Session<'_> {
                 let text = if self.line.json() { format!("\n{json}") } else { "HEALTH_OK\n".to_owned() };
                 Ok(print(text))
             }
+            ["rbd", "task", "add", "trash", "remove", spec] => self.queue_removal(spec),
             ["fsid"] => Ok(print(format!("{}\n", self.shared.lock().model.at(self.side).fsid))),
             ["osd", "pool", "ls", "detail"] if self.line.json() => {
                 let pools = render::pools(&self.shared.lock().model.pool);

@@ -7,10 +7,22 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Options without a value.
-const FLAGS: [&str; 10] =
-    ["all", "verbose", "force", "recursive", "no-progress", "pretty-format", "version", "status", "help", "debug"];
+const FLAGS: [&str; 11] = [
+    "all",
+    "long",
+    "verbose",
+    "force",
+    "recursive",
+    "no-progress",
+    "pretty-format",
+    "version",
+    "status",
+    "help",
+    "debug",
+];
 /// Options with a value. Like the real programs, the fake rejects options that are in neither list.
-const VALUES: [&str; 27] = [
+const VALUES: [&str; 28] = [
+    "expires-at",
     "from-snap",
     "sparse-size",
     "conf",

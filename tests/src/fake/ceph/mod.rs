@@ -16,6 +16,7 @@ mod render;
 mod server;
 #[cfg(test)]
 mod tests;
+mod trash;
 
 use std::collections::BTreeMap;
 use std::io;
@@ -445,6 +446,7 @@ fn cluster(side: Side, directory: &Path) -> io::Result<Cluster> {
         users: BTreeMap::from([("admin".to_owned(), admin)]),
         images: BTreeMap::new(),
         image_ids: BTreeMap::new(),
+        trash: Vec::new(),
         daemon: Daemon {
             process: Process::Running,
             service_id: 0,

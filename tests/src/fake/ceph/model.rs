@@ -90,6 +90,7 @@ pub struct Image {
     pub mirrored: bool,
     /// The snapshot that it still shares data with.
     pub parent: Option<String>,
+    pub metadata: BTreeMap<String, String>,
     pub objects: u64,
     pub volume: Volume,
     pub snaps: Vec<Snap>,
@@ -124,6 +125,7 @@ impl Image {
             global_id,
             mirrored: false,
             parent: None,
+            metadata: BTreeMap::new(),
             objects,
             volume,
             snaps: Vec::new(),
@@ -428,6 +430,7 @@ pub struct Cluster {
     pub images: BTreeMap<String, Image>,
     /// The images that ceph-csi has provisioned, with the id that it has stored for each.
     pub image_ids: BTreeMap<String, Option<String>>,
+    pub trash: Vec<super::trash::Trashed>,
     pub daemon: Daemon,
     /// When this cluster last heard from its own daemon, and from the peer's.
     pub heard_own: Option<Instant>,

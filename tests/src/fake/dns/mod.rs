@@ -21,7 +21,7 @@ use hickory_net::runtime::{Time, TokioRuntimeProvider};
 use hickory_proto::op::{MessageType, OpCode};
 use hickory_proto::rr::rdata::tsig::TsigAlgorithm;
 use hickory_proto::rr::rdata::{A, NS, SOA};
-use hickory_proto::rr::{LowerName, Name, RData, Record, TSigner};
+use hickory_proto::rr::{LowerName, Name, RData, Record, RecordType, TSigner};
 use hickory_server::Server;
 use hickory_server::server::{Request, RequestHandler, ResponseHandler, ResponseInfo};
 use hickory_server::store::in_memory::InMemoryZoneHandler;
@@ -163,6 +163,14 @@ impl Zone {
         let (tcp, udp) = bind(self.address.ip(), self.address.port()).await?;
         self.serve(tcp, udp).await;
         Ok(())
+    }
+
+    /// Points every address record to `address`, as an administrator does.
+    pub async fn point_by_hand(&self, address: Ipv4Addr) {
+        let mut records = self.handler.0.zone.records_mut().await;
+        for set in records.values_mut().filter(|set| set.record_type() == RecordType::A) {
+            *set = Arc::new(Record::from_rdata(set.name().clone(), set.ttl(), RData::A(A(address))).into());
+        }
     }
 
     /// The records of the zone, from `NAME TYPE` to sorted values, read without DNS.

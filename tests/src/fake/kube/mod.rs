@@ -253,6 +253,16 @@ impl Kube {
         Ok(outcome.object)
     }
 
+    /// Deletes each object that `is_it` accepts, as the cluster's administrator. Returns them as they were.
+    pub fn delete_all(&self, is_it: impl Fn(&Value) -> bool) -> Vec<Value> {
+        let delete = |object: &Value| {
+            let word = |place: &str| object.pointer(place).and_then(Value::as_str).unwrap_or_default();
+            let target = self.server.target(word("/kind"), word("/metadata/namespace"), word("/metadata/name"))?;
+            change::delete(&mut self.server.lock(), &target, &Value::Null, &WriteOptions::of("setup")).ok()
+        };
+        self.objects().into_iter().filter(|object| is_it(object) && delete(object).is_some()).collect()
+    }
+
     /// Reads an object directly, bypassing the API server.
     pub fn object(&self, kind: &str, namespace: &str, name: &str) -> Option<Value> {
         let target = self.server.target(kind, namespace, name)?;

@@ -16,7 +16,7 @@ use crate::rehearse::testbed::TestbedOptions;
 /// What a user uploads while B serves.
 const LATER: &str = "raw/rehearsal/later.bin";
 
-fn has_ended(step: Step) -> impl Fn(&Record) -> bool {
+pub(super) fn has_ended(step: Step) -> impl Fn(&Record) -> bool {
     move |record| matches!(record, Record::Outcome { step: ended, result: StepResult::Done { .. }, .. } if *ended == step)
 }
 
@@ -30,7 +30,7 @@ async fn with_a_point(directory: PathBuf, console: Console) -> anyhow::Result<Re
 }
 
 /// A goes down, and Nexus serves on a clone right after the approval.
-async fn taken_over(rehearsal: &mut Rehearsal) -> anyhow::Result<()> {
+pub(super) async fn taken_over(rehearsal: &mut Rehearsal) -> anyhow::Result<()> {
     rehearsal.kill_a().await;
     let first = rehearsal.approval_request(RequestKind::Failover, SOON).await?.id;
     rehearsal.until("Nexus is ready at B", SOON, has_ended(Step::Check)).await?;

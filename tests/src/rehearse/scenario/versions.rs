@@ -88,7 +88,7 @@ pub async fn cancelled_on_3_91(directory: PathBuf, console: Console) -> anyhow::
 }
 
 /// Both sites have this Nexus, and a recovery point of it is complete at B.
-async fn with_a_point(
+pub(super) async fn with_a_point(
     directory: PathBuf,
     version: Version,
     header: Header,

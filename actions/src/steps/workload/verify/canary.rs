@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use understudy_clients::nexus::{Asset, NexusApi};
-use understudy_config::{NexusAspect, ProbeKind};
-use understudy_core::{LossBound, bound_after};
+use understudy_config::{NexusAspect, Probe, ProbeKind};
+use understudy_core::{LossBound, Step, WRITTEN_UNTIL, bound_after, millis, signed};
 
-use crate::Context;
 use crate::nexus::nonce::Nonce;
+use crate::{Context, StepError};
 
 /// This many of the newest canaries are downloaded. Those of the last half minute are expected to be empty, and each
 /// further one is older by one period of the canary probe.
@@ -15,6 +15,9 @@ const MOST_DOWNLOADS: usize = 40;
 
 /// The period to assume if the canary probe runs in another daemon.
 const USUAL_PERIOD: Duration = Duration::from_secs(30);
+
+/// For canaries that a snapshot has caught before their content was on the disk.
+const SLACK: Duration = Duration::from_secs(60);
 
 /// A canary is a few hundred bytes.
 const LONGEST_CANARY: u64 = 1024 * 1024;
@@ -42,6 +45,27 @@ pub(super) async fn newest_intact(api: &NexusApi, repository: &str, mut listed: 
         survivors.broken += 1;
     }
     survivors
+}
+
+/// Fails the check of a clone that lacks canaries which were written before its recovery point. Its data is older than
+/// the loss that was named (X9).
+pub(super) fn refuse_old_data(survivors: &ReplicatedCanaries, ctx: &Context) -> Result<(), StepError> {
+    let written_until = ctx.input.notes.get(WRITTEN_UNTIL).and_then(|note| note.parse::<i64>().ok());
+    let is_in_clone = |until: &i64| ctx.input.points.iter().all(|point| point.source_time_ms >= Some(*until));
+    let written_until = written_until.filter(is_in_clone).filter(|_| ctx.input.step == Step::Check);
+    let (Some(newest), Some(until_ms), Some(probe)) = (survivors.newest, written_until, probe(ctx)) else {
+        return Ok(());
+    };
+    // The probe counts as Up until it has failed `fall` times.
+    let longest_gap = (probe.period.0 + probe.timeout.0) * (probe.fall + 1) + SLACK;
+    if newest.as_millisecond() >= until_ms.saturating_sub(signed(millis(longest_gap))) {
+        return Ok(());
+    }
+    Err(StepError::permanent(format!(
+        "the data of the clone is older than its recovery point: its newest canary is of {newest}, and {} took later ones. Check \
+         which volume Nexus uses there",
+        ctx.active_site()
+    )))
 }
 
 /// The newest canary, compared with the reported loss.
@@ -74,8 +98,11 @@ fn named(ctx: &Context) -> LossBound {
 
 /// How often a canary is written.
 fn period(ctx: &Context) -> Duration {
-    let canary = ctx.pair.probes.iter().find(|probe| probe.kind == ProbeKind::Nexus(NexusAspect::Canary));
-    canary.map_or(USUAL_PERIOD, |probe| probe.period.0)
+    probe(ctx).map_or(USUAL_PERIOD, |probe| probe.period.0)
+}
+
+fn probe(ctx: &Context) -> Option<&Probe> {
+    ctx.pair.probes.iter().find(|probe| probe.kind == ProbeKind::Nexus(NexusAspect::Canary))
 }
 
 /// The loss according to the newest canary. The reported loss is `end − source time + write-back window + clock error`;
@@ -100,7 +127,7 @@ mod tests {
     use understudy_core::{ImagePoint, Step};
 
     use super::*;
-    use crate::testing::{Gate, context, pair};
+    use crate::testing::{Gate, context, pair, yaml};
 
     #[test]
     fn the_loss_that_a_canary_shows_is_reported_with_the_expected_one() {
@@ -134,6 +161,22 @@ mod tests {
         let words = describe(&ReplicatedCanaries { listed: 3, broken: 3, newest: None }, &ctx);
 
         assert_eq!(words, "no canary was replicated completely (3 listed)");
+    }
+
+    #[test]
+    fn a_clone_without_the_canaries_from_before_its_point_fails_its_check() {
+        let mut ctx = ctx(LossBound::AtMost(1), Some(900_000));
+        Arc::make_mut(&mut ctx.pair).probes =
+            vec![yaml("{ name: disk, nexus: canary, period: 30s, timeout: 10s, fall: 2 }")];
+        let input = Arc::make_mut(&mut ctx.input);
+        input.step = Step::Check;
+        input.notes.insert(WRITTEN_UNTIL.into(), "900000".into());
+        let passes = |written| {
+            let newest = jiff::Timestamp::from_millisecond(written).ok();
+            refuse_old_data(&ReplicatedCanaries { newest, broken: 0, listed: 1 }, &ctx).is_ok()
+        };
+
+        assert_eq!([passes(720_000), passes(719_999)], [true, false]);
     }
 
     fn said(written: i64, bound: LossBound, source: Option<i64>) -> String {

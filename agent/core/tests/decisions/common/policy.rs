@@ -92,6 +92,7 @@ pub fn policy() -> Policy {
                 verify_valid: secs(60),
                 lease_margin: secs(5),
                 standing_fence: false,
+                reads_sites: false,
                 overlap: None,
                 clone: None,
             },

@@ -1,0 +1,61 @@
+//! The marks in the metadata of an image, which say what it may hold (X9).
+//!
+//! A clone and a mirrored copy inherit the metadata of their source. So each mark names its image, and counts on no
+//! image of another name.
+
+use understudy_clients::rbd::Cli;
+use understudy_core::{ImageMark, ImageName};
+
+use crate::rbd::change_again;
+use crate::{Gatekeeper, StepError};
+
+const KEY: &str = "understudy.state";
+
+/// The mark on `image`, if it exists and has one.
+pub(crate) async fn read(cli: &Cli<'_>, image: &ImageName) -> Result<Option<ImageMark>, StepError> {
+    let Some(found) = cli.metadata(image, KEY).await? else { return Ok(None) };
+    let all = [ImageMark::Prepared, ImageMark::Released, ImageMark::Overwriting];
+    Ok(all.into_iter().find(|mark| value(*mark, image) == found))
+}
+
+/// Sets the mark, in place of any other.
+pub(crate) async fn set(
+    cli: &Cli<'_>,
+    image: &ImageName,
+    mark: ImageMark,
+    gate: &dyn Gatekeeper,
+) -> Result<(), StepError> {
+    change_again(cli.set_metadata(image, KEY, &value(mark, image)), gate.permit().await?).await
+}
+
+/// Removes the mark, if there is one.
+pub(crate) async fn clear(cli: &Cli<'_>, image: &ImageName, gate: &dyn Gatekeeper) -> Result<(), StepError> {
+    if read(cli, image).await?.is_none() {
+        return Ok(());
+    }
+    change_again(cli.remove_metadata(image, KEY), gate.permit().await?).await
+}
+
+/// Refuses an image that nothing may start on.
+pub(crate) async fn refuse_overwritten(cli: &Cli<'_>, image: &ImageName, site: &str) -> Result<(), StepError> {
+    match read(cli, image).await? {
+        Some(ImageMark::Overwriting) => Err(overwritten(image, site)),
+        Some(ImageMark::Prepared | ImageMark::Released) | None => Ok(()),
+    }
+}
+
+pub(crate) fn overwritten(image: &ImageName, site: &str) -> StepError {
+    StepError::permanent(format!(
+        "a return has partly overwritten {image} at {site}, so nothing may start on it: see docs/on-call.md, \"An image that is \
+         partly overwritten\""
+    ))
+}
+
+fn value(mark: ImageMark, image: &ImageName) -> String {
+    let state = match mark {
+        ImageMark::Prepared => "prepared",
+        ImageMark::Released => "released",
+        ImageMark::Overwriting => "overwriting",
+    };
+    format!("{state}:{image}")
+}

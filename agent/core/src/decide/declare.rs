@@ -1,0 +1,132 @@
+//! The command `declare`: an operator says which site is active. It ends any state, and deletes nothing (X9).
+//!
+//! Start reading at [`declare`].
+
+use crate::detect::PairContext;
+use crate::model::{
+    Consent, DataEffect, Phase, Record, Refusal, Role, Run, RunId, Site, Step, StepStatus, VolumeState, Writes,
+};
+use crate::run::RunState;
+
+/// Makes the site with the name `site` the active one.
+pub(super) fn declare(
+    memory: &mut RunState,
+    pair: &mut PairContext<'_>,
+    site: &str,
+    consent: Consent,
+) -> Result<String, Refusal> {
+    let names = &pair.rules.sites;
+    let Some(site) = names.named(site) else {
+        let local = names.argument(Site::Local);
+        let remote = names.argument(Site::Remote);
+        return Err(Refusal::new(format!("the pair has no site {site:?}: write {local} or {remote}")));
+    };
+    let open_run = pair.durable.open_run();
+    if open_run.is_some_and(|run| run.running().any(|(step, ..)| step == Step::Promote)) {
+        return Err(Refusal::new("a promote is under way and cannot be called back: wait until it ends or is stuck"));
+    }
+    let is_return_undone =
+        site == Site::Local && pair.durable.role == Role::AtLocal && open_run.is_some_and(is_unswitched);
+    if is_return_undone && open_run.is_some_and(is_switching) {
+        return Err(Refusal::new(
+            "the route is being switched just now: repeat the command when that attempt has ended",
+        ));
+    }
+    let mut left_to_do = left_to_do(pair, site);
+    let unused_clone = clone_here(pair).filter(|_| site == Site::Remote);
+    let role = if site == Site::Local { Role::AtLocal } else { Role::AtRemote };
+    let why = format!("{} has declared {} active", consent.by, names.argument(site));
+    if !is_return_undone {
+        pair.overrule_run(memory, &consent.by, why.clone());
+    }
+    pair.void_request("an operator has declared the active site");
+    let keeps_clone = unused_clone.is_some();
+    pair.journal(Record::Declared { pair: pair.name(), role: role.clone(), consent, unused_clone });
+    pair.journal(Record::RoleChanged { pair: pair.name(), role, epoch: pair.durable.epoch });
+    pair.watch.hold = None;
+    pair.watch.alarms.forget();
+    pair.watch.alarms.routed_to = None;
+    pair.watch.alarms.elsewhere = None;
+    let active = names.argument(site);
+    let other = names.argument(site.other());
+    if is_return_undone {
+        cancel_run(memory, pair, &why);
+        return Ok(format!(
+            "{active} stays the active site: the return is cancelled, {other} is fenced, and {active} takes uploads again"
+        ));
+    }
+    if keeps_clone {
+        left_to_do
+            .push(format!("The next drill or failover deletes Nexus and its claim at {other}, and keeps the image"));
+    }
+    left_to_do.insert(0, format!("{active} is the active site. This command has changed nothing at either site"));
+    Ok(left_to_do.join(". "))
+}
+
+/// What an operator must do at the sites so that `site` serves, and what the open run leaves undone.
+fn left_to_do(pair: &PairContext<'_>, site: Site) -> Vec<String> {
+    let active = pair.rules.sites.argument(site);
+    let other = pair.rules.sites.argument(site.other());
+    let open_run = pair.durable.open_run();
+    let is_between = |first, last| {
+        open_run.is_some_and(|run| run.entry(last).is_some() && run.was_begun(first) && !run.is_done(last))
+    };
+    let is_marked = pair.sites().is_some_and(|sites| matches!(sites.at(site).volume, VolumeState::Overwritten { .. }));
+    if is_marked || site == Site::Remote && is_between(Step::Preserve, Step::HandOver) {
+        return vec![format!(
+            "Do not start Nexus at {active}, and do not stop the one at {other}: a return has partly overwritten its image. See \
+             docs/on-call.md, \"An image that is partly overwritten\""
+        )];
+    }
+    let mut left = Vec::new();
+    if is_between(Step::Quiesce, Step::MirrorBack) {
+        left.push("The run may have stopped or blocklisted rbd-mirror at this site: start it again".to_owned());
+    }
+    if is_between(Step::Demote, Step::RollBack) {
+        left.push(format!(
+            "The run may have demoted images: they must be primary at {active} before Nexus starts there"
+        ));
+    }
+    let Some(sites) = pair.sites() else { return left };
+    if sites.at(site).nexus != Writes::Accepted {
+        left.push(format!("Nexus at {active} takes no writes: start it, or end its read-only mode"));
+    }
+    if sites.route.site() == Some(site.other()) {
+        left.push(format!("The route points to {other}: switch it to {active}"));
+    }
+    if sites.can_serve(site.other()) == Some(true) {
+        left.push(format!("Nexus at {other} takes writes: make it read-only, or stop it"));
+    }
+    left
+}
+
+/// The run that has made the clone at this site, if there may be one.
+fn clone_here(pair: &PairContext<'_>) -> Option<RunId> {
+    let found = pair.durable.volumes.local.as_clone().map(|clone| clone.run.clone());
+    found.or_else(|| pair.durable.open_run().filter(|run| run.was_begun(Step::Clone)).map(|run| run.id.clone()))
+}
+
+/// Whether `run` is a return from a clone that goes on, and has not switched any target of the route.
+pub(super) fn is_unswitched(run: &Run) -> bool {
+    run.plan().data == DataEffect::CopyBack
+        && run.entry(Step::CopyBack).is_some()
+        && run.phase == Phase::Forward
+        && routes(run).all(|status| !status.is_over())
+}
+
+/// Whether an attempt to switch the route is under way.
+pub(super) fn is_switching(run: &Run) -> bool {
+    routes(run).any(|status| matches!(status, StepStatus::Running { .. }))
+}
+
+fn routes(run: &Run) -> impl Iterator<Item = &StepStatus> {
+    run.steps.iter().filter(|entry| matches!(entry.step, Step::Route(_))).map(|entry| &entry.status)
+}
+
+/// Undoes the open run. It may be a return that has tried to switch the route in vain.
+pub(super) fn cancel_run(memory: &mut RunState, pair: &mut PairContext<'_>, why: &str) {
+    if let Some(run) = pair.durable.open_run().filter(|run| run.is_past_no_return()) {
+        pair.journal(Record::RouteNotSwitched { pair: pair.name(), run: run.id.clone() });
+    }
+    memory.stop(pair, why);
+}

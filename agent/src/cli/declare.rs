@@ -1,0 +1,52 @@
+//! `declare`: shows what the daemon sees at both sites, and then tells it which one is active.
+
+use anyhow::anyhow;
+use serde_json::json;
+use understudy_core::{OperatorCommand, PairView};
+use understudy_words::sites::role;
+use understudy_words::text::Page;
+
+use super::client::{self, Endpoint};
+use super::outcome::{Exit, Failure, Outcome, print_json, progress};
+use super::status::fetch;
+use super::text::reading_facts;
+use crate::http::bodies::CommandBody;
+
+/// The arguments.
+pub struct Wanted {
+    pub pair: String,
+    pub site: Option<String>,
+    pub yes: bool,
+    pub reason: String,
+}
+
+/// Runs the command.
+pub async fn declare(daemon: &Endpoint, wanted: Wanted, json: bool) -> Outcome {
+    let Wanted { pair, site, yes, reason } = wanted;
+    let view = fetch(daemon, Some(&pair)).await?.view.pairs.remove(0);
+    progress(json, &seen(&view));
+    let answer = match site {
+        None => None,
+        Some(site) if !yes => {
+            let hint =
+                anyhow!("nothing was changed. If {site} is to be the active site, repeat the command with --yes");
+            return Err(Failure::new(Exit::Refused, hint));
+        }
+        Some(site) => {
+            let command = OperatorCommand::Declare { site, reason };
+            Some(client::command(daemon, &CommandBody { pair: pair.as_str().into(), command }).await?)
+        }
+    };
+    answer.iter().for_each(|answer| progress(json, &format!("{answer}\n")));
+    if json { print_json(&json!({ "pair": pair, "reading": view.reading, "answer": answer })) } else { Ok(Exit::Done) }
+}
+
+fn seen(pair: &PairView) -> Page {
+    let mut facts = vec![("journal".to_owned(), role(&pair.sites, &pair.role))];
+    let open = pair.run.iter().filter(|run| !run.has_ended());
+    facts.extend(open.map(|run| ("open run".to_owned(), run.id.to_string())));
+    facts.extend(reading_facts(pair));
+    let mut page = Page::default();
+    page.table("", &facts.into_iter().map(|(name, value)| vec![name, value]).collect::<Vec<_>>());
+    page
+}

@@ -1,0 +1,50 @@
+//! The newest reading of both sites as text.
+
+use understudy_core::{CloneUsage, PairView, Routed, Site, SiteReading, VolumeState, Writes};
+use understudy_words::text::duration;
+
+/// A name and a text for each site, for the route, and for the age of the reading.
+pub fn reading_facts(pair: &PairView) -> Vec<(String, String)> {
+    let Some(reading) = &pair.reading else { return Vec::new() };
+    let name = |site| pair.sites.argument(site);
+    let route = match reading.sites.route {
+        Routed::Here => format!("points to {}", name(Site::Local)),
+        Routed::There => format!("points to {}", name(Site::Remote)),
+        Routed::Unreadable => "cannot be read with these settings".into(),
+        Routed::Unknown => "unknown: it does not answer, or does not point to one site".into(),
+    };
+    let sites =
+        [Site::Remote, Site::Local].map(|site| (format!("at {}", name(site)), describe(reading.sites.at(site))));
+    let rest = [("route".to_owned(), route), ("sites read".to_owned(), format!("{} ago", duration(reading.age_ms)))];
+    sites.into_iter().chain(rest).collect()
+}
+
+fn describe(site: &SiteReading) -> String {
+    let nexus = match site.nexus {
+        Writes::Accepted => "Nexus takes writes",
+        Writes::Refused => "Nexus is read-only",
+        Writes::NoAnswer => "Nexus does not answer",
+        Writes::Unknown => "Nexus does not say whether it takes writes",
+    };
+    let volume = match &site.volume {
+        VolumeState::Unknown => "its claim could not be read".into(),
+        VolumeState::Absent => "there is no claim".into(),
+        VolumeState::Mirrored => "its claim leads to the mirrored image".into(),
+        VolumeState::Overwritten { image } => {
+            format!("its claim leads to {image}, which a return has partly overwritten")
+        }
+        VolumeState::Clone(clone) => {
+            let usage = match clone.usage {
+                CloneUsage::Prepared => "has never served",
+                CloneUsage::Served => "has served",
+                CloneUsage::Unmarked => "may have served",
+            };
+            format!("its claim leads to the clone {}, which {usage}", clone.image)
+        }
+        VolumeState::Other { image: Some(image) } => {
+            format!("its claim leads to {image}, which is not the pair's image")
+        }
+        VolumeState::Other { image: None } => "it does not use the pair's image".into(),
+    };
+    format!("{nexus}; {volume}")
+}

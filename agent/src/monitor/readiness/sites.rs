@@ -1,0 +1,56 @@
+//! Reads both sites and the route periodically. The pair's role follows them, whoever has moved the service.
+
+use std::time::Duration;
+
+use understudy_actions::route::current;
+use understudy_actions::sites;
+use understudy_core::{Event, PairId, PairPolicy};
+use understudy_probes::clock;
+
+use crate::resources::inbox::Inbox;
+use crate::resources::pair::PairResources;
+
+/// The longest time between two readings.
+const EVERY: Duration = Duration::from_secs(20);
+
+/// Reports what the sites of a pair show, or only its route if it has no claims and images.
+pub fn watch(
+    pair: PairId,
+    rules: &PairPolicy,
+    resources: PairResources,
+    inbox: Inbox,
+) -> impl Future<Output = ()> + use<> {
+    let reads_sites = rules.plan.reads_sites;
+    // The core follows a route that has been elsewhere for one hold-down, and needs several readings in it.
+    let every = EVERY.min(rules.hold_down / 3);
+    async move {
+        if reads_sites {
+            watch_sites(pair, every, resources, inbox).await
+        } else {
+            watch_route(pair, resources, inbox).await
+        }
+    }
+}
+
+async fn watch_sites(pair: PairId, every: Duration, resources: PairResources, inbox: Inbox) {
+    loop {
+        let ctx = resources.with_exports().await.context();
+        let started_ms = clock::now().boot_ms;
+        let (sites, ttl) = Box::pin(sites::read(&ctx)).await;
+        let ttl_s = ttl.map(|ttl| ttl.as_secs());
+        inbox.event(Event::SitesRead { pair, started_ms, sites: Box::new(sites), ttl_s }).await;
+        tokio::time::sleep(every).await;
+    }
+}
+
+async fn watch_route(pair: PairId, resources: PairResources, inbox: Inbox) {
+    if !current::is_readable(&resources.pair) {
+        return;
+    }
+    let ctx = resources.context();
+    loop {
+        let seen = Box::pin(current::now(&ctx)).await;
+        inbox.event(Event::RouteRead { pair, leads: seen.leads, ttl_s: seen.ttl.map(|ttl| ttl.as_secs()) }).await;
+        tokio::time::sleep(EVERY).await;
+    }
+}

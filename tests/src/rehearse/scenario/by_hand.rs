@@ -1,0 +1,326 @@
+//! An operator acts by hand, or restores old state (X9).
+
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context as _, bail, ensure};
+use serde_json::{Value, json};
+use tokio::process::Command;
+use understudy_agent::journal::Entry;
+use understudy_core::{AlertKind, Record, RequestKind, Role, Step, StepResult, WRONG_VOLUME, Writes};
+
+use super::on_clone::{has_ended, taken_over};
+use super::versions::with_a_point;
+use super::{RUN, SOON, WORD};
+use crate::fake::nexus::{Header, Version};
+use crate::fake::side::Side;
+use crate::fake::volume::{ADMIN_PASSWORD, Volume};
+use crate::fake::{dns, lb};
+use crate::follow::Follower;
+use crate::rehearse::console::Console;
+use crate::rehearse::driver::{ARTIFACT, PAYLOAD, Rehearsal};
+use crate::rehearse::table::Table;
+
+/// What a user uploads while the journal is wrong.
+const LATER: &str = "raw/rehearsal/later.bin";
+
+/// Longer than the daemon takes to follow the route, or to fence a site.
+const QUIET_FOR: Duration = Duration::from_secs(8);
+
+pub async fn published(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let mut rehearsal = prepared(directory, console).await?;
+    rehearsal.kill_daemon().await?;
+
+    rehearsal.say("by hand: the NetworkPolicy is deleted, the read-only mode is ended, and the route is switched");
+    rehearsal.testbed.world.b.kube.delete_all(|object| object["kind"] == "NetworkPolicy");
+    end_read_only_mode(&rehearsal, Side::B).await?;
+    route_by_hand(&rehearsal, Side::B).await?;
+    rehearsal.upload(LATER, PAYLOAD).await?;
+
+    adopts_and_returns(rehearsal, console).await
+}
+
+pub async fn old_state(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let mut rehearsal = prepared(directory, console).await?;
+    let request = rehearsal.approval_request(RequestKind::Failover, SOON).await?.id;
+    let state = rehearsal.testbed.state();
+    let backup = state.with_file_name("backup");
+    rehearsal.signal_daemon(rustix::process::Signal::STOP)?;
+    copy(&state, &backup).await?;
+    rehearsal.signal_daemon(rustix::process::Signal::CONT)?;
+    let request = rehearsal.open_request().unwrap_or(request);
+    rehearsal.run_cli(&["approve", request.as_str(), "--accept-unfenced", WORD]).await?;
+    ensure!(rehearsal.run_ends(RUN).await?, "the run did not succeed");
+    rehearsal.upload(LATER, PAYLOAD).await?;
+    rehearsal.kill_daemon().await?;
+
+    rehearsal.say("by hand: the backup is restored, and the state in the cluster is lost");
+    std::fs::remove_dir_all(&state)?;
+    std::fs::rename(&backup, &state)?;
+    rehearsal.testbed.world.b.kube.delete_all(|object| !object["data"]["sealed"].is_null());
+
+    adopts_and_returns(rehearsal, console).await
+}
+
+pub async fn claim_moved(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let mut rehearsal = with_a_point(directory, Version::V3_71, Header::Shown, console).await?;
+    let world = &rehearsal.testbed.world;
+
+    rehearsal.say("by hand: the claim at A is bound to a copy of its image");
+    world.ceph.create_image(Side::A, "restored", Volume::new(world.a.nexus.volume().content()), world.plan.objects);
+    let mut objects = world.bundle();
+    objects.retain(|object| object["kind"] != "Namespace" && object["kind"] != "Secret");
+    for object in objects.iter().rev() {
+        delete_and_wait(&rehearsal, Side::A, object["kind"].as_str().unwrap_or_default()).await?;
+    }
+    for object in &objects {
+        let mut object = as_manifest(object);
+        if let Some(image) = object.pointer_mut("/spec/csi/volumeAttributes/imageName") {
+            *image = json!("restored");
+            object["spec"]["claimRef"] = Value::Null;
+        }
+        apply(&rehearsal, Side::A, &object)?;
+    }
+    world.until_serving(Side::A).await;
+
+    is_unprotected(&mut rehearsal, "/restored, and only").await?;
+    Ok(rehearsal.table())
+}
+
+pub async fn image_overwritten(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let mut rehearsal = with_a_point(directory, Version::V3_71, Header::Shown, console).await?;
+    let world = &rehearsal.testbed.world;
+    let image = format!("{}/{}", world.plan.pool, world.plan.image());
+
+    let mut rbd = Command::new(world.ceph.programs().join("rbd"));
+    rbd.arg("-c").arg(world.ceph.conf(Side::A));
+    let marked =
+        rbd.args(["image-meta", "set", &image, "understudy.state", &format!("overwriting:{image}")]).status().await?;
+    ensure!(marked.success(), "the mark was not set");
+
+    is_unprotected(&mut rehearsal, "partly overwritten").await?;
+    Ok(rehearsal.table())
+}
+
+pub async fn failback(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let mut rehearsal = with_a_point(directory, Version::V3_91, Header::Shown, console).await?;
+    let production = rehearsal.testbed.world.bundle().pop().context("A has no Nexus")?;
+    on_a_clone(&mut rehearsal).await?;
+    rehearsal.upload(LATER, PAYLOAD).await?;
+
+    rehearsal.say(
+        "by hand: Nexus is deleted at B and started at A, and the route is switched. Then no target of it answers",
+    );
+    delete_and_wait(&rehearsal, Side::B, "Nexus").await?;
+    let world = &rehearsal.testbed.world;
+    world.zone.set_fault(dns::Fault::Silent);
+    world.balancer.set_fault(lb::Fault::Refuse);
+    route_by_hand(&rehearsal, Side::A).await?;
+    apply(&rehearsal, Side::A, &as_manifest(&production))?;
+    world.until_serving(Side::A).await;
+
+    next(&mut rehearsal, "A is seen to take writes", |r| {
+        matches!(r, Record::OldSiteRead { writes: Writes::Accepted, .. })
+    })
+    .await?;
+    let seen = rehearsal.journal.newest();
+    let is_fence = |entry: &Entry| entry.seq > seen && matches!(entry.record, Record::RefenceBegun { .. });
+    rehearsal.journal.never("production is fenced", QUIET_FOR, is_fence).await?;
+    rehearsal.upload("raw/rehearsal/at-a.bin", PAYLOAD).await?;
+
+    let pair = rehearsal.testbed.world.plan.name.clone();
+    let (code, said) = rehearsal.command(&["declare", &pair, "remote"]).await?;
+    ensure!(code != 0 && said.contains("has served") && said.contains("--yes"), "{said}");
+    rehearsal.run_cli(&["declare", &pair, "remote", "--yes"]).await?;
+    next(&mut rehearsal, "a new recovery point is complete at B", |r| matches!(r, Record::PointArrived { .. })).await?;
+    rehearsal.run_cli(&["drill", &pair, "--wait"]).await?;
+
+    let ceph = &rehearsal.testbed.world.ceph;
+    let holds_it =
+        |name: &String| ceph.inspect(Side::B, name, |image| image.volume.content().artifacts.contains_key(LATER));
+    ensure!(
+        ceph.image_names(Side::B).iter().any(|name| holds_it(name) == Some(true)),
+        "the image of the clone is gone"
+    );
+    rehearsal.verify_journal().await?;
+    Ok(rehearsal.table())
+}
+
+pub async fn return_stuck(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    stuck_with(directory.join("read-only"), Version::V3_71, console).await?;
+    stuck_with(directory.join("stopped"), Version::V3_91, console).await
+}
+
+async fn stuck_with(directory: PathBuf, version: Version, console: Console) -> anyhow::Result<Table> {
+    let mut rehearsal = with_a_point(directory, version, Header::Shown, console).await?;
+    on_a_clone(&mut rehearsal).await?;
+    let world = &rehearsal.testbed.world;
+    let pair = world.plan.name.clone();
+    let on_clone = world.b.kube.object("Nexus", &world.plan.namespace, &pair).context("B has no Nexus")?;
+    world.balancer.set_fault(lb::Fault::Refuse);
+    rehearsal.run_cli(&["return", &pair]).await?;
+    rehearsal.until("the route is stuck", RUN + RUN, route_fails_with("403")).await?;
+
+    rehearsal.say("by hand: Nexus at B takes uploads again");
+    if version.has_read_only_mode() {
+        end_read_only_mode(&rehearsal, Side::B).await?;
+    } else {
+        apply(&rehearsal, Side::B, &as_manifest(&on_clone))?;
+        rehearsal.testbed.world.until_serving(Side::B).await;
+    }
+    rehearsal.upload(LATER, PAYLOAD).await?;
+    rehearsal.testbed.world.balancer.set_fault(lb::Fault::None);
+    let run = rehearsal.run_id()?;
+    rehearsal.run_cli(&["retry", &run]).await?;
+
+    rehearsal.until("the route is not switched", SOON, route_fails_with("may have taken uploads")).await?;
+    rehearsal.route_is_at(Side::B).await?;
+    rehearsal.run_cli(&["declare", &pair, "local", "--yes"]).await?;
+    rehearsal
+        .until(
+            "the return is undone",
+            RUN,
+            |r| matches!(r, Record::RunEnded { run: ended, .. } if ended.as_str() == run),
+        )
+        .await?;
+    returns_with_every_upload(rehearsal).await
+}
+
+pub async fn wrong_route(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let mut rehearsal = with_a_point(directory, Version::V3_71, Header::Shown, console).await?;
+
+    rehearsal.say("by hand: the route is pointed to B, where nothing runs");
+    route_by_hand(&rehearsal, Side::B).await?;
+
+    let advises = |r: &Record| matches!(r, Record::Alerted { alert, .. } if alert.kind == AlertKind::Outage && alert.advice.starts_with("Point the route back"));
+    rehearsal.until("the outage is reported", SOON, advises).await?;
+    rehearsal.never("the roles change", QUIET_FOR, |r| matches!(r, Record::RoleChanged { .. })).await?;
+    route_by_hand(&rehearsal, Side::A).await?;
+    rehearsal
+        .until("the outage is over", SOON, |r| matches!(r, Record::AlertResolved { kind: AlertKind::Outage, .. }))
+        .await?;
+    rehearsal.verify_journal().await?;
+    Ok(rehearsal.table())
+}
+
+fn route_fails_with(words: &'static str) -> impl Fn(&Record) -> bool {
+    move |record| {
+        matches!(record, Record::Outcome { step: Step::Route(0), result: StepResult::Failed { message, .. }, again_ms: None, .. }
+            if message.contains(words))
+    }
+}
+
+/// A is down, and Nexus is ready at B behind its NetworkPolicy.
+async fn prepared(directory: PathBuf, console: Console) -> anyhow::Result<Rehearsal> {
+    let mut rehearsal = with_a_point(directory, Version::V3_71, Header::Shown, console).await?;
+    rehearsal.kill_a().await;
+    rehearsal.until("Nexus is ready at B", SOON, has_ended(Step::Check)).await?;
+    Ok(rehearsal)
+}
+
+/// B serves, and A is back and fenced.
+async fn on_a_clone(rehearsal: &mut Rehearsal) -> anyhow::Result<()> {
+    taken_over(rehearsal).await?;
+    old_site_is_fenced(rehearsal).await
+}
+
+async fn old_site_is_fenced(rehearsal: &mut Rehearsal) -> anyhow::Result<()> {
+    rehearsal.say("power is back at A");
+    rehearsal.testbed.world.a.restart().await?;
+    next(rehearsal, "A is fenced", |r| matches!(r, Record::RefenceEnded { .. })).await
+}
+
+/// Starts the daemon on a journal that takes the serving clone for a preparation.
+async fn adopts_and_returns(mut rehearsal: Rehearsal, console: Console) -> anyhow::Result<Table> {
+    rehearsal.journal = Follower::new(rehearsal.testbed.state(), console);
+    rehearsal.start_daemon()?;
+    rehearsal.until("B is active", RUN, |r| matches!(r, Record::RoleChanged { role: Role::AtLocal, .. })).await?;
+    ensure!(rehearsal.download(LATER).await? == PAYLOAD, "{LATER} is lost");
+    old_site_is_fenced(&mut rehearsal).await?;
+    returns_with_every_upload(rehearsal).await
+}
+
+async fn returns_with_every_upload(mut rehearsal: Rehearsal) -> anyhow::Result<Table> {
+    let pair = rehearsal.testbed.world.plan.name.clone();
+    rehearsal.run_cli(&["return", &pair, "--wait"]).await?;
+    rehearsal.route_is_at(Side::A).await?;
+    for artifact in [ARTIFACT, LATER] {
+        ensure!(rehearsal.download(artifact).await? == PAYLOAD, "{artifact} did not come back intact");
+    }
+    let trash = rehearsal.testbed.world.ceph.trash(Side::B);
+    ensure!(trash.iter().any(|content| content.artifacts.contains_key(LATER)), "the clone is not in the trash");
+    rehearsal.verify_journal().await?;
+    Ok(rehearsal.table())
+}
+
+/// The alert and each refused command name `cause`.
+async fn is_unprotected(rehearsal: &mut Rehearsal, cause: &str) -> anyhow::Result<()> {
+    let names_it = |r: &Record| matches!(r, Record::Alerted { alert, .. } if alert.subject == WRONG_VOLUME && alert.cause.contains(cause));
+    rehearsal.until("an alert names the cause", SOON, names_it).await?;
+    let pair = rehearsal.testbed.world.plan.name.clone();
+    let status = rehearsal.json(&["status"]).await?;
+    let reasons = status["view"]["pairs"][0]["protection"].to_string();
+    ensure!(reasons.contains("wrong_volume") && !reasons.contains("\"protected\""), "{reasons}");
+    for verb in ["drill", "switchover"] {
+        let (code, said) = rehearsal.command(&[verb, &pair]).await?;
+        ensure!(code != 0 && said.contains(cause), "{verb}: {said}");
+    }
+    rehearsal.verify_journal().await
+}
+
+/// Waits for a record that is not in the journal yet.
+async fn next(rehearsal: &mut Rehearsal, what: &str, wanted: impl Fn(&Record) -> bool) -> anyhow::Result<()> {
+    let seen = rehearsal.journal.newest();
+    rehearsal.until_entry(what, SOON, |entry| entry.seq > seen && wanted(&entry.record)).await.map(drop)
+}
+
+async fn route_by_hand(rehearsal: &Rehearsal, side: Side) -> anyhow::Result<()> {
+    let world = &rehearsal.testbed.world;
+    let IpAddr::V4(address) = world.site(side).nexus.address().ip() else { bail!("{side} has no IPv4 address") };
+    world.balancer.switch_by_hand(side.name());
+    world.zone.point_by_hand(address).await;
+    Ok(())
+}
+
+async fn end_read_only_mode(rehearsal: &Rehearsal, side: Side) -> anyhow::Result<()> {
+    let url = format!("{}/service/rest/v1/read-only/force-release", rehearsal.testbed.world.site(side).nexus.url());
+    reqwest::Client::new().post(url).basic_auth("admin", Some(ADMIN_PASSWORD)).send().await?.error_for_status()?;
+    Ok(())
+}
+
+/// Deletes the objects of this kind, and waits until they are gone and no Nexus runs.
+async fn delete_and_wait(rehearsal: &Rehearsal, side: Side, kind: &str) -> anyhow::Result<()> {
+    let world = &rehearsal.testbed.world;
+    let kube = &world.site(side).kube;
+    let pods = kube.objects().into_iter().filter(|object| object["kind"] == "Pod").collect();
+    for object in [kube.delete_all(|object| object["kind"] == kind), pods].concat() {
+        let word = |place: &str| object.pointer(place).and_then(Value::as_str).unwrap_or_default();
+        let gone =
+            kube.until(word("/kind"), word("/metadata/namespace"), word("/metadata/name"), |found| found.is_none());
+        tokio::time::timeout(SOON, gone).await.with_context(|| format!("{} is still there", word("/metadata/name")))?;
+    }
+    Ok(())
+}
+
+/// `object` without what the API server has added.
+fn as_manifest(object: &Value) -> Value {
+    let metadata = &object["metadata"];
+    json!({
+        "apiVersion": object["apiVersion"], "kind": object["kind"], "spec": object["spec"],
+        "metadata": { "name": metadata["name"], "namespace": metadata["namespace"], "annotations": metadata["annotations"] },
+    })
+}
+
+fn apply(rehearsal: &Rehearsal, side: Side, object: &Value) -> anyhow::Result<()> {
+    rehearsal.testbed.world.site(side).kube.put(object).map(drop).map_err(|refusal| anyhow::anyhow!(refusal.message))
+}
+
+async fn copy(from: &Path, to: &Path) -> anyhow::Result<()> {
+    ensure!(
+        Command::new("cp").arg("-a").args([from, to]).status().await?.success(),
+        "{} was not copied",
+        from.display()
+    );
+    Ok(())
+}
