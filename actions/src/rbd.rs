@@ -9,6 +9,7 @@ pub mod demote;
 pub(crate) mod images;
 pub mod images_in_use;
 pub(crate) mod interrupted;
+pub(crate) mod mirror;
 pub(crate) mod promotable;
 pub(crate) mod quiesce_notes;
 pub mod recovery_point;

@@ -1,9 +1,16 @@
-//! Paces a step that waits for something, up to a time limit.
+//! Paces a step that waits for something, up to a time limit or for as long as it makes progress.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use backon::{BackoffBuilder, ExponentialBackoff, ExponentialBuilder};
 use tokio::time::{Instant, sleep};
+use understudy_core::Failure;
+
+use crate::{Gatekeeper, StepError};
+
+/// Between two reads of [`while_progressing`]. Ceph has no watch for the state of a copy.
+const PAUSE: Duration = Duration::from_millis(500);
 
 /// Short at first, so that fast changes cost no time; then doubled each time, up to 2 s.
 const BETWEEN: ExponentialBuilder = ExponentialBuilder::new()
@@ -36,6 +43,42 @@ impl Poller {
         }
         sleep(wait).await;
         true
+    }
+}
+
+/// Repeats `attempt` until it returns a value. Its inner error says what it waits for, and is shown as progress.
+///
+/// # Errors
+/// [`StepError::Permanent`] if that text has not changed for `time_limit`.
+pub(crate) async fn while_progressing<T, F>(
+    gate: &dyn Gatekeeper,
+    time_limit: Duration,
+    attempt: impl Fn() -> F,
+) -> Result<T, StepError>
+where
+    F: Future<Output = Result<Result<T, String>, StepError>>,
+{
+    let (mut seen, mut news) = (BTreeSet::new(), Instant::now());
+    loop {
+        let text = match attempt().await {
+            Ok(Ok(value)) => return Ok(value),
+            Ok(Err(text)) => {
+                // A text that was seen before is no progress.
+                if seen.insert(text.clone()) {
+                    news = Instant::now();
+                }
+                text
+            }
+            Err(error) if error.failure() == Failure::Transient => error.with_causes(),
+            Err(error) => return Err(error),
+        };
+        if news.elapsed() >= time_limit {
+            return Err(StepError::permanent(format!("no progress for {} s: {text}", time_limit.as_secs())));
+        }
+        gate.progress(text);
+        // A cancelled run gets no permit. That ends the wait, so the roll-back need not wait for the copy.
+        gate.permit().await?;
+        sleep(PAUSE).await;
     }
 }
 

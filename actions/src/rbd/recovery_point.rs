@@ -20,12 +20,16 @@ use crate::k8s::pod_template::PodTemplate;
 use crate::k8s::pods;
 use crate::manifests::bundle::Bundle;
 use crate::nexus::second_instance;
+use crate::rbd::mirror::{Mirror, Room};
 use crate::rbd::{change_again, snapshots};
 use crate::{Gatekeeper, ReadContext, StepError};
 use understudy_clients::clock::wall_ms;
 
 /// After large uploads a sync takes long. The next point waits for it, Nexus does not.
 const SYNC_WITHIN: Duration = Duration::from_secs(120);
+
+/// How long a switchover waits for a mirror that makes no progress. Uploads are refused meanwhile.
+const STALL_LIMIT: Duration = Duration::from_secs(120);
 
 /// The first sync may take long, and writes during it reach the disk in any order. The second sync leaves few of those.
 const SYNC: &str = r#"for _ in 1 2; do sync -f "$1" 2>/dev/null || sync; done"#;
@@ -54,6 +58,15 @@ pub async fn take(
     let (pair, site) = (&*ctx.pair, ctx.active_site());
     let (cli, image) = at_active_site(pair, site)?;
     refuse_second_instance(ctx, gate).await?;
+    let mirror = mirror(ctx, &image, gate)?;
+    let lags = || {
+        StepError::transient(format!(
+            "rbd-mirror at {} has not caught up: check that it runs, the link between the sites, and that the schedule of mirror \
+             snapshots leaves it enough time",
+            ctx.standby_site()
+        ))
+    };
+    mirror.room().await?.ok_or_else(lags)?;
     let Inventory { points, copied } = Inventory::read(ctx).await?;
     let keep = usize::try_from(pair.clone.keep).unwrap_or(usize::MAX);
     let Retention { expired, may_take } = retention(&points, keep, protected);
@@ -65,25 +78,29 @@ pub async fn take(
         change_again(cli.remove_snapshot(&format!("{image}@{name}")), gate.permit().await?).await?;
     }
     if !may_take {
-        // It carries a point whose own one has failed, and a promotion can use its newer data. Ceph limits their number by itself.
-        change_again(cli.mirror_snapshot(&image), gate.permit().await?).await?;
-        return Err(StepError::transient(format!(
-            "the earlier ones have not arrived at {} yet: check rbd-mirror there, and the link between the sites",
-            ctx.standby_site()
-        )));
+        // A point whose own mirror snapshot has failed would never arrive.
+        if let Some(room) = mirror.room().await?.filter(Room::has_unsent) {
+            room.mirror_snapshot().await?;
+        }
+        return Err(lags());
     }
-    let Err(unsynced) = sync(ctx).await else {
-        return snapshot(pair, site, point, gate).await.map(|()| Taken::Synced);
+    let (point, taken) = match sync(ctx).await {
+        Ok(()) => (point, Taken::Synced),
+        Err(unsynced) => {
+            let taken_ms = wall_ms().saturating_sub(signed(millis(pair.writeback_window.0)));
+            (RecoveryPoint { taken_ms }, Taken::Unsynced(unsynced.with_causes()))
+        }
     };
-    let dated_back = RecoveryPoint { taken_ms: wall_ms().saturating_sub(signed(millis(pair.writeback_window.0))) };
-    snapshot(pair, site, dated_back, gate).await.map(|()| Taken::Unsynced(unsynced.with_causes()))
+    // Ceph's schedule may have used the room during the sync.
+    mirror.room().await?.ok_or_else(lags)?.send(&point.to_string()).await?;
+    Ok(taken)
 }
 
-/// Takes a recovery point after a sync, however many are on their way: a switchover waits for it.
+/// Takes a recovery point after a sync, as soon as the mirror has room for it: a switchover waits for it.
 pub(crate) async fn take_last(ctx: &ReadContext, point: RecoveryPoint, gate: &dyn Gatekeeper) -> Result<(), StepError> {
     refuse_second_instance(ctx, gate).await?;
     sync(ctx).await?;
-    snapshot(&ctx.pair, ctx.active_site(), point, gate).await
+    send(ctx, point, gate).await
 }
 
 /// Where no second Nexus may be started a failover promotes. Its copy must stay fresh, and no old point may be left to clone.
@@ -94,20 +111,21 @@ async fn refuse_second_instance(ctx: &ReadContext, gate: &dyn Gatekeeper) -> Res
     let copied = Inventory::read(ctx).await?.copied;
     let goes = |name: &str| RecoveryPoint::named(name).is_some() && copied.iter().any(|copied| copied == name);
     snapshots::remove(&cli, &image, goes, gate).await?;
-    change_again(cli.mirror_snapshot(&image), gate.permit().await?).await?;
+    if let Some(room) = mirror(ctx, &image, gate)?.room().await? {
+        room.mirror_snapshot().await?;
+    }
     Err(StepError::permanent(why))
 }
 
-/// The snapshots of a recovery point. If the second one fails, the next mirror snapshot carries the point.
-pub(crate) async fn snapshot(
-    pair: &Pair,
-    site: &str,
-    point: RecoveryPoint,
-    gate: &dyn Gatekeeper,
-) -> Result<(), StepError> {
-    let (cli, image) = at_active_site(pair, site)?;
-    change_again(cli.take_snapshot(&format!("{image}@{point}")), gate.permit().await?).await?;
-    change_again(cli.mirror_snapshot(&image), gate.permit().await?).await
+/// Waits for room, and takes the snapshots of a recovery point. If the second one fails, the next mirror snapshot carries the point.
+pub(crate) async fn send(ctx: &ReadContext, point: RecoveryPoint, gate: &dyn Gatekeeper) -> Result<(), StepError> {
+    let (_, image) = at_active_site(&ctx.pair, ctx.active_site())?;
+    mirror(ctx, &image, gate)?.until_room(STALL_LIMIT).await?.send(&point.to_string()).await
+}
+
+fn mirror<'a>(ctx: &'a ReadContext, image: &'a ImageName, gate: &'a dyn Gatekeeper) -> Result<Mirror<'a>, StepError> {
+    let (source, _) = at_active_site(&ctx.pair, ctx.active_site())?;
+    Ok(Mirror { source, copy: at_standby(&ctx.pair)?, copy_site: ctx.standby_site(), image, gate })
 }
 
 /// The snapshots at the active site, compared with those at the standby.
@@ -127,8 +145,7 @@ pub(crate) struct Inventory {
 impl Inventory {
     pub async fn read(ctx: &ReadContext) -> Result<Self, StepError> {
         let (active, image) = at_active_site(&ctx.pair, ctx.active_site())?;
-        let standby =
-            ctx.pair.storage.rbd().map(Cli::of).ok_or_else(|| StepError::permanent("the pair has no RBD images"))?;
+        let standby = at_standby(&ctx.pair)?;
         Ok(Self::of(&active.snapshots(&image).await?, &standby.snapshots(&image).await?))
     }
 
@@ -159,6 +176,10 @@ fn at_active_site<'p>(pair: &'p Pair, site: &str) -> Result<(Cli<'p>, ImageName)
         return Err(StepError::permanent("a recovery point holds one image, and the pair has several"));
     };
     Ok((Cli::of_rbd(program, rbd.timeout.0), image.as_str().into()))
+}
+
+fn at_standby(pair: &Pair) -> Result<Cli<'_>, StepError> {
+    pair.storage.rbd().map(Cli::of).ok_or_else(|| StepError::permanent("the pair has no RBD images"))
 }
 
 /// Syncs the file system in the pod of Nexus.

@@ -42,7 +42,7 @@ pub(crate) async fn names(cli: &Cli<'_>, image: &ImageName) -> Result<Vec<String
     Ok(cli.snapshots(image).await?.into_iter().map(|snapshot| snapshot.name).collect())
 }
 
-/// Takes the snapshot unless it exists.
+/// Takes the snapshot of a clone unless it exists. A mirrored image needs a [`Room`](super::mirror::Room) instead.
 pub(crate) async fn ensure(
     cli: &Cli<'_>,
     image: &ImageName,

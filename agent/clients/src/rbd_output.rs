@@ -127,6 +127,9 @@ pub struct MirrorSnapshot {
     /// How many objects are copied.
     #[serde(default)]
     pub last_copied_object_number: Option<u64>,
+    /// The peers that still need it, if they are reported.
+    #[serde(default)]
+    pub mirror_peer_uuids: Option<Vec<String>>,
 }
 
 /// The kind of a mirror snapshot.
@@ -471,6 +474,20 @@ pub fn complete(snapshots: &[Snapshot]) -> impl Iterator<Item = &str> {
     let top = snapshots.iter().rfind(is_complete).map_or(0, |snapshot| snapshot.id);
     let below = snapshots.iter().filter(move |snapshot| snapshot.id < top && snapshot.mirror.is_none());
     below.map(|snapshot| snapshot.name.as_str())
+}
+
+/// The ids of the mirror snapshots that a primary image holds for its peer, oldest first: the newest one that is copied, and all later ones.
+///
+/// # Source
+/// Ceph 16.2.15 counts these against its limit. A snapshot that rbd-mirror has released stays, without peers, until the next one is taken.
+#[must_use]
+pub fn held_for_the_peer(snapshots: &[Snapshot]) -> Vec<u64> {
+    let mirror = snapshots.iter().filter_map(|snapshot| Some((snapshot.id, snapshot.mirror.as_ref()?)));
+    let since_promotion = mirror.rev().take_while(|(_, of)| of.state == MirrorState::Primary);
+    let held = since_promotion.filter(|(_, of)| of.mirror_peer_uuids.as_ref().is_none_or(|peers| !peers.is_empty()));
+    let mut ids: Vec<u64> = held.map(|(id, _)| id).collect();
+    ids.reverse();
+    ids
 }
 
 /// Whether the newest copy is that of a demotion of the primary: nothing was written there since.

@@ -16,8 +16,41 @@ async fn while_the_mirror_lags_nothing_that_the_standby_needs_is_removed_and_no_
 
     let taken = sites.take().await;
 
-    assert!(taken.unwrap_err().with_causes().contains("have not arrived"));
-    assert_eq!([sites.active.calls("rbd snap rm"), sites.active.calls("rbd snap create")], [[""; 0]; 2]);
+    assert!(taken.unwrap_err().with_causes().contains("has not caught up"));
+    assert_eq!(sites.changes(), [""; 0]);
+}
+
+#[tokio::test]
+async fn no_point_is_taken_while_the_snapshots_of_a_schedule_fill_the_mirror() {
+    let sites = Sites::with(&[point(1), mirror(2), mirror(3), mirror(4)], &[point(1), copy(2, 2)]).await;
+
+    let taken = sites.take().await;
+
+    assert!(taken.unwrap_err().with_causes().contains("has not caught up"));
+    assert_eq!(sites.changes(), [""; 0]);
+}
+
+#[tokio::test]
+async fn no_point_is_taken_if_a_schedule_has_filled_the_mirror_since_the_first_reading() {
+    let sites = Sites::with(&[point(1), mirror(2)], &[point(1), copy(2, 2)]).await;
+    sites.active.write("filled", &json!([point(1), mirror(2), mirror(3), mirror(4)]).to_string());
+    sites
+        .standby
+        .break_call("snap ls", &format!("cp '{0}/filled' '{0}/rbd/data/snaps'", sites.active.dir.path().display()));
+
+    let taken = sites.take().await;
+
+    assert!(taken.unwrap_err().with_causes().contains("has not caught up"));
+    assert_eq!(sites.changes(), [""; 0]);
+}
+
+#[tokio::test]
+async fn points_whose_mirror_snapshots_have_failed_get_one() {
+    let sites = Sites::with(&[point(1), mirror(2), point(3), point(4)], &[point(1), copy(2, 2)]).await;
+
+    let _lags = sites.take().await;
+
+    assert_eq!(sites.changes(), ["rbd mirror image snapshot rbd/data"]);
 }
 
 #[tokio::test]
@@ -74,6 +107,11 @@ impl Sites {
             active.break_call(call, "exit 0");
         }
         Self { active, standby, nexus: FakeNexus::start().await }
+    }
+
+    /// The calls that have changed something at the active site.
+    fn changes(&self) -> Vec<String> {
+        self.active.calls("rbd").into_iter().filter(|call| !call.starts_with("rbd snap ls")).collect()
     }
 
     async fn take(&self) -> Result<Taken, StepError> {

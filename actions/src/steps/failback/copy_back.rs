@@ -8,7 +8,8 @@ use understudy_core::Failure;
 
 use super::pass::Passes;
 use super::sites::{ReturnSites, size};
-use crate::rbd::{change_again, snapshots};
+use crate::rbd::snapshots;
+use crate::steps::switchover::side::STALLED_WHILE_SERVING as STALL_LIMIT;
 use crate::{Context, StepDone, StepError};
 
 /// A pass that writes no more than this is the last one.
@@ -19,9 +20,6 @@ const QUICK: Duration = Duration::from_secs(10);
 
 /// The limit of passes, in case users upload as fast as the link copies.
 const MOST_PASSES: u32 = 8;
-
-/// How long a broken link or a stalled mirror is waited for. Users are served meanwhile.
-const STALL_LIMIT: Duration = Duration::from_secs(1800);
 
 /// The pause between two attempts.
 const PAUSE: Duration = Duration::from_secs(5);
@@ -65,7 +63,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 async fn round(ctx: &Context, sites: &ReturnSites, passes: &mut Passes) -> Result<u64, StepError> {
     let bytes = passes.run(ctx, sites).await?;
     let (local, remote, equal) = (sites.here.cli(), sites.there.cli(), passes.equal.clone().unwrap_or_default());
-    change_again(remote.mirror_snapshot(&sites.image), ctx.gate.permit().await?).await?;
+    sites.there.until_room(&sites.image, &sites.here).await?.mirror_snapshot().await?;
     sites.until_mirrored(&equal, STALL_LIMIT).await?;
     let is_older = |name: &str| snapshots::time_of_pass(name).is_some() && name != equal;
     tokio::try_join!(

@@ -12,7 +12,7 @@ use super::pass::Passes;
 use super::sites::{ReturnSites, size};
 use crate::nexus::api_of;
 use crate::nexus::read_only::{self, FROZEN};
-use crate::rbd::{change_again, recovery_point, snapshots};
+use crate::rbd::recovery_point;
 use crate::steps::switchover::service;
 use crate::{Context, StepDone, StepError};
 
@@ -36,13 +36,12 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let is_frozen = stop_writes(ctx, &sites, &api).await?;
     let point = RecoveryPoint { taken_ms: wall_ms() };
     let bytes = passes.run(ctx, &sites).await?;
+    let room = sites.there.until_room(&sites.image, &sites.here).await?;
     if is_frozen && !matches!(read_only::state(&api).await?, ReadOnly::Frozen { .. }) {
         return Err(StepError::transient(format!("the read-only mode was released at {}", sites.here.name())));
     }
     sites.confirm_stopped().await?;
-    let remote = sites.there.cli();
-    snapshots::ensure(&remote, &sites.image, &point.to_string(), &*ctx.gate).await?;
-    change_again(remote.mirror_snapshot(&sites.image), ctx.gate.permit().await?).await?;
+    room.send(&point.to_string()).await?;
     ctx.gate.note(POINT, point.to_string()).await?;
     Ok(StepDone::with_detail(format!(
         "{} at {} equals the clone; the last {} were copied and compared",

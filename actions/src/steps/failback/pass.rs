@@ -76,13 +76,13 @@ impl Passes {
         let mut ledger = Ledger::open(&path).map_err(unwritable(&path))?;
         if !snapshots::names(&remote, &sites.image).await?.contains(&pass.name) {
             if self.equal.is_none() {
-                snapshots::ensure(&remote, &sites.image, &pass.since, gate).await?;
+                sites.there.until_room(&sites.image, &sites.here).await?.snapshot(&pass.since).await?;
             }
             snapshots::ensure(&local, &sites.clone, &pass.name, gate).await?;
             let (blocks, bytes) = self.source(ctx, sites, &pass, &ledger).await?;
             let progress = Progress::new(ctx, format!("pass {}: copied", self.count + 1), bytes, ledger.bytes);
             copy(ctx, sites, blocks, (&mut ledger, &path), &progress).await?;
-            snapshots::ensure(&remote, &sites.image, &pass.name, gate).await?;
+            sites.there.until_room(&sites.image, &sites.here).await?.snapshot(&pass.name).await?;
         } else if ledger.bytes == 0 {
             // Another replica may have made this pass. Its ledger follows from the snapshots.
             let (mut blocks, _) = self.source(ctx, sites, &pass, &ledger).await?;

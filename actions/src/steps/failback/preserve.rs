@@ -5,7 +5,6 @@ use understudy_clients::clock::wall_ms;
 use understudy_core::KeptSnapshot;
 
 use super::sites::ReturnSites;
-use crate::rbd::snapshots;
 use crate::steps::switchover::service;
 use crate::{Context, StepDone, StepError};
 
@@ -28,7 +27,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
             kept.to_string()
         }
     };
-    snapshots::ensure(&sites.there.cli(), &sites.image, &kept, &*ctx.gate).await?;
+    sites.there.until_room(&sites.image, &sites.here).await?.snapshot(&kept).await?;
     let (image, there, pair) = (&sites.image, sites.there.name(), &ctx.pair.name);
     Ok(StepDone::with_detail(format!(
         "{image}@{kept} keeps all that {there} had; after the return, `understudy inspect {pair} {kept}` opens it"

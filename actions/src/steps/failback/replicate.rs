@@ -7,7 +7,7 @@ use understudy_core::Step;
 
 use super::hand_over::POINT;
 use super::sites::ReturnSites;
-use crate::rbd::{change_again, snapshots};
+use crate::rbd::snapshots;
 use crate::steps::on_clone::discard::REPLICATED;
 use crate::{Context, StepDone, StepError};
 
@@ -25,9 +25,8 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         .ok_or_else(|| StepError::permanent("hand-over has noted no recovery point"))?;
     sites.until_mirrored(point, STALL_LIMIT).await?;
     // A forced promotion in the middle of a copy falls back by one mirror snapshot, which must not be one of an unfinished pass (S8).
-    let (remote, marker) = (sites.there.cli(), snapshots::new_pass(0));
-    snapshots::ensure(&remote, &sites.image, &marker, &*ctx.gate).await?;
-    change_again(remote.mirror_snapshot(&sites.image), ctx.gate.permit().await?).await?;
+    let marker = snapshots::new_pass(0);
+    sites.there.until_room(&sites.image, &sites.here).await?.send(&marker).await?;
     sites.until_mirrored(&marker, STALL_LIMIT).await?;
     ctx.gate.note(REPLICATED, point.to_owned()).await?;
     Ok(StepDone::with_detail(format!(

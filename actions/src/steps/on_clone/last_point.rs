@@ -36,7 +36,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     if is_stopped {
         // No pod is left to sync, and none is needed: the volume was unmounted.
         stop::confirm(ctx).await?;
-        recovery_point::snapshot(&ctx.pair, site, point, &*ctx.gate).await?;
+        recovery_point::send(ctx, point, &*ctx.gate).await?;
     } else {
         recovery_point::take_last(ctx, point, &*ctx.gate).await?;
     }

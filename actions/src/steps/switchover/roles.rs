@@ -14,8 +14,8 @@ use super::newest::Newest;
 use super::side::Side;
 use crate::StepError;
 use crate::context::poller::Poller;
+use crate::rbd::demote;
 use crate::rbd::images::with_retries;
-use crate::rbd::{change_again, demote};
 use crate::steps::storage::promote::Image;
 use crate::steps::storage::promote_attempt::{Promote, Subject};
 use crate::steps::storage::volume_replication::existing::of_claims;
@@ -27,7 +27,7 @@ const LOCKED: Duration = Duration::from_secs(10);
 pub(super) async fn catch_up(from: &Side, to: &Side) -> Result<(), StepError> {
     let by_addons = !of_claims(&from.ctx).await?.is_empty();
     for image in &from.ctx.input.images {
-        let taken = change_again(from.cli().mirror_snapshot(image), from.ctx.gate.permit().await?).await;
+        let taken = from.until_room(image, to).await?.mirror_snapshot().await;
         let (source, copy) = both(from, to, image).await?;
         let (Newest::Primary(wanted), Newest::Copy { .. } | Newest::Demoted(_)) = (source, copy) else {
             let is = words(image, (from, source), (to, copy));
@@ -35,7 +35,7 @@ pub(super) async fn catch_up(from: &Side, to: &Side) -> Result<(), StepError> {
         };
         // If csi-addons demotes, our Ceph user needs no write permission.
         if let (Err(error), false) = (taken, by_addons) {
-            if error.failure() == Failure::Transient {
+            if error.failure() == Failure::Transient || matches!(error, StepError::NoLease(_)) {
                 return Err(error);
             }
             let what = format!("no snapshot can be taken at {}: fence.demote needs a user who may write", from.name());

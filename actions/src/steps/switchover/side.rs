@@ -3,17 +3,18 @@
 use std::borrow::Borrow;
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep};
 use understudy_clients::rbd::Cli;
-use understudy_core::Failure;
+use understudy_core::{ImageName, Step};
 
+use crate::context::poller::while_progressing;
+use crate::rbd::mirror::{Mirror, Room};
 use crate::{Context, ReadContext, StepError};
-
-/// Between two reads. Ceph has no watch for the state of a copy.
-const PAUSE: Duration = Duration::from_millis(500);
 
 /// rbd-mirror looks for work every 30 s, and its status is as old again.
 const STALLED: Duration = Duration::from_secs(120);
+
+/// How long a return waits for a broken link or a stalled mirror while users are served.
+pub(crate) const STALLED_WHILE_SERVING: Duration = Duration::from_secs(1800);
 
 /// A `Side<ReadContext>` can only read.
 pub(crate) struct Side<C = Context> {
@@ -69,7 +70,7 @@ impl Side {
     where
         F: Future<Output = Result<Option<String>, StepError>>,
     {
-        self.until_within(STALLED.min(self.ctx.limits().step_overdue.0), left).await
+        self.until_within(self.stall_limit(), left).await
     }
 
     /// Like [`Side::until`], with the time after which an unchanged text is a failure.
@@ -77,27 +78,18 @@ impl Side {
     where
         F: Future<Output = Result<Option<String>, StepError>>,
     {
-        let (mut seen, mut news) = (std::collections::BTreeSet::new(), Instant::now());
-        loop {
-            let text = match left().await {
-                Ok(None) => return Ok(()),
-                Ok(Some(text)) => {
-                    // A text that was seen before is no progress.
-                    if seen.insert(text.clone()) {
-                        news = Instant::now();
-                    }
-                    text
-                }
-                Err(error) if error.failure() == Failure::Transient => error.with_causes(),
-                Err(error) => return Err(error),
-            };
-            if news.elapsed() >= time_limit {
-                return Err(StepError::permanent(format!("no progress for {} s: {text}", time_limit.as_secs())));
-            }
-            self.ctx.gate.progress(text);
-            // A cancelled run gets no permit. That ends the wait, so the roll-back need not wait for the copy.
-            self.ctx.gate.permit().await?;
-            sleep(PAUSE).await;
-        }
+        while_progressing(&*self.ctx.gate, time_limit, || async { Ok(left().await?.map_or(Ok(()), Err)) }).await
+    }
+
+    /// Waits until a snapshot may be taken of `image`, which is primary here and mirrored to `copy`.
+    pub async fn until_room<'a>(&'a self, image: &'a ImageName, copy: &'a Side) -> Result<Room<'a>, StepError> {
+        let mirror =
+            Mirror { source: self.cli(), copy: copy.cli(), copy_site: copy.name(), image, gate: &*self.ctx.gate };
+        let is_unhurried = matches!(self.ctx.input.step, Step::Preserve | Step::CopyBack);
+        mirror.until_room(if is_unhurried { STALLED_WHILE_SERVING } else { self.stall_limit() }).await
+    }
+
+    fn stall_limit(&self) -> Duration {
+        STALLED.min(self.ctx.limits().step_overdue.0)
     }
 }

@@ -1,4 +1,4 @@
-//! Which recovery points the active site keeps, and whether it takes another one (X8).
+//! Which recovery points the active site keeps, and whether it takes another one (X5, X8).
 //!
 //! rbd-mirror repeats each removal at the standby site before it copies anything new. So a point may go only when a newer one is complete
 //! there, and points must not pile up while the mirror lags. Start reading at [`retention`].
@@ -40,6 +40,19 @@ pub fn retention(points: &[(RecoveryPoint, PointState)], keep: usize, protected:
     let mut expired: Vec<RecoveryPoint> = old.chain(having(PointState::Failed)).collect();
     expired.retain(|point| !protected.contains(point));
     Retention { expired, may_take }
+}
+
+/// Whether a snapshot may be taken of an image that holds `held` mirror snapshots for its peer. A mirror that has caught up holds one.
+///
+/// Ceph keeps five, and replaces the newest of them with each further one. If the replaced one was to carry another snapshot, rbd-mirror
+/// copies holes instead of that snapshot's data until the OSDs have trimmed, and reports the copy as complete. So ours must be the fourth at
+/// the latest, also if Ceph's schedule takes one just before it.
+///
+/// # Source
+/// Reproduced on Ceph 16.2.15, 18.2.7 and 20.2.4. Five is the default of `rbd_mirroring_max_mirroring_snapshots`.
+#[must_use]
+pub fn mirror_has_room(held: usize) -> bool {
+    held <= 2
 }
 
 #[cfg(test)]

@@ -23,6 +23,19 @@ async fn a_copy_that_is_interrupted_and_resumed_lacks_an_object_and_is_called_co
 }
 
 #[tokio::test]
+async fn a_primary_holds_five_mirror_snapshots_and_replaces_the_newest() {
+    let lab = Lab::in_sync().await;
+    lab.ceph.signal_daemon(Side::B, Signal::Kill);
+
+    let taken: Vec<u64> = (0..6).filter_map(|_| lab.ceph.take_snapshot(Side::A, IMAGE, true)).collect();
+
+    let listed = lab.rbd(Side::A, "snap ls --all myblock/nexus-data --format json").await;
+    let snapshots = understudy_clients::rbd_output::snapshots(&listed.stdout).unwrap();
+    let held = understudy_clients::rbd_output::held_for_the_peer(&snapshots);
+    assert_eq!(held, [taken[0] - 1, taken[0], taken[1], taken[2], taken[5]]);
+}
+
+#[tokio::test]
 async fn a_daemon_finishes_its_copy_on_sigterm() {
     let lab = Lab::in_sync().await;
     lab.copy_up_to(OBJECT, 2).await;

@@ -1,0 +1,124 @@
+//! Takes snapshots of a mirrored image, and only while its mirror has room for them (X5).
+//!
+//! A snapshot that is taken while rbd-mirror lags can damage the copy for good, and Ceph reports nothing: see
+//! [`mirror_has_room`]. So every mirror snapshot, and every other snapshot that is meant to be copied, needs a [`Room`].
+//!
+//! In: the `rbd` of both sites. Out: a [`Room`], at once or after a wait. Start reading at [`Mirror::room`].
+
+use std::collections::BTreeSet;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use understudy_clients::rbd::Cli;
+use understudy_clients::rbd_output::{Snapshot, held_for_the_peer};
+use understudy_core::{ImageName, mirror_has_room};
+
+use crate::context::poller::while_progressing;
+use crate::rbd::change_again;
+use crate::{Gatekeeper, StepError};
+
+/// A mirror that has copied this many snapshots during a wait, and still has no room, is no faster than its schedule.
+const MOST_COPIES: usize = 20;
+
+/// An image at the site where it is primary, and its copy.
+#[derive(Clone, Copy)]
+pub(crate) struct Mirror<'a> {
+    pub source: Cli<'a>,
+    pub copy: Cli<'a>,
+    /// The name of the site that has the copy.
+    pub copy_site: &'a str,
+    pub image: &'a ImageName,
+    pub gate: &'a dyn Gatekeeper,
+}
+
+/// Permission for one snapshot and one mirror snapshot. Use it at once: it allows for one more snapshot of Ceph's schedule, not for two.
+pub(crate) struct Room<'a> {
+    mirror: Mirror<'a>,
+    snapshots: Vec<Snapshot>,
+}
+
+impl<'a> Mirror<'a> {
+    /// None while the mirror lags.
+    pub async fn room(self) -> Result<Option<Room<'a>>, StepError> {
+        Ok(self.read().await?.ok())
+    }
+
+    /// Waits for room, as long as rbd-mirror makes progress within `stall_limit`.
+    ///
+    /// # Errors
+    /// [`StepError::Permanent`] if rbd-mirror stalls, or does not gain on Ceph's schedule.
+    pub async fn until_room(self, stall_limit: Duration) -> Result<Room<'a>, StepError> {
+        self.wait(stall_limit, MOST_COPIES).await
+    }
+
+    async fn wait(self, stall_limit: Duration, most_copies: usize) -> Result<Room<'a>, StepError> {
+        let (image, site, oldest_seen) = (self.image, self.copy_site, Mutex::new(BTreeSet::new()));
+        let attempt = || async {
+            let held = match self.read().await? {
+                Ok(room) => return Ok(Ok(room)),
+                Err(held) => held,
+            };
+            let copies = {
+                let mut seen = oldest_seen.lock().unwrap_or_else(PoisonError::into_inner);
+                seen.insert(held[0]);
+                seen.len() - 1
+            };
+            if copies >= most_copies {
+                return Err(StepError::permanent(format!(
+                    "mirror snapshots of {image} are taken faster than rbd-mirror at {site} copies them: make their schedule longer, \
+                     then retry"
+                )));
+            }
+            let at_copy = self.copy.snapshots(image).await?;
+            let newest = at_copy.iter().rev().find_map(|snapshot| snapshot.mirror.as_ref());
+            let snapshot = newest.and_then(|copy| copy.primary_snap_id).unwrap_or_default();
+            let object = newest.and_then(|copy| copy.last_copied_object_number).unwrap_or_default();
+            Ok(Err(format!(
+                "waiting for rbd-mirror at {site} to catch up with {image}: it is at object {object} of snapshot {snapshot}"
+            )))
+        };
+        while_progressing(self.gate, stall_limit, attempt).await
+    }
+
+    /// The room, or else the ids of the mirror snapshots that fill it.
+    async fn read(self) -> Result<Result<Room<'a>, Vec<u64>>, StepError> {
+        let snapshots = self.source.snapshots(self.image).await?;
+        let held = held_for_the_peer(&snapshots);
+        Ok(if mirror_has_room(held.len()) { Ok(Room { mirror: self, snapshots }) } else { Err(held) })
+    }
+}
+
+impl Room<'_> {
+    /// Takes the snapshot `name` unless it exists. The next mirror snapshot carries it.
+    pub async fn snapshot(self, name: &str) -> Result<(), StepError> {
+        self.ensure(name).await
+    }
+
+    /// Takes a mirror snapshot.
+    pub async fn mirror_snapshot(self) -> Result<(), StepError> {
+        let Mirror { source, image, gate, .. } = self.mirror;
+        change_again(source.mirror_snapshot(image), gate.permit().await?).await
+    }
+
+    /// Takes the snapshot `name` unless it exists, and a mirror snapshot that carries it.
+    pub async fn send(self, name: &str) -> Result<(), StepError> {
+        self.ensure(name).await?;
+        self.mirror_snapshot().await
+    }
+
+    /// Whether the newest snapshot has no mirror snapshot that carries it.
+    pub fn has_unsent(&self) -> bool {
+        self.snapshots.last().is_some_and(|newest| newest.mirror.is_none())
+    }
+
+    async fn ensure(&self, name: &str) -> Result<(), StepError> {
+        if self.snapshots.iter().any(|snapshot| snapshot.name == name) {
+            return Ok(());
+        }
+        let Mirror { source, image, gate, .. } = self.mirror;
+        change_again(source.take_snapshot(&format!("{image}@{name}")), gate.permit().await?).await
+    }
+}
+
+#[cfg(test)]
+mod tests;
