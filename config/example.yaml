@@ -190,7 +190,7 @@ pairs:                                 # the protected pairs; one daemon can hav
     takeover: promote                  # promote: by promoting the images (default) | clone: on a clone of the newest recovery point, on which Nexus runs before the approval
     clone:                             # details of takeover: clone
       rbd: [rbd, -c, /etc/understudy/ceph/a.conf] # program and first arguments that take snapshots at the active site (default that of fence.demote)
-      every: 1m                        # time between two recovery points (default)
+      every: 1m                        # shortest time between two recovery points (default)
       keep: 3                          # so many are kept, and at least 2 (default)
       prepare: true                    # start Nexus on a clone at the first suspicion of an outage (default)
       licensed: false                  # Nexus Pro: Sonatype has confirmed that a second instance may run (default)

@@ -34,13 +34,15 @@ const STALL_LIMIT: Duration = Duration::from_secs(120);
 /// The first sync may take long, and writes during it reach the disk in any order. The second sync leaves few of those.
 const SYNC: &str = r#"for _ in 1 2; do sync -f "$1" 2>/dev/null || sync; done"#;
 
-/// How a recovery point was taken.
+/// Whether and how a recovery point was taken.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Taken {
     /// After a sync.
     Synced,
     /// Without one, for this reason. It is dated back by the write-back window.
     Unsynced(String),
+    /// Not yet, because the mirror has not caught up. The core decides whether that is a fault.
+    Postponed,
 }
 
 /// Removes the recovery points that have expired, and takes a new one if there is room for it.
@@ -48,7 +50,7 @@ pub enum Taken {
 /// - `protected`: points that must not expire.
 ///
 /// # Errors
-/// [`StepError`] if there is no new recovery point.
+/// [`StepError`] if a site cannot be read or changed.
 pub async fn take(
     ctx: &ReadContext,
     point: RecoveryPoint,
@@ -59,14 +61,9 @@ pub async fn take(
     let (cli, image) = at_active_site(pair, site)?;
     refuse_second_instance(ctx, gate).await?;
     let mirror = mirror(ctx, &image, gate)?;
-    let lags = || {
-        StepError::transient(format!(
-            "rbd-mirror at {} has not caught up: check that it runs, the link between the sites, and that the schedule of mirror \
-             snapshots leaves it enough time",
-            ctx.standby_site()
-        ))
-    };
-    mirror.room().await?.ok_or_else(lags)?;
+    if mirror.room().await?.is_none() {
+        return Ok(Taken::Postponed);
+    }
     let Inventory { points, copied } = Inventory::read(ctx).await?;
     let keep = usize::try_from(pair.clone.keep).unwrap_or(usize::MAX);
     let Retention { expired, may_take } = retention(&points, keep, protected);
@@ -82,7 +79,7 @@ pub async fn take(
         if let Some(room) = mirror.room().await?.filter(Room::has_unsent) {
             room.mirror_snapshot().await?;
         }
-        return Err(lags());
+        return Ok(Taken::Postponed);
     }
     let (point, taken) = match sync(ctx).await {
         Ok(()) => (point, Taken::Synced),
@@ -92,7 +89,8 @@ pub async fn take(
         }
     };
     // Ceph's schedule may have used the room during the sync.
-    mirror.room().await?.ok_or_else(lags)?.send(&point.to_string()).await?;
+    let Some(room) = mirror.room().await? else { return Ok(Taken::Postponed) };
+    room.send(&point.to_string()).await?;
     Ok(taken)
 }
 

@@ -94,6 +94,7 @@ impl Pair<'_> {
                 follow_epoch(context, epoch);
             }
             Event::PointTaken { problem, .. } => context.point_taken(problem),
+            Event::PointPostponed { .. } => context.point_postponed(),
             Event::WritersRead { started_ms, writers, .. } => context.read_writers(started_ms, writers),
             Event::Refenced { outcome, .. } => context.refenced(outcome),
             Event::StepNoted { run, step, key, value, ticket, .. } => context.note(&run, step, key, value, ticket),

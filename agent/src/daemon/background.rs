@@ -25,11 +25,12 @@ pub struct Background {
 }
 
 impl Background {
-    /// Takes a recovery point, and reports by [`Event::PointTaken`].
+    /// Takes a recovery point, and reports by [`Event::PointTaken`] or [`Event::PointPostponed`].
     pub fn take_point(self, point: RecoveryPoint, protected: Vec<RecoveryPoint>) {
         self.spawn("recovery point", async move |this| {
             let ctx = this.resources.with_exports().await.context();
             let problem = match recovery_point::take(&ctx, point, &protected, &*this).await {
+                Ok(Taken::Postponed) => return Event::PointPostponed { pair: this.pair },
                 Ok(Taken::Synced) => None,
                 Ok(Taken::Unsynced(why)) => Some(format!("the last one was taken without a sync: {why}")),
                 Err(error) => Some(error.with_causes()),

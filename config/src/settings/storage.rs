@@ -220,7 +220,7 @@ pub enum Takeover {
 pub struct OnClone {
     /// Program and leading arguments of an `rbd` that may take snapshots at the active site; that of `fence.demote` if left out.
     pub rbd: Option<Vec<String>>,
-    /// Time between two recovery points.
+    /// Shortest time between two recovery points. They are postponed while the mirror lags.
     pub every: Span,
     /// How many recovery points are kept.
     pub keep: u32,

@@ -16,7 +16,7 @@ async fn while_the_mirror_lags_nothing_that_the_standby_needs_is_removed_and_no_
 
     let taken = sites.take().await;
 
-    assert!(taken.unwrap_err().with_causes().contains("has not caught up"));
+    assert_eq!(taken.unwrap(), Taken::Postponed);
     assert_eq!(sites.changes(), [""; 0]);
 }
 
@@ -26,7 +26,7 @@ async fn no_point_is_taken_while_the_snapshots_of_a_schedule_fill_the_mirror() {
 
     let taken = sites.take().await;
 
-    assert!(taken.unwrap_err().with_causes().contains("has not caught up"));
+    assert_eq!(taken.unwrap(), Taken::Postponed);
     assert_eq!(sites.changes(), [""; 0]);
 }
 
@@ -40,7 +40,7 @@ async fn no_point_is_taken_if_a_schedule_has_filled_the_mirror_since_the_first_r
 
     let taken = sites.take().await;
 
-    assert!(taken.unwrap_err().with_causes().contains("has not caught up"));
+    assert_eq!(taken.unwrap(), Taken::Postponed);
     assert_eq!(sites.changes(), [""; 0]);
 }
 
@@ -48,7 +48,7 @@ async fn no_point_is_taken_if_a_schedule_has_filled_the_mirror_since_the_first_r
 async fn points_whose_mirror_snapshots_have_failed_get_one() {
     let sites = Sites::with(&[point(1), mirror(2), point(3), point(4)], &[point(1), copy(2, 2)]).await;
 
-    let _lags = sites.take().await;
+    sites.take().await.unwrap();
 
     assert_eq!(sites.changes(), ["rbd mirror image snapshot rbd/data"]);
 }

@@ -3,7 +3,7 @@
 //! Start reading at [`PairContext::take_points`].
 
 use crate::detect::PairContext;
-use crate::model::{ClonePolicy, Command, Domain, Record, RecoveryPoint, Run, Verdict};
+use crate::model::{ClonePolicy, Command, Domain, Record, RecoveryPoint, Run, Site, Verdict, millis, signed};
 
 impl PairContext<'_> {
     /// Called on every tick.
@@ -32,6 +32,20 @@ impl PairContext<'_> {
         let points = &mut self.watch.points;
         points.failing_since = problem.as_ref().map(|_| points.failing_since.unwrap_or(self.now));
         (points.under_way, points.problem) = (false, problem);
+    }
+
+    /// Points go at the mirror's pace. That is a fault only if the newest one misses `rpo_max`, or there is none.
+    pub(crate) fn point_postponed(&mut self) {
+        let oldest_ms = self.now.wall_ms.saturating_sub(signed(millis(self.rules.rpo_max)));
+        if self.durable.point.is_some_and(|point| point.taken_ms >= oldest_ms) {
+            self.watch.points.under_way = false;
+            return;
+        }
+        self.point_taken(Some(format!(
+            "rbd-mirror at {} has not caught up: check that it runs, the link between the sites, and that the schedule of mirror \
+             snapshots leaves it enough time",
+            self.site(Site::Local)
+        )));
     }
 
     /// Without a storage probe, any sign that the site is up is enough.

@@ -190,6 +190,11 @@ pub enum Event {
         /// Why there is no new point, or one without a sync, and what to do; none = nothing is wrong.
         problem: Option<String>,
     },
+    /// No recovery point was taken, because the mirror has not caught up.
+    PointPostponed {
+        /// The pair.
+        pair: PairId,
+    },
     /// The daemon has read which sites accept writes.
     WritersRead {
         /// The pair.
@@ -236,6 +241,7 @@ impl Event {
             | Event::Exported { pair, .. }
             | Event::RouteRead { pair, .. }
             | Event::PointTaken { pair, .. }
+            | Event::PointPostponed { pair }
             | Event::WritersRead { pair, .. }
             | Event::Refenced { pair, .. }
             | Event::Lease { pair, .. }

@@ -261,7 +261,7 @@ pub struct PlanPolicy {
 /// How a site takes over on a clone of a recovery point.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClonePolicy {
-    /// Time between two recovery points.
+    /// Shortest time between two recovery points.
     pub every: Duration,
     /// Whether Nexus is started on a clone as soon as an outage is suspected, before any approval.
     pub prepare: bool,

@@ -63,6 +63,34 @@ fn points_that_keep_failing_are_an_alert_until_one_succeeds() {
 }
 
 #[test]
+fn a_postponed_point_is_a_fault_only_when_the_newest_one_misses_the_limit() {
+    let mut world = World::with_a_point(cloning());
+    let limit_ms = signed(millis(world.policy.pairs[0].rpo_max));
+    let mut postpone_at_age = |age_ms: i64| {
+        world.point = Some(RecoveryPoint { taken_ms: world.now.wall_ms - age_ms });
+        world.second();
+        world.event(Event::PointPostponed { pair: PAIR });
+        world.view().point_problem
+    };
+
+    assert_eq!(postpone_at_age(limit_ms - 5000), None);
+    assert!(postpone_at_age(limit_ms).is_some_and(|why| why.contains("has not caught up")));
+}
+
+#[test]
+fn a_postponed_point_is_tried_again_after_the_period() {
+    let mut world = World::with_a_point(cloning());
+    world.point = Some(RecoveryPoint { taken_ms: world.now.wall_ms });
+    world.run(61);
+    world.sent.clear();
+
+    world.event(Event::PointPostponed { pair: PAIR });
+    world.run(61);
+
+    assert_eq!(protected(&world).len(), 1);
+}
+
+#[test]
 fn a_promotion_is_requested_if_it_loses_much_less_than_the_clone() {
     for (point_age_ms, is_copying, kind) in
         [(60_000, false, RunKind::Takeover), (600_000, false, RunKind::Failover), (600_000, true, RunKind::Takeover)]
