@@ -624,6 +624,7 @@ fn must_last(record: &Record) -> bool {
             | Record::SelfCheck { .. }
             | Record::Witness { .. }
             | Record::SourceTime { .. }
+            | Record::ImageIdentified { .. }
             | Record::CopyTrusted { .. }
             | Record::ClockError { .. }
             | Record::PointArrived { .. }

@@ -261,6 +261,7 @@ pub fn every_kind() -> Vec<Record> {
         Record::Unblocked { pair: pair(), by: "uid 1000".into() },
         Record::SourceTime { pair: pair(), image: "pool/image".into(), snapshot: 7, time_ms: 1_700_000_000_000 },
         Record::SourceTimeRefused { pair: pair(), image: "pool/image".into(), snapshot: 8, time_ms: 1_700_003_600_000 },
+        Record::ImageIdentified { pair: pair(), image: "pool/image".into(), id: "1083aa8bb7ec".into() },
         Record::ClockError { pair: pair(), error_ms: Some(20) },
         Record::SeenAlive { pair: pair() },
         Record::PointsLost { pair: pair() },

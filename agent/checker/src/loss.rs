@@ -13,6 +13,8 @@ pub struct Times {
     known: BTreeMap<ImageName, BTreeMap<u64, i64>>,
     /// For each image, the newest snapshot whose time was read while the clock error was larger than it is now.
     distrusted: BTreeMap<ImageName, u64>,
+    /// The ids of the images that the times belong to.
+    ids: BTreeMap<ImageName, String>,
 }
 
 impl Times {
@@ -22,6 +24,13 @@ impl Times {
         }
         let known = self.known.entry(image.clone()).or_default().entry(snapshot).or_insert(time_ms);
         *known = time_ms.max(*known);
+    }
+
+    /// An image with another id than before was copied anew, and has none of the earlier snapshots.
+    pub fn identify(&mut self, image: &ImageName, id: &str) {
+        if self.ids.insert(image.clone(), id.to_owned()).is_some_and(|before| before != id) {
+            self.known.remove(image);
+        }
     }
 
     /// Ignores all future times for `snapshot` and earlier snapshots.

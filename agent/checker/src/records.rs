@@ -86,6 +86,10 @@ impl Pair {
                 self.storage.times.learn(image, *snapshot, *time_ms);
                 Ok(())
             }
+            Record::ImageIdentified { image, id, .. } => {
+                self.storage.times.identify(image, id);
+                Ok(())
+            }
             Record::SourceTimeRefused { image, snapshot, .. } => {
                 self.storage.times.refuse(image, *snapshot);
                 Ok(())

@@ -36,6 +36,7 @@ impl Storage {
         let cloned = durable.open_run().filter(|run| run.kind.is_takeover()).into_iter().flat_map(|run| &run.points);
         storage.points.extend(cloned.filter_map(|point| point.source_time_ms));
         durable.point.iter().for_each(|point| storage.learn_point(point.taken_ms));
+        durable.image_ids.iter().for_each(|(image, id)| storage.times.identify(image, id));
         for (image, times) in &durable.times.0 {
             times.iter().for_each(|(snapshot, at)| storage.times.learn(image, *snapshot, *at));
         }

@@ -146,6 +146,7 @@ fn bookkeeping(record: &Record) -> String {
             "time of snapshot {snapshot} of {image} ignored, because it is in the future: {}",
             date_time(*time_ms)
         ),
+        Record::ImageIdentified { image, id, .. } => format!("{image} has the id {id}"),
         Record::CopyTrusted { image, by, reason, .. } => {
             format!("the copy of {image} is trusted again by {}: {reason}", by.as_deref().unwrap_or("understudy"))
         }

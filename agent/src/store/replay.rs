@@ -225,6 +225,7 @@ fn is_decision(record: &Record) -> bool {
             | Record::Refused { .. }
             | Record::SourceTime { .. }
             | Record::SourceTimeRefused { .. }
+            | Record::ImageIdentified { .. }
             | Record::CopyTrusted { .. }
             | Record::ClockError { .. }
             | Record::PointBegun { .. }

@@ -136,6 +136,7 @@ pub fn sentence(record: &Record, sites: &SiteNames) -> Option<String> {
         | Record::Snapshot { .. }
         | Record::SourceTime { .. }
         | Record::SourceTimeRefused { .. }
+        | Record::ImageIdentified { .. }
         | Record::CopyTrusted { .. }
         | Record::ClockError { .. }
         | Record::Paged { .. }

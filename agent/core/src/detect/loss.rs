@@ -125,6 +125,12 @@ impl PairContext<'_> {
                 "only a part of the demotion of {name} was copied: a promote would leave a mixture of old and new data"
             ));
         }
-        image.newest_complete.is_none().then(|| format!("{name} was never copied completely"))
+        let Some(newest) = image.newest_complete else { return Some(format!("{name} was never copied completely")) };
+        (image.syncing.is_some() && self.durable.times.latest(name, ..newest).is_none()).then(|| {
+            format!(
+                "{name} is in the middle of a copy, and only one complete copy of it was seen: a promote may leave an empty image \
+                 (docs/on-call.md, \"A copy that must not be promoted\")"
+            )
+        })
     }
 }

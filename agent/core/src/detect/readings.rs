@@ -7,8 +7,8 @@ use super::signal::fresh_ms;
 use super::third_site::NotThird;
 use super::witness::sees_up;
 use crate::model::{
-    Domain, MirrorFacts, Now, Observation, Phase, Reading, Reason, Record, Role, Run, Site, Speaker, UNKNOWN_MS,
-    WitnessReport, WitnessSays, millis, signed,
+    Domain, ImageFacts, MirrorFacts, Now, Observation, Phase, Reading, Reason, Record, Role, Run, Site, Speaker,
+    UNKNOWN_MS, WitnessReport, WitnessSays, millis, signed,
 };
 
 /// A smaller difference between the wall clock and the monotonic clock is no jump: they are not read at the same
@@ -32,9 +32,13 @@ impl PairContext<'_> {
     /// A new snapshot of the remote site is a sign of life. A missing snapshot means nothing, and never counts as Down
     /// (S4).
     pub fn read_mirror(&mut self, probe: usize, started_ms: u64, facts: MirrorFacts) {
+        // Readings overlap, and an older one must not bring back an image or a point that is gone.
+        let is_newest = self.watch.seen.mirror.as_ref().is_none_or(|(last_ms, _)| started_ms >= *last_ms);
+        if is_newest {
+            self.learn_ids(&facts);
+        }
         self.learn_times(&facts);
-        // Readings overlap, and an older one must not bring back a point that is gone.
-        if self.watch.seen.mirror.as_ref().is_none_or(|(last_ms, _)| started_ms >= *last_ms) {
+        if is_newest {
             self.learn_point(&facts);
         }
         let advanced = self.watch.seen.take_mirror(started_ms, facts);
@@ -128,6 +132,19 @@ impl PairContext<'_> {
         }
     }
 
+    /// Records the id of each image. A resync changes it, and the new image has none of the earlier snapshots (X5).
+    pub fn learn_ids(&mut self, facts: &MirrorFacts) {
+        for image in &facts.images {
+            if let Some(id) = self.unrecorded_id(image) {
+                self.journal(Record::ImageIdentified { pair: self.name(), image: image.image.clone(), id });
+            }
+        }
+    }
+
+    fn unrecorded_id(&self, image: &ImageFacts) -> Option<String> {
+        image.id.clone().filter(|id| self.durable.image_ids.get(&image.image) != Some(id))
+    }
+
     /// Records when the remote site took the snapshots that have arrived. A fenced site keeps taking snapshots, so this
     /// continues during a run, until the local images are about to be promoted (S8).
     pub fn learn_times(&mut self, facts: &MirrorFacts) {
@@ -138,7 +155,10 @@ impl PairContext<'_> {
         for image in &facts.images {
             let (Some(snapshot), Some(time_ms)) = (image.newest_complete, image.source_time_ms) else { continue };
             let trusted = self.durable.distrusted.get(&image.image).is_none_or(|last| snapshot > *last);
-            if !trusted || !self.durable.times.is_newer(&image.image, snapshot, time_ms) {
+            if !trusted
+                || self.unrecorded_id(image).is_some()
+                || !self.durable.times.is_newer(&image.image, snapshot, time_ms)
+            {
                 continue;
             }
             let (pair, image) = (self.name(), image.image.clone());

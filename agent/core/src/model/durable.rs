@@ -45,6 +45,9 @@ pub struct DurablePair {
     pub request: Option<Request>,
     /// Source times of the primary's snapshots.
     pub times: SourceTimes,
+    /// The ids of the images at this site that `times` belong to.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub image_ids: BTreeMap<ImageName, String>,
     /// For each image, the newest snapshot whose time came from a remote clock that turned out to be wrong. Later
     /// reports of its time are ignored.
     #[serde(default)]

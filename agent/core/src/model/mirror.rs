@@ -126,7 +126,7 @@ impl SourceTimes {
     }
 
     /// The newest of `snapshots` whose time is known.
-    fn latest(&self, image: &ImageName, snapshots: impl RangeBounds<u64>) -> Option<(u64, i64)> {
+    pub(crate) fn latest(&self, image: &ImageName, snapshots: impl RangeBounds<u64>) -> Option<(u64, i64)> {
         self.0.get(image)?.range(snapshots).next_back().map(|(id, at)| (*id, *at))
     }
 }

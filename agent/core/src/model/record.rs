@@ -469,6 +469,16 @@ pub enum Record {
         /// What was claimed, in milliseconds since the Unix epoch, by the primary's clock.
         time_ms: i64,
     },
+    /// The id of an image at this site was read for the first time, or has changed. After a change the times of its earlier
+    /// snapshots say nothing about it: a resync has replaced it (X5).
+    ImageIdentified {
+        /// The pair.
+        pair: PairName,
+        /// The image.
+        image: ImageName,
+        /// Its id.
+        id: String,
+    },
     /// An interrupted copy counts as intact again (X5).
     CopyTrusted {
         /// The pair.
@@ -632,6 +642,7 @@ impl Record {
             | Record::Unblocked { pair, .. }
             | Record::SourceTime { pair, .. }
             | Record::SourceTimeRefused { pair, .. }
+            | Record::ImageIdentified { pair, .. }
             | Record::CopyTrusted { pair, .. }
             | Record::ClockError { pair, .. }
             | Record::SeenAlive { pair }

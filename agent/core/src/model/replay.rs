@@ -173,6 +173,11 @@ impl DurablePair {
             Record::SwitchoverPlanned { plan, .. } => self.planned.clone_from(plan),
             Record::Unblocked { .. } => (self.blocked_until_wall_ms, self.denied) = (None, false),
             Record::SourceTime { image, snapshot, time_ms, .. } => self.times.learn(image, *snapshot, *time_ms),
+            Record::ImageIdentified { image, id, .. } => {
+                if self.image_ids.insert(image.clone(), id.clone()).is_some() {
+                    self.times.0.remove(image);
+                }
+            }
             Record::SourceTimeRefused { image, snapshot, .. } => {
                 self.distrust(BTreeMap::from([(image.clone(), *snapshot)]));
             }

@@ -17,7 +17,10 @@ impl PairContext<'_> {
                 // The step's reading is newer than any probe's. Without this, a new snapshot would have no time, and
                 // the loss no bound.
                 match &result {
-                    StepResult::Done { finding: Finding::Mirror(facts), .. } => self.learn_times(facts),
+                    StepResult::Done { finding: Finding::Mirror(facts), .. } => {
+                        self.learn_ids(facts);
+                        self.learn_times(facts);
+                    }
                     StepResult::Done { finding: Finding::Cloned(points), .. } => self.learn_cloned(points),
                     _ => {}
                 }

@@ -142,6 +142,41 @@ fn the_loss_of_a_partly_copied_demotion_is_unknown() {
 }
 
 #[test]
+fn no_loss_is_named_from_the_times_of_an_image_that_a_resync_has_replaced() {
+    let mut world = World::healthy(policy());
+    let copying = |world: &mut World, id: &str, newest: u64, started_ms: u64| {
+        let (id, newest_complete, syncing) = (Some(id.into()), Some(newest), Some(newest + 1));
+        let facts = MirrorFacts { images: vec![ImageFacts { id, newest_complete, syncing, ..world.image() }] };
+        world.event(Event::MirrorRead { pair: PAIR, probe: 3, started_ms, facts });
+        rpo(world)
+    };
+    let now_ms = world.now.boot_ms;
+    assert!(copying(&mut world, "1083", 20, now_ms).open, "the first id that is read changes nothing");
+
+    let second_copy = copying(&mut world, "2094", 22, now_ms);
+    assert!(!second_copy.open && second_copy.value.contains("an empty image"), "{}", second_copy.value);
+
+    copying(&mut world, "1083", 21, now_ms - 1);
+    assert!(!copying(&mut world, "2094", 22, now_ms).open, "a late reading of the old image brings no time back");
+    assert_eq!(world.records(|record| matches!(record, Record::ImageIdentified { .. })), 2);
+    assert!(copying(&mut world, "2094", 23, now_ms).open, "two complete copies were seen");
+}
+
+#[test]
+fn a_resync_that_only_a_step_has_seen_leaves_the_loss_unknown() {
+    let mut world = World::failing_over(policy());
+    let facts = MirrorFacts { images: vec![ImageFacts { id: Some("1083".into()), ..world.image() }] };
+    world.event(Event::MirrorRead { pair: PAIR, probe: 3, started_ms: world.now.boot_ms, facts });
+    world.play_until(Some(Step::Quiesce));
+    let anew = ImageFacts { id: Some("2094".into()), newest_complete: Some(20), syncing: Some(21), ..world.image() };
+
+    let finding = Finding::Mirror(MirrorFacts { images: vec![anew] });
+    world.end(Step::Quiesce, 1, StepResult::Done { detail: "done".into(), finding });
+
+    assert_eq!(world.run_state().points[0].source_time_ms, None);
+}
+
+#[test]
 fn what_the_quiesce_found_last_is_what_a_promote_would_leave() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Quiesce));

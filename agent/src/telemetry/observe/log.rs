@@ -110,6 +110,7 @@ pub fn line(record: &Record, sites: &SiteNames) {
         Record::SourceTimeRefused { image, snapshot, time_ms, .. } => {
             warn!(pair, %image, snapshot, time_ms, "the clock of the active site was set: the time of this snapshot is unknown");
         }
+        Record::ImageIdentified { image, id, .. } => info!(pair, %image, id, "image identified"),
         Record::CopyTrusted { image, by, reason, .. } => {
             info!(pair, %image, by, reason, "interrupted copy trusted again")
         }
