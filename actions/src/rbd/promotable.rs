@@ -2,16 +2,17 @@
 //!
 //! In the middle of a copy the content of the image is a mixture. For an ordinary copy a forced promotion rolls back the
 //! partial data; for the copy of a demotion it keeps the mixture, with and without force, and exits with 0. A user's
-//! snapshot below the copy in progress makes each forced promotion crash.
+//! snapshot below the copy in progress makes each forced promotion crash. During the first two copies of an image there is
+//! nothing to roll back to (X5).
 //!
 //! In: the state of an image. Out: nothing, or a [`StepError`] with the possible ways to continue. Start reading at
 //! [`check`].
 
 use futures::future::join_all;
 use understudy_clients::rbd::Cli;
-use understudy_clients::rbd_output::crashes_a_promote;
+use understudy_clients::rbd_output::{Snapshot, crashes_a_promote, may_roll_back_to_nothing};
 use understudy_config::Storage;
-use understudy_core::{ImageFacts, Step};
+use understudy_core::{ImageFacts, ImagePoint, Step};
 
 use crate::rbd::images::{all, with_retries};
 use crate::rbd::quiesce_notes::has_begun;
@@ -33,11 +34,35 @@ pub(crate) async fn check_all(ctx: &Context, cli: &Cli<'_>, images: &[ImageFacts
 /// # Errors
 /// [`StepError::Permanent`] if the copy must not be promoted in its current state.
 pub(crate) async fn check(ctx: &Context, cli: &Cli<'_>, facts: &ImageFacts) -> Result<(), StepError> {
-    if facts.primary || facts.syncing.is_none() {
+    if facts.primary || facts.syncing.is_none() && facts.newest_complete.is_some() {
         return Ok(());
     }
     not_half_demoted(ctx, facts)?;
-    crashes_nothing(ctx, cli, facts).await
+    let snapshots = with_retries(|| cli.snapshots(&facts.image)).await?;
+    not_empty(ctx, cli, facts, &snapshots).await?;
+    crashes_nothing(ctx, cli, facts, &snapshots).await
+}
+
+/// Refuses an image that may hold nothing after a promotion. An accepted loss is no consent to that: the promotion would also remove the
+/// snapshot that has the data.
+async fn not_empty(ctx: &Context, cli: &Cli<'_>, facts: &ImageFacts, snapshots: &[Snapshot]) -> Result<(), StepError> {
+    let image = &facts.image;
+    // The core names a snapshot only if it has seen two complete copies. Of a newer state it learns before the promotion.
+    let is_unnamed = |point: &ImagePoint| {
+        point.image == *image
+            && point.mid_sync
+            && point.newest_complete == facts.newest_complete
+            && point.snapshot.is_none()
+    };
+    let is_unproven = facts.newest_complete.is_none() || ctx.input.points.iter().any(is_unnamed);
+    if !is_unproven || !may_roll_back_to_nothing(&with_retries(|| cli.info(image)).await?, snapshots) {
+        return Ok(());
+    }
+    Err(StepError::permanent(format!(
+        "{image} is a new copy, and a promote before its second copy is complete may leave an empty image. If the storage of {site} answers, \
+         abandon this run and wait for the copy. If it is lost, see {MANUAL}",
+        site = ctx.active_site()
+    )))
 }
 
 /// Refuses an image with only a part of the active site's demotion.
@@ -58,10 +83,14 @@ fn not_half_demoted(ctx: &Context, facts: &ImageFacts) -> Result<(), StepError> 
     )))
 }
 
-async fn crashes_nothing(ctx: &Context, cli: &Cli<'_>, facts: &ImageFacts) -> Result<(), StepError> {
+async fn crashes_nothing(
+    ctx: &Context,
+    cli: &Cli<'_>,
+    facts: &ImageFacts,
+    snapshots: &[Snapshot],
+) -> Result<(), StepError> {
     let image = &facts.image;
-    let snapshots = with_retries(|| cli.snapshots(image)).await?;
-    let Some(snapshot) = crashes_a_promote(&snapshots) else { return Ok(()) };
+    let Some(snapshot) = crashes_a_promote(snapshots) else { return Ok(()) };
     let remedy = match &ctx.pair.storage {
         Storage::VolumeReplication(_) => {
             format!(
@@ -85,3 +114,6 @@ async fn crashes_nothing(ctx: &Context, cli: &Cli<'_>, facts: &ImageFacts) -> Re
         snapshot.name
     )))
 }
+
+#[cfg(test)]
+mod tests;

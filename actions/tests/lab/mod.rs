@@ -382,7 +382,10 @@ impl Trial<'_> {
     pub async fn until_promote(&mut self) {
         for step in [Step::ConsistencyPoint, Step::Quiesce] {
             let Finding::Mirror(facts) = self.step(step, 1).await else { panic!("no facts") };
-            self.set_points(consistency_point(&facts, &SourceTimes::default(), &Promoted::new(), |_| false));
+            // A daemon would have seen earlier copies.
+            let mut times = SourceTimes::default();
+            facts.images.iter().for_each(|image| times.learn(&image.image, 0, 0));
+            self.set_points(consistency_point(&facts, &times, &Promoted::new(), |_| false));
         }
     }
 

@@ -7,6 +7,8 @@
 use std::collections::BTreeSet;
 
 use crate::text::brief;
+use jiff::SignedDuration;
+use jiff::civil::DateTime;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -60,6 +62,8 @@ pub struct Info {
     pub non_primary: bool,
     /// A part of its data is still that of the image that it was cloned from.
     pub is_clone: bool,
+    /// When it was created at this site, in the time zone of `rbd`. A resync creates it anew.
+    pub created: Option<DateTime>,
     /// `None` if mirroring is disabled.
     pub mirroring: Option<Mirroring>,
 }
@@ -93,12 +97,18 @@ pub fn info(json: &[u8]) -> Result<Info, Unreadable> {
         features: Vec<String>,
         mirroring: Option<Mirroring>,
         parent: Option<Value>,
+        create_timestamp: Option<String>,
     }
     let raw: Raw = parse_object("rbd info", json)?;
     let non_primary = raw.features.iter().any(|feature| feature == "non-primary");
-    let is_clone = raw.parent.is_some();
+    let (is_clone, created) = (raw.parent.is_some(), local_time(raw.create_timestamp.as_deref()));
     let Raw { id, objects, size, data_pool, mirroring, .. } = raw;
-    Ok(Info { id, objects, size, data_pool, non_primary, is_clone, mirroring })
+    Ok(Info { id, objects, size, data_pool, non_primary, is_clone, created, mirroring })
+}
+
+/// Reads a time such as `Sat Dec  5 19:34:44 2026`.
+fn local_time(text: Option<&str>) -> Option<DateTime> {
+    DateTime::strptime("%a %b %e %H:%M:%S %Y", text?).ok()
 }
 
 /// A snapshot, by `rbd snap ls --all`.
@@ -107,6 +117,8 @@ pub struct Snapshot {
     /// Its number in this cluster.
     pub id: u64,
     pub name: String,
+    /// When it was created at this site, in the time zone of `rbd`.
+    pub created: Option<DateTime>,
     /// Its role in mirroring; none for a user's snapshot.
     pub mirror: Option<MirrorSnapshot>,
 }
@@ -169,9 +181,10 @@ pub fn snapshots(json: &[u8]) -> Result<Vec<Snapshot>, Unreadable> {
         id: u64,
         name: String,
         namespace: Value,
+        timestamp: Option<String>,
     }
     let mut snapshots = Vec::new();
-    for Raw { id, name, namespace } in parse::<Vec<Raw>>(WHAT, json)? {
+    for Raw { id, name, namespace, timestamp } in parse::<Vec<Raw>>(WHAT, json)? {
         let unreadable = |why: String| Unreadable { what: WHAT, why: format!("snapshot {id}: {why}") };
         let kind = namespace.get("type").and_then(|kind| kind.as_str()).map(str::to_owned);
         let mirror = match kind.as_deref() {
@@ -181,7 +194,7 @@ pub fn snapshots(json: &[u8]) -> Result<Vec<Snapshot>, Unreadable> {
             Some(_) => None,
             None => return Err(unreadable("its namespace has no type".into())),
         };
-        snapshots.push(Snapshot { id, name, mirror });
+        snapshots.push(Snapshot { id, name, created: local_time(timestamp.as_deref()), mirror });
     }
     snapshots.sort_by_key(|snapshot| snapshot.id);
     Ok(snapshots)
@@ -498,6 +511,21 @@ pub fn held_for_the_peer(snapshots: &[Snapshot]) -> Vec<u64> {
 pub fn is_left_by_a_demotion(snapshots: &[Snapshot]) -> bool {
     let newest = copies(snapshots).pop();
     newest.is_some_and(|copy| copy.is_copy() && copy.complete && copy.state == MirrorState::Demoted)
+}
+
+/// Whether the newest complete mirror snapshot may be the first one of the image. At the standby site such a snapshot holds what was there
+/// before its copy, so a forced promotion that rolls back to the first one leaves zeros.
+///
+/// # Source
+/// Ceph 16.2.15, 18.2.7 and 20.2.4. rbd-mirror creates the first snapshot right after the image.
+#[must_use]
+pub fn may_roll_back_to_nothing(info: &Info, snapshots: &[Snapshot]) -> bool {
+    /// More than a change to daylight saving time.
+    const CLEARLY_LATER: SignedDuration = SignedDuration::from_hours(2);
+    let mut mirror = snapshots.iter().filter_map(|snapshot| Some((snapshot.created, snapshot.mirror.as_ref()?)));
+    let Some((created, target)) = mirror.rfind(|(_, of)| of.complete) else { return true };
+    let age = created.zip(info.created).map(|(snapshot, image)| snapshot.duration_since(image));
+    target.is_copy() && age.is_none_or(|age| age < CLEARLY_LATER)
 }
 
 /// The snapshot that makes each forced promotion crash, if there is one. In the middle of a copy a promotion rolls back to

@@ -93,7 +93,7 @@ async fn nothing_is_promoted_while_anybody_has_any_image_open() {
 async fn nothing_is_promoted_if_the_copy_changed_since_it_was_read() {
     let of = |id: &str| IN_SYNC.replace("\"primary_snap_id\":5", &format!("\"primary_snap_id\":{id}"));
     let demoted = |snaps: &str| snaps.replace("non-primary", "demoted");
-    for snaps in [MID_SYNC, &of("4"), &demoted(&of("4")), &of("6"), "[]"] {
+    for snaps in [MID_SYNC, &of("4"), &demoted(&of("4")), &of("6")] {
         let site = Site::quiesced(BOTH);
         site.write("rbd/data/snaps", &demoted(IN_SYNC));
         site.write("rbd/db/snaps", snaps);
