@@ -18,6 +18,7 @@
 pub(crate) mod consistency_point;
 pub(crate) mod hooks;
 pub(crate) mod mirror_back;
+mod object_map;
 pub(crate) mod promote;
 pub(crate) mod promote_attempt;
 pub mod promote_supervisor;
@@ -132,12 +133,13 @@ pub async fn quiesce(ctx: &Context) -> Result<StepDone, StepError> {
 /// # Errors
 /// [`StepError`] unless every volume is certainly primary there.
 pub async fn promote(ctx: &Context) -> Result<StepDone, StepError> {
-    match &ctx.pair.storage {
-        Storage::Rbd(settings) => promote::run(ctx, settings).await,
-        Storage::VolumeReplication(settings) => volume_replication::run(ctx, settings).await,
-        Storage::Hooks(hooks) => hooks::promote(ctx, hooks).await,
-        Storage::None => Err(no_storage(ctx)),
-    }
+    let promoted = match &ctx.pair.storage {
+        Storage::Rbd(settings) => promote::run(ctx, settings).await?,
+        Storage::VolumeReplication(settings) => volume_replication::run(ctx, settings).await?,
+        Storage::Hooks(hooks) => return hooks::promote(ctx, hooks).await,
+        Storage::None => return Err(no_storage(ctx)),
+    };
+    object_map::reset_after(promoted, ctx, mirrored(ctx)?).await
 }
 
 /// Takes a snapshot of the promoted volumes in their current state.

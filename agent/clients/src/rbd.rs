@@ -280,6 +280,18 @@ impl<'a> Cli<'a> {
         Call { within, ..self.rbd_call(&["flatten", "--no-progress", image.as_str()]) }
     }
 
+    /// Removes the object maps of an image and its snapshots, together with the feature `fast-diff`.
+    #[must_use]
+    pub fn disable_object_map(&self, image: &ImageName) -> Call {
+        self.rbd_call(&["feature", "disable", image.as_str(), "object-map"])
+    }
+
+    /// Creates object maps that are marked as invalid until they are rebuilt, and enables `fast-diff`.
+    #[must_use]
+    pub fn enable_object_map(&self, image: &ImageName) -> Call {
+        self.rbd_call(&["feature", "enable", image.as_str(), "object-map"])
+    }
+
     /// Deletes an image. It is an error while it is in use.
     #[must_use]
     pub fn remove(&self, image: &ImageName) -> Call {

@@ -60,6 +60,8 @@ pub struct Info {
     pub data_pool: Option<String>,
     /// The image has the feature `non-primary`: it takes no writes, whatever its role.
     pub non_primary: bool,
+    /// The image has the feature `object-map`.
+    pub has_object_map: bool,
     /// A part of its data is still that of the image that it was cloned from.
     pub is_clone: bool,
     /// When it was created at this site, in the time zone of `rbd`. A resync creates it anew.
@@ -100,10 +102,11 @@ pub fn info(json: &[u8]) -> Result<Info, Unreadable> {
         create_timestamp: Option<String>,
     }
     let raw: Raw = parse_object("rbd info", json)?;
-    let non_primary = raw.features.iter().any(|feature| feature == "non-primary");
+    let [non_primary, has_object_map] =
+        ["non-primary", "object-map"].map(|name| raw.features.iter().any(|has| has == name));
     let (is_clone, created) = (raw.parent.is_some(), local_time(raw.create_timestamp.as_deref()));
     let Raw { id, objects, size, data_pool, mirroring, .. } = raw;
-    Ok(Info { id, objects, size, data_pool, non_primary, is_clone, created, mirroring })
+    Ok(Info { id, objects, size, data_pool, non_primary, has_object_map, is_clone, created, mirroring })
 }
 
 /// Reads a time such as `Sat Dec  5 19:34:44 2026`.

@@ -264,6 +264,15 @@ impl Session<'_> {
                 self.open(2, |_, _| ()).await?;
                 Err(fail(2, "rbd: getting metadata failed: (2) No such file or directory\n"))
             }
+            ["feature", verb @ ("enable" | "disable"), _, "object-map"] => {
+                self.may_write()?;
+                let (name, has) = self.open(2, |_, image| image.has_object_map).await?;
+                if has == (*verb == "enable") {
+                    return Err(fail(22, "rbd: failed to update image features: (22) Invalid argument\n"));
+                }
+                self.change(&name, |image| image.has_object_map = !has);
+                Ok(print(""))
+            }
             ["flatten", ..] => {
                 let (name, _) = self.open(1, |_, _| ()).await?;
                 self.change(&name, |image| image.parent = None);

@@ -93,6 +93,8 @@ pub struct Image {
     /// The snapshot that it still shares data with.
     pub parent: Option<String>,
     pub objects: u64,
+    /// It has the features `object-map` and `fast-diff`.
+    pub has_object_map: bool,
     pub volume: Volume,
     pub snaps: Vec<Snap>,
     pub next_snap: u64,
@@ -127,6 +129,7 @@ impl Image {
             mirrored: false,
             parent: None,
             objects,
+            has_object_map: true,
             volume,
             snaps: Vec::new(),
             next_snap: 4,

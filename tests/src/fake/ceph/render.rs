@@ -35,6 +35,7 @@ fn within(heard: Option<Instant>, limit: Duration) -> bool {
 
 pub(super) fn info(view: &View<'_>, image: &Image) -> Value {
     let mut features = vec!["layering", "exclusive-lock", "object-map", "fast-diff", "deep-flatten"];
+    features.retain(|feature| image.has_object_map || !matches!(*feature, "object-map" | "fast-diff"));
     if image.mirrored && !image.primary() {
         features.push("non-primary");
     }
