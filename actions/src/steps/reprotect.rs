@@ -47,7 +47,8 @@ fn storage(ctx: &Context) -> Result<&Rbd, StepError> {
     match &ctx.pair.storage {
         Storage::Rbd(rbd) => Ok(rbd),
         Storage::VolumeReplication(_) => Err(StepError::permanent(format!(
-            "csi-addons makes the new copy: set `replicationState: resync` in the VolumeReplication at {}",
+            "csi-addons makes the new copy: prepare it as in docs/on-call.md, \"Copying an image again\", then set \
+             `replicationState: resync` in the VolumeReplication at {}",
             ctx.standby_site()
         ))),
         Storage::Hooks(_) | Storage::None => Err(StepError::permanent("a new copy needs storage: { rbd: … }")),
@@ -66,7 +67,7 @@ fn only_claim(bundle: &Bundle) -> Result<&Claim, StepError> {
     match &bundle.claims[..] {
         [claim] => Ok(claim),
         _ => Err(StepError::permanent(
-            "only a pair with one volume gets a new copy by itself: see `rbd mirror image resync`",
+            "only a pair with one volume gets a new copy by itself: see docs/on-call.md, \"Copying an image again\"",
         )),
     }
 }

@@ -68,7 +68,8 @@ async fn follows(ctx: &Context, local: &Cli<'_>, image: &ImageName) -> Result<St
         )));
     }
     Err(StepError::permanent(format!(
-        "{image} at {site} is a copy that does not follow {}: {} ({}). `rbd mirror image resync {image}` at {site} deletes it and copies it again; then repeat this command",
+        "{image} at {site} is a copy that does not follow {}: {} ({}). Copy it again as in docs/on-call.md, \"Copying an image again\"; \
+         then repeat this command",
         ctx.active_site(),
         status.state,
         status.description,
