@@ -32,7 +32,8 @@ pub const LARGE: u64 = 64;
 /// Nothing here takes longer on a shared machine with two cores.
 pub const PATIENCE: Duration = Duration::from_secs(120);
 
-/// Writes a letter over a whole image, prints the first letter of each object, or holds the image open.
+/// Writes a letter over a whole image, prints the first letter of each object, or holds the image open. Only the owner of the
+/// lock uses the object map.
 const DATA: &str = r#"
 import rados, rbd, sys, time
 conf, pool_image, what = sys.argv[1:4]
@@ -43,8 +44,10 @@ with rados.Rados(conffile=conf) as cluster, cluster.open_ioctx(pool) as io:
         if what == "hold":
             print("open", flush=True)
             time.sleep(600)
+        if what == "read as owner":
+            image.lock_acquire(rbd.RBD_LOCK_MODE_EXCLUSIVE)
         for n in range(image.size() // size):
-            if what == "read":
+            if what.startswith("read"):
                 data = image.read(n * size, size)
                 print(chr(data[0]) if data == data[:1] * size else "?", end="")
             else:
@@ -292,13 +295,27 @@ impl Trial<'_> {
     /// Writes `letter` over the whole image at site A, and takes a mirror snapshot; its number.
     pub fn snapshot_of(&self, image: usize, letter: char) -> u64 {
         self.write(image, letter);
+        self.mirror_snapshot(image)
+    }
+
+    /// Takes a mirror snapshot at site A; its number.
+    pub fn mirror_snapshot(&self, image: usize) -> u64 {
         let said = self.lab.run("a", &["mirror", "image", "snapshot", &self.images[image]]);
         said.trim().rsplit(' ').next().unwrap().parse().unwrap()
     }
 
     /// The letter of each object at site B; `?` for one that is mixed.
     pub fn stamps(&self, image: usize) -> Vec<char> {
-        let output = self.lab.data("b", &self.images[image], "read").output().unwrap();
+        self.read(image, "read")
+    }
+
+    /// The same, as a client that has mounted the promoted image reads it.
+    pub fn stamps_as_owner(&self, image: usize) -> Vec<char> {
+        self.read(image, "read as owner")
+    }
+
+    fn read(&self, image: usize, how: &str) -> Vec<char> {
+        let output = self.lab.data("b", &self.images[image], how).output().unwrap();
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         String::from_utf8(output.stdout).unwrap().chars().collect()
     }

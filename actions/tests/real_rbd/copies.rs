@@ -1,9 +1,12 @@
 //! What happens to a copy in progress when a failover starts, object by object (X5).
 
 use std::os::unix::process::ExitStatusExt;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 
-use understudy_core::{CopyNote, Failure, Step, StepResult};
+use understudy_actions::recovery_point::{self, Taken};
+use understudy_core::{
+    CopyNote, Failure, Finding, Promoted, RecoveryPoint, SourceTimes, Step, StepResult, consistency_point,
+};
 
 use crate::lab::{LARGE, Lab, PATIENCE, Trial};
 use crate::support::until;
@@ -141,6 +144,79 @@ async fn a_users_snapshot_below_the_last_complete_copy_does_no_harm() {
     trial.failover().await;
 
     assert_eq!(trial.stamps(0), vec![before; ALL]);
+    trial.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs two real Ceph clusters"]
+async fn objects_that_were_new_in_the_last_point_can_be_read_after_a_promotion_in_the_middle_of_a_copy() {
+    let lab =
+        Lab::free("objects_that_were_new_in_the_last_point_can_be_read_after_a_promotion_in_the_middle_of_a_copy")
+            .await;
+    let mut trial = lab.trial("map", 1, LARGE).await;
+    trial.until_whole(0, trial.mirror_snapshot(0)).await;
+    trial.write(0, 'A');
+    assert!(trial.by_hand("a", &["snap", "create", "--snap", "point", "--no-progress"], 0).status.success());
+    trial.until_whole(0, trial.mirror_snapshot(0)).await;
+    trial.begin_copy(0, || trial.snapshot_of(0, 'B')).await;
+    trial.freeze_a(0);
+
+    trial.failover().await;
+
+    assert_eq!(trial.stamps_as_owner(0), vec!['A'; ALL]);
+    let info = trial.by_hand("b", &["info"], 0).stdout;
+    assert!(String::from_utf8_lossy(&info).contains("object-map, fast-diff"), "it keeps its features");
+    trial.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs two real Ceph clusters"]
+async fn an_image_is_not_promoted_during_its_second_copy() {
+    let lab = Lab::free("an_image_is_not_promoted_during_its_second_copy").await;
+    let mut trial = lab.trial("new", 1, LARGE).await;
+    let is_copied = async || {
+        trial.by_hand("b", &["snap", "ls", "--all"], 0).stdout.windows(8).any(|text| text == b" copied)").then_some(())
+    };
+    until("the first copy is complete", PATIENCE, is_copied).await;
+    trial.begin_copy(0, || trial.snapshot_of(0, 'A')).await;
+    trial.freeze_a(0);
+
+    let Finding::Mirror(facts) = trial.step(Step::ConsistencyPoint, 1).await else { panic!("no facts") };
+    trial.set_points(consistency_point(&facts, &SourceTimes::default(), &Promoted::new(), |_| false));
+    let why = trial.refused(Step::Quiesce, Failure::Permanent).await;
+
+    assert!(why.contains("may leave an empty image"), "{why}");
+    trial.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs two real Ceph clusters"]
+async fn beside_a_schedule_points_stop_while_rbd_mirror_is_away_and_go_on_afterwards() {
+    let lab = Lab::free("beside_a_schedule_points_stop_while_rbd_mirror_is_away_and_go_on_afterwards").await;
+    let trial = lab.trial("room", 1, 4).await;
+    trial.generation(0, 'A').await;
+    let mut ctx = trial.context(Step::LastPoint, 1);
+    let mut pair = (*ctx.pair).clone();
+    (pair.clone.rbd, pair.clone.keep) = (Some(lab.rbd("a")), 10);
+    ctx.read.pair = Arc::new(pair);
+    // The pair has no pod to sync, so nothing is sent to this address.
+    ctx.read.primary = Some(kube::Config::new("http://127.0.0.1:1".parse().unwrap()).try_into().unwrap());
+    let is_taken = async || {
+        recovery_point::take(&ctx, RecoveryPoint { taken_ms: 0 }, &[], &*ctx.gate).await.unwrap() != Taken::Postponed
+    };
+    lab.script(&["stop-one", "b", "rbd-mirror"]);
+
+    let (mut taken, mut newest) = (Vec::new(), 0);
+    for letter in ['B', 'C', 'D', 'E'] {
+        newest = trial.snapshot_of(0, letter);
+        taken.push(is_taken().await);
+    }
+    lab.script(&["start-one", "b", "rbd-mirror"]);
+    trial.until_whole(0, newest).await;
+
+    assert_eq!(taken, [true, false, false, false]);
+    assert_eq!(trial.stamps(0), ['E'; 4]);
+    assert!(is_taken().await);
     trial.end().await;
 }
 
