@@ -7,6 +7,8 @@
 use std::collections::BTreeSet;
 
 use crate::text::brief;
+use jiff::SignedDuration;
+use jiff::civil::DateTime;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -58,8 +60,12 @@ pub struct Info {
     pub data_pool: Option<String>,
     /// The image has the feature `non-primary`: it takes no writes, whatever its role.
     pub non_primary: bool,
+    /// The image has the feature `object-map`.
+    pub has_object_map: bool,
     /// A part of its data is still that of the image that it was cloned from.
     pub is_clone: bool,
+    /// When it was created at this site, in the time zone of `rbd`. A resync creates it anew.
+    pub created: Option<DateTime>,
     /// `None` if mirroring is disabled.
     pub mirroring: Option<Mirroring>,
 }
@@ -93,12 +99,19 @@ pub fn info(json: &[u8]) -> Result<Info, Unreadable> {
         features: Vec<String>,
         mirroring: Option<Mirroring>,
         parent: Option<Value>,
+        create_timestamp: Option<String>,
     }
     let raw: Raw = parse_object("rbd info", json)?;
-    let non_primary = raw.features.iter().any(|feature| feature == "non-primary");
-    let is_clone = raw.parent.is_some();
+    let [non_primary, has_object_map] =
+        ["non-primary", "object-map"].map(|name| raw.features.iter().any(|has| has == name));
+    let (is_clone, created) = (raw.parent.is_some(), local_time(raw.create_timestamp.as_deref()));
     let Raw { id, objects, size, data_pool, mirroring, .. } = raw;
-    Ok(Info { id, objects, size, data_pool, non_primary, is_clone, mirroring })
+    Ok(Info { id, objects, size, data_pool, non_primary, has_object_map, is_clone, created, mirroring })
+}
+
+/// Reads a time such as `Sat Dec  5 19:34:44 2026`.
+fn local_time(text: Option<&str>) -> Option<DateTime> {
+    DateTime::strptime("%a %b %e %H:%M:%S %Y", text?).ok()
 }
 
 /// A snapshot, by `rbd snap ls --all`.
@@ -107,6 +120,8 @@ pub struct Snapshot {
     /// Its number in this cluster.
     pub id: u64,
     pub name: String,
+    /// When it was created at this site, in the time zone of `rbd`.
+    pub created: Option<DateTime>,
     /// Its role in mirroring; none for a user's snapshot.
     pub mirror: Option<MirrorSnapshot>,
 }
@@ -127,6 +142,9 @@ pub struct MirrorSnapshot {
     /// How many objects are copied.
     #[serde(default)]
     pub last_copied_object_number: Option<u64>,
+    /// The peers that still need it, if they are reported.
+    #[serde(default)]
+    pub mirror_peer_uuids: Option<Vec<String>>,
 }
 
 /// The kind of a mirror snapshot.
@@ -166,9 +184,10 @@ pub fn snapshots(json: &[u8]) -> Result<Vec<Snapshot>, Unreadable> {
         id: u64,
         name: String,
         namespace: Value,
+        timestamp: Option<String>,
     }
     let mut snapshots = Vec::new();
-    for Raw { id, name, namespace } in parse::<Vec<Raw>>(WHAT, json)? {
+    for Raw { id, name, namespace, timestamp } in parse::<Vec<Raw>>(WHAT, json)? {
         let unreadable = |why: String| Unreadable { what: WHAT, why: format!("snapshot {id}: {why}") };
         let kind = namespace.get("type").and_then(|kind| kind.as_str()).map(str::to_owned);
         let mirror = match kind.as_deref() {
@@ -178,7 +197,7 @@ pub fn snapshots(json: &[u8]) -> Result<Vec<Snapshot>, Unreadable> {
             Some(_) => None,
             None => return Err(unreadable("its namespace has no type".into())),
         };
-        snapshots.push(Snapshot { id, name, mirror });
+        snapshots.push(Snapshot { id, name, created: local_time(timestamp.as_deref()), mirror });
     }
     snapshots.sort_by_key(|snapshot| snapshot.id);
     Ok(snapshots)
@@ -473,6 +492,20 @@ pub fn complete(snapshots: &[Snapshot]) -> impl Iterator<Item = &str> {
     below.map(|snapshot| snapshot.name.as_str())
 }
 
+/// The ids of the mirror snapshots that a primary image holds for its peer, oldest first: the newest one that is copied, and all later ones.
+///
+/// # Source
+/// Ceph 16.2.15 counts these against its limit. A snapshot that rbd-mirror has released stays, without peers, until the next one is taken.
+#[must_use]
+pub fn held_for_the_peer(snapshots: &[Snapshot]) -> Vec<u64> {
+    let mirror = snapshots.iter().filter_map(|snapshot| Some((snapshot.id, snapshot.mirror.as_ref()?)));
+    let since_promotion = mirror.rev().take_while(|(_, of)| of.state == MirrorState::Primary);
+    let held = since_promotion.filter(|(_, of)| of.mirror_peer_uuids.as_ref().is_none_or(|peers| !peers.is_empty()));
+    let mut ids: Vec<u64> = held.map(|(id, _)| id).collect();
+    ids.reverse();
+    ids
+}
+
 /// Whether the newest copy is that of a demotion of the primary: nothing was written there since.
 ///
 /// # Source
@@ -481,6 +514,21 @@ pub fn complete(snapshots: &[Snapshot]) -> impl Iterator<Item = &str> {
 pub fn is_left_by_a_demotion(snapshots: &[Snapshot]) -> bool {
     let newest = copies(snapshots).pop();
     newest.is_some_and(|copy| copy.is_copy() && copy.complete && copy.state == MirrorState::Demoted)
+}
+
+/// Whether the newest complete mirror snapshot may be the first one of the image. At the standby site such a snapshot holds what was there
+/// before its copy, so a forced promotion that rolls back to the first one leaves zeros.
+///
+/// # Source
+/// Ceph 16.2.15, 18.2.7 and 20.2.4. rbd-mirror creates the first snapshot right after the image.
+#[must_use]
+pub fn may_roll_back_to_nothing(info: &Info, snapshots: &[Snapshot]) -> bool {
+    /// More than a change to daylight saving time.
+    const CLEARLY_LATER: SignedDuration = SignedDuration::from_hours(2);
+    let mut mirror = snapshots.iter().filter_map(|snapshot| Some((snapshot.created, snapshot.mirror.as_ref()?)));
+    let Some((created, target)) = mirror.rfind(|(_, of)| of.complete) else { return true };
+    let age = created.zip(info.created).map(|(snapshot, image)| snapshot.duration_since(image));
+    target.is_copy() && age.is_none_or(|age| age < CLEARLY_LATER)
 }
 
 /// The snapshot that makes each forced promotion crash, if there is one. In the middle of a copy a promotion rolls back to

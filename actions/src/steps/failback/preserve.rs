@@ -6,7 +6,7 @@ use understudy_core::{ImageMark, KeptSnapshot, Step};
 
 use super::sites::ReturnSites;
 use super::users;
-use crate::rbd::{marks, snapshots};
+use crate::rbd::marks;
 use crate::steps::switchover::service;
 use crate::{Context, StepDone, StepError};
 
@@ -39,9 +39,10 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
             kept.to_string()
         }
     };
+    let room = sites.there.until_room(&sites.image, &sites.here).await?;
     ctx.gate.note(MARKED, "true".into()).await?;
     marks::set(&remote, &sites.image, ImageMark::Overwriting, &*ctx.gate).await?;
-    snapshots::ensure(&remote, &sites.image, &kept, &*ctx.gate).await?;
+    room.snapshot(&kept).await?;
     let (image, there, pair) = (&sites.image, sites.there.name(), &ctx.pair.name);
     Ok(StepDone::with_detail(format!(
         "{image}@{kept} keeps all that {there} had; after the return, `understudy inspect {pair} {kept}` opens it"
