@@ -256,9 +256,12 @@ impl Core {
             Some(_) => Clients::of(&loaded.config.clusters).await?.standby,
             None => None,
         };
-        if let Some(secrets) = replica::secret_store(&loaded.config, standby.as_ref()) {
+        if let Some(secrets) = replica::secret_store(&loaded.config, standby.as_ref()).await {
             // Missing rights must not prevent a failover.
             unshared = lease_refusal(&secrets).await;
+            if journal.last_seq() == 0 {
+                replica::forget_positions(&directory)?;
+            }
             if unshared.is_none() {
                 let (one, its) =
                     Replica::new(loaded.clone(), secrets, lease::directory(&directory)?, journal.last_seq());

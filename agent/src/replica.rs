@@ -7,8 +7,9 @@
 //! coordinator   follows the election: copies the leader's state, or takes over from it
 //! commands      a follower's commands on their way to the leader
 //! group         what all tasks share; stores the state before each write
-//! election      the leader's Lease
+//! election      the leader's Leases
 //! checkpoint    what is stored of a pair
+//! position      which of two stored versions is the older one
 //! ```
 
 mod checkpoint;
@@ -16,8 +17,10 @@ mod commands;
 mod coordinator;
 mod election;
 mod group;
+mod position;
 
 pub use checkpoint::{Checkpoint, Delivered};
 pub use commands::forward;
 pub use coordinator::run;
 pub use group::{Change, Replica, ReplicaRole, ReplicaStatus, Resume, secret_store};
+pub use position::forget_positions;

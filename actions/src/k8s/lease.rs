@@ -25,6 +25,9 @@ const CALL: Duration = Duration::from_secs(4);
 /// The annotation that holds the pair's epoch.
 const EPOCH: &str = "understudy/epoch";
 
+/// The annotation of a leader's lease that lists the holder's pairs, with commas between them.
+const PAIRS: &str = "understudy/pairs";
+
 /// The name of a pair's lease.
 #[must_use]
 pub fn name(pair: &str) -> String {
@@ -75,6 +78,8 @@ pub struct LeaseHolder {
     holder: String,
     lasts: Duration,
     boot: fn() -> Duration,
+    /// The pairs that we name in the lease, and those that it named when it was last read.
+    pairs: (Option<String>, Mutex<Option<String>>),
     state: Mutex<State>,
     /// Held from a read to the write that depends on it: steps that start at the same time must not overtake each
     /// other.
@@ -106,7 +111,30 @@ impl LeaseHolder {
     pub fn new(client: &kube::Client, namespace: &str, name: String, holder: String, lasts: Duration) -> Self {
         let leases = Mutex::new(Api::namespaced(client.clone(), namespace));
         let (state, writing) = (Mutex::default(), tokio::sync::Mutex::default());
-        Self { leases, name, holder, lasts, boot: since_boot, state, writing }
+        Self { leases, name, holder, lasts, boot: since_boot, pairs: Default::default(), state, writing }
+    }
+
+    /// Names these pairs in the lease while we hold it.
+    #[must_use]
+    pub fn for_pairs(mut self, pairs: &[String]) -> Self {
+        self.pairs.0 = Some(pairs.join(","));
+        self
+    }
+
+    /// Whether the holder that was last read has a pair for which `is_ours` holds. One that names no pairs may have any.
+    #[must_use]
+    pub fn holder_has_pair(&self, is_ours: impl Fn(&str) -> bool) -> bool {
+        let theirs = self.pairs.1.lock().unwrap_or_else(PoisonError::into_inner);
+        theirs.as_ref().is_none_or(|pairs| pairs.split(',').any(is_ours))
+    }
+
+    /// Releases the lease if it is ours. Otherwise returns its holder, and counts the time to its expiry as a turn does.
+    pub async fn stand_back(&self) -> Option<String> {
+        if self.lock().until.is_some() {
+            self.release().await;
+        }
+        let lease = self.read().await.ok()??;
+        (!self.may_write(&lease)).then(|| holder_of(&lease).to_owned())
     }
 
     /// Continues with another client after its kubeconfig was read again. A lease that we hold stays ours.
@@ -162,7 +190,10 @@ impl LeaseHolder {
     }
 
     async fn read(&self) -> Result<Option<Lease>, String> {
-        call(self.leases().get_opt(&self.name)).await
+        let found = call(self.leases().get_opt(&self.name)).await?;
+        let pairs = found.as_ref().and_then(|lease| lease.metadata.annotations.as_ref()?.get(PAIRS).cloned());
+        *self.pairs.1.lock().unwrap_or_else(PoisonError::into_inner) = pairs;
+        Ok(found)
     }
 
     /// Writes the lease as ours, by compare-and-swap on `found`. Returns until when it is ours.
@@ -203,11 +234,12 @@ impl LeaseHolder {
         let spec = before.and_then(|lease| lease.spec.clone()).unwrap_or_default();
         let same = before.is_some_and(|lease| holder_of(lease) == self.holder);
         let transitions = spec.lease_transitions.unwrap_or(0);
+        let pairs = self.pairs.0.clone().map(|pairs| (PAIRS.to_owned(), pairs));
         Lease {
             metadata: ObjectMeta {
                 name: Some(self.name.clone()),
                 resource_version: before.and_then(|lease| lease.metadata.resource_version.clone()),
-                annotations: Some([(EPOCH.to_owned(), epoch.to_string())].into()),
+                annotations: Some([(EPOCH.to_owned(), epoch.to_string())].into_iter().chain(pairs).collect()),
                 ..ObjectMeta::default()
             },
             spec: Some(LeaseSpec {

@@ -1,4 +1,6 @@
-//! Reads, writes and watches the Secrets of one group of replicas. Their content is encrypted and bound to their name.
+//! Reads, writes and watches the Secrets that replicas share. Their content is encrypted and bound to their name.
+//!
+//! They are found by their names, whichever group has written them: a group is named after its first pair, and that may change.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -20,7 +22,7 @@ const CALL: Duration = Duration::from_secs(4);
 const MAX_BYTES: usize = 1000 * 1000;
 /// Secrets in one answer.
 const PAGE: u32 = 25;
-/// Its value is the name of the group.
+/// Its value is the name of the group that has written the Secret last.
 const LABEL: &str = "understudy/replicas";
 /// The key in a Secret's data.
 const DATA: &str = "sealed";
@@ -44,13 +46,16 @@ pub struct Stored {
     pub name: String,
     /// Its resourceVersion.
     pub version: String,
+    /// The group that has written it; none if its label was removed.
+    pub group: Option<String>,
     sealed: Vec<u8>,
 }
 
 impl From<Secret> for Stored {
     fn from(mut secret: Secret) -> Self {
         let sealed = secret.data.as_mut().and_then(|data| data.remove(DATA)).unwrap_or_default().0;
-        Self { name: secret.name_any(), version: secret.resource_version().unwrap_or_default(), sealed }
+        let group = secret.labels().get(LABEL).cloned();
+        Self { name: secret.name_any(), version: secret.resource_version().unwrap_or_default(), group, sealed }
     }
 }
 
@@ -58,7 +63,8 @@ impl From<Secret> for Stored {
 pub struct SecretStore {
     /// It changes after a reload.
     client: Mutex<kube::Client>,
-    pub(super) namespace: String,
+    /// Where they and the Leases of the leader are.
+    pub namespace: String,
     pub(super) group: String,
     key: SecretRef,
 }
@@ -74,6 +80,12 @@ impl SecretStore {
         self.client.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
+    /// The same in another namespace.
+    #[must_use]
+    pub fn in_namespace(&self, namespace: &str) -> Self {
+        Self::new(self.client(), namespace.to_owned(), self.group.clone(), self.key.clone())
+    }
+
     /// Uses another client from now on.
     pub fn set_client(&self, client: kube::Client) {
         *self.client.lock().unwrap_or_else(PoisonError::into_inner) = client;
@@ -83,44 +95,39 @@ impl SecretStore {
         Api::namespaced(self.client(), &self.namespace)
     }
 
-    fn selector(&self) -> String {
-        format!("{LABEL}={}", self.group)
-    }
-
-    /// All of them as they are now, ordered by name.
+    /// Those of all groups as they are now.
     ///
     /// # Errors
     /// [`StoreError`].
     pub async fn list(&self) -> Result<Vec<Stored>, StoreError> {
-        let (mut params, mut all) = (ListParams::default().labels(&self.selector()).limit(PAGE), Vec::<Stored>::new());
+        let (mut params, mut all) = (ListParams::default().labels(LABEL).limit(PAGE), Vec::<Stored>::new());
         loop {
             let page = self.call(self.api().list(&params)).await?;
             all.extend(page.items.into_iter().map(Stored::from));
             params.continue_token = page.metadata.continue_.filter(|token| !token.is_empty());
             if params.continue_token.is_none() {
-                all.sort_by(|one, other| one.name.cmp(&other.name));
                 return Ok(all);
             }
         }
     }
 
-    /// The current version of one; none if it does not exist.
+    /// One as it is now; none if it does not exist.
     ///
     /// # Errors
     /// [`StoreError`].
-    pub async fn version(&self, name: &str) -> Result<Option<String>, StoreError> {
-        Ok(self.call(self.api().get_opt(name)).await?.and_then(|secret| secret.resource_version()))
+    pub async fn get(&self, name: &str) -> Result<Option<Stored>, StoreError> {
+        Ok(self.call(self.api().get_opt(name)).await?.map(Stored::from))
     }
 
-    /// All of them, and then each change. It goes on after an error, unless the credentials were rejected.
+    /// All of them, and then each change or deletion. It goes on after an error, unless the credentials were rejected.
     pub fn watch(&self) -> impl Stream<Item = Result<Stored, String>> + Send + use<> {
-        let config = watcher::Config::default().labels(&self.selector()).page_size(PAGE).timeout(seconds(CALL));
+        let config = watcher::Config::default().labels(LABEL).page_size(PAGE).timeout(seconds(CALL));
         let is_rejected = |error: &watcher::Error| match error {
             watcher::Error::InitialListFailed(kube::Error::Api(status))
             | watcher::Error::WatchStartFailed(kube::Error::Api(status)) => status.code == 401,
             _ => false,
         };
-        let changes = watcher(self.api(), config).applied_objects();
+        let changes = watcher(self.api(), config).touched_objects();
         let changes = changes.take_while(move |change| std::future::ready(!change.as_ref().is_err_and(is_rejected)));
         changes.map_ok(Stored::from).map_err(|error| error.to_string())
     }
@@ -180,8 +187,8 @@ impl SecretStore {
     /// Tries each verb on a Secret that is never created.
     pub(super) async fn dry_run(&self) -> Result<(), StoreError> {
         let (name, params) = ("understudy.preflight", PostParams { dry_run: true, ..PostParams::default() });
-        self.version(name).await?;
-        self.call(self.api().list(&ListParams::default().labels(&self.selector()).limit(1))).await?;
+        self.get(name).await?;
+        self.call(self.api().list(&ListParams::default().labels(LABEL).limit(1))).await?;
         let watch = WatchParams::default().fields(&format!("metadata.name={name}")).timeout(1);
         self.call(async { self.api().watch(&watch, "0").await.map(drop) }).await?;
         self.write(name, b"", None, &params).await?;

@@ -89,7 +89,7 @@ async fn of_pair(config: &Config, pair: &Pair, sites: &SiteNames, clients: &Clie
     results.extend(serves(config, &pair, sites).await);
     let ctx = clients.context(pair, sites, &config.state.file);
     results.extend(Box::pin(preflight::all(&ctx)).await);
-    if let Some(secrets) = crate::replica::secret_store(config, clients.standby.as_ref()) {
+    if let Some(secrets) = crate::replica::secret_store(config, clients.standby.as_ref()).await {
         results.push(understudy_actions::replicas::check(&secrets).await);
     }
     results

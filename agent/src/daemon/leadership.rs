@@ -4,6 +4,7 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
@@ -12,7 +13,7 @@ use understudy_core::{DurablePair, Event, Now, PairId, Record, Refusal, Role};
 use understudy_probes::clock;
 
 use super::{Core, give, open_run};
-use crate::replica::{Change, Checkpoint, Replica, ReplicaRole, Resume};
+use crate::replica::{Change, Checkpoint, Replica, ReplicaRole, Resume, forget_positions};
 
 /// This file in the state directory says that the state is the same as that of the other replicas, or an earlier one.
 const JOINED: &str = "replica";
@@ -21,6 +22,7 @@ const STORE_WITHIN: Duration = Duration::from_secs(3);
 
 /// A daemon without `high_availability` may change its state without the others.
 pub(super) fn leave(directory: &Path) -> anyhow::Result<()> {
+    forget_positions(directory)?;
     match std::fs::remove_file(directory.join(JOINED)) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(error.into()),
         _ => Ok(()),
@@ -89,7 +91,10 @@ impl Core {
     pub(super) fn take_change(&mut self, change: Change, settings: &Path) -> anyhow::Result<()> {
         match change {
             Change::Follow { leader } => self.step_down(&leader),
-            Change::Copy { pair, checkpoint } => self.copy(pair, &checkpoint)?,
+            Change::Copy { pair, checkpoint, has_diverged, done } => {
+                self.copy(pair, &checkpoint, has_diverged)?;
+                self.confirm(done);
+            }
             Change::CaughtUp => {
                 self.join()?;
                 let has_led = std::mem::take(&mut self.has_led);
@@ -103,17 +108,30 @@ impl Core {
                 let read = tokio::task::block_in_place(self.reload_of(settings));
                 self.follow(read?).context("failed to use the images that another replica has set up")?;
             }
-            Change::Lead { from, is_elected } => {
+            Change::Lead { from, is_elected, done } => {
                 if is_elected {
                     self.join()?;
                 }
                 self.lead(from)?;
+                self.confirm(done);
             }
             Change::Command { pair, by, command, reply } => self.command_here(&pair, by, command, reply),
             Change::Failed { pair, why } => self.report_unshared(pair, &why),
+            Change::Restored { pair } => {
+                let why = "The state stored at the standby site was older than this replica's, and is replaced. If the cluster was \
+                           restored from a backup, check its other objects too";
+                self.step(Event::StoreFailed { pair, why: why.into() });
+            }
             Change::Stop { why } => anyhow::bail!(why),
         }
         Ok(())
+    }
+
+    /// Confirms a change unless it could not be journaled.
+    fn confirm(&self, done: oneshot::Sender<()>) {
+        if !self.halted.load(Ordering::Acquire) {
+            give(done, ());
+        }
     }
 
     pub(super) fn report_unshared(&mut self, pair: PairId, why: &str) {
@@ -131,14 +149,15 @@ impl Core {
         }
     }
 
-    fn copy(&mut self, pair: PairId, checkpoint: &Checkpoint) -> anyhow::Result<()> {
+    fn copy(&mut self, pair: PairId, checkpoint: &Checkpoint, has_diverged: bool) -> anyhow::Result<()> {
         if self.leads(pair) {
             self.step_down(&checkpoint.author.replica);
         }
         let (Some(replica), Some(durable)) = (&self.replica, self.state().durable(pair)) else { return Ok(()) };
         let directory = &self.loaded.config.state.file;
+        let is_continued = !has_diverged && directory.join(JOINED).exists();
         ensure!(
-            !has_unshared_move(durable, &checkpoint.state) || directory.join(JOINED).exists(),
+            is_continued || !has_unshared_move(durable, &checkpoint.state),
             "{} has a move of pair {} that replica {} does not know. Stop that replica, delete the Secrets with the label \
              understudy/replicas at the standby site, and start this daemon first; or start it with an empty state directory",
             directory.display(),
@@ -164,9 +183,9 @@ impl Core {
         for (pair, resume) in self.pairs().zip(from) {
             let (name, now) = (self.policy.pairs[pair.at()].name.clone(), clock::now());
             let (mut predecessor, mut clock_apart_ms) = (None, 0);
-            if let Some((replica, Resume { checkpoint, is_ours })) = self.replica.as_ref().zip(resume) {
-                replica.continue_from(pair, &checkpoint);
-                if !is_ours {
+            if let Some(replica) = &self.replica {
+                replica.continue_from(pair, resume.as_ref().map(|resume| &*resume.checkpoint));
+                if let Some(Resume { checkpoint, is_ours: false }) = resume {
                     self.notices.take_over(name.as_str(), &checkpoint.delivered);
                     predecessor = Some(checkpoint.predecessor());
                     clock_apart_ms = checkpoint.clock_apart_ms(now, replica.server_ahead_ms(now));
@@ -186,8 +205,10 @@ impl Core {
     }
 }
 
-/// Whether `stored` would replace an open run, or a service that has moved here.
+/// Whether `stored` would replace an open run or a service that has moved here, or is from before the end of our last move.
 fn has_unshared_move(own: &DurablePair, stored: &DurablePair) -> bool {
     let Some(run) = &own.run else { return false };
-    (!run.has_ended() || own.role != Role::AtRemote) && stored.run.as_ref().is_none_or(|other| other.id != run.id)
+    let is_unknown = stored.run.as_ref().is_none_or(|other| other.id != run.id);
+    let is_earlier = stored.role != own.role && (stored.epoch <= own.epoch || !is_unknown);
+    (!run.has_ended() || own.role != Role::AtRemote) && is_unknown || run.has_ended() && is_earlier
 }

@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, VecDeque};
 use serde::{Deserialize, Serialize};
 use understudy_core::{Alert, DurablePair, Now, Predecessor, Record, SharedRecord, UNKNOWN_MS};
 
+use super::position::Position;
+
 /// A reader refuses a newer format.
 const FORMAT: u32 = 1;
 /// While a pair is healthy and has no open run, its records are kept this long for a follower that restarts.
@@ -26,6 +28,15 @@ pub struct Author {
     pub directory: String,
     /// The random name of its process.
     pub process: String,
+}
+
+/// Who has stored the files of a pair, and when.
+#[derive(Serialize, Deserialize)]
+pub struct FilesAuthor {
+    #[serde(flatten)]
+    pub author: Author,
+    /// None from an earlier release.
+    pub position: Option<Position>,
 }
 
 /// The stored state of a pair.
@@ -121,6 +132,13 @@ impl Checkpoint {
         let is_lacking =
             |shared: &&SharedRecord| !shared.record.is_observation() || shared.at.wall_ms < started_wall_ms;
         of_others.filter(|shared| shared.number > copied).filter(is_lacking).cloned().collect()
+    }
+
+    /// Its place among the versions of its Secret.
+    #[must_use]
+    pub fn position(&self) -> Position {
+        let stored_ms = self.written.wall_ms.saturating_add(self.server_ahead_ms.unwrap_or(0));
+        Position { epoch: self.state.epoch, last: self.last, stored_ms }
     }
 
     /// The author, as a new leader names it.

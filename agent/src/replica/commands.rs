@@ -12,7 +12,7 @@ use understudy_actions::replicas::{StoreError, Stored};
 use understudy_core::{OperatorCommand, PairName, Refusal};
 
 use super::checkpoint::Author;
-use super::group::{Change, Replica};
+use super::group::{Change, Replica, lock};
 
 /// Shorter than the time that the API waits for the event loop.
 const ANSWER_WITHIN: Duration = Duration::from_millis(4500);
@@ -28,8 +28,9 @@ struct Forwarded {
     answer: Option<Result<String, Refusal>>,
 }
 
+/// It is named after the leader's first pair, which need not be ours.
 pub(super) fn secret_name(replica: &Replica) -> String {
-    format!("understudy.commands.{}", replica.loaded.config.pairs[0].name)
+    format!("understudy.commands.{}", lock(&replica.leading_group))
 }
 
 /// Has the leader judge a command.
@@ -71,7 +72,7 @@ pub async fn forward(
 async fn exchange(replica: &Replica, forwarded: &Forwarded) -> Result<Result<String, Refusal>, StoreError> {
     let _alone = replica.forwarding.lock().await;
     let (name, mut answers) = (secret_name(replica), replica.answers.subscribe());
-    let version = replica.secrets.version(&name).await?;
+    let version = replica.secrets.get(&name).await?.map(|stored| stored.version);
     replica.secrets.put(&name, &encode(forwarded), version.as_deref()).await?;
     let answer = answers.wait_for(|last| last.as_ref().is_some_and(|(id, _)| *id == forwarded.id)).await;
     Ok(answer.ok().and_then(|last| last.clone()).expect("the replica keeps the sender").1)

@@ -2,12 +2,13 @@
 //!
 //! Start reading at [`Coordinator::serve`].
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::{StreamExt, stream};
+use tokio::sync::oneshot;
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 use understudy_actions::preflight::api_server_time;
@@ -16,10 +17,11 @@ use understudy_actions::replicas::{StoreError, Stored};
 use understudy_core::{PairId, signed};
 use understudy_probes::clock;
 
-use super::checkpoint::{Author, Checkpoint};
+use super::checkpoint::{Checkpoint, FilesAuthor};
 use super::commands::{Commands, secret_name};
 use super::election::Standing;
-use super::group::{Change, FILES, Replica, ReplicaRole, Resume, STATE, Written, lock};
+use super::group::{Change, FILES, Replica, ReplicaRole, Resume, STATE, Written, lock, namespace_in_use};
+use super::position::{Known, Succession};
 
 /// The pause after a call that has failed.
 const RETRY: Duration = Duration::from_secs(1);
@@ -35,8 +37,14 @@ const COMPARE_CLOCKS_EVERY: Duration = Duration::from_secs(300);
 /// All tasks of a replica. Never ends.
 pub async fn run(replica: Arc<Replica>) {
     let checkpoints = replica.pairs.iter().map(|_| None).collect();
-    let mut coordinator =
-        Coordinator { replica: replica.clone(), checkpoints, versions: HashMap::new(), commands: Commands::default() };
+    let mut coordinator = Coordinator {
+        replica: replica.clone(),
+        checkpoints,
+        versions: HashMap::new(),
+        stored_by: BTreeMap::new(),
+        restored: BTreeSet::new(),
+        commands: Commands::default(),
+    };
     let comparing = async {
         loop {
             sleep(COMPARE_CLOCKS_EVERY).await;
@@ -52,6 +60,10 @@ struct Coordinator {
     checkpoints: Vec<Option<Resume>>,
     /// By the name of a Secret: the version that was read last.
     versions: HashMap<String, String>,
+    /// The pairs that another group has stored last, and that group.
+    stored_by: BTreeMap<PairId, String>,
+    /// The pairs whose stored state is older than ours.
+    restored: BTreeSet<PairId>,
     commands: Commands,
 }
 
@@ -63,6 +75,7 @@ impl Coordinator {
             let standing = standings.borrow_and_update().clone();
             tokio::select! {
                 _ = standings.changed() => {}
+                () = replica.unread.1.notified() => {}
                 Err(why) = self.serve(standing) => return replica.send(Change::Stop { why }).await,
             }
             replica.term.send_replace(None);
@@ -85,6 +98,7 @@ impl Coordinator {
                 while !self.read_all().await? {
                     sleep(RETRY).await;
                 }
+                self.replica.election.require(self.stored_by.values());
                 self.replica.send(Change::CaughtUp).await;
                 self.watch(false).await
             }
@@ -98,8 +112,15 @@ impl Coordinator {
                     }
                     sleep(RETRY).await;
                 }
+                if self.replica.election.require(self.stored_by.values()) {
+                    return Ok(());
+                }
+                lock(&self.replica.leading_group).clone_from(&self.replica.loaded.config.pairs[0].name);
                 self.lead(ReplicaRole::Leader).await;
                 self.replica.term.send_replace(Some(term));
+                for pair in std::mem::take(&mut self.restored) {
+                    self.replica.send(Change::Restored { pair }).await;
+                }
                 self.watch(true).await
             }
         }
@@ -110,45 +131,52 @@ impl Coordinator {
         (status.role, status.leader) = (role, leader);
     }
 
+    /// Returns when the event loop leads, so that nothing of an earlier term is stored.
     async fn lead(&mut self, role: ReplicaRole) {
         let (replica, from) = (self.replica.clone(), self.checkpoints.iter_mut().map(Option::take).collect());
-        replica.send(Change::Lead { from, is_elected: role == ReplicaRole::Leader }).await;
         self.set_role(role, (role == ReplicaRole::Leader).then(|| replica.author.replica.clone()));
+        carry_out(&replica, |done| Change::Lead { from, is_elected: role == ReplicaRole::Leader, done }).await;
     }
 
     /// Reads the API server's time and every Secret. Returns false if it did not answer.
     async fn read_all(&mut self) -> Result<bool, String> {
-        let all = match tokio::join!(self.replica.secrets.list(), compare_clocks(&self.replica)).0 {
+        let all = match tokio::join!(all_secrets(&self.replica), compare_clocks(&self.replica)).0 {
             Ok(all) => all,
-            // This replica continues from its own state. Storing fails too, and is reported.
-            Err(StoreError::Refused(why)) => {
-                tracing::error!("failed to read the state of other replicas: {why}");
-                Vec::new()
-            }
             Err(error) => {
                 tracing::warn!("failed to read the state of other replicas: {error}");
                 return Ok(false);
             }
         };
+        // The API server may not have answered when the namespace was chosen.
+        let Replica { loaded, secrets, .. } = &*self.replica;
+        if let Some(other) = namespace_in_use(&loaded.config, secrets).await.filter(|found| *found != secrets.namespace)
+            && all.values().all(|stored| self.pair_of(STATE, stored).is_none())
+        {
+            return Err(format!("the state of the replicas is stored in namespace {other}: start the daemon again"));
+        }
         for pair in &self.replica.pairs {
             *pair.written.lock().await = Written::default();
         }
+        self.restored.clear();
         // By their names the files come before the states, which may refer to them.
-        for stored in all {
+        for stored in all.into_values() {
             self.take(stored, false).await?;
         }
         Ok(true)
     }
 
-    /// A follower takes every change, and the leader only commands.
+    /// A follower takes every change, and the leader only commands. The leader also keeps its Secrets as it has stored them.
     async fn watch(&mut self, leads: bool) -> Result<(), String> {
         let commands = secret_name(&self.replica);
         loop {
             let mut changes = pin!(self.replica.secrets.watch());
             while let Some(change) = changes.next().await {
                 match change {
-                    Ok(stored) if leads && stored.name != commands => {}
-                    Ok(stored) => self.take(stored, leads).await?,
+                    Ok(stored) if leads && stored.name != commands => self.keep(&stored).await,
+                    Ok(stored) => {
+                        self.take(stored, leads).await?;
+                        self.replica.election.require(self.stored_by.values());
+                    }
                     Err(why) => {
                         tracing::debug!("failed to watch the state of other replicas: {why}");
                         sleep(RETRY).await;
@@ -159,13 +187,32 @@ impl Coordinator {
         }
     }
 
+    async fn keep(&mut self, stored: &Stored) {
+        let (files, state) = (self.pair_of(FILES, stored), self.pair_of(STATE, stored));
+        let Some(pair) = files.or(state) else { return };
+        if self.replica.keep_stored(pair, stored).await && state.is_some() {
+            self.note_group(pair, stored);
+            self.replica.election.require(self.stored_by.values());
+        }
+    }
+
+    fn pair_of(&self, prefix: &str, stored: &Stored) -> Option<PairId> {
+        self.replica.position(stored.name.strip_prefix(prefix)?)
+    }
+
+    fn note_group(&mut self, pair: PairId, stored: &Stored) {
+        match stored.group.clone().filter(|group| *group != self.replica.loaded.config.pairs[0].name) {
+            Some(group) => self.stored_by.insert(pair, group),
+            None => self.stored_by.remove(&pair),
+        };
+    }
+
     async fn take(&mut self, stored: Stored, leads: bool) -> Result<(), String> {
         if self.versions.insert(stored.name.clone(), stored.version.clone()).as_ref() == Some(&stored.version) {
             return Ok(());
         }
         let name = stored.name.clone();
-        let pair_after = |prefix| self.replica.position(name.strip_prefix(prefix)?);
-        let taken = match (pair_after(FILES), pair_after(STATE)) {
+        let taken = match (self.pair_of(FILES, &stored), self.pair_of(STATE, &stored)) {
             (Some(pair), _) => self.take_files(pair, stored).await,
             (_, Some(pair)) => self.take_state(pair, stored).await,
             _ if name == secret_name(&self.replica) => {
@@ -184,10 +231,12 @@ impl Coordinator {
 
     async fn take_files(&self, pair: PairId, stored: Stored) -> Result<(), String> {
         let replica = &self.replica;
-        let (author, seq, files): (Author, u64, Files) =
+        let (FilesAuthor { author, position }, seq, files): (FilesAuthor, u64, Files) =
             serde_json::from_slice(&replica.secrets.open(&stored)?).map_err(|error| error.to_string())?;
         replica.pairs[pair.at()].written.lock().await.files_version = Some(stored.version);
-        if replica.has_journaled(&author, seq) {
+        let known = replica.known.get(&stored.name).position;
+        let is_behind = position.is_some_and(|position| position.compare(known) != Succession::Current);
+        if is_behind || replica.has_journaled(&author, seq) {
             return Ok(());
         }
         let loaded = replica.loaded.clone();
@@ -197,22 +246,79 @@ impl Coordinator {
         if has_other_images.map_err(|error| format!("its files cannot be written ({error})"))? {
             replica.send(Change::Images).await;
         }
+        if let Some(position) = position {
+            replica.known.set(&stored.name, Known { position, is_ours: false }).await;
+        }
         Ok(())
     }
 
     async fn take_state(&mut self, pair: PairId, stored: Stored) -> Result<(), String> {
-        let replica = &self.replica;
-        let checkpoint = Checkpoint::parse(&replica.secrets.open(&stored)?)?;
+        let replica = self.replica.clone();
+        let checkpoint = Arc::new(Checkpoint::parse(&replica.secrets.open(&stored)?)?);
+        self.note_group(pair, &stored);
         replica.pairs[pair.at()].written.lock().await.state_version = Some(stored.version);
+        let (position, known) = (checkpoint.position(), replica.known.get(&stored.name));
+        let succession = position.compare(known.position);
+        if succession == Succession::Restored {
+            tracing::warn!(secret = stored.name, "the stored state is older than this replica's, and is ignored");
+            self.restored.insert(pair);
+            // A follower that is elected must still know that another replica has led.
+            if !known.is_ours {
+                self.checkpoints[pair.at()].get_or_insert(Resume { checkpoint, is_ours: false });
+            }
+            return Ok(());
+        }
+        if let Some(group) = stored.group {
+            *lock(&replica.leading_group) = group;
+        }
         replica.last_author.send_replace(checkpoint.author.clone());
-        let (is_ours, checkpoint) = (replica.has_journaled(&checkpoint.author, checkpoint.seq), Arc::new(checkpoint));
+        let is_ours = replica.has_journaled(&checkpoint.author, checkpoint.seq);
         let is_earlier = checkpoint.author.process != replica.author.process;
         self.checkpoints[pair.at()] = is_earlier.then(|| Resume { checkpoint: checkpoint.clone(), is_ours });
+        let has_diverged = succession == Succession::Diverged;
         if !is_ours {
-            replica.send(Change::Copy { pair, checkpoint }).await;
+            carry_out(&replica, |done| Change::Copy { pair, checkpoint, has_diverged, done }).await;
         }
+        if has_diverged {
+            // The files of that history were passed over.
+            replica.known.set(&replica.secret(FILES, pair), Known::default()).await;
+            replica.unread.1.notify_one();
+        }
+        replica.known.set(&stored.name, Known { position, is_ours }).await;
         Ok(())
     }
+}
+
+/// Has the event loop make a change, and waits for that. If it fails, the daemon ends.
+async fn carry_out(replica: &Replica, change: impl FnOnce(oneshot::Sender<()>) -> Change) {
+    let (done, is_done) = oneshot::channel();
+    replica.send(change(done)).await;
+    if is_done.await.is_err() {
+        std::future::pending::<()>().await;
+    }
+}
+
+/// The Secrets by their names: those that are listed, and those that a write has found without their label.
+async fn all_secrets(replica: &Replica) -> Result<BTreeMap<String, Stored>, StoreError> {
+    let listed = match replica.secrets.list().await {
+        // This replica continues from its own state. Storing fails too, and is reported.
+        Err(StoreError::Refused(why)) => {
+            tracing::error!("failed to read the state of other replicas: {why}");
+            Vec::new()
+        }
+        listed => listed?,
+    };
+    let mut all: BTreeMap<_, _> = listed.into_iter().map(|stored| (stored.name.clone(), stored)).collect();
+    let unlisted: Vec<String> =
+        lock(&replica.unread.0).iter().filter(|name| !all.contains_key(*name)).cloned().collect();
+    for name in unlisted {
+        match replica.secrets.get(&name).await {
+            Ok(Some(stored)) => _ = all.insert(name, stored),
+            Ok(None) | Err(StoreError::Refused(_)) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(all)
 }
 
 /// Stores each change soon, also if no write at a site waits for it.

@@ -1,12 +1,18 @@
-//! Elects the leader by one Lease for all pairs, and bounds each write by it (S1).
+//! Elects one leader for all pairs, and bounds each write by its Lease (S1).
 //!
-//! The epoch in that Lease is the leader's term. Start reading at [`Election::run`].
+//! A replica's own Lease is named after its first pair, and the epoch in it is the leader's term. Replicas whose settings differ have
+//! other first pairs. So a leader also holds the Lease of its first pair in alphabetical order, and of each group that has stored one
+//! of its pairs last. All take them in the order of their names, so that none waits for another forever. Start reading at
+//! [`Election::run`].
 
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 use understudy_actions::lease::{LeaseHolder, LeaseState};
+use understudy_actions::replicas::{SecretStore, leader_lease};
 use understudy_actions::{Permit, StepError};
 use understudy_config::Config;
 
@@ -35,49 +41,148 @@ pub enum Standing {
 }
 
 pub struct Election {
-    pub lease: LeaseHolder,
     pub standing: watch::Sender<Standing>,
+    /// The Lease of our own group.
+    lease: Arc<LeaseHolder>,
+    /// Our group: the name of the first pair.
+    group: String,
+    /// The names of all pairs, sorted.
+    pairs: Vec<String>,
+    namespace: String,
+    holder: String,
+    groups: Mutex<Groups>,
     lasts: Duration,
     /// When the API server last answered.
     answered: watch::Sender<Instant>,
 }
 
+struct Groups {
+    client: kube::Client,
+    /// Those whose Leases a leader needs.
+    needed: BTreeSet<String>,
+    /// Their Leases, and those that are still to be released.
+    leases: BTreeMap<String, Arc<LeaseHolder>>,
+}
+
 impl Election {
     /// - `holder`: begins with the replica's name and a slash.
-    pub fn new(client: &kube::Client, namespace: &str, name: String, holder: String, config: &Config) -> Self {
+    pub fn new(secrets: &SecretStore, holder: String, config: &Config) -> Self {
         let lasts = config.pairs.iter().map(|pair| pair.limits.lease_margin.0).fold(LASTS, Duration::max);
-        let lease = LeaseHolder::new(client, namespace, name, holder, lasts);
-        Self {
-            lease,
+        let (client, namespace, group) = (secrets.client(), secrets.namespace.clone(), config.pairs[0].name.clone());
+        let mut pairs: Vec<String> = config.pairs.iter().map(|pair| pair.name.clone()).collect();
+        pairs.sort();
+        let lease = LeaseHolder::new(&client, &namespace, leader_lease(&group), holder.clone(), lasts);
+        let lease = Arc::new(lease.for_pairs(&pairs));
+        let groups = Groups { client, needed: BTreeSet::new(), leases: [(group.clone(), lease.clone())].into() };
+        let election = Self {
             standing: watch::Sender::new(Standing::Unknown),
+            lease,
+            group,
+            pairs,
+            namespace,
+            holder,
+            groups: Mutex::new(groups),
             lasts,
             answered: watch::Sender::new(Instant::now()),
-        }
+        };
+        election.require([]);
+        election
     }
 
-    /// Takes and keeps the Lease, or reads who has it. Never ends.
+    fn groups(&self) -> MutexGuard<'_, Groups> {
+        self.groups.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Names the groups that have stored our pairs last. Returns whether one is new: a leader must then be elected again.
+    pub fn require<'a>(&'a self, stored_by: impl IntoIterator<Item = &'a String>) -> bool {
+        let needed: BTreeSet<String> = stored_by.into_iter().chain([&self.group, &self.pairs[0]]).cloned().collect();
+        let groups = &mut *self.groups();
+        for group in &needed {
+            groups.leases.entry(group.clone()).or_insert_with(|| {
+                let (name, holder) = (leader_lease(group), self.holder.clone());
+                let lease = LeaseHolder::new(&groups.client, &self.namespace, name, holder, self.lasts);
+                Arc::new(lease.for_pairs(&self.pairs))
+            });
+        }
+        let has_new = !needed.is_subset(&groups.needed);
+        groups.needed = needed;
+        let leads = matches!(*self.standing.borrow(), Standing::Leader { .. });
+        if has_new && leads {
+            self.standing.send_replace(Standing::Unknown);
+        }
+        has_new
+    }
+
+    /// Uses another client from now on.
+    pub fn set_client(&self, client: &kube::Client) {
+        let groups = &mut *self.groups();
+        groups.leases.values().for_each(|lease| lease.set_client(client, &self.namespace));
+        groups.client = client.clone();
+    }
+
+    /// Takes and keeps the Leases, or reads who has them. Never ends.
     pub async fn run(&self) {
         let mut was_logged = false;
         loop {
-            let (standing, pause) = match self.lease.turn().await {
-                LeaseState::Ours { epoch, .. } => (Standing::Leader { term: epoch }, RENEW_EVERY),
-                LeaseState::Theirs { holder } => {
-                    let leader = holder.split('/').next().unwrap_or_default().to_owned();
-                    (Standing::Follower { leader }, READ_EVERY)
+            let needed = self.groups().needed.clone();
+            let pause = match self.turn(&needed).await {
+                Ok(standing) => {
+                    was_logged = false;
+                    self.answered.send_replace(Instant::now());
+                    let groups = self.groups();
+                    if !groups.needed.is_subset(&needed) {
+                        continue;
+                    }
+                    self.standing.send_if_modified(|known| std::mem::replace(known, standing.clone()) != standing);
+                    if matches!(standing, Standing::Leader { .. }) { RENEW_EVERY } else { READ_EVERY }
                 }
-                LeaseState::Unknown { why } => {
+                Err(why) => {
                     if !std::mem::replace(&mut was_logged, true) {
                         tracing::warn!("failed to read or renew the leader's lease: {why}");
                     }
                     self.isolate();
-                    sleep(READ_EVERY).await;
-                    continue;
+                    READ_EVERY
                 }
             };
-            was_logged = false;
-            self.answered.send_replace(Instant::now());
-            self.standing.send_if_modified(|known| std::mem::replace(known, standing.clone()) != standing);
             sleep(pause).await;
+        }
+    }
+
+    /// Takes the Leases of the `needed` groups up to the first that another replica holds, and releases all others.
+    async fn turn(&self, needed: &BTreeSet<String>) -> Result<Standing, String> {
+        let (leases, mut term, mut leader) = (self.groups().leases.clone(), 0, None);
+        for (group, lease) in leases {
+            let holder = if !needed.contains(&group) {
+                lease.release().await;
+                None
+            } else if leader.is_some() {
+                lease.stand_back().await
+            } else {
+                match lease.turn().await {
+                    LeaseState::Ours { epoch, .. } if group == self.group => {
+                        term = epoch;
+                        None
+                    }
+                    LeaseState::Ours { .. } => None,
+                    LeaseState::Theirs { holder } => Some(holder),
+                    LeaseState::Unknown { why } => return Err(why),
+                }
+            };
+            // A daemon that has given all of our pairs up is not our leader.
+            let is_ours = |pair: &str| self.pairs.binary_search_by(|ours| ours.as_str().cmp(pair)).is_ok();
+            leader = holder.filter(|_| group == self.group || lease.holder_has_pair(is_ours)).or(leader);
+        }
+        Ok(match leader {
+            Some(holder) => Standing::Follower { leader: holder.split('/').next().unwrap_or_default().to_owned() },
+            None => Standing::Leader { term },
+        })
+    }
+
+    /// Releases every Lease. The first goes last, so that the next leader finds all of them free.
+    pub async fn release(&self) {
+        let leases = self.groups().leases.clone();
+        for lease in leases.values().rev() {
+            lease.release().await;
         }
     }
 

@@ -7,19 +7,21 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use schemars::JsonSchema;
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 use understudy_actions::replicas::files::{self, Listing};
-use understudy_actions::replicas::{SecretStore, StoreError, leader_lease};
+use understudy_actions::replicas::{SecretStore, StoreError, Stored, leader_lease};
 use understudy_actions::{Permit, StepError};
 use understudy_config::{Config, Loaded};
-use understudy_core::{DurablePair, Now, OperatorCommand, PairId, PairName, Record, Refusal, SharedRecord, signed};
+use understudy_core::{DurablePair, Now, OperatorCommand, PairId, PairName, Purpose, Record, Refusal, SharedRecord, signed};
 use understudy_probes::clock;
 
-use super::checkpoint::{Author, Checkpoint, Delivered};
+use super::checkpoint::{Author, Checkpoint, Delivered, FilesAuthor};
 use super::election::Election;
+use super::position::{Known, Position, Positions};
 use crate::store::journal::line::Link;
 
 /// A lasting failure to store is reported again when its alert ends.
@@ -32,18 +34,20 @@ pub(super) const FILES: &str = "understudy.files.";
 pub enum Change {
     /// Stop deciding: this replica leads instead.
     Follow { leader: String },
-    /// Copy the state that another replica has stored.
-    Copy { pair: PairId, checkpoint: Arc<Checkpoint> },
+    /// Copy the state that another replica has stored. `has_diverged`: that replica did not start from the last state that we know.
+    Copy { pair: PairId, checkpoint: Arc<Checkpoint>, has_diverged: bool, done: oneshot::Sender<()> },
     /// The copy of every pair is current.
     CaughtUp,
     /// A pair has other images: load the settings again.
     Images,
     /// Decide from now on: with the Lease, or else only to alert. `from` is by pair.
-    Lead { from: Vec<Option<Resume>>, is_elected: bool },
+    Lead { from: Vec<Option<Resume>>, is_elected: bool, done: oneshot::Sender<()> },
     /// A follower has forwarded a command.
     Command { pair: PairName, by: String, command: OperatorCommand, reply: oneshot::Sender<Result<String, Refusal>> },
     /// Alert: the state cannot be stored.
     Failed { pair: PairId, why: String },
+    /// Alert: the stored state was older than ours, and is replaced.
+    Restored { pair: PairId },
     /// End the daemon: the stored state cannot be used.
     Stop { why: String },
 }
@@ -93,6 +97,11 @@ pub struct Replica {
     pub(super) positions: HashMap<String, PairId>,
     /// The pairs with changes that are not stored, and a signal for each new one.
     pub(super) unstored: (Mutex<BTreeSet<PairId>>, Notify),
+    pub(super) known: Positions,
+    /// The Secrets that a write found changed by someone else, and a signal to read everything again.
+    pub(super) unread: (Mutex<BTreeSet<String>>, Notify),
+    /// The group that has stored a state last.
+    pub(super) leading_group: Mutex<String>,
     /// The API server's time minus `Now::boot_ms`.
     pub(super) server_boot_ms: Mutex<Option<i64>>,
     /// Who has stored a state last.
@@ -127,11 +136,31 @@ pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// The Secrets of the replicas that `config` describes; none without `high_availability`.
-#[must_use]
-pub fn secret_store(config: &Config, standby: Option<&kube::Client>) -> Option<SecretStore> {
+/// The Secrets of the replicas that `config` describes; none without `high_availability`. Their namespace does not depend on the
+/// order of the pairs.
+pub async fn secret_store(config: &Config, standby: Option<&kube::Client>) -> Option<SecretStore> {
     let (key, first) = (config.high_availability.as_ref()?.encryption_key.clone(), config.pairs.first()?);
-    Some(SecretStore::new(standby?.clone(), first.limits.lease_namespace.clone(), first.name.clone(), key))
+    // A pair that is only watched cannot name a namespace.
+    let home = config.pairs.iter().min_by_key(|pair| (pair.purpose() == Purpose::Watch, &pair.name))?;
+    let secrets = SecretStore::new(standby?.clone(), home.limits.lease_namespace.clone(), first.name.clone(), key);
+    Some(namespace_in_use(config, &secrets).await.map(|found| secrets.in_namespace(found)).unwrap_or(secrets))
+}
+
+/// If the pairs name several namespaces: the first of them in which a pair has a stored state.
+pub(super) async fn namespace_in_use<'a>(config: &'a Config, secrets: &SecretStore) -> Option<&'a str> {
+    let mut seen = BTreeSet::new();
+    let all = config.pairs.iter().map(|pair| pair.limits.lease_namespace.as_str());
+    let namespaces: Vec<&str> = all.filter(|namespace| seen.insert(*namespace)).collect();
+    if namespaces.len() == 1 {
+        return None;
+    }
+    let is_ours = |stored: &Stored| config.pairs.iter().any(|pair| stored.name.strip_prefix(STATE) == Some(&pair.name));
+    for namespace in namespaces {
+        if secrets.in_namespace(namespace).list().await.is_ok_and(|all| all.iter().any(is_ours)) {
+            return Some(namespace);
+        }
+    }
+    None
 }
 
 impl std::fmt::Debug for Replica {
@@ -152,15 +181,16 @@ impl Replica {
         last_seq: u64,
     ) -> (Arc<Self>, mpsc::Receiver<Change>) {
         let (config, now, name) = (&loaded.config, clock::now(), understudy_config::replica_name());
-        let (first, holder) = (&config.pairs[0], format!("{name}/{:016x}/{directory}", now.boot_id));
-        let namespace = &first.limits.lease_namespace;
-        let election = Election::new(&secrets.client(), namespace, leader_lease(&first.name), holder, config);
+        let election = Election::new(&secrets, format!("{name}/{:016x}/{directory}", now.boot_id), config);
         let (changes, receiver) = mpsc::channel(16);
         let replica = Self {
             status: Mutex::new(ReplicaStatus { name: name.clone(), role: ReplicaRole::Follower, leader: None }),
             author: Author { replica: name, directory, process: uuid::Uuid::new_v4().to_string() },
             pairs: config.pairs.iter().map(|_| PairStore::default()).collect(),
             positions: config.pairs.iter().map(|pair| pair.name.clone()).zip((0..).map(PairId)).collect(),
+            known: Positions::read(&config.state.file),
+            unread: Default::default(),
+            leading_group: Mutex::new(config.pairs[0].name.clone()),
             loaded,
             secrets,
             election,
@@ -197,12 +227,21 @@ impl Replica {
         author.process == self.author.process || is_same && seq <= self.opened.1
     }
 
-    /// The shared records of `pair` continue after those of `before`.
-    pub fn continue_from(&self, pair: PairId, before: &Checkpoint) {
+    /// The shared records of `pair` continue after those of `before`, and their numbers after all that were ever stored.
+    pub fn continue_from(&self, pair: PairId, before: Option<&Checkpoint>) {
+        let [state, files] = [STATE, FILES].map(|prefix| self.known.get(&self.secret(prefix, pair)).position.last);
         self.change(pair, |checkpoint| {
-            checkpoint.continue_log(before);
+            if let Some(before) = before {
+                checkpoint.continue_log(before);
+            }
+            checkpoint.last = checkpoint.last.max(state).max(files);
             true
         });
+    }
+
+    /// The name of one of the Secrets of `pair`.
+    pub(super) fn secret(&self, prefix: &str, pair: PairId) -> String {
+        format!("{prefix}{}", self.loaded.config.pairs[pair.at()].name)
     }
 
     #[must_use]
@@ -212,7 +251,7 @@ impl Replica {
 
     /// Uses the client of a reload from now on.
     pub fn set_client(&self, client: &kube::Client) {
-        self.election.lease.set_client(client, &self.loaded.config.pairs[0].limits.lease_namespace);
+        self.election.set_client(client);
         self.secrets.set_client(client.clone());
     }
 
@@ -296,10 +335,12 @@ impl Replica {
 
     async fn store_files(&self, pair: PairId, term: u64, written: &mut Written) -> Result<(), StoreError> {
         let (loaded, known, author) = (self.loaded.clone(), written.files.clone(), self.author.clone());
-        let (run, seq) = {
-            let (checkpoint, _) = &*lock(&self.pairs[pair.at()].pending);
-            (checkpoint.state.run.clone(), checkpoint.seq)
+        let (run, seq, position) = {
+            let (checkpoint, _) = &mut *lock(&self.pairs[pair.at()].pending);
+            self.stamp(checkpoint);
+            (checkpoint.state.run.clone(), checkpoint.seq, Position { epoch: 0, ..checkpoint.position() })
         };
+        let author = FilesAuthor { author, position: Some(position) };
         let read = spawn_blocking(move || {
             let state = &loaded.config.state.file;
             let listing = files::list(state, &loaded.config.pairs[pair.at()], run.as_ref())?;
@@ -311,48 +352,95 @@ impl Replica {
         let read = read.await.map_err(std::io::Error::other).flatten();
         let read = read.map_err(|error| StoreError::Refused(format!("failed to read the state directory: {error}")))?;
         if let Some((content, listing)) = read {
-            self.put(FILES, pair, &content, &mut written.files_version, term).await?;
+            self.put(&self.secret(FILES, pair), &content, position, &mut written.files_version, term).await?;
             written.files = Some(listing);
         }
         Ok(())
     }
 
     async fn store_state(&self, pair: PairId, term: u64, written: &mut Written) -> Result<(), StoreError> {
-        let (content, changes) = {
+        let (content, position, changes) = {
             let (checkpoint, changes) = &mut *lock(&self.pairs[pair.at()].pending);
             if written.changes == Some(*changes) {
                 return Ok(());
             }
-            checkpoint.written = clock::now();
-            checkpoint.server_ahead_ms = self.server_ahead_ms(checkpoint.written);
-            (serde_json::to_vec(checkpoint).expect("a checkpoint has text keys only"), *changes)
+            self.stamp(checkpoint);
+            (serde_json::to_vec(checkpoint).expect("a checkpoint has text keys only"), checkpoint.position(), *changes)
         };
-        self.put(STATE, pair, &content, &mut written.state_version, term).await?;
+        self.put(&self.secret(STATE, pair), &content, position, &mut written.state_version, term).await?;
         written.changes = Some(changes);
         Ok(())
     }
 
-    /// Writes by compare-and-swap. After a conflict it overwrites only a version that was read while we provably led: the other
-    /// write was then our own with a lost answer, or a late one of an earlier leader, which no effect has followed.
+    fn stamp(&self, checkpoint: &mut Checkpoint) {
+        checkpoint.written = clock::now();
+        checkpoint.server_ahead_ms = self.server_ahead_ms(checkpoint.written);
+    }
+
+    /// Writes by compare-and-swap. After a conflict it overwrites only what this process has written: the answer was lost then, or
+    /// the Secret was restored. Anything else is read first, as after an election (X9).
     async fn put(
         &self,
-        prefix: &str,
-        pair: PairId,
+        name: &str,
         content: &[u8],
+        position: Position,
         version: &mut Option<String>,
         term: u64,
     ) -> Result<(), StoreError> {
-        let name = format!("{prefix}{}", self.loaded.config.pairs[pair.at()].name);
-        let written = match self.secrets.put(&name, content, version.as_deref()).await {
+        // Once the term is over, `version` may be that of a later state than `content`.
+        if *self.term.borrow() != Some(term) {
+            return Err(StoreError::Conflict);
+        }
+        let written = match self.secrets.put(name, content, version.as_deref()).await {
             Err(StoreError::Conflict) => {
-                let current = self.secrets.version(&name).await?;
+                let current = self.secrets.get(name).await?;
+                if current.as_ref().is_some_and(|stored| self.own_position(stored).is_none()) {
+                    lock(&self.unread.0).insert(name.to_owned());
+                    self.unread.1.notify_one();
+                    return Err(StoreError::Conflict);
+                }
                 self.election.permit(term).await.map_err(|_| StoreError::Conflict)?;
-                self.secrets.put(&name, content, current.as_deref()).await
+                self.secrets.put(name, content, current.map(|stored| stored.version).as_deref()).await
             }
             written => written,
         };
         *version = Some(written?);
+        self.known.set(name, Known { position, is_ours: true }).await;
         Ok(())
+    }
+
+    /// The position of a version that this process has written.
+    fn own_position(&self, stored: &Stored) -> Option<Position> {
+        let content = self.secrets.open(stored).ok()?;
+        let (author, position) = match stored.name.starts_with(STATE) {
+            true => Checkpoint::parse(&content).ok().map(|state| (state.author.clone(), state.position()))?,
+            false => {
+                let (files, ..): (FilesAuthor, IgnoredAny, IgnoredAny) = serde_json::from_slice(&content).ok()?;
+                (files.author, files.position?)
+            }
+        };
+        (author.process == self.author.process).then_some(position)
+    }
+
+    /// The leader's watch has reported a Secret of `pair`. It is stored again unless it still has what we wrote last.
+    ///
+    /// Returns whether `seen` is our last write.
+    pub(super) async fn keep_stored(&self, pair: PairId, seen: &Stored) -> bool {
+        let (written, is_state) = (&mut *self.pairs[pair.at()].written.lock().await, seen.name.starts_with(STATE));
+        let version = if is_state { &mut written.state_version } else { &mut written.files_version };
+        if version.as_ref() == Some(&seen.version) {
+            return true;
+        }
+        // The watch may lag behind our writes, and other programs may change labels and annotations.
+        let current = self.secrets.get(&seen.name).await.ok().flatten();
+        match current.filter(|stored| self.own_position(stored) == Some(self.known.get(&seen.name).position)) {
+            Some(stored) => *version = Some(stored.version),
+            None => {
+                written.files.take_if(|_| !is_state);
+                self.change(pair, |_| true);
+            }
+        }
+        false
     }
 
     pub(super) async fn send(&self, change: Change) {
@@ -364,13 +452,14 @@ impl Replica {
     /// Stores what is left and releases the Lease, so that another replica leads at once.
     pub async fn resign(&self) {
         const WITHIN: Duration = Duration::from_secs(3);
-        if let Some(term) = self.term.send_replace(None) {
+        if let Ok(term) = self.current_term() {
             let unstored = std::mem::take(&mut *lock(&self.unstored.0));
             let storing = futures::future::join_all(unstored.into_iter().map(|pair| self.store(pair, term)));
             if !tokio::time::timeout(WITHIN, storing).await.is_ok_and(|all| all.iter().all(Result::is_ok)) {
                 tracing::warn!("the last changes were not stored: the next leader may repeat an alert");
             }
         }
-        self.election.lease.release().await;
+        self.term.send_replace(None);
+        self.election.release().await;
     }
 }

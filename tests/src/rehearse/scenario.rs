@@ -82,6 +82,11 @@ scenarios! {
     "leader-lost", replicas::leader_lost, "two replicas: the leader is lost with its directory during the hold-down, and the next one during the run; a third finishes it";
     "new-machine", replicas::new_machine, "site A and the daemon's machine are lost together; a new daemon knows the pause, asks, and takes over on a clone";
     "leader-hangs", replicas::leader_hangs, "the leader hangs and the other replica takes over; the first follows, forwards a command, and leads again when the other stops";
+    "pairs-changed", replicas::pairs_changed, "replicas with empty directories and another first pair follow the leader, and continue from its state";
+    "pairs-reordered", replicas::pairs_reordered, "two replicas list their pairs in another order, and have no stored state: only one leads";
+    "pairs-split", replicas::pairs_split, "a pair moves to another daemon, which follows the old one only while that has the pair";
+    "label-removed", replicas::label_removed, "the stored state has lost its label: a new daemon reads it, and does not overwrite it";
+    "state-restored", replicas::state_restored, "after a takeover the stored state is put back, and then replaced by an empty one: no replica forgets the takeover";
     "state-refused", replicas::rights_missing, "the daemon may not store its state: an alert and a line of `preflight`, and the failover works";
     "watchdog", watchdog::watchdog, "config/watchdog.yaml: a web service goes down and recovers; one alert, its resolution, and nothing else";
     "switch", switch::switch, "config/switch.yaml: a site goes down, an operator approves, the name points to the other site; and back again";

@@ -1,14 +1,17 @@
 //! Daemons with the same settings that share their state at B's API server.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
 use anyhow::{Context as _, bail, ensure};
+use k8s_openapi::api::core::v1::Secret;
 use rustix::process::{Pid, Signal, kill_process};
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::process::{Child, Command};
 use understudy_agent::journal::Entry;
-use understudy_core::{Ending, Record, RequestId, Step, StepResult};
+use understudy_clients::kubernetes::{Timeouts, client};
+use understudy_config::Cluster;
+use understudy_core::{Ending, Record, RequestId, Role, Step, StepResult};
 
 use super::{RUN, SOON, WORD};
 use crate::fake::kube::access::Rule;
@@ -20,6 +23,10 @@ use crate::rehearse::moment::{self, After, Moment};
 use crate::rehearse::table::Table;
 use crate::rehearse::testbed::TestbedOptions;
 
+/// Where the Secrets of the replicas are, and their label.
+const NAMESPACE: &str = "default";
+const LABEL: &str = "understudy/replicas";
+
 /// A daemon with a state directory of its own.
 struct Replica {
     name: &'static str,
@@ -28,7 +35,7 @@ struct Replica {
     journal: Follower,
 }
 
-fn understudy(testbed: &std::path::Path, name: &str, program: &[String]) -> anyhow::Result<Command> {
+fn understudy(testbed: &Path, name: &str, program: &[String]) -> anyhow::Result<Command> {
     let mut command = Command::new(std::env::current_exe()?);
     let key = testbed.join("secrets/exports");
     command.args(program).env("UNDERSTUDY_REPLICA_NAME", name).env("UNDERSTUDY__STATE__FILE", testbed.join(name));
@@ -40,13 +47,36 @@ fn understudy(testbed: &std::path::Path, name: &str, program: &[String]) -> anyh
 impl Replica {
     /// - `killed_after`: the label of a record, after which it kills itself.
     fn start(rehearsal: &Rehearsal, name: &'static str, killed_after: Option<&str>) -> anyhow::Result<Self> {
+        Self::start_with(rehearsal, name, killed_after, &rehearsal.testbed.settings())
+    }
+
+    /// - `pairs`: the names in its settings. All but that of the rehearsal are only watched.
+    fn start_for(rehearsal: &Rehearsal, name: &'static str, pairs: &[&str]) -> anyhow::Result<Self> {
+        let testbed = &rehearsal.testbed;
+        let text = std::fs::read_to_string(testbed.settings())?;
+        let (head, nexus) = text.split_once("\npairs:\n").context("the settings have no pairs")?;
+        let entry = |pair: &&str| match *pair == testbed.world.plan.name {
+            true => nexus.to_owned(),
+            false => format!("  - {{ name: {pair}, url: 'http://{}/' }}\n", testbed.neutral.address()),
+        };
+        let settings = testbed.directory.join(format!("{name}.yaml"));
+        std::fs::write(&settings, format!("{head}\npairs:\n{}", pairs.iter().map(entry).collect::<String>()))?;
+        Self::start_with(rehearsal, name, None, &settings)
+    }
+
+    fn start_with(
+        rehearsal: &Rehearsal,
+        name: &'static str,
+        killed_after: Option<&str>,
+        settings: &Path,
+    ) -> anyhow::Result<Self> {
         let testbed = rehearsal.testbed.directory.clone();
         let program = killed_after.map_or(vec!["understudy".into()], |label| {
             moment::words(&Moment { after: After::Record, label: label.into(), nth: 1 }, &testbed)
         });
         let log = std::fs::File::create(testbed.join(format!("{name}.log")))?;
         let mut command = understudy(&testbed, name, &program)?;
-        command.args(["run", "--config"]).arg(rehearsal.testbed.settings()).stdout(log.try_clone()?).stderr(log);
+        command.args(["run", "--config"]).arg(settings).stdout(log.try_clone()?).stderr(log);
         rehearsal.say(&format!("replica {name} starts"));
         let journal = Follower::new(testbed.join(name), Console::new(true));
         Ok(Self { name, process: command.spawn()?, testbed, journal })
@@ -76,6 +106,21 @@ impl Replica {
         let is_it =
             |r: &Record| matches!(r, Record::Elected { predecessor: Some(one), .. } if one.replica == predecessor);
         self.until("it leads", is_it).await.map(drop)
+    }
+
+    /// Waits until it knows the reason of a pause, from a record or from a whole state.
+    async fn knows_pause(&mut self, reason: &str) -> anyhow::Result<()> {
+        let has_it = |r: &Record| match r {
+            Record::Paused { pause, .. } => pause.reason == reason,
+            Record::Adopted { state, .. } => state.pause.as_ref().is_some_and(|pause| pause.reason == reason),
+            _ => false,
+        };
+        self.until("it knows the pause", has_it).await.map(drop)
+    }
+
+    async fn stop(mut self) -> anyhow::Result<()> {
+        self.signal(Signal::TERM)?;
+        Ok(self.process.wait().await.map(drop)?)
     }
 
     async fn request(&mut self) -> anyhow::Result<RequestId> {
@@ -242,7 +287,8 @@ pub async fn leader_hangs(directory: PathBuf, console: Console) -> anyhow::Resul
     Ok(Table::of(&[], None))
 }
 
-pub async fn rights_missing(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+/// The daemon has stopped, and its account may not store the state.
+async fn without_rights(directory: PathBuf, console: Console) -> anyhow::Result<Rehearsal> {
     let mut rehearsal = Rehearsal::begin(&directory, &TestbedOptions::default(), console).await?;
     rehearsal.signal_daemon(Signal::TERM)?;
     rehearsal.daemon_ends().await;
@@ -253,6 +299,11 @@ pub async fn rights_missing(directory: PathBuf, console: Console) -> anyhow::Res
     let rules = [("*", &[""][..], core), ("*", &groups, "*"), ("get create patch", &[""], "secrets")];
     let token = kube.add_user("earlier", rules.map(|(verbs, groups, of)| Rule::new(verbs, groups, of, "")).into());
     std::fs::write(rehearsal.testbed.directory.join("kubeconfig-b"), kube.kubeconfig_of(&token))?;
+    Ok(rehearsal)
+}
+
+pub async fn rights_missing(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let mut rehearsal = without_rights(directory, console).await?;
     let mut only = Replica::start(&rehearsal, "state", None)?;
 
     let is_reported = |r: &Record| matches!(r, Record::Alerted { alert, .. } if alert.cause.contains("of Secrets"));
@@ -266,4 +317,159 @@ pub async fn rights_missing(directory: PathBuf, console: Console) -> anyhow::Res
 
     b_serves(&rehearsal).await?;
     Ok(Table::of(&[], None))
+}
+
+pub async fn pairs_changed(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let (rehearsal, first) = upgraded(directory, console, "3s").await?;
+    let nexus = &rehearsal.testbed.world.plan.name;
+    first.command(&["pause", nexus, "--reason", "before the change"]).await?;
+
+    let mut added = Replica::start_for(&rehearsal, "added", &["zone", nexus])?;
+    added.follows("state").await?;
+    added.command(&["pause", nexus, "--reason", "through the follower"]).await?;
+    first.stop().await?;
+    added.leads_after("state").await?;
+    stored_by(&rehearsal, "zone").await?;
+    let mut removed = Replica::start_for(&rehearsal, "removed", &[nexus])?;
+    removed.follows("added").await?;
+    added.stop().await?;
+    removed.leads_after("added").await?;
+    stored_by(&rehearsal, nexus).await?;
+
+    // The leader has released the Lease that it needed for the change.
+    let mut split = Replica::start_for(&rehearsal, "split", &["zone"])?;
+    split.leads_after("added").await?;
+    removed.knows_pause("through the follower").await?;
+    removed.verify_journal().await?;
+    Ok(Table::of(&[], None))
+}
+
+pub async fn pairs_split(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let (rehearsal, first) = upgraded(directory, console, "3s").await?;
+    let nexus = &rehearsal.testbed.world.plan.name;
+    first.stop().await?;
+    let mut both = Replica::start_for(&rehearsal, "both", &["alpha", nexus])?;
+    both.leads_after("state").await?;
+    stored_by(&rehearsal, "alpha").await?;
+
+    // Neither its first pair nor its first by name is that of the leader.
+    let mut moved = Replica::start_for(&rehearsal, "moved", &["beta", nexus])?;
+    moved.follows("both").await?;
+    moved.stop().await?;
+    both.stop().await?;
+    let mut rest = Replica::start_for(&rehearsal, "rest", &["alpha"])?;
+    rest.until("it leads", |r| matches!(r, Record::Elected { .. })).await?;
+
+    let mut apart = Replica::start_for(&rehearsal, "apart", &[nexus])?;
+    apart.leads_after("both").await?;
+    Ok(Table::of(&[], None))
+}
+
+pub async fn pairs_reordered(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let rehearsal = without_rights(directory, console).await?;
+    let nexus = &rehearsal.testbed.world.plan.name;
+    let mut first = Replica::start_for(&rehearsal, "first", &[nexus, "alpha"])?;
+    first.until("it leads", |r| matches!(r, Record::Elected { .. })).await?;
+
+    let mut second = Replica::start_for(&rehearsal, "second", &["alpha", nexus])?;
+
+    let is_decided = |r: &Record| matches!(r, Record::Elected { .. } | Record::Following { leader: Some(_), .. });
+    let role = second.until("it knows its role", is_decided).await?;
+    ensure!(matches!(role, Record::Following { .. }), "both lead");
+    Ok(Table::of(&[], None))
+}
+
+pub async fn label_removed(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let (rehearsal, first) = upgraded(directory, console, "3s").await?;
+    first.command(&["pause", &rehearsal.testbed.world.plan.name, "--reason", "it must not be lost"]).await?;
+    first.stop().await?;
+    let mut backup = back_up(&rehearsal);
+    backup.iter_mut().for_each(|secret| secret["metadata"]["labels"] = json!({}));
+    delete_secrets(&rehearsal).await?;
+    restore(&rehearsal, &backup)?;
+
+    let mut new = Replica::start(&rehearsal, "new", None)?;
+
+    new.knows_pause("it must not be lost").await?;
+    new.leads_after("state").await?;
+    Ok(Table::of(&[], None))
+}
+
+pub async fn state_restored(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let (mut rehearsal, mut first) = upgraded(directory, console, "3s").await?;
+    let mut second = Replica::start(&rehearsal, "second", None)?;
+    second.follows("state").await?;
+    rehearsal.kill_a().await;
+    let request = second.request().await?;
+    let backup = back_up(&rehearsal);
+    first.command(&["approve", request.as_str(), "--accept-unfenced", WORD]).await?;
+    first.succeeds().await?;
+    let has_moved = |r: &Record| matches!(r, Record::RoleChanged { role: Role::AtLocal, .. });
+    second.until("it knows that B is active", has_moved).await?;
+
+    // Nothing else changes the files of a pair after its run.
+    restore(&rehearsal, &backup)?;
+    for old in &backup {
+        let name = old["metadata"]["name"].as_str().unwrap_or_default();
+        until_secret(&rehearsal, name, |secret| secret["data"] != old["data"]).await?;
+    }
+    second.stop().await?;
+    first.stop().await?;
+    restore(&rehearsal, &backup)?;
+    let mut second = Replica::start(&rehearsal, "second", None)?;
+    second.leads_after("state").await?;
+    let status = second.status().await?;
+    ensure!(status["view"]["pairs"][0]["role"] == json!(Role::AtLocal), "{status}");
+    let is_reported = |r: &Record| matches!(r, Record::Alerted { alert, .. } if alert.cause.contains("was older"));
+    second.until("the old state is reported", is_reported).await?;
+    second.verify_journal().await?;
+
+    second.stop().await?;
+    delete_secrets(&rehearsal).await?;
+    let mut empty = Replica::start(&rehearsal, "empty", None)?;
+    empty.until("it leads", |r| matches!(r, Record::Elected { .. })).await?;
+    let mut second = Replica::start(&rehearsal, "second", None)?;
+    tokio::time::timeout(RUN, second.process.wait()).await.context("it has accepted an empty state")??;
+    let log = std::fs::read_to_string(rehearsal.testbed.directory.join("second.log"))?;
+    ensure!(log.contains("that replica empty does not know"), "{log}");
+    b_serves(&rehearsal).await?;
+    Ok(Table::of(&[], None))
+}
+
+/// Waits until the state of the rehearsal's pair has the label of `group`.
+async fn stored_by(rehearsal: &Rehearsal, group: &str) -> anyhow::Result<()> {
+    let name = format!("understudy.state.{}", rehearsal.testbed.world.plan.name);
+    until_secret(rehearsal, &name, |secret| secret["metadata"]["labels"][LABEL] == group).await
+}
+
+async fn until_secret(rehearsal: &Rehearsal, name: &str, wanted: impl Fn(&Value) -> bool) -> anyhow::Result<()> {
+    let stored = rehearsal.testbed.world.b.kube.until("Secret", NAMESPACE, name, |secret| secret.is_some_and(&wanted));
+    tokio::time::timeout(SOON, stored).await.with_context(|| format!("{name} was not stored again"))
+}
+
+/// The Secrets of the replicas, as a backup has them.
+fn back_up(rehearsal: &Rehearsal) -> Vec<Value> {
+    let objects = rehearsal.testbed.world.b.kube.objects().into_iter();
+    let copy = |secret: Value| {
+        let [name, labels] = ["name", "labels"].map(|key| &secret["metadata"][key]);
+        let metadata = json!({ "name": name, "namespace": NAMESPACE, "labels": labels });
+        json!({ "apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": secret["data"] })
+    };
+    objects.filter(|object| object["metadata"]["labels"][LABEL].is_string()).map(copy).collect()
+}
+
+fn restore(rehearsal: &Rehearsal, backup: &[Value]) -> anyhow::Result<()> {
+    for secret in backup {
+        rehearsal.testbed.world.b.kube.put(secret).map_err(|refusal| anyhow::anyhow!(refusal.message))?;
+    }
+    Ok(())
+}
+
+async fn delete_secrets(rehearsal: &Rehearsal) -> anyhow::Result<()> {
+    let cluster = Cluster::Kubeconfig(rehearsal.testbed.directory.join("kubeconfig-b"));
+    let secrets = kube::Api::<Secret>::namespaced(client(&cluster, Timeouts::default()).await?, NAMESPACE);
+    for secret in back_up(rehearsal) {
+        secrets.delete(secret["metadata"]["name"].as_str().unwrap_or_default(), &Default::default()).await?;
+    }
+    Ok(())
 }
