@@ -5,6 +5,8 @@
 
 mod background;
 pub mod check;
+pub mod disk;
+mod halted;
 mod leadership;
 pub mod open_run;
 pub mod reload;
@@ -15,7 +17,7 @@ pub mod watcher;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
@@ -62,7 +64,7 @@ const TOGETHER: usize = 64;
 pub enum Ended {
     /// It was asked to.
     Stopped,
-    /// The journal cannot be written, so that no step may write.
+    /// The journal has failed. Only a new daemon can write it again.
     JournalBroken,
     /// A task beside the loop has failed. The platform starts a new daemon.
     TaskFailed(&'static str),
@@ -97,6 +99,8 @@ pub struct Daemon {
     messages: mpsc::Receiver<Incoming>,
     core: Core,
     heart: HeartbeatTask,
+    /// Signalled at each tick.
+    ticked: Arc<Notify>,
     /// Reloads under way, one after the other, so that the last one reads the latest file.
     reading: JoinSet<anyhow::Result<Reloaded>>,
     /// Damage in earlier parts of the journal, once they were read.
@@ -112,7 +116,8 @@ impl Daemon {
         descriptors::allow_enough();
         let (inbox, messages) = Inbox::new();
         let (core, damage) = Core::open(&start, &inbox).await?;
-        Ok(Self { start, inbox, messages, core, heart: HeartbeatTask::new(), reading: JoinSet::new(), damage })
+        let (heart, ticked) = (HeartbeatTask::new(), Arc::default());
+        Ok(Self { start, inbox, messages, core, heart, ticked, reading: JoinSet::new(), damage })
     }
 
     /// The progress of all running steps.
@@ -121,7 +126,7 @@ impl Daemon {
         self.core.runner.progress()
     }
 
-    /// Runs until it is asked to stop, or the journal cannot be written any more.
+    /// Runs until it is asked to stop, or the journal has failed and its disk works again.
     ///
     /// # Errors
     /// If not even the start can be journaled.
@@ -129,11 +134,27 @@ impl Daemon {
         self.heart.turn();
         self.core.begin()?;
         self.heart.follow(self.core.loaded.config.heartbeat.as_ref());
-        let replicating = self.core.replica.clone().map(|replica| {
+        let mut replicating = self.core.replica.clone().map(|replica| {
             AbortOnDropHandle::new(tokio::spawn(self.inbox.supervised("replica", replica::run(replica))))
         });
-        let ended = self.work().await;
+        let (directory, alerts) = (self.core.loaded.config.state.file.clone(), self.core.notices.local.clone());
+        let testing = disk::watch(directory.clone(), self.ticked.clone(), alerts, self.core.replica.clone());
+        let _testing = AbortOnDropHandle::new(tokio::spawn(self.inbox.supervised("disk", testing)));
+        let ended = if self.core.is_halted() { Ended::JournalBroken } else { self.work().await };
         self.heart.stop();
+        // A new daemon could not start on this disk, and nobody would report an outage.
+        if ended == Ended::JournalBroken && self.core.leads(PairId(0)) {
+            self.core.only_watch();
+            drop(replicating.take());
+            self.core.changes = mpsc::channel(1).1;
+            if let Some(replica) = &self.core.replica {
+                replica.resign().await;
+            }
+            tokio::select! {
+                _ = self.work() => {}
+                () = disk::until_usable(directory) => {}
+            }
+        }
         self.core.runner.stop();
         // The next leader continues the leases of the pairs.
         self.core.monitor.end(self.core.replica.is_none()).await;
@@ -156,7 +177,7 @@ impl Daemon {
     }
 
     async fn work(&mut self) -> Ended {
-        let mut asked = Vec::new();
+        let (mut asked, was_halted) = (Vec::new(), self.core.is_halted());
         let mut ticks = tokio::time::interval(TICK);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
         loop {
@@ -168,6 +189,7 @@ impl Daemon {
                     None => {
                         self.core.take(Incoming::Event(Event::Tick));
                         self.core.share_deliveries();
+                        self.ticked.notify_waiters();
                     }
                 },
                 Some(change) = self.core.changes.recv() => {
@@ -181,7 +203,7 @@ impl Daemon {
                     Incoming::TaskFailed { name } => return Ended::TaskFailed(name),
                     message => self.core.take(message),
                 },
-                () = self.start.reload.notified(), if self.reading.is_empty() => {
+                () = self.start.reload.notified(), if self.reading.is_empty() && !was_halted => {
                     self.reading.spawn_blocking(self.core.reload_of(&self.start.path));
                 }
                 Some(read) = self.reading.join_next() => {
@@ -190,7 +212,7 @@ impl Daemon {
                 }
             }
             self.heart.turn();
-            if self.core.halted.load(Ordering::Acquire) {
+            if self.core.is_halted() && !was_halted {
                 return Ended::JournalBroken;
             }
         }
@@ -342,6 +364,9 @@ impl Core {
 
     fn take(&mut self, message: Incoming) {
         match message {
+            Incoming::Event(Event::Readiness { pair, .. }) if self.is_halted() => {
+                self.step(Event::Readiness { pair, missing: halted::lack() });
+            }
             seen @ (Incoming::Event(_) | Incoming::Seen { .. }) => {
                 if let Some(event) = seen.into_event() {
                     self.step(event);
@@ -362,7 +387,9 @@ impl Core {
     }
 
     fn end_recording(&mut self) {
-        if let Some(finished) = self.recorder.finish() {
+        if !self.is_halted()
+            && let Some(finished) = self.recorder.finish()
+        {
             self.carry_out(clock::now(), vec![Command::Journal(finished)]);
         }
     }
@@ -374,12 +401,15 @@ impl Core {
             match ask {
                 LoopRequest::Alive { reply } => give(reply, ()),
                 LoopRequest::View { reply } => looks.push(reply),
+                LoopRequest::Command { reply, .. } if self.is_halted() => give(reply, Err(halted::refusal())),
                 LoopRequest::Command { pair, by, command, reply } => self.command(&pair, by, command, reply),
                 LoopRequest::Note { record } => self.carry_out(clock::now(), vec![Command::Journal(record)]),
             }
         }
         if !looks.is_empty() {
-            let view = Arc::new(self.state().view(&self.policy, clock::now()));
+            let mut view = self.state().view(&self.policy, clock::now());
+            view.pairs.iter_mut().take(1).for_each(|first| first.alerts.extend(self.notices.local.open()));
+            let view = Arc::new(view);
             looks.into_iter().for_each(|reply| give(reply, view.clone()));
         }
     }
@@ -441,7 +471,9 @@ impl Core {
     fn step(&mut self, event: Event) {
         let now = clock::now();
         let state = self.state.as_ref().expect("the state is put back after each step");
-        if let Some(finished) = self.recorder.record(now, &event, self.journal.last_seq(), state) {
+        if !self.is_halted()
+            && let Some(finished) = self.recorder.record(now, &event, self.journal.last_seq(), state)
+        {
             self.carry_out(now, vec![Command::Journal(finished)]);
         }
         let state = self.state.take().expect("the state is put back after each step");
@@ -454,8 +486,13 @@ impl Core {
 
     /// Remember first, act second: a restart may repeat a step, but never forgets one (S10).
     fn carry_out(&mut self, now: Now, commands: Vec<Command>) {
-        if let Err(error) = self.write_down(now, &commands) {
-            return self.halt(&error);
+        if !self.is_halted()
+            && let Err(error) = self.write_down(now, &commands)
+        {
+            self.halt(&error);
+        }
+        if self.is_halted() {
+            return self.act_without_journal(commands);
         }
         for command in commands {
             self.act(command);
@@ -485,13 +522,6 @@ impl Core {
             tokio::task::block_in_place(|| self.journal.rotate(now, &snapshot))?;
         }
         Ok(())
-    }
-
-    /// What cannot be journaled is not done: no command of this event is carried out, and no step writes any more (S10).
-    fn halt(&mut self, error: &anyhow::Error) {
-        self.halted.store(true, Ordering::Release);
-        tracing::error!("the journal cannot be written, so that no step is started any more: {error:#}");
-        self.notices.page_halted(&format!("{error:#}"));
     }
 
     fn act(&mut self, command: Command) {

@@ -7,6 +7,7 @@ mod chinese;
 mod event;
 mod filter;
 pub mod links;
+mod local;
 mod sender;
 mod shared;
 mod store;
@@ -25,6 +26,8 @@ use understudy_probes::clock;
 use understudy_words::sites::Sites;
 
 use self::event::{Event, body_of};
+pub use self::local::LocalAlerts;
+use self::local::{DAEMON, is_local};
 use self::sender::Sender;
 use self::shared::Shared;
 use self::store::{Store, name_of_outbox};
@@ -35,12 +38,10 @@ use crate::telemetry::metrics::Metrics;
 /// How long the last notifications may take when the daemon stops.
 const DRAIN: Duration = Duration::from_secs(5);
 
-/// The scope of what concerns the daemon and no pair.
-const DAEMON: &str = "";
-
 /// Sends alerts and events.
 pub struct Notices {
     shared: Arc<Shared>,
+    pub local: Arc<LocalAlerts>,
     sites: Sites,
     /// By the names of their outboxes.
     receiver_tasks: BTreeMap<String, ReceiverTask>,
@@ -60,8 +61,9 @@ impl Notices {
     #[must_use]
     pub fn new(loaded: &Arc<Loaded>, metrics: Arc<Metrics>) -> Self {
         let shared = Arc::new(Shared::new(loaded, metrics));
+        let local = Arc::new(LocalAlerts::new(shared.site.clone()));
         let mut notices =
-            Self { shared, sites: Sites::default(), receiver_tasks: BTreeMap::new(), pairs: HashMap::new() };
+            Self { shared, local, sites: Sites::default(), receiver_tasks: BTreeMap::new(), pairs: HashMap::new() };
         notices.reload(loaded, Sites::of(&loaded.policy()));
         notices
     }
@@ -90,6 +92,8 @@ impl Notices {
             }
             self.pairs.insert(pair.name.clone(), (n, names));
         }
+        let receivers = self.receiver_tasks.values().map(|task| (task.receiver.clone(), task.store.clone()));
+        self.local.set_receivers(receivers.collect());
         for gone in before.values() {
             self.shared.metrics.undelivered.set(understudy_actions::notify::name(&gone.receiver.to), None);
         }
@@ -114,9 +118,22 @@ impl Notices {
     pub fn follow(&self, pair: &str, alerts: &[Alert]) {
         let (of_daemon, own): (Vec<Alert>, _) = alerts.iter().cloned().partition(|one| one.kind.is_daemon_wide());
         if self.pairs.get(pair).is_some_and(|(n, _)| *n == 0) {
-            self.sync_alerts(DAEMON, of_daemon);
+            self.sync_alerts(DAEMON, [of_daemon, self.local.open()].concat());
         }
         self.sync_alerts(pair, own);
+    }
+
+    /// The same for its outage alone: its other alerts stay as the receivers have them.
+    pub fn follow_outage(&self, pair: &str, alerts: &[Alert]) {
+        let is_outage = |alert: &&Alert| alert.kind == AlertKind::Outage;
+        for ReceiverTask { receiver, store, .. } in self.tasks_of(pair) {
+            store.change(|outbox| {
+                let announced = outbox.announced_alerts().filter(|(scope, _)| *scope == pair).map(|(_, alert)| alert);
+                let others: Vec<Alert> = announced.filter(|alert| !is_outage(alert)).cloned().collect();
+                let outages = alerts.iter().filter(is_outage).filter(|alert| filter::wants_alert(receiver, alert));
+                outbox.sync_alerts(pair, others.iter().chain(outages), clock::now().wall_ms)
+            });
+        }
     }
 
     /// The same for every pair, after a start or a reload. What a receiver has of a pair that is not its own any more is resolved.
@@ -158,8 +175,8 @@ impl Notices {
     /// What each receiver has of the alerts of `pair`.
     pub fn delivered(&self, pair: &str) -> Delivered {
         let of_receiver = |(name, task): (&String, &ReceiverTask)| {
-            let alerts: Vec<Alert> =
-                self.scopes_of(pair).flat_map(|scope| task.store.outbox().delivered_alerts(scope)).collect();
+            let alerts = self.scopes_of(pair).flat_map(|scope| task.store.outbox().delivered_alerts(scope));
+            let alerts: Vec<Alert> = alerts.filter(|alert| !is_local(alert)).collect();
             (!alerts.is_empty()).then(|| (name.clone(), alerts))
         };
         self.receiver_tasks.iter().filter_map(of_receiver).collect()
@@ -179,6 +196,8 @@ impl Notices {
     /// Leaves the alerts of `pair` to the leader, at which `open` are open. Others are resolved if only this replica knows them:
     /// those of its own self-check, and all if it `has_led` until now.
     pub fn hand_over(&self, pair: &str, open: &[Alert], has_led: bool) {
+        // These stay open: the next test of the disk sends them again.
+        let open = [open, &self.local.open()].concat();
         for task in self.receiver_tasks.values() {
             for scope in self.scopes_of(pair) {
                 task.store.change(|outbox| {
@@ -238,9 +257,8 @@ impl Notices {
     /// The journal is broken: the last alert. The next start resolves it.
     pub fn page_halted(&self, why: &str) {
         let message = format!("understudy cannot write its journal, so it starts no failover and no step: {why}");
-        self.post(DAEMON, &self.event(EventName::Page, DAEMON, json!({ "kind": "halted", "message": message })));
         let alert = Alert::new(AlertKind::Halted, clock::now().wall_ms, message, "understudy journal verify");
-        self.sync_alerts(DAEMON, vec![alert]);
+        self.local.set(AlertKind::Halted, Some(alert));
     }
 
     /// An event with the fields that all have.

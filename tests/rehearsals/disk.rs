@@ -58,6 +58,9 @@ async fn during_an_open_request(fault: Fault) {
 
     disk.break_by(fault);
     let said = rehearsal.command(&["approve", &request, "--accept-unfenced", YES]).await.unwrap();
+    notified(&rehearsal, "cannot write its journal").await;
+    // It goes on watching. If it has found space by removing recordings, it may have ended already.
+    drop(rehearsal.signal_daemon(rustix::process::Signal::TERM));
     ended(&mut rehearsal).await;
 
     let after = done_to_the_world(&rehearsal);
@@ -66,7 +69,7 @@ async fn during_an_open_request(fault: Fault) {
         Fault::Full => assert_eq!(decisive(&after), [] as [&Effect; 0], "{said:?}"),
         Fault::ReadOnly | Fault::Dead => assert_eq!(after[before..], [], "{said:?}"),
     }
-    let log = rehearsal.log_tail();
+    let log = fs::read_to_string(place.path().join("understudy.log")).unwrap();
     assert!(log.contains("no step is started any more"), "{log}");
     assert!(rehearsal.pages().contains(&"halted".to_owned()), "{:?}", rehearsal.pages());
     if fault != Fault::Full {
@@ -80,6 +83,27 @@ async fn during_an_open_request(fault: Fault) {
     rehearsal.start_daemon().unwrap();
     to_b(&mut rehearsal).await;
     assert_eq!(rehearsal.testbed.world.ledger.of(Kind::Promote).len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "takes long: tests/run rehearse"]
+async fn a_disk_that_is_short_of_space_is_an_alert_and_an_outage_is_reported_when_it_has_failed() {
+    let place = tempfile::tempdir().unwrap();
+    let disk = Disk::mount(place.path());
+    let mut rehearsal = begin(place.path()).await;
+    notified(&rehearsal, "MiB of free space").await;
+    for command in ["status", "preflight"] {
+        let (_, said) = rehearsal.command(&[command]).await.unwrap();
+        assert!(said.contains("MiB of free space"), "{command}: {said}");
+    }
+    let before = done_to_the_world(&rehearsal).len();
+
+    disk.break_by(Fault::ReadOnly);
+    notified(&rehearsal, "cannot write its journal").await;
+    rehearsal.kill_a().await;
+
+    notified(&rehearsal, "_down\"").await;
+    assert_eq!(decisive(&done_to_the_world(&rehearsal)[before..]), [] as [&Effect; 0]);
 }
 
 /// The journal takes priority over recordings.
@@ -164,6 +188,11 @@ async fn to_b(rehearsal: &mut Rehearsal) {
     }
     let back = rehearsal.download(understudy_tests::rehearse::driver::ARTIFACT).await.unwrap();
     assert_eq!(back, understudy_tests::rehearse::driver::PAYLOAD);
+}
+
+async fn notified(rehearsal: &Rehearsal, words: &str) {
+    let notice = rehearsal.testbed.world.notify.wait_for(|notice| notice.body.to_string().contains(words));
+    assert!(tokio::time::timeout(TIMEOUT, notice).await.is_ok(), "no notice has {words:?}\n{}", rehearsal.log_tail());
 }
 
 async fn ended(rehearsal: &mut Rehearsal) {

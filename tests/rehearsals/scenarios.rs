@@ -88,6 +88,8 @@ scenarios! {
     another_replica_finishes_the_run_of_a_lost_leader "leader-lost"
     a_new_daemon_with_an_empty_directory_takes_over_on_a_clone "new-machine"
     a_leader_that_has_hung_follows "leader-hangs"
+    a_leader_whose_disk_hangs_is_replaced "leader-disk-hangs"
+    a_leader_whose_event_loop_hangs_is_replaced "leader-loop-hangs"
     the_stored_state_is_found_with_another_first_pair "pairs-changed"
     replicas_with_their_pairs_in_another_order_elect_one_leader "pairs-reordered"
     a_pair_that_moves_to_another_daemon_has_one_leader "pairs-split"

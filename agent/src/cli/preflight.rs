@@ -86,6 +86,7 @@ async fn of_pair(config: &Config, pair: &Pair, sites: &SiteNames, clients: &Clie
         let why = "the settings name no API server of the standby site: add it".into();
         results.push(CheckResult::error(why).named("clusters.standby"));
     }
+    results.extend(crate::daemon::disk::check(&config.state.file));
     results.extend(serves(config, &pair, sites).await);
     let ctx = clients.context(pair, sites, &config.state.file);
     results.extend(Box::pin(preflight::all(&ctx)).await);

@@ -4,7 +4,6 @@
 
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
@@ -59,7 +58,7 @@ impl Core {
         self.replica.as_ref().is_some_and(|replica| replica.status().role == ReplicaRole::Isolated)
     }
 
-    fn pairs(&self) -> impl Iterator<Item = PairId> + use<> {
+    pub(super) fn pairs(&self) -> impl Iterator<Item = PairId> + use<> {
         (0..).map(PairId).take(self.policy.pairs.len())
     }
 
@@ -129,7 +128,7 @@ impl Core {
 
     /// Confirms a change unless it could not be journaled.
     fn confirm(&self, done: oneshot::Sender<()>) {
-        if !self.halted.load(Ordering::Acquire) {
+        if !self.is_halted() {
             give(done, ());
         }
     }

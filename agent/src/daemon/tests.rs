@@ -277,6 +277,33 @@ async fn damage_in_an_old_part_of_the_journal_ends_a_daemon_that_has_begun() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn without_a_journal_an_outage_is_reported_and_the_daemon_ends_when_its_disk_works_again() {
+    let trial = Trial::new("");
+    let mut notices = trial.only_watch();
+    let probe = trial.dir.path().join("state/disk-probe");
+    fs::create_dir_all(&probe).unwrap();
+    let (mut daemon, asks) = trial.open(Arc::default(), Watcher::nobody()).await;
+    let (fail, damage) = oneshot::channel();
+    daemon.damage = damage;
+    fail.send(JournalError::Broken("a trial".into())).unwrap();
+
+    let running = tokio::spawn(daemon.run());
+
+    let mut expected = vec!["cannot write its journal", "cannot be written: Is a directory", "connection is refused"];
+    while !expected.is_empty() {
+        let line = timeout(PATIENCE, notices.recv()).await.unwrap_or_else(|_| panic!("no {expected:?}")).unwrap();
+        expected.retain(|words| !line.contains(words));
+    }
+    let (reply, answer) = oneshot::channel();
+    asks.send(pause(reply)).await.unwrap();
+    assert_eq!(answer.await.unwrap(), Err(halted::refusal()));
+    fs::remove_dir(&probe).unwrap();
+    assert_eq!(timeout(PATIENCE, running).await.expect("it ends").unwrap().unwrap(), Ended::JournalBroken);
+    let journal = crate::store::journal::read_all(&trial.dir.path().join("state")).unwrap();
+    assert!(!journal.iter().any(|entry| matches!(entry.record, Record::Alerted { .. } | Record::Paused { .. })));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn every_look_is_counted() {
     let metrics = Arc::<Metrics>::default();
     let is_down = Arc::new(Notify::new());
@@ -355,6 +382,24 @@ pairs:
             state.display()
         );
         fs::write(self.path(), text).unwrap();
+    }
+
+    /// Replaces the settings by those of a watchdog whose service is down. Returns the lines of its notices.
+    fn only_watch(&self) -> mpsc::UnboundedReceiver<String> {
+        let (state, pipe) = (self.dir.path().join("state"), self.dir.path().join("notices"));
+        rustix::fs::mkfifoat(rustix::fs::CWD, &pipe, rustix::fs::Mode::RUSR | rustix::fs::Mode::WUSR).unwrap();
+        let probe = "{ name: web, http: { url: 'http://127.0.0.3:9/' }, period: 500ms, timeout: 400ms }";
+        let text = format!(
+            "state: {{ file: {state:?} }}
+pairs: [{{ name: nexus, url: 'http://127.0.0.3:9/', probes: [{probe}], hold_down: 2s }}]
+notify: [{{ command: [/usr/bin/tee, {pipe:?}] }}]"
+        );
+        fs::write(self.path(), text).unwrap();
+        // Also open for writing, so that it does not end with each notice.
+        let pipe = std::io::BufReader::new(fs::File::options().read(true).write(true).open(pipe).unwrap());
+        let (line, lines) = mpsc::unbounded_channel();
+        std::thread::spawn(move || std::io::BufRead::lines(pipe).try_for_each(|text| line.send(text.unwrap())));
+        lines
     }
 
     /// The end to write to, once somebody reads the settings, which are a pipe. On a thread that nobody waits for if nobody does.

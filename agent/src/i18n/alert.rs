@@ -41,7 +41,8 @@ fn headline(alert: &Alert) -> String {
         }
         (AlertKind::OldPrimaryReturned, _) => format!("服务迁出后，{site} 又开始提供服务，两个站点可能同时接受写入"),
         (AlertKind::SelfCheck, _) => "understudy 自检失败，在此期间不会报告故障，也不会发起故障切换".into(),
-        (AlertKind::Halted, _) => "understudy 无法写入日志，已停止运行".into(),
+        (AlertKind::Halted, _) => "understudy 无法写入日志，不会进行故障切换".into(),
+        (AlertKind::Disk, _) => "understudy 状态目录所在的磁盘即将写满、无响应或已损坏".into(),
         (AlertKind::Blind, _) => format!("无法通过探测判断 {site} 是否正常"),
         (AlertKind::NotReady, "service") => format!("备用站点 {site} 无法提供服务"),
         (AlertKind::NotReady, "drill") => "演练失败，接管很可能在同一步骤失败".into(),

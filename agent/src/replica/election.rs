@@ -22,6 +22,8 @@ const LASTS: Duration = Duration::from_secs(12);
 const USED: Duration = Duration::from_secs(4);
 const RENEW_EVERY: Duration = Duration::from_secs(2);
 const READ_EVERY: Duration = Duration::from_millis(500);
+/// A proof of progress allows renewals for this long: two of its periods.
+const PROOF_LASTS: Duration = Duration::from_secs(4);
 /// A replica that has never reached the API server alerts by itself after this time (L4).
 const ALONE_AT_START: Duration = Duration::from_secs(5);
 /// So does a follower: the leader may be down too.
@@ -42,6 +44,8 @@ pub enum Standing {
 
 pub struct Election {
     pub standing: watch::Sender<Standing>,
+    /// When the event loop and its disk were last seen to work.
+    pub progress: watch::Sender<Option<Instant>>,
     /// The Lease of our own group.
     lease: Arc<LeaseHolder>,
     /// Our group: the name of the first pair.
@@ -76,6 +80,7 @@ impl Election {
         let groups = Groups { client, needed: BTreeSet::new(), leases: [(group.clone(), lease.clone())].into() };
         let election = Self {
             standing: watch::Sender::new(Standing::Unknown),
+            progress: watch::Sender::new(None),
             lease,
             group,
             pairs,
@@ -124,6 +129,7 @@ impl Election {
     pub async fn run(&self) {
         let mut was_logged = false;
         loop {
+            drop(self.progress.subscribe().wait_for(is_proven).await);
             let needed = self.groups().needed.clone();
             let pause = match self.turn(&needed).await {
                 Ok(standing) => {
@@ -209,7 +215,14 @@ impl Election {
         if let Ok(permit) = self.lease.permit(margin, term).await {
             return Ok(permit);
         }
-        self.lease.turn().await;
+        if is_proven(&self.progress.borrow()) {
+            self.lease.turn().await;
+        }
         self.lease.permit(margin, term).await
     }
+}
+
+/// Only a replica that can act may keep the others from leading.
+fn is_proven(progress: &Option<Instant>) -> bool {
+    progress.is_some_and(|at| at.elapsed() < PROOF_LASTS)
 }

@@ -16,7 +16,9 @@ use understudy_actions::replicas::files::{self, Listing};
 use understudy_actions::replicas::{SecretStore, StoreError, Stored, leader_lease};
 use understudy_actions::{Permit, StepError};
 use understudy_config::{Config, Loaded};
-use understudy_core::{DurablePair, Now, OperatorCommand, PairId, PairName, Purpose, Record, Refusal, SharedRecord, signed};
+use understudy_core::{
+    DurablePair, Now, OperatorCommand, PairId, PairName, Purpose, Record, Refusal, SharedRecord, signed,
+};
 use understudy_probes::clock;
 
 use super::checkpoint::{Author, Checkpoint, Delivered, FilesAuthor};
@@ -247,6 +249,11 @@ impl Replica {
     #[must_use]
     pub fn position(&self, pair: &str) -> Option<PairId> {
         self.positions.get(pair).copied()
+    }
+
+    /// The event loop and its disk have just been seen to work. Without that, the Lease is neither taken nor renewed.
+    pub fn prove_progress(&self) {
+        self.election.progress.send_replace(Some(Instant::now()));
     }
 
     /// Uses the client of a reload from now on.

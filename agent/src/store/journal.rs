@@ -36,6 +36,9 @@ pub use segment::{read_after, read_all, read_back, read_some, read_some_from};
 /// Mode of the state directory: only the owner can change it, the group can read it.
 pub const DIRECTORY_MODE: u32 = 0o750;
 
+/// A flush that takes longer has failed: the event loop waits for it, and reports no outage meanwhile.
+const FLUSH_WITHIN: Duration = Duration::from_secs(30);
+
 /// The open journal. There is one for each state directory.
 #[derive(Debug)]
 pub struct Journal {
@@ -116,7 +119,7 @@ impl Journal {
             return Ok(None);
         }
         let began = Instant::now();
-        let flushed = self.file.sync_data().map_err(|e| JournalError::io("flush", &self.segment.path, e));
+        let flushed = flush(&self.file).map_err(|e| JournalError::io("flush", &self.segment.path, e));
         self.remember_failure(flushed)?;
         Ok(Some(began.elapsed()))
     }
@@ -153,7 +156,7 @@ impl Journal {
     fn try_rotate(&mut self, now: Now, snapshot: &Record) -> Result<(), JournalError> {
         let old = &self.segment.path;
         // What the new segment is chained to must outlive a crash at least as well as it does.
-        self.file.sync_data().map_err(|e| JournalError::io("flush", old, e))?;
+        flush(&self.file).map_err(|e| JournalError::io("flush", old, e))?;
         let next = Segment::numbered(&self.directory, self.segment.number + 1);
         let (line, end) = line::encode(&self.end, now, snapshot);
         let unnamed = next.path.with_extension("jsonl.new");
@@ -194,6 +197,18 @@ impl Journal {
         }
         result
     }
+}
+
+fn flush(file: &File) -> io::Result<()> {
+    let file = file.try_clone()?;
+    within(FLUSH_WITHIN, move || file.sync_data())
+}
+
+/// Waits for `call`, which cannot be cancelled, at most for `limit`.
+fn within(limit: Duration, call: impl FnOnce() -> io::Result<()> + Send + 'static) -> io::Result<()> {
+    let (ended, end) = std::sync::mpsc::channel();
+    std::thread::Builder::new().spawn(move || ended.send(call()))?;
+    end.recv_timeout(limit).unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
 }
 
 fn make_directory(directory: &Path) -> Result<(), JournalError> {

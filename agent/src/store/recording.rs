@@ -364,7 +364,7 @@ fn number_of(path: &Path) -> Option<u64> {
 }
 
 /// Removes the oldest segments until there is room for another one of `wanted` bytes.
-fn make_room(directory: &Path, wanted: u64) -> io::Result<()> {
+pub(crate) fn make_room(directory: &Path, wanted: u64) -> io::Result<()> {
     let segments = list(directory)?;
     let total = segments.iter().map(|(.., bytes)| bytes).sum();
     let disk = rustix::fs::statvfs(directory)?;

@@ -82,8 +82,10 @@ kinds! {
     OldPrimaryReturned = "old_primary_returned", Critical, OldPrimaryReturned;
     /// The daemon's self-check fails, so that it reports no outage.
     SelfCheck = "self_check", Critical, Blind;
-    /// The journal cannot be written, and the daemon ends.
+    /// The journal cannot be written, so that the daemon only reports outages.
     Halted = "halted", Critical, Stuck;
+    /// The disk of the state directory is nearly full. It is critical if the disk hangs or fails.
+    Disk = "disk", Warning, Warning;
     /// Too many probes are inconclusive for a failover ever to be requested.
     Blind = "blind", Warning, Blind;
     /// A failover would not work.
@@ -104,7 +106,7 @@ impl AlertKind {
     /// Whether it concerns the daemon and not one pair. The first pair stores it.
     #[must_use]
     pub fn is_daemon_wide(self) -> bool {
-        matches!(self, AlertKind::SelfCheck | AlertKind::Halted)
+        matches!(self, AlertKind::SelfCheck | AlertKind::Halted | AlertKind::Disk)
     }
 
     /// Its section of the runbook, where the packages install that.
@@ -116,7 +118,8 @@ impl AlertKind {
     /// Whether a silence covers it. Planned work does not explain a pending decision or a risk to the data.
     #[must_use]
     pub fn can_be_silenced(self) -> bool {
-        !matches!(self, AlertKind::Approval | AlertKind::Stuck | AlertKind::OldPrimaryReturned | AlertKind::Halted)
+        use AlertKind::{Approval, Disk, Halted, OldPrimaryReturned, Stuck};
+        !matches!(self, Approval | Stuck | OldPrimaryReturned | Halted | Disk)
     }
 }
 

@@ -395,3 +395,12 @@ fn rotated_journal() -> (TempDir, Journal) {
 fn empty_snapshot() -> Record {
     Record::Snapshot { pairs: std::collections::BTreeMap::new() }
 }
+
+#[test]
+fn a_flush_that_hangs_fails() {
+    let (_release, released) = std::sync::mpsc::channel::<()>();
+
+    let flushed = within(Duration::from_millis(1), move || released.recv().map_err(io::Error::other));
+
+    assert_eq!(flushed.unwrap_err().kind(), io::ErrorKind::TimedOut);
+}

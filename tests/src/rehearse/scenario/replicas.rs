@@ -15,6 +15,7 @@ use understudy_core::{Ending, Record, RequestId, Role, Step, StepResult};
 
 use super::{RUN, SOON, WORD};
 use crate::fake::kube::access::Rule;
+use crate::fake::notify::Delivery;
 use crate::fake::side::Side;
 use crate::follow::Follower;
 use crate::rehearse::console::Console;
@@ -285,6 +286,47 @@ pub async fn leader_hangs(directory: PathBuf, console: Console) -> anyhow::Resul
     first.verify_journal().await?;
     second.verify_journal().await?;
     Ok(Table::of(&[], None))
+}
+
+pub async fn disk_hangs(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let (mut rehearsal, _first) = upgraded(directory, console, "3s").await?;
+    let mut second = Replica::start(&rehearsal, "second", None)?;
+    second.follows("state").await?;
+
+    hang_at(&rehearsal.testbed.directory.join("state/disk-probe"))?;
+    second.leads_after("state").await?;
+
+    let is_reported = |notice: &Delivery| notice.body.to_string().contains("or the daemon itself hangs");
+    tokio::time::timeout(SOON, rehearsal.testbed.world.notify.wait_for(is_reported)).await.context("no alert")?;
+    rehearsal.kill_a().await;
+    second.request().await?;
+    Ok(Table::of(&[], None))
+}
+
+pub async fn loop_hangs(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let (rehearsal, first) = upgraded(directory, console, "3s").await?;
+    let mut second = Replica::start(&rehearsal, "second", None)?;
+    second.follows("state").await?;
+    second.command(&["pause", &rehearsal.testbed.world.plan.name, "--reason", "it has caught up"]).await?;
+
+    // The event loop writes this file when it is elected.
+    hang_at(&rehearsal.testbed.directory.join("second/replica"))?;
+    first.stop().await?;
+    let lease = format!("understudy.leader.{}", rehearsal.testbed.world.plan.name);
+    let is_held = |lease: Option<&Value>| {
+        lease.and_then(|lease| lease["spec"]["holderIdentity"].as_str()).is_some_and(|name| name.starts_with("second/"))
+    };
+    tokio::time::timeout(SOON, rehearsal.testbed.world.b.kube.until("Lease", NAMESPACE, &lease, is_held)).await?;
+
+    Replica::start(&rehearsal, "third", None)?.leads_after("state").await?;
+    Ok(Table::of(&[], None))
+}
+
+/// Replaces a file by a pipe that nobody reads: whoever writes to it waits forever.
+fn hang_at(file: &Path) -> anyhow::Result<()> {
+    let pipe = file.with_extension("pipe");
+    rustix::fs::mkfifoat(rustix::fs::CWD, &pipe, rustix::fs::Mode::RUSR | rustix::fs::Mode::WUSR)?;
+    Ok(std::fs::rename(pipe, file)?)
 }
 
 /// The daemon has stopped, and its account may not store the state.
