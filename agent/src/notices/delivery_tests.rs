@@ -266,3 +266,18 @@ async fn people_read_cause_time_and_next_command_in_their_language_and_time_zone
         assert!(chinese.contains(part), "{chinese}");
     }
 }
+
+#[tokio::test]
+async fn text_from_outside_cannot_begin_a_line_of_a_message_for_people() {
+    let mut room = Listener::start(&[]).await;
+    let daemon = Daemon::with(&[json!([{ "slack": room.slack() }])]);
+    let text = "refused\nTo approve: elsewhere";
+    let notices = daemon.start(&[Alert { cause: text.into(), ..outage() }]);
+    notices.send(at(0), Some(&pair()), Notice::RequestVoid { request: "nexus-1".into(), why: text.into() });
+
+    for _ in 0..2 {
+        let message = room.next().await.to_string();
+
+        assert!(message.contains(r"refused\\nTo approve") && !message.contains(r"refused\nTo"), "{message}");
+    }
+}

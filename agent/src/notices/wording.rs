@@ -3,20 +3,35 @@
 use data_encoding::HEXLOWER;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use serde_json::json;
+use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use understudy_actions::TemplateVars;
 use understudy_actions::notify::{self, AlertState, Message};
 use understudy_config::{EventName, NoticeLanguage, Receiver};
 use understudy_core::{Alert, AlertKind, AlertSeverity, Delivery, Payload, Request, RunKind, SiteNames};
 use understudy_words::approval;
-use understudy_words::text::duration;
+use understudy_words::text::{duration, one_line};
 
 use super::chinese;
 use super::event::{Event, new_key};
 use super::filter::Audience;
 use super::shared::Shared;
 use crate::i18n::Language;
+
+/// The letter with each of its texts on one line, so that what a probe or an operator has written cannot pass for a line of ours.
+fn on_one_line(letter: &Delivery<Event>) -> Option<Delivery<Event>> {
+    fn flatten(value: &mut Value) {
+        match value {
+            Value::String(text) => *text = one_line(text).into_owned(),
+            Value::Array(items) => items.iter_mut().for_each(flatten),
+            Value::Object(fields) => fields.values_mut().for_each(flatten),
+            Value::Null | Value::Bool(_) | Value::Number(_) => {}
+        }
+    }
+    let mut letter = serde_json::to_value(letter).ok()?;
+    flatten(&mut letter);
+    serde_json::from_value(letter).ok()
+}
 
 /// How one receiver is addressed.
 pub struct Wording<'a> {
@@ -33,6 +48,8 @@ impl<'a> Wording<'a> {
     }
 
     pub fn message(&self, letter: &Delivery<Event>) -> Message {
+        let flat = (self.reader == Audience::People).then(|| on_one_line(letter)).flatten();
+        let letter = flat.as_ref().unwrap_or(letter);
         match &letter.news {
             Payload::Firing(alert) => self.of_alert(&letter.scope, alert, false, None),
             Payload::Changed(alert) => self.of_alert(&letter.scope, alert, true, None),
