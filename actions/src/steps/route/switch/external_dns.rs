@@ -88,6 +88,34 @@ struct Changes {
     delete: Vec<RecordSet>,
 }
 
+/// The names that a provider manages, as it answers `GET /`. A filter by regular expressions is not read.
+#[derive(Default, Deserialize)]
+struct DomainFilter {
+    include: Option<Vec<String>>,
+    exclude: Option<Vec<String>>,
+}
+
+impl DomainFilter {
+    /// A domain matches itself and the names below it; with a leading dot only those below.
+    fn admits(&self, name: &str) -> bool {
+        let domains = |list: &Option<Vec<String>>| -> Vec<String> {
+            let spelled = list.iter().flatten().map(|domain| domain.trim().trim_end_matches('.').to_lowercase());
+            spelled.filter(|domain| !domain.is_empty()).collect()
+        };
+        let matches =
+            |domain: &String| name == domain || name.ends_with(&format!(".{}", domain.trim_start_matches('.')));
+        let (include, exclude) = (domains(&self.include), domains(&self.exclude));
+        (include.is_empty() || include.iter().any(matches)) && !exclude.iter().any(matches)
+    }
+}
+
+/// Whether a `Content-Type` is [`MEDIA_TYPE`]. Case, spaces, quotes and further parameters do not matter (RFC 9110, section 8.3.1).
+fn is_media_type(header: &str) -> bool {
+    let header = header.to_ascii_lowercase().replace('"', "");
+    let parts: Vec<&str> = header.split(';').map(str::trim).collect();
+    MEDIA_TYPE.split_once(';').is_some_and(|(kind, version)| parts[0] == kind && parts.contains(&version))
+}
+
 struct Provider {
     with: With,
     from: Destination,
@@ -280,8 +308,21 @@ impl Route for Provider {
             let what = format!("failed to negotiate with {}", self.address());
             let answer =
                 self.call("", None, self.timeout, LONGEST_ANSWER).await.map_err(|error| error.of_read(&what))?;
-            if answer.headers.get(header::CONTENT_TYPE).is_none_or(|kind| kind != MEDIA_TYPE) {
-                return Err(StepError::permanent(format!("{what}: it does not answer with {MEDIA_TYPE}")));
+            if !answer.status.is_success() {
+                return Err(self.refusal(&what, &answer, StepError::transient));
+            }
+            let kind = answer.headers.get(header::CONTENT_TYPE).map(|kind| String::from_utf8_lossy(kind.as_bytes()));
+            let kind = brief(&kind.unwrap_or_default());
+            if !is_media_type(&kind) {
+                return Err(StepError::permanent(format!(
+                    "{what}: it answers with {kind:?}, and not with {MEDIA_TYPE}"
+                )));
+            }
+            if !serde_json::from_slice::<DomainFilter>(&answer.body).unwrap_or_default().admits(&self.with.name) {
+                let (address, name) = (self.address(), &self.with.name);
+                return Err(StepError::permanent(format!(
+                    "the domain filter of {address} leaves out {name}: add its zone"
+                )));
             }
             Ok(Some("its provider speaks the protocol; only a switch shows whether it may write"))
         })
@@ -313,6 +354,32 @@ mod tests {
 
         let (old, new) = (both("gz.example.net"), both("sh.example.net"));
         assert_eq!(changes, json!({ "create": [], "updateOld": old, "updateNew": new, "delete": [] }));
+    }
+
+    #[test]
+    fn the_media_type_may_be_spelled_in_any_valid_way() {
+        for (header, is_it) in [
+            (MEDIA_TYPE, true),
+            ("Application/External.DNS.Webhook+JSON; charset=UTF-8; Version=\"1\"", true),
+            ("application/external.dns.webhook+json;version=12", false),
+            ("application/json;version=1", false),
+            ("", false),
+        ] {
+            assert_eq!(is_media_type(header), is_it, "{header}");
+        }
+    }
+
+    #[test]
+    fn the_domain_filter_says_whether_the_provider_manages_the_name() {
+        for (filter, admits) in [
+            (json!({ "include": null }), true),
+            (json!({ "include": [""], "regexInclude": "x" }), true),
+            (json!({ "include": ["other.org", "Example.NET."] }), true),
+            (json!({ "include": ["ample.net", ".n.example.net"] }), false),
+            (json!({ "include": [".example.net"], "exclude": ["n.example.net"] }), false),
+        ] {
+            assert_eq!(DomainFilter::deserialize(&filter).unwrap().admits("n.example.net"), admits, "{filter}");
+        }
     }
 
     #[test]
