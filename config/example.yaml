@@ -40,6 +40,8 @@ listen:
   #   groups_header: X-Forwarded-Groups # where it names the user's groups, with commas between them (default: nowhere)
   #   approvers: [maria@example.net]   # users who may answer approval requests
   #   approver_groups: [on-call]       # groups whose members may
+  #   operators: [lee@example.net]     # users who may also use every action of the web UI
+  #   operator_groups: [platform]      # groups whose members may
   # witness:                           # reports what this daemon observes to daemons that list it among their witnesses
   #   kind: third_site                 # where this daemon runs; part of each signed answer
   #   secret: file:/etc/understudy/secrets/witness # shared, signs the answers

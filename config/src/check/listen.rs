@@ -127,8 +127,10 @@ fn check_login_proxy(lint: &mut Lint<'_>, listen: &Listen, at: &Key) {
             lint.error(&at.key(key), "this is not a valid header name", "write the name alone, like X-Forwarded-User");
         }
     }
-    if !proxy.approver_groups.is_empty() && proxy.groups_header.is_none() {
-        lint.error(&at.key("approver_groups"), "nothing names the groups of a user", "add groups_header");
+    for (key, groups) in [("approver_groups", &proxy.approver_groups), ("operator_groups", &proxy.operator_groups)] {
+        if !groups.is_empty() && proxy.groups_header.is_none() {
+            lint.error(&at.key(key), "nothing names the groups of a user", "add groups_header");
+        }
     }
 }
 

@@ -70,7 +70,8 @@ records! {
     HighAvailability as "HighAvailability" { encryption_key };
     State as "State" { file, segment_bytes };
     Listen as "Listen" { address, tls, tokens, login_proxy, public_url, answer_by_link, metrics, witness };
-    LoginProxy as "LoginProxy" { from, user_header, groups_header, approvers, approver_groups };
+    LoginProxy as "LoginProxy" { from, user_header, groups_header, approvers, approver_groups }
+        added { operators, operator_groups };
     WitnessServer as "Testify" { kind, secret };
     Tls as "Tls" { certificate, key };
     Token as "Token" { subject, role, token };

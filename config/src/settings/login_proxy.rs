@@ -22,6 +22,12 @@ settings! {
         /// Groups whose members may approve or decline.
         #[serde(default)]
         pub approver_groups: Vec<String>,
+        /// Users who may also use every action of the web UI.
+        #[serde(default)]
+        pub operators: Vec<String>,
+        /// Groups whose members may also use every action of the web UI.
+        #[serde(default)]
+        pub operator_groups: Vec<String>,
     }
 }
 

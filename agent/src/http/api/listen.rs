@@ -7,7 +7,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::os::unix::fs::{FileTypeExt, PermissionsExt};
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Once};
 use std::time::Duration;
 
 use anyhow::ensure;
@@ -43,8 +43,8 @@ const HEAD: Duration = Duration::from_secs(5);
 const CONNECTION: Duration = Duration::from_secs(20);
 /// Out of file descriptors: wait until a connection has ended.
 const NO_DESCRIPTOR: Duration = Duration::from_millis(100);
-/// Ordinary requests have far shorter heads.
-const MAX_HEAD_BYTES: usize = 16 * 1024;
+/// A log-in proxy adds its cookies, a token and the groups of the user: tens of kilobytes in a large company.
+const MAX_HEAD_BYTES: usize = 128 * 1024;
 
 /// A socket that is listened on.
 pub struct Listener {
@@ -221,6 +221,15 @@ async fn serve_request(
     });
     match served.await {
         Ok(Ok(())) => {}
+        Ok(Err(error)) if error.is_parse_too_large() => {
+            // Anybody can cause this, so it must not fill the log.
+            static LOGGED: Once = Once::new();
+            LOGGED.call_once(|| {
+                tracing::warn!(
+                    "a request was refused with 431: it has over 100 headers or {MAX_HEAD_BYTES} bytes of them"
+                );
+            });
+        }
         Ok(Err(error)) => tracing::debug!("a connection ended badly: {error}"),
         Err(_) => tracing::debug!("a connection took too long"),
     }

@@ -17,10 +17,18 @@ pub fn user(proxy: Option<&LoginProxy>, peer: Peer, headers: &HeaderMap) -> Opti
     let proxy = proxy.filter(|proxy| proxy.from.iter().any(|network| network.contains(address.ip())))?;
     let name = only(headers, &proxy.user_header).filter(|name| (1..=LONGEST_NAME).contains(&name.len()))?;
     let groups = proxy.groups_header.as_ref().and_then(|header| only(headers, header));
-    let mut groups = groups.into_iter().flat_map(|groups| groups.split(',')).map(str::trim);
-    let approves = proxy.approvers.iter().any(|approver| approver == name)
-        || groups.any(|group| proxy.approver_groups.iter().any(|approving| approving == group));
-    Some(Caller { name: format!("user {name}"), role: if approves { ApiRole::Approver } else { ApiRole::Viewer } })
+    let groups: Vec<&str> = groups.into_iter().flat_map(|groups| groups.split(',')).map(str::trim).collect();
+    let is_in = |users: &[String], of: &[String]| {
+        users.iter().any(|user| user == name) || of.iter().any(|group| groups.contains(&group.as_str()))
+    };
+    let role = if is_in(&proxy.operators, &proxy.operator_groups) {
+        ApiRole::Operator
+    } else if is_in(&proxy.approvers, &proxy.approver_groups) {
+        ApiRole::Approver
+    } else {
+        ApiRole::Viewer
+    };
+    Some(Caller { name: format!("user {name}"), role })
 }
 
 /// Of two headers with one name the browser may have sent one.

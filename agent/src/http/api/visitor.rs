@@ -7,13 +7,13 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use axum::extract::FromRequestParts;
-use axum::http::header::{ACCEPT_LANGUAGE, AUTHORIZATION, CONTENT_TYPE};
+use axum::http::header::{ACCEPT_LANGUAGE, CONTENT_TYPE};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use understudy_config::ApiRole;
 
-use super::auth::{AuthError, Caller, Peer, identify};
+use super::auth::{AuthError, Caller, Peer, bearer, identify};
 use super::cookies::Cookies;
 use super::login_proxy;
 use super::state::{ApiError, State, note_forged};
@@ -112,13 +112,12 @@ impl FromRequestParts<Arc<State>> for Visitor {
     }
 }
 
+/// A proxy may pass on an `Authorization` header of its own, with a password or the token of an identity provider.
 fn known(browser: &Browser, headers: &HeaderMap, state: &State) -> Result<Caller, AuthError> {
-    if matches!(browser.peer, Peer::Local { .. }) || headers.contains_key(AUTHORIZATION) {
-        return identify(browser.peer, headers, &state.settings.tokens);
-    }
-    let id = browser.cookies.session.as_deref().ok_or(AuthError::NoToken)?;
-    // The token was valid once: that it was replaced is no forgery.
-    state.session(id).ok_or(AuthError::NoToken)
+    let session = || state.session(browser.cookies.session.as_deref()?);
+    // A session whose token was replaced is no forgery, and neither is a proxy's password.
+    identify(browser.peer, headers, &state.settings.tokens)
+        .or_else(|stranger| session().ok_or(if bearer(headers).is_ok() { stranger } else { AuthError::NoToken }))
 }
 
 impl Browser {

@@ -188,9 +188,40 @@ async fn a_name_counts_only_from_the_proxy_and_only_if_it_is_the_only_one() {
     }
 }
 
+#[tokio::test]
+async fn a_session_works_whatever_credentials_and_cookies_a_proxy_passes_on() {
+    let daemon = Daemon::start(&with_tls()).await;
+
+    for added in ["Basic eDp5", "Bearer of-the-proxy"] {
+        let mut browser = Browser::new(&daemon);
+        browser.added = vec![("authorization", added.into())];
+        browser.cookies.insert("other".into(), "李伟".into());
+
+        assert_eq!(browser.get("/").await.0, 401, "{added:?}");
+        assert_eq!((browser.log_in("look").await, browser.get("/").await.0), (303, 200), "{added:?}");
+    }
+}
+
+#[tokio::test]
+async fn the_operators_of_a_login_proxy_get_the_actions_however_many_groups_they_have() {
+    const PAUSE: &str = "/pairs/nexus/actions/pause";
+    let daemon = behind_a_proxy("127.0.0.1").await;
+    let many: String = (0..2000).map(|number| format!("department-{number}-readers,")).collect();
+
+    for (user, group, operates) in [("olga", "dev", true), ("lee", "platform", true), ("maria", "on-call", false)] {
+        let mut browser = Browser::new(&daemon);
+        browser.added = vec![("x-user", user.into()), ("x-groups", format!("{many}{group}"))];
+
+        let (status, page) = browser.get("/pairs/nexus").await;
+
+        assert_eq!((status, page.contains(PAUSE)), (200, operates), "{user}");
+    }
+}
+
 /// With an open approval request.
 async fn behind_a_proxy(from: &str) -> Daemon {
-    let keys = "user_header: X-User, groups_header: X-Groups, approvers: [maria], approver_groups: [on-call]";
+    let keys = "user_header: X-User, groups_header: X-Groups, approvers: [maria], approver_groups: [on-call], \
+                operators: [olga], operator_groups: [platform]";
     let daemon = Daemon::start(&format!("{}  login_proxy: {{ from: [{from}], {keys} }}\n", with_tls())).await;
     daemon.heard.lock().unwrap().request = Some(samples::request());
     daemon
