@@ -8,12 +8,18 @@
 #   watchdog  anywhere: a daemon whose settings name no cluster, such as a watchdog or a switch. It gets no rights, and its Secrets are optional
 install: daemon
 
+# As a dependency of another chart: the namespace of the daemon, if it is not that of the release. It must exist. The values `enabled`,
+# for the `condition` of the dependency, and `global.imagePullSecrets` may be set too.
+namespaceOverride: ""
+
 # The protected Nexus: its custom resource, and the kind of that.
 nexus:
   namespace: nexus-dr
   name: nexus-ddrs
   apiGroup: operator.alaudadevops.io
   plural: nexuses
+  # Whether the chart creates the namespace at the standby site, and marks it so that Helm, Argo CD and Flux never delete it.
+  createNamespace: true
 
 # Rights for the route: docs/routes.md.
 route:
@@ -31,7 +37,8 @@ settingsFrom: ""
 
 # Your build of deploy/Containerfile.
 image: understudy:0.2.0
-# Names of Secrets for its registry.
+imagePullPolicy: ""
+# Secrets for its registry: names, or `{ name: … }`.
 imagePullSecrets: []
 
 # Empty: a new installation gets 2, and an upgrade keeps the number. It gets 1 if nodeSelector names one node, or if the settings lack
@@ -54,12 +61,13 @@ secrets:
 # is promoted: choose a class that does not depend on the mirrored Ceph cluster. A failover needs only one of the volumes. These values
 # cannot be changed later. Uninstalling keeps the volumes.
 state:
-  storageClass: local-path
+  storageClass: local-path   # empty: the default class of the cluster
   size: 1Gi
   # No volumes: a pod can move to any node, but its journal, and with it the history and the reports, ends with the pod.
   emptyDir: false
 
 # Request and limit at once. Each image is promoted by its own `rbd`, all at the same time: with more images, raise `memory`.
+# `requests` and `limits`, as in a container, replace both.
 resources:
   cpu: "1"
   memory: 2Gi
@@ -69,9 +77,36 @@ nodeSelector: {}
 tolerations: []
 affinity: {}
 priorityClassName: ""
+topologySpreadConstraints: []
+dnsPolicy: ""
+dnsConfig: {}
+hostAliases: []
+initContainers: []
+# Containers beside the daemon, such as a provider of external-dns or a log-in proxy.
+extraContainers: []
 # For example hooks, a CA or a TLS certificate.
 extraVolumes: []
 extraVolumeMounts: []
+
+# Of the pod and of the daemon's container. `null` removes a key. The daemon reads its Secrets as a member of `fsGroup`.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 10001
+  runAsGroup: 10001
+  fsGroup: 10001
+  seccompProfile: { type: RuntimeDefault }
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: { drop: [ALL] }
+# `true` leaves the ids 10001 out, so that OpenShift assigns its own. `auto` does so if the cluster has the API security.openshift.io/v1,
+# unless pods already run with those ids.
+openshift: auto
+
+serviceAccount: { labels: {}, annotations: {} }
+service: { labels: {}, annotations: {} }
+# More objects, such as a NetworkPolicy or an ExternalSecret. They may contain templates.
+extraObjects: []
 
 # For every object but the namespace of Nexus and the claims.
 commonLabels: {}
@@ -103,6 +138,9 @@ prometheusRule:
 
 # Environment variables of the daemon, such as HTTPS_PROXY and NO_PROXY.
 env: {}
+# As `env` and `envFrom` of a container, for values from Secrets.
+extraEnv: []
+envFrom: []
 
 # For `quiesce: { deployment: … }`: the Deployment of rbd-mirror that Rook runs at the standby site. Without Rook: `namespace: ""`.
 rook:

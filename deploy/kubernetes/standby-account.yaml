@@ -5,10 +5,15 @@ apiVersion: v1
 kind: Namespace
 metadata: { name: understudy }
 ---
-# Uninstalling the chart keeps it.
+# Helm, Argo CD and Flux must never delete it: Nexus and its claim would go with it.
 apiVersion: v1
 kind: Namespace
-metadata: { name: nexus-dr, annotations: { helm.sh/resource-policy: keep } }
+metadata:
+  name: nexus-dr
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
 ---
 apiVersion: v1
 kind: ServiceAccount

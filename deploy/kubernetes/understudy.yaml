@@ -10,10 +10,15 @@ apiVersion: v1
 kind: Namespace
 metadata: { name: understudy }
 ---
-# Uninstalling the chart keeps it.
+# Helm, Argo CD and Flux must never delete it: Nexus and its claim would go with it.
 apiVersion: v1
 kind: Namespace
-metadata: { name: nexus-dr, annotations: { helm.sh/resource-policy: keep } }
+metadata:
+  name: nexus-dr
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -177,14 +182,25 @@ spec:
       # The daemon stops within seconds. The rest of the time is for a promote in progress, which must not be killed. One that still
       # runs after an hour was paged as hanging long before.
       terminationGracePeriodSeconds: 3600
-      securityContext: { runAsNonRoot: true, runAsUser: 10001, runAsGroup: 10001, fsGroup: 10001, seccompProfile: { type: RuntimeDefault } }
+      securityContext:
+        fsGroup: 10001
+        runAsGroup: 10001
+        runAsNonRoot: true
+        runAsUser: 10001
+        seccompProfile:
+          type: RuntimeDefault
       containers:
         - name: understudy
           image: understudy:0.2.0
           args: [run, --config, /etc/understudy/understudy.yaml]
           env:
             - { name: UNDERSTUDY_REPLICA_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
-          securityContext: { allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: { drop: [ALL] } }
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
           ports: [{ name: http, containerPort: 7070 }]
           # Asks on the local socket, because the settings need no `listen`. 4 means that no daemon answers.
           readinessProbe:

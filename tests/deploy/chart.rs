@@ -126,6 +126,85 @@ fn the_values_of_a_platform_reach_their_objects() {
     }
 }
 
+#[test]
+#[ignore = "needs helm: tests/run deploy"]
+fn the_ids_of_the_pod_are_left_to_openshift_and_can_be_changed() {
+    let openshift = "--api-versions=security.openshift.io/v1";
+    for (words, user, group) in [
+        (&[][..], json!(10001), json!(10001)),
+        (&[openshift], Value::Null, Value::Null),
+        (&["--set=openshift=true"], Value::Null, Value::Null),
+        (&[openshift, "--set=openshift=false"], json!(10001), json!(10001)),
+        (&[openshift, "--set=podSecurityContext.runAsUser=1000770000"], json!(1_000_770_000), Value::Null),
+        (&["--set=podSecurityContext.runAsUser=null,podSecurityContext.fsGroup=7"], Value::Null, json!(7)),
+    ] {
+        let objects = made_by(helm(&["template", "understudy", "--set=settingsFrom=understudy"]).args(words));
+
+        let context = &objects["StatefulSet"]["spec"]["template"]["spec"]["securityContext"];
+        assert_eq!([&context["runAsUser"], &context["fsGroup"]], [&user, &group], "{words:?}");
+        assert_eq!(context["runAsNonRoot"], true, "{words:?}");
+    }
+}
+
+#[test]
+#[ignore = "needs helm: tests/run deploy"]
+fn no_tool_may_delete_the_namespace_of_nexus() {
+    for install in ["daemon", "account"] {
+        let objects = rendered(&json!({ "install": install, "settingsFrom": "understudy" }));
+
+        let expected = json!({
+            "helm.sh/resource-policy": "keep",
+            "argocd.argoproj.io/sync-options": "Prune=false,Delete=false",
+            "kustomize.toolkit.fluxcd.io/prune": "disabled",
+        });
+        assert_eq!(objects["Namespace"]["metadata"]["annotations"], expected);
+    }
+    assert!(
+        !rendered(&json!({ "install": "account", "nexus": { "createNamespace": false } })).contains_key("Namespace")
+    );
+}
+
+#[test]
+#[ignore = "needs helm: tests/run deploy"]
+fn the_chart_works_as_a_dependency_with_further_containers() {
+    let platform = tempfile::tempdir().unwrap();
+    fs::create_dir(platform.path().join("charts")).unwrap();
+    successful(
+        Command::new("cp").arg("-r").arg(format!("{DEPLOY}/chart")).arg(platform.path().join("charts/understudy")),
+    );
+    let dependency = json!({ "name": "understudy", "version": "*", "condition": "understudy.enabled" });
+    let chart = json!({ "apiVersion": "v2", "name": "platform", "version": "1.0.0", "dependencies": [dependency] });
+    let own = json!({
+        "enabled": true,
+        "namespaceOverride": "dr",
+        "settingsFrom": "understudy",
+        "extraContainers": [{ "name": "provider", "image": "provider:1" }],
+        "initContainers": [{ "name": "first", "image": "first:1" }],
+        "extraEnv": [{ "name": "TOKEN", "valueFrom": { "secretKeyRef": { "name": "dns", "key": "token" } } }],
+        "securityContext": { "readOnlyRootFilesystem": false },
+        "resources": { "requests": { "cpu": "100m" } },
+        "serviceAccount": { "annotations": { "role": "dns" } },
+        "extraObjects": [{ "apiVersion": "v1", "kind": "LimitRange", "metadata": { "name": "{{ .Release.Name }}" } }],
+    });
+    let values = json!({ "understudy": own, "global": { "imagePullSecrets": [{ "name": "registry" }] } });
+    fs::write(platform.path().join("Chart.yaml"), chart.to_string()).unwrap();
+    fs::write(platform.path().join("values.yaml"), values.to_string()).unwrap();
+
+    let objects = made_by(Command::new(program("HELM")).args(["template", "all", "-n", "tools"]).arg(platform.path()));
+
+    assert!(!json!(objects).to_string().contains("\"tools\""), "an object is in the namespace of the release");
+    let pod = &objects["StatefulSet"]["spec"]["template"]["spec"];
+    let daemon = &pod["containers"][0];
+    assert_eq!([&pod["containers"][1], &pod["initContainers"]], [&own["extraContainers"][0], &own["initContainers"]]);
+    assert_eq!([&daemon["env"][1], &daemon["resources"]], [&own["extraEnv"][0], &own["resources"]]);
+    assert_eq!(daemon["securityContext"]["readOnlyRootFilesystem"], false);
+    assert_eq!(daemon["securityContext"]["allowPrivilegeEscalation"], false);
+    assert_eq!(pod["imagePullSecrets"], values["global"]["imagePullSecrets"]);
+    let account = json!({ "name": "understudy", "namespace": "dr", "annotations": { "role": "dns" } });
+    assert_eq!(objects["ServiceAccount"]["metadata"], account);
+    assert_eq!(objects["LimitRange"]["metadata"]["name"], "all");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs helm and a real control plane: tests/run deploy"]
 async fn an_upgrade_from_the_first_chart_keeps_one_replica_and_its_volume_until_two_are_asked_for() {
@@ -217,7 +296,11 @@ async fn an_upgrade_changes_the_settings_and_an_uninstall_keeps_the_namespace_of
 fn rendered(values: &Value) -> BTreeMap<String, Value> {
     let file = tempfile::NamedTempFile::new().unwrap();
     fs::write(&file, values.to_string()).unwrap();
-    let made = successful(helm(&["template", "understudy"]).arg("--values").arg(file.path()));
+    made_by(helm(&["template", "understudy"]).arg("--values").arg(file.path()))
+}
+
+fn made_by(template: &mut Command) -> BTreeMap<String, Value> {
+    let made = successful(template);
     let objects = serde_saphyr::from_multiple::<Value>(&String::from_utf8(made.stdout).unwrap()).unwrap();
     objects.into_iter().map(|object| (object["kind"].as_str().unwrap().to_owned(), object)).collect()
 }

@@ -1,21 +1,27 @@
 {{- if has .Values.install (list "daemon" "account") }}
 {{- with .Values.nexus }}
 {{- if include "understudy.creates" $ }}
-# Uninstalling the chart keeps it.
+# Helm, Argo CD and Flux must never delete it: Nexus and its claim would go with it.
 apiVersion: v1
 kind: Namespace
-metadata: { name: {{ .namespace }}, annotations: { helm.sh/resource-policy: keep } }
+metadata:
+  name: {{ .namespace }}
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
 ---
 {{- end }}
 apiVersion: v1
 kind: ServiceAccount
-metadata: { name: understudy, namespace: {{ $.Release.Namespace }}{{ include "understudy.more" (list $) }} }
+{{- $account := $.Values.serviceAccount | default dict }}
+metadata: { name: understudy, namespace: {{ include "understudy.namespace" $ }}{{ include "understudy.more" (list $ $account.labels $account.annotations) }} }
 ---
 {{- if eq $.Values.install "account" }}
 # The control plane writes the token of the account here. It does not expire; to revoke it, delete this Secret.
 apiVersion: v1
 kind: Secret
-metadata: { name: understudy-token, namespace: {{ $.Release.Namespace }}{{ include "understudy.more" (list $ dict (dict "kubernetes.io/service-account.name" "understudy")) }} }
+metadata: { name: understudy-token, namespace: {{ include "understudy.namespace" $ }}{{ include "understudy.more" (list $ dict (dict "kubernetes.io/service-account.name" "understudy")) }} }
 type: kubernetes.io/service-account-token
 ---
 {{- end }}
@@ -80,10 +86,10 @@ metadata: { name: understudy-clone{{ include "understudy.more" (list $) }} }
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: understudy-clone }
 {{ include "understudy.subjects" . }}
 ---
-# The lease and the state of each pair are in the daemon's own namespace: `limits: { lease_namespace: {{ .Release.Namespace }} }`.
+# The lease and the state of each pair are in the daemon's own namespace: `limits: { lease_namespace: {{ include "understudy.namespace" $ }} }`.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
-metadata: { name: understudy-lease, namespace: {{ .Release.Namespace }}{{ include "understudy.more" (list $) }} }
+metadata: { name: understudy-lease, namespace: {{ include "understudy.namespace" $ }}{{ include "understudy.more" (list $) }} }
 rules:
   - { apiGroups: [coordination.k8s.io], resources: [leases], verbs: [get, create, update] }
   # For `high_availability`: state, exports and forwarded commands, which another replica or a new machine needs for a failover.
@@ -91,7 +97,7 @@ rules:
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
-metadata: { name: understudy-lease, namespace: {{ .Release.Namespace }}{{ include "understudy.more" (list $) }} }
+metadata: { name: understudy-lease, namespace: {{ include "understudy.namespace" $ }}{{ include "understudy.more" (list $) }} }
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: understudy-lease }
 {{ include "understudy.subjects" . }}
 {{- with .Values.rook }}

@@ -2,12 +2,14 @@
 {{- if include "understudy.runs" . }}
 {{- $name := dict "app.kubernetes.io/name" "understudy" }}
 {{- $replicas := include "understudy.replicas" . | int }}
+{{- $service := .Values.service | default dict }}
+{{- $global := .Values.global | default dict }}
 {{- $watchdog := eq .Values.install "watchdog" }}
 {{- $optional := ternary ", optional: true" "" $watchdog }}
 {{- if and (gt $replicas 1) (include "understudy.lacksHighAvailability" .) }}
 {{- fail "two replicas need `high_availability: { encryption_key: file:secrets/exports }` in the settings. Add it, or set replicas=1. If the settings name no cluster, set install=watchdog" }}
 {{- end }}
-{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace "understudy" }}
+{{- with lookup "apps/v1" "StatefulSet" (include "understudy.namespace" $) "understudy" }}
 {{- if ne (empty .spec.volumeClaimTemplates) (not (empty $.Values.state.emptyDir)) }}
 {{- fail (printf "state.emptyDir cannot be changed by an upgrade: keep it at %t, or uninstall first" (empty .spec.volumeClaimTemplates)) }}
 {{- end }}
@@ -15,19 +17,19 @@
 # Its name resolves to every replica that is ready. Each of them serves the web UI, the API and its own metrics.
 apiVersion: v1
 kind: Service
-metadata: { name: understudy, namespace: {{ .Release.Namespace }}{{ include "understudy.more" (list $ $name) }} }
+metadata: { name: understudy, namespace: {{ include "understudy.namespace" $ }}{{ include "understudy.more" (list $ (merge dict $name ($service.labels | default dict)) $service.annotations) }} }
 spec: { clusterIP: None, selector: { app.kubernetes.io/name: understudy }, ports: [{ name: http, port: 7070 }] }
 {{- if and (gt $replicas 1) (ne (toString .Values.podDisruptionBudget) "false") }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
-metadata: { name: understudy, namespace: {{ .Release.Namespace }}{{ include "understudy.more" (list $) }} }
+metadata: { name: understudy, namespace: {{ include "understudy.namespace" $ }}{{ include "understudy.more" (list $) }} }
 spec: { minAvailable: 1, selector: { matchLabels: { app.kubernetes.io/name: understudy } } }
 {{- end }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
-metadata: { name: understudy, namespace: {{ .Release.Namespace }}{{ include "understudy.more" (list $) }} }
+metadata: { name: understudy, namespace: {{ include "understudy.namespace" $ }}{{ include "understudy.more" (list $) }} }
 spec:
   serviceName: understudy
   replicas: {{ $replicas }}
@@ -46,20 +48,16 @@ spec:
       {{- else }}
       serviceAccountName: understudy
       {{- end }}
-      {{- with .Values.imagePullSecrets }}
+      {{- with .Values.imagePullSecrets | default $global.imagePullSecrets }}
       imagePullSecrets:
         {{- range . }}
-        - name: {{ . }}
+        - name: {{ if kindIs "string" . }}{{ . }}{{ else }}{{ .name }}{{ end }}
         {{- end }}
       {{- end }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector: {{ toJson . }}
+      {{- range $key := list "nodeSelector" "tolerations" "priorityClassName" "topologySpreadConstraints" "dnsPolicy" "dnsConfig" "hostAliases" "initContainers" }}
+      {{- with get $.Values $key }}
+      {{ $key }}: {{ toJson . }}
       {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{ toJson . }}
-      {{- end }}
-      {{- with .Values.priorityClassName }}
-      priorityClassName: {{ quote . }}
       {{- end }}
       {{- $affinity := deepCopy (.Values.affinity | default dict) }}
       {{- if and (gt $replicas 1) (not (hasKey $affinity "podAntiAffinity")) }}
@@ -74,17 +72,27 @@ spec:
       # The daemon stops within seconds. The rest of the time is for a promote in progress, which must not be killed. One that still
       # runs after an hour was paged as hanging long before.
       terminationGracePeriodSeconds: 3600
-      securityContext: { runAsNonRoot: true, runAsUser: 10001, runAsGroup: 10001, fsGroup: 10001, seccompProfile: { type: RuntimeDefault } }
+      securityContext: {{- include "understudy.podSecurityContext" . | nindent 8 }}
       containers:
         - name: understudy
           image: {{ .Values.image }}
+          {{- with .Values.imagePullPolicy }}
+          imagePullPolicy: {{ . }}
+          {{- end }}
           args: [run, --config, /etc/understudy/understudy.yaml]
           env:
             - { name: UNDERSTUDY_REPLICA_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             {{- range $variable, $value := .Values.env }}
             - { name: {{ $variable }}, value: {{ $value | toString | toJson }} }
             {{- end }}
-          securityContext: { allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: { drop: [ALL] } }
+            {{- range .Values.extraEnv }}
+            - {{ toJson . }}
+            {{- end }}
+          {{- with .Values.envFrom }}
+          envFrom: {{ toJson . }}
+          {{- end }}
+          {{- $restricted := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) }}
+          securityContext: {{- hasKey .Values "securityContext" | ternary .Values.securityContext $restricted | default dict | toYaml | nindent 12 }}
           ports: [{ name: http, containerPort: 7070 }]
           # Asks on the local socket, because the settings need no `listen`. 4 means that no daemon answers.
           readinessProbe:
@@ -103,7 +111,11 @@ spec:
           # its own `rbd`, all at the same time. A container that exceeds its memory limit is killed with all promotes in it.
           {{- with .Values.resources }}
           {{- $same := printf "{ cpu: %s, memory: %s }" (.cpu | toString | toJson) .memory }}
+          {{- if or .requests .limits }}
+          resources: {{ pick . "requests" "limits" | toJson }}
+          {{- else }}
           resources: { requests: {{ $same }}, limits: {{ $same }} }
+          {{- end }}
           {{- end }}
           volumeMounts:
             - { name: state, mountPath: /var/lib/understudy }
@@ -121,6 +133,9 @@ spec:
             {{- range .Values.extraVolumeMounts }}
             - {{ toJson . }}
             {{- end }}
+        {{- range .Values.extraContainers }}
+        - {{ toJson . }}
+        {{- end }}
       volumes:
         {{- with .Values.secrets }}
         - name: files
@@ -144,7 +159,7 @@ spec:
   volumeClaimTemplates:
     - metadata: { name: state }
       {{- with .Values.state }}
-      spec: { accessModes: [ReadWriteOnce], storageClassName: {{ .storageClass }}, resources: { requests: { storage: {{ .size }} } } }
+      spec: { accessModes: [ReadWriteOnce], {{ with .storageClass }}storageClassName: {{ . }}, {{ end }}resources: { requests: { storage: {{ .size }} } } }
       {{- end }}
   {{- end }}
 {{- end }}

@@ -5,7 +5,7 @@
 {{- $host := required "ingress.host: the host name of the web UI is missing" $ingress.host }}
 apiVersion: networking.k8s.io/v1
 kind: Ingress
-metadata: { name: understudy, namespace: {{ .Release.Namespace }}{{ include "understudy.more" (list $ $ingress.labels $annotations) }} }
+metadata: { name: understudy, namespace: {{ include "understudy.namespace" $ }}{{ include "understudy.more" (list $ $ingress.labels $annotations) }} }
 spec:
   {{- with $ingress.className }}
   ingressClassName: {{ quote . }}

@@ -5,7 +5,7 @@
 # The job has the name of the Service, `understudy`, which the alert rules and the dashboard expect.
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
-metadata: { name: understudy, namespace: {{ .Release.Namespace }}{{ include "understudy.more" (list $ $monitor.labels) }} }
+metadata: { name: understudy, namespace: {{ include "understudy.namespace" $ }}{{ include "understudy.more" (list $ $monitor.labels) }} }
 spec:
   selector: { matchLabels: { app.kubernetes.io/name: understudy } }
   endpoints: [{{ merge (dict "port" "http") ($monitor.endpoint | default dict) | toJson }}]
@@ -26,7 +26,7 @@ spec:
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
-metadata: { name: understudy, namespace: {{ .Release.Namespace }}{{ include "understudy.more" (list $ $rule.labels) }} }
+metadata: { name: understudy, namespace: {{ include "understudy.namespace" $ }}{{ include "understudy.more" (list $ $rule.labels) }} }
 spec: {{- toYaml $spec | nindent 2 }}
 {{- end }}
 {{- end }}

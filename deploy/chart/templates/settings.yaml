@@ -6,7 +6,7 @@
 {{- with .Values.settings }}
 apiVersion: v1
 kind: ConfigMap
-metadata: { name: understudy, namespace: {{ $.Release.Namespace }}{{ include "understudy.more" (list $) }} }
+metadata: { name: understudy, namespace: {{ include "understudy.namespace" $ }}{{ include "understudy.more" (list $) }} }
 data:
   understudy.yaml: |
     {{- kindIs "string" . | ternary . (toYaml .) | trim | nindent 4 }}
