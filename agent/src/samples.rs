@@ -525,3 +525,25 @@ pub fn protection(reasons: Vec<Concern>) -> Protection {
     let state = reasons.iter().map(Concern::state).min().unwrap_or(ProtectionState::Protected);
     Protection { state, next: reasons.iter().find_map(|reason| reason.command("nexus")), reasons }
 }
+
+/// A file or state directory that an earlier release has written: see `tests/stored.rs`.
+pub fn stored(name: &str) -> std::path::PathBuf {
+    std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/format-1").join(name)
+}
+
+/// Asserts that `read` has every value of the JSON text `written`. It may have more fields.
+pub fn assert_intact(written: &[u8], read: &impl serde::Serialize) {
+    use serde_json::Value;
+    fn compare(written: &Value, read: &Value, at: &str) {
+        match (written, read) {
+            (Value::Object(fields), _) => {
+                fields.iter().for_each(|(key, value)| compare(value, &read[key], &format!("{at}/{key}")));
+            }
+            (Value::Array(items), Value::Array(others)) if items.len() == others.len() => {
+                items.iter().zip(others).for_each(|(item, other)| compare(item, other, at));
+            }
+            _ => assert_eq!(written, read, "{at}"),
+        }
+    }
+    compare(&serde_json::from_slice(written).unwrap(), &serde_json::to_value(read).unwrap(), "");
+}

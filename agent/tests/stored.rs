@@ -3,6 +3,9 @@
 //! - commit 8116ed4: `ended`, a failover that succeeded; `open`, a daemon that ended while its promote hung
 //! - commit ca979f2: `clone-ended`, a takeover on a clone; `clone-open`, a daemon that was killed while it prepared one; `exported`, two
 //!   encrypted versions of the exports
+//! - commit 183042b9: `return-open`, a takeover and a return that has kept a snapshot, with the outbox of a receiver that fails;
+//!   `replica-open`, a follower that was elected during a takeover; `secrets.json`, what its predecessor had stored. The tests of the
+//!   outbox and of the Secrets are beside the code that reads them
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -19,7 +22,14 @@ use understudy_core::{Ending, Now, PairId, Phase, Record, Role, RunKind, State, 
 
 #[test]
 fn a_journal_of_the_first_release_is_whole_and_keeps_every_rule() {
-    for (name, records) in [("ended", 80), ("open", 60), ("clone-ended", 80), ("clone-open", 50)] {
+    for (name, records) in [
+        ("ended", 80),
+        ("open", 60),
+        ("clone-ended", 80),
+        ("clone-open", 50),
+        ("return-open", 190),
+        ("replica-open", 70),
+    ] {
         let entries = read_all(&stored(name)).unwrap();
 
         assert!(entries.len() > records, "{name}: {}", entries.len());
@@ -33,7 +43,7 @@ fn a_journal_of_the_first_release_is_whole_and_keeps_every_rule() {
 
 #[test]
 fn a_recording_of_the_first_release_leads_to_the_same_decisions() {
-    for name in ["ended", "open", "clone-ended", "clone-open"] {
+    for name in ["ended", "open", "clone-ended", "clone-open", "return-open", "replica-open"] {
         let replayed = replay(&stored(name), None).unwrap();
 
         assert_eq!(replayed.differences, [], "{name}");
@@ -73,6 +83,24 @@ fn a_takeover_still_knows_its_clone() {
         assert_eq!((&pair.role, run.kind), (&role, RunKind::Takeover), "{name}");
         assert!(run.notes["clone/image"].starts_with("myblock/understudy-nexus-ddrs-1"), "{name}: {:?}", run.notes);
     }
+}
+
+#[test]
+fn an_open_return_still_knows_the_snapshot_that_it_has_kept() {
+    let state = opened("return-open");
+
+    let run = state.durable(PairId(0)).unwrap().open_run().unwrap();
+    assert!(run.kind.is_return() && run.is_past_no_return(), "{run:?}");
+    assert_eq!(run.notes["preserve/kept"], "understudy-kept-1798314837-1MiB");
+}
+
+#[test]
+fn a_replica_still_leads_the_run_that_it_had_copied() {
+    let state = opened("replica-open");
+
+    let pair = state.durable(PairId(0)).unwrap();
+    assert!(pair.leadership.leads());
+    assert_eq!((pair.epoch, pair.open_run().unwrap().kind), (4, RunKind::Takeover));
 }
 
 #[test]

@@ -93,6 +93,8 @@ scenarios! {
     the_stored_state_is_found_with_another_first_pair "pairs-changed"
     replicas_with_their_pairs_in_another_order_elect_one_leader "pairs-reordered"
     a_pair_that_moves_to_another_daemon_has_one_leader "pairs-split"
+    the_stored_state_is_found_in_the_namespace_of_any_pair "namespaces-differ"
+    the_secrets_of_an_earlier_release_are_found "earlier-secrets"
     stored_state_without_its_label_is_read_and_not_overwritten "label-removed"
     an_older_stored_state_never_replaces_a_newer_one "state-restored"
     missing_rights_for_the_shared_state_do_not_prevent_a_failover "state-refused"

@@ -132,3 +132,19 @@ impl Store {
             .inspect_err(|_| self.unsaved.store(true, Ordering::Release))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::samples::{assert_intact, stored};
+
+    #[test]
+    fn the_outbox_of_an_earlier_release_is_found_and_intact() {
+        let program = serde_json::from_str(r#"["/bin/false"]"#).unwrap();
+
+        let store = Store::open(&stored("return-open"), &name_of_outbox(&Notify::Command(program), 0));
+
+        assert_intact(&std::fs::read(&store.path).unwrap(), &*store.outbox());
+        assert!(store.outbox().next_delivery().is_some());
+    }
+}

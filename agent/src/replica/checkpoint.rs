@@ -162,8 +162,12 @@ impl Checkpoint {
 
 #[cfg(test)]
 mod tests {
+    use k8s_openapi::api::core::v1::Secret;
+    use understudy_actions::replicas::SecretStore;
+    use understudy_actions::replicas::files::Files;
+
     use super::*;
-    use crate::samples::{at, pair};
+    use crate::samples::{assert_intact, at, pair, stored};
 
     #[test]
     fn the_records_of_an_incident_stay_within_a_limit_and_go_when_it_is_over() {
@@ -202,6 +206,26 @@ mod tests {
         assert_eq!(checkpoint.clock_apart_ms(elsewhere, Some(10_000)), 42_000);
         assert_eq!(checkpoint.clock_apart_ms(elsewhere, None), UNKNOWN_MS);
         assert_eq!(checkpoint.clock_apart_ms(at(5), None), 0, "the same machine has the same clock");
+    }
+
+    #[tokio::test]
+    async fn the_secrets_of_an_earlier_release_are_intact() {
+        let (key, state) = (tempfile::NamedTempFile::new().unwrap(), tempfile::tempdir().unwrap());
+        std::fs::write(&key, "what encrypts the exported objects").unwrap();
+        let key_ref = serde_json::from_value(format!("file:{}", key.path().display()).into()).unwrap();
+        let unused = kube::Client::try_from(kube::Config::new("http://127.0.0.1:1".parse().unwrap())).unwrap();
+        let store = SecretStore::new(unused, "default".into(), "another".into(), key_ref);
+        let secrets: [Secret; 3] = serde_json::from_slice(&std::fs::read(stored("secrets.json")).unwrap()).unwrap();
+
+        let [_, files, written] = secrets.map(|secret| store.open(&secret.into()).unwrap());
+
+        let checkpoint = Checkpoint::parse(&written).unwrap();
+        assert_intact(&written, &checkpoint);
+        assert!(checkpoint.state.open_run().is_some() && checkpoint.log.len() > 40);
+        let read: (FilesAuthor, u64, Files) = serde_json::from_slice(&files).unwrap();
+        assert_intact(&files, &read);
+        read.2.write(state.path(), "nexus-ddrs").unwrap();
+        assert!(state.path().join("pods/nexus-ddrs.json").exists());
     }
 
     #[test]

@@ -87,6 +87,8 @@ scenarios! {
     "pairs-changed", replicas::pairs_changed, "replicas with empty directories and another first pair follow the leader, and continue from its state";
     "pairs-reordered", replicas::pairs_reordered, "two replicas list their pairs in another order, and have no stored state: only one leads";
     "pairs-split", replicas::pairs_split, "a pair moves to another daemon, which follows the old one only while that has the pair";
+    "namespaces-differ", replicas::namespaces_differ, "the pairs name different namespaces: in any order, replicas use the one that has the state";
+    "earlier-secrets", replicas::earlier_secrets, "a new daemon with another first pair continues the open run that an earlier release has stored";
     "label-removed", replicas::label_removed, "the stored state has lost its label: a new daemon reads it, and does not overwrite it";
     "state-restored", replicas::state_restored, "after a takeover the stored state is put back, and then replaced by an empty one: no replica forgets the takeover";
     "state-refused", replicas::rights_missing, "the daemon may not store its state: an alert and a line of `preflight`, and the failover works";

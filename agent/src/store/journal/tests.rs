@@ -404,3 +404,18 @@ fn a_flush_that_hangs_fails() {
 
     assert_eq!(flushed.unwrap_err().kind(), io::ErrorKind::TimedOut);
 }
+
+#[test]
+fn no_field_of_a_record_of_an_earlier_release_is_lost() {
+    for directory in ["return-open", "replica-open"].map(crate::samples::stored) {
+        let text = std::fs::read_to_string(directory.join("journal-000001.jsonl")).unwrap();
+
+        let entries = read_all(&directory).unwrap();
+
+        assert_eq!(entries.len(), text.lines().count());
+        for (line, entry) in text.lines().zip(entries) {
+            let written = serde_json::from_str::<serde_json::Value>(line).unwrap()["record"].to_string();
+            crate::samples::assert_intact(written.as_bytes(), &entry.record);
+        }
+    }
+}

@@ -56,9 +56,12 @@ impl Replica {
         let testbed = &rehearsal.testbed;
         let text = std::fs::read_to_string(testbed.settings())?;
         let (head, nexus) = text.split_once("\npairs:\n").context("the settings have no pairs")?;
+        let neutral = testbed.neutral.address();
         let entry = |pair: &&str| match *pair == testbed.world.plan.name {
             true => nexus.to_owned(),
-            false => format!("  - {{ name: {pair}, url: 'http://{}/' }}\n", testbed.neutral.address()),
+            false => {
+                format!("  - {{ name: {pair}, url: 'http://{neutral}/', notify: [{{ command: [/bin/true] }}] }}\n")
+            }
         };
         let settings = testbed.directory.join(format!("{name}.yaml"));
         std::fs::write(&settings, format!("{head}\npairs:\n{}", pairs.iter().map(entry).collect::<String>()))?;
@@ -128,6 +131,20 @@ impl Replica {
         match self.until("approval is requested", |r| matches!(r, Record::Requested { .. })).await? {
             Record::Requested { request } => Ok(request.id),
             other => bail!("not a request: {other:?}"),
+        }
+    }
+
+    /// On a busy machine a late reading withdraws a request. The next one is approved then.
+    async fn approve(&mut self) -> anyhow::Result<()> {
+        let mut seen = 0;
+        loop {
+            let is_next = |entry: &Entry| entry.seq > seen && super::asked(&entry.record);
+            let Entry { seq, record, .. } = self.until_entry("approval is requested", is_next).await?;
+            let Record::Requested { request } = record else { bail!("not a request") };
+            if self.command(&["approve", request.id.as_str(), "--accept-unfenced", WORD]).await.is_ok() {
+                return Ok(());
+            }
+            seen = seq;
         }
     }
 
@@ -421,6 +438,38 @@ pub async fn pairs_reordered(directory: PathBuf, console: Console) -> anyhow::Re
     Ok(Table::of(&[], None))
 }
 
+pub async fn namespaces_differ(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let (rehearsal, first) = upgraded(directory, console, "3s").await?;
+    let (nexus, settings) = (&rehearsal.testbed.world.plan.name, rehearsal.testbed.settings());
+    first.stop().await?;
+    let namespace = json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": "other" } });
+    restore(&rehearsal, &[namespace])?;
+    let text = std::fs::read_to_string(&settings)?.replace("limits: { ", "limits: { lease_namespace: other, ");
+    std::fs::write(&settings, text)?;
+
+    // The pair that is only watched names the namespace that has the state.
+    let mut new = Replica::start_for(&rehearsal, "new", &[nexus, "alpha"])?;
+
+    new.leads_after("state").await?;
+    Replica::start_for(&rehearsal, "second", &["alpha", nexus])?.follows("new").await?;
+    Ok(Table::of(&[], None))
+}
+
+pub async fn earlier_secrets(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let mut rehearsal =
+        Rehearsal::begin(&directory, &TestbedOptions { takeover: "clone", ..Default::default() }, console).await?;
+    rehearsal.kill_daemon().await?;
+    let secrets: Vec<Value> = serde_json::from_str(include_str!("../../../../agent/tests/format-1/secrets.json"))?;
+    restore(&rehearsal, &secrets)?;
+
+    let mut new = Replica::start_for(&rehearsal, "new", &["alpha", &rehearsal.testbed.world.plan.name])?;
+
+    let has_run = |entry: &Entry| matches!(&entry.record, Record::Elected { state, .. } if state.open_run().is_some());
+    new.until_entry("it continues the stored run", has_run).await?;
+    stored_by(&rehearsal, "alpha").await?;
+    Ok(Table::of(&[], None))
+}
+
 pub async fn label_removed(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
     let (rehearsal, first) = upgraded(directory, console, "3s").await?;
     first.command(&["pause", &rehearsal.testbed.world.plan.name, "--reason", "it must not be lost"]).await?;
@@ -438,18 +487,19 @@ pub async fn label_removed(directory: PathBuf, console: Console) -> anyhow::Resu
 }
 
 pub async fn state_restored(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
-    let (mut rehearsal, mut first) = upgraded(directory, console, "3s").await?;
+    let (mut rehearsal, mut first) = upgraded(directory, console, "8s").await?;
     let mut second = Replica::start(&rehearsal, "second", None)?;
     second.follows("state").await?;
+    // A recovery point that arrived during the run would count as a sign of life.
+    second.until("a recovery point has arrived", |r| matches!(r, Record::PointArrived { .. })).await?;
     rehearsal.kill_a().await;
-    let request = second.request().await?;
+    second.request().await?;
     let backup = back_up(&rehearsal);
-    first.command(&["approve", request.as_str(), "--accept-unfenced", WORD]).await?;
+    first.approve().await?;
     first.succeeds().await?;
     let has_moved = |r: &Record| matches!(r, Record::RoleChanged { role: Role::AtLocal, .. });
     second.until("it knows that B is active", has_moved).await?;
 
-    // Nothing else changes the files of a pair after its run.
     restore(&rehearsal, &backup)?;
     for old in &backup {
         let name = old["metadata"]["name"].as_str().unwrap_or_default();
@@ -458,10 +508,14 @@ pub async fn state_restored(directory: PathBuf, console: Console) -> anyhow::Res
     second.stop().await?;
     first.stop().await?;
     restore(&rehearsal, &backup)?;
+    let pod = rehearsal.testbed.directory.join(format!("second/pods/{}.json", rehearsal.testbed.world.plan.name));
+    let newer = std::fs::read_to_string(&pod)? + "\n\n";
+    std::fs::write(&pod, &newer)?;
     let mut second = Replica::start(&rehearsal, "second", None)?;
     second.leads_after("state").await?;
     let status = second.status().await?;
     ensure!(status["view"]["pairs"][0]["role"] == json!(Role::AtLocal), "{status}");
+    ensure!(std::fs::read_to_string(&pod)? == newer, "an older file has replaced a newer one");
     let is_reported = |r: &Record| matches!(r, Record::Alerted { alert, .. } if alert.cause.contains("was older"));
     second.until("the old state is reported", is_reported).await?;
     second.verify_journal().await?;
