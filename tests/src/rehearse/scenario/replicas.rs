@@ -204,6 +204,7 @@ async fn upgraded(
     rehearsal.daemon_ends().await;
     let mut first = Replica::start(&rehearsal, "state", None)?;
     first.until("it leads", |r| matches!(r, Record::Elected { predecessor: None, .. })).await?;
+    stored_by(&rehearsal, &rehearsal.testbed.world.plan.name).await?;
     Ok((rehearsal, first))
 }
 
@@ -414,6 +415,7 @@ pub async fn pairs_split(directory: PathBuf, console: Console) -> anyhow::Result
     // Neither its first pair nor its first by name is that of the leader.
     let mut moved = Replica::start_for(&rehearsal, "moved", &["beta", nexus])?;
     moved.follows("both").await?;
+    ensure!(moved.count(|r| matches!(r, Record::Elected { .. })) == 0, "both have led");
     moved.stop().await?;
     both.stop().await?;
     let mut rest = Replica::start_for(&rehearsal, "rest", &["alpha"])?;
