@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, VecDeque};
 use serde::{Deserialize, Serialize};
 use understudy_core::{Alert, DurablePair, Now, Predecessor, Record, SharedRecord, UNKNOWN_MS};
 
+use super::position::Position;
+
 /// A reader refuses a newer format.
 const FORMAT: u32 = 1;
 /// While a pair is healthy and has no open run, its records are kept this long for a follower that restarts.
@@ -26,6 +28,15 @@ pub struct Author {
     pub directory: String,
     /// The random name of its process.
     pub process: String,
+}
+
+/// Who has stored the files of a pair, and when.
+#[derive(Serialize, Deserialize)]
+pub struct FilesAuthor {
+    #[serde(flatten)]
+    pub author: Author,
+    /// None from an earlier release.
+    pub position: Option<Position>,
 }
 
 /// The stored state of a pair.
@@ -123,6 +134,13 @@ impl Checkpoint {
         of_others.filter(|shared| shared.number > copied).filter(is_lacking).cloned().collect()
     }
 
+    /// Its place among the versions of its Secret.
+    #[must_use]
+    pub fn position(&self) -> Position {
+        let stored_ms = self.written.wall_ms.saturating_add(self.server_ahead_ms.unwrap_or(0));
+        Position { epoch: self.state.epoch, last: self.last, stored_ms }
+    }
+
     /// The author, as a new leader names it.
     #[must_use]
     pub fn predecessor(&self) -> Predecessor {
@@ -144,8 +162,12 @@ impl Checkpoint {
 
 #[cfg(test)]
 mod tests {
+    use k8s_openapi::api::core::v1::Secret;
+    use understudy_actions::replicas::SecretStore;
+    use understudy_actions::replicas::files::Files;
+
     use super::*;
-    use crate::samples::{at, pair};
+    use crate::samples::{assert_intact, at, pair, stored};
 
     #[test]
     fn the_records_of_an_incident_stay_within_a_limit_and_go_when_it_is_over() {
@@ -184,6 +206,26 @@ mod tests {
         assert_eq!(checkpoint.clock_apart_ms(elsewhere, Some(10_000)), 42_000);
         assert_eq!(checkpoint.clock_apart_ms(elsewhere, None), UNKNOWN_MS);
         assert_eq!(checkpoint.clock_apart_ms(at(5), None), 0, "the same machine has the same clock");
+    }
+
+    #[tokio::test]
+    async fn the_secrets_of_an_earlier_release_are_intact() {
+        let (key, state) = (tempfile::NamedTempFile::new().unwrap(), tempfile::tempdir().unwrap());
+        std::fs::write(&key, "what encrypts the exported objects").unwrap();
+        let key_ref = serde_json::from_value(format!("file:{}", key.path().display()).into()).unwrap();
+        let unused = kube::Client::try_from(kube::Config::new("http://127.0.0.1:1".parse().unwrap())).unwrap();
+        let store = SecretStore::new(unused, "default".into(), "another".into(), key_ref);
+        let secrets: [Secret; 3] = serde_json::from_slice(&std::fs::read(stored("secrets.json")).unwrap()).unwrap();
+
+        let [_, files, written] = secrets.map(|secret| store.open(&secret.into()).unwrap());
+
+        let checkpoint = Checkpoint::parse(&written).unwrap();
+        assert_intact(&written, &checkpoint);
+        assert!(checkpoint.state.open_run().is_some() && checkpoint.log.len() > 40);
+        let read: (FilesAuthor, u64, Files) = serde_json::from_slice(&files).unwrap();
+        assert_intact(&files, &read);
+        read.2.write(state.path(), "nexus-ddrs").unwrap();
+        assert!(state.path().join("pods/nexus-ddrs.json").exists());
     }
 
     #[test]

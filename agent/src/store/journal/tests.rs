@@ -395,3 +395,27 @@ fn rotated_journal() -> (TempDir, Journal) {
 fn empty_snapshot() -> Record {
     Record::Snapshot { pairs: std::collections::BTreeMap::new() }
 }
+
+#[test]
+fn a_flush_that_hangs_fails() {
+    let (_release, released) = std::sync::mpsc::channel::<()>();
+
+    let flushed = within(Duration::from_millis(1), move || released.recv().map_err(io::Error::other));
+
+    assert_eq!(flushed.unwrap_err().kind(), io::ErrorKind::TimedOut);
+}
+
+#[test]
+fn no_field_of_a_record_of_an_earlier_release_is_lost() {
+    for directory in ["return-open", "replica-open"].map(crate::samples::stored) {
+        let text = std::fs::read_to_string(directory.join("journal-000001.jsonl")).unwrap();
+
+        let entries = read_all(&directory).unwrap();
+
+        assert_eq!(entries.len(), text.lines().count());
+        for (line, entry) in text.lines().zip(entries) {
+            let written = serde_json::from_str::<serde_json::Value>(line).unwrap()["record"].to_string();
+            crate::samples::assert_intact(written.as_bytes(), &entry.record);
+        }
+    }
+}

@@ -1,17 +1,21 @@
 //! Daemons with the same settings that share their state at B's API server.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
 use anyhow::{Context as _, bail, ensure};
+use k8s_openapi::api::core::v1::Secret;
 use rustix::process::{Pid, Signal, kill_process};
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::process::{Child, Command};
 use understudy_agent::journal::Entry;
-use understudy_core::{Ending, Record, RequestId, Step, StepResult};
+use understudy_clients::kubernetes::{Timeouts, client};
+use understudy_config::Cluster;
+use understudy_core::{Ending, Record, RequestId, Role, Step, StepResult};
 
 use super::{RUN, SOON, WORD};
 use crate::fake::kube::access::Rule;
+use crate::fake::notify::Delivery;
 use crate::fake::side::Side;
 use crate::follow::Follower;
 use crate::rehearse::console::Console;
@@ -19,6 +23,10 @@ use crate::rehearse::driver::{ARTIFACT, PAYLOAD, Rehearsal};
 use crate::rehearse::moment::{self, After, Moment};
 use crate::rehearse::table::Table;
 use crate::rehearse::testbed::TestbedOptions;
+
+/// Where the Secrets of the replicas are, and their label.
+const NAMESPACE: &str = "default";
+const LABEL: &str = "understudy/replicas";
 
 /// A daemon with a state directory of its own.
 struct Replica {
@@ -28,7 +36,7 @@ struct Replica {
     journal: Follower,
 }
 
-fn understudy(testbed: &std::path::Path, name: &str, program: &[String]) -> anyhow::Result<Command> {
+fn understudy(testbed: &Path, name: &str, program: &[String]) -> anyhow::Result<Command> {
     let mut command = Command::new(std::env::current_exe()?);
     let key = testbed.join("secrets/exports");
     command.args(program).env("UNDERSTUDY_REPLICA_NAME", name).env("UNDERSTUDY__STATE__FILE", testbed.join(name));
@@ -40,13 +48,39 @@ fn understudy(testbed: &std::path::Path, name: &str, program: &[String]) -> anyh
 impl Replica {
     /// - `killed_after`: the label of a record, after which it kills itself.
     fn start(rehearsal: &Rehearsal, name: &'static str, killed_after: Option<&str>) -> anyhow::Result<Self> {
+        Self::start_with(rehearsal, name, killed_after, &rehearsal.testbed.settings())
+    }
+
+    /// - `pairs`: the names in its settings. All but that of the rehearsal are only watched.
+    fn start_for(rehearsal: &Rehearsal, name: &'static str, pairs: &[&str]) -> anyhow::Result<Self> {
+        let testbed = &rehearsal.testbed;
+        let text = std::fs::read_to_string(testbed.settings())?;
+        let (head, nexus) = text.split_once("\npairs:\n").context("the settings have no pairs")?;
+        let neutral = testbed.neutral.address();
+        let entry = |pair: &&str| match *pair == testbed.world.plan.name {
+            true => nexus.to_owned(),
+            false => {
+                format!("  - {{ name: {pair}, url: 'http://{neutral}/', notify: [{{ command: [/bin/true] }}] }}\n")
+            }
+        };
+        let settings = testbed.directory.join(format!("{name}.yaml"));
+        std::fs::write(&settings, format!("{head}\npairs:\n{}", pairs.iter().map(entry).collect::<String>()))?;
+        Self::start_with(rehearsal, name, None, &settings)
+    }
+
+    fn start_with(
+        rehearsal: &Rehearsal,
+        name: &'static str,
+        killed_after: Option<&str>,
+        settings: &Path,
+    ) -> anyhow::Result<Self> {
         let testbed = rehearsal.testbed.directory.clone();
         let program = killed_after.map_or(vec!["understudy".into()], |label| {
             moment::words(&Moment { after: After::Record, label: label.into(), nth: 1 }, &testbed)
         });
         let log = std::fs::File::create(testbed.join(format!("{name}.log")))?;
         let mut command = understudy(&testbed, name, &program)?;
-        command.args(["run", "--config"]).arg(rehearsal.testbed.settings()).stdout(log.try_clone()?).stderr(log);
+        command.args(["run", "--config"]).arg(settings).stdout(log.try_clone()?).stderr(log);
         rehearsal.say(&format!("replica {name} starts"));
         let journal = Follower::new(testbed.join(name), Console::new(true));
         Ok(Self { name, process: command.spawn()?, testbed, journal })
@@ -78,10 +112,39 @@ impl Replica {
         self.until("it leads", is_it).await.map(drop)
     }
 
+    /// Waits until it knows the reason of a pause, from a record or from a whole state.
+    async fn knows_pause(&mut self, reason: &str) -> anyhow::Result<()> {
+        let has_it = |r: &Record| match r {
+            Record::Paused { pause, .. } => pause.reason == reason,
+            Record::Adopted { state, .. } => state.pause.as_ref().is_some_and(|pause| pause.reason == reason),
+            _ => false,
+        };
+        self.until("it knows the pause", has_it).await.map(drop)
+    }
+
+    async fn stop(mut self) -> anyhow::Result<()> {
+        self.signal(Signal::TERM)?;
+        Ok(self.process.wait().await.map(drop)?)
+    }
+
     async fn request(&mut self) -> anyhow::Result<RequestId> {
         match self.until("approval is requested", |r| matches!(r, Record::Requested { .. })).await? {
             Record::Requested { request } => Ok(request.id),
             other => bail!("not a request: {other:?}"),
+        }
+    }
+
+    /// On a busy machine a late reading withdraws a request. The next one is approved then.
+    async fn approve(&mut self) -> anyhow::Result<()> {
+        let mut seen = 0;
+        loop {
+            let is_next = |entry: &Entry| entry.seq > seen && super::asked(&entry.record);
+            let Entry { seq, record, .. } = self.until_entry("approval is requested", is_next).await?;
+            let Record::Requested { request } = record else { bail!("not a request") };
+            if self.command(&["approve", request.id.as_str(), "--accept-unfenced", WORD]).await.is_ok() {
+                return Ok(());
+            }
+            seen = seq;
         }
     }
 
@@ -141,6 +204,7 @@ async fn upgraded(
     rehearsal.daemon_ends().await;
     let mut first = Replica::start(&rehearsal, "state", None)?;
     first.until("it leads", |r| matches!(r, Record::Elected { predecessor: None, .. })).await?;
+    stored_by(&rehearsal, &rehearsal.testbed.world.plan.name).await?;
     Ok((rehearsal, first))
 }
 
@@ -242,7 +306,49 @@ pub async fn leader_hangs(directory: PathBuf, console: Console) -> anyhow::Resul
     Ok(Table::of(&[], None))
 }
 
-pub async fn rights_missing(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+pub async fn disk_hangs(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let (mut rehearsal, _first) = upgraded(directory, console, "3s").await?;
+    let mut second = Replica::start(&rehearsal, "second", None)?;
+    second.follows("state").await?;
+
+    hang_at(&rehearsal.testbed.directory.join("state/disk-probe"))?;
+    second.leads_after("state").await?;
+
+    let is_reported = |notice: &Delivery| notice.body.to_string().contains("or the daemon itself hangs");
+    tokio::time::timeout(SOON, rehearsal.testbed.world.notify.wait_for(is_reported)).await.context("no alert")?;
+    rehearsal.kill_a().await;
+    second.request().await?;
+    Ok(Table::of(&[], None))
+}
+
+pub async fn loop_hangs(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let (rehearsal, first) = upgraded(directory, console, "3s").await?;
+    let mut second = Replica::start(&rehearsal, "second", None)?;
+    second.follows("state").await?;
+    second.command(&["pause", &rehearsal.testbed.world.plan.name, "--reason", "it has caught up"]).await?;
+
+    // The event loop writes this file when it is elected.
+    hang_at(&rehearsal.testbed.directory.join("second/replica"))?;
+    first.stop().await?;
+    let lease = format!("understudy.leader.{}", rehearsal.testbed.world.plan.name);
+    let is_held = |lease: Option<&Value>| {
+        lease.and_then(|lease| lease["spec"]["holderIdentity"].as_str()).is_some_and(|name| name.starts_with("second/"))
+    };
+    tokio::time::timeout(SOON, rehearsal.testbed.world.b.kube.until("Lease", NAMESPACE, &lease, is_held)).await?;
+
+    Replica::start(&rehearsal, "third", None)?.leads_after("state").await?;
+    Ok(Table::of(&[], None))
+}
+
+/// Replaces a file by a pipe that nobody reads: whoever writes to it waits forever.
+fn hang_at(file: &Path) -> anyhow::Result<()> {
+    let pipe = file.with_extension("pipe");
+    rustix::fs::mkfifoat(rustix::fs::CWD, &pipe, rustix::fs::Mode::RUSR | rustix::fs::Mode::WUSR)?;
+    Ok(std::fs::rename(pipe, file)?)
+}
+
+/// The daemon has stopped, and its account may not store the state.
+async fn without_rights(directory: PathBuf, console: Console) -> anyhow::Result<Rehearsal> {
     let mut rehearsal = Rehearsal::begin(&directory, &TestbedOptions::default(), console).await?;
     rehearsal.signal_daemon(Signal::TERM)?;
     rehearsal.daemon_ends().await;
@@ -253,6 +359,11 @@ pub async fn rights_missing(directory: PathBuf, console: Console) -> anyhow::Res
     let rules = [("*", &[""][..], core), ("*", &groups, "*"), ("get create patch", &[""], "secrets")];
     let token = kube.add_user("earlier", rules.map(|(verbs, groups, of)| Rule::new(verbs, groups, of, "")).into());
     std::fs::write(rehearsal.testbed.directory.join("kubeconfig-b"), kube.kubeconfig_of(&token))?;
+    Ok(rehearsal)
+}
+
+pub async fn rights_missing(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let mut rehearsal = without_rights(directory, console).await?;
     let mut only = Replica::start(&rehearsal, "state", None)?;
 
     let is_reported = |r: &Record| matches!(r, Record::Alerted { alert, .. } if alert.cause.contains("of Secrets"));
@@ -266,4 +377,197 @@ pub async fn rights_missing(directory: PathBuf, console: Console) -> anyhow::Res
 
     b_serves(&rehearsal).await?;
     Ok(Table::of(&[], None))
+}
+
+pub async fn pairs_changed(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let (rehearsal, first) = upgraded(directory, console, "3s").await?;
+    let nexus = &rehearsal.testbed.world.plan.name;
+    first.command(&["pause", nexus, "--reason", "before the change"]).await?;
+
+    let mut added = Replica::start_for(&rehearsal, "added", &["zone", nexus])?;
+    added.follows("state").await?;
+    added.command(&["pause", nexus, "--reason", "through the follower"]).await?;
+    first.stop().await?;
+    added.leads_after("state").await?;
+    stored_by(&rehearsal, "zone").await?;
+    let mut removed = Replica::start_for(&rehearsal, "removed", &[nexus])?;
+    removed.follows("added").await?;
+    added.stop().await?;
+    removed.leads_after("added").await?;
+    stored_by(&rehearsal, nexus).await?;
+
+    // The leader has released the Lease that it needed for the change.
+    let mut split = Replica::start_for(&rehearsal, "split", &["zone"])?;
+    split.leads_after("added").await?;
+    removed.knows_pause("through the follower").await?;
+    removed.verify_journal().await?;
+    Ok(Table::of(&[], None))
+}
+
+pub async fn pairs_split(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let (rehearsal, first) = upgraded(directory, console, "3s").await?;
+    let nexus = &rehearsal.testbed.world.plan.name;
+    first.stop().await?;
+    let mut both = Replica::start_for(&rehearsal, "both", &["alpha", nexus])?;
+    both.leads_after("state").await?;
+    stored_by(&rehearsal, "alpha").await?;
+
+    // Neither its first pair nor its first by name is that of the leader.
+    let mut moved = Replica::start_for(&rehearsal, "moved", &["beta", nexus])?;
+    moved.follows("both").await?;
+    ensure!(moved.count(|r| matches!(r, Record::Elected { .. })) == 0, "both have led");
+    moved.stop().await?;
+    both.stop().await?;
+    let mut rest = Replica::start_for(&rehearsal, "rest", &["alpha"])?;
+    rest.until("it leads", |r| matches!(r, Record::Elected { .. })).await?;
+
+    let mut apart = Replica::start_for(&rehearsal, "apart", &[nexus])?;
+    apart.leads_after("both").await?;
+    Ok(Table::of(&[], None))
+}
+
+pub async fn pairs_reordered(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let rehearsal = without_rights(directory, console).await?;
+    let nexus = &rehearsal.testbed.world.plan.name;
+    let mut first = Replica::start_for(&rehearsal, "first", &[nexus, "alpha"])?;
+    first.until("it leads", |r| matches!(r, Record::Elected { .. })).await?;
+
+    let mut second = Replica::start_for(&rehearsal, "second", &["alpha", nexus])?;
+
+    let is_decided = |r: &Record| matches!(r, Record::Elected { .. } | Record::Following { leader: Some(_), .. });
+    let role = second.until("it knows its role", is_decided).await?;
+    ensure!(matches!(role, Record::Following { .. }), "both lead");
+    Ok(Table::of(&[], None))
+}
+
+pub async fn namespaces_differ(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let (rehearsal, first) = upgraded(directory, console, "3s").await?;
+    let (nexus, settings) = (&rehearsal.testbed.world.plan.name, rehearsal.testbed.settings());
+    first.stop().await?;
+    let namespace = json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": "other" } });
+    restore(&rehearsal, &[namespace])?;
+    let text = std::fs::read_to_string(&settings)?.replace("limits: { ", "limits: { lease_namespace: other, ");
+    std::fs::write(&settings, text)?;
+
+    // The pair that is only watched names the namespace that has the state.
+    let mut new = Replica::start_for(&rehearsal, "new", &[nexus, "alpha"])?;
+
+    new.leads_after("state").await?;
+    Replica::start_for(&rehearsal, "second", &["alpha", nexus])?.follows("new").await?;
+    Ok(Table::of(&[], None))
+}
+
+pub async fn earlier_secrets(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let mut rehearsal =
+        Rehearsal::begin(&directory, &TestbedOptions { takeover: "clone", ..Default::default() }, console).await?;
+    rehearsal.kill_daemon().await?;
+    let secrets: Vec<Value> = serde_json::from_str(include_str!("../../../../agent/tests/format-1/secrets.json"))?;
+    restore(&rehearsal, &secrets)?;
+
+    let mut new = Replica::start_for(&rehearsal, "new", &["alpha", &rehearsal.testbed.world.plan.name])?;
+
+    let has_run = |entry: &Entry| matches!(&entry.record, Record::Elected { state, .. } if state.open_run().is_some());
+    new.until_entry("it continues the stored run", has_run).await?;
+    stored_by(&rehearsal, "alpha").await?;
+    Ok(Table::of(&[], None))
+}
+
+pub async fn label_removed(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let (rehearsal, first) = upgraded(directory, console, "3s").await?;
+    first.command(&["pause", &rehearsal.testbed.world.plan.name, "--reason", "it must not be lost"]).await?;
+    first.stop().await?;
+    let mut backup = back_up(&rehearsal);
+    backup.iter_mut().for_each(|secret| secret["metadata"]["labels"] = json!({}));
+    delete_secrets(&rehearsal).await?;
+    restore(&rehearsal, &backup)?;
+
+    let mut new = Replica::start(&rehearsal, "new", None)?;
+
+    new.knows_pause("it must not be lost").await?;
+    new.leads_after("state").await?;
+    Ok(Table::of(&[], None))
+}
+
+pub async fn state_restored(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let (mut rehearsal, mut first) = upgraded(directory, console, "8s").await?;
+    let mut second = Replica::start(&rehearsal, "second", None)?;
+    second.follows("state").await?;
+    // A recovery point that arrived during the run would count as a sign of life.
+    second.until("a recovery point has arrived", |r| matches!(r, Record::PointArrived { .. })).await?;
+    rehearsal.kill_a().await;
+    second.request().await?;
+    let backup = back_up(&rehearsal);
+    first.approve().await?;
+    first.succeeds().await?;
+    let has_moved = |r: &Record| matches!(r, Record::RoleChanged { role: Role::AtLocal, .. });
+    second.until("it knows that B is active", has_moved).await?;
+
+    restore(&rehearsal, &backup)?;
+    for old in &backup {
+        let name = old["metadata"]["name"].as_str().unwrap_or_default();
+        until_secret(&rehearsal, name, |secret| secret["data"] != old["data"]).await?;
+    }
+    second.stop().await?;
+    first.stop().await?;
+    restore(&rehearsal, &backup)?;
+    let pod = rehearsal.testbed.directory.join(format!("second/pods/{}.json", rehearsal.testbed.world.plan.name));
+    let newer = std::fs::read_to_string(&pod)? + "\n\n";
+    std::fs::write(&pod, &newer)?;
+    let mut second = Replica::start(&rehearsal, "second", None)?;
+    second.leads_after("state").await?;
+    let status = second.status().await?;
+    ensure!(status["view"]["pairs"][0]["role"] == json!(Role::AtLocal), "{status}");
+    ensure!(std::fs::read_to_string(&pod)? == newer, "an older file has replaced a newer one");
+    let is_reported = |r: &Record| matches!(r, Record::Alerted { alert, .. } if alert.cause.contains("was older"));
+    second.until("the old state is reported", is_reported).await?;
+    second.verify_journal().await?;
+
+    second.stop().await?;
+    delete_secrets(&rehearsal).await?;
+    let mut empty = Replica::start(&rehearsal, "empty", None)?;
+    empty.until("it leads", |r| matches!(r, Record::Elected { .. })).await?;
+    let mut second = Replica::start(&rehearsal, "second", None)?;
+    tokio::time::timeout(RUN, second.process.wait()).await.context("it has accepted an empty state")??;
+    let log = std::fs::read_to_string(rehearsal.testbed.directory.join("second.log"))?;
+    ensure!(log.contains("that replica empty does not know"), "{log}");
+    b_serves(&rehearsal).await?;
+    Ok(Table::of(&[], None))
+}
+
+/// Waits until the state of the rehearsal's pair has the label of `group`.
+async fn stored_by(rehearsal: &Rehearsal, group: &str) -> anyhow::Result<()> {
+    let name = format!("understudy.state.{}", rehearsal.testbed.world.plan.name);
+    until_secret(rehearsal, &name, |secret| secret["metadata"]["labels"][LABEL] == group).await
+}
+
+async fn until_secret(rehearsal: &Rehearsal, name: &str, wanted: impl Fn(&Value) -> bool) -> anyhow::Result<()> {
+    let stored = rehearsal.testbed.world.b.kube.until("Secret", NAMESPACE, name, |secret| secret.is_some_and(&wanted));
+    tokio::time::timeout(SOON, stored).await.with_context(|| format!("{name} was not stored again"))
+}
+
+/// The Secrets of the replicas, as a backup has them.
+fn back_up(rehearsal: &Rehearsal) -> Vec<Value> {
+    let objects = rehearsal.testbed.world.b.kube.objects().into_iter();
+    let copy = |secret: Value| {
+        let [name, labels] = ["name", "labels"].map(|key| &secret["metadata"][key]);
+        let metadata = json!({ "name": name, "namespace": NAMESPACE, "labels": labels });
+        json!({ "apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": secret["data"] })
+    };
+    objects.filter(|object| object["metadata"]["labels"][LABEL].is_string()).map(copy).collect()
+}
+
+fn restore(rehearsal: &Rehearsal, backup: &[Value]) -> anyhow::Result<()> {
+    for secret in backup {
+        rehearsal.testbed.world.b.kube.put(secret).map_err(|refusal| anyhow::anyhow!(refusal.message))?;
+    }
+    Ok(())
+}
+
+async fn delete_secrets(rehearsal: &Rehearsal) -> anyhow::Result<()> {
+    let cluster = Cluster::Kubeconfig(rehearsal.testbed.directory.join("kubeconfig-b"));
+    let secrets = kube::Api::<Secret>::namespaced(client(&cluster, Timeouts::default()).await?, NAMESPACE);
+    for secret in back_up(rehearsal) {
+        secrets.delete(secret["metadata"]["name"].as_str().unwrap_or_default(), &Default::default()).await?;
+    }
+    Ok(())
 }
