@@ -85,7 +85,7 @@ judge() { # PATCH -> verdict, seed, invariant
   if ! GIT_CEILING_DIRECTORIES=$cache/mutants git -C "$tree" apply -C1 "$root/$patch" 2>"$out"; then
     verdict="DOES NOT APPLY"; note_failure "mutant $name does not apply: $(head -1 "$out")"; return; fi
   # shellcheck disable=SC2086
-  (cd "$tree" && timeout 900 cargo test --locked -p "$package" $where -- --exact "$test") >"$out" 2>&1
+  (cd "$tree" && timeout 900 cargo test --locked -p "$package" $where -- --include-ignored --exact "$test") >"$out" 2>&1
   if grep -qaF "test $test ... FAILED" "$out"; then verdict=caught; note_success "mutant $name"
   elif grep -qaF "test $test ... ok" "$out"; then verdict=SURVIVED; note_failure "mutant $name survived $test"
   else verdict="NO VERDICT"; tail -15 "$out"; note_failure "mutant $name: $test did not run (does it compile? is it the whole name?)"; fi

@@ -1,12 +1,11 @@
 //! The state of one pair, as derived from the records. The checks are in other files, see `records.rs`.
 
-use understudy_core::{DurablePair, Now, PageKind, PairPolicy, Role, RunId, Step};
+use understudy_core::{DurablePair, Now, PageKind, PairPolicy, Role, RunId, Step, VolumeState, Volumes};
 
 use crate::invariant::Invariant;
 use crate::observed::Observed;
 use crate::permission::{OpenRequest, Permission};
 use crate::run::TrackedRun;
-use crate::sites::lacks_clone;
 use crate::storage::Storage;
 use crate::tally::Breach;
 
@@ -40,6 +39,10 @@ pub enum NextRecord {
     Page(PageKind, Invariant),
     /// The new role is recorded.
     Role,
+}
+
+pub fn lacks_clone(volumes: &Volumes) -> bool {
+    volumes.local != VolumeState::Unknown && volumes.local.served_clone().is_none()
 }
 
 impl Pair {

@@ -1,16 +1,12 @@
 //! Checks what follows from the readings of the sites, and from an operator who declares the active site (X9).
 
-use understudy_core::{CloneUsage, Record, Role, RunId, Step, VolumeState, Volumes, Writers, Writes};
+use understudy_core::{CloneUsage, Record, Role, RunId, Step, Writers, Writes};
 
 use crate::context::Context;
 use crate::invariant::Invariant;
-use crate::pair::{NextRecord, Pair};
+use crate::pair::{NextRecord, Pair, lacks_clone};
 use crate::run::StepState;
 use crate::tally::Checked;
-
-pub fn lacks_clone(volumes: &Volumes) -> bool {
-    volumes.local != VolumeState::Unknown && volumes.local.served_clone().is_none()
-}
 
 impl Pair {
     pub fn check_sites_event(&mut self, context: &mut Context<'_>, record: &Record) -> Checked {

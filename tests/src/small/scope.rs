@@ -71,6 +71,7 @@ impl Scope {
         let policy = |mode| {
             let mut policy = policy(mode, mirrored, kubernetes, pairs);
             policy.pairs[0].plan.standing_fence = name == "auto";
+            policy.pairs[0].plan.reads_sites = name == "auto";
             if name == "clone" {
                 policy.pairs[0].plan.clone = Some(ClonePolicy {
                     every: secs(60),

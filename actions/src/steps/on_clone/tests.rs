@@ -253,6 +253,7 @@ async fn the_copy_pauses_while_a_pod_waits_for_the_volume() {
     let volumes = json!([{ "name": "d", "persistentVolumeClaim": { "claimName": "data" } }]);
     let mut pod = json!({ "metadata": { "name": "nexus-0" }, "spec": { "containers": [], "volumes": volumes } });
     site.shelf.put(POD, pod.clone());
+    site.shelf.take(POLICY);
     // Until the pod runs, the copy would never end.
     site.ceph.write("empty.info", EMPTY);
     site.ceph.break_call(

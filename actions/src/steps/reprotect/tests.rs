@@ -106,7 +106,7 @@ async fn a_clone_that_still_needs_its_source_is_kept_for_good_first() {
 
     let why = permanent(sites.survey(Some("rbd/data")).await);
 
-    assert!(why.contains("say `understudy stay nexus` at gz first"), "{why}");
+    assert!(why.contains("run `understudy stay nexus` at gz first"), "{why}");
 }
 
 #[tokio::test]

@@ -3,9 +3,7 @@
 //! Start reading at [`PairContext::take_points`].
 
 use crate::detect::PairContext;
-use crate::model::{
-    ClonePolicy, Command, Domain, Record, RecoveryPoint, Run, Site, Verdict, WRITTEN_UNTIL, millis, signed,
-};
+use crate::model::{ClonePolicy, Command, Domain, Record, RecoveryPoint, Run, Site, Verdict, millis, signed};
 
 /// More than can be on their way to this site at once.
 const MAX_POINTS_IN_TRANSIT: usize = 8;
@@ -42,14 +40,6 @@ impl PairContext<'_> {
             known.drain(..known.len().saturating_sub(MAX_POINTS_IN_TRANSIT));
             known.push(point);
         }
-    }
-
-    /// The note [`WRITTEN_UNTIL`] for a run that clones the newest recovery point.
-    pub(super) fn written_until(&self) -> Option<(String, String)> {
-        let newest = self.durable.point?;
-        let healthy = self.watch.points.taken_while_up.iter().rfind(|point| **point <= newest)?;
-        let by_their_clock = healthy.taken_ms.saturating_sub(signed(self.durable.clock_error_ms?));
-        Some((WRITTEN_UNTIL.into(), by_their_clock.to_string()))
     }
 
     /// The attempt has ended.

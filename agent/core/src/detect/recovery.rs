@@ -7,10 +7,18 @@ use std::time::Duration;
 use super::context::PairContext;
 use crate::model::{
     DAMAGED_POINT, ImagePoint, MirrorFacts, Mode, OLDER_THAN, Purpose, Record, RecoveryPoint, Run, RunKind, Step,
-    consistency_point, millis, signed,
+    WRITTEN_UNTIL, consistency_point, millis, signed,
 };
 
 impl PairContext<'_> {
+    /// The note [`WRITTEN_UNTIL`] for a run that clones the newest recovery point.
+    pub(crate) fn written_until(&self) -> Option<(String, String)> {
+        let newest = self.durable.point?;
+        let healthy = self.watch.points.taken_while_up.iter().rfind(|point| **point <= newest)?;
+        let by_their_clock = healthy.taken_ms.saturating_sub(signed(self.durable.clock_error_ms?));
+        Some((WRITTEN_UNTIL.into(), by_their_clock.to_string()))
+    }
+
     /// The kind of run that an approval would start now. If a clone has failed during this outage, a promotion needs a
     /// new approval request with its own loss bound (X4).
     pub fn run_kind(&self) -> RunKind {

@@ -97,6 +97,7 @@ pub fn on_clone() -> Journal {
 pub fn fenced_again() -> Journal {
     let mut policy = cloning();
     policy.pairs[0].plan.standing_fence = true;
+    policy.pairs[0].plan.reads_sites = true;
     let mut world = World::with_a_point(policy);
     world.sees = DEAD;
     world.run(20);
