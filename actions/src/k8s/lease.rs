@@ -133,6 +133,11 @@ impl LeaseHolder {
         if self.lock().until.is_some() {
             self.release().await;
         }
+        self.other_holder().await
+    }
+
+    /// Who else holds the lease, if it can be read. Writes nothing.
+    pub async fn other_holder(&self) -> Option<String> {
         let lease = self.read().await.ok()??;
         (!self.may_write(&lease)).then(|| holder_of(&lease).to_owned())
     }

@@ -209,5 +209,6 @@ fn has_unshared_move(own: &DurablePair, stored: &DurablePair) -> bool {
     let Some(run) = &own.run else { return false };
     let is_unknown = stored.run.as_ref().is_none_or(|other| other.id != run.id);
     let is_earlier = stored.role != own.role && (stored.epoch <= own.epoch || !is_unknown);
-    (!run.has_ended() || own.role != Role::AtRemote) && is_unknown || run.has_ended() && is_earlier
+    let has_moved = own.role != Role::AtRemote;
+    (!run.has_ended() || has_moved) && is_unknown || (run.has_ended() || has_moved) && is_earlier
 }

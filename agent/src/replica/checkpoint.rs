@@ -37,6 +37,9 @@ pub struct FilesAuthor {
     pub author: Author,
     /// None from an earlier release.
     pub position: Option<Position>,
+    /// The hash of the last record of the author's journal; empty from an earlier release.
+    #[serde(default)]
+    pub hash: String,
 }
 
 /// The stored state of a pair.

@@ -104,7 +104,8 @@ impl Coordinator {
             }
             Standing::Leader { term } => {
                 for attempt in 1.. {
-                    if self.read_all().await? {
+                    // What was read may be the work of a replica that has taken the Lease since.
+                    if self.read_all().await? && self.replica.election.permit(term).await.is_ok() {
                         break;
                     }
                     if attempt == READS_BEFORE_ALERTING {
@@ -231,12 +232,12 @@ impl Coordinator {
 
     async fn take_files(&self, pair: PairId, stored: Stored) -> Result<(), String> {
         let replica = &self.replica;
-        let (FilesAuthor { author, position }, seq, files): (FilesAuthor, u64, Files) =
+        let (FilesAuthor { author, position, hash }, seq, files): (FilesAuthor, u64, Files) =
             serde_json::from_slice(&replica.secrets.open(&stored)?).map_err(|error| error.to_string())?;
         replica.pairs[pair.at()].written.lock().await.files_version = Some(stored.version);
         let known = replica.known.get(&stored.name).position;
         let is_behind = position.is_some_and(|position| position.compare(known) != Succession::Current);
-        if is_behind || replica.has_journaled(&author, seq) {
+        if is_behind || replica.has_journaled(&author, seq, &hash).await {
             return Ok(());
         }
         let loaded = replica.loaded.clone();
@@ -272,7 +273,7 @@ impl Coordinator {
             *lock(&replica.leading_group) = group;
         }
         replica.last_author.send_replace(checkpoint.author.clone());
-        let is_ours = replica.has_journaled(&checkpoint.author, checkpoint.seq);
+        let is_ours = replica.has_journaled(&checkpoint.author, checkpoint.seq, &checkpoint.hash).await;
         let is_earlier = checkpoint.author.process != replica.author.process;
         self.checkpoints[pair.at()] = is_earlier.then(|| Resume { checkpoint: checkpoint.clone(), is_ours });
         let has_diverged = succession == Succession::Diverged;

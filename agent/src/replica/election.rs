@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 use understudy_actions::lease::{LeaseHolder, LeaseState};
 use understudy_actions::replicas::{SecretStore, leader_lease};
 use understudy_actions::{Permit, StepError};
@@ -40,6 +40,12 @@ pub enum Standing {
     Follower { leader: String },
     /// It could not be read for a long time.
     Isolated,
+}
+
+impl Standing {
+    fn following(holder: &str) -> Self {
+        Self::Follower { leader: holder.split('/').next().unwrap_or_default().to_owned() }
+    }
 }
 
 pub struct Election {
@@ -129,7 +135,14 @@ impl Election {
     pub async fn run(&self) {
         let mut was_logged = false;
         loop {
-            drop(self.progress.subscribe().wait_for(is_proven).await);
+            if timeout(READ_EVERY, self.progress.subscribe().wait_for(is_proven)).await.is_err() {
+                // A replica that may not renew its Lease must still learn that another one has taken it.
+                if let Some(holder) = self.lease.other_holder().await {
+                    self.answered.send_replace(Instant::now());
+                    self.publish(Standing::following(&holder));
+                }
+                continue;
+            }
             let needed = self.groups().needed.clone();
             let pause = match self.turn(&needed).await {
                 Ok(standing) => {
@@ -139,7 +152,7 @@ impl Election {
                     if !groups.needed.is_subset(&needed) {
                         continue;
                     }
-                    self.standing.send_if_modified(|known| std::mem::replace(known, standing.clone()) != standing);
+                    self.publish(standing.clone());
                     if matches!(standing, Standing::Leader { .. }) { RENEW_EVERY } else { READ_EVERY }
                 }
                 Err(why) => {
@@ -178,10 +191,11 @@ impl Election {
             let is_ours = |pair: &str| self.pairs.binary_search_by(|ours| ours.as_str().cmp(pair)).is_ok();
             leader = holder.filter(|_| group == self.group || lease.holder_has_pair(is_ours)).or(leader);
         }
-        Ok(match leader {
-            Some(holder) => Standing::Follower { leader: holder.split('/').next().unwrap_or_default().to_owned() },
-            None => Standing::Leader { term },
-        })
+        Ok(leader.map_or(Standing::Leader { term }, |holder| Standing::following(&holder)))
+    }
+
+    fn publish(&self, standing: Standing) {
+        self.standing.send_if_modified(|known| std::mem::replace(known, standing.clone()) != standing);
     }
 
     /// Releases every Lease. The first goes last, so that the next leader finds all of them free.

@@ -25,6 +25,7 @@ use super::checkpoint::{Author, Checkpoint, Delivered, FilesAuthor};
 use super::election::Election;
 use super::position::{Known, Position, Positions};
 use crate::store::journal::line::Link;
+use crate::store::journal::read_after;
 
 /// A lasting failure to store is reported again when its alert ends.
 const REPORT_EVERY: Duration = Duration::from_secs(3600);
@@ -224,9 +225,19 @@ impl Replica {
     }
 
     /// Whether our journal has everything up to record `seq` of `author`. A directory that was cloned or restored from a backup has not.
-    pub(super) fn has_journaled(&self, author: &Author, seq: u64) -> bool {
+    pub(super) async fn has_journaled(&self, author: &Author, seq: u64, hash: &str) -> bool {
+        if author.process == self.author.process {
+            return true;
+        }
         let is_same = (&author.replica, &author.directory) == (&self.author.replica, &self.author.directory);
-        author.process == self.author.process || is_same && seq <= self.opened.1
+        if !is_same || seq > self.opened.1 {
+            return false;
+        }
+        // A restored journal may have grown to that number with other records.
+        let loaded = self.loaded.clone();
+        let read = spawn_blocking(move || read_after(&loaded.config.state.file, seq.saturating_sub(1), 1)).await;
+        let own = read.ok().and_then(Result::ok).and_then(|mut entries| entries.pop()).filter(|entry| entry.seq == seq);
+        hash.is_empty() || own.is_none_or(|entry| entry.hash == hash)
     }
 
     /// The shared records of `pair` continue after those of `before`, and their numbers after all that were ever stored.
@@ -342,12 +353,17 @@ impl Replica {
 
     async fn store_files(&self, pair: PairId, term: u64, written: &mut Written) -> Result<(), StoreError> {
         let (loaded, known, author) = (self.loaded.clone(), written.files.clone(), self.author.clone());
-        let (run, seq, position) = {
+        let (run, seq, author) = {
             let (checkpoint, _) = &mut *lock(&self.pairs[pair.at()].pending);
             self.stamp(checkpoint);
-            (checkpoint.state.run.clone(), checkpoint.seq, Position { epoch: 0, ..checkpoint.position() })
+            let position = Some(Position { epoch: 0, ..checkpoint.position() });
+            (
+                checkpoint.state.run.clone(),
+                checkpoint.seq,
+                FilesAuthor { author, position, hash: checkpoint.hash.clone() },
+            )
         };
-        let author = FilesAuthor { author, position: Some(position) };
+        let position = author.position.unwrap_or_default();
         let read = spawn_blocking(move || {
             let state = &loaded.config.state.file;
             let listing = files::list(state, &loaded.config.pairs[pair.at()], run.as_ref())?;

@@ -13,6 +13,9 @@ use serde::{Deserialize, Serialize};
 /// The folder in the state directory. It has one file for each Secret.
 const FOLDER: &str = "replica-positions";
 
+/// A version that was stored this much earlier is an older one whatever its counts: they begin again when all state is lost.
+const CLOCKS_APART_MS: i64 = 300_000;
+
 /// Where a version stands in the history of its pair.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Position {
@@ -37,10 +40,13 @@ pub enum Succession {
 
 impl Position {
     pub fn compare(self, known: Self) -> Succession {
-        match ((self.epoch, self.last) < (known.epoch, known.last), self.stored_ms > known.stored_ms) {
-            (false, _) => Succession::Current,
-            (true, false) => Succession::Restored,
-            (true, true) => Succession::Diverged,
+        // An election raises the epoch of any state, so both counts must have kept up.
+        let is_behind = self.epoch < known.epoch || self.last < known.last;
+        match known.stored_ms.saturating_sub(self.stored_ms) {
+            CLOCKS_APART_MS.. => Succession::Restored,
+            _ if !is_behind => Succession::Current,
+            0.. => Succession::Restored,
+            _ => Succession::Diverged,
         }
     }
 }
@@ -111,12 +117,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_version_is_ordered_by_epoch_and_records_and_the_clock_only_tells_why_it_is_behind() {
+    fn a_version_is_current_only_if_neither_count_nor_its_time_is_behind() {
         let known = Position { epoch: 5, last: 40, stored_ms: 1000 };
         for (epoch, last, stored_ms, expected) in [
             (5, 40, 1000, Succession::Current),
             (5, 41, 900, Succession::Current),
-            (6, 2, 1100, Succession::Current),
+            (6, 41, 1100, Succession::Current),
+            (6, 2, 1100, Succession::Diverged),
+            (9, 90, -299_000, Succession::Restored),
             (5, 39, 900, Succession::Restored),
             (4, 90, 900, Succession::Restored),
             (0, 1, 1100, Succession::Diverged),

@@ -318,6 +318,9 @@ pub async fn disk_hangs(directory: PathBuf, console: Console) -> anyhow::Result<
     tokio::time::timeout(SOON, rehearsal.testbed.world.notify.wait_for(is_reported)).await.context("no alert")?;
     rehearsal.kill_a().await;
     second.request().await?;
+    let elections = second
+        .count(|record| matches!(record, Record::Elected { predecessor: Some(from), .. } if from.replica == "state"));
+    ensure!(elections == 1, "the second replica was elected {elections} times");
     Ok(Table::of(&[], None))
 }
 
