@@ -94,14 +94,14 @@ impl Object {
     /// [`StepError::Permanent`] with the server's reason for refusing it.
     pub(crate) async fn try_apply(&self, ctx: &ReadContext, object: &Value) -> Result<(), StepError> {
         let params = PatchParams::apply(FIELD_MANAGER).dry_run();
-        let fault =
-            match send_once(self.api.patch(&self.name, &params, &Patch::Apply(marked(marks_of(NO_RUN, 0), object))))
-                .await
-            {
-                Ok(_) => return Ok(()),
-                Err(fault) if self.kind == "Secret" => fault.without_content(),
-                Err(fault) => fault,
-            };
+        // Whoever has created the object again by hand owns its annotations, and other values would be a conflict.
+        let mut marks = marks_of(NO_RUN, 0);
+        marks.retain(|key, _| object["metadata"]["annotations"][key].is_null());
+        let fault = match send_once(self.api.patch(&self.name, &params, &Patch::Apply(marked(marks, object)))).await {
+            Ok(_) => return Ok(()),
+            Err(fault) if self.kind == "Secret" => fault.without_content(),
+            Err(fault) => fault,
+        };
         Err(fault.of_write(format!("{} would refuse it", ctx.standby_site())))
     }
 

@@ -411,7 +411,7 @@ impl Replica {
         term: u64,
     ) -> Result<(), StoreError> {
         // Once the term is over, `version` may be that of a later state than `content`.
-        if *self.term.borrow() != Some(term) {
+        if *self.term.borrow() != Some(term) || self.election.has_expired() {
             return Err(StoreError::Conflict);
         }
         let written = match self.secrets.put(name, content, version.as_deref()).await {

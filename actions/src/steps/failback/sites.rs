@@ -4,7 +4,7 @@ use std::borrow::Borrow;
 use std::time::Duration;
 
 use understudy_clients::rbd_diff::{Extent, total, union};
-use understudy_clients::rbd_output::complete;
+use understudy_clients::rbd_output::{Snapshot, complete};
 use understudy_core::{ImageName, RecoveryPoint};
 
 use crate::rbd::snapshots;
@@ -102,20 +102,31 @@ impl ReturnSites {
         )))
     }
 
-    /// Waits until the snapshot `name` of the image is complete here, as long as the copy makes progress within `time_limit`.
-    pub async fn until_mirrored(&self, name: &str, time_limit: Duration) -> Result<(), StepError> {
+    /// Waits until the data of the snapshot `name` of the image is complete here, as long as the copy makes progress within
+    /// `time_limit`. Returns whether the snapshot itself has arrived: rbd-mirror passes over one that was taken at the same moment as
+    /// a mirror snapshot.
+    pub async fn until_mirrored(&self, name: &str, time_limit: Duration) -> Result<bool, StepError> {
+        let at_source = self.there.cli().snapshots(&self.image).await?;
+        let id = at_source.iter().find(|snapshot| snapshot.name == name).map_or(u64::MAX, |snapshot| snapshot.id);
         let left = || async {
             let all = self.here.cli().snapshots(&self.image).await?;
             let newest = all.iter().rev().find_map(|snapshot| snapshot.mirror.as_ref());
             let object = newest.filter(|copy| !copy.complete).and_then(|copy| copy.last_copied_object_number);
             let state = object.map_or("it has not begun".into(), |object| format!("it is at object {object}"));
-            let is_here = complete(&all).any(|known| known == name);
+            let mut copies = all.iter().filter_map(|snapshot| snapshot.mirror.as_ref());
+            let is_here =
+                copies.any(|copy| copy.complete && copy.primary_snap_id > Some(id)) || has_arrived(&all, name);
             Ok((!is_here).then(|| {
                 format!("waiting for rbd-mirror to copy {}@{name} to {}: {state}", self.image, self.here.name())
             }))
         };
-        self.here.until_within(time_limit, left).await
+        self.here.until_within(time_limit, left).await?;
+        Ok(has_arrived(&self.here.cli().snapshots(&self.image).await?, name))
     }
+}
+
+fn has_arrived(all: &[Snapshot], name: &str) -> bool {
+    complete(all).any(|known| known == name)
 }
 
 /// Formats a number of bytes in MiB or GiB.

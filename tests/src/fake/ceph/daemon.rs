@@ -128,7 +128,12 @@ fn mirror(model: &mut Model, side: Side, timing: &Timing, hold: &Hold) {
             && runs
             && let Some(next) = next_to_copy(mine, theirs, &peer_uuid)
         {
-            let users: Vec<Snap> = theirs.snaps.iter().filter(|snap| snap.mirror.is_none()).cloned().collect();
+            let mut users: Vec<Snap> = theirs.snaps.iter().filter(|snap| snap.mirror.is_none()).cloned().collect();
+            users.retain(|user| {
+                let is_new = mine.snaps.iter().all(|snap| snap.name != user.name);
+                let fault = mine.passed_over.iter_mut().find(|prefix| is_new && user.name.starts_with(prefix.as_str()));
+                fault.map(|prefix| prefix.clone_from(&user.name)).is_none()
+            });
             mine.begin_sync(&next, &users, &peer_uuid, &own.peer_uuid);
         }
         if let Some(done) = go_on(mine, timing, hold) {

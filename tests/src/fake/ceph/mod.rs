@@ -348,6 +348,13 @@ impl Ceph {
         self.shared.lock().hold = Hold { at_object };
     }
 
+    /// The copy of `name` at `side` does not get the next user snapshot whose name begins with `prefix`. Ceph 16.2.15 does that to one
+    /// that is taken at the same moment as a mirror snapshot.
+    pub fn pass_over(&self, side: Side, name: &str, prefix: &str) {
+        let mut state = self.shared.lock();
+        state.model.at_mut(side).images.get_mut(name).expect("the image exists").passed_over.push(prefix.to_owned());
+    }
+
     /// Sets a fault for all following promotes.
     pub fn set_promote_fault(&self, fault: PromoteFault) {
         self.shared.lock().promote_fault = fault;

@@ -110,6 +110,8 @@ pub struct Image {
     /// The peer's demotion snapshot from which this image was promoted.
     pub based_on: Option<(String, u64)>,
     pub split_brain: bool,
+    /// Of the user snapshots whose names begin like one of these, this copy never gets the next new one.
+    pub passed_over: Vec<String>,
     /// The workloads that have it mounted.
     pub workloads: Vec<Watcher>,
     /// When the newest complete copy was finished.
@@ -142,6 +144,7 @@ impl Image {
             force_promoted: false,
             based_on: None,
             split_brain: false,
+            passed_over: Vec::new(),
             workloads: Vec::new(),
             settled: None,
             remote_seen: None,

@@ -80,6 +80,10 @@ pub async fn there_and_back(directory: PathBuf, console: Console) -> anyhow::Res
     ensure!(code == 0 && said.contains("have changed") && said.contains("uploads are refused"), "{said}");
     let preview = rehearsal.json(&["return", &pair, "--dry-run"]).await?;
     ensure!(preview["pair"] == pair.as_str() && preview["plan"].to_string().contains("have changed"), "{preview}");
+    let world = &rehearsal.testbed.world;
+    for prefix in ["understudy-return-", "understudy-point-"] {
+        world.ceph.pass_over(Side::B, &world.plan.image(), prefix);
+    }
     rehearsal.run_cli(&["return", &pair, "--reason", "A is repaired", "--wait"]).await?;
 
     rehearsal.until("A is active", SOON, |r| matches!(r, Record::RoleChanged { role: Role::AtRemote, .. })).await?;
