@@ -62,7 +62,7 @@ by_hand_failback() {
   expect "Nexus at b is deleted" kubectl_at b -n "$namespace" delete nexus "$pair"
   point_name_to a
   send_signal STOP witness/named
-  expect "Nexus at a takes writes" at users curl -fsS -u admin:admin123 -X POST "http://a:$port/service/rest/v1/read-only/force-release"
+  expect "Nexus at a takes writes" at users curl -fsS -u admin:admin123 -X POST "http://a:$port/service/rest/v1/read-only/release"
   never 45 "a fence of production" '.record == "refence_begun"'
   send_signal CONT witness/named
   soon 30 "users upload to a" uploads_at a by-hand/failed-back
@@ -85,14 +85,17 @@ by_hand_claim() {
   "${a[@]}" get "pvc/$claim" "nexus/$pair" -o json | jq '.items[] |= (del(.status, .spec.volumeName) | .metadata |= { name, namespace })' >"$manifests"
   expect "the old volume is retained" "${a[@]}" patch pv "$(volume a)" -p '{ "spec": { "persistentVolumeReclaimPolicy": "Retain" } }'
   expect "Nexus is deleted" "${a[@]}" delete nexus "$pair"
-  expect "its claim is deleted" "${a[@]}" delete pvc "$claim"
+  soon 180 "its volume is detached" is_detached a
+  expect "its claim is deleted" "${a[@]}" delete pvc "$claim" --wait=false
+  # The VolumeReplication stays, so that the old image is still mirrored.
+  expect "the claim is let go" "${a[@]}" patch pvc "$claim" --type merge -p '{ "metadata": { "finalizers": null } }'
   expect "there is a new claim" "${a[@]}" create -f - < <(jq '.items[0]' "$manifests")
   expect "it is bound" "${a[@]}" wait --for 'jsonpath={.status.phase}=Bound' "pvc/$claim" --timeout 60s
-  soon 45 "the pair is Unprotected" seen '.protection.reasons | any(.reason == "wrong_volume")'
+  soon 45 "an alert names the new image" status_shows "uses rbd/$(image_of a)"
   expect "it gets the data" copy_image a "$old" "$(image_of a)"
   expect "Nexus starts on it" "${a[@]}" create -f - < <(jq '.items[1]' "$manifests")
   soon 300 "users upload to a" uploads_at a by-hand/on-the-new-volume
-  understudy_ status >&2
+  soon 180 "the pair is Unprotected" seen '.protection | .state == "unprotected" and any(.reasons[]; .reason == "wrong_volume")'
   expect_not "a drill begins" understudy_ drill "$pair"
   expect_not "a switchover begins" understudy_ switchover "$pair"
 

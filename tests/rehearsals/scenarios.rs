@@ -90,6 +90,7 @@ scenarios! {
     a_partly_overwritten_image_is_unprotected "image-overwritten"
     production_is_not_fenced_after_a_failback_by_hand "failback-by-hand"
     a_retried_return_leaves_no_upload_behind "return-stuck"
+    a_move_that_an_operator_disturbs_is_cancelled "moves-disturbed"
     a_wrong_route_is_an_outage "wrong-route"
     two_daemons_without_a_cluster_switch_the_name_once "side-by-side"
     another_replica_finishes_the_run_of_a_lost_leader "leader-lost"

@@ -62,6 +62,7 @@ scenarios! {
     "image-overwritten", by_hand::image_overwritten, "production's image has the mark of an unfinished return: Unprotected";
     "failback-by-hand", by_hand::failback, "users are sent back to A by hand, and the route cannot be read: A is not fenced, and `declare` leads back to Protected";
     "return-stuck", by_hand::return_stuck, "a return cannot switch the route, and users upload at B again: `retry` refuses, `declare` cancels it, and the next return loses nothing";
+    "moves-disturbed", by_hand::moves_disturbed, "a fence is ended in a switchover, and a mark or the route is changed in a return: each move is cancelled, and no upload is lost";
     "wrong-route", by_hand::wrong_route, "the route of a healthy pair is pointed to the standby: an outage with the advice to point it back, and no change of roles";
     "nexus-3.91", versions::takeover_on_3_91, "a takeover of a Nexus without read-only mode, behind a proxy that hides its name; `return` is refused before any effect, and `stay` works";
     "each-version", versions::switchover_of_each, "a switchover on a clone with Nexus 3.71, 3.76, 3.81 and 3.91, also behind proxies: no upload is lost";

@@ -8,7 +8,7 @@ use anyhow::{Context as _, bail, ensure};
 use serde_json::{Value, json};
 use tokio::process::Command;
 use understudy_agent::journal::Entry;
-use understudy_core::{AlertKind, Record, RequestKind, Role, Step, StepResult, WRONG_VOLUME, Writes};
+use understudy_core::{AlertKind, Ending, Record, RequestKind, Role, Step, StepResult, WRONG_VOLUME, Writes};
 
 use super::on_clone::{has_ended, taken_over};
 use super::versions::with_a_point;
@@ -90,14 +90,8 @@ pub async fn claim_moved(directory: PathBuf, console: Console) -> anyhow::Result
 
 pub async fn image_overwritten(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
     let mut rehearsal = with_a_point(directory, Version::V3_71, Header::Shown, console).await?;
-    let world = &rehearsal.testbed.world;
-    let image = format!("{}/{}", world.plan.pool, world.plan.image());
 
-    let mut rbd = Command::new(world.ceph.programs().join("rbd"));
-    rbd.arg("-c").arg(world.ceph.conf(Side::A));
-    let marked =
-        rbd.args(["image-meta", "set", &image, "understudy.state", &format!("overwriting:{image}")]).status().await?;
-    ensure!(marked.success(), "the mark was not set");
+    set_mark(&rehearsal, "overwriting").await?;
 
     is_unprotected(&mut rehearsal, "partly overwritten").await?;
     Ok(rehearsal.table())
@@ -185,6 +179,62 @@ async fn stuck_with(directory: PathBuf, version: Version, console: Console) -> a
         )
         .await?;
     returns_with_every_upload(rehearsal).await
+}
+
+pub async fn moves_disturbed(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let mut rehearsal = with_a_point(directory, Version::V3_71, Header::Shown, console).await?;
+    let pair = rehearsal.testbed.world.plan.name.clone();
+
+    rehearsal.say("by hand: in a switchover, Nexus at A is made writable again");
+    begin_until(&mut rehearsal, "switchover", has_ended(Step::Fence)).await?;
+    end_read_only_mode(&rehearsal, Side::A).await?;
+    is_cancelled(&mut rehearsal, "takes writes again").await?;
+    rehearsal.run_cli(&["switchover", &pair, "--wait"]).await?;
+    rehearsal.upload(LATER, PAYLOAD).await?;
+
+    rehearsal.say("by hand: in a return, the mark of the image at A is replaced");
+    begin_until(&mut rehearsal, "return", has_begun_a_pass).await?;
+    set_mark(&rehearsal, "none").await?;
+    is_cancelled(&mut rehearsal, "has lost its mark").await?;
+
+    rehearsal.say("by hand: in a return, the route is pointed to A");
+    begin_until(&mut rehearsal, "return", has_begun_a_pass).await?;
+    route_by_hand(&rehearsal, Side::A).await?;
+    is_cancelled(&mut rehearsal, "a return would overwrite their uploads").await?;
+    route_by_hand(&rehearsal, Side::B).await?;
+    rehearsal.run_cli(&["declare", &pair, "local", "--yes"]).await?;
+    returns_with_every_upload(rehearsal).await
+}
+
+fn has_begun_a_pass(record: &Record) -> bool {
+    matches!(record, Record::Noted { step: Step::CopyBack, .. })
+}
+
+async fn begin_until(rehearsal: &mut Rehearsal, verb: &str, reached: impl Fn(&Record) -> bool) -> anyhow::Result<()> {
+    let pair = rehearsal.testbed.world.plan.name.clone();
+    rehearsal.run_cli(&[verb, &pair]).await?;
+    next(rehearsal, "the move is under way", reached).await
+}
+
+/// Waits until the move is cancelled for `cause`.
+async fn is_cancelled(rehearsal: &mut Rehearsal, cause: &str) -> anyhow::Result<()> {
+    let run = rehearsal.run_id()?;
+    let has_ended = |r: &Record| matches!(r, Record::RunEnded { run: ended, ending: Ending::Stopped { .. }, .. } if ended.as_str() == run);
+    rehearsal.until("the move is cancelled", RUN, has_ended).await?;
+    let names_it = |r: &Record| matches!(r, Record::Outcome { result: StepResult::Failed { message, .. }, .. } if message.contains(cause));
+    ensure!(rehearsal.has(names_it), "no step has failed with {cause:?}");
+    Ok(())
+}
+
+/// Marks the image at A.
+async fn set_mark(rehearsal: &Rehearsal, mark: &str) -> anyhow::Result<()> {
+    let world = &rehearsal.testbed.world;
+    let image = format!("{}/{}", world.plan.pool, world.plan.image());
+    let mut rbd = Command::new(world.ceph.programs().join("rbd"));
+    rbd.arg("-c").arg(world.ceph.conf(Side::A));
+    rbd.args(["image-meta", "set", &image, "understudy.state", &format!("{mark}:{image}")]);
+    ensure!(rbd.status().await?.success(), "the mark was not set");
+    Ok(())
 }
 
 pub async fn wrong_route(directory: PathBuf, console: Console) -> anyhow::Result<Table> {

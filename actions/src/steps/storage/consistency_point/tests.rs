@@ -22,6 +22,16 @@ async fn what_each_image_holds_is_passed_to_the_core() {
 }
 
 #[tokio::test]
+async fn an_image_that_a_return_has_partly_overwritten_is_not_promoted() {
+    let site = Site::with(&["rbd/data"]);
+    site.write("rbd/data/understudy.state", "overwriting:rbd/data");
+
+    let message = permanent(look_at(&site).await);
+
+    assert!(message.starts_with("a return has partly overwritten rbd/data"), "{message}");
+}
+
+#[tokio::test]
 async fn the_status_is_read_before_the_snapshots() {
     let site = Site::with(&["rbd/data"]);
 

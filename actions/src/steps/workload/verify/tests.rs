@@ -39,6 +39,23 @@ async fn a_nexus_with_the_right_data_passes_and_holds_the_nonce_afterwards() {
 }
 
 #[tokio::test]
+async fn after_a_planned_move_the_last_upload_before_the_fence_must_be_there() {
+    let nexus = FakeNexus::start().await;
+    let last = Nonce { path: "dr-canary/understudy/nexus/nonce-1".into(), content: "last".into() };
+    let with_note = || {
+        let notes = vec![("last-write-nexus-7-failover-written".into(), json!(last).to_string())];
+        Try { notes, ..Try::of(&nexus, "repositories: [maven-releases]") }.run()
+    };
+
+    let without = with_note().await.fails(Failure::Permanent);
+    nexus.put(&last.path, "last", 20);
+    let with = with_note().await.result.unwrap().detail;
+
+    assert!(without.contains("just before its fence"), "{without}");
+    assert!(with.contains("the last upload before the fence is intact"), "{with}");
+}
+
+#[tokio::test]
 async fn a_damaged_database_is_named_as_the_cause() {
     let nexus = FakeNexus::start().await;
     let mut try_ = Try::of(&nexus, "repositories: [gone]");

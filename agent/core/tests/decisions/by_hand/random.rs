@@ -11,6 +11,7 @@ const SEEDS: std::ops::Range<u64> = 0..1000;
 const MOVES: usize = 25;
 
 #[test]
+#[expect(clippy::disallowed_methods, reason = "the test, and not the core, reads the seeds")]
 fn whatever_an_operator_does_no_upload_is_destroyed_and_a_way_leads_back_to_protected() {
     let seeds = std::env::var("BY_HAND_SEEDS").map_or(SEEDS, |text| {
         let (first, end) = text.split_once("..").expect("write FIRST..END");

@@ -23,6 +23,7 @@ pub struct Simulation {
 }
 
 impl Drop for Simulation {
+    #[expect(clippy::disallowed_macros, reason = "a failed test shows what has happened")]
     fn drop(&mut self) {
         if std::thread::panicking() {
             let alerts: Vec<_> = self.world.durable().alerts.iter().map(|alert| &alert.cause).collect();
