@@ -15,11 +15,12 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use tokio::time::{Instant, timeout};
+use understudy_clients::nexus::ReadOnly;
 use understudy_config::Hook;
 use understudy_core::{FenceMethod, FenceOutcome, Finding};
 
 use self::parts::Part;
-use crate::nexus::{api_of, last_write};
+use crate::nexus::{api_of, read_only};
 use crate::rbd::demote::demote_primary;
 use crate::rbd::verdict::Verdict;
 use crate::{Context, StepDone, StepError, TemplateVars, hook};
@@ -95,11 +96,12 @@ async fn carry_out(ctx: &Context, part: &Part<'_>, share: Duration) -> Result<Ve
         // After a restart of the daemon Nexus may not answer any more.
         Part::Lossless(_) if stop::was_begun(ctx) => stop::gracefully(ctx).await,
         Part::Lossless(nexus) => {
-            let site = ctx.active_site();
-            match async { last_write::upload(ctx, &api_of(&nexus.primary, nexus).await?, site).await }.await {
-                Err(error @ (StepError::NoLease(_) | StepError::NotNoted(_))) => return Err(error),
-                Err(error) => return Ok(Verdict::Unconfirmed(error.with_causes())),
-                Ok(()) => {}
+            let mode = async { read_only::state(&api_of(&nexus.primary, nexus).await?).await };
+            if matches!(mode.await, Ok(ReadOnly::Absent)) {
+                return stop::gracefully(ctx).await;
+            }
+            if let Some(failed) = stop::upload_last(ctx).await? {
+                return Ok(failed);
             }
             match freeze::freeze(ctx, nexus).await? {
                 Some(verdict) => Ok(verdict),

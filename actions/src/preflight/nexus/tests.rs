@@ -96,8 +96,7 @@ async fn what_would_lose_data_or_leave_nexus_stopped_is_refused_by_preflight_and
             "{expected}: {result:?}"
         );
         assert!(matches!(&outcome, FenceOutcome::Unconfirmed { why } if why.contains(expected)), "{outcome:?}");
-        let has_begun = site.gate.notes().iter().any(|(key, _)| !key.starts_with("warning"));
-        assert!(site.shelf.at(NEXUS).is_some() && !has_begun, "{:?}", site.asked.write_lines());
+        assert!(site.shelf.at(NEXUS).is_some() && site.gate.notes().is_empty(), "{:?}", site.asked.write_lines());
     }
 }
 

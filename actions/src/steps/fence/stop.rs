@@ -19,7 +19,7 @@ use crate::context::poller::Poller;
 use crate::context::state_file::load;
 use crate::k8s::call::{get, send_once};
 use crate::k8s::object::written;
-use crate::nexus::second_instance;
+use crate::nexus::{api_of, last_write, second_instance};
 use crate::rbd::verdict::Verdict;
 use crate::{Context, ReadContext, StepError};
 
@@ -43,7 +43,10 @@ pub(super) async fn gracefully(ctx: &Context) -> Result<Verdict, StepError> {
     let grace = match ctx.noted(STOPS).and_then(|seconds| seconds.parse().ok()) {
         Some(seconds) => seconds,
         None => match prepare(ctx).await {
-            Ok(seconds) => seconds,
+            Ok(seconds) => match upload_last(ctx).await? {
+                Some(failed) => return Ok(failed),
+                None => seconds,
+            },
             Err(error) => {
                 let (site, why) = (ctx.active_site(), error.with_causes());
                 return Ok(Verdict::Unconfirmed(format!(
@@ -57,6 +60,15 @@ pub(super) async fn gracefully(ctx: &Context) -> Result<Verdict, StepError> {
     // The last uploads of a pod that is deleted by force may not be on the disk.
     Arc::make_mut(&mut patient.pair).fence.polite = Some(Span(2 * within));
     workload::stop(&patient, Instant::now() + within).await
+}
+
+/// Uploads the file that proves a planned move complete. Returns the verdict of the fence if that has failed.
+pub(super) async fn upload_last(ctx: &Context) -> Result<Option<Verdict>, StepError> {
+    let nexus = ctx.nexus()?;
+    match async { last_write::upload(ctx, &api_of(&nexus.primary, nexus).await?, ctx.active_site()).await }.await {
+        Err(error @ (StepError::NoLease(_) | StepError::NotNoted(_))) => Err(error),
+        uploaded => Ok(uploaded.err().map(|error| Verdict::Unconfirmed(error.with_causes()))),
+    }
 }
 
 async fn prepare(ctx: &Context) -> Result<u64, StepError> {
