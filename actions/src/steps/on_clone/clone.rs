@@ -151,7 +151,8 @@ async fn choose_volume(
             why
         }
     };
-    objects::delete_claim(ctx, clone, bundle, claim, &mut Poller::within(PROVISIONER_WITHIN)).await?;
+    let is_empty = clone.image.is_none();
+    objects::delete_claim(ctx, clone, bundle, claim, is_empty, &mut Poller::within(PROVISIONER_WITHIN)).await?;
     ctx.gate.note("warning-static", static_because(ctx, &why)).await?;
     let image = clone.static_image(source);
     ctx.gate.note(IMAGE, image.to_string()).await?;

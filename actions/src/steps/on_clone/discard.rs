@@ -75,7 +75,7 @@ pub(crate) async fn leftover(ctx: &Context) -> Result<(), StepError> {
     };
     let Err(error) = remove(ctx, &clone, fate, PROVISIONER_WITHIN).await else { return Ok(()) };
     // This fails again if it was an object that could not be deleted.
-    remove_workload(ctx, &clone).await?;
+    remove_workload(ctx, &clone, fate).await?;
     remove_rest(ctx, &clone).await?;
     let Some(image) = &clone.image else { return Ok(()) };
     keep(ctx, image, &error.with_causes()).await.map(drop)
@@ -125,7 +125,7 @@ pub(crate) async fn remove(
     fate: Fate,
     in_use_for: Duration,
 ) -> Result<String, StepError> {
-    let mut gone = remove_workload(ctx, clone).await?;
+    let mut gone = remove_workload(ctx, clone, fate).await?;
     let Some(image) = &clone.image else {
         return Ok(format!("{} objects are gone", gone + remove_rest(ctx, clone).await?));
     };
@@ -172,14 +172,16 @@ async fn keep(ctx: &Context, image: &ImageName, why: &str) -> Result<String, Ste
 }
 
 /// Deletes Nexus and its claim. Returns the number of deleted objects.
-async fn remove_workload(ctx: &Context, clone: &CloneRef) -> Result<usize, StepError> {
+async fn remove_workload(ctx: &Context, clone: &CloneRef, fate: Fate) -> Result<usize, StepError> {
     let bundle = clone.bundle(ctx)?;
     let mut gone = stop_nexus(ctx, clone, &bundle).await?;
     let mut poller = Poller::within(WITHIN);
     let init_pod = Object::core(ctx.standby()?, &bundle.namespace, "Pod", &clone.name);
     gone += delete_and_wait(ctx, &init_pod, clone, &mut poller).await?;
+    // The image of a clone that has served is unknown, too, once it has become the pair's own.
+    let is_empty = fate == Fate::Unused && clone.image.is_none();
     for claim in &bundle.claims {
-        gone += delete_claim(ctx, clone, &bundle, claim, &mut poller).await?;
+        gone += delete_claim(ctx, clone, &bundle, claim, is_empty, &mut poller).await?;
     }
     Ok(gone)
 }

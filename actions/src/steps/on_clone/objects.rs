@@ -35,11 +35,14 @@ pub(super) async fn delete_and_wait(
 }
 
 /// Deletes the claim if it is ours, once no pod mounts it. Returns the number of deleted objects.
+///
+/// - `is_empty`: whether its volume never got the clone.
 pub(super) async fn delete_claim(
     ctx: &Context,
     clone: &CloneRef,
     bundle: &Bundle,
     Claim { claim, .. }: &Claim,
+    is_empty: bool,
     poller: &mut Poller,
 ) -> Result<usize, StepError> {
     let client = ctx.standby()?;
@@ -51,17 +54,17 @@ pub(super) async fn delete_claim(
             return Err(StepError::transient(format!("pod {} still has {at}", pods::name(pod))));
         }
     }
-    settle_volume(ctx, clone, &found).await?;
+    settle_volume(ctx, &found, is_empty).await?;
     delete_and_wait(ctx, &at, clone, poller).await
 }
 
 /// Decides whether the volume of `claim` goes with it. Only one that was provisioned for it and never got the clone is
 /// empty. Any other may hold data, so it must outlive the claim whatever its reclaim policy was.
-async fn settle_volume(ctx: &Context, clone: &CloneRef, claim: &DynamicObject) -> Result<(), StepError> {
+async fn settle_volume(ctx: &Context, claim: &DynamicObject, is_empty: bool) -> Result<(), StepError> {
     let Some(name) = claim.data["spec"]["volumeName"].as_str() else { return Ok(()) };
     let at = Object::volume(ctx.standby()?, name);
     let Some(volume) = at.get().await? else { return Ok(()) };
-    if clone.image.is_none() && claim.metadata.uid.as_deref().is_some_and(|uid| name.ends_with(uid)) {
+    if is_empty && claim.metadata.uid.as_deref().is_some_and(|uid| name.ends_with(uid)) {
         provision::give_back(ctx, &at, &json!(volume)).await
     } else if volume.data["spec"]["persistentVolumeReclaimPolicy"] == "Retain" {
         Ok(())

@@ -518,3 +518,21 @@ async fn a_resumed_run_does_not_isolate_a_nexus_on_another_claim() {
 
     assert_eq!(site.shelf.at(POLICY), None);
 }
+
+#[tokio::test]
+async fn the_volume_of_a_clone_that_was_set_aside_stays_after_it_has_become_the_image_of_the_pair() {
+    let site = Site::with_provisioner();
+    clone::run(&site.context(Step::Clone)).await.unwrap();
+    let mut volume = site.shelf.at(NEW_VOLUME).unwrap();
+    volume["spec"]["csi"]["volumeAttributes"]["imageName"] = json!("data");
+    site.shelf.put(NEW_VOLUME, volume);
+    let mut ctx = site.context(Step::Restore);
+    let notes = [("leftover/clone/run", "nexus-7-failover"), ("leftover/keep-image", "true")];
+    Arc::make_mut(&mut ctx.input).notes = notes.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
+    assert!(serving::at_claim(&ctx).await.unwrap().is_none());
+
+    discard::leftover(&ctx).await.unwrap();
+
+    assert_eq!(site.shelf.at(CLAIM), None);
+    assert_eq!(site.shelf.at(NEW_VOLUME).unwrap()["spec"]["persistentVolumeReclaimPolicy"], "Retain");
+}
