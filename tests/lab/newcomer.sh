@@ -73,12 +73,17 @@ first_outage() { # FILES
 }
 
 exports_follow_changes() {
-  expect "the objects are exported" understudy_ capture
+  local lock
+  soon 60 "the objects are exported" understudy_ capture
+  # The daemon exports by itself, too. With the writers' lock held, it cannot store the change below.
+  exec {lock}<"$LAB/newcomer/state/exports/$pair"
+  expect "no other export is under way" flock --wait 60 "$lock"
   expect "nothing has changed since the export" understudy_ capture --dry-run
   kubectl_at a -n $namespace patch nexus $pair --type merge -p '{ "spec": { "helmValues": { "unused": "new" } } }' >/dev/null
   expect_not "a change at a goes unseen" understudy_ capture --dry-run
   kubectl_at a -n $namespace patch nexus $pair --type merge -p '{ "spec": { "helmValues": { "unused": null } } }' >/dev/null
   expect "it is no change once it is taken back" understudy_ capture --dry-run
+  exec {lock}<&-
 }
 
 is_provisioned() { # SITE
