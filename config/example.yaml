@@ -202,6 +202,11 @@ pairs:                                 # the protected pairs; one daemon can hav
       drill_retry: 1h                  # repeat a drill that did not succeed after this time, doubled each time up to a day (default: at its next turn)
       private: { spec: { ingress: null } } # a JSON merge patch for the manifest while Nexus is only prepared: without what publishes its name (default none)
 
+    compare:                           # the OSDs of both sites compute checksums of the images; it only reads
+      enabled: true                    # (default)
+      within: 168h                     # every part is compared at least once in this time (default)
+      max_mib_per_second: 50           # what the OSDs of each site read for it at most (default)
+
     fence:                             # what is stopped at the active site before the promote; all of it is optional and limited in time
       workload: true                   # delete the custom resource there and wait until pods and VolumeAttachments are gone (default false)
       # replication: true              # with volume_replication: then have csi-addons there demote the volumes, so that nothing is lost (default false)

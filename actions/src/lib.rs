@@ -31,7 +31,7 @@ pub use self::{
     exports::capture,
     k8s::{external_dns, lease},
     manifests::{bundle, ceph_csi, custom_resource, manifest, references},
-    rbd::{demote, images_in_use, recovery_point},
+    rbd::{compare, demote, images_in_use, recovery_point, repair},
     steps::storage::promote_supervisor,
     steps::{failback, route, sites, standing_fence, storage},
 };

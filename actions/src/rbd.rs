@@ -5,6 +5,7 @@
 
 pub(crate) mod blocklist;
 pub(crate) mod claims;
+pub mod compare;
 pub(crate) mod copying;
 pub mod demote;
 pub(crate) mod images;
@@ -15,6 +16,7 @@ pub(crate) mod mirror;
 pub(crate) mod promotable;
 pub(crate) mod quiesce_notes;
 pub mod recovery_point;
+pub mod repair;
 pub(crate) mod snapshots;
 pub(crate) mod trash;
 pub(crate) mod verdict;

@@ -18,6 +18,7 @@ mod period;
 mod preflight;
 mod records;
 mod remote;
+mod repair;
 mod replay;
 mod run;
 mod status;

@@ -546,6 +546,16 @@ impl Core {
                     self.runner.background(pair, epoch, resources).take_point(point, protected);
                 }
             }
+            Command::CompareCopy { pair, input } => {
+                if let Some(resources) = self.resources.get(pair.at()) {
+                    self.runner.background(pair, 0, resources).compare(*input);
+                }
+            }
+            Command::RepairCopy { pair, images, epoch } => {
+                if let Some(resources) = self.resources.get(pair.at()) {
+                    self.runner.background(pair, epoch, resources).repair(images);
+                }
+            }
             Command::ReadWriters { pair, answers } => {
                 if let Some(resources) = self.resources.get(pair.at()) {
                     self.runner.background(pair, 0, resources).read_writers(answers);

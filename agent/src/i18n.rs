@@ -5,6 +5,7 @@
 
 mod actions;
 mod alert;
+mod copy;
 mod diagnostics;
 mod language;
 mod protection;
@@ -13,6 +14,7 @@ mod reports;
 mod texts;
 
 pub use alert::{alert_cause, alert_summary};
+pub(crate) use copy::size;
 pub use diagnostics::diagnostic;
 pub use language::{Language, capitalized};
 pub use protection::{is_idle, site_name};

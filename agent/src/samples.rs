@@ -82,6 +82,7 @@ pub fn request() -> Request {
         route_ttl_s: None,
         obstacles: vec![],
         unproven: None,
+        copy: None,
     }
 }
 
@@ -146,6 +147,7 @@ pub fn run() -> Run {
         nonce: None,
         notes: BTreeMap::from([("promote/pid".to_owned(), "4711".to_owned())]),
         recheck_since_ms: None,
+        copy: None,
     }
 }
 
@@ -356,6 +358,7 @@ pub fn view() -> View {
             reading: None,
             broken: vec![],
             copies_in_doubt: vec![],
+            copy: None,
             bound: LossBound::AtMost(60_000),
             clock_error_ms: Some(20),
             automatic: gates.clone(),
@@ -489,6 +492,7 @@ pub fn policy() -> Policy {
         lease_margin: 5 * second,
         standing_fence: false,
         reads_sites: false,
+        compare: None,
         overlap: None,
         clone: None,
     };
@@ -565,4 +569,24 @@ pub fn assert_intact(written: &[u8], read: &impl serde::Serialize) {
         }
     }
     compare(&serde_json::from_slice(written).unwrap(), &serde_json::to_value(read).unwrap(), "");
+}
+
+/// A copy that is compared and equal.
+pub fn copy() -> understudy_core::CopyStatus {
+    let point = Some(understudy_core::RecoveryPoint { taken_ms: 2 });
+    understudy_core::CopyStatus {
+        state: understudy_core::CopyState::Equal,
+        at_wall_ms: Some(2),
+        whole_wall_ms: Some(1),
+        total_bytes: 20 << 30,
+        unchecked_bytes: 0,
+        differing_bytes: 0,
+        point,
+        proven: point,
+        uses_proven: true,
+        cost_ms: 0,
+        problem: None,
+        repairing: false,
+        repair_problem: None,
+    }
 }

@@ -141,6 +141,12 @@ groups:
         annotations:
           summary: "A failover of {{ $labels.pair }} would lose more than `rpo_max`. Check that rbd-mirror runs at the standby site and that the active site takes mirror snapshots."
           runbook_url: "file:///usr/share/doc/understudy/on-call.md#stale_copy"
+      - alert: UnderstudyCopyDiffers
+        expr: max without (instance, pod) (understudy_copy_state{job="understudy",state="differs"} == 1)
+        labels: { severity: warning }
+        annotations:
+          summary: "The standby's copy of {{ $labels.pair }} lacks data. `understudy repair {{ $labels.pair }}` repairs it while Nexus runs."
+          runbook_url: "file:///usr/share/doc/understudy/on-call.md#stale_copy"
       - alert: UnderstudyPaused
         expr: max without (instance, pod) (understudy_paused{job="understudy"} == 1)
         for: 24h

@@ -7,7 +7,7 @@ use std::time::Duration;
 use reqwest::header::{ACCEPT_LANGUAGE, CONTENT_TYPE, COOKIE, SET_COOKIE};
 use reqwest::redirect::Policy;
 use reqwest::{Client, StatusCode};
-use understudy_core::RequestKind;
+use understudy_core::{Record, RequestKind};
 use understudy_tests::rehearse::console::Console;
 use understudy_tests::rehearse::driver::Rehearsal;
 use understudy_tests::rehearse::testbed::TestbedOptions;
@@ -23,6 +23,8 @@ async fn an_outage_is_read_answered_and_followed_on_the_page() {
         Rehearsal::begin_with_program(program, place.path(), &TestbedOptions::default(), Console::new(true)).await;
     let mut rehearsal = begun.expect("the daemon finds both sites");
     let mut browser = Browser::at(&rehearsal.testbed.state().join("understudy.sock"));
+    let is_compared = |record: &Record| matches!(record, Record::Compared { .. });
+    rehearsal.until("the copy is compared", SOON, is_compared).await.expect("it is");
     assert!(browser.get("/").await.contains("No problems"));
 
     rehearsal.kill_a().await;

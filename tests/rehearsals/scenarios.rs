@@ -84,6 +84,7 @@ scenarios! {
     a_switchover_loses_no_upload_with_any_version_of_nexus "each-version"
     a_cancelled_switchover_starts_the_stopped_nexus_again "nexus-3.91-cancelled"
     a_drill_leaves_nothing "drill"
+    a_damaged_copy_is_found_and_repaired "damaged-copy"
     a_clone_that_was_published_by_hand_is_kept "published-by-hand"
     a_restored_backup_of_the_state_deletes_nothing "old-state"
     a_moved_claim_is_unprotected "claim-moved"

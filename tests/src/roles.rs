@@ -15,7 +15,7 @@ const INSTALLED: &str = "REHEARSE_DAEMON";
 #[must_use]
 pub fn dispatch(words: &[String]) -> Option<ExitCode> {
     Some(match words.get(1)?.as_str() {
-        "standin-rbd" | "standin-rados" | "standin-ceph" => client::cli_main(&words[1..]),
+        "standin-rbd" | "standin-rados" | "standin-ceph" | "standin-python3" => client::cli_main(&words[1..]),
         "understudy" => match std::env::var_os(INSTALLED) {
             Some(program) => {
                 eprintln!("failed to run {INSTALLED}: {}", Command::new(program).args(&words[2..]).exec());

@@ -1,6 +1,6 @@
 //! Passes each record of a pair to its check, and checks deadlines. Start reading at [`Pair::take`].
 
-use understudy_core::{PageKind, Record, Role};
+use understudy_core::{Mode, PageKind, Record, Role};
 
 use crate::context::Context;
 use crate::invariant::Invariant;
@@ -92,6 +92,7 @@ impl Pair {
             }
             Record::ImageIdentified { image, id, .. } => {
                 self.storage.times.identify(image, id);
+                self.storage.differing.retain(|other, (known, _)| other != image || known == id);
                 Ok(())
             }
             Record::SourceTimeRefused { image, snapshot, .. } => {
@@ -104,7 +105,18 @@ impl Pair {
             }
             Record::CopyTrusted { image, .. } => {
                 self.storage.copies.forget(image);
+                self.storage.differing.remove(image);
                 Ok(())
+            }
+            Record::Compared { image, comparison, .. } => {
+                self.storage.learn_comparison(image, comparison);
+                Ok(())
+            }
+            Record::RepairBegun { .. } => {
+                let observes = context.rules.is_some_and(|rules| rules.mode == Mode::Observe);
+                context.rule(Invariant::S2, !observes && self.permission.pause.is_none(), || {
+                    "a repair was begun in observe, or in a pause".into()
+                })
             }
             Record::SeenAlive { .. } => {
                 self.seen_alive = true;
@@ -124,6 +136,7 @@ impl Pair {
             | Record::SwitchoverPlanned { .. }
             | Record::Exported { .. }
             | Record::RouteConfirmed { .. }
+            | Record::RepairEnded { .. }
             | Record::Refused { .. }
             | Record::Alerted { .. }
             | Record::AlertResolved { .. }

@@ -222,6 +222,14 @@ impl Pair {
                 run.id
             )
         })?;
+        let is_damaged = |point: &&ImagePoint| {
+            let differing = self.storage.differing.get(&point.image);
+            differing.is_some_and(|(_, proven)| !cloned || proven.is_none() || *proven != point.source_time_ms)
+        };
+        let damaged = points.iter().find(is_damaged).filter(|_| run.accepted != LossBound::Infinite);
+        context.rule(Invariant::X5, damaged.is_none(), || {
+            format!("run {} counts on a copy that is known to lack data, without a consent", run.id)
+        })?;
         let left = times_of(points);
         let skewed = skew_ms(&left).is_none_or(|skew| skew > ms(rules.skew_max));
         let skewed = skewed && run.accepted != LossBound::Infinite;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use understudy_core::{DurablePair, Now};
+use understudy_core::{Comparison, DurablePair, ImageName, Now};
 
 use crate::copies::Copies;
 use crate::loss::{ImageTimes, Times, times_of};
@@ -15,6 +15,8 @@ pub struct Storage {
     clock_lost: bool,
     /// Copies that were interrupted.
     pub copies: Copies,
+    /// The images whose copy lacks data, each with its id and the time of its proven recovery point.
+    pub differing: BTreeMap<ImageName, (String, Option<i64>)>,
     /// The images that abandoned runs have promoted, with their source times.
     pub promoted: ImageTimes,
     /// Recovery points that were complete here, by the time at which they were taken.
@@ -35,6 +37,10 @@ impl Storage {
         };
         let cloned = durable.open_run().filter(|run| run.kind.is_takeover()).into_iter().flat_map(|run| &run.points);
         storage.points.extend(cloned.filter_map(|point| point.source_time_ms));
+        for (image, comparison) in &durable.comparisons {
+            storage.points.extend(comparison.proven.map(|point| point.taken_ms));
+            storage.learn_comparison(image, comparison);
+        }
         durable.point.iter().for_each(|point| storage.learn_point(point.taken_ms));
         durable.image_ids.iter().for_each(|(image, id)| storage.times.identify(image, id));
         for (image, times) in &durable.times.0 {
@@ -51,6 +57,14 @@ impl Storage {
     pub fn learn_point(&mut self, taken_ms: i64) {
         self.points.insert(taken_ms);
         self.last_point = Some(taken_ms);
+    }
+
+    pub fn learn_comparison(&mut self, image: &ImageName, comparison: &Comparison) {
+        self.differing.remove(image);
+        if !comparison.differing.is_empty() {
+            let proven = comparison.proven.map(|point| point.taken_ms);
+            self.differing.insert(image.clone(), (comparison.image_id.clone(), proven));
+        }
     }
 
     /// How far the clocks of the two sites may differ; none = not known.

@@ -6,6 +6,7 @@
 //! by [`answer`] or supervises. Start reading at [`Cli`].
 
 pub mod blocks;
+pub mod objects;
 pub mod trash;
 
 use std::time::Duration;
@@ -426,12 +427,15 @@ pub fn pool_of(image: &ImageName) -> &str {
 /// if the line runs no program named `rbd`.
 #[must_use]
 pub fn beside(rbd: &[String], other: &str) -> Option<Vec<String>> {
-    let is_value = |n: usize| n > 0 && rbd[n - 1].starts_with('-') && rbd[n - 1] != "--";
-    let program = (0..rbd.len()).find(|n| rbd[*n].rsplit('/').next() == Some("rbd") && !is_value(*n));
-    let n = program?;
+    let n = position_of_rbd(rbd)?;
     let mut words = rbd.to_vec();
     words[n] = format!("{}{other}", rbd[n].trim_end_matches("rbd"));
     Some(words)
+}
+
+fn position_of_rbd(words: &[String]) -> Option<usize> {
+    let is_value = |n: usize| n > 0 && words[n - 1].starts_with('-') && words[n - 1] != "--";
+    (0..words.len()).find(|n| words[*n].rsplit('/').next() == Some("rbd") && !is_value(*n))
 }
 
 /// The image as options for the schedule commands.

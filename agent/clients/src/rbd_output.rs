@@ -64,6 +64,11 @@ pub struct Info {
     pub has_object_map: bool,
     /// A part of its data is still that of the image that it was cloned from.
     pub is_clone: bool,
+    pub object_bytes: u64,
+    /// The start of the names of its objects.
+    pub object_prefix: String,
+    /// Its bytes are spread over the objects in another way than one after the other.
+    pub is_striped: bool,
     /// When it was created at this site, in the time zone of `rbd`. A resync creates it anew.
     pub created: Option<DateTime>,
     /// `None` if mirroring is disabled.
@@ -95,6 +100,10 @@ pub fn info(json: &[u8]) -> Result<Info, Unreadable> {
         objects: u64,
         #[serde(default)]
         size: u64,
+        #[serde(default)]
+        object_size: u64,
+        #[serde(default)]
+        block_name_prefix: String,
         data_pool: Option<String>,
         features: Vec<String>,
         mirroring: Option<Mirroring>,
@@ -102,11 +111,33 @@ pub fn info(json: &[u8]) -> Result<Info, Unreadable> {
         create_timestamp: Option<String>,
     }
     let raw: Raw = parse_object("rbd info", json)?;
-    let [non_primary, has_object_map] =
-        ["non-primary", "object-map"].map(|name| raw.features.iter().any(|has| has == name));
+    let [non_primary, has_object_map, is_striped] =
+        ["non-primary", "object-map", "striping"].map(|name| raw.features.iter().any(|has| has == name));
     let (is_clone, created) = (raw.parent.is_some(), local_time(raw.create_timestamp.as_deref()));
-    let Raw { id, objects, size, data_pool, mirroring, .. } = raw;
-    Ok(Info { id, objects, size, data_pool, non_primary, has_object_map, is_clone, created, mirroring })
+    let Raw {
+        id,
+        objects,
+        size,
+        data_pool,
+        mirroring,
+        object_size: object_bytes,
+        block_name_prefix: object_prefix,
+        ..
+    } = raw;
+    Ok(Info {
+        id,
+        objects,
+        size,
+        data_pool,
+        non_primary,
+        has_object_map,
+        is_clone,
+        object_bytes,
+        object_prefix,
+        is_striped,
+        created,
+        mirroring,
+    })
 }
 
 /// Reads a time such as `Sat Dec  5 19:34:44 2026`.

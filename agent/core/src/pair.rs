@@ -97,6 +97,8 @@ impl Pair<'_> {
             }
             Event::PointTaken { problem, .. } => context.point_taken(problem),
             Event::PointPostponed { .. } => context.point_postponed(),
+            Event::CopyCompared { results, .. } => context.copy_compared(results),
+            Event::CopyRepaired { written_bytes, problem, .. } => context.copy_repaired(written_bytes, problem),
             Event::WritersRead { started_ms, writers, .. } => context.read_writers(started_ms, writers),
             Event::Refenced { outcome, .. } => context.refenced(outcome),
             Event::StepNoted { run, step, key, value, ticket, .. } => context.note(&run, step, key, value, ticket),
@@ -120,6 +122,7 @@ impl Pair<'_> {
         end_pause(&mut self.context);
         self.evaluate();
         self.context.warn_of_old_copy();
+        self.context.compare_copy();
         self.context.take_points();
         if self.context.leads() {
             self.context.begin_planned();

@@ -17,7 +17,7 @@ use crate::chart::Chart;
 use crate::expect::Actual;
 use crate::scenario::{Change, CommandEntry, Expectation, Lease, Moment, Scenario};
 use crate::values::{AT_ONCE, DaemonFault, STEP};
-use crate::world::World;
+use crate::world::{World, equal_copies};
 
 const TICK_MS: u64 = 250;
 const READINESS_MS: u64 = 10_000;
@@ -444,7 +444,12 @@ impl<'a> Player<'a> {
                 Command::Notify { pair, notice } => self.notify(pair.as_ref().map(|pair| pair.as_str()), notice),
                 Command::TakePoint { pair, point, .. } => self.take_point(pair, point),
                 Command::Answer { ticket, answer } => drop(self.answers.insert(ticket, answer)),
-                Command::Ack { .. } | Command::Withdraw { .. } => {}
+                Command::CompareCopy { pair, input } => {
+                    let results = equal_copies(*input, self.now());
+                    self.soon(Event::CopyCompared { pair, results }, AT_ONCE);
+                }
+                // No copy of a scenario differs.
+                Command::RepairCopy { .. } | Command::Ack { .. } | Command::Withdraw { .. } => {}
             }
         }
     }

@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use understudy_core::{
-    Domain, FenceOutcome, Finding, ImageFacts, ImageName, ImagePoint, MirrorFacts, Now, PairPolicy, Policy,
-    ProbePolicy, Reading, Reason, RecoveryPoint, Routed, Site, Step, StepResult, WitnessReport, Writers, Writes,
-    millis, signed,
+    CompareInput, Compared, Comparison, Domain, FenceOutcome, Finding, ImageFacts, ImageName, ImagePoint, MirrorFacts,
+    Now, ObjectSet, PairPolicy, Policy, ProbePolicy, Reading, Reason, RecoveryPoint, RoundResult, Routed, Site, Step,
+    StepResult, WitnessReport, Writers, Writes, millis, signed,
 };
 
 use crate::file::Mirror;
@@ -41,6 +41,14 @@ impl<T: Clone> Cycle<T> {
     fn replace(&mut self, words: Vec<T>) {
         *self = Self { words, next: 0 };
     }
+}
+
+/// A round of the comparison that reads everything and finds no difference. It clears no interrupted copy: a scenario says who does.
+pub fn equal_copies(input: CompareInput, now: Now) -> Vec<(ImageName, RoundResult)> {
+    let of = Compared { image_id: String::new(), objects: 256, object_bytes: 4 << 20, snapshot: 0, point: input.point };
+    let round = Comparison::begin_round(None, of, None, input.policy, now.wall_ms);
+    let result = RoundResult::Done(Box::new(round.end(&(0..256).into(), &ObjectSet::default())));
+    input.images.into_iter().map(|(image, _)| (image, result.clone())).collect()
 }
 
 /// Both sites, and the mirroring between them.

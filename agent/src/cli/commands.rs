@@ -6,7 +6,7 @@ use understudy_core::{OperatorCommand, PairName, PairView, Phase, Purpose, Role,
 use super::client::Endpoint;
 use super::outcome::{Exit, Failure, Outcome, print_json, progress};
 use super::typed::meant;
-use super::{arguments, client, wait};
+use super::{arguments, client, repair, wait};
 use crate::http::bodies::CommandBody;
 
 /// Sends the command, prints the answer, and follows the run if that was asked for.
@@ -40,6 +40,10 @@ pub async fn send(daemon: &Endpoint, typed: arguments::Change, json: bool) -> Ou
         let named = if pairs.len() > 1 { format!("{pair}: ") } else { String::new() };
         show(&format!("{named}{answer}\n"));
         answers.push(json!({ "pair": pair, "answer": answer }));
+    }
+    if waits && matches!(command, OperatorCommand::Repair { .. }) {
+        repair::until_equal(daemon, first, json).await?;
+        return finish(daemon, answers, None, json).await;
     }
     finish(daemon, answers, waits.then_some(first), json).await
 }

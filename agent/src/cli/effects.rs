@@ -23,6 +23,10 @@ pub fn effects(pair: &PairPolicy) -> Vec<String> {
         }
         lines.extend(drills(clone).map(|when| format!("at {standby}: starts such a Nexus for a drill, {when}")));
     }
+    if let Some(compare) = pair.plan.compare.filter(|_| pair.mode != Mode::Observe) {
+        let within = length(compare.within);
+        lines.push(format!("at both sites: compares the volume with its copy by checksums, all of it every {within}"));
+    }
     lines.push(match pair.mode {
         Mode::Observe => "in an outage: only pages (mode: observe)".into(),
         Mode::Confirm => "in an outage: asks you, and moves nothing without your approval (mode: confirm)".into(),

@@ -147,6 +147,12 @@ fn bookkeeping(record: &Record) -> String {
             date_time(*time_ms)
         ),
         Record::ImageIdentified { image, id, .. } => format!("{image} has the id {id}"),
+        Record::Compared { image, comparison, .. } => format!(
+            "{image} compared: of {} objects {} differ and {} are unchecked",
+            comparison.objects,
+            comparison.differing.len(),
+            comparison.unchecked.len()
+        ),
         Record::CopyTrusted { image, by, reason, .. } => {
             format!("the copy of {image} is trusted again by {}: {reason}", by.as_deref().unwrap_or("understudy"))
         }

@@ -3,7 +3,7 @@
 use std::io::IsTerminal;
 use std::time::Duration;
 
-use understudy_core::{AlertKind, Gate, PairView, ProtectionState, Role, Verdict, View};
+use understudy_core::{AlertKind, CopyState, Gate, PairView, ProtectionState, Role, Verdict, View};
 use understudy_words::text::{no_such_pair, print_json_line, print_text, redraw};
 
 use super::client::{self, Endpoint};
@@ -79,7 +79,8 @@ fn is_well(pair: &PairView) -> bool {
     let incomplete = open.is_none() && matches!(pair.role, Role::Moving { .. });
     let ready = pair.broken.is_empty() && pair.gates.iter().all(|gate| gate.gate != Gate::Readiness || gate.open);
     let standing_by = pair.role == Role::AtRemote;
-    let calm = pair.verdict == Verdict::Up && pair.request.is_none() && pair.copies_in_doubt.is_empty();
+    let differs = pair.copy.as_ref().is_some_and(|copy| copy.state == CopyState::Differs);
+    let calm = pair.verdict == Verdict::Up && pair.request.is_none() && pair.copies_in_doubt.is_empty() && !differs;
     let serves = pair.alerts.iter().all(|alert| alert.kind != AlertKind::Outage);
     let has_one_writer = pair.protection.state != ProtectionState::TwoWriters;
     calm && serves && has_one_writer && !stuck && !incomplete && (ready || !standing_by)

@@ -171,7 +171,7 @@ fn facts(pair: &PairView, now: Now, exports: Option<&String>, verbose: bool) -> 
         images.for_each(|image| fact("mirror", image_words(image)));
     }
     exports.into_iter().for_each(|exports| fact("exported objects", exports.clone()));
-    clone_facts(pair, now).into_iter().for_each(|(name, value)| fact(name, value));
+    data_facts(pair, now).into_iter().for_each(|(name, value)| fact(name, value));
     drill_facts(pair, now).into_iter().for_each(|(name, value)| fact(name, value));
     pair.witnesses.iter().for_each(|witness| fact("witness", witness_words(pair, witness)));
     let closed: Vec<&GateState> = pair.gates.iter().filter(|gate| !gate.open).collect();
@@ -218,12 +218,17 @@ fn next_step(pair: &PairView) -> Option<String> {
     }
 }
 
-/// Of a pair that takes over on a clone: how old the data would be, and which snapshots are kept.
-fn clone_facts(pair: &PairView, now: Now) -> Vec<(&'static str, String)> {
+/// How old the data of a takeover would be, how much of it was compared, and which snapshots are kept.
+fn data_facts(pair: &PairView, now: Now) -> Vec<(&'static str, String)> {
     let ago = |wall_ms: i64| duration(u64::try_from(now.wall_ms.saturating_sub(wall_ms)).unwrap_or(0));
     let mut facts = Vec::new();
     facts.extend(pair.point.map(|point| ("recovery point", format!("{} ago", ago(point.taken_ms)))));
     facts.extend(pair.point_problem.as_ref().map(|why| ("NO NEW POINT", why.clone())));
+    if let Some(copy) = &pair.copy {
+        facts.push(("copy", English.comparison_words(copy, |at| format!("{} ago", ago(at)))));
+        facts.extend(copy.problem.clone().map(|why| ("NOT COMPARED", why)));
+        facts.extend(copy.repair_problem.clone().map(|why| ("REPAIR FAILED", why)));
+    }
     for image in pair.mirror.iter().flat_map(|mirror| &mirror.images) {
         facts.extend(image.kept.iter().map(|kept| {
             let (age, name) = (ago(i64::try_from(kept.taken_s.saturating_mul(1000)).unwrap_or(i64::MAX)), &pair.name);
@@ -275,6 +280,7 @@ pub(super) fn request_page(pair: &PairView, now: Now) -> Page {
     rows.extend(
         approval::readiness(request, ready.map(|at| at.wall_ms), &pair.sites).map(|ready| row("prepared:", ready)),
     );
+    rows.extend(request.copy.iter().map(|copy| row("copy:", English.failover_copy_words(copy, date_time))));
     rows.extend(request.why_unknown.iter().map(|why| row("loss unknown:", why.clone())));
     rows.extend(request.unproven.iter().map(|why| row("NOT PROVEN:", why.clone())));
     rows.extend(request.obstacles.iter().map(|obstacle| row("WOULD FAIL:", obstacle.clone())));

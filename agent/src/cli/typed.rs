@@ -44,6 +44,7 @@ pub fn meant(typed: Typed) -> Result<(Option<String>, OperatorCommand), String> 
             (pair, OperatorCommand::Declare { site: site.ok_or("name the site that is active")?, reason })
         }
         Typed::Unblock { pair } => (pair, OperatorCommand::Unblock),
+        Typed::Repair { pair, reason, dry_run, .. } => (pair, OperatorCommand::Repair { reason, dry_run }),
         Typed::TrustCopy { pair, image, reason } => (pair, OperatorCommand::TrustCopy { image: image.into(), reason }),
         Typed::Pause { pair, for_ms, reason } => return Ok((pair, OperatorCommand::Pause { for_ms, reason })),
         Typed::Resume { pair } => return Ok((pair, OperatorCommand::Resume)),
@@ -72,7 +73,7 @@ pub fn parse_commands(line: &str, pairs: &[PairName]) -> Result<Vec<(PairName, O
     let parsed = Arguments::try_parse_from(std::iter::once("understudy".to_owned()).chain(words));
     let Command::Change(change) = parsed.map_err(|error| first_line(&error.to_string()))?.command else {
         return Err(format!(
-            "{line:?} is not an operator command: write approve, deny, failover, drill, return, switchover, stay, reprotect, declare, retry, skip, abandon, unblock, trust-copy, pause, resume or silence"
+            "{line:?} is not an operator command: write approve, deny, failover, drill, return, switchover, stay, reprotect, declare, retry, skip, abandon, unblock, repair, trust-copy, pause, resume or silence"
         ));
     };
     match meant(change)? {

@@ -1,4 +1,4 @@
-//! Work that the core orders outside a run: recovery points, and the standing fence. Each is a task that reports its result as an event.
+//! Work that the core orders outside a run: recovery points, the comparison and repair of the copy, and the standing fence. Each is a task that reports its result as an event.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -6,8 +6,8 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use tokio_util::sync::CancellationToken;
 use understudy_actions::recovery_point::{self, Taken};
-use understudy_actions::{Context, Gatekeeper, Permit, StepError, standing_fence};
-use understudy_core::{Event, PairId, RecoveryPoint, StepInput};
+use understudy_actions::{Context, Gatekeeper, Permit, StepError, compare, repair, standing_fence};
+use understudy_core::{CompareInput, Comparison, Event, ImageName, PairId, RecoveryPoint, RoundResult, StepInput};
 use understudy_probes::clock;
 
 use crate::resources::access::Access;
@@ -39,6 +39,33 @@ impl Background {
                 tracing::warn!(pair = ctx.pair.name, "recovery point: {problem}");
             }
             Event::PointTaken { pair: this.pair, problem }
+        });
+    }
+
+    /// Runs a round of the comparison, and reports by [`Event::CopyCompared`].
+    pub fn compare(self, input: CompareInput) {
+        self.spawn("comparison", async move |this| {
+            let ctx = this.resources.context();
+            let results = compare::round(&ctx, &input).await;
+            for (image, result) in &results {
+                if let RoundResult::Failed(problem) = result {
+                    tracing::warn!(pair = ctx.pair.name, "comparison of {image}: {problem}");
+                }
+            }
+            Event::CopyCompared { pair: this.pair, results }
+        });
+    }
+
+    /// Writes the objects that differ again, and reports by [`Event::CopyRepaired`].
+    pub fn repair(self, images: Vec<(ImageName, Comparison)>) {
+        self.spawn("repair", async move |this| {
+            let mut written_bytes = 0;
+            let result = repair::run(&this.resources.context(), &images, &*this, &mut written_bytes).await;
+            Event::CopyRepaired {
+                pair: this.pair,
+                written_bytes,
+                problem: result.err().map(|error| error.with_causes()),
+            }
         });
     }
 

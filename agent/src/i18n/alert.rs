@@ -1,6 +1,8 @@
 //! The cause of an alert in a reader's language, for the web UI and for chat messages.
 
-use understudy_core::{AT_STANDBY, Alert, AlertKind, INTERMITTENT, ProbeFault, Reason, WRONG_VOLUME};
+use understudy_core::{
+    AT_STANDBY, Alert, AlertKind, DIFFERS, INTERMITTENT, NOT_COMPARED, ProbeFault, Reason, WRONG_VOLUME,
+};
 use understudy_words::catalogue::in_chinese;
 
 use super::language::Language;
@@ -50,6 +52,8 @@ fn headline(alert: &Alert) -> String {
         (AlertKind::NotReady, "drill") => "演练失败，接管很可能在同一步骤失败".into(),
         (AlertKind::NotReady, _) => "现在进行故障切换将会失败".into(),
         (AlertKind::StaleCopy, "points") => "恢复点未能按配置生成".into(),
+        (AlertKind::StaleCopy, DIFFERS) => format!("{site} 的副本缺少数据"),
+        (AlertKind::StaleCopy, NOT_COMPARED) => "副本未能按配置进行比较".into(),
         (AlertKind::StaleCopy, _) => "现在进行故障切换，丢失的数据可能超过上限".into(),
         (AlertKind::NoStandby, _) => format!("{site} 的服务没有可用的备用站点"),
         (AlertKind::RouteMismatch, _) => format!("路由没有指向主用站点 {site}"),

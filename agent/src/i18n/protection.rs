@@ -35,7 +35,9 @@ messages! {
     observe_only: "The mode is observe, so no failover starts. Set “mode: confirm” and reload.", "当前为 observe 模式，不会启动故障切换。请设置 “mode: confirm” 并重新加载。";
     failover_paused: "Failover is paused.", "故障切换已暂停。";
     not_ready(site): "{site} is not ready to take over.", "{site} 尚未做好接管准备。";
-    copy_in_doubt(image): "The copy of {image} may lack data. Compare it with the other site (docs/on-call.md).", "{image} 的副本可能缺少数据。请与另一站点比较（docs/on-call.md）。";
+    copy_in_doubt(image): "The copy of {image} may lack data. It is in doubt until it has been compared (docs/on-call.md).", "{image} 的副本可能缺少数据。在完成比较之前，它仍然存疑（docs/on-call.md）。";
+    copy_differs(image): "The copy of {image} lacks data. Repair it.", "{image} 的副本缺少数据。请修复。";
+    copy_not_compared(site): "The copy is not fully compared with {site}.", "副本尚未与 {site} 完整比较。";
     loss_is_unknown: "The possible data loss is unknown.", "可能丢失的数据量未知。";
     loss_over_target(loss, target): "A failover may lose {loss} of data. The target is {target}.", "故障切换可能丢失 {loss}的数据，目标为 {target}。";
     recovery_over_target(time, target): "A failover would take about {time}. The target is {target}.", "故障切换预计需要 {time}，目标为 {target}。";
@@ -147,6 +149,8 @@ impl Language {
             Concern::Paused => self.failover_paused().into(),
             Concern::NotReady { .. } => self.not_ready(local),
             Concern::CopyInDoubt { image } => self.copy_in_doubt(image),
+            Concern::CopyDiffers { image } => self.copy_differs(image),
+            Concern::CopyNotCompared => self.copy_not_compared(remote),
             Concern::LossUnknown => self.loss_is_unknown().into(),
             Concern::LossOverTarget { loss_ms, target_ms } => {
                 self.loss_over_target(self.length(*loss_ms), self.rounded(*target_ms))

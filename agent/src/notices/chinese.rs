@@ -44,12 +44,14 @@ fn advice(alert: &Alert) -> String {
 /// An approval request.
 ///
 /// - `data`: the time of the data that a takeover on a clone would serve.
+/// - `copy`: how much of it was compared.
 pub fn request(
     request: &Request,
     sites: &SiteNames,
     again: bool,
     [down, expires]: [&str; 2],
     data: Option<&str>,
+    copy: Option<String>,
 ) -> String {
     let again = if again { "再次提醒：" } else { "" };
     let asked = match request.request_kind {
@@ -67,6 +69,7 @@ pub fn request(
     }
     let instead = request.bound_on_clone.map(|loss| Chinese.clone_loses_more(Chinese.loss(loss)));
     lines.extend(instead.map(|why| format!("将提升副本。{why}")));
+    lines.extend(copy.map(|copy| format!("副本：{copy}")));
     let ttl = request.route_ttl_s.filter(|seconds| *seconds > 0);
     lines.extend(ttl.map(|ttl| format!("DNS 记录的 TTL 为 {ttl} 秒：切换后这段时间内，部分用户仍会访问原站点")));
     lines.extend(request.unproven.iter().map(|why| format!("未经验证：{}", in_chinese(why))));

@@ -105,6 +105,7 @@ fn request_body(request: &Request, escalated: bool, pair: Option<&Pair>, sites: 
         "ready_since_unix_ms": request.ready_since_wall_ms,
         "obstacles": request.obstacles,
         "unproven": request.unproven,
+        "copy": request.copy,
         "if_unfenced": approval::if_unfenced(request),
         "expires_unix_ms": request.expires_wall_ms,
         "approve": approve,

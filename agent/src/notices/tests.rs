@@ -44,6 +44,7 @@ fn a_question_carries_all_that_whoever_answers_must_know() {
         "why_unknown": null,
         "obstacles": [],
         "unproven": null,
+        "copy": null,
         "fences": [
             "delete the workload at gz (custom resource, pods, volume attachments)",
             "demote the images at gz",

@@ -163,8 +163,10 @@ impl<'a> Wording<'a> {
         let point = request.evidence.points.iter().filter_map(|point| point.source_time_ms).min();
         let data = point.filter(|_| request.kind == RunKind::Takeover).map(|ms| self.time(ms));
         let (down, expires) = (self.time(request.evidence.down_since_wall_ms), self.time(request.expires_wall_ms));
+        let language = if self.is_chinese { Language::Chinese } else { Language::English };
+        let copy = request.copy.as_ref().map(|copy| language.failover_copy_words(copy, |at| self.time(at)));
         if self.is_chinese {
-            return chinese::request(request, sites, again, [&down, &expires], data.as_deref());
+            return chinese::request(request, sites, again, [&down, &expires], data.as_deref(), copy);
         }
         let again = if again { "Asked again: " } else { "" };
         let mut lines = vec![format!("{again}{} Down since {down}.", approval::asked(request.request_kind, sites))];
@@ -174,6 +176,7 @@ impl<'a> Wording<'a> {
             let loss = approval::loss(request.bound_at_expiry, request.why_unknown.as_deref());
             lines.push(format!("Possible loss: {loss}."));
         }
+        lines.extend(copy.map(|copy| format!("Copy: {copy}")));
         lines.extend(approval::caches(request, sites));
         lines.extend(request.unproven.iter().map(|why| format!("Not proven: {why}.")));
         lines.extend(request.obstacles.iter().map(|one| format!("It would fail: {one}.")));

@@ -226,6 +226,7 @@ fn is_decision(record: &Record) -> bool {
             | Record::SourceTime { .. }
             | Record::SourceTimeRefused { .. }
             | Record::ImageIdentified { .. }
+            | Record::Compared { .. }
             | Record::CopyTrusted { .. }
             | Record::ClockError { .. }
             | Record::PointBegun { .. }

@@ -39,6 +39,10 @@
 //! | `gate_open` | `pair`, `gate` | of a failover that an operator approves: 1 open, 0 closed |
 //! | `readiness_faults` | `pair` | what a failover would stop at, as it was tried last |
 //! | `drill_state` | `pair`, `state` | 1 for what the drills prove, 0 for the other states |
+//! | `copy_state` | `pair`, `state` | 1 for what the comparison of the copy has found, 0 for the other states |
+//! | `copy_bytes` | `pair`, `part` | the size of the images (`total`), and at most how much is `unchecked` or `differing` |
+//! | `copy_compared_age_seconds` | `pair` | since a part of the copy was last compared; absent before the first time |
+//! | `copy_whole_age_seconds` | `pair` | all of the copy was compared within this time; absent before that is so |
 //! | `request_open` | `pair` | 1 while an approval request waits for an answer |
 //! | `paused`, `blocked` | `pair` | 1 while a pause, a recovery block is in force |
 //! | `silenced` | `pair` | 1 while new alerts are held back |
@@ -314,6 +318,7 @@ mod tests {
         view.pairs[0].gates.push(GateState { gate: Gate::Readiness, open: true, value: String::new() });
         view.pairs[0].drill_status = Some(crate::samples::drill_status(understudy_core::DrillState::Passed));
         view.pairs[0].alerts.push(crate::samples::outage());
+        view.pairs[0].copy = Some(crate::samples::copy());
         view.pairs[0].drill = Some(understudy_core::Drill { at_wall_ms: 0, ready_after_ms: 1 });
         let text = Metrics::default().encode(&view);
         let rules = include_str!("../../../deploy/alerts.yaml");
@@ -416,6 +421,7 @@ mod tests {
         let mut view = view();
         view.pairs[0].drill_status = Some(crate::samples::drill_status(understudy_core::DrillState::Passed));
         view.pairs[0].alerts.push(crate::samples::outage());
+        view.pairs[0].copy = Some(crate::samples::copy());
         view.pairs[0].drill = Some(understudy_core::Drill { at_wall_ms: 0, ready_after_ms: 1 });
 
         let text = metrics.encode_as(&view, Some(true));

@@ -144,12 +144,18 @@ pub fn sentence(record: &Record, sites: &SiteNames) -> Option<String> {
         Record::Silenced { silence, .. } => format!("silenced by {}: {}", silence.by, silence.reason),
         Record::SilenceEnded { by: Some(by), .. } => format!("{by} ended the silence"),
         Record::SilenceEnded { by: None, .. } => "the silence has expired".into(),
+        Record::RepairBegun { consent, .. } => format!("{} began a repair of the copy: {}", consent.by, consent.reason),
+        Record::RepairEnded { written_bytes, problem: None, .. } => {
+            format!("the repair has written {written_bytes} bytes again")
+        }
+        Record::RepairEnded { problem: Some(problem), .. } => format!("the repair has failed: {problem}"),
         // A page is shown where it is sent, with its message.
         Record::PolicyLoaded { .. }
         | Record::Snapshot { .. }
         | Record::SourceTime { .. }
         | Record::SourceTimeRefused { .. }
         | Record::ImageIdentified { .. }
+        | Record::Compared { .. }
         | Record::CopyTrusted { .. }
         | Record::ClockError { .. }
         | Record::Paged { .. }

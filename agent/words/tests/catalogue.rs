@@ -154,7 +154,7 @@ fn messages() -> BTreeMap<String, String> {
             }
             if path.is_dir() {
                 folders.push(path);
-            } else if SOURCES.iter().any(|source| name.starts_with(source)) {
+            } else if name.ends_with(".rs") && SOURCES.iter().any(|source| name.starts_with(source)) {
                 let found = messages_in(&fs::read_to_string(&path).unwrap());
                 all.extend(found.into_iter().map(|key| (key, name.to_owned())));
             }

@@ -8,6 +8,7 @@
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
+use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -84,7 +85,7 @@ records! {
         name, mode, namespace, url: URL, nexus, probes, standby_probes, witnesses, site_down_when, hold_down, veto_within, flap,
         rpo_max, writeback_window, skew_max, storage, takeover, clone, fence, restore, deploy, verify, route, route_check, notify,
         approval_ttl, recovery_block, limits
-    } added { rto_max } expanded { ca, user, password };
+    } added { rto_max, compare } expanded { ca, user, password };
     Nexus as "Nexus" {
         resource: TEXT, url: URL, ca: PATH, user: TEXT, password: SECRET, primary, standby, public, credentials, node_id, checks,
         canary_repository
@@ -116,6 +117,7 @@ records! {
     StorageHooks as "StorageHooks" { status, promote, age };
     CommandHook as "CommandHook" { command, timeout };
     DrillPolicy as "DrillPolicy" { defer_first = "defer_first", on_change = "on_change", retry = "retry" };
+    Compare as "Compare" { enabled, within, max_mib_per_second };
     Fence as "Fence" { workload, replication, demote, hooks, within, polite, refused_for };
     Restore as "Restore" { bundle, storage_class, cluster_id, pool, pool_id, bound_within, capture };
     Capture as "Capture" { every, keep, encryption_key };
@@ -180,7 +182,7 @@ macro_rules! texts {
 }
 
 texts! {
-    bool, u8, u16, u32, u64, String, PathBuf, IpAddr, SocketAddr, Duration, url::Url, serde_json::Value => |value| format!("{value:?}");
+    bool, u8, u16, u32, u64, NonZeroU32, String, PathBuf, IpAddr, SocketAddr, Duration, url::Url, serde_json::Value => |value| format!("{value:?}");
     Mode, Domain, WitnessKind, AlertSeverity, ApiRole, LogFormat, NexusAspect, WhichCluster, Takeover, EventName, NoticeLanguage
         => |value| camel_case(serde_json::json!(value).as_str().unwrap_or_default());
     Span => |span| wrapped("Span", &span.0);

@@ -22,6 +22,7 @@ macro_rules! settings {
 
 mod alertmanager;
 mod certificate;
+mod compare;
 pub(crate) mod connect_to;
 pub(crate) mod defaults;
 pub(crate) mod duration;
@@ -39,6 +40,7 @@ mod storage;
 
 pub use alertmanager::*;
 pub use certificate::*;
+pub use compare::*;
 pub use login_proxy::*;
 pub use notify::*;
 pub use pair::*;

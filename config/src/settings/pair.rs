@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use understudy_core::{Domain, Mode, Purpose, WitnessKind};
 
 use super::{
-    Deploy, Fence, OnClone, Probe, ProbeKind, Receiver, Restore, RouteCheck, RouteTarget, Short, Storage, Takeover,
-    Verify, defaults, names,
+    Compare, Deploy, Fence, OnClone, Probe, ProbeKind, Receiver, Restore, RouteCheck, RouteTarget, Short, Storage,
+    Takeover, Verify, defaults, names,
 };
 use crate::{ConnectTo, SecretRef, Span};
 
@@ -68,6 +68,9 @@ settings! {
         /// Details of `takeover: clone`.
         #[serde(default)]
         pub clone: OnClone,
+        /// The comparison of the standby's copy with the active site.
+        #[serde(default)]
+        pub compare: Compare,
         /// What is stopped at the active site before the promote.
         #[serde(default)]
         pub fence: Fence,

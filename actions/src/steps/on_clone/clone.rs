@@ -1,4 +1,4 @@
-//! Step `clone`: a clone of the newest recovery point, with Secrets, a volume and a claim of its own.
+//! Step `clone`: a clone of a recovery point, with Secrets, a volume and a claim of its own.
 //!
 //! It only needs the mirrored image at the standby site. Each name is noted before the object is created, and the step
 //! ends when the claim is Bound to the clone. Start reading at [`run`].
@@ -9,7 +9,9 @@ use serde_json::json;
 use tokio::time::Instant;
 use understudy_clients::rbd::Cli;
 use understudy_clients::rbd_output::{Snapshot, complete, recovery_points};
-use understudy_core::{Finding, ImageMark, ImageName, ImagePoint, OLDER_THAN, RecoveryPoint, SNAPSHOT};
+use understudy_core::{
+    Finding, ImageMark, ImageName, ImagePoint, OLDER_THAN, PREFERRED_POINT, Preference, RecoveryPoint, SNAPSHOT,
+};
 
 use super::provision::{self, Provisioned, exists_already};
 use super::{CloneRef, IMAGE, NAME, POINT, RUN, VOLUME, cli, discard, isolation, objects, serving};
@@ -187,7 +189,7 @@ async fn make(ctx: &Context, cli: &Cli<'_>, source: &ImageName, clone: &CloneRef
     Ok(point)
 }
 
-/// The name of the snapshot to clone: the one that an operator has named, or the newest recovery point.
+/// The name of the snapshot to clone: the one that an operator has named, or the recovery point that the core prefers.
 async fn chosen(ctx: &Context, cli: &Cli<'_>, source: &ImageName) -> Result<String, StepError> {
     let all = cli.snapshots(source).await?;
     match ctx.input.notes.get(SNAPSHOT) {
@@ -200,10 +202,18 @@ async fn chosen(ctx: &Context, cli: &Cli<'_>, source: &ImageName) -> Result<Stri
 fn newest_usable(ctx: &Context, source: &ImageName, points: &[RecoveryPoint]) -> Result<RecoveryPoint, StepError> {
     let damaged = ctx.input.notes.get(OLDER_THAN).and_then(|name| RecoveryPoint::named(name));
     let usable = damaged.and_then(|damaged| points.iter().position(|point| *point == damaged)).unwrap_or(points.len());
-    points[..usable].last().copied().ok_or_else(|| {
+    let (points, site) = (&points[..usable], ctx.standby_site());
+    let newest = points.last().copied().ok_or_else(|| {
         let which = if damaged.is_some() { "older" } else { "complete" };
-        StepError::permanent(format!("there is no {which} recovery point of {source} at {}", ctx.standby_site()))
-    })
+        StepError::permanent(format!("there is no {which} recovery point of {source} at {site}"))
+    })?;
+    match ctx.input.notes.get(PREFERRED_POINT).and_then(|note| Preference::noted(note)) {
+        Some(preference) if points.contains(&preference.proven) => Ok(preference.choose(newest)),
+        Some(Preference { proven, within_ms: None }) if damaged.is_none() => Err(StepError::permanent(format!(
+            "{source}@{proven} is gone at {site}, and the newer points lack data: `understudy trust-copy` accepts them"
+        ))),
+        _ => Ok(newest),
+    }
 }
 
 /// Creates the clone under the name that ceph-csi expects for `volume`. Safe to repeat.

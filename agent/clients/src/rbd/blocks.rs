@@ -60,7 +60,7 @@ impl Cli<'_> {
         Call { stdin: diff.finish(), within: IMPORT_WITHIN, ..call }
     }
 
-    fn patient(&self) -> Self {
+    pub(super) fn patient(&self) -> Self {
         Self { within: self.within.max(OPERATION_WITHIN), ..*self }
     }
 }

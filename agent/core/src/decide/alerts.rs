@@ -8,8 +8,8 @@ use std::time::Duration;
 use super::alerting::Cause;
 use crate::detect::PairContext;
 use crate::model::{
-    AT_STANDBY, Alert, AlertKind, AlertSeverity, Domain, GateState, LossBound, Mode, Now, PageKind, ProbeFault,
-    Purpose, Reading, Role, Run, STRAY_CLONE, Site, StepStatus, WRONG_VOLUME, Writes, millis,
+    AT_STANDBY, Alert, AlertKind, AlertSeverity, DIFFERS, Domain, GateState, LossBound, Mode, NOT_COMPARED, Now,
+    PageKind, ProbeFault, Purpose, Reading, Role, Run, STRAY_CLONE, Site, StepStatus, WRONG_VOLUME, Writes, millis,
 };
 use crate::run::RunState;
 
@@ -42,6 +42,8 @@ impl PairContext<'_> {
             self.review(AlertKind::NotReady, "readiness", Self::standby_lacks_something),
             self.review(AlertKind::NoStandby, "", Self::no_standby),
             self.review(AlertKind::StaleCopy, "points", Self::failing_points),
+            self.review(AlertKind::StaleCopy, DIFFERS, Self::differing_copy),
+            self.review(AlertKind::StaleCopy, NOT_COMPARED, Self::failing_comparison),
             self.review(AlertKind::OldPrimaryReturned, AT_STANDBY, Self::two_writers),
             self.review(AlertKind::NotReady, WRONG_VOLUME, Self::wrong_volume),
             self.review(AlertKind::NotReady, STRAY_CLONE, Self::clone_in_the_way),
@@ -249,7 +251,8 @@ impl PairContext<'_> {
         }
         self.watch.inputs.copy_reviewed_ms = self.now.boot_ms;
         let bound = self.bound();
-        if self.is_in_outage() {
+        // A copy that differs has an alert of its own.
+        if self.is_in_outage() || self.differing_images().next().is_some() {
             self.watch.inputs.held_since(AlertKind::StaleCopy, false, self.now);
             return Cause::Undecided;
         }

@@ -36,6 +36,7 @@ impl PairContext<'_> {
             route_ttl_s: self.watch.route_ttl_s,
             obstacles: self.known_obstacles(),
             unproven: self.unproven().filter(|_| self.durable.moving_run().is_none()),
+            copy: self.durable.moving_run().map_or_else(|| self.copy_status(), |run| run.copy.clone()),
         }
     }
 

@@ -140,7 +140,8 @@ impl DecisionState {
                 pair.journal(Record::Unblocked { pair: pair.name(), by: by.into() });
                 Ok("the recovery block is lifted".into())
             }
-            OperatorCommand::TrustCopy { image, reason } => trust_copy(pair, by, image, reason),
+            OperatorCommand::TrustCopy { image, reason } => trust_copy(run, pair, by, image, reason),
+            OperatorCommand::Repair { reason, dry_run } => pair.repair(by, reason, dry_run),
             OperatorCommand::Drill { reason } => planned::start_kind(pair, RunKind::Drill, by, reason, Vec::new()),
             OperatorCommand::Inspect { reason, snapshot, for_ms } => {
                 planned::inspect(pair, by, reason, &snapshot, for_ms)
@@ -255,15 +256,25 @@ fn check_loss(pair: &PairContext<'_>, request: &Request, accepts: &Accepts) -> R
     }))
 }
 
-fn trust_copy(pair: &mut PairContext<'_>, by: &str, image: ImageName, reason: String) -> Outcome {
+fn trust_copy(
+    memory: &mut RunState,
+    pair: &mut PairContext<'_>,
+    by: &str,
+    image: ImageName,
+    reason: String,
+) -> Outcome {
     if reason.trim().is_empty() {
         return Err(Refusal::new("state the evidence that the copy is intact: `--reason WHY`"));
     }
-    if !pair.durable.interrupted.is_marked(&image) {
-        return Err(Refusal::new(format!("no copy of {image} was interrupted: there is nothing to clear")));
+    let differs = pair.durable.differs(&image);
+    if !differs && !pair.durable.interrupted.is_marked(&image) {
+        return Err(Refusal::new(format!("no copy of {image} was interrupted or differs: there is nothing to clear")));
     }
-    if let Some(run) = pair.durable.open_run() {
-        return Err(Refusal::new(format!("run {} is open: wait until it has ended", run.id)));
+    match pair.durable.open_run() {
+        // The next preparation may use a newer recovery point.
+        Some(run) if differs && run.is_preparing() => memory.stop(pair, "an operator accepted the newest copy"),
+        Some(run) => return Err(Refusal::new(format!("run {} is open: wait until it has ended", run.id))),
+        None => {}
     }
     pair.journal(Record::CopyTrusted { pair: pair.name(), image: image.clone(), by: Some(by.into()), reason });
     Ok(format!("the copy of {image} counts as intact again"))
@@ -405,6 +416,7 @@ fn name_of(command: &OperatorCommand) -> String {
         OperatorCommand::Silence { .. } => "silence".into(),
         OperatorCommand::EndSilence => "silence --end".into(),
         OperatorCommand::Unblock => "unblock".into(),
+        OperatorCommand::Repair { .. } => "repair".into(),
         OperatorCommand::TrustCopy { image, .. } => format!("trust-copy {image}"),
         OperatorCommand::Drill { .. } => "drill".into(),
         OperatorCommand::Inspect { snapshot, .. } => format!("inspect {snapshot}"),

@@ -8,6 +8,7 @@ mod alerts;
 mod approval;
 mod cleanup;
 mod commands;
+mod compare;
 mod declare;
 mod drills;
 mod evidence;

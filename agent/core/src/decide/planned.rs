@@ -97,6 +97,12 @@ fn refuse_by_sites(pair: &PairContext<'_>, kind: RunKind) -> Result<(), Refusal>
     if let Some(why) = obstacle.or_else(|| pair.why_clone_is_in_the_way().filter(|_| needs_names)) {
         return Err(Refusal::new(why));
     }
+    if let Some(image) = pair.differing_images().next().filter(|_| kind.is_switchover()) {
+        return Err(Refusal::new(format!(
+            "the copy of {image} lacks data: run `understudy repair {}` first",
+            pair.rules.name
+        )));
+    }
     let is_routed_there = pair.sites().is_some_and(|sites| sites.route == Routed::There);
     if kind.continues_on_clone()
         && is_routed_there

@@ -64,7 +64,7 @@ impl PairContext<'_> {
     }
 
     /// Without a storage probe, any sign that the site is up is enough.
-    fn is_storage_up(&self) -> bool {
+    pub(super) fn is_storage_up(&self) -> bool {
         let seen = &self.watch.seen;
         let mut storage = seen.remote(self.rules, Domain::Storage).peekable();
         if storage.peek().is_some() {
@@ -73,7 +73,7 @@ impl PairContext<'_> {
         seen.quorum(self.rules).any(|(_, signal)| signal.state.is_up())
     }
 
-    /// The points that must not expire: the newest complete one, the one that was cloned, and the last one of a healthy
+    /// The points that must not expire: the newest complete one, the one that was cloned, those of the comparison, and the last one of a healthy
     /// Nexus. Points of a Nexus with a full disk or a damaged database must not replace that last one.
     fn protected_points(&self) -> Vec<RecoveryPoint> {
         let cloned = self.durable.open_run().into_iter().flat_map(|run| &run.points);
@@ -81,6 +81,7 @@ impl PairContext<'_> {
         // A later return copies only the changes since the point of a clone that has served.
         let cloned = cloned.chain(self.durable.volumes.local.served_clone().and_then(|clone| clone.point));
         let mut all: Vec<_> = self.durable.point.into_iter().chain(self.watch.points.healthy).chain(cloned).collect();
+        all.extend(self.compared_points());
         all.sort_unstable();
         all.dedup();
         all
@@ -88,6 +89,6 @@ impl PairContext<'_> {
 }
 
 /// A return that has switched the route only cleans up.
-fn leaves_image_alone(run: &Run) -> bool {
+pub(super) fn leaves_image_alone(run: &Run) -> bool {
     run.kind.is_isolated() || run.is_preparing() || run.kind.is_return() && run.is_past_no_return()
 }

@@ -4,8 +4,9 @@ use super::gates::Initiator;
 use super::state::DecisionState;
 use crate::detect::PairContext;
 use crate::model::{
-    Authority, Command, Consent, DB_FLUSH_MS, Gate, GateState, LossBound, Mode, Notice, OLDER_THAN, PageKind, Phase,
-    ROUTE_IGNORED, Record, RequestKind, Role, Run, RunId, RunKind, Site, Step, StepEntry, Verdict, millis,
+    Authority, Command, Consent, DB_FLUSH_MS, Gate, GateState, LossBound, Mode, Notice, OLDER_THAN, PREFERRED_POINT,
+    PageKind, Phase, ROUTE_IGNORED, Record, RequestKind, Role, Run, RunId, RunKind, Site, Step, StepEntry, Verdict,
+    millis,
 };
 
 impl DecisionState {
@@ -148,8 +149,11 @@ pub(super) fn new_run(pair: &PairContext<'_>, kind: RunKind, authority: Authorit
     if kind.is_takeover() {
         notes.extend(pair.damaged_point().map(|point| (OLDER_THAN.to_owned(), point.clone())));
     }
-    if kind.serves_from_clone() || kind.is_drill() {
-        notes.extend(pair.written_until());
+    // A switchover clones the point that it takes itself.
+    let preference = pair.preference().filter(|_| kind.is_takeover() || kind.is_drill());
+    notes.extend(preference.map(|preference| (PREFERRED_POINT.to_owned(), preference.note())));
+    if let Some(newest) = pair.durable.point.filter(|_| kind.serves_from_clone() || kind.is_drill()) {
+        notes.extend(pair.written_until(preference.map_or(newest, |preference| preference.choose(newest))));
     }
     if kind.is_return() && pair.durable.is_declared_against_route(Site::Local) {
         notes.insert(ROUTE_IGNORED.into(), "true".into());
@@ -181,6 +185,7 @@ pub(super) fn new_run(pair: &PairContext<'_>, kind: RunKind, authority: Authorit
         nonce: None,
         notes,
         recheck_since_ms: None,
+        copy: pair.copy_status().filter(|_| kind.is_takeover() || kind.is_failover() || kind.is_drill()),
     }
 }
 

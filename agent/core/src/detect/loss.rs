@@ -20,6 +20,7 @@ impl PairContext<'_> {
             return LossBound::AtMost(0);
         }
         match self.run_kind().is_takeover() {
+            true if self.damaged_clone().is_some() => LossBound::Infinite,
             // A recovery point was either synced first or backdated.
             true => self.bound_of(&self.cloned_points(), DB_FLUSH_MS),
             false => self.bound_of(&self.promoted_points(), millis(self.rules.writeback_window)),
@@ -79,6 +80,11 @@ impl PairContext<'_> {
         if !self.rules.plan.mirrored {
             return Some("nothing reports how old the copy is: an `age` hook would".into());
         }
+        if let Some(image) = self.differing_images().next() {
+            return Some(format!(
+                "the copy of {image} at {here} lacks data of {there} (docs/on-call.md, \"A copy that differs\")"
+            ));
+        }
         let not_read = || Some(format!("the images at {here} were not read yet"));
         let Some((_, facts)) = &self.watch.seen.mirror else { return not_read() };
         if let Some(why) = facts.images.iter().find_map(|image| self.why_of(image)) {
@@ -115,8 +121,8 @@ impl PairContext<'_> {
         }
         if let Some(mark) = self.durable.in_doubt_mark(image) {
             return Some(format!(
-                "run {} interrupted the copy of {name}, and it may lack object {} although Ceph calls it complete: compare it \
-                 or copy it again (docs/on-call.md, \"A copy in doubt\")",
+                "run {} interrupted the copy of {name}, and it may lack object {} although Ceph calls it complete: wait until it \
+                 has been compared (docs/on-call.md, \"A copy in doubt\")",
                 mark.run, mark.copy.object
             ));
         }

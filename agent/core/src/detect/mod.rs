@@ -4,12 +4,14 @@
 
 mod alarms;
 mod context;
+mod copy;
 mod current;
 mod failure_history;
 mod hold_down;
 mod loss;
 mod observations;
 mod old_site;
+mod proven;
 mod quorum;
 mod readings;
 mod recovery;

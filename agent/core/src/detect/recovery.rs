@@ -6,15 +6,14 @@ use std::time::Duration;
 
 use super::context::PairContext;
 use crate::model::{
-    DAMAGED_POINT, ImagePoint, MirrorFacts, Mode, OLDER_THAN, Purpose, Record, RecoveryPoint, Run, RunKind, Step,
-    WRITTEN_UNTIL, consistency_point, millis, signed,
+    DAMAGED_POINT, ImageFacts, ImagePoint, MirrorFacts, Mode, OLDER_THAN, Purpose, Record, RecoveryPoint, Run, RunKind,
+    Step, WRITTEN_UNTIL, consistency_point, millis, signed,
 };
 
 impl PairContext<'_> {
-    /// The note [`WRITTEN_UNTIL`] for a run that clones the newest recovery point.
-    pub(crate) fn written_until(&self) -> Option<(String, String)> {
-        let newest = self.durable.point?;
-        let healthy = self.watch.points.taken_while_up.iter().rfind(|point| **point <= newest)?;
+    /// The note [`WRITTEN_UNTIL`] for a run that clones `cloned` or a newer recovery point.
+    pub(crate) fn written_until(&self, cloned: RecoveryPoint) -> Option<(String, String)> {
+        let healthy = self.watch.points.taken_while_up.iter().rfind(|point| **point <= cloned)?;
         let by_their_clock = healthy.taken_ms.saturating_sub(signed(self.durable.clock_error_ms?));
         Some((WRITTEN_UNTIL.into(), by_their_clock.to_string()))
     }
@@ -58,8 +57,9 @@ impl PairContext<'_> {
     /// What a forced promotion would leave now.
     pub(super) fn promoted_points(&self) -> Vec<ImagePoint> {
         let (times, promoted) = (&self.durable.times, &self.durable.promoted);
-        let point =
-            |facts| consistency_point(facts, times, promoted, |image| self.durable.in_doubt_mark(image).is_some());
+        let in_doubt =
+            |image: &ImageFacts| self.durable.in_doubt_mark(image).is_some() || self.durable.differs(&image.image);
+        let point = |facts| consistency_point(facts, times, promoted, in_doubt);
         self.watch.seen.mirror.as_ref().map(|(_, facts)| point(facts)).unwrap_or_default()
     }
 
@@ -87,7 +87,7 @@ impl PairContext<'_> {
             return run.points.clone();
         }
         let point = |point| self.rules.images.iter().map(move |image| ImagePoint::cloned(image.clone(), point));
-        self.durable.point.into_iter().flat_map(point).collect()
+        self.point_to_clone().into_iter().flat_map(point).collect()
     }
 
     /// Records a new recovery point once every volume has it. The order of the snapshots decides which one is the
@@ -110,7 +110,12 @@ impl PairContext<'_> {
             return;
         }
         let taken_ms = points.iter().filter_map(|point| point.source_time_ms).min();
-        taken_ms.into_iter().for_each(|taken_ms| self.know_point(RecoveryPoint { taken_ms }));
+        let preferred = self.durable.open_run().and_then(Run::preference).map(|preference| preference.proven);
+        if let Some(point) =
+            taken_ms.map(|taken_ms| RecoveryPoint { taken_ms }).filter(|point| Some(*point) != preferred)
+        {
+            self.know_point(point);
+        }
     }
 
     fn know_point(&mut self, point: RecoveryPoint) {

@@ -118,7 +118,8 @@ impl PairContext<'_> {
             return;
         }
         self.watch.alarms.copy_checked_ms = self.now.boot_ms;
-        let reports_age = self.rules.plan.mirrored || self.rules.plan.aged;
+        // A copy that differs has an alert of its own.
+        let reports_age = self.rules.plan.mirrored && self.differing_images().next().is_none() || self.rules.plan.aged;
         if self.watch.hold.is_some() || self.self_check_fails() || self.durable.role != Role::AtRemote || !reports_age {
             // After a report, the copy must be recent once before it is reported again.
             self.watch.alarms.stale = self.watch.alarms.stale.filter(|(_, reported)| *reported);

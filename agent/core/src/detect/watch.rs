@@ -41,6 +41,27 @@ pub(crate) struct Points {
     pub taken_while_up: Vec<RecoveryPoint>,
 }
 
+/// The state of the comparison and of a repair since the last start (X5).
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub(crate) struct Comparing {
+    /// A round is under way.
+    pub under_way: bool,
+    /// The recovery point that it reads.
+    pub point: Option<RecoveryPoint>,
+    /// The recovery point of the last round that was requested.
+    pub requested: Option<RecoveryPoint>,
+    /// When the next one is due without a new recovery point, in milliseconds of `Now::boot_ms`.
+    pub due_ms: u64,
+    /// At least one has ended.
+    pub has_ended: bool,
+    /// Since when each one has failed, and why the last one did.
+    pub failing: Option<(Now, String)>,
+    /// A repair is under way.
+    pub repairing: bool,
+    /// Why the last repair has failed.
+    pub repair_problem: Option<String>,
+}
+
 /// What the readings of both sites have shown since the last start (X9). Times are in milliseconds of `Now::boot_ms`.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(crate) struct SiteReadings {
@@ -102,6 +123,9 @@ pub(crate) struct WatchState {
     /// Recovery points that this daemon has taken.
     #[serde(default)]
     pub points: Points,
+    /// The comparison of the copy.
+    #[serde(default)]
+    pub comparing: Comparing,
     /// The fence of the site that the service has left.
     #[serde(default)]
     pub fence: StandingFence,
@@ -137,6 +161,7 @@ impl WatchState {
             lease_holder: None,
             role_since_ms: now.boot_ms,
             points: Points::default(),
+            comparing: Comparing::default(),
             fence: StandingFence::default(),
             sites: SiteReadings::default(),
             inputs: AlertInputs::default(),

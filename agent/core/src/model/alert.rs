@@ -90,7 +90,7 @@ kinds! {
     Blind = "blind", Warning, Blind;
     /// A failover would not work.
     NotReady = "not_ready", Warning, Warning;
-    /// A failover would lose more than `rpo_max`.
+    /// A failover would lose more than `rpo_max`, or the copy differs or is not compared.
     StaleCopy = "stale_copy", Warning, StaleCopy;
     /// This site is active, and no other one can take over.
     NoStandby = "no_standby", Warning, Warning;
@@ -167,6 +167,12 @@ pub const WRONG_VOLUME: &str = "volume";
 
 /// The subject of a `not_ready` about a clone that no run will remove.
 pub const STRAY_CLONE: &str = "clone";
+
+/// The subject of a `stale_copy` about a copy that lacks data.
+pub const DIFFERS: &str = "differs";
+
+/// The subject of a `stale_copy` about a comparison that fails or does not keep up.
+pub const NOT_COMPARED: &str = "comparison";
 
 /// The `state` of an outage in which some requests succeed.
 pub const INTERMITTENT: &str = "intermittent";

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::comparison::CopyStatus;
 use super::evidence::Evidence;
 use super::kind::RunKind;
 use super::loss::LossBound;
@@ -65,6 +66,9 @@ pub struct Request {
     /// What the daemon could not prove, so that the approver must check it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unproven: Option<String>,
+    /// How much of the copy was compared with the active site.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub copy: Option<CopyStatus>,
 }
 
 /// An answer to a request.

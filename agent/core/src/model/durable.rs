@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::alert::Alert;
 use super::approval::Request;
+use super::comparison::Comparison;
 use super::copies::Interrupted;
 use super::drills::Drills;
 use super::fence::OldSite;
@@ -90,6 +91,9 @@ pub struct DurablePair {
     /// Copies that a quiesce has interrupted (X5).
     #[serde(default, skip_serializing_if = "Interrupted::is_empty")]
     pub interrupted: Interrupted,
+    /// What the comparison with the active site has found, for each image (X5).
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub comparisons: BTreeMap<ImageName, Comparison>,
     /// The newest recovery point that was seen complete at this site.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub point: Option<RecoveryPoint>,

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::comparison::{CompareInput, Comparison, RoundResult};
 use super::durable::DurablePair;
 use super::fence::Writers;
 use super::mirror::MirrorFacts;
@@ -208,6 +209,22 @@ pub enum Event {
         /// The pair.
         pair: PairId,
     },
+    /// A round of the comparison has ended.
+    CopyCompared {
+        /// The pair.
+        pair: PairId,
+        /// The result for each image.
+        results: Vec<(ImageName, RoundResult)>,
+    },
+    /// A repair of the copy has ended.
+    CopyRepaired {
+        /// The pair.
+        pair: PairId,
+        /// How much it has written.
+        written_bytes: u64,
+        /// Why it is incomplete, and what to do.
+        problem: Option<String>,
+    },
     /// The daemon has read which sites accept writes.
     WritersRead {
         /// The pair.
@@ -256,6 +273,8 @@ impl Event {
             | Event::RouteRead { pair, .. }
             | Event::PointTaken { pair, .. }
             | Event::PointPostponed { pair }
+            | Event::CopyCompared { pair, .. }
+            | Event::CopyRepaired { pair, .. }
             | Event::WritersRead { pair, .. }
             | Event::Refenced { pair, .. }
             | Event::Lease { pair, .. }
@@ -347,7 +366,15 @@ pub enum OperatorCommand {
     EndSilence,
     /// Lift the recovery block.
     Unblock,
-    /// Declare an interrupted copy intact, after it was compared with the other site or copied again.
+    /// Write the objects in which the copy differs again at the active site, so that they are copied again.
+    Repair {
+        /// Why.
+        reason: String,
+        /// Only say what would be written.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        dry_run: bool,
+    },
+    /// Accept a copy that was interrupted or that differs, as it is.
     TrustCopy {
         /// The image.
         image: ImageName,
@@ -456,6 +483,22 @@ pub enum Command {
         /// The epoch that each write carries.
         epoch: u64,
     },
+    /// Compare the copy with the active site for one round, and report by [`Event::CopyCompared`].
+    CompareCopy {
+        /// The pair.
+        pair: PairId,
+        /// What to compare.
+        input: Box<CompareInput>,
+    },
+    /// Write the objects that differ again at the active site, and report by [`Event::CopyRepaired`].
+    RepairCopy {
+        /// The pair.
+        pair: PairId,
+        /// The images that differ, with what is known of them.
+        images: Vec<(ImageName, Comparison)>,
+        /// The epoch that each write carries.
+        epoch: u64,
+    },
     /// Run a step, and report by [`Event::StepEnded`].
     RunStep {
         /// The pair.
@@ -518,6 +561,7 @@ impl Command {
                 | Command::ProbeNow { .. }
                 | Command::OverlapProbes { .. }
                 | Command::ReadWriters { .. }
+                | Command::CompareCopy { .. }
         )
     }
 }

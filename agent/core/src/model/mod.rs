@@ -4,6 +4,7 @@
 
 mod alert;
 mod approval;
+mod comparison;
 mod copies;
 mod drills;
 mod durable;
@@ -16,6 +17,7 @@ mod loss;
 mod mirror;
 mod names;
 mod notice;
+mod object_set;
 mod outbox;
 mod plan;
 mod policy;
@@ -39,6 +41,7 @@ mod witness;
 
 pub use alert::*;
 pub use approval::*;
+pub use comparison::*;
 pub use copies::*;
 pub use drills::*;
 pub use durable::{Drill, DurablePair, PlannedSwitchover};
@@ -51,6 +54,7 @@ pub use loss::*;
 pub use mirror::*;
 pub use names::*;
 pub use notice::*;
+pub use object_set::*;
 pub use outbox::*;
 pub use plan::*;
 pub use policy::*;

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::comparison::ComparePolicy;
 use super::names::{ImageName, PairName};
 use super::purpose::Purpose;
 use super::reading::{Domain, Site};
@@ -279,6 +280,9 @@ pub struct PlanPolicy {
     /// How this site takes over on a clone; none = by a promote alone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clone: Option<ClonePolicy>,
+    /// How the copy is compared with the active site; none = it is not.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub compare: Option<ComparePolicy>,
 }
 
 /// How a site takes over on a clone of a recovery point.

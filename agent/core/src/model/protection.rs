@@ -165,6 +165,13 @@ pub enum Concern {
         /// The image.
         image: ImageName,
     },
+    /// The copy of an image lacks data of the active site.
+    CopyDiffers {
+        /// The image.
+        image: ImageName,
+    },
+    /// Some of the copy was never compared with the active site, or not within `compare.within`.
+    CopyNotCompared,
     /// The possible loss of a failover is unknown.
     LossUnknown,
     /// A failover may lose more than `rpo_max`.
@@ -224,6 +231,8 @@ impl Concern {
             | Self::Paused
             | Self::NotReady { .. }
             | Self::CopyInDoubt { .. }
+            | Self::CopyDiffers { .. }
+            | Self::CopyNotCompared
             | Self::LossUnknown
             | Self::LossOverTarget { .. }
             | Self::RecoveryOverTarget { .. }
@@ -246,6 +255,7 @@ impl Concern {
             Self::RunAbandoned { run } | Self::DrillFailed { run } => format!("report {run}"),
             Self::OnClone | Self::Rerouted => format!("return {pair}"),
             Self::StrayClone { active } => format!("declare {pair} {active}"),
+            Self::CopyDiffers { .. } => format!("repair {pair} --wait"),
             Self::Paused => format!("resume {pair}"),
             Self::NeverDrilled | Self::DrillOverdue | Self::DrillOutdated => format!("drill {pair} --wait"),
             Self::NotReady { .. } | Self::NoRecoveryPoint | Self::RecoveryPointsFail => format!("preflight {pair}"),
@@ -261,6 +271,7 @@ impl Concern {
             | Self::JudgedByPeer
             | Self::ObserveOnly
             | Self::CopyInDoubt { .. }
+            | Self::CopyNotCompared
             | Self::RouteMismatch
             | Self::NotDrillable => return None,
         };

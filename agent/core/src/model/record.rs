@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::alert::{Alert, AlertKind};
 use super::approval::{Answer, Consent, Request};
+use super::comparison::Comparison;
 use super::durable::{DurablePair, PlannedSwitchover};
 use super::fence::{Writers, Writes};
 use super::gate::GateState;
@@ -518,13 +519,38 @@ pub enum Record {
         /// Its id.
         id: String,
     },
-    /// An interrupted copy counts as intact again (X5).
+    /// A round of the comparison of the copy with the active site has ended (X5).
+    Compared {
+        /// The pair.
+        pair: PairName,
+        /// The image.
+        image: ImageName,
+        /// What is known now.
+        comparison: Box<Comparison>,
+    },
+    /// The objects in which the copy differs are about to be written again at the active site.
+    RepairBegun {
+        /// The pair.
+        pair: PairName,
+        /// Who has asked for it, and why.
+        consent: Consent,
+    },
+    /// That has ended.
+    RepairEnded {
+        /// The pair.
+        pair: PairName,
+        /// How much was written.
+        written_bytes: u64,
+        /// Why it is incomplete.
+        problem: Option<String>,
+    },
+    /// A copy that was interrupted or that differs counts as intact again (X5).
     CopyTrusted {
         /// The pair.
         pair: PairName,
         /// The image.
         image: ImageName,
-        /// Who declared it; none = the image was copied again, as its new id shows.
+        /// Who declared it; none = the image was copied again or compared.
         by: Option<String>,
         /// The evidence.
         reason: String,
@@ -687,6 +713,9 @@ impl Record {
             | Record::SourceTime { pair, .. }
             | Record::SourceTimeRefused { pair, .. }
             | Record::ImageIdentified { pair, .. }
+            | Record::Compared { pair, .. }
+            | Record::RepairBegun { pair, .. }
+            | Record::RepairEnded { pair, .. }
             | Record::CopyTrusted { pair, .. }
             | Record::ClockError { pair, .. }
             | Record::SeenAlive { pair }

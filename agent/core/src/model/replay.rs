@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use super::approval::{Answer, RequestKind};
+use super::comparison::Comparison;
 use super::copies::Mark;
 use super::drills::{DrillFailure, Drills, ExportChanges};
 use super::durable::{Drill, DurablePair};
@@ -196,6 +197,7 @@ impl DurablePair {
                 if self.image_ids.insert(image.clone(), id.clone()).is_some() {
                     self.times.0.remove(image);
                 }
+                self.comparisons.retain(|other, known| other != image || known.image_id == *id);
             }
             Record::SourceTimeRefused { image, snapshot, .. } => {
                 self.distrust(BTreeMap::from([(image.clone(), *snapshot)]));
@@ -264,7 +266,13 @@ impl DurablePair {
             }
             // Keep the notes of the quiesce for the next run.
             Record::Skipped { step: Step::MirrorBack, by, .. } if by == BY_OUTAGE => self.apply_to_run(record, at),
-            Record::CopyTrusted { image, .. } => self.interrupted.forget(image),
+            Record::CopyTrusted { image, .. } => {
+                self.interrupted.forget(image);
+                self.comparisons.get_mut(image).into_iter().for_each(Comparison::accept_differences);
+            }
+            Record::Compared { image, comparison, .. } => {
+                self.comparisons.insert(image.clone(), (**comparison).clone());
+            }
             Record::Outcome { step: Step::MirrorBack, result: StepResult::Done { .. }, .. }
             | Record::Skipped { step: Step::MirrorBack, .. } => {
                 self.quiesce_notes.clear();
@@ -495,7 +503,10 @@ impl DurablePair {
             // An image that is no longer primary loses its entry, whoever promotes it next.
             let primary = |name: &ImageName| facts.images.iter().any(|image| image.primary && image.image == *name);
             self.promoted.retain(|name, _| primary(name));
-            let in_doubt = |image: &ImageFacts| interrupted.in_doubt_mark(image, Some(&run.id)).is_some();
+            let in_doubt = |image: &ImageFacts| {
+                interrupted.in_doubt_mark(image, Some(&run.id)).is_some()
+                    || self.comparisons.get(&image.image).is_some_and(|known| !known.differing.is_empty())
+            };
             run.points = consistency_point(facts, times, &self.promoted, in_doubt);
             run.bound = Some(run.bound_at(at, clock_error));
         }
@@ -511,6 +522,12 @@ impl DurablePair {
     #[must_use]
     pub fn in_doubt_mark(&self, image: &ImageFacts) -> Option<&Mark> {
         self.interrupted.in_doubt_mark(image, self.open_run().map(|run| &run.id))
+    }
+
+    /// Whether the copy of `image` is known to lack data (X5).
+    #[must_use]
+    pub fn differs(&self, image: &ImageName) -> bool {
+        self.comparisons.get(image).is_some_and(|known| !known.differing.is_empty())
     }
 
     /// The run that has not ended yet, if any.

@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::approval::Consent;
+use super::comparison::{CopyStatus, PREFERRED_POINT, Preference};
 use super::evidence::Evidence;
 use super::kind::RunKind;
 use super::loss::LossBound;
@@ -132,6 +133,9 @@ pub struct Run {
     pub notes: BTreeMap<String, String>,
     /// When the recheck under way began, in milliseconds of `Now::boot_ms`.
     pub recheck_since_ms: Option<u64>,
+    /// How much of the copy had been compared with the active site when a failover or a drill began.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub copy: Option<CopyStatus>,
 }
 
 /// The default for runs journaled before this field existed. Only the policy limited their skew.
@@ -140,6 +144,12 @@ fn any_skew() -> u64 {
 }
 
 impl Run {
+    /// Which recovery point it clones, if not the newest.
+    #[must_use]
+    pub fn preference(&self) -> Option<Preference> {
+        Preference::noted(self.notes.get(PREFERRED_POINT)?)
+    }
+
     /// The plan of its kind.
     #[must_use]
     pub fn plan(&self) -> &'static Plan {

@@ -6,8 +6,8 @@ use super::estimate::targets;
 use crate::decide::{DrillObstacle, DrillState};
 use crate::detect::PairContext;
 use crate::model::{
-    AT_STANDBY, AlertKind, Concern, Domain, Ending, GateState, ImageName, LossBound, Mode, Phase, Protection,
-    ProtectionState, Purpose, Role, Run, RunKind, Site, Verdict, millis,
+    AT_STANDBY, AlertKind, Concern, Domain, Ending, GateState, ImageName, LossBound, Mode, NOT_COMPARED, Phase,
+    Protection, ProtectionState, Purpose, Role, Run, RunKind, Site, Verdict, millis,
 };
 
 /// What a running daemon knows from its probes and checks, and a reader of the journal from records.
@@ -170,10 +170,13 @@ fn risks(pair: &PairContext<'_>, observed: Observed) -> Vec<Concern> {
         (has_alert(pair, AlertKind::RouteMismatch), Concern::RouteMismatch),
     ];
     let mut reasons: Vec<Concern> = flags.into_iter().filter_map(|(holds, reason)| holds.then_some(reason)).collect();
+    reasons.extend(pair.differing_images().map(|image| Concern::CopyDiffers { image: image.clone() }));
     reasons.extend(copies_in_doubt.into_iter().map(|image| Concern::CopyInDoubt { image }));
     reasons.extend(missed_rpo(pair, loss));
     reasons.extend(missed_rto(pair));
     reasons.extend(missing_drill(pair));
+    let is_failing = pair.durable.alerts.iter().any(|alert| alert.is_about(AlertKind::StaleCopy, NOT_COMPARED));
+    reasons.extend((is_failing || pair.is_copy_unproven()).then_some(Concern::CopyNotCompared));
     reasons
 }
 

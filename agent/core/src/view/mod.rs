@@ -12,8 +12,8 @@ pub use self::past::JournalView;
 use crate::decide::{DrillStatus, Initiator};
 use crate::detect::{DomainState, MIN_ROUNDS, PairContext, Signal};
 use crate::model::{
-    Alert, Domain, Drill, GateState, ImageName, ImagePoint, LossBound, MirrorFacts, Mode, Now, PairId, Pause,
-    PlannedSwitchover, Policy, Protection, Purpose, Reading, RecoveryPoint, Request, Role, Run, RunKind, Site,
+    Alert, CopyStatus, Domain, Drill, GateState, ImageName, ImagePoint, LossBound, MirrorFacts, Mode, Now, PairId,
+    Pause, PlannedSwitchover, Policy, Protection, Purpose, Reading, RecoveryPoint, Request, Role, Run, RunKind, Site,
     SiteNames, SitesReading, Targets, Verdict, WitnessKind, WitnessReport, millis,
 };
 use crate::step::State;
@@ -135,6 +135,9 @@ pub struct PairView {
     /// Images whose copy may lack an object, whatever Ceph calls it (X5): the pair is not ready.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub copies_in_doubt: Vec<ImageName>,
+    /// How much of the copy was compared with the active site; none where this site does not stand by with mirrored images.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub copy: Option<CopyStatus>,
     /// What a failover would stop at, as it was tried last, each with its remedy.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub broken: Vec<String>,
@@ -273,6 +276,7 @@ impl PairView {
             points: pair.points(),
             mirror: watch.seen.mirror.as_ref().map(|(_, facts)| facts.clone()),
             copies_in_doubt: copies_in_doubt(pair),
+            copy: pair.copy_status(),
             bound: pair.bound(),
             clock_error_ms: durable.clock_error_ms,
             broken: pair.known_obstacles(),

@@ -18,7 +18,11 @@ fn note(world: &mut World, note: &CopyNote) {
 /// A run interrupted the copy of an image, and was cancelled because the other site was back. Ceph later reports the
 /// copy as complete.
 fn interrupted() -> World {
-    let mut world = World::failing_over(policy());
+    interrupted_with(policy())
+}
+
+pub fn interrupted_with(policy: Policy) -> World {
+    let mut world = World::failing_over(policy);
     world.play_until(Some(Step::Quiesce));
     interrupt(&mut world);
     world.done(Step::Quiesce);

@@ -4,6 +4,7 @@ mod alerting;
 mod approval;
 mod by_hand;
 mod common;
+mod comparing;
 mod copies;
 mod drills;
 mod edges;

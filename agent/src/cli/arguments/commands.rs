@@ -201,18 +201,39 @@ pub enum Change {
         /// The pair.
         pair: String,
     },
-    /// Declare an interrupted copy of an image complete.
+    /// Repair a copy that differs from the active site.
     ///
-    /// Do this only after you have compared it with the other site or copied it again.
+    /// It writes the objects that differ again at the active site, with the bytes that they have, so that rbd-mirror copies them
+    /// again. Nexus keeps running, and loses no write.
     #[command(
-        after_help = "Example:\n  understudy trust-copy nexus-ddrs rbd/csi-vol-459e6f28 --reason \"object 57 is the same at both sites\""
+        after_help = "Examples:\n  understudy repair nexus-ddrs --dry-run\n  understudy repair nexus-ddrs --reason \"ticket 4711\" --wait"
+    )]
+    Repair {
+        /// The pair.
+        pair: String,
+        /// Why, for the journal.
+        #[arg(long, default_value = "no reason given")]
+        reason: String,
+        /// Only show what would be written.
+        #[arg(long)]
+        dry_run: bool,
+        /// Wait until the copy is equal again. The exit code is 0 only then.
+        #[arg(long, conflicts_with = "dry_run")]
+        wait: bool,
+    },
+    /// Accept a copy that was interrupted or that differs, as it is.
+    ///
+    /// While the active site is up, the comparison and `repair` settle both. In an outage, this lets a failover use the newest data
+    /// although it may be damaged.
+    #[command(
+        after_help = "Example:\n  understudy trust-copy nexus-ddrs rbd/csi-vol-459e6f28 --reason \"gz is lost, and the proven point is too old\""
     )]
     TrustCopy {
         /// The pair.
         pair: String,
         /// The image, as POOL/IMAGE.
         image: String,
-        /// How you know that it is complete, for the journal.
+        /// Why you accept it, for the journal.
         #[arg(long)]
         reason: String,
     },
@@ -297,6 +318,7 @@ impl Change {
         match self {
             Change::Approve { follow, .. } | Change::Failover { follow, .. } => follow.wait,
             Change::Retry { follow, .. } | Change::Skip { follow, .. } => follow.wait,
+            Change::Repair { wait, .. } => *wait,
             Change::Drill(planned) | Change::Stay(planned) => planned.follow.wait,
             Change::Return { planned, .. } | Change::Inspect { planned, .. } => planned.follow.wait,
             Change::Switchover { planned, .. } | Change::Reprotect { planned, .. } => planned.follow.wait,

@@ -134,6 +134,7 @@ pub fn role_for(command: &OperatorCommand) -> ApiRole {
         | OperatorCommand::Silence { .. }
         | OperatorCommand::EndSilence
         | OperatorCommand::Unblock
+        | OperatorCommand::Repair { .. }
         | OperatorCommand::TrustCopy { .. } => ApiRole::Operator,
     }
 }

@@ -69,6 +69,9 @@ pub fn card(pair: &PairView, request: &Request, now: Now, action: &str, reader: 
                 @if let Some(why) = &request.why_unknown {
                     div { dt { (language.loss_unknown()) } dd { (diagnostic(why, language)) } }
                 }
+                @if let Some(copy) = &request.copy {
+                    div { dt { (language.copy_label()) } dd { (language.failover_copy_words(copy, date_time)) } }
+                }
                 @if let Some(loss) = request.bound_on_clone {
                     div { dt { (language.promotion_instead()) } dd { (language.clone_loses_more(language.loss(loss))) } }
                 }

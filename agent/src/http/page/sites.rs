@@ -5,7 +5,7 @@ use understudy_core::{Concern, DomainState, Now, PairView, Role, Site, Verdict};
 use understudy_words::text::one_line;
 
 use super::probes::reading;
-use crate::i18n::{Language, capitalized, site_name};
+use crate::i18n::{Language, capitalized, diagnostic, site_name};
 
 pub fn sites(pair: &PairView, now: Now, language: Language) -> Markup {
     let active = pair.role.active_site();
@@ -69,6 +69,10 @@ fn standby(pair: &PairView, one: Site, now: Now, language: Language) -> Markup {
     html! {
         @if pair.protection.reasons.iter().any(blocks) { p { span.badge.warn { (language.standby_not_ready()) } } }
         @if let Some(point) = &pair.point { p { (language.recovery_point()) (language.colon()) (ago(point.taken_ms)) } }
+        @if let Some(copy) = &pair.copy {
+            p { (language.copy_label()) (language.colon()) (language.comparison_words(copy, ago)) }
+            @for why in copy.problem.iter().chain(&copy.repair_problem) { p.soft.small { (diagnostic(why, language)) } }
+        }
         @for point in &pair.points { p.soft.small { (one_line(&language.data_words(point))) } }
         @if pair.purpose.is_failover() && pair.run.as_ref().is_none_or(|run| run.has_ended()) { p.soft.small { (language.cold_standby()) } }
     }

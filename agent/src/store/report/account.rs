@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 
 use understudy_core::{
-    Authority, Drill, DurablePair, Ending, Evidence, Now, PUBLISHED_AFTER, PairName, PairPolicy, Phase, Record,
-    RequestId, Run, RunId, SiteNames, Step, StepEntry, StepStatus, Verdict,
+    Authority, CopyStatus, Drill, DurablePair, Ending, Evidence, Now, PUBLISHED_AFTER, PairName, PairPolicy, Phase,
+    Record, RequestId, Run, RunId, SiteNames, Step, StepEntry, StepStatus, Verdict,
 };
 use understudy_words::records::{sentence, step_word};
 use understudy_words::text::{between, ended_at};
@@ -232,6 +232,12 @@ impl Account {
             ended_wall_ms: ended_at(state).map(|at| at.wall_ms),
             stages: self.stages(state),
             steps: state.steps.iter().map(|entry| self.step(entry, state)).collect(),
+            copy: state.copy.clone().map(|copy| {
+                // The step `clone` may have found a newer point.
+                let proven = copy.proven.map(|point| point.taken_ms);
+                let is_cloned = state.points.iter().all(|point| point.source_time_ms == proven);
+                CopyStatus { uses_proven: copy.uses_proven && is_cloned, ..copy }
+            }),
             loss: Loss { accepted: state.accepted, bound: state.bound, points: state.points.clone() },
             fence: state.fence.clone(),
             old_site: self.old_site.report(),

@@ -3,8 +3,8 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 use understudy_core::{
-    Answer, Authority, FenceOutcome, ImagePoint, LossBound, PairName, RequestId, RunId, RunKind, SiteNames, Step,
-    Writes,
+    Answer, Authority, CopyStatus, FenceOutcome, ImagePoint, LossBound, PairName, RequestId, RunId, RunKind, SiteNames,
+    Step, Writes,
 };
 
 use super::lost::LostArtifacts;
@@ -47,6 +47,9 @@ pub struct Report {
     pub steps: Vec<StepReport>,
     /// What may be lost.
     pub loss: Loss,
+    /// How much of the copy had been compared with the other site when the run began.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub copy: Option<CopyStatus>,
     /// How the fence ended.
     pub fence: Option<FenceOutcome>,
     /// What the site that the service has left did afterwards.

@@ -99,6 +99,9 @@ impl Report {
             (language.possible_loss_short(), loss, "")
         }));
         facts.extend(self.loss.points.iter().map(|point| (language.data(), language.data_words(point), "")));
+        facts.extend(
+            self.copy.iter().map(|copy| (language.copy_label(), language.failover_copy_words(copy, date_time), "")),
+        );
         facts.extend(self.answers.iter().map(|one| {
             let words = language.answer_words(&one.by, one.request.as_str(), &one.answer);
             (language.answer(), format!("{} {words}", time_of_day(one.at_wall_ms)), "")

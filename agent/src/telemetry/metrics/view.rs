@@ -5,7 +5,9 @@ use std::sync::atomic::AtomicU64;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::{Registry, Unit};
-use understudy_core::{DrillState, LossBound, PairView, ProtectionState, Purpose, Role, Run, SignalView, Site, View};
+use understudy_core::{
+    CopyState, CopyStatus, DrillState, LossBound, PairView, ProtectionState, Purpose, Role, Run, SignalView, Site, View,
+};
 use understudy_words::records::{READING_WORDS, VERDICTS, reading_word};
 
 /// The labels of any metric.
@@ -25,6 +27,7 @@ pub fn registry(view: &View, leads: Option<bool>) -> Registry {
     daemon(&mut registry, view);
     signals(&mut registry, view);
     pairs(&mut registry, view);
+    copies(&mut registry, view);
     registry
 }
 
@@ -120,6 +123,27 @@ fn pairs(r: &mut Registry, view: &View) {
     }
     r.register("alerts_open", "Open alerts that are not silenced", open);
     gauge(r, "steps_stuck", "Steps that wait for an operator", each(stuck_steps));
+}
+
+fn copies(r: &mut Registry, view: &View) {
+    let all = || view.pairs.iter().filter_map(|pair| Some((pair, pair.copy.as_ref()?)));
+    let states = all()
+        .flat_map(|(pair, copy)| CopyState::ALL.map(|(state, name)| with(pair, "state", name, state == copy.state)));
+    gauge(r, "copy_state", "What the comparison of the copy with the active site has found", states);
+    let age = |at: fn(&CopyStatus) -> Option<i64>| {
+        all().filter_map(move |(pair, copy)| {
+            let age_ms = u64::try_from(view.now.wall_ms.saturating_sub(at(copy)?)).unwrap_or(0);
+            Some((pair_labels(pair), in_seconds(age_ms)))
+        })
+    };
+    seconds(r, "copy_compared_age", "Since a part of the copy was last compared", age(|copy| copy.at_wall_ms));
+    seconds(r, "copy_whole_age", "All of the copy was compared within this time", age(|copy| copy.whole_wall_ms));
+    let parts = all().flat_map(|(pair, copy)| {
+        let parts =
+            [("total", copy.total_bytes), ("unchecked", copy.unchecked_bytes), ("differing", copy.differing_bytes)];
+        parts.map(|(part, bytes)| (with(pair, "part", part, true).0, bytes as f64))
+    });
+    r.register_with_unit("copy", "Size of the copy, and of what is unchecked or differs", Unit::Bytes, filled(parts));
 }
 
 fn gauge(registry: &mut Registry, name: &str, help: &str, values: impl IntoIterator<Item = (Labels, f64)>) {

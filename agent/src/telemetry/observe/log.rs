@@ -121,8 +121,15 @@ pub fn line(record: &Record, sites: &SiteNames) {
         }
         Record::ImageIdentified { image, id, .. } => info!(pair, %image, id, "image identified"),
         Record::CopyTrusted { image, by, reason, .. } => {
-            info!(pair, %image, by, reason, "interrupted copy trusted again")
+            info!(pair, %image, by, reason, "copy trusted again")
         }
+        Record::Compared { image, comparison, .. } => {
+            let (differing, unchecked) = (comparison.differing.len(), comparison.unchecked.len());
+            debug!(pair, %image, differing, unchecked, "copy compared");
+        }
+        Record::RepairBegun { consent, .. } => info!(pair, by = consent.by, reason = consent.reason, "repair begins"),
+        Record::RepairEnded { written_bytes, problem: None, .. } => info!(pair, written_bytes, "repair has ended"),
+        Record::RepairEnded { written_bytes, problem, .. } => warn!(pair, written_bytes, problem, "repair has failed"),
         Record::ClockError { error_ms: Some(error_ms), .. } => debug!(pair, error_ms, "clocks compared"),
         Record::ClockError { error_ms: None, .. } => {
             warn!(pair, "this machine's clock was set: the clock error is unknown")

@@ -329,7 +329,7 @@ key-unknown:
   change:
     'rpo_max: 30m': 'rpo_mx: 30m'
   says:
-    - '26:5: unknown key "rpo_mx": did you mean "rpo_max"? Known here: name, mode, namespace, url, nexus, probes, standby_probes, witnesses, site_down_when, hold_down, veto_within, flap, rpo_max, rto_max, writeback_window, skew_max, storage, takeover, clone, fence, restore, deploy, verify, route, route_check, notify, approval_ttl, recovery_block, limits, ca, user, password'
+    - '26:5: unknown key "rpo_mx": did you mean "rpo_max"? Known here: name, mode, namespace, url, nexus, probes, standby_probes, witnesses, site_down_when, hold_down, veto_within, flap, rpo_max, rto_max, writeback_window, skew_max, storage, takeover, clone, compare, fence, restore, deploy, verify, route, route_check, notify, approval_ttl, recovery_block, limits, ca, user, password'
 lease-in-the-pairs-namespace:
   change:
     'credentials: { user: admin, password: ''file:@DIR@/secrets/nexus-password'' }': "credentials: { user: admin, password: 'file:@DIR@/secrets/nexus-password' }\n      node_id: NODE-A"

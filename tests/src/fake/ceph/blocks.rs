@@ -103,7 +103,7 @@ struct Stored {
     generation: u64,
 }
 
-fn encoded(content: &Content) -> Vec<u8> {
+pub(super) fn encoded(content: &Content) -> Vec<u8> {
     let Content { repositories, artifacts, node_id, frozen_marker, admin_password, generation } = content.clone();
     let stored =
         |one: Artifact| (one.bytes.map(|bytes| STANDARD.encode(bytes)), one.content_type, one.length, one.modified);

@@ -22,7 +22,9 @@ const VERSION: &str = "ceph version 16.2.15 (618f440892089921c3e944a991122ddc44e
 
 /// Runs one call to its end. Dropping the future is SIGKILL to the program.
 pub(super) async fn run(shared: &Shared, call: Call) -> Output {
-    let line = match Line::parse(&call.tool, &call.args, &call.ceph_args) {
+    // Python's own arguments are `-c PROGRAM`.
+    let args = if call.tool == "python3" { call.args.get(2..).unwrap_or_default() } else { &call.args };
+    let line = match Line::parse(&call.tool, args, &call.ceph_args) {
         Ok(line) => line,
         Err(Unrecognised(option)) => {
             return fail(1, &format!("{}: unrecognised option '{option}'\n", call.tool));
@@ -38,6 +40,7 @@ pub(super) async fn run(shared: &Shared, call: Call) -> Output {
     let output = match call.tool.as_str() {
         "rbd" => session.rbd(&call.input).await,
         "rados" => session.rados(),
+        "python3" => session.python(),
         _ => session.ceph().await,
     };
     session.deliver(output).await

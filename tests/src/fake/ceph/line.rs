@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Options without a value.
-const FLAGS: [&str; 11] = [
+const FLAGS: [&str; 12] = [
+    "whole-object",
     "all",
     "long",
     "verbose",

@@ -11,6 +11,7 @@ mod command;
 mod daemon;
 mod line;
 pub mod model;
+mod objects;
 mod provisioned;
 mod render;
 mod server;
@@ -206,13 +207,13 @@ impl Ceph {
         self.shared.lock().model.at(side).conf.clone()
     }
 
-    /// Writes the programs `rbd`, `rados` and `ceph` that call `program standin-rbd …` and so on,
+    /// Writes the programs `rbd`, `rados`, `ceph` and `python3` that call `program standin-rbd …` and so on,
     /// and returns their directory.
     pub fn write_programs(&self, program: &Path) -> io::Result<PathBuf> {
         use std::os::unix::fs::PermissionsExt;
         let directory = self.programs();
         std::fs::create_dir_all(&directory)?;
-        for tool in ["rbd", "rados", "ceph"] {
+        for tool in ["rbd", "rados", "ceph", "python3"] {
             // exec: the process that is killed is the one that waits.
             let script = format!(
                 "#!/bin/sh\nexec '{}' standin-{tool} --socket '{}' \"$@\"\n",
@@ -236,6 +237,14 @@ impl Ceph {
         image.mirrored = true;
         image.snap_primary(MirrorState::Primary, &cluster.peer_uuid, Duration::ZERO);
         cluster.images.insert(name.to_owned(), image);
+    }
+
+    /// The copy at `side` lacks an object from its next snapshot on, until the other site writes that object again.
+    pub fn damage_copy(&self, side: Side, name: &str) {
+        if let Some(image) = self.shared.lock().model.at_mut(side).images.get_mut(name) {
+            image.lacks_data = image.next_snap..u64::MAX;
+            image.imported.push((image.next_snap, 0));
+        }
     }
 
     /// A snapshot of every primary image of the pool at `side`, each `minutes` of the fake's time.

@@ -5,6 +5,7 @@
 //! from *before* its sync, so a rollback lands one generation earlier. Start at [`Image`].
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -101,6 +102,8 @@ pub struct Image {
     pub next_snap: u64,
     /// The blocks that `import-diff` has written, each after the number of the next snapshot.
     pub imported: Vec<(u64, usize)>,
+    /// The ids of the snapshots whose checksum is wrong.
+    pub lacks_data: Range<u64>,
     pub sync: Option<Sync>,
     /// The status from this site's daemon, and the one that the peer's daemon pushed here.
     pub own_row: Option<Row>,
@@ -138,6 +141,7 @@ impl Image {
             snaps: Vec::new(),
             next_snap: 4,
             imported: Vec::new(),
+            lacks_data: 0..0,
             sync: None,
             own_row: None,
             peer_row: None,

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::ensure;
 use understudy_agent::journal::Entry;
-use understudy_core::{Record, RequestKind, Role, Step, StepResult, Writes};
+use understudy_core::{DIFFERS, Record, RequestKind, Role, Step, StepResult, Writes};
 
 use super::{RUN, SOON, WORD, asked, b_serves};
 use crate::fake::side::Side;
@@ -123,6 +123,30 @@ pub async fn drill(directory: PathBuf, console: Console) -> anyhow::Result<Table
 
     rehearsal.route_is_at(Side::A).await?;
     nothing_is_left(&rehearsal)?;
+    rehearsal.verify_journal().await?;
+    Ok(rehearsal.table())
+}
+
+pub async fn damaged_copy(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let mut rehearsal = with_a_point(directory, console).await?;
+    let (pair, image) = (rehearsal.testbed.world.plan.name.clone(), rehearsal.testbed.world.plan.image());
+    let is_proven = |r: &Record| matches!(r, Record::Compared { comparison, .. } if comparison.proven.is_some());
+    rehearsal.until("a recovery point is proven", SOON, is_proven).await?;
+
+    rehearsal.mark_fault("rbd-mirror skips an object, and calls the copy complete");
+    rehearsal.testbed.world.ceph.damage_copy(Side::B, &image);
+    let is_found = |r: &Record| matches!(r, Record::Alerted { alert, .. } if alert.subject == DIFFERS);
+    rehearsal.until("the difference is an alert", SOON, is_found).await?;
+
+    rehearsal.run_cli(&["drill", &pair, "--wait"]).await?;
+    let report = rehearsal.json(&["report", &format!("{pair}-1")]).await?;
+    let (copy, cloned) = (&report["copy"], &report["loss"]["points"][0]["source_time_ms"]);
+    ensure!(copy["state"] == "differs" && *cloned == copy["proven"], "the drill has cloned {cloned}, with {copy}");
+    rehearsal.run_cli(&["repair", &pair, "--dry-run"]).await?;
+    ensure!(!rehearsal.has(|r| matches!(r, Record::RepairBegun { .. })), "the dry run has begun a repair");
+    rehearsal.run_cli(&["repair", &pair, "--wait"]).await?;
+    let is_over = |r: &Record| matches!(r, Record::AlertResolved { subject, .. } if subject == DIFFERS);
+    rehearsal.until("the alert ends", SOON, is_over).await?;
     rehearsal.verify_journal().await?;
     Ok(rehearsal.table())
 }

@@ -321,9 +321,11 @@ impl World {
         let finding = match step {
             Step::Fence => Finding::Fence(FenceOutcome::Unconfirmed { why: "A does not answer".into() }),
             Step::ConsistencyPoint => Finding::Mirror(MirrorFacts { images: vec![self.image()] }),
-            Step::Clone => Finding::Cloned(
-                self.point.map(|point| ImagePoint::cloned("rbd/data".into(), point)).into_iter().collect(),
-            ),
+            Step::Clone => {
+                let preference = self.run_state().preference();
+                let point = self.point.map(|newest| preference.map_or(newest, |preference| preference.choose(newest)));
+                Finding::Cloned(point.map(|point| ImagePoint::cloned("rbd/data".into(), point)).into_iter().collect())
+            }
             Step::Verify => Finding::Nonce("dr-canary/nonce".into()),
             _ => Finding::Nothing,
         };

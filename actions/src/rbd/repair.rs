@@ -1,0 +1,58 @@
+//! Repairs a copy without a resync: writes the objects that differ again at the active site, so that rbd-mirror copies them (X5).
+//!
+//! No byte of the image changes. The OSD writes a piece only if it still has the bytes that were read, in one operation, so Nexus keeps
+//! running and loses no write. Start reading at [`run`].
+
+use std::time::Duration;
+
+use understudy_clients::process::Call;
+use understudy_clients::rbd::objects::{Image, Pace, Rewritten};
+use understudy_clients::rbd::{self, Cli};
+use understudy_core::{Comparison, ImageName};
+
+use crate::{Gatekeeper, ReadContext, StepError};
+
+/// The longest time for which one call writes. It takes turns with Nexus' node for the image's lock, if there is one.
+const CALL: Duration = Duration::from_secs(5);
+
+/// Writes the differing objects of each image again, and adds their bytes to `written`.
+///
+/// # Errors
+/// [`StepError`] if an image is not the primary one, or cannot be written.
+pub async fn run(
+    ctx: &ReadContext,
+    images: &[(ImageName, Comparison)],
+    gate: &dyn Gatekeeper,
+    written: &mut u64,
+) -> Result<(), StepError> {
+    let site = ctx.active_site();
+    let (Some(settings), Some(program)) = (ctx.pair.storage.rbd(), ctx.pair.rbd_to_read_active()) else {
+        return Err(StepError::permanent(format!("nothing names the rbd of {site}: write clone.rbd")));
+    };
+    let cli = Cli::of_rbd(&program, settings.timeout.0);
+    for (name, known) in images {
+        let info = cli.info(name).await?;
+        if !info.mirroring.as_ref().is_some_and(|mirroring| mirroring.primary) {
+            return Err(StepError::permanent(format!("{name} is not primary at {site}")));
+        }
+        let bytes = |number: u64| number.saturating_mul(info.object_bytes).min(info.size);
+        let mut left: Vec<_> =
+            known.differing.ranges().iter().map(|(first, end)| (bytes(*first), bytes(*end))).collect();
+        left.retain(|(first, end)| first < end);
+        while let Some(&(from, _)) = left.first() {
+            let allowed = gate.permit().await?.time_or("the lease leaves no time for a repair")?;
+            let pace = Pace { time: CALL.min(allowed / 4), bytes_per_second: ctx.pair.compare.bytes_per_second() };
+            let call = cli.rewrite(Image { name, info: &info }, &left, pace);
+            let answer = rbd::answer(Call { within: call.within.min(allowed), ..call }).await;
+            let failed = |error| StepError::transient(format!("failed to write {name} again at {site}")).because(error);
+            let done = answer.and_then(|answer| Rewritten::of(&answer.stdout)).map_err(failed)?;
+            if done.until <= from {
+                return Err(StepError::transient(format!("the repair of {name} makes no progress")));
+            }
+            *written += done.written;
+            left.retain(|(_, end)| done.until < *end);
+            left.iter_mut().for_each(|(first, _)| *first = done.until.max(*first));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,216 @@
+"""Checksums and rewrites the objects of an RBD image, which no program of Ceph can do.
+
+    python3 -c PROGRAM [OPTIONS OF rbd] REQUEST
+
+REQUEST and the answer are JSON; objects.rs has their types. Like rbd, it exits with the number of the error.
+It needs Python 3.6, librados and librbd, which the program `ceph` needs too.
+"""
+# Python 3.6 needs the types of `typing`.
+# ruff: noqa: UP006, UP035
+import ctypes as c
+import errno
+import json
+import os
+import shlex
+import struct
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any, Callable, Dict, Iterable, Iterator, List, Tuple
+
+BLOCK = 4096  # The smallest range that a file system discards.
+PIECE = 65536  # Small enough that Nexus seldom writes into it between our read and our write.
+SECTOR = 512  # The client of Ceph 16 compares and writes no more at once.
+ABSENT_COST = 65536  # What a missing object counts as, for the rate limit.
+XXHASH64 = 1
+PRIMES = (0x9E3779B185EBCA87, 0xC2B2AE3D27D4EB4F, 0x165667B19E3779F9, 0x85EBCA77C2B2AE63)
+MASK = 2**64 - 1
+Request = Dict[str, Any]
+
+
+class CephError(Exception):
+    def __init__(self, code: int, what: str) -> None:
+        super().__init__(f"failed to {what}: ({code}) {os.strerror(code)}")
+        self.code = code
+
+
+def check(result: int, what: str) -> int:
+    if result < 0:
+        raise CephError(-result, what)
+    return result
+
+
+def connect(rados: Any, options: List[str], timeout: int) -> c.c_void_p:
+    """Logs in as rbd would. librados leaves the user, the cluster and the file to its caller."""
+    name, cluster, conf, others = "client.admin", "ceph", None, ["rbd"]
+    words = iter(shlex.split(os.environ.get("CEPH_ARGS", "")) + options)
+    for word in words:
+        key, equals, value = word.partition("=")
+        if key not in ("--id", "--user", "-i", "--name", "-n", "--cluster", "--conf", "-c"):
+            others.append(word)
+            continue
+        value = value if equals else next(words, "")
+        if key in ("--name", "-n"):
+            name = value
+        elif key == "--cluster":
+            cluster = value
+        elif key in ("--conf", "-c"):
+            conf = os.fsencode(value)
+        else:
+            name = "client." + value
+    handle = c.c_void_p()
+    check(rados.rados_create2(c.byref(handle), cluster.encode(), name.encode(), c.c_uint64(0)), "start librados")
+    read = rados.rados_conf_read_file(handle, conf)
+    check(read if conf else 0, "read the configuration")
+    rados.rados_conf_parse_env(handle, b"")  # for CEPH_KEYRING
+    others += [f"--{key}={timeout}" for key in ("client-mount-timeout", "rados-mon-op-timeout", "rados-osd-op-timeout")]
+    others += ["--rbd-cache=false", "--log-to-stderr=false", "--err-to-stderr=false"]
+    argv = (c.c_char_p * len(others))(*map(os.fsencode, others))
+    check(rados.rados_conf_parse_argv(handle, len(others), argv), "read the options")
+    check(rados.rados_connect(handle), "connect to the cluster")
+    return handle
+
+
+def open_pool(rados: Any, cluster: c.c_void_p, pool: str, namespace: str) -> c.c_void_p:
+    io = c.c_void_p()
+    check(rados.rados_ioctx_create(cluster, pool.encode(), c.byref(io)), "open pool " + pool)
+    rados.rados_ioctx_set_namespace(io, namespace.encode())
+    return io
+
+
+def paced(work: Callable[[int], Tuple[Any, int]], items: Iterable[int], request: Request) -> Iterator[Any]:
+    """The results of `work` for the first items, as many as time and rate allow. `work` also returns the bytes that it has read."""
+    began, spent, width, left = time.monotonic(), 0, 4, iter(items)
+    with ThreadPoolExecutor(64) as threads:
+        while time.monotonic() - began < request["seconds"]:
+            group = [item for _, item in zip(range(width), left)]
+            if not group:
+                return
+            results = list(threads.map(work, group))
+            yield from (result for result, _ in results)
+            cost = sum(max(read, ABSENT_COST) for _, read in results)
+            spent += cost
+            # About 16 MiB are in flight, which fills a long link.
+            width = max(4, min(64, 2 * width, (16 << 20) * len(group) // cost))
+            time.sleep(max(0, began + spent / request["bytes_per_second"] - time.monotonic()))
+
+
+def xxhash64(block: bytes) -> int:
+    """XXH64 with the seed 0, of a multiple of 32 bytes: https://xxhash.com/doc/ has the specification."""
+    def rotate(value: int, bits: int) -> int:
+        return ((value << bits) | (value >> (64 - bits))) & MASK
+
+    def mix(lane: int, word: int) -> int:
+        return rotate((lane + word * PRIMES[1]) & MASK, 31) * PRIMES[0] & MASK
+
+    lanes = [(PRIMES[0] + PRIMES[1]) & MASK, PRIMES[1], 0, -PRIMES[0] & MASK]
+    for words in struct.iter_unpack("<4Q", block):
+        lanes = [mix(lane, word) for lane, word in zip(lanes, words)]
+    total = sum(rotate(lane, bits) for lane, bits in zip(lanes, (1, 7, 12, 18))) & MASK
+    for lane in lanes:
+        total = ((total ^ mix(0, lane)) * PRIMES[0] + PRIMES[3]) & MASK
+    total = (total + len(block)) & MASK
+    for shift, prime in (33, PRIMES[1]), (29, PRIMES[2]):
+        total = (total ^ (total >> shift)) * prime & MASK
+    return total ^ (total >> 32)
+
+
+def sums(rados: Any, io: c.c_void_p, request: Request) -> List[List[int]]:
+    """For each object one sum, or one for each block with 0 for zeros. An object that does not exist has none."""
+    if request["snapshot"] is not None:
+        rados.rados_ioctx_snap_set_read(io, c.c_uint64(request["snapshot"]))
+    zeros = xxhash64(bytes(BLOCK))
+
+    def by_osd(name: bytes, length: int, chunk: int) -> List[int]:
+        count = length // chunk if chunk else 1
+        out = c.create_string_buffer(4 + 8 * count)
+        sizes = c.c_size_t(length), c.c_uint64(0), c.c_size_t(chunk)
+        check(rados.rados_checksum(io, name, XXHASH64, bytes(8), c.c_size_t(8), *sizes, out, c.c_size_t(len(out))), "checksum an object")
+        return list(struct.unpack_from(f"<{count}Q", out, 4))
+
+    def of_blocks(name: bytes) -> List[int]:
+        size = c.c_uint64()
+        check(rados.rados_stat(io, name, c.byref(size), None), "read the size of an object")
+        aligned = size.value - size.value % BLOCK
+        found = by_osd(name, aligned, BLOCK) if aligned else []
+        if aligned < size.value:
+            # The OSD does not fill a last block up with zeros.
+            tail = c.create_string_buffer(BLOCK)
+            check(rados.rados_read(io, name, tail, c.c_size_t(BLOCK), c.c_uint64(aligned)), "read an object")
+            found.append(xxhash64(tail.raw))
+        return [0 if one == zeros else one for one in found]
+
+    def of_object(number: int) -> Tuple[List[int], int]:
+        name = f"{request['prefix']}.{number:016x}".encode()
+        try:
+            return of_blocks(name) if request["op"] == "block_sums" else by_osd(name, 0, 0), request["object_bytes"]
+        except CephError as error:
+            if error.code != errno.ENOENT:
+                raise
+            return [], 0
+
+    return list(paced(of_object, (number for first, end in request["ranges"] for number in range(first, end)), request))
+
+
+def rewrite(io: c.c_void_p, request: Request) -> Dict[str, int]:
+    """Writes ranges of bytes again. The OSD compares and writes in one operation, so a write of another client is never undone."""
+    rbd, image, unit = c.CDLL("librbd.so.1"), c.c_void_p(), [PIECE]
+    check(rbd.rbd_open_by_id(io, request["id"].encode(), c.byref(image), None), "open the image")
+
+    def write_again(offset: int, data: bytes) -> int:
+        place = c.c_uint64(offset), c.c_size_t(len(data))
+        return int(rbd.rbd_compare_and_write(image, *place, data, data, c.byref(c.c_uint64()), 0))
+
+    def of_piece(offset: int) -> Tuple[Tuple[int, int], int]:
+        end = min(offset + PIECE, offset - offset % request["object_bytes"] + request["object_bytes"])
+        at = offset
+        for _ in range(100):
+            buffer = c.create_string_buffer(end - at)
+            length = check(rbd.rbd_read(image, c.c_uint64(at), c.c_size_t(end - at), buffer), "read the image")
+            data, size, result = buffer.raw[:length], unit[0], 0
+            if not any(data):
+                return (end, at - offset), at - offset
+            while data and result >= 0:
+                result = write_again(at, data[:size])
+                if result >= 0:
+                    at, data = at + len(data[:size]), data[size:]
+            if not data:
+                return (end, at - offset), at - offset
+            if result == -errno.EINVAL and size != SECTOR:
+                unit[0] = SECTOR
+            elif result != -errno.EILSEQ:
+                check(result, "write the image")
+        raise CephError(errno.EBUSY, f"write at {at}, which changes all the time")
+
+    step = min(PIECE, request["object_bytes"])
+    try:
+        done = list(paced(of_piece, (at for first, end in request["ranges"] for at in range(first, end, step)), request))
+    finally:
+        # This gives the image's lock back.
+        rbd.rbd_close(image)
+    return {"until": done[-1][0] if done else 0, "written": sum(written for _, written in done)}
+
+
+def main() -> None:
+    request = json.loads(sys.argv[-1])
+    rados = c.CDLL("librados.so.2")
+    cluster = connect(rados, sys.argv[1:-1], request["timeout"])
+    try:
+        io = open_pool(rados, cluster, request["pool"], request["namespace"])
+        # In another cluster every object would be missing, which looks like an empty image.
+        header = ("rbd_header." + request["id"]).encode()
+        check(rados.rados_stat(io, header, None, None), "find the image that rbd shows")
+        if request["op"] == "rewrite":
+            json.dump(rewrite(io, request), sys.stdout)
+        else:
+            data = open_pool(rados, cluster, request["data_pool"] or request["pool"], request["namespace"])
+            json.dump(sums(rados, data, request), sys.stdout)
+    finally:
+        rados.rados_shutdown(cluster)
+
+
+try:
+    main()
+except (CephError, OSError) as failure:
+    print(failure, file=sys.stderr)
+    sys.exit(failure.code if isinstance(failure, CephError) else 1)

@@ -1,0 +1,185 @@
+//! Checksums of the objects of an image, computed by the OSDs, and writing objects again beside a running client.
+//!
+//! No program of Ceph can do either. So `objects.py` calls Ceph's libraries, in place of `rbd` in the same command line: on this
+//! machine or in a toolbox. Start reading at [`Cli::checksums`].
+
+use std::path::Path;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use understudy_core::{ImageName, ObjectSet};
+
+use super::blocks::SCAN_WITHIN;
+use super::{Cli, RbdError, answer, owned, pool_of, position_of_rbd};
+use crate::process::{Call, CallError};
+use crate::rbd_diff::Extent;
+use crate::rbd_output::{Info, parse};
+
+const PROGRAM: &str = include_str!("objects.py");
+
+/// What the OSDs compute a checksum of.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Unit {
+    /// An object.
+    Object,
+    /// Each 4 KiB of an object. The sum of a block of zeros is 0.
+    Block,
+}
+
+/// The limits of one call. It does as much of its work as they allow, in order.
+#[derive(Debug, Clone, Copy)]
+pub struct Pace {
+    /// No more work is begun after this time.
+    pub time: Duration,
+    pub bytes_per_second: u64,
+}
+
+/// An image at one site.
+#[derive(Debug, Clone, Copy)]
+pub struct Image<'a> {
+    pub name: &'a ImageName,
+    pub info: &'a Info,
+}
+
+/// How far a call of [`Cli::rewrite`] has come.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+pub struct Rewritten {
+    /// The offset before which all is done.
+    pub until: u64,
+    /// The bytes that were written. Zeros are left out.
+    pub written: u64,
+}
+
+impl Rewritten {
+    /// Reads the output of the call.
+    ///
+    /// # Errors
+    /// [`RbdError::Unreadable`].
+    pub fn of(stdout: &[u8]) -> Result<Self, RbdError> {
+        Ok(parse("python3", stdout)?)
+    }
+}
+
+#[derive(Serialize)]
+struct Request<'a> {
+    op: &'static str,
+    pool: &'a str,
+    namespace: &'a str,
+    data_pool: Option<&'a str>,
+    id: &'a str,
+    prefix: &'a str,
+    object_bytes: u64,
+    /// None = the image itself.
+    snapshot: Option<u64>,
+    /// Of object numbers, or for a rewrite of bytes.
+    ranges: &'a [(u64, u64)],
+    seconds: f64,
+    bytes_per_second: u64,
+    /// For each operation, in seconds.
+    timeout: u64,
+}
+
+impl Cli<'_> {
+    /// The checksums of the first of `objects` in a snapshot, or else in the image. An object that does not exist has none. The same
+    /// holds for every object of a snapshot that was removed, so list the snapshots afterwards.
+    pub async fn checksums(
+        &self,
+        image: Image<'_>,
+        snapshot: Option<u64>,
+        objects: &[u64],
+        unit: Unit,
+        pace: Pace,
+    ) -> Result<Vec<Vec<u64>>, RbdError> {
+        let mut ranges: Vec<(u64, u64)> = Vec::new();
+        for number in objects {
+            match ranges.last_mut() {
+                Some((_, end)) if end == number => *end += 1,
+                _ => ranges.push((*number, number + 1)),
+            }
+        }
+        let op = if unit == Unit::Block { "block_sums" } else { "sums" };
+        let call = self.patient().python_call(op, image, snapshot, &ranges, pace);
+        Ok(parse("python3", &answer(call).await?.stdout)?)
+    }
+
+    /// Writes the first of the byte `ranges` again, each piece only if it still has the bytes that were read. Safe to repeat, and to kill.
+    #[must_use]
+    pub fn rewrite(&self, image: Image<'_>, ranges: &[(u64, u64)], pace: Pace) -> Call {
+        self.python_call("rewrite", image, None, ranges, pace)
+    }
+
+    /// The objects that were written or discarded between two snapshots.
+    pub async fn changed_objects(&self, image: Image<'_>, from: &str, to: &str) -> Result<ObjectSet, RbdError> {
+        let spec = format!("{}@{to}", image.name);
+        let call = self.patient().rbd_call(&["diff", "--format", "json", "--whole-object", "--from-snap", from, &spec]);
+        let extents: Vec<Extent> = match answer(Call { within: SCAN_WITHIN, ..call }).await {
+            Err(RbdError::Call(CallError::TooMuch { .. })) => return Ok((0..image.info.objects).into()),
+            listed => parse("rbd diff", &listed?.stdout)?,
+        };
+        let size = image.info.object_bytes.max(1);
+        Ok(extents.iter().map(|one| (one.offset / size, one.end().div_ceil(size))).collect::<Vec<_>>().into())
+    }
+
+    fn python_call(
+        &self,
+        op: &'static str,
+        Image { name, info }: Image<'_>,
+        snapshot: Option<u64>,
+        ranges: &[(u64, u64)],
+        pace: Pace,
+    ) -> Call {
+        let (pool, namespace) = pool_of(name).split_once('/').unwrap_or((pool_of(name), ""));
+        let request = Request {
+            op,
+            pool,
+            namespace,
+            data_pool: info.data_pool.as_deref(),
+            id: &info.id,
+            prefix: &info.object_prefix,
+            object_bytes: info.object_bytes,
+            snapshot,
+            ranges,
+            seconds: pace.time.as_secs_f64(),
+            bytes_per_second: pace.bytes_per_second,
+            timeout: self.own_limit(),
+        };
+        let mut words = python(self.rbd);
+        words.push(serde_json::json!(request).to_string());
+        let call = self.call("python3", &["with librados, for", name.as_str()], words);
+        Call { within: self.within + pace.time, ..call }
+    }
+}
+
+/// The command line of `rbd` with Python and the program in its place.
+fn python(rbd: &[String]) -> Vec<String> {
+    let (before, python, options) = match position_of_rbd(rbd) {
+        Some(n) => {
+            let beside = format!("{}python3", rbd[n].trim_end_matches("rbd"));
+            let is_there = n == 0 && Path::new(&beside).is_file();
+            (&rbd[..n], if is_there { beside } else { "python3".to_owned() }, &rbd[n + 1..])
+        }
+        // As for `rados`: a wrapper script with another name needs a second one.
+        None => (&[][..], format!("{}-python3", rbd.first().map_or("rbd", String::as_str)), &[][..]),
+    };
+    [before, &owned(&[&python, "-c", PROGRAM]), options].concat()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn python_runs_where_rbd_does_and_gets_its_options() {
+        let table = [
+            ("rbd -c a.conf --id rbd", "python3 -c PROGRAM -c a.conf --id rbd"),
+            ("/nonexistent/rbd -c a.conf", "python3 -c PROGRAM -c a.conf"),
+            ("kubectl -n rbd exec deploy/tools -- rbd", "kubectl -n rbd exec deploy/tools -- python3 -c PROGRAM"),
+            ("/opt/rbd-at-sh", "/opt/rbd-at-sh-python3 -c PROGRAM"),
+        ];
+        for (rbd, expected) in table {
+            let rbd: Vec<String> = rbd.split(' ').map(str::to_owned).collect();
+
+            assert_eq!(python(&rbd).join(" ").replace(PROGRAM, "PROGRAM"), expected);
+        }
+    }
+}

@@ -1,0 +1,201 @@
+//! Orders the rounds of the comparison and a repair, takes their results, and says which alerts follow (X5).
+//!
+//! Start reading at [`PairContext::compare_copy`].
+
+use std::time::Duration;
+
+use super::alerting::Cause;
+use super::gates::refuse_if_closed;
+use super::points::leaves_image_alone;
+use crate::detect::PairContext;
+use crate::model::{
+    Alert, AlertKind, Command, CompareInput, ComparePolicy, Comparison, Consent, CopyState, GateState, ImageName, Mode,
+    Record, Refusal, Role, RoundResult, Run, Site,
+};
+
+/// The longest wait after a round that was postponed.
+const AFTER_POSTPONED: Duration = Duration::from_secs(10);
+/// The longest wait after a round that has failed.
+const AFTER_FAILURE: Duration = Duration::from_secs(60);
+
+impl PairContext<'_> {
+    /// Called on every tick. A comparison only reads, so it needs no lease and continues during a pause.
+    pub(crate) fn compare_copy(&mut self) {
+        let Some(policy) = self.rules.plan.compare else { return };
+        let (point, state) = (self.durable.point.filter(|_| self.rules.plan.clone.is_some()), &self.watch.comparing);
+        let has_new_point = point.is_some() && point != state.requested;
+        if state.under_way || !has_new_point && self.now.boot_ms < state.due_ms {
+            return;
+        }
+        let awaits_point = self.rules.plan.clone.is_some() && point.is_none() && self.watch.points.problem.is_none();
+        if awaits_point || !self.may_compare() {
+            return;
+        }
+        let images = self.rules.images.iter().map(|image| (image.clone(), self.known_comparison(image))).collect();
+        let state = &mut self.watch.comparing;
+        state.under_way = true;
+        state.requested = point;
+        state.point = point;
+        self.out.push(Command::CompareCopy { pair: self.id, input: Box::new(CompareInput { point, images, policy }) });
+    }
+
+    fn may_compare(&self) -> bool {
+        self.leads()
+            && self.rules.mode != Mode::Observe
+            && self.durable.role == Role::AtRemote
+            && self.watch.hold.is_none()
+            && self.durable.open_run().is_none_or(|run| leaves_image_alone(run) && !run.is_preparing())
+            && self.is_storage_up()
+    }
+
+    /// Without recovery points, an image is compared anew once an interrupted copy of it is complete (X5).
+    fn known_comparison(&self, image: &ImageName) -> Option<Comparison> {
+        let mut known = self.durable.comparisons.get(image)?.clone();
+        let interrupted = self.completed_interruption(image).filter(|(snapshot, _)| known.covers < *snapshot);
+        if let Some((_, newest)) = interrupted.filter(|_| known.point.is_none()) {
+            known.covers = newest;
+            known.unchecked = (0..known.objects).into();
+        }
+        Some(known)
+    }
+
+    /// The snapshot whose copy was interrupted, and the newest complete one, if that is no older.
+    fn completed_interruption(&self, image: &ImageName) -> Option<(u64, u64)> {
+        let (_, facts) = self.watch.seen.mirror.as_ref()?;
+        let facts = facts.images.iter().find(|facts| facts.image == *image)?;
+        let interrupted = self.durable.in_doubt_mark(facts)?.copy.snapshot;
+        Some((interrupted, facts.newest_complete.filter(|newest| *newest >= interrupted)?))
+    }
+
+    /// A round has ended.
+    pub(crate) fn copy_compared(&mut self, results: Vec<(ImageName, RoundResult)>) {
+        let policy = self.rules.plan.compare;
+        let every = policy.map_or(AFTER_FAILURE, ComparePolicy::every);
+        let (mut wait, mut problem) = (every, None);
+        for (image, result) in results {
+            match result {
+                RoundResult::Done(comparison) => {
+                    wait =
+                        if policy.is_some_and(|policy| comparison.is_behind(policy)) { Duration::ZERO } else { wait };
+                    self.take_comparison(image, comparison);
+                }
+                RoundResult::Postponed => wait = wait.min(AFTER_POSTPONED),
+                RoundResult::Failed(why) => problem = Some(why),
+            }
+        }
+        let state = &mut self.watch.comparing;
+        state.due_ms = (self.now + if problem.is_some() { every.min(AFTER_FAILURE) } else { wait }).boot_ms;
+        state.failing = problem.map(|why| (state.failing.as_ref().map_or(self.now, |(since, _)| *since), why));
+        state.under_way = false;
+        state.point = None;
+        state.has_ended = true;
+    }
+
+    fn take_comparison(&mut self, image: ImageName, comparison: Box<Comparison>) {
+        // A move keeps the data and the loss that were named when it began, and a preparation its proven point.
+        let matters = |run: &Run| leaves_image_alone(run) && !(run.is_preparing() && comparison.differing.is_empty());
+        if self.durable.role != Role::AtRemote || !self.durable.open_run().is_none_or(matters) {
+            return;
+        }
+        let is_cleared = comparison.is_equal()
+            && self.completed_interruption(&image).is_some_and(|(snapshot, _)| comparison.covers >= snapshot);
+        self.journal(Record::Compared { pair: self.name(), image: image.clone(), comparison });
+        if is_cleared {
+            let reason = format!("it was compared with {}, and is equal", self.site(Site::Remote));
+            self.journal(Record::CopyTrusted { pair: self.name(), image, by: None, reason });
+        }
+    }
+
+    /// Handles the command `repair`.
+    pub(super) fn repair(&mut self, by: &str, reason: String, dry_run: bool) -> Result<String, Refusal> {
+        let (here, there) = (self.site(Site::Local).to_owned(), self.site(Site::Remote).to_owned());
+        if self.durable.role != Role::AtRemote {
+            return Err(Refusal::new(format!("{here} does not stand by: run the command at the standby site")));
+        }
+        let known = |image: &ImageName| Some((image.clone(), self.durable.comparisons.get(image)?.clone()));
+        let images: Vec<_> = self.differing_images().filter_map(known).collect();
+        if images.is_empty() {
+            return Err(Refusal::new("no difference is known: `understudy status` shows what was compared"));
+        }
+        if self.rules.plan.compare.is_none() {
+            return Err(Refusal::new("the comparison is switched off: set `compare.enabled: true` and reload"));
+        }
+        if self.watch.comparing.repairing {
+            return Err(Refusal::new("a repair is under way"));
+        }
+        if let Some(run) = self.durable.open_run().filter(|run| !run.kind.is_isolated()) {
+            return Err(Refusal::new(format!("run {} is open: wait until it has ended", run.id)));
+        }
+        if !self.is_storage_up() {
+            return Err(Refusal::new(format!("the storage of {there} must be up for it: see `understudy why`")));
+        }
+        let gates: [GateState; 3] = [self.mode_gate(false), self.pause_gate(), self.lease_gate()];
+        refuse_if_closed(&gates)?;
+        let what: Vec<_> = images.iter().map(|(image, one)| format!("{} of {image}", objects(one))).collect();
+        let what = what.join(", ");
+        if dry_run {
+            return Ok(format!(
+                "a repair would write up to {what} again at {there}, with the bytes that they have there, so that rbd-mirror copies \
+                 them to {here}. Nexus keeps running. Nothing was changed"
+            ));
+        }
+        self.journal(Record::RepairBegun { pair: self.name(), consent: Consent { by: by.into(), reason } });
+        self.watch.comparing.repairing = true;
+        self.watch.comparing.repair_problem = None;
+        self.out.push(Command::RepairCopy { pair: self.id, images, epoch: self.durable.epoch });
+        Ok(format!(
+            "writing up to {what} again at {there}. Nexus keeps running. The alert ends when they have been copied and compared"
+        ))
+    }
+
+    /// A repair has ended.
+    pub(crate) fn copy_repaired(&mut self, written_bytes: u64, problem: Option<String>) {
+        self.watch.comparing.repairing = false;
+        self.watch.comparing.repair_problem.clone_from(&problem);
+        self.journal(Record::RepairEnded { pair: self.name(), written_bytes, problem });
+    }
+
+    /// The cause of the alert about a copy that differs.
+    pub(super) fn differing_copy(&mut self) -> Cause {
+        let Some(image) = self.differing_images().next().filter(|_| self.durable.role == Role::AtRemote) else {
+            return Cause::Absent;
+        };
+        let (here, there) = (self.site(Site::Local), self.site(Site::Remote));
+        let amount = self.durable.comparisons.get(image).map(objects).unwrap_or_default();
+        let cause = format!("The copy of {image} at {here} lacks data of {there}, in up to {amount}");
+        let advice = "Production is not affected. Until the copy is repaired, a failover uses older data or may get damaged data";
+        let alert = self.draft(AlertKind::StaleCopy, Site::Local, cause, "repair");
+        Alert { advice: advice.into(), ..alert }.into()
+    }
+
+    /// The cause of the alert about a comparison that fails, or does not keep up.
+    pub(super) fn failing_comparison(&mut self) -> Cause {
+        let stands_by = self.durable.role == Role::AtRemote && self.rules.mode != Mode::Observe;
+        let Some(policy) = self.rules.plan.compare.filter(|_| stands_by) else { return Cause::Absent };
+        let state = &self.watch.comparing;
+        let mut known = self.rules.images.iter().filter_map(|image| self.durable.comparisons.get(image));
+        let why = match &state.failing {
+            _ if !state.has_ended || self.watch.hold.is_some() => return Cause::Undecided,
+            Some((since, _)) if self.now.since(since.boot_ms) < self.policy.blind_page => return Cause::Undecided,
+            Some((_, why)) => why,
+            None if known.any(|one| one.is_overdue(policy, self.now.wall_ms)) => {
+                "it does not get through the image in time. Raise compare.max_mib_per_second or compare.within"
+            }
+            None => return Cause::Absent,
+        };
+        let cause = format!("The copy at {} is not compared as configured: {why}", self.site(Site::Local));
+        let advice = "Damage to the copy would go unnoticed".into();
+        Alert { advice, ..self.draft(AlertKind::StaleCopy, Site::Local, cause, "status") }.into()
+    }
+
+    /// Whether some of the copy is not compared, although it should be.
+    pub(crate) fn is_copy_unproven(&self) -> bool {
+        self.rules.mode != Mode::Observe && self.copy_status().is_some_and(|copy| copy.state == CopyState::Incomplete)
+    }
+}
+
+fn objects(comparison: &Comparison) -> String {
+    let count = comparison.differing.len();
+    let mib = count.saturating_mul(comparison.object_bytes).div_ceil(1 << 20);
+    if count == 1 { format!("1 object ({mib} MiB)") } else { format!("{count} objects ({mib} MiB)") }
+}

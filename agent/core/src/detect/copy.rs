@@ -1,0 +1,57 @@
+//! What the comparison says of the copy at this site (X5).
+//!
+//! Start reading at [`PairContext::copy_status`].
+
+use super::context::PairContext;
+use crate::model::{Comparison, CopyState, CopyStatus, ImageName, Role};
+
+impl PairContext<'_> {
+    /// None where this site does not stand by with mirrored images.
+    pub fn copy_status(&self) -> Option<CopyStatus> {
+        if !self.rules.plan.mirrored || self.durable.role != Role::AtRemote {
+            return None;
+        }
+        let all = || self.rules.images.iter().map(|image| self.durable.comparisons.get(image));
+        let bytes = |objects: fn(&Comparison) -> u64| {
+            all().flatten().fold(0, |sum: u64, one| sum.saturating_add(objects(one).saturating_mul(one.object_bytes)))
+        };
+        let whole_wall_ms = all().map(|one| one?.whole_wall_ms).min().flatten();
+        let proven = self.proven_point();
+        let has_gap = whole_wall_ms.is_none() || proven.is_none() && bytes(|one| one.unchecked.len()) > 0;
+        let state = match self.rules.plan.compare {
+            _ if self.differing_images().next().is_some() => CopyState::Differs,
+            None => CopyState::Off,
+            Some(policy) if has_gap || all().flatten().any(|one| one.is_overdue(policy, self.now.wall_ms)) => {
+                CopyState::Incomplete
+            }
+            Some(_) => CopyState::Equal,
+        };
+        let used = proven.filter(|_| self.run_kind().is_takeover() && self.clones_proven_point());
+        let watch = &self.watch.comparing;
+        Some(CopyStatus {
+            state,
+            at_wall_ms: all().map(|one| Some(one?.at_wall_ms)).min().flatten(),
+            whole_wall_ms,
+            total_bytes: bytes(|one| one.objects),
+            unchecked_bytes: bytes(|one| one.unchecked.len()),
+            differing_bytes: bytes(|one| one.differing.len()),
+            point: self.comparison_of_points().and_then(|one| one.point),
+            proven,
+            uses_proven: used.is_some(),
+            cost_ms: used.zip(self.durable.point).map_or(0, |(used, newest)| newest.taken_ms.abs_diff(used.taken_ms)),
+            problem: watch.failing.as_ref().map(|(_, why)| why.clone()),
+            repairing: watch.repairing,
+            repair_problem: watch.repair_problem.clone().filter(|_| state == CopyState::Differs),
+        })
+    }
+
+    /// An image whose clone may lack data.
+    pub fn damaged_clone(&self) -> Option<&ImageName> {
+        self.differing_images().next().filter(|_| !self.clones_proven_point())
+    }
+
+    fn clones_proven_point(&self) -> bool {
+        let proven = self.proven_point().map(|point| point.taken_ms);
+        proven.is_some() && self.cloned_points().first().is_some_and(|point| point.source_time_ms == proven)
+    }
+}

@@ -1,0 +1,51 @@
+//! Which recovery point is proven, and which one a clone is made of (X5).
+//!
+//! Start reading at [`PairContext::point_to_clone`].
+
+use super::context::PairContext;
+use crate::model::{Comparison, ImageName, Preference, RecoveryPoint, millis};
+
+/// A proven point is preferred to a newer one that is not compared yet, if it costs no more than so many periods.
+const MAX_PERIODS_OLDER: u32 = 3;
+
+impl PairContext<'_> {
+    /// The images whose copy is known to lack data. Switching the comparison off does not clear that.
+    pub fn differing_images(&self) -> impl Iterator<Item = &ImageName> {
+        self.rules.images.iter().filter(|image| self.durable.differs(image))
+    }
+
+    /// The recovery points that the comparison needs, and the proven one.
+    pub fn compared_points(&self) -> impl Iterator<Item = RecoveryPoint> + use<> {
+        let last = self.comparison_of_points().and_then(|one| one.point).filter(|point| self.is_kept(*point));
+        [last, self.proven_point(), self.watch.comparing.point].into_iter().flatten()
+    }
+
+    /// The proven point, if a clone may be made of it instead of the newest one.
+    pub fn preference(&self) -> Option<Preference> {
+        let every = self.rules.plan.clone.as_ref()?.every;
+        let within = (MAX_PERIODS_OLDER * every).min(self.rules.rpo_max / 2);
+        let is_sound = self.differing_images().next().is_none();
+        Some(Preference { proven: self.proven_point()?, within_ms: is_sound.then(|| millis(within)) })
+    }
+
+    /// The recovery point of a clone that is made now.
+    pub fn point_to_clone(&self) -> Option<RecoveryPoint> {
+        let newest = self.durable.point?;
+        Some(self.preference().map_or(newest, |preference| preference.choose(newest)))
+    }
+
+    pub(super) fn proven_point(&self) -> Option<RecoveryPoint> {
+        self.comparison_of_points()?.proven.filter(|point| self.is_kept(*point))
+    }
+
+    /// A snapshot uses more space at the active site each day, so the comparison keeps none for longer than a pass may take.
+    fn is_kept(&self, point: RecoveryPoint) -> bool {
+        let ages = self.rules.plan.compare.zip(self.durable.point);
+        ages.is_some_and(|(policy, newest)| newest.taken_ms.abs_diff(point.taken_ms) <= millis(policy.within))
+    }
+
+    /// A pair with recovery points has one image.
+    pub(super) fn comparison_of_points(&self) -> Option<&Comparison> {
+        self.durable.comparisons.get(self.rules.images.first()?).filter(|_| self.rules.plan.clone.is_some())
+    }
+}

@@ -1,0 +1,219 @@
+//! The copy is compared with the active site, and a failover knows the result (X5).
+
+use std::time::Duration;
+
+use understudy_core::*;
+
+use crate::common::*;
+use crate::copies::interrupted_with;
+
+const OBJECTS: u64 = 100;
+
+#[test]
+fn a_pair_is_at_risk_until_its_whole_copy_is_compared_and_a_restart_forgets_nothing() {
+    let mut world = World::with_a_point(comparing(cloning()));
+    assert!(has(&world, &Concern::CopyNotCompared));
+
+    end_round(&mut world, 60, &[]);
+    assert!(has(&world, &Concern::CopyNotCompared));
+    world.restart();
+    world.run(10);
+    assert_eq!(ordered(&world).images[0].1.as_ref().map(|known| known.unchecked.len()), Some(40));
+
+    end_round(&mut world, 40, &[]);
+    assert!(!has(&world, &Concern::CopyNotCompared));
+    assert_eq!(copy(&world).proven, world.point);
+}
+
+#[test]
+fn a_difference_is_an_alert_and_ends_protected_until_a_later_point_is_equal() {
+    let mut world = damaged();
+
+    assert!(is_open(&world, DIFFERS) && world.pages().contains(&PageKind::StaleCopy));
+    assert_eq!(world.view().protection.next.as_deref(), Some("understudy repair nexus --wait"));
+    let switchover = OperatorCommand::Switchover { reason: "test".into(), at_wall_ms: None, promote: false };
+    assert!(world.command(switchover).is_err_and(|refusal| refusal.why.contains("understudy repair")));
+
+    next_point(&mut world);
+    end_round(&mut world, OBJECTS, &[]);
+    assert!(!is_open(&world, DIFFERS));
+    assert_eq!(copy(&world).state, CopyState::Equal);
+}
+
+#[test]
+fn only_an_operator_starts_a_repair_and_a_dry_run_writes_nothing() {
+    let repairs = |world: &World| world.sent.iter().filter(|sent| matches!(sent, Command::RepairCopy { .. })).count();
+    let repair = |dry_run| OperatorCommand::Repair { reason: "test".into(), dry_run };
+    proven().command(repair(false)).expect_err("nothing differs");
+    let mut world = damaged();
+    world.run(60);
+
+    world.command(repair(true)).expect("it would work");
+    assert_eq!(repairs(&world), 0);
+    world.command(repair(false)).expect("it works");
+    world.command(repair(false)).expect_err("one is under way");
+    assert_eq!(repairs(&world), 1);
+
+    world.event(Event::CopyRepaired { pair: PAIR, written_bytes: 0, problem: Some("no access".into()) });
+    assert_eq!(copy(&world).repair_problem.as_deref(), Some("no access"));
+    world.command(OperatorCommand::Pause { for_ms: None, reason: "test".into() }).unwrap();
+    world.command(repair(false)).expect_err("it is paused");
+}
+
+#[test]
+fn a_takeover_prefers_a_proven_point_that_is_little_older_and_names_the_cost() {
+    for (newer_by_ms, uses_proven) in [(60_000, true), (200_000, false)] {
+        let mut world = proven();
+        let proven = world.point.unwrap();
+        world.run(200);
+        let newest = RecoveryPoint { taken_ms: proven.taken_ms + newer_by_ms };
+        world.point = Some(newest);
+
+        let request = outage(&mut world);
+
+        let (expected, cost_ms) = if uses_proven { (proven, 60_000) } else { (newest, 0) };
+        assert_eq!(request.evidence.points[0].source_time_ms, Some(expected.taken_ms));
+        assert_eq!(request.copy.map(|copy| (copy.uses_proven, copy.cost_ms)), Some((uses_proven, cost_ms)));
+        assert_eq!(world.run_state().preference().map(|preference| preference.choose(newest)), Some(expected));
+    }
+}
+
+#[test]
+fn the_proven_point_is_kept_and_used_while_newer_ones_differ_until_an_operator_accepts_them() {
+    let mut world = damaged();
+    let proven = copy(&world).proven.expect("the point before the damage");
+    for _ in 0..5 {
+        next_point(&mut world);
+        end_round(&mut world, OBJECTS, &[7]);
+    }
+    let mut protected = world.sent.iter().filter_map(|sent| match sent {
+        Command::TakePoint { protected, .. } => Some(protected),
+        _ => None,
+    });
+    assert!(protected.next_back().is_some_and(|points| points.contains(&proven)));
+
+    assert_eq!(outage(&mut world).evidence.points[0].source_time_ms, Some(proven.taken_ms));
+
+    world.command(OperatorCommand::TrustCopy { image: "rbd/data".into(), reason: "too old".into() }).unwrap();
+    assert_eq!(world.view().points[0].source_time_ms, world.point.map(|point| point.taken_ms));
+}
+
+#[test]
+fn a_copy_that_differs_and_has_no_proven_point_needs_a_consent() {
+    for policy in [cloning(), policy()] {
+        let mut world = World::with_a_point(comparing(policy));
+        end_round(&mut world, OBJECTS, &[7]);
+
+        let request = outage(&mut world);
+
+        assert_eq!(request.bound, LossBound::Infinite);
+        assert!(request.why_unknown.is_some_and(|why| why.contains("lacks data")));
+        world.approve().expect_err("the loss is not accepted");
+    }
+}
+
+#[test]
+fn an_outage_is_asked_about_while_a_round_hangs() {
+    let mut world = World::with_a_point(comparing(cloning()));
+
+    assert_eq!(outage(&mut world).copy.map(|copy| copy.state), Some(CopyState::Incomplete));
+}
+
+#[test]
+fn a_comparison_that_keeps_failing_is_an_alert_and_ends_protected() {
+    let mut world = proven();
+    for _ in 0..world.policy.blind_page.as_secs() + 5 {
+        let results = vec![("rbd/data".into(), RoundResult::Failed("no python3".into()))];
+        world.event(Event::CopyCompared { pair: PAIR, results });
+        world.second();
+    }
+    assert!(is_open(&world, NOT_COMPARED) && has(&world, &Concern::CopyNotCompared));
+
+    next_point(&mut world);
+    end_round(&mut world, OBJECTS, &[]);
+    assert!(!is_open(&world, NOT_COMPARED));
+}
+
+#[test]
+fn an_interrupted_copy_is_trusted_only_after_all_of_it_was_compared_anew() {
+    let mut world = interrupted_with(comparing(policy()));
+    // This round was ordered before the interruption.
+    world.newest = 10;
+    end_round(&mut world, OBJECTS, &[]);
+    world.newest = 11;
+    world.run(301);
+
+    end_round(&mut world, OBJECTS - 1, &[]);
+    assert_eq!(world.view().copies_in_doubt.len(), 1);
+    end_round(&mut world, 1, &[]);
+    assert_eq!(world.view().copies_in_doubt, []);
+}
+
+fn comparing(mut policy: Policy) -> Policy {
+    policy.pairs[0].plan.compare = Some(ComparePolicy { within: Duration::from_secs(7 * 24 * 3600) });
+    policy
+}
+
+fn proven() -> World {
+    let mut world = World::with_a_point(comparing(cloning()));
+    end_round(&mut world, OBJECTS, &[]);
+    world
+}
+
+/// The point after the proven one lacks object 7.
+fn damaged() -> World {
+    let mut world = proven();
+    next_point(&mut world);
+    end_round(&mut world, OBJECTS, &[7]);
+    world
+}
+
+fn next_point(world: &mut World) {
+    world.event(Event::PointTaken { pair: PAIR, problem: None });
+    world.run(60);
+    world.point = Some(RecoveryPoint { taken_ms: world.now.wall_ms });
+    world.run(2);
+}
+
+fn ordered(world: &World) -> CompareInput {
+    let input = world.sent.iter().rev().find_map(|sent| match sent {
+        Command::CompareCopy { input, .. } => Some((**input).clone()),
+        _ => None,
+    });
+    // `World::healthy` forgets what was sent.
+    let policy = world.policy.pairs[0].plan.compare.unwrap();
+    input.unwrap_or(CompareInput { point: None, images: vec![("rbd/data".into(), None)], policy })
+}
+
+/// Ends the round after it has read `count` objects. Object 7 changes with each point.
+fn end_round(world: &mut World, count: u64, differing: &[u64]) {
+    let CompareInput { point, mut images, policy } = ordered(world);
+    let (image, known) = images.remove(0);
+    let of =
+        Compared { image_id: "1083".into(), objects: OBJECTS, object_bytes: 4 << 20, snapshot: world.newest, point };
+    let is_new = known.as_ref().is_some_and(|known| known.point != point);
+    let changed = point.map(|_| is_new.then_some(7).into_iter().collect());
+    let round = Comparison::begin_round(known.as_ref(), of, changed, policy, world.now.wall_ms);
+    let checked = round.queue().take(usize::try_from(count).unwrap()).collect();
+    let result = RoundResult::Done(Box::new(round.end(&checked, &differing.iter().copied().collect())));
+    world.event(Event::CopyCompared { pair: PAIR, results: vec![(image, result)] });
+    world.run(2);
+}
+
+fn outage(world: &mut World) -> Request {
+    world.sees = DEAD;
+    world.run(20);
+    world.request().expect("the site is down")
+}
+
+fn copy(world: &World) -> CopyStatus {
+    world.view().copy.expect("it stands by")
+}
+
+fn has(world: &World, concern: &Concern) -> bool {
+    world.view().protection.reasons.contains(concern)
+}
+
+fn is_open(world: &World, subject: &str) -> bool {
+    world.durable().alerts.iter().any(|alert| alert.is_about(AlertKind::StaleCopy, subject))
+}

@@ -1,0 +1,53 @@
+//! `repair --wait`: follows a repair until the copy is equal again.
+
+use std::time::Duration;
+
+use anyhow::anyhow;
+use tokio::time::{Instant, sleep};
+use understudy_core::{CopyState, PairName};
+
+use super::client::{self, Endpoint};
+use super::outcome::{Exit, Failure, progress};
+use crate::i18n::size;
+
+/// Time between two requests to the daemon.
+const POLL: Duration = Duration::from_millis(500);
+
+/// After the next snapshot has arrived, its comparison may be this long in coming.
+const COMPARED_WITHIN: Duration = Duration::from_secs(600);
+
+/// Prints what changes until no difference is left.
+///
+/// # Errors
+/// If the repair fails, or the difference stays although the mirror had time to copy it.
+pub async fn until_equal(daemon: &Endpoint, pair: &PairName, json: bool) -> Result<(), Failure> {
+    let failed = |why: String| Err(Failure::new(Exit::Failed, anyhow!(why)));
+    let (mut shown, mut since) = (String::new(), Instant::now());
+    loop {
+        let pairs = client::status(daemon).await?.view.pairs;
+        let seen = pairs.into_iter().find(|known| known.name == pair.as_str());
+        let Some((targets, copy)) = seen.and_then(|seen| Some((seen.targets, seen.copy?))) else {
+            return failed(format!("this site no longer stands by for {pair}"));
+        };
+        if let Some(why) = copy.repair_problem {
+            return failed(format!("the repair has failed: {why}"));
+        }
+        if copy.state != CopyState::Differs {
+            progress(json, "no difference is left\n");
+            return Ok(());
+        }
+        let line = match copy.repairing {
+            true => "writing\n".to_owned(),
+            false => format!("written; waiting until {} have been copied and compared\n", size(copy.differing_bytes)),
+        };
+        if line != shown {
+            progress(json, &line);
+            (shown, since) = (line, Instant::now());
+        }
+        let limit = Duration::from_millis(targets.rpo_max_ms.unwrap_or(0)) + COMPARED_WITHIN;
+        if !copy.repairing && since.elapsed() > limit {
+            return failed(format!("the copy still differs: see `understudy status {pair}`, and repeat the repair"));
+        }
+        sleep(POLL).await;
+    }
+}

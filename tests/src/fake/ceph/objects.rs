@@ -1,0 +1,58 @@
+//! The daemon's Python program, which checksums and rewrites objects.
+//!
+//! All data of a fake image lies in its first object. `tests/lab/copy.sh` runs the real program on real Ceph. Start at
+//! [`Session::python`].
+
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+use serde::Deserialize;
+use serde_json::json;
+
+use super::blocks::encoded;
+use super::command::{Answer, Session, fail, print};
+use super::model::Image;
+
+#[derive(Deserialize)]
+struct Request {
+    op: String,
+    id: String,
+    snapshot: Option<u64>,
+    ranges: Vec<(u64, u64)>,
+}
+
+impl Session<'_> {
+    pub(super) fn python(&self) -> Answer {
+        let request = self.line.words.last().and_then(|last| serde_json::from_str::<Request>(last).ok());
+        let request = request.ok_or_else(|| fail(1, "the request is missing\n"))?;
+        if request.op == "rewrite" {
+            self.may_write()?;
+        }
+        let mut state = self.shared.lock();
+        let found = state.model.at_mut(self.side).images.iter_mut().find(|(_, image)| image.id == request.id);
+        let (name, image) = found.ok_or_else(|| fail(2, "failed to find the image that rbd shows\n"))?;
+        if request.op != "rewrite" {
+            let numbers = request.ranges.iter().flat_map(|(first, end)| *first..*end);
+            let sums = numbers.map(|number| if number == 0 { sum(image, request.snapshot) } else { None });
+            return Ok(print(json!(sums.map(Vec::from_iter).collect::<Vec<_>>()).to_string()));
+        }
+        image.imported.push((image.next_snap, 0));
+        let name = name.clone();
+        if let Some(copy) = state.model.at_mut(self.side.other()).images.get_mut(&name) {
+            copy.lacks_data.end = copy.lacks_data.end.min(copy.next_snap);
+        }
+        let (first, end) = request.ranges.last().copied().unwrap_or_default();
+        Ok(print(json!({ "until": end, "written": end - first }).to_string()))
+    }
+}
+
+/// None for a snapshot that is gone: its objects seem not to exist.
+fn sum(image: &Image, snapshot: Option<u64>) -> Option<u64> {
+    let bytes = match snapshot {
+        Some(id) => encoded(&image.snaps.iter().find(|snap| snap.id == id)?.content),
+        None => image.volume.read(encoded),
+    };
+    let mut hasher = DefaultHasher::new();
+    bytes.split(|byte| *byte == 0).next().hash(&mut hasher);
+    image.lacks_data.contains(&snapshot.unwrap_or(image.next_snap)).hash(&mut hasher);
+    Some(hasher.finish())
+}
