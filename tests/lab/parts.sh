@@ -9,11 +9,14 @@
 # PART: ceph, routes, alerts, lab, disk, browser, systemd, debootstrap (Debian packages, need root) | node, csi (Debian packages and Go modules) |
 # kwok (Go module) | nexus (Maven) | deny (crates.io) | k8s, helm, nextest (conda-forge if micromamba is there, otherwise from source).
 # providers: the webhook server of external-dns (Go module), and moto with aws (PyPI).
-# UNDERSTUDY_K8S chooses another version of Kubernetes, such as v1.35.0, which is installed beside the first.
-# Everything but Debian's packages goes into ${XDG_CACHE_HOME:-~/.cache}/understudy/PART-VERSION and stays there.
+# UNDERSTUDY_K8S chooses another version of Kubernetes, such as v1.35.0, and UNDERSTUDY_CEPH=16 another one of Ceph. Each is installed beside the first.
+# Ceph, and everything that is no Debian package, goes into ${XDG_CACHE_HOME:-~/.cache}/understudy/PART-VERSION and stays there.
 set -euo pipefail
 
 K8S=${UNDERSTUDY_K8S:-v1.34.3} KWOK=v0.8.0
+# Alauda ships 18.2, which is that of Debian 13.
+CEPH=${UNDERSTUDY_CEPH:-18}
+declare -A DEBIAN_WITH_CEPH=([16]=bookworm [18]=trixie)
 KUBE_ROUTER=v2.1.0 OPERATOR_SDK=v1.42.0
 # What ACP ships since 4.1; the provisioner is the oldest that the checksum database vouches for.
 CSI_ADDONS=v0.12.0 PROVISIONER=v5.3.0 ROOK=v1.18.7
@@ -28,8 +31,10 @@ cache=${XDG_CACHE_HOME:-$HOME/.cache}/understudy
 k8s_dir=$cache/k8s-$K8S csi_dir=$cache/csi-$CSI_ADDONS-$PROVISIONER nexus_dir=$cache/nexus-$NEXUS deny_dir=$cache/cargo-deny-$DENY
 node_dir=$cache/node-$KUBE_ROUTER-$OPERATOR_SDK kwok_dir=$cache/kwok-$KWOK
 external_dns_dir=$cache/external-dns-$EXTERNAL_DNS moto_dir=$cache/moto-$MOTO
-helm_dir=$cache/helm-$HELM nextest_dir=$cache/cargo-nextest-$NEXTEST
-packages=(ceph-mon ceph-mgr ceph-osd ceph-common rbd-mirror rbd-fuse python3-rbd jq openssl curl util-linux e2fsprogs)
+ceph_dir=$cache/ceph-$CEPH helm_dir=$cache/helm-$HELM nextest_dir=$cache/cargo-nextest-$NEXTEST
+# Ceph's directory has a Python that cannot make a virtual environment.
+PATH=${PATH//"$ceph_dir/bin:"/}
+packages=(patchelf fuse3 jq openssl curl util-linux e2fsprogs)
 routes_packages=(bind9 bind9-dnsutils bind9-utils unbound pdns-server pdns-backend-sqlite3 haproxy nginx-light socat procps python3 curl faketime)
 routes_programs=(named nsupdate dig rndc unbound pdns_server pdnsutil haproxy nginx socat ps python3 curl faketime)
 alerts_packages=(prometheus prometheus-alertmanager)
@@ -41,7 +46,7 @@ node_programs=(containerd ctr runc /usr/lib/cni/bridge iptables ipset conntrack 
 # With letters for the Chinese page.
 browser_packages=(chromium chromium-driver fonts-noto-cjk)
 browser_programs=(chromium chromedriver)
-programs=(ceph-mon ceph-mgr ceph-osd ceph rbd rbd-mirror rbd-fuse jq openssl curl losetup unshare mkfs.ext4)
+programs=(patchelf fusermount jq openssl curl losetup unshare mkfs.ext4)
 
 say() { echo "parts: $*" >&2; }
 
@@ -54,6 +59,7 @@ why_not() {
   case $1 in
     ceph)
       if p=$(not_found "${programs[@]}"); then echo "no $p"
+      elif [ ! -s "$ceph_dir/version.txt" ]; then echo "not unpacked in $ceph_dir"
       elif [ "$(id -u)" != 0 ]; then echo "its daemons and mounts need root"
       elif [ ! -c /dev/fuse ]; then echo "no /dev/fuse"
       elif [ ! -c /dev/loop-control ]; then echo "no /dev/loop-control"; fi ;;
@@ -120,7 +126,9 @@ get() {
   [ -n "$(why_not "$part")" ] || return 0
   say "$part: $(why_not "$part"); getting it"
   case $part in
-    ceph) p=$(not_found "${programs[@]}") || return 0; install "$part" "$p" "${packages[@]}" || return 1 ;;
+    ceph)
+      if p=$(not_found "${programs[@]}"); then install "$part" "$p" "${packages[@]}" || return 1; fi
+      [ -s "$ceph_dir/version.txt" ] || timeout 900 "$here/ceph-parts.sh" "$ceph_dir" "${DEBIAN_WITH_CEPH[$CEPH]:?UNDERSTUDY_CEPH is 16 or 18}" >&2 ;;
     routes) p=$(not_found "${routes_programs[@]}") || return 0; install "$part" "$p" "${routes_packages[@]}" || return 1 ;;
     alerts) p=$(not_found "${alerts_programs[@]}") || return 0; install "$part" "$p" "${alerts_packages[@]}" || return 1 ;;
     lab) p=$(not_found "${lab_programs[@]}") || return 0; install "$part" "$p" "${lab_packages[@]}" || return 1 ;;
@@ -178,7 +186,7 @@ get() {
 }
 
 versions() {
-  [ -n "$(why_not ceph)" ] || ceph --version
+  [ -n "$(why_not ceph)" ] || cat "$ceph_dir/version.txt"
   [ -n "$(why_not routes)" ] || {
     named -v; unbound -V | sed -n '1s/^/unbound /p'
     # It exits with a status of its own.
@@ -212,6 +220,7 @@ case $verb in
     bad=0; for part in "$@"; do why=$(why_not "$part"); [ -z "$why" ] || { echo "$part: $why"; bad=1; }; done; exit $bad ;;
   versions) versions ;;
   env)
+    printf 'export PATH=%q\n' "$ceph_dir/bin:$PATH"
     echo "export UNDERSTUDY_EXTERNAL_DNS=$external_dns_dir UNDERSTUDY_MOTO=$moto_dir"
     echo "export UNDERSTUDY_LAB=$here KUBE_BIN=$k8s_dir/bin UNDERSTUDY_NODE=$node_dir UNDERSTUDY_KWOK=$kwok_dir UNDERSTUDY_CSI=$csi_dir UNDERSTUDY_NEXUS=$nexus_dir CARGO_DENY=$deny_dir/bin/cargo-deny CARGO_NEXTEST=$nextest_dir/bin/cargo-nextest HELM=$helm_dir/bin/helm CHROMEDRIVER=$(command -v chromedriver)" ;;
   *) sed -n '2,12s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;

@@ -150,7 +150,7 @@ impl Lab {
     }
 
     fn data(&self, site: &str, image: &str, what: &str) -> Command {
-        let mut command = Command::new("/usr/bin/python3");
+        let mut command = Command::new("python3");
         command.args(["-c", DATA, &self.conf(site), image, what]);
         command
     }
