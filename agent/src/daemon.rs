@@ -504,7 +504,7 @@ impl Core {
         if records.is_empty() {
             return Ok(());
         }
-        let sync = commands.iter().any(Command::has_effect) || records.iter().any(must_last);
+        let sync = commands.iter().any(Command::has_effect) || records.iter().any(Record::needs_flush);
         let last = records.len() - 1;
         for (n, record) in records.iter().enumerate() {
             let (one, flush) = (std::slice::from_ref(record), sync && n == last);
@@ -657,24 +657,6 @@ fn as_record(command: &Command) -> Option<&Record> {
         Command::Journal(record) => Some(record),
         _ => None,
     }
-}
-
-/// Whether the record cannot be learnt again by reading, so that it needs a flush of its own.
-fn must_last(record: &Record) -> bool {
-    !matches!(
-        record,
-        Record::Signal { .. }
-            | Record::SelfCheck { .. }
-            | Record::Witness { .. }
-            | Record::SourceTime { .. }
-            | Record::ImageIdentified { .. }
-            | Record::CopyTrusted { .. }
-            | Record::ClockError { .. }
-            | Record::PointArrived { .. }
-            | Record::Following { .. }
-            | Record::Copied { .. }
-            | Record::Adopted { .. }
-    )
 }
 
 /// Answers a caller, who may have gone.

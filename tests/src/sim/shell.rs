@@ -243,7 +243,7 @@ impl Sim<'_> {
 
     /// Whether every record is written, and flushed where it must be. The daemon may have ended meanwhile.
     fn persist(&mut self, now: Now, records: Vec<Record>, effect: bool) -> bool {
-        let flush = effect || records.iter().any(must_last);
+        let flush = effect || records.iter().any(Record::needs_flush);
         let (generation, last) = (self.daemon.generation, records.len() - 1);
         let has_boundary = flush && !records.iter().all(is_about_an_alert);
         let machine = self.daemon.machine;
@@ -571,11 +571,4 @@ fn may_take(lease: &LeaseAtB, who: u8, seen: &mut Option<(u64, Ms)>, t: Ms, last
 
 fn seen(reading: Reading, started_ms: Ms) -> Observation {
     Observation { reading, started_ms, latency_ms: 1, detail: None }
-}
-
-fn must_last(record: &Record) -> bool {
-    !matches!(
-        record,
-        Record::Signal { .. } | Record::SelfCheck { .. } | Record::SourceTime { .. } | Record::ClockError { .. }
-    )
 }

@@ -649,6 +649,25 @@ pub enum Record {
 }
 
 impl Record {
+    /// Whether the record cannot be learnt again by reading, so that it needs a flush of its own.
+    #[must_use]
+    pub fn needs_flush(&self) -> bool {
+        !matches!(
+            self,
+            Record::Signal { .. }
+                | Record::SelfCheck { .. }
+                | Record::Witness { .. }
+                | Record::SourceTime { .. }
+                | Record::ImageIdentified { .. }
+                | Record::CopyTrusted { .. }
+                | Record::ClockError { .. }
+                | Record::PointArrived { .. }
+                | Record::Following { .. }
+                | Record::Copied { .. }
+                | Record::Adopted { .. }
+        )
+    }
+
     /// The pair that the record is about.
     #[must_use]
     pub fn pair(&self) -> Option<&PairName> {
