@@ -200,6 +200,7 @@ pairs:                                 # the protected pairs; one daemon can hav
       first_drill: true                # with drill_every: the first drill follows the first recovery point at once (default); false: after drill_every
       drill_on_change: true            # drill after the exported objects have changed; needs restore.capture (default false)
       drill_retry: 1h                  # repeat a drill that did not succeed after this time, doubled each time up to a day (default: at its next turn)
+      drill_reads_for: 10m             # how long a drill may read the file system and a random sample of the artifacts (default)
       private: { spec: { ingress: null } } # a JSON merge patch for the manifest while Nexus is only prepared: without what publishes its name (default none)
 
     compare:                           # the OSDs of both sites compute checksums of the images; it only reads

@@ -3,7 +3,7 @@
 //! ```text
 //! clone       clones the snapshot, and creates Secrets, a claim and a volume for it (provision)
 //! start       starts Nexus isolated (isolation), read-only (init_pod) and unpublished (private)
-//! check       checks Nexus through a port forward (inside)
+//! check       checks Nexus through a port forward (inside); a drill reads more (sample)
 //! release     makes Nexus writable, publishes it, and ends the isolation
 //! discard     deletes all of it, if users never had it (serving)
 //! flatten     makes the clone independent of its parent image
@@ -31,6 +31,7 @@ mod ownership;
 mod private;
 pub(crate) mod provision;
 pub(crate) mod release;
+mod sample;
 pub(crate) mod serving;
 pub(crate) mod start;
 

@@ -21,6 +21,8 @@ pub struct Inside {
     pub repositories: Vec<String>,
     /// By `REPOSITORY/PATH`. Without content the blob is lost: the file is served with this length and no body.
     pub files: BTreeMap<String, (Result<Bytes, usize>, i64)>,
+    /// The SHA-1 that the database has for some files.
+    pub tags: BTreeMap<String, &'static str>,
     /// This many more requests are refused, as by a proxy in front of a starting Nexus.
     pub starting: u32,
     pub frozen: Option<&'static str>,
@@ -59,6 +61,7 @@ impl FakeNexus {
             server: "Nexus/3.71.0-06 (OSS)",
             repositories: vec!["maven-releases".into(), "dr-canary".into()],
             files: BTreeMap::new(),
+            tags: BTreeMap::new(),
             starting: 0,
             frozen: None,
             ill: None,
@@ -246,9 +249,11 @@ async fn assets(State(inside): State<Shared>, Query(query): Query<BTreeMap<Strin
 }
 
 async fn download(State(inside): State<Shared>, Path(path): Path<String>) -> Response {
-    match inside.lock().unwrap().files.get(&path) {
+    let inside = inside.lock().unwrap();
+    let mut response = match inside.files.get(&path) {
         // A proxy repository that cannot fetch it.
         None if path.starts_with("central/") => StatusCode::SERVICE_UNAVAILABLE.into_response(),
+        None if path.ends_with("/forbidden") => StatusCode::FORBIDDEN.into_response(),
         None => (StatusCode::NOT_FOUND, "<html>404").into_response(),
         Some((Ok(bytes), at)) => {
             let changed = jiff::Timestamp::from_second(*at).unwrap().strftime("%a, %d %b %Y %H:%M:%S GMT").to_string();
@@ -265,7 +270,11 @@ async fn download(State(inside): State<Shared>, Path(path): Path<String>) -> Res
             });
             Response::builder().header("content-length", *length).body(Body::from_stream(gone)).unwrap()
         }
+    };
+    if let Some(tag) = inside.tags.get(&path) {
+        response.headers_mut().insert("etag", http::HeaderValue::from_static(tag));
     }
+    response
 }
 
 async fn upload(State(inside): State<Shared>, Path(path): Path<String>, headers: HeaderMap, body: Bytes) -> Response {

@@ -23,6 +23,7 @@ use reqwest::RequestBuilder;
 use secrecy::{ExposeSecret, SecretString};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use sha1::Sha1;
 use sha2::{Digest, Sha256};
 use understudy_config::{Credentials, Place, SecretError};
 
@@ -202,6 +203,8 @@ pub struct Downloaded {
     pub bytes: u64,
     /// Hexadecimal.
     pub sha256: String,
+    /// Hexadecimal. Nexus stores it with each blob.
+    pub sha1: String,
 }
 
 #[derive(Debug, Deserialize)]
@@ -404,12 +407,13 @@ impl NexusApi {
         Ok(Some(FileInfo { sha1, last_modified: time_in(&answer.headers, LAST_MODIFIED) }))
     }
 
-    /// Downloads `REPOSITORY/PATH` completely, at most `limit` bytes, and computes its digest.
+    /// Downloads `REPOSITORY/PATH` completely, at most `limit` bytes, and computes its digests.
     pub async fn download(&self, artifact: &str, limit: u64) -> Result<Downloaded, NexusError> {
-        let (mut digest, mut bytes, mut beginning) = (Sha256::new(), 0, Vec::new());
+        let (mut sha256, mut sha1, mut bytes, mut beginning) = (Sha256::new(), Sha1::new(), 0, Vec::new());
         let request = self.of_artifact(Method::GET, artifact);
         let take = |chunk: &[u8]| {
-            digest.update(chunk);
+            sha256.update(chunk);
+            sha1.update(chunk);
             beginning.extend(chunk.iter().take(LONGEST_REFUSAL - beginning.len()));
             bytes += chunk.len() as u64;
             bytes <= limit
@@ -420,7 +424,7 @@ impl NexusApi {
         if !is_whole {
             return Err(NexusError::Garbled { what: artifact.into(), why: format!("it is longer than {limit} bytes") });
         }
-        Ok(Downloaded { bytes, sha256: HEXLOWER.encode(&digest.finalize()) })
+        Ok(Downloaded { bytes, sha256: HEXLOWER.encode(&sha256.finalize()), sha1: HEXLOWER.encode(&sha1.finalize()) })
     }
 
     /// The content of the small file `REPOSITORY/PATH`.

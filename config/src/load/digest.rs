@@ -220,6 +220,7 @@ impl Canonical for OnClone {
             first_drill: _,
             drill_on_change: _,
             drill_retry: _,
+            drill_reads_for: _,
         } = self;
         let fields = [
             ("rbd", rbd.text()),

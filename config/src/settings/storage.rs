@@ -236,6 +236,8 @@ pub struct OnClone {
     pub drill_on_change: bool,
     /// A drill that did not succeed is repeated after this time, doubled for each further one up to a day.
     pub drill_retry: Option<Span>,
+    /// How long a drill may read the file system and a random sample of the artifacts; `0s` for not at all.
+    pub drill_reads_for: Span,
     /// A JSON merge patch for the manifest while Nexus is only prepared. It must remove whatever would publish its
     /// name.
     #[schemars(with = "serde_json::Map<String, serde_json::Value>")]
@@ -263,6 +265,7 @@ impl Default for OnClone {
             first_drill: true,
             drill_on_change: false,
             drill_retry: None,
+            drill_reads_for: Span::secs(600),
             private: serde_json::Value::Object(serde_json::Map::new()),
         }
     }

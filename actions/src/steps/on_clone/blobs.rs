@@ -28,6 +28,15 @@ const LIST: &str = r#"find "$1" -path "$1/lost+found" -prune -o \
 /// Paths by repository. Some files may be older, and some may have been deleted since.
 pub(super) type Files = BTreeMap<String, Vec<Asset>>;
 
+/// One content of a file.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Blob {
+    pub repository: String,
+    pub path: String,
+    pub created: Timestamp,
+    pub sha1: Option<String>,
+}
+
 /// Whether it is one of the daemon's own.
 pub(super) fn is_canary(file: &Asset) -> bool {
     file.path.starts_with("understudy/")
@@ -55,11 +64,31 @@ pub(super) async fn since(ctx: &Context, parted: Timestamp) -> Result<Files, Str
     }
 }
 
-/// Parses concatenated Java properties files, each of which starts with a comment. `None` if the format is unexpected.
+/// The newest content of each file in the output of [`LIST`].
 fn read(text: &str) -> Option<Files> {
     let text = text.strip_suffix(END)?;
     // An older content of the same file may still be there.
     let mut newest = BTreeMap::<(String, String), (Timestamp, Option<String>)>::new();
+    for Blob { repository, path, created, sha1 } in parse(text)? {
+        let content = (created, sha1);
+        let known = newest.entry((repository, path)).or_insert_with(|| content.clone());
+        if known.0 < content.0 {
+            *known = content;
+        }
+    }
+    let mut files = Files::new();
+    for ((repository, path), (created, sha1)) in newest {
+        let checksum = Checksum { sha1, sha256: None };
+        let file = Asset { path, checksum, last_modified: None, blob_created: Some(created) };
+        files.entry(repository).or_default().push(file);
+    }
+    Some(files)
+}
+
+/// Parses concatenated Java properties files, each of which starts with a comment, and leaves deleted blobs out. `None` if the format is
+/// unexpected.
+pub(super) fn parse(text: &str) -> Option<Vec<Blob>> {
+    let mut blobs = Vec::new();
     let mut lines = text.lines().peekable();
     while let Some(line) = lines.next() {
         if !line.starts_with('#') {
@@ -73,22 +102,14 @@ fn read(text: &str) -> Option<Files> {
         if fields.is_empty() || fields.get("deleted") == Some(&"true") {
             continue;
         }
-        let file = (plain(fields.get("@Bucket.repo-name")?)?, plain(fields.get("@BlobStore.blob-name")?)?);
-        let created = Timestamp::from_millisecond(fields.get("creationTime")?.parse().ok()?).ok()?;
-        let content = (created, fields.get("sha1").map(|&sha1| sha1.to_owned()));
-        let known = newest.entry(file).or_insert_with(|| content.clone());
-        if known.0 < content.0 {
-            *known = content;
-        }
+        blobs.push(Blob {
+            repository: plain(fields.get("@Bucket.repo-name")?)?,
+            path: plain(fields.get("@BlobStore.blob-name")?)?.trim_start_matches('/').to_owned(),
+            created: Timestamp::from_millisecond(fields.get("creationTime")?.parse().ok()?).ok()?,
+            sha1: fields.get("sha1").map(|&sha1| sha1.to_owned()),
+        });
     }
-    let mut files = Files::new();
-    for ((repository, path), (created, sha1)) in newest {
-        let path = path.trim_start_matches('/').to_owned();
-        let checksum = Checksum { sha1, sha256: None };
-        let file = Asset { path, checksum, last_modified: None, blob_created: Some(created) };
-        files.entry(repository).or_default().push(file);
-    }
-    Some(files)
+    Some(blobs)
 }
 
 /// A value without the escapes of Java's `Properties`.

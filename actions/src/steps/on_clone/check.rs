@@ -7,8 +7,8 @@
 use tokio::time::{Instant, timeout_at};
 use understudy_clients::nexus::{NexusApi, ReadOnly};
 
-use super::CloneRef;
 use super::inside::PortForward;
+use super::{CloneRef, sample};
 use crate::nexus::last_write;
 use crate::nexus::second_instance::{self, Layout, Suitability, shared};
 use crate::steps::workload::verify;
@@ -21,14 +21,17 @@ use crate::{Context, StepDone, StepError};
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let within = ctx.pair.verify.within.0;
     let deadline = Instant::now() + within;
+    let bundle = CloneRef::of(ctx)?.bundle(ctx)?;
     let observe = async {
-        let bundle = CloneRef::of(ctx)?.bundle(ctx)?;
         let inside = PortForward::open(ctx, ctx.standby()?, &bundle, within).await?;
         let pod = Layout::read(ctx.standby()?, &bundle).await;
-        of_nexus(ctx, &inside.api, pod.as_ref(), deadline).await
+        Ok::<_, StepError>((of_nexus(ctx, &inside.api, pod.as_ref(), deadline).await?, inside))
     };
     let late = |_| StepError::transient(format!("the clone was not checked within {within:?}"));
-    let said = timeout_at(deadline, observe).await.map_err(late)??;
+    let (mut said, inside) = timeout_at(deadline, observe).await.map_err(late)??;
+    if ctx.input.kind.is_drill() {
+        said = format!("{said}; {}", sample::run(ctx, &inside.api, &bundle).await?);
+    }
     last_write::confirm_fenced(ctx).await?;
     Ok(StepDone::with_detail(said))
 }

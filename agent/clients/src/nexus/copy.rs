@@ -122,7 +122,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_form_holds_the_file_and_its_name_stays_in_its_header() {
-        let content = Downloaded { bytes: 5, sha256: "ab".into() };
+        let content = Downloaded { bytes: 5, sha256: "ab".into(), sha1: String::new() };
 
         let body = form("bytes".into(), &content, "apt.asset", &file_name("r/pool/a\"\r\nb.deb", "apt.asset"));
 

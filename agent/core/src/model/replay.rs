@@ -27,7 +27,7 @@ use super::run::{
 };
 use super::sites::{FoundClone, VolumeState};
 use super::step::Step;
-use super::time::{Now, millis, signed};
+use super::time::{Now, signed};
 use super::verdict::Verdict;
 use super::witness::WitnessSays;
 
@@ -356,7 +356,7 @@ impl DurablePair {
         match run.plan().data {
             _ if run.kind.is_return() => (self.role, self.role_unrecorded) = (Role::AtRemote, true),
             DataEffect::TrialClone => {
-                let ready_after_ms = run.ready_at().map_or(0, |ready| millis(ready.since(run.started.boot_ms)));
+                let ready_after_ms = run.ready_after_ms().unwrap_or(0);
                 self.drill = Some(Drill { at_wall_ms: at.wall_ms, ready_after_ms });
             }
             // The recovery point belonged to the previous image.

@@ -51,6 +51,9 @@ pub const ROUTE_IGNORED: &str = "survey/route-ignored";
 /// clone of a later recovery point must have them.
 pub const WRITTEN_UNTIL: &str = "check/written-until";
 
+/// The note with the milliseconds that a drill has spent on its sample.
+const READ_MS: &str = "check/read-ms";
+
 /// The value of `by` when the daemon skips a step or ends a run that blocks a failover.
 pub const BY_OUTAGE: &str = "understudy";
 
@@ -226,6 +229,24 @@ impl Run {
             Some(StepStatus::Done { at, .. }) => Some(*at),
             _ => None,
         }
+    }
+
+    /// Whether it clones an older recovery point because the newer ones differ.
+    #[must_use]
+    pub fn avoids_damage(&self) -> bool {
+        self.preference().is_some_and(|preference| preference.within_ms.is_none())
+    }
+
+    /// How long it took until Nexus was ready, without what only a drill reads.
+    #[must_use]
+    pub fn ready_after_ms(&self) -> Option<u64> {
+        let read_ms = self.notes.get(READ_MS).and_then(|note| note.parse().ok()).unwrap_or(0);
+        let ready = self.ready_at()?;
+        let passed_ms = match ready.boot_id == self.started.boot_id {
+            true => ready.boot_ms.saturating_sub(self.started.boot_ms),
+            false => ready.wall_ms.abs_diff(self.started.wall_ms),
+        };
+        Some(passed_ms.saturating_sub(read_ms))
     }
 
     /// Whether `step` is done, as opposed to skipped.

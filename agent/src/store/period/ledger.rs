@@ -212,7 +212,7 @@ impl Ledger {
                 Phase::Forward | Phase::RollingBack { .. } => None,
             },
             unfenced: matches!(run.fence, Some(FenceOutcome::Unconfirmed { .. })),
-            ready_after_ms: run.ready_at().map(|at| between(run.started, at)),
+            ready_after_ms: run.ready_after_ms(),
             targets: Results::of(run, self.view.settings_of(name), first_sign, tally.route_ttl_s),
         };
         push(&mut tally.runs, &mut tally.omitted, summary);

@@ -43,8 +43,8 @@ impl Results {
     ) -> Option<Self> {
         let rules = rules?;
         let recovery_ms = match run.kind {
-            RunKind::Drill => run.ready_at().map(|ready| {
-                let drill = Drill { at_wall_ms: ready.wall_ms, ready_after_ms: between(run.started, ready) };
+            RunKind::Drill => run.ready_after_ms().map(|ready_after_ms| {
+                let drill = Drill { at_wall_ms: run.started.wall_ms, ready_after_ms };
                 estimate_recovery(rules, RunKind::Takeover, Some(drill), route_ttl_s).total_ms
             }),
             RunKind::Failover | RunKind::Takeover | RunKind::Reroute => served_at(run).map(|at| {

@@ -109,6 +109,7 @@ fn stream(server: &Server, request: &mut Request<Incoming>) -> Answer {
     }
     let port = web::query(request.uri(), "ports").and_then(|port| port.parse().ok());
     let wanted = match (target.subresource.as_deref(), port) {
+        (Some("exec"), _) if request.uri().query().is_some_and(|query| query.contains("walked")) => Stream::Walk,
         (Some("exec"), _) => Stream::Program,
         (Some("portforward"), Some(port)) => Stream::Port(port),
         _ => return Refusal::bad_request("neither exec nor portforward").answer(),

@@ -28,6 +28,8 @@ const STATUS: u8 = 3;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stream {
     Program,
+    /// The script with which a drill reads the volume. It finds an empty one.
+    Walk,
     Port(u16),
 }
 
@@ -59,6 +61,10 @@ pub(super) fn open(stream: Stream, connection: OnUpgrade, headers: &HeaderMap, n
         // An error means that the client disconnected.
         let _ = match stream {
             Stream::Program => end_with_success(&mut socket).await,
+            Stream::Walk => match socket.send(message(1, b"#walked 0 0 0 1\n")).await {
+                Ok(()) => end_with_success(&mut socket).await,
+                Err(error) => Err(error.into()),
+            },
             Stream::Port(port) => carry(&mut socket, port, nexus).await,
         };
         let _ = socket.close(None).await;
