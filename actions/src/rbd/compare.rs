@@ -94,9 +94,12 @@ async fn of_image(
         snapshot: snapshots.active.id,
         point: input.point,
     };
-    let round = Comparison::begin_round(known, of, changed, input.policy, wall_ms());
+    // Somebody may have removed the proven point.
+    let is_there = |point: &RecoveryPoint| named(&at_standby, *point).is_some() && named(&at_active, *point).is_some();
+    let known = known.map(|known| Comparison { proven: known.proven.filter(is_there), ..known.clone() });
+    let round = Comparison::begin_round(known.as_ref(), of, changed, input.policy, wall_ms());
     let sides = Sides { active, standby, snapshots, bytes_per_second: pair.compare.bytes_per_second() };
-    let found = sides.compare(round.queue(), Instant::now() + ROUND.max(began.elapsed())).await?;
+    let found = sides.compare(round.queue(), round.at_least(), Instant::now() + ROUND.max(began.elapsed())).await?;
     Ok(found.map(|(checked, differing)| round.end(&checked, &differing)))
 }
 
@@ -162,10 +165,12 @@ impl Snapshots {
 }
 
 impl Sides<'_> {
-    /// The objects of `queue` that were compared until `deadline`, and those that differ. None if no reading was valid.
+    /// Compares `at_least` so many objects of `queue`, and more until `deadline`. Returns them, and those that differ; none if no
+    /// reading was valid.
     async fn compare(
         &self,
         mut queue: impl Iterator<Item = u64>,
+        at_least: u64,
         deadline: Instant,
     ) -> Result<Option<(ObjectSet, ObjectSet)>, StepError> {
         let (mut found, mut batch) = (None, Vec::new());
@@ -180,8 +185,10 @@ impl Sides<'_> {
             }
             let is_done = count == batch.len() && count < MAX_OBJECTS;
             let (checked, differing): (ObjectSet, ObjectSet) = found.unwrap_or_default();
-            found = Some((checked.with(&batch.drain(..count).collect()), differing.with(&new)));
-            if is_done || Instant::now() >= deadline {
+            let checked = checked.with(&batch.drain(..count).collect());
+            let is_over = checked.len() >= at_least && Instant::now() >= deadline;
+            found = Some((checked, differing.with(&new)));
+            if is_done || is_over {
                 return Ok(found);
             }
         }

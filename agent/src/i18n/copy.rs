@@ -12,7 +12,7 @@ messages! {
     copy_overdue(total, whole): "The comparison is overdue: all {total} were last compared from {whole} on.", "比较已逾期：上一次完整比较 {total} 始于 {whole}。";
     copy_equal(total, whole, at): "No difference. All {total} compared since {whole}, last {at}.", "没有差异。自 {whole} 起已比较全部 {total}，最近一次：{at}。";
     copy_unchecked(size): "{size} of recent changes are not compared yet.", "最近变更的 {size} 尚未比较。";
-    copy_lacks(size, at): "It lacks data, in up to {size}. Last compared {at}.", "副本缺少数据，最多涉及 {size}。最近一次比较：{at}。";
+    copy_lacks(size, at): "It lacks data, in objects of {size}. Last compared {at}.", "副本缺少数据，涉及的对象共 {size}。最近一次比较：{at}。";
     copy_repairing: "A repair is under way.", "正在修复。";
     uses_proven_point: "The recovery point that is used is proven equal.", "所用的恢复点已证实与源一致。";
     uses_older_than_unproven(cost): "A proven recovery point is used. It is {cost} older than the newest one, which is not compared.", "使用已证实的恢复点。它比尚未比较的最新恢复点早 {cost}。";
@@ -79,7 +79,7 @@ mod tests {
             (older.clone(), "It is 1 min 00 s older than the newest one, which is not compared."),
             (
                 CopyStatus { state: CopyState::Differs, differing_bytes: 4 << 20, ..older },
-                "which lacks data. It lacks data, in up to 4 MiB.",
+                "which lacks data. It lacks data, in objects of 4 MiB.",
             ),
             (CopyStatus { uses_proven: false, ..copy() }, "The newest data is not compared."),
             (

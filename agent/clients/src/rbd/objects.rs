@@ -102,7 +102,7 @@ impl Cli<'_> {
         Ok(parse("python3", &answer(call).await?.stdout)?)
     }
 
-    /// Writes the first of the byte `ranges` again, each piece only if it still has the bytes that were read. Safe to repeat, and to kill.
+    /// Writes the first of the byte `ranges` again, each piece only if it still has the bytes that were read. Safe to repeat.
     #[must_use]
     pub fn rewrite(&self, image: Image<'_>, ranges: &[(u64, u64)], pace: Pace) -> Call {
         self.python_call("rewrite", image, None, ranges, pace)

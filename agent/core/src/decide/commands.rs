@@ -272,7 +272,12 @@ fn trust_copy(
     }
     match pair.durable.open_run() {
         // The next preparation may use a newer recovery point.
-        Some(run) if differs && run.is_preparing() => memory.stop(pair, "an operator accepted the newest copy"),
+        Some(run) if run.is_preparing() && run.avoids_damage() => {
+            let why = "an operator accepted the newest copy";
+            pair.void_request(why);
+            memory.stop(pair, why);
+        }
+        Some(run) if run.is_preparing() && differs => {}
         Some(run) => return Err(Refusal::new(format!("run {} is open: wait until it has ended", run.id))),
         None => {}
     }

@@ -10,7 +10,7 @@ use super::points::leaves_image_alone;
 use crate::detect::PairContext;
 use crate::model::{
     Alert, AlertKind, Command, CompareInput, ComparePolicy, Comparison, Consent, CopyState, GateState, ImageName, Mode,
-    Record, Refusal, Role, RoundResult, Run, Site,
+    Record, Refusal, Role, RoundResult, Site,
 };
 
 /// The longest wait after a round that was postponed.
@@ -92,9 +92,17 @@ impl PairContext<'_> {
     }
 
     fn take_comparison(&mut self, image: ImageName, comparison: Box<Comparison>) {
-        // A move keeps the data and the loss that were named when it began, and a preparation its proven point.
-        let matters = |run: &Run| leaves_image_alone(run) && !(run.is_preparing() && comparison.differing.is_empty());
-        if self.durable.role != Role::AtRemote || !self.durable.open_run().is_none_or(matters) {
+        let differs = !comparison.differing.is_empty();
+        let stands_by = self.durable.role == Role::AtRemote;
+        let matters = match self.durable.open_run() {
+            None => stands_by,
+            // A difference cancels it.
+            Some(run) if run.kind.is_switchover() => differs && !run.is_past_no_return(),
+            // A failover keeps the data and the loss that were named when it began, and a preparation its proven point.
+            Some(run) => stands_by && leaves_image_alone(run) && (differs || !run.is_preparing()),
+        };
+        let is_replaced = self.durable.image_ids.get(&image).is_some_and(|id| *id != comparison.image_id);
+        if is_replaced || !matters {
             return;
         }
         let is_cleared = comparison.is_equal()
@@ -135,8 +143,9 @@ impl PairContext<'_> {
         let what = what.join(", ");
         if dry_run {
             return Ok(format!(
-                "a repair would write up to {what} again at {there}, with the bytes that they have there, so that rbd-mirror copies \
-                 them to {here}. Nexus keeps running. Nothing was changed"
+                "a repair would write {what} again at {there}, with the bytes that they have there, so that rbd-mirror copies \
+                 them to {here}. That takes as much space at both sites until older snapshots expire. Nexus keeps running; if the \
+                 image has exclusive-lock, its writes are delayed. Nothing was changed"
             ));
         }
         self.journal(Record::RepairBegun { pair: self.name(), consent: Consent { by: by.into(), reason } });
@@ -144,7 +153,7 @@ impl PairContext<'_> {
         self.watch.comparing.repair_problem = None;
         self.out.push(Command::RepairCopy { pair: self.id, images, epoch: self.durable.epoch });
         Ok(format!(
-            "writing up to {what} again at {there}. Nexus keeps running. The alert ends when they have been copied and compared"
+            "writing {what} again at {there}. Nexus keeps running. The alert ends when they have been copied and compared"
         ))
     }
 
@@ -162,7 +171,7 @@ impl PairContext<'_> {
         };
         let (here, there) = (self.site(Site::Local), self.site(Site::Remote));
         let amount = self.durable.comparisons.get(image).map(objects).unwrap_or_default();
-        let cause = format!("The copy of {image} at {here} lacks data of {there}, in up to {amount}");
+        let cause = format!("The copy of {image} at {here} lacks data of {there}, in {amount}");
         let advice = "Production is not affected. Until the copy is repaired, a failover uses older data or may get damaged data";
         let alert = self.draft(AlertKind::StaleCopy, Site::Local, cause, "repair");
         Alert { advice: advice.into(), ..alert }.into()

@@ -47,6 +47,8 @@ impl PairContext<'_> {
         let (Some(promoted), Some(cloned)) = (as_of(self.promoted_points()), as_of(self.cloned_points())) else {
             return false;
         };
+        // A proven point is preferred to the newest one, but a promotion must beat both.
+        let cloned = self.durable.point.map_or(cloned, |newest| newest.taken_ms.max(cloned));
         let margin =
             (2 * clone.every).max(if self.rules.mode == Mode::Auto { self.rules.rpo_max } else { Duration::ZERO });
         let Some(clock_error_ms) = self.durable.clock_error_ms else { return false };
@@ -65,7 +67,9 @@ impl PairContext<'_> {
 
     /// Whether a clone has failed during this outage, and an older recovery point would not help.
     fn has_clone_failed(&self) -> bool {
-        self.tried(RunKind::Takeover).is_some() && self.damaged_point().is_none()
+        // Once an operator has accepted the difference, a newer point is worth a try.
+        let is_outdated = |run: &Run| run.avoids_damage() && self.differing_images().next().is_none();
+        self.tried(RunKind::Takeover).is_some_and(|run| !is_outdated(run)) && self.damaged_point().is_none()
     }
 
     /// The last run, if it has this kind, belongs to this outage, and has ended without success.

@@ -13,8 +13,11 @@ use super::object_set::ObjectSet;
 use super::recovery::RecoveryPoint;
 use super::time::{millis, signed};
 
-/// Limits the size of a journal record. Beyond it, a set also includes objects that lie between its own.
+/// Limits the size of a journal record. Beyond it, the unchecked objects also include those between them.
 const MAX_RANGES: usize = 200;
+
+/// A repair writes to production, so the objects that differ are listed exactly. Those beyond this limit count as unchecked.
+const MAX_DIFFERING_RANGES: usize = 1000;
 
 /// So many of the objects that differ are read early in each round, so that a repair shows soon. More would hold up the rest.
 const DIFFERING_FIRST: usize = 32;
@@ -110,11 +113,15 @@ impl Comparison {
         let mut next = match (known, point, &changed) {
             (Some(known), Some(_), Some(_)) => Comparison { covers: snapshot, ..known.clone() },
             // Changes between mirror snapshots cannot be listed. The pass finds what they have damaged.
-            (Some(known), None, _) => Comparison { proven: None, ..known.clone() },
+            (Some(known), None, _) => {
+                let unchecked = known.unchecked.with(&(known.objects.min(objects)..objects).into());
+                Comparison { proven: None, unchecked, ..known.clone() }
+            }
             _ => Comparison {
                 covers: snapshot,
                 unchecked: (0..objects).into(),
                 differing: known.map(|known| known.differing.clone()).unwrap_or_default(),
+                proven: known.and_then(|known| known.proven),
                 pass_wall_ms: now_wall_ms,
                 ..Comparison::default()
             },
@@ -184,6 +191,13 @@ impl Round {
         sets.into_iter().flat_map(ObjectSet::into_numbers)
     }
 
+    /// How many objects of the queue to read, however long that takes. If widely scattered changes were left over, all that lies
+    /// between them would count as unchecked.
+    #[must_use]
+    pub fn at_least(&self) -> u64 {
+        if self.changed.ranges().len() > MAX_RANGES / 10 { self.changed.len() } else { 0 }
+    }
+
     /// Ends the round, which has compared `checked` and found a difference in `differing`.
     #[must_use]
     pub fn end(self, checked: &ObjectSet, differing: &ObjectSet) -> Comparison {
@@ -192,8 +206,11 @@ impl Round {
         if !differing.without(&next.unchecked).without(&next.differing).is_empty() {
             next.proven = None;
         }
-        next.unchecked = next.unchecked.without(checked).coarsened(MAX_RANGES);
-        next.differing = next.differing.without(checked).with(differing).coarsened(MAX_RANGES);
+        let differing = next.differing.without(checked).with(differing);
+        let unlisted = differing.ranges().get(MAX_DIFFERING_RANGES).map_or(u64::MAX, |(first, _)| *first);
+        next.differing = differing.below(unlisted);
+        next.unchecked =
+            next.unchecked.without(checked).with(&differing.without(&next.differing)).coarsened(MAX_RANGES);
         if next.is_equal() {
             next.proven = next.point;
         }
@@ -267,7 +284,7 @@ pub struct CopyStatus {
     pub total_bytes: u64,
     /// At most so much was never compared, or has changed since.
     pub unchecked_bytes: u64,
-    /// At most so much differs.
+    /// The size of the objects that are known to differ.
     pub differing_bytes: u64,
     /// The recovery point that was compared last.
     pub point: Option<RecoveryPoint>,

@@ -8,7 +8,7 @@ use crate::model::{Command, Ending, Mode, PageKind, Phase, Record, Role, Run, Ru
 
 impl RunState {
     /// Cancels the run at any step before the point of no return: on a sign of life (S4, S2), on a possible loss above
-    /// the accepted bound (S8), or in the mode `observe`.
+    /// the accepted bound (S8), if a switchover's copy differs (X5), or in the mode `observe`.
     pub(super) fn stop_if_forbidden(&mut self, pair: &mut PairContext<'_>) {
         let forward = |run: &&Run| run.phase == Phase::Forward && !run.is_past_no_return();
         let Some(run) = pair.durable.open_run().filter(forward) else { return };
@@ -17,7 +17,11 @@ impl RunState {
         let forbidden = || {
             run.fatal_failure().or_else(|| pair.forbidding_sign_of_life(run)).or_else(|| excess_loss(run, run.bound))
         };
-        if let Some(why) = observes.or_else(forbidden) {
+        let damaged = || {
+            let image = pair.differing_images().next().filter(|_| run.kind.is_switchover())?;
+            Some(format!("the copy of {image} lacks data: run `understudy repair {}` first", pair.name()))
+        };
+        if let Some(why) = observes.or_else(forbidden).or_else(damaged) {
             self.stop(pair, &why);
         }
     }

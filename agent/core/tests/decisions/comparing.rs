@@ -93,9 +93,30 @@ fn the_proven_point_is_kept_and_used_while_newer_ones_differ_until_an_operator_a
     assert!(protected.next_back().is_some_and(|points| points.contains(&proven)));
 
     assert_eq!(outage(&mut world).evidence.points[0].source_time_ms, Some(proven.taken_ms));
+    world.done(Step::Clone);
 
     world.command(OperatorCommand::TrustCopy { image: "rbd/data".into(), reason: "too old".into() }).unwrap();
-    assert_eq!(world.view().points[0].source_time_ms, world.point.map(|point| point.taken_ms));
+    world.play_until(Some(Step::Discard));
+    world.done(Step::Discard);
+    world.run(20);
+
+    let request = world.request().expect("it asks again");
+    assert_eq!(request.evidence.points[0].source_time_ms, world.point.map(|point| point.taken_ms));
+    assert!(world.run_state().is_preparing() && !world.run_state().avoids_damage());
+}
+
+#[test]
+fn a_switchover_is_cancelled_by_a_difference_that_is_found_after_its_start() {
+    let mut world = proven();
+    next_point(&mut world);
+    world.command(OperatorCommand::Switchover { reason: "work".into(), at_wall_ms: None, promote: false }).unwrap();
+
+    end_round(&mut world, OBJECTS, &[7]);
+
+    assert_ne!(world.run_state().phase, Phase::Forward);
+    world.play_until(None);
+    world.run(2);
+    assert!(is_open(&world, DIFFERS));
 }
 
 #[test]

@@ -63,12 +63,42 @@ fn passes_read_each_object_within_the_stated_time_and_catch_up_after_a_stop() {
 fn everything_is_compared_again_after_a_resync_or_without_the_earlier_point() {
     let resynced = Comparison { image_id: "earlier".into(), ..equal() };
 
-    for (known, changed) in [(resynced, Some(&[][..])), (equal(), None)] {
+    for (known, changed, proven) in [(resynced, Some(&[][..]), None), (equal(), None, Some(point(1)))] {
         let next = round(Some(&known), 2, changed, 1);
 
         assert_eq!(next.queue().count(), 100);
-        assert_eq!(next.end(&none(), &none()).proven, None);
+        assert_eq!(next.end(&none(), &none()).proven, proven);
     }
+}
+
+#[test]
+fn scattered_changes_are_read_in_one_round_and_only_objects_that_differ_are_listed() {
+    let of = |number| Compared {
+        image_id: "1083".into(),
+        objects: 500_000,
+        object_bytes: 4 << 20,
+        snapshot: 1,
+        point: Some(point(number)),
+    };
+    let scattered: ObjectSet = (0..1500).map(|n| n * 300).collect();
+    let known = Comparison::begin_round(None, of(1), None, POLICY, 0).end(&(0..500_000).into(), &none());
+    let next = Comparison::begin_round(Some(&known), of(2), Some(scattered.clone()), POLICY, 1);
+    assert_eq!(next.at_least(), 1500);
+
+    let found = next.end(&scattered, &scattered);
+
+    assert_eq!((found.differing.len(), found.differing.without(&scattered)), (1000, none()));
+    assert_eq!(scattered.without(&found.differing).without(&found.unchecked), none());
+}
+
+#[test]
+fn what_an_image_without_points_has_grown_by_is_unchecked() {
+    let of = |objects| Compared { image_id: "1083".into(), objects, object_bytes: 4 << 20, snapshot: 1, point: None };
+    let known = all_of(Comparison::begin_round(None, of(10), None, POLICY, 0), &[]);
+
+    let grown = Comparison::begin_round(Some(&known), of(30), None, POLICY, 1).end(&none(), &none());
+
+    assert_eq!(grown.unchecked, (10..30).into());
 }
 
 #[test]
