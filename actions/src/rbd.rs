@@ -35,7 +35,7 @@ impl From<RbdError> for StepError {
             RbdError::Call(CallError::Missing { .. } | CallError::TooMuch { .. })
             | RbdError::TooOld { .. }
             | RbdError::Unreadable(_) => true,
-            RbdError::Call(_) | RbdError::NoConfig { .. } => false,
+            RbdError::Call(_) | RbdError::NoConfig { .. } | RbdError::BadKey { .. } => false,
             RbdError::Failed { .. } => matches!(error.code(), Some(ENOENT | EACCES | EINVAL)),
         };
         let what = "failed to read the images";
@@ -65,7 +65,9 @@ async fn send(call: Call, permit: Permit) -> Result<Result<(), RbdError>, StepEr
 fn of_write(error: RbdError) -> StepError {
     let kind = match &error {
         RbdError::Call(CallError::Missing { .. }) | RbdError::TooOld { .. } => StepError::permanent,
-        RbdError::Call(CallError::NotStarted { .. }) | RbdError::NoConfig { .. } => StepError::transient,
+        RbdError::Call(CallError::NotStarted { .. }) | RbdError::NoConfig { .. } | RbdError::BadKey { .. } => {
+            StepError::transient
+        }
         RbdError::Call(_) | RbdError::Unreadable(_) => StepError::unknown,
         RbdError::Failed { .. } => match error.code() {
             Some(ENOENT | EACCES | EINVAL) => StepError::permanent,

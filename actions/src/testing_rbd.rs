@@ -91,6 +91,7 @@ case "$*" in
     done;;
   "osd blocklist rm "*) grep -vxF "$4" "$dir/blocklist" > "$dir/blocklist.new"; mv "$dir/blocklist.new" "$dir/blocklist";;
   "rbd task add trash remove "*) sed -i /expired/d "$dir/trash";;
+  "version") cat "$dir/version";;
   "osd pool ls detail") cat "$dir/pools";;
   "df") echo "{\"pools\":[{\"name\":\"rbd\",\"stats\":{\"max_avail\":$(cat "$dir/room")}}]}";;
   "osd blocklist ls"*) printf '\n['

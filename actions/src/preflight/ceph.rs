@@ -1,11 +1,11 @@
-//! Checks that the daemon's Ceph users have write permissions.
+//! Checks that the daemon's Ceph clients fit the clusters, and that its users have write permissions.
 //!
 //! Each permission is tested by removing something that does not exist: Ceph 16 checks the permission first. The
 //! permission to add to the blocklist cannot be tested this way. Start reading at [`all`].
 
 use std::collections::BTreeSet;
 
-use understudy_clients::rbd::{Cli, EACCES, ENOENT, answer, pool_of};
+use understudy_clients::rbd::{Cli, EACCES, ENOENT, RbdError, answer, beside, pool_of};
 use understudy_config::{CheckResult, Rbd};
 use understudy_core::ImageName;
 use uuid::Uuid;
@@ -17,6 +17,12 @@ use crate::ReadContext;
 /// # Source
 /// RFC 5737.
 const UNUSED_ADDRESS: &str = "192.0.2.1:0/1";
+
+/// Older ones lack options that the daemon uses.
+const OLDEST_CLIENT: u32 = 16;
+
+/// Ceph tests upgrades, and so mixed versions, across this many releases.
+const TESTED_RELEASES: u32 = 2;
 
 pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let Some(settings) = ctx.pair.storage.rbd() else { return Vec::new() };
@@ -37,7 +43,39 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
         };
         results.push(there.named("ceph snapshots"));
     }
+    results.push(client(&cli, ctx.standby_site()).await.named("ceph client"));
+    if let Some(rbd) = ctx.pair.rbd_to_read_active()
+        && let Some(ceph) = beside(&rbd, "ceph")
+    {
+        let cli = Cli::of_rbd(&rbd, settings.timeout.0).with_ceph(&ceph);
+        results.push(client(&cli, ctx.active_site()).await.named("ceph client"));
+    }
+    if let Some(image) = settings.images.first().filter(|_| ctx.uses_clone()) {
+        results.extend(leaked(&cli, pool_of(&image.as_str().into()), ctx.standby_site()).await);
+    }
     results
+}
+
+/// Earlier releases killed `rbd rm` of a large image at its time limit.
+async fn leaked(cli: &Cli<'_>, pool: &str, site: &str) -> Option<CheckResult> {
+    let names = cli.half_removed(pool).await.ok().filter(|names| !names.is_empty())?;
+    let commands: Vec<String> = names.iter().map(|name| format!("`rbd rm {pool}/{name}`")).collect();
+    let advice = format!("images at {site} are half removed, and use space. If they stay, run {}", commands.join(", "));
+    Some(CheckResult::warning(advice).named("ceph images"))
+}
+
+async fn client(cli: &Cli<'_>, site: &str) -> CheckResult {
+    match tokio::try_join!(cli.release(), cli.cluster_release()) {
+        Ok((client, cluster)) if client.0 < OLDEST_CLIENT || client.0 + TESTED_RELEASES < cluster.0 => {
+            CheckResult::warning(format!(
+                "rbd {client} is too old for Ceph {cluster} at {site}: install release {} or later, or use Rook's toolbox",
+                cluster.0.saturating_sub(TESTED_RELEASES).max(OLDEST_CLIENT)
+            ))
+        }
+        Ok((client, cluster)) => CheckResult::ok(format!("rbd {client} fits Ceph {cluster} at {site}")),
+        Err(error @ RbdError::BadKey { .. }) => CheckResult::error(format!("{site}: {error}")),
+        Err(error) => CheckResult::skipped(error.to_string()),
+    }
 }
 
 /// Why the user may not change the images; `None` if it may.
@@ -101,8 +139,49 @@ mod tests {
 
         assert!(results.iter().all(|result| result.severity == Severity::Ok), "{results:?}");
         let calls = site.calls("");
-        assert_eq!(calls.len(), 3, "one for each site and pool, and the blocklist: {calls:?}");
+        assert_eq!(calls.len(), 8, "one for each site and pool, the blocklist, the versions and the trash: {calls:?}");
         assert!(site.path("rbd/data").is_dir() && site.path("rbd/db").is_dir());
+    }
+
+    #[tokio::test]
+    async fn a_client_that_is_too_old_for_the_cluster_is_named() {
+        for (cluster, severity) in [("18.2.7", Severity::Ok), ("19.2.3", Severity::Warning)] {
+            let site = Site::with(&["rbd/data"]);
+            site.break_call("version", &format!("echo 'ceph version {cluster} (1) name (stable)'; exit 0"));
+
+            let results = tried(&site).await;
+
+            assert_eq!([3, 4].map(|n| results[n].severity), [severity; 2], "{results:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_half_removed_image_is_named_with_the_command_that_removes_it() {
+        let site = Site::with(&["rbd/data"]);
+        let entry = |name: &str, source: &str| {
+            format!(r#"{{"id":"1","name":"{name}","source":"{source}","status":"expired at then"}}"#)
+        };
+        site.write("trash", &format!("{}\n{}\n", entry("kept", "USER"), entry("csi-vol-1", "REMOVING")));
+
+        let results = tried(&site).await;
+
+        assert!(results[5].detail().ends_with("run `rbd rm rbd/csi-vol-1`"), "{results:?}");
+    }
+
+    #[tokio::test]
+    async fn a_key_that_the_client_cannot_read_is_named_and_not_shown() {
+        let site = Site::with(&["rbd/data"]);
+        // As Ceph 18.2.7 answers to a key of the type aes256k.
+        let said =
+            "auth: error parsing file k: error setting modifier for [client.x] type=key val=AgSECRET: Malformed input";
+        site.break_call("version", &format!("echo '{said}' >&2; exit 1"));
+        site.break_call("rm", "echo \"rbd: couldn't connect to the cluster!\" >&2; exit 5");
+
+        let results = tried(&site).await;
+
+        assert_eq!(results[3].severity, Severity::Error);
+        assert!([0, 3].iter().all(|n| results[*n].detail().contains("aes256k")), "{results:?}");
+        assert!(!format!("{results:?}").contains("SECRET"));
     }
 
     #[tokio::test]

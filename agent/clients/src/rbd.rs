@@ -19,6 +19,8 @@ use crate::rbd_output::{self as output, ImageStatus, Info, Pool, PoolStatus, Rel
 
 /// `ENOENT`: no such pool, image or schedule. The exit code of `rbd` is the number of the error.
 pub const ENOENT: i32 = 2;
+/// At the login: the keyring cannot be parsed.
+const EIO: i32 = 5;
 /// Wrong key, missing keyring or missing rights.
 pub const EACCES: i32 = 13;
 /// In use, or primary at the other site.
@@ -58,6 +60,12 @@ pub enum RbdError {
         /// The end of its standard error.
         last_words: String,
     },
+    /// It cannot parse its key, so it has done nothing. Its own message is left out, because that shows the key.
+    #[error(
+        "{name} cannot read its keyring. If the key begins with Ag, it is of the type aes256k and this Ceph client is too old for it: \
+         install 19.2.6, 20.2.4 or later, or use Rook's toolbox. Otherwise the keyring is damaged"
+    )]
+    BadKey { name: String },
     #[error("{name} failed with {exit}{}{last_words}", remedy(*exit))]
     Failed {
         name: String,
@@ -81,6 +89,11 @@ impl RbdError {
         }
         if complains("unable to open config file") {
             return RbdError::NoConfig { name, last_words };
+        }
+        // Ceph 16.2.15 and 18.2.7. Without its log, `rbd` only shows the error number.
+        let is_io_error = answer.exit == Exit::Code(EIO) && complaint.contains("couldn't connect to the cluster");
+        if is_io_error || complaint.contains("error setting modifier") {
+            return RbdError::BadKey { name };
         }
         let last_words = if last_words.is_empty() { last_words } else { format!(": {last_words}") };
         RbdError::Failed { name, exit: answer.exit, last_words }
@@ -147,6 +160,11 @@ impl<'a> Cli<'a> {
     /// [`RbdError`], here and below.
     pub async fn release(&self) -> Result<Release, RbdError> {
         Ok(output::release(&answer(self.rbd_call(&["--version"])).await?.stdout)?)
+    }
+
+    /// The release of the cluster's monitors: `ceph version`.
+    pub async fn cluster_release(&self) -> Result<Release, RbdError> {
+        Ok(output::release(&answer(self.ceph_call(&["version"])).await?.stdout)?)
     }
 
     /// `rbd ls`: reads an object of the pool from its OSD.

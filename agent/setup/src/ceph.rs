@@ -11,6 +11,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 use understudy_clients::process::{self, Call, Exit};
+use understudy_clients::rbd::RbdError;
 
 use crate::cluster::Cluster;
 
@@ -137,6 +138,9 @@ impl Ceph {
 
 fn said(name: &str, answer: &process::Answer) -> Result<String> {
     if answer.exit != Exit::Code(0) {
+        if let error @ RbdError::BadKey { .. } = RbdError::of(name.into(), answer) {
+            return Err(error.into());
+        }
         bail!("{name} failed ({}): {}", answer.exit, process::last_words(&answer.stderr));
     }
     Ok(String::from_utf8_lossy(&answer.stdout).into_owned())

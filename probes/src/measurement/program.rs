@@ -11,7 +11,7 @@ pub(crate) fn reason(error: &RbdError) -> Reason {
         _ if error.is_silence() => Reason::StorageSilent,
         RbdError::Call(error) => not_run(error),
         RbdError::TooOld { .. } => Reason::ToolMissing,
-        RbdError::NoConfig { .. } => Reason::LocalFault,
+        RbdError::NoConfig { .. } | RbdError::BadKey { .. } => Reason::LocalFault,
         RbdError::Unreadable(_) => Reason::Unparsable,
         RbdError::Failed { .. } if matches!(error.code(), Some(EACCES | ESHUTDOWN)) => Reason::Forbidden,
         RbdError::Failed { .. } => Reason::Unmapped,

@@ -17,6 +17,9 @@ pub struct TrashEntry {
     pub name: String,
     /// `protected until TIME` or `expired at TIME`.
     status: String,
+    /// Why it is there: `USER`, or `REMOVING` from the start of `rbd rm` to its end.
+    #[serde(default)]
+    source: String,
 }
 
 impl TrashEntry {
@@ -34,6 +37,15 @@ impl Cli<'_> {
     /// [`RbdError`].
     pub async fn trash(&self, pool: &str) -> Result<Vec<TrashEntry>, RbdError> {
         Ok(entries(&self.read(&["trash", "ls", "--long", pool]).await?.stdout)?)
+    }
+
+    /// The names of the images whose removal has begun and not ended. `rbd ls` lists them, but they cannot be opened.
+    ///
+    /// # Errors
+    /// [`RbdError`].
+    pub async fn half_removed(&self, pool: &str) -> Result<Vec<String>, RbdError> {
+        let all = entries(&self.read(&["trash", "ls", "--all", "--long", pool]).await?.stdout)?;
+        Ok(all.into_iter().filter(|entry| entry.source == "REMOVING").map(|entry| entry.name).collect())
     }
 
     /// Moves an image to the trash. Ceph refuses to remove it from there before `protected_until`.

@@ -656,6 +656,7 @@ impl Session<'_> {
                 Ok(print(text))
             }
             ["rbd", "task", "add", "trash", "remove", spec] => self.queue_removal(spec),
+            ["version"] => Ok(print(VERSION)),
             ["fsid"] => Ok(print(format!("{}\n", self.shared.lock().model.at(self.side).fsid))),
             ["osd", "pool", "ls", "detail"] if self.line.json() => {
                 let pools = render::pools(&self.shared.lock().model.pool);
