@@ -82,6 +82,14 @@ case "$*" in
 esac
 "#;
 
+const RADOS: &str = r#"
+case "$*" in
+  *" stat "*.0000000000000000) for object in "$@"; do :; done
+    [ -f "$dir/written" ] || { echo " error stat-ing rbd/$object: (2) No such file or directory
+command terminated with exit code 1" >&2; exit 1; };;
+esac
+"#;
+
 const CEPH: &str = r#"
 case "$*" in
   "osd blocklist add "*) echo "$4" >> "$dir/blocklist"
@@ -170,7 +178,7 @@ impl Site {
         let head = |me: &str| format!("#!/bin/sh\nme={me}\ndir='{}'\n{PROLOGUE}", dir.path().display());
         std::fs::create_dir(dir.path().join("bin")).unwrap();
         script(&dir.path().join("bin/rbd"), &(head("rbd") + RBD));
-        script(&dir.path().join("bin/rados"), &head("rados"));
+        script(&dir.path().join("bin/rados"), &(head("rados") + RADOS));
         script(&dir.path().join("bin/ceph"), &(head("ceph") + CEPH));
         program(dir.path());
         let site = Self { dir, gate: Arc::default(), images: images.iter().map(|image| (*image).to_owned()).collect() };

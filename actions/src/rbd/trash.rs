@@ -37,6 +37,11 @@ pub(crate) fn name_of(image: &ImageName) -> ImageName {
     format!("{}/{PREFIX}{name}", pool_of(image)).into()
 }
 
+/// The name in the trash of the empty image that the clone `image` has replaced.
+pub(crate) fn name_of_empty(image: &ImageName) -> ImageName {
+    format!("{}-empty", name_of(image)).into()
+}
+
 /// Moves `image` to the trash, unless it is mirrored or in use: then it holds someone's data. Safe to repeat.
 pub(crate) async fn put(
     cli: &Cli<'_>,
@@ -59,10 +64,20 @@ pub(crate) async fn put(
             return Err(StepError::transient(format!("{image} is still in use")));
         }
     }
-    while exists(cli, &renamed).await? {
+    put_renamed(cli, &renamed, keep, gate).await
+}
+
+/// Moves an image that has its name for the trash there, if it exists.
+pub(crate) async fn put_renamed(
+    cli: &Cli<'_>,
+    renamed: &ImageName,
+    keep: Keep,
+    gate: &dyn Gatekeeper,
+) -> Result<(), StepError> {
+    while exists(cli, renamed).await? {
         let now = Timestamp::from_millisecond(wall_ms()).unwrap_or_default();
         let until = (keep == Keep::ForDays).then(|| now + SignedDuration::from_hours(24 * KEPT_DAYS));
-        change_again(cli.move_to_trash(&renamed, until), gate.permit().await?).await?;
+        change_again(cli.move_to_trash(renamed, until), gate.permit().await?).await?;
     }
     Ok(())
 }

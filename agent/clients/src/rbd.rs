@@ -221,9 +221,10 @@ impl<'a> Cli<'a> {
         Ok(output::room(&answer(call).await?.stdout, pool)?)
     }
 
-    /// The space that `image` and its snapshots use, in bytes: `rbd du`.
+    /// The space that `image` and its snapshots use, in bytes: `rbd du`. Without `fast-diff` that visits every object.
     pub async fn used(&self, image: &ImageName) -> Result<u64, RbdError> {
-        Ok(output::used(&self.read(&["du", image.as_str()]).await?.stdout)?)
+        let call = self.patient().rbd_call(&["du", image.as_str(), "--format", "json"]);
+        Ok(output::used(&answer(Call { within: blocks::SCAN_WITHIN, ..call }).await?.stdout)?)
     }
 
     /// The addresses that the OSDs block.
@@ -292,6 +293,23 @@ impl<'a> Cli<'a> {
     /// Checks that `rados` can be run, and may read the pool of `image`.
     pub async fn try_rados(&self, image: &ImageName) -> Result<(), RbdError> {
         answer(self.rados_call(image, &["stat", "rbd_directory"])).await.map(drop)
+    }
+
+    /// Whether anything was written to the first object of an image.
+    pub async fn has_first_object(&self, image: &ImageName, info: &Info) -> Result<bool, RbdError> {
+        let (pool, rest) = image.as_str().split_once('/').unwrap_or(("rbd", image.as_str()));
+        let in_data_pool = format!("{}/{rest}", info.data_pool.as_deref().unwrap_or(pool)).into();
+        let object = format!("{}.{:016x}", info.object_prefix, 0);
+        match answer(self.rados_call(&in_data_pool, &["stat", &object])).await {
+            Ok(_) => Ok(true),
+            // A pool that does not exist has another message. `kubectl exec` adds a line of its own.
+            Err(RbdError::Failed { last_words, .. })
+                if last_words.contains(&format!("{object}: (2) No such file or directory")) =>
+            {
+                Ok(false)
+            }
+            Err(error) => Err(error),
+        }
     }
 
     /// Removes a key from the map of an object in the pool of `image`. It is no error if the object lacks the key.

@@ -45,7 +45,7 @@ func formatOrCheck(device string) error {
 	const nothingFound, errorsLeft = 2, 4
 	_, err := execute("blkid", "--probe", device)
 	if exitCode(err) == nothingFound {
-		_, err = execute("mkfs.ext4", "-m0", "-Enodiscard,lazy_itable_init=1,lazy_journal_init=1", device)
+		_, err = execute("mkfs.ext4", "-m0", "-Enodiscard,assume_storage_prezeroed=1", device)
 		return err
 	} else if err != nil {
 		return err

@@ -7,6 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::storage::v1::VolumeAttachment;
+use kube::Api;
 use serde_json::json;
 use understudy_clients::rbd::pool_of;
 use understudy_core::{CloneUsage, ImageMark, ImageName, KEEP_IMAGE, LEFTOVER, MADE_BY, Step, StepInput};
@@ -14,8 +16,10 @@ use understudy_core::{CloneUsage, ImageMark, ImageName, KEEP_IMAGE, LEFTOVER, MA
 use super::objects::{delete, delete_and_wait, delete_claim};
 use super::{CloneRef, cli, isolation, provision, serving};
 use crate::context::poller::Poller;
+use crate::k8s::call::is_forbidden;
 use crate::k8s::object::{Object, run_of};
 use crate::k8s::pods;
+use crate::k8s::watch::Watched;
 use crate::manifests::bundle::Bundle;
 use crate::manifests::references::is_part_of;
 use crate::nexus::writes_at;
@@ -28,6 +32,9 @@ use crate::{Context, StepDone, StepError};
 
 /// The pod is stopped within seconds, and its volume is released half a minute after that at the latest.
 pub(crate) const WITHIN: Duration = Duration::from_secs(150);
+
+/// A volume is detached seconds after its pod is gone. An outage may be waiting for this step.
+const DETACHED_WITHIN: Duration = Duration::from_secs(30);
 
 /// The provisioner deletes a volume within a second. If it is down, it does so later: the next run needs no name of that volume.
 const PROVISIONER_WITHIN: Duration = Duration::from_secs(10);
@@ -139,7 +146,10 @@ pub(crate) async fn remove(
     };
     let cli = cli(ctx)?;
     let is_there = exists(&cli, image).await?;
+    until_detached(ctx, clone, &mut Poller::within(in_use_for.min(DETACHED_WITHIN))).await?;
     trash::put(&cli, image, keep_in_trash, &mut Poller::within(in_use_for), &*ctx.gate).await?;
+    // The step `clone` may have ended right after it has renamed the provisioner's image.
+    trash::put_renamed(&cli, &trash::name_of_empty(image), Keep::No, &*ctx.gate).await?;
     gone += remove_rest(ctx, clone).await?;
     if let Err(error) = trash::purge(&cli, pool_of(image), &*ctx.gate).await {
         let warning = format!("expired clones stay in Ceph's trash at {}: {}", ctx.standby_site(), error.with_causes());
@@ -153,6 +163,31 @@ pub(crate) async fn remove(
         }
         Keep::ForDays | Keep::No => format!("{image} and {gone} objects are gone{left}"),
     })
+}
+
+/// ceph-csi opens an image to detach its volume, and fails for ever if the image is gone.
+///
+/// # Source
+/// ceph-csi pull request 6271.
+async fn until_detached(ctx: &Context, clone: &CloneRef, poller: &mut Poller) -> Result<(), StepError> {
+    let volume = clone.provisioned.as_ref().map_or(&clone.name, |volume| &volume.name);
+    let attachments = Watched::<VolumeAttachment>::all(Api::all(ctx.standby()?.clone()), "volume attachments");
+    loop {
+        let all = match attachments.list().await {
+            // An account of an earlier release may lack the right.
+            Err(error) if is_forbidden(&error) => return Ok(()),
+            listed => listed?.items,
+        };
+        let Some(left) = all.iter().find(|one| one.spec.source.persistent_volume_name.as_ref() == Some(volume)) else {
+            return Ok(());
+        };
+        if !poller.next().await {
+            return Err(StepError::transient(format!(
+                "volume {volume} is still attached to node {}",
+                left.spec.node_name
+            )));
+        }
+    }
 }
 
 /// Reads again, now that nothing can write to the image any more: somebody may have published it meanwhile. In an outage

@@ -24,6 +24,7 @@ use crate::k8s::watch::{Watched, read_until};
 use crate::manifests::bundle::{Bundle, Claim};
 use crate::manifests::ceph_csi::{Handle, image_of};
 use crate::rbd::images::exists;
+use crate::rbd::trash::{self, Keep};
 use crate::rbd::{change, change_again};
 use crate::{Context, ReadContext, StepError};
 
@@ -159,7 +160,7 @@ async fn read(ctx: &Context, cli: &Cli<'_>, name: &str, source: &ImageName) -> R
     Ok(Provisioned { name: name.to_owned(), csi, image, size })
 }
 
-/// Makes room for the clone: the volume outlives its claim, its empty image is removed, and ceph-csi forgets the id of that image.
+/// Makes room for the clone: the volume outlives its claim, its empty image goes to the trash, and ceph-csi forgets the id of that image.
 /// Safe to repeat until the clone exists.
 pub(super) async fn vacate(ctx: &Context, cli: &Cli<'_>, volume: &Provisioned) -> Result<(), StepError> {
     let (at, image) = (Object::volume(ctx.standby()?, &volume.name), &volume.image);
@@ -170,18 +171,20 @@ pub(super) async fn vacate(ctx: &Context, cli: &Cli<'_>, volume: &Provisioned) -
     at.amend(ctx, &format!("set the reclaim policy of {at} to Retain"), &json!(current), retained).await?;
     if exists(cli, image).await? {
         refuse_if_used(cli, image).await?;
-        change(cli.remove(image), ctx.gate.permit().await?).await?;
+        change(cli.rename(image, &trash::name_of_empty(image)), ctx.gate.permit().await?).await?;
     }
+    // Removing an image visits every object of its size. The next `discard` leaves that to Ceph's manager.
+    trash::put_renamed(cli, &trash::name_of_empty(image), Keep::No, &*ctx.gate).await?;
     let handle = volume.csi["volumeHandle"].as_str().and_then(Handle::read);
     let handle = handle.ok_or_else(|| StepError::permanent(format!("{at} has no handle of ceph-csi")))?;
     let forget = cli.remove_key(image, &format!("csi.volume.{}", handle.uuid), "csi.imageid");
     change_again(forget, ctx.gate.permit().await?).await
 }
 
-/// Only an image that nobody has ever written to is removed (X3).
+/// Only an image that was never mounted is removed (X3). The first mount creates a file system, whose superblock is in the first object.
 async fn refuse_if_used(cli: &Cli<'_>, image: &ImageName) -> Result<(), StepError> {
-    let (info, watchers, used) = tokio::try_join!(cli.info(image), cli.watchers(image), cli.used(image))?;
-    if info.mirroring.is_none() && !info.is_clone && watchers.is_empty() && used == 0 {
+    let (info, watchers) = tokio::try_join!(cli.info(image), cli.watchers(image))?;
+    if info.mirroring.is_none() && !info.is_clone && watchers.is_empty() && !cli.has_first_object(image, &info).await? {
         return Ok(());
     }
     Err(StepError::permanent(format!(

@@ -80,7 +80,6 @@ impl Site {
         site.shelf.put(NEW_VOLUME, json!({ "metadata": { "name": "pvc-u-b" }, "spec": spec }));
         std::fs::create_dir_all(site.ceph.path(NEW_IMAGE)).unwrap();
         site.ceph.write(&format!("{NEW_IMAGE}/info"), EMPTY);
-        site.ceph.write("used", "0");
         site
     }
 
@@ -124,9 +123,9 @@ async fn the_clone_takes_the_place_of_the_empty_image_of_a_provisioned_volume() 
 
     assert_eq!(done.detail, format!("{NEW_IMAGE} holds rbd/data@understudy-point-2000"));
     let mut changes = site.ceph.calls("r");
-    changes.retain(|call| [" rm", " clone "].iter().any(|word| call.contains(word)));
+    changes.retain(|call| [" rm", " trash mv ", " du ", " clone "].iter().any(|word| call.contains(word)));
     let expected = [
-        format!("rbd rm {NEW_IMAGE}"),
+        "rbd trash mv rbd/understudy-trash-csi-vol-7-empty".into(),
         "rados --pool rbd rmomapkey csi.volume.7 csi.imageid".into(),
         format!(
             "rbd clone --rbd-default-clone-format 2 rbd/data@understudy-point-2000 {NEW_IMAGE} --data-pool erasure"
@@ -147,14 +146,14 @@ async fn a_step_that_failed_after_the_empty_image_was_removed_goes_on_from_there
     let done = clone::run(&site.context(Step::Clone)).await.unwrap();
 
     assert!(done.detail.starts_with(NEW_IMAGE), "{}", done.detail);
-    assert_eq!(site.ceph.calls("rbd rm").len(), 1);
+    assert_eq!(site.ceph.calls("rbd trash mv").len(), 1);
 }
 
 #[tokio::test]
 async fn an_image_that_may_hold_data_is_never_removed_for_a_clone() {
     let mirrored = crate::testing_rbd::info(true, true);
     for (file, text) in
-        [("used", "4096"), ("rbd/csi-vol-7/watchers", "10.0.0.9:0/1 77"), ("rbd/csi-vol-7/info", &mirrored)]
+        [("written", ""), ("rbd/csi-vol-7/watchers", "10.0.0.9:0/1 77"), ("rbd/csi-vol-7/info", &mirrored)]
     {
         let site = Site::with_provisioner();
         site.ceph.write(file, text);
@@ -162,7 +161,43 @@ async fn an_image_that_may_hold_data_is_never_removed_for_a_clone() {
         let error = clone::run(&site.context(Step::Clone)).await.unwrap_err();
 
         assert!(error.with_causes().contains("is in use, mirrored or not empty"), "{file}: {}", error.with_causes());
-        assert_eq!(site.ceph.calls("rbd rm"), Vec::<String>::new(), "{file}");
+        assert_eq!(site.ceph.calls("rbd rename"), Vec::<String>::new(), "{file}");
+    }
+}
+
+#[tokio::test]
+async fn an_image_stays_until_its_volume_is_detached() {
+    let site = Site::with_provisioner();
+    clone::run(&site.context(Step::Clone)).await.unwrap();
+    let spec = json!({ "attacher": "rbd", "nodeName": "n1", "source": { "persistentVolumeName": "pvc-u-b" } });
+    site.shelf.put("/apis/storage.k8s.io/v1/volumeattachments/a", json!({ "metadata": { "name": "a" }, "spec": spec }));
+    let ctx = site.context(Step::Discard);
+
+    let removed =
+        discard::remove(&ctx, &CloneRef::of(&ctx).unwrap(), discard::Fate::Unused, std::time::Duration::ZERO).await;
+
+    assert_eq!(removed.unwrap_err().to_string(), "volume pvc-u-b is still attached to node n1");
+    assert!(site.ceph.path(NEW_IMAGE).is_dir());
+}
+
+#[tokio::test]
+async fn a_proven_point_is_cloned_if_it_is_near_or_the_newer_ones_differ() {
+    for (note, expected) in [
+        ("1000 1000", Some(1000)),
+        ("1000 999", Some(2000)),
+        ("1000", Some(1000)),
+        ("500 9000", Some(2000)),
+        ("500", None),
+    ] {
+        let site = Site::new();
+        let mut ctx = site.context(Step::Clone);
+        Arc::make_mut(&mut ctx.input)
+            .notes
+            .insert(understudy_core::PREFERRED_POINT.into(), format!("understudy-point-{note}"));
+
+        let cloned = clone::run(&ctx).await.ok().map(|done| done.detail);
+
+        assert_eq!(cloned.and_then(|detail| detail.rsplit('-').next()?.parse().ok()), expected, "{note}");
     }
 }
 

@@ -87,7 +87,12 @@ fn left(elapsed: Duration, copied: u64, of: u64) -> String {
 
 #[expect(clippy::cast_precision_loss, reason = "they are only shown")]
 async fn check_room(ctx: &Context, local: &Cli<'_>, remote: &Cli<'_>, image: &ImageName) -> Result<(), StepError> {
-    let (room, used) = (local.room(image).await?, remote.used(image).await?);
+    let room = local.room(image).await?;
+    if remote.info(image).await?.size < room {
+        return Ok(());
+    }
+    ctx.gate.progress(format!("measuring how much of {image} is used"));
+    let used = remote.used(image).await?;
     if used < room {
         return Ok(());
     }

@@ -182,7 +182,9 @@ async fn an_image_of_the_same_name_makes_way_for_its_new_copy_once() {
 #[tokio::test]
 async fn the_image_of_the_active_site_is_copied_and_used_from_then_on() {
     let sites = Sites::with("rbd/data", "rbd/understudy-nexus-5");
-    sites.there.write("rbd/understudy-nexus-5/info", r#"{"name":"i","objects":16,"features":["layering"]}"#);
+    sites
+        .there
+        .write("rbd/understudy-nexus-5/info", r#"{"name":"i","objects":16,"size":4000,"features":["layering"]}"#);
     sites.survey(Some("rbd/data")).await.unwrap();
     let (copy_of, here) = ("rbd/understudy-nexus-5", sites.here.dir.path().display().to_string());
     sites.there.break_call(

@@ -49,6 +49,15 @@ impl Session<'_> {
         let words: Vec<&str> = self.line.words.iter().map(String::as_str).collect();
         match words[..] {
             ["stat", "rbd_directory"] => Ok(print("")),
+            ["stat", object] => {
+                let state = self.shared.lock();
+                let mut images = state.model.at(self.side).images.values();
+                let image = images.find(|image| object.starts_with(&format!("rbd_data.{}.", image.id)));
+                match image.is_some_and(|image| image.volume.read(|all| !all.repositories.is_empty())) {
+                    true => Ok(print("")),
+                    false => Err(fail(1, &format!(" error stat-ing rbd/{object}: (2) No such file or directory\n"))),
+                }
+            }
             ["rmomapkey", object, "csi.imageid"] => {
                 self.may_write()?;
                 let image = object.replace("csi.volume.", PREFIX);
