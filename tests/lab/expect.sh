@@ -9,16 +9,19 @@ cut_cable() { set_cables cut "$@"; }
 repair_cable() { if [ $# -gt 0 ]; then set_cables "" "$@"; else rm -f "$LAB"/cables/*; apply_cables; fi; }
 silent() { "$@" >"$LAB/run/silent" 2>&1; }
 expect() { local what=$1; shift; silent "$@" || failed "not true: $what"; say "  ok: $what"; }
-expect_not() { local what=$1; shift; ! silent "$@" || failed "$what"; say "  ok, not true: $what"; }
+expect_not() { local what=$1; shift; silent is_false "$@" || failed "true, or could not be checked: $what"; say "  ok, not true: $what"; }
+# From 124 on, a status means that the command timed out, could not run or was killed.
+is_false() { local status=0; "$@" || status=$?; [ $status -gt 0 ] && [ $status -lt 124 ]; } # COMMAND...
 soon() { # SECONDS WHAT COMMAND...
   local limit=$1 what=$2 since=$SECONDS; shift 2
   pause=0.5 wait_until "$limit" silent "$@" || failed "not within $limit s: $what"
   say "  after $((SECONDS - since)) s: $what"
 }
 never() { # SECONDS WHAT RECORDS: watches for so long that no record like these comes
-  local from end=$((SECONDS + $1)); from=$(newest)
+  local from found end=$((SECONDS + $1)); from=$(newest)
   while [ $SECONDS -lt $end ]; do
-    [ -z "$(records "$3" "$from")" ] || failed "came: $2: $(records "$3" "$from" | head -1)"
+    found=$(records "$3" "$from") || failed "the journal cannot be read: $2"
+    [ -z "$found" ] || failed "came: $2: $(head -1 <<<"$found")"
     sleep 0.5
   done
   say "  for $1 s never: $2"
@@ -36,7 +39,7 @@ failed() {
 newest() { understudy_ journal show --json | tail -n 1 | jq .seq; }
 records() { # FILTER [NUMBER]: records newer than that, or of this scenario, one a line
   understudy_ journal show --json --after "${2:-$from_record}" | jq -c ".record | select($1)"; }
-recorded() { [ -n "$(records "$1")" ]; } # FILTER
+recorded() { local found; found=$(records "$1") || return 125; [ -n "$found" ]; } # FILTER
 verdict_is() { echo ".record == \"verdict\" and .to == \"$1\""; }
 only_new_pages() { from_page=$(grep -c . "$LAB/run/users/pager.log" || true); }
 pager_received() { tail -n "+$((from_page + 1))" "$LAB/run/users/pager.log" | grep -F "$1" | grep -qF "$2"; } # TYPE WORD
@@ -46,7 +49,7 @@ domains_down() { seen '[.domains[][1]] | length == 3 and all(. == "down" or .sta
 status_shows() { understudy_ status | grep -qF "$1"; } # WORDS
 last_life() { understudy_ status | grep -q "last sign of life  *$1"; }
 is_healthy() { is_ready && seen '.verdict == "Up"'; }
-nothing_written() { ! recorded '.record == "intent" or .record == "role_changed"'; }
+nothing_written() { is_false recorded '.record == "intent" or .record == "role_changed"'; }
 routes_to() { # PLACE
   if [ -d "$LAB/balancer" ]; then [[ $(balancer_target) == *-$1 ]]
   else [ "$(at users getent ahostsv4 "$name" | awk 'NR == 1 { print $1 }')" = "${address[$1]}" ]; fi; }
