@@ -35,6 +35,9 @@ done
 sed -i "1s|.*|#!$python|" "$root/usr/bin/ceph"
 # ceph-mgr cannot load the bcrypt of Debian 13, and then loads no module at all. Only the dashboard needs it.
 sed -i '/^import bcrypt$/d' "$root/usr/share/ceph/mgr/mgr_util.py"
+# At its start ceph-mgr loads every module that it finds, used or not.
+rm -rf "$root"/usr/share/ceph/mgr/{alerts,influx,insights,localpool,mirroring,osd_perf_query,osd_support,prometheus,restful,selftest} \
+  "$root"/usr/share/ceph/mgr/{snap_schedule,stats,telegraf,test_orchestrator,zabbix}
 
 ln -s "$root"/usr/bin/{python3,ceph,ceph-authtool,monmaptool,rados,rbd,rbd-mirror,rbd-fuse} "$dir/bin"
 for daemon in ceph-mon ceph-mgr ceph-osd; do

@@ -63,7 +63,11 @@ func (m mapper) mapImage(volumeID string, image *image) error {
 		return err
 	}
 	defer output.Close()
-	fuse := exec.Command("rbd-fuse", "--id", image.ceph.user, "-c", conf, "-p", image.pool(), "-r", image.name(), path, "-f")
+	fuse := exec.Command("rbd-fuse", "--id", image.ceph.user, "-c", conf, "-r", image.name(), path, "-f")
+	// The rbd-fuse of Debian 13 crashes on this option, so there only its default pool works.
+	if image.pool() != "rbd" {
+		fuse.Args = append(fuse.Args, "-p", image.pool())
+	}
 	fuse.Stdout, fuse.Stderr, fuse.SysProcAttr = output, output, &syscall.SysProcAttr{Setsid: true}
 	if err := fuse.Start(); err != nil {
 		return err
