@@ -51,14 +51,15 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
         results.push(client(&cli, ctx.active_site()).await.named("ceph client"));
     }
     if let Some(image) = settings.images.first().filter(|_| ctx.uses_clone()) {
-        results.extend(leaked(&cli, pool_of(&image.as_str().into()), ctx.standby_site()).await);
+        results.extend(leaked(&cli, &image.as_str().into(), ctx.standby_site()).await);
     }
     results
 }
 
 /// Earlier releases killed `rbd rm` of a large image at its time limit.
-async fn leaked(cli: &Cli<'_>, pool: &str, site: &str) -> Option<CheckResult> {
-    let names = cli.half_removed(pool).await.ok().filter(|names| !names.is_empty())?;
+async fn leaked(cli: &Cli<'_>, image: &ImageName, site: &str) -> Option<CheckResult> {
+    let pool = pool_of(image);
+    let names = cli.half_removed(image).await.ok().filter(|names| !names.is_empty())?;
     let commands: Vec<String> = names.iter().map(|name| format!("`rbd rm {pool}/{name}`")).collect();
     let advice = format!("images at {site} are half removed, and use space. If they stay, run {}", commands.join(", "));
     Some(CheckResult::warning(advice).named("ceph images"))
@@ -139,7 +140,7 @@ mod tests {
 
         assert!(results.iter().all(|result| result.severity == Severity::Ok), "{results:?}");
         let calls = site.calls("");
-        assert_eq!(calls.len(), 8, "one for each site and pool, the blocklist, the versions and the trash: {calls:?}");
+        assert_eq!(calls.len(), 8, "one for each site and pool, the blocklist, the versions and the list: {calls:?}");
         assert!(site.path("rbd/data").is_dir() && site.path("rbd/db").is_dir());
     }
 
@@ -158,10 +159,9 @@ mod tests {
     #[tokio::test]
     async fn a_half_removed_image_is_named_with_the_command_that_removes_it() {
         let site = Site::with(&["rbd/data"]);
-        let entry = |name: &str, source: &str| {
-            format!(r#"{{"id":"1","name":"{name}","source":"{source}","status":"expired at then"}}"#)
-        };
-        site.write("trash", &format!("{}\n{}\n", entry("kept", "USER"), entry("csi-vol-1", "REMOVING")));
+        // As Ceph 18.2.7 answers after a killed `rbd rm`.
+        site.break_call("ls", r#"echo '["data","csi-vol-1"]'; exit 0"#);
+        site.break_call("--pool rbd listomapkeys", "echo id_1083; echo name_data; exit 0");
 
         let results = tried(&site).await;
 

@@ -1,10 +1,12 @@
 //! Ceph's trash. Moving an image there takes a moment whatever its size, and a manager of Ceph removes it later.
 
+use std::collections::BTreeSet;
+
 use jiff::Timestamp;
 use serde::Deserialize;
 use understudy_core::ImageName;
 
-use super::{Cli, RbdError};
+use super::{Cli, RbdError, answer, pool_of};
 use crate::process::Call;
 use crate::rbd_output::{Unreadable, parse};
 
@@ -17,9 +19,6 @@ pub struct TrashEntry {
     pub name: String,
     /// `protected until TIME` or `expired at TIME`.
     status: String,
-    /// Why it is there: `USER`, or `REMOVING` from the start of `rbd rm` to its end.
-    #[serde(default)]
-    source: String,
 }
 
 impl TrashEntry {
@@ -39,13 +38,18 @@ impl Cli<'_> {
         Ok(entries(&self.read(&["trash", "ls", "--long", pool]).await?.stdout)?)
     }
 
-    /// The names of the images whose removal has begun and not ended. `rbd ls` lists them, but they cannot be opened.
+    /// The names of the images in the pool of `image` whose removal has begun and not ended. `rbd ls` lists them, but they have left
+    /// the pool's directory, and `rbd trash ls` hides them.
     ///
     /// # Errors
     /// [`RbdError`].
-    pub async fn half_removed(&self, pool: &str) -> Result<Vec<String>, RbdError> {
-        let all = entries(&self.read(&["trash", "ls", "--all", "--long", pool]).await?.stdout)?;
-        Ok(all.into_iter().filter(|entry| entry.source == "REMOVING").map(|entry| entry.name).collect())
+    pub async fn half_removed(&self, image: &ImageName) -> Result<Vec<String>, RbdError> {
+        let mut listed = self.list(pool_of(image)).await?;
+        let keys = answer(self.rados_call(image, &["listomapkeys", "rbd_directory"])).await?.stdout;
+        let keys = String::from_utf8_lossy(&keys);
+        let in_directory: BTreeSet<&str> = keys.lines().filter_map(|key| key.strip_prefix("name_")).collect();
+        listed.retain(|name| !in_directory.contains(name.as_str()));
+        Ok(listed)
     }
 
     /// Moves an image to the trash. Ceph refuses to remove it from there before `protected_until`.
