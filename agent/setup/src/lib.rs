@@ -357,7 +357,7 @@ async fn nexus_password(
             show(&format!("made         user {} and repository dr-canary in Nexus, as {}{from}", account::USER, admin.user));
         }
         None => missing.push(format!(
-            "the user {} in Nexus, with the role nx-admin and the password in secrets/nexus: use --apply with --admin USER:PASSWORD-FILE",
+            "the user {} in Nexus, with the role nx-admin and the password in secrets/nexus: use --apply with --admin USER=PASSWORD-FILE",
             account::USER
         )),
     }

@@ -271,7 +271,8 @@ pub(super) fn request_page(pair: &PairView, now: Now) -> Page {
         approval::asked(request.request_kind, &pair.sites)
     ));
     let row = |name: &str, value: String| vec![name.to_owned(), value];
-    let (now, later) = (approval::loss(request.bound, None), approval::loss(request.bound_at_expiry, None));
+    // The request has the bound of its creation, and the bound keeps growing.
+    let (now, later) = (approval::loss(pair.bound, None), approval::loss(request.bound_at_expiry, None));
     let mut rows = vec![];
     if pair.purpose.is_failover() {
         rows.push(row("possible loss:", format!("{now} now, {later} when the request expires")));

@@ -81,9 +81,11 @@ messages! {
     route_ttl: "DNS caches keep the old address for up to", "DNS 缓存保留旧地址的最长时间";
     if_approved: "If you approve", "批准后";
     if_rejected: "If you reject", "拒绝后";
-    yes_failover(from, to): "{from} is fenced. The copy at {to} is promoted, Nexus starts there, and users are routed to {to}.", "隔离 {from}，提升 {to} 的副本，在 {to} 启动 Nexus，并将用户引导到 {to}。";
-    yes_takeover(from, to): "{from} is fenced. Nexus at {to} takes writes on its clone, and users are routed to {to}. Nothing at {from} is overwritten.", "隔离 {from}。{to} 的 Nexus 在克隆上接受写入，并将用户引导到 {to}。{from} 的数据不会被覆盖。";
+    yes_failover(from, to): "The daemon tries to fence {from}. The copy at {to} is promoted, Nexus starts there, and users are routed to {to}.", "尝试隔离 {from}，提升 {to} 的副本，在 {to} 启动 Nexus，并将用户引导到 {to}。";
+    yes_takeover(from, to): "The daemon tries to fence {from}, and continues even if that fails. Nexus at {to} takes writes on its clone, and users are routed to {to}. Nothing at {from} is overwritten.", "尝试隔离 {from}，即使失败也会继续。{to} 的 Nexus 在克隆上接受写入，并将用户引导到 {to}。{from} 的数据不会被覆盖。";
     yes_reroute(to): "Users are routed to {to}. Nothing else is changed at either site.", "将用户引导到 {to}。两个站点的其他内容都不会改变。";
+    risk: "Risk", "风险";
+    may_be_alive(site): "A cut link looks the same as an outage. If {site} is still up, both sites take uploads until it can be fenced.", "链路中断与站点故障看起来相同。如果 {site} 仍在运行，在它被隔离之前两个站点都会接受上传。";
     yes_unfenced(site): "The failover goes on. If {site} still takes writes, both sites are active and their data diverges.", "故障切换继续。如果 {site} 仍在接受写入，两个站点将同时活动，数据会分叉。";
     no_failover(site): "Nothing is moved. Approval stays required until {site} has recovered.", "不作任何切换。在 {site} 恢复之前，始终需要批准。";
     no_unfenced: "The run stops before the promotion, and mirroring is restored.", "运行在提升之前停止，并恢复镜像。";

@@ -37,11 +37,12 @@ fn a_status_says_which_exported_objects_a_failover_would_use() {
 fn a_question_is_shown_with_its_price_its_end_and_the_commands_that_answer_it() {
     let text = verbose(&status(|pair| {
         pair.request = Some(Request { needs_loss_consent: true, expires_ms: 61_000, ..request() });
+        pair.bound = understudy_core::LossBound::AtMost(270_000);
     }));
 
     for part in [
         "APPROVAL REQUEST nexus-1: Start the failover to sh? It expires in 1 min 00 s.",
-        "at most 1 min 00 s now, at most 16 min 00 s when the request expires",
+        "at most 4 min 30 s now, at most 16 min 00 s when the request expires",
         "understudy approve nexus-1 --accept-loss 960s",
         "understudy deny nexus-1 --reason",
     ] {

@@ -18,7 +18,7 @@ pub fn short(pair: &PairView, request: &Request, now: Now, reader: &Reader) -> M
             div.line.between { span.badge.bad { (pair.name) } (expiry(request, now, reader)) }
             h2 { (one_line(&asked(pair, request, language))) }
             @if !request.kind.only_routes() {
-                p { (language.possible_loss()) (language.colon()) strong { (language.loss(request.bound)) } }
+                p { (language.possible_loss()) (language.colon()) strong { (language.loss(pair.bound)) } }
             }
             a.main href=(reader.link(&format!("/pairs/{}", pair.name))) { (language.review()) }
         }
@@ -47,6 +47,7 @@ pub fn card(pair: &PairView, request: &Request, now: Now, action: &str, reader: 
     html! {
         div.card.ask {
             div.line.between {
+                span.badge { (pair.name) }
                 @if request.escalated { span.badge.bad { (language.asked_again()) } }
                 (expiry(request, now, reader))
             }
@@ -82,6 +83,9 @@ pub fn card(pair: &PairView, request: &Request, now: Now, action: &str, reader: 
                     div { dt { (language.route_ttl()) } dd { (language.length(seconds.saturating_mul(1000))) } }
                 }
                 div { dt { (language.if_approved()) } dd { (one_line(&yes)) } }
+                @if request.request_kind == RequestKind::Failover && Consents::of(request).unfenced {
+                    div { dt { span.badge.bad { (language.risk()) } } dd { (one_line(&language.may_be_alive(from_and_to(pair, language).0))) } }
+                }
                 div { dt { (language.if_rejected()) } dd { (one_line(&no)) } }
             }
             @if reader.may_answer {
