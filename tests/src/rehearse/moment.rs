@@ -65,6 +65,7 @@ impl Moment {
             "SelfCheck",
             "SourceTime",
             "ClockError",
+            "Compared",
             "Recording",
             "Doubt",
             "Round",
@@ -119,10 +120,12 @@ pub fn record_label(record: &Record) -> String {
 pub fn effect_label(effect: &Effect) -> String {
     let Effect { kind, place, target, .. } = effect;
     // Some targets hold a random name; the kind of effect is enough there.
-    match kind {
-        crate::fake::effects::Kind::Artifact => format!("{kind:?} {place}"),
-        _ => format!("{kind:?} {place} {target}"),
+    if *kind == crate::fake::effects::Kind::Artifact {
+        return format!("{kind:?} {place}");
     }
+    // A uid or a time follows these.
+    let varies_from = ["/pvc-", "@understudy-base-"].iter().find_map(|start| Some(target.find(start)? + start.len()));
+    format!("{kind:?} {place} {}", &target[..varies_from.unwrap_or(target.len())])
 }
 
 /// Once armed, counts records or effects until a moment is reached.
