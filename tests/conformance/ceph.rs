@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use tokio::process::Command;
+use understudy_clients::rbd_output::release;
 use understudy_tests::fake;
 use understudy_tests::fake::ceph::Signal;
 use understudy_tests::fake::ceph::model::Image;
@@ -77,7 +78,7 @@ async fn rbd_promotes_half_of_a_demotion_and_the_fake_does_too() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs real Ceph: tests/run conformance"]
-async fn rbd_crashes_on_a_users_snapshot_in_the_copy_under_way_and_the_fake_does_too() {
+async fn an_old_rbd_crashes_on_a_users_snapshot_in_the_copy_under_way_and_the_fake_does_too() {
     let both = Both::up(32).await;
     both.in_sync().await;
     let changes = ["rbd snap create rbd/nexus-data@drill --no-progress", "rbd mirror image snapshot rbd/nexus-data"];
@@ -87,8 +88,14 @@ async fn rbd_crashes_on_a_users_snapshot_in_the_copy_under_way_and_the_fake_does
     let promote = "rbd mirror image promote --force rbd/nexus-data";
     let (real, fake) = (both.ask_real(Side::B, promote).await, both.ask_fake(Side::B, promote).await);
 
-    both.findings.values("exit code of a promote that crashes", &real.code, &fake.code);
-    both.same(Side::B, "rbd snap ls --all rbd/nexus-data --format json").await;
+    // The fake is Ceph 16.
+    let version = both.ask_real(Side::B, "rbd --version").await.stdout;
+    if release(version.as_bytes()).unwrap().promotes_past_any_snapshot() {
+        assert_eq!((real.code, fake.code), (Some(0), None), "{}", real.stderr);
+    } else {
+        both.findings.values("exit code of a promote that crashes", &real.code, &fake.code);
+        both.same(Side::B, "rbd snap ls --all rbd/nexus-data --format json").await;
+    }
     both.findings.finish();
 }
 
