@@ -25,6 +25,8 @@ first_day() { # FILES
   slowly 600 "the daemon has run the first drill by itself" recorded '.record == "run_ended"'
   expect "it succeeded" ended_well
   lap "drill $(durations)"
+  expect "it read the file system and a sample" report_shows 'all [0-9]+ files and directories can be read; [1-9][0-9]* of [0-9]+ blobs'
+  expect "the copy is compared" seen '.copy.at_wall_ms != null and .copy.problem == null and .copy.state != "differs"'
   expect "preflight finds nothing broken" understudy_ preflight
   cat "$LAB/run/silent" >&2
   lap preflight
