@@ -159,7 +159,7 @@ mod tests {
     #[tokio::test]
     async fn a_half_removed_image_is_named_with_the_command_that_removes_it() {
         let site = Site::with(&["rbd/data"]);
-        // As Ceph 18.2.7 answers after a killed `rbd rm`.
+        // After a killed `rbd rm`, Ceph 18.2.7 still lists the image.
         site.break_call("ls", r#"echo '["data","csi-vol-1"]'; exit 0"#);
         site.break_call("--pool rbd listomapkeys", "echo id_1083; echo name_data; exit 0");
 
