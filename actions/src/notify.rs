@@ -15,7 +15,7 @@ mod text;
 use std::time::Duration;
 
 use http::Method;
-use understudy_clients::http::{Endpoint, HttpError, LONGEST_ANSWER, Reach, shown};
+use understudy_clients::http::{Endpoint, HttpError, LONGEST_ANSWER, Reach, shown, shown_call};
 use understudy_clients::text::brief;
 use understudy_config::{ChatRoom, Heartbeat, Notify, Program, proxy_of_environment};
 use url::Url;
@@ -99,7 +99,7 @@ pub async fn send(to: &Notify, message: &Message) -> Result<String, DeliveryErro
 #[must_use]
 pub fn name(to: &Notify) -> String {
     match to {
-        Notify::Webhook(hook) => shown(&hook.url),
+        Notify::Webhook(hook) => shown_call(&hook.url),
         Notify::Alertmanager(alertmanager) => shown(alertmanager.url()),
         Notify::Chat(service, room) => {
             calls::address(service.key(), room).map_or_else(|_| service.key().to_owned(), |url| shown(&url))
@@ -148,6 +148,9 @@ pub enum HeartbeatError {
     /// There was no answer.
     #[error(transparent)]
     Http(#[from] HttpError),
+    /// Its URL is a secret that cannot be read.
+    #[error(transparent)]
+    Secret(#[from] understudy_config::SecretError),
     /// The answer was not 2xx.
     #[error("{target} answered a heartbeat with {status}")]
     Said { target: String, status: http::StatusCode },
@@ -159,16 +162,15 @@ pub enum HeartbeatError {
 /// # Errors
 /// [`HeartbeatError`].
 pub async fn beat(heartbeat: &Heartbeat) -> Result<(), HeartbeatError> {
-    match (heartbeat_via(heartbeat, None).await, proxy_of_environment(&heartbeat.url)) {
-        (Err(HeartbeatError::Http(HttpError::NotSent { .. })), Some(proxy)) => {
-            heartbeat_via(heartbeat, Some(&proxy)).await
-        }
+    let url = heartbeat.url.read()?;
+    match (heartbeat_via(&url, None).await, proxy_of_environment(&url)) {
+        (Err(HeartbeatError::Http(HttpError::NotSent { .. })), Some(proxy)) => heartbeat_via(&url, Some(&proxy)).await,
         (beaten, _) => beaten,
     }
 }
 
-async fn heartbeat_via(heartbeat: &Heartbeat, proxy: Option<&Url>) -> Result<(), HeartbeatError> {
-    let reach = Reach { url: &heartbeat.url, connect_to: None, ca: None, proxy };
+async fn heartbeat_via(url: &Url, proxy: Option<&Url>) -> Result<(), HeartbeatError> {
+    let reach = Reach { url, connect_to: None, ca: None, proxy };
     let endpoint = Endpoint::open(reach, HEARTBEAT_WITHIN)?;
     // Only the status matters.
     let status = endpoint.call(endpoint.request(Method::GET), LONGEST_ANSWER).await?.status;

@@ -8,6 +8,7 @@ mod ceph;
 mod clocks;
 mod clone;
 mod exports;
+mod gitops;
 mod hosts;
 mod nexus;
 mod nodes;
@@ -42,9 +43,9 @@ pub async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     match ctx.pair.purpose() {
         Purpose::Watch => return receivers::all(ctx).await,
         Purpose::Route => {
-            let (routes, address, lease, receivers) =
-                tokio::join!(routes::all(ctx), address::all(ctx), of_lease(ctx), receivers::all(ctx));
-            return [routes, address, lease, receivers].concat();
+            let (routes, gitops, address, lease, receivers) =
+                tokio::join!(routes::all(ctx), gitops::all(ctx), address::all(ctx), of_lease(ctx), receivers::all(ctx));
+            return [routes, gitops, address, lease, receivers].concat();
         }
         Purpose::Failover => {}
     }
@@ -62,6 +63,7 @@ pub async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
         ("lease", Box::pin(of_lease(ctx))),
         ("nexus", Box::pin(nexus::all(ctx))),
         ("route", Box::pin(routes::all(ctx))),
+        ("GitOps", Box::pin(gitops::all(ctx))),
         ("address", Box::pin(address::all(ctx))),
         ("receivers", Box::pin(receivers::all(ctx))),
     ];

@@ -33,7 +33,7 @@ use std::process::ExitCode;
 
 use anyhow::Context as _;
 use arguments::{Arguments, Command, GlobalArgs, Journal, Notify};
-use clap::{CommandFactory, Parser};
+use clap::{CommandFactory, FromArgMatches};
 use client::Endpoint;
 use outcome::{Exit, Failure, Outcome, print_json};
 use understudy_actions::promote_supervisor;
@@ -43,7 +43,7 @@ use understudy_scenario::forecast::forecast;
 use understudy_words::sites;
 use understudy_words::text::{Page, duration, print_json_line as print_verbatim, print_text};
 
-use crate::daemon::check::check;
+use crate::daemon::check::check_as_daemon;
 use crate::daemon::watcher::Watcher;
 use crate::http::api::SOCKET;
 
@@ -67,8 +67,8 @@ where
     }
     // A second installation fails, and the first one is as good.
     drop(rustls::crypto::ring::default_provider().install_default());
-    match Arguments::try_parse_from(words) {
-        Ok(arguments) => ended(dispatch(arguments, watcher)),
+    match command().try_get_matches_from(words).and_then(|matches| Arguments::from_arg_matches(&matches)) {
+        Ok(arguments) => ended(arguments.global.json, dispatch(arguments, watcher)),
         Err(error) => {
             // If this cannot be printed, nothing can.
             drop(error.print());
@@ -80,14 +80,17 @@ where
 /// The commands and their help texts, from which the reference and the man pages are made.
 #[must_use]
 pub fn command() -> clap::Command {
-    Arguments::command()
+    arguments::grouped(Arguments::command())
 }
 
-fn ended(outcome: Outcome) -> ExitCode {
+fn ended(json: bool, outcome: Outcome) -> ExitCode {
     match outcome {
         Ok(exit) => exit.into(),
         Err(Failure { exit, error }) => {
             eprintln!("understudy: {}", understudy_words::text::printable(&format!("{error:#}")));
+            if json && exit == Exit::Refused {
+                print_verbatim(&serde_json::json!({ "error": format!("{error:#}") }).to_string());
+            }
             exit.into()
         }
     }
@@ -113,7 +116,7 @@ fn dispatch(arguments: Arguments, watcher: Watcher) -> Outcome {
     match arguments.command {
         Command::Run => serve(run::RunAs::Daemon),
         Command::Witness => serve(run::RunAs::Witness),
-        Command::Init(wanted) => talk(init::init(*wanted, json)),
+        Command::Init(wanted) => talk(init::init(*wanted, &global.config, json)),
         Command::Capture { pair, dry_run, list } => {
             let loaded = local_settings(global)?;
             let socket = global.socket.clone().unwrap_or_else(|| loaded.config.state.file.join(SOCKET));
@@ -124,7 +127,7 @@ fn dispatch(arguments: Arguments, watcher: Watcher) -> Outcome {
         Command::Preflight { pair } => {
             let mut loaded = local_settings(global)?;
             preflight::follow_images(&mut loaded)?;
-            talk(preflight::preflight(&loaded, pair.as_deref(), json))
+            talk(preflight::preflight(&loaded, &endpoint(global)?, pair.as_deref(), json))
         }
         Command::Notify(Notify::Test { pair }) => talk(notify::test(&local_settings(global)?, pair.as_deref(), json)),
         Command::Schema { openapi: true, .. } => print_json(&crate::http::api::openapi()),
@@ -152,20 +155,22 @@ fn dispatch(arguments: Arguments, watcher: Watcher) -> Outcome {
             let daemon = endpoint(global)?;
             if watch { talk(status::watch(&daemon, &options)) } else { talk(status::status(&daemon, &options)) }
         }
-        Command::Why { pair } => talk(status::why(&endpoint(global)?, &pair, json)),
+        Command::Why { pair, verbose } => talk(status::why(&endpoint(global)?, pair, verbose, json)),
+        Command::Reload => talk(reload(&endpoint(global)?, json)),
         Command::Change(arguments::Change::Return { planned, dry_run: true }) => {
             let mut loaded = local_settings(global)?;
             preflight::follow_images(&mut loaded)?;
-            talk(dry_run::of_return(&loaded, &planned.pair, json))
+            let only = || typed::only_pair(loaded.config.pairs.iter().map(|pair| pair.name.as_str()));
+            talk(dry_run::of_return(&loaded, &planned.pair.map_or_else(only, Ok).map_err(Failure::usage)?, json))
         }
         Command::Change(arguments::Change::Declare { pair, site, yes, reason }) => {
             talk(declare::declare(&endpoint(global)?, declare::Wanted { pair, site, yes, reason }, json))
         }
         Command::Change(change) => talk(commands::send(&endpoint(global)?, change, json)),
-        Command::History { pair } if global.server.is_some() => {
-            talk(remote::history(&endpoint(global)?, pair.as_deref(), json))
-        }
-        Command::History { pair } => records::history(&directory(None, global)?, pair.as_deref(), json),
+        Command::History { pair, pair_option } => match (pair.or(pair_option), &global.server) {
+            (pair, Some(_)) => talk(remote::history(&endpoint(global)?, pair.as_deref(), json)),
+            (pair, None) => records::history(&directory(None, global)?, pair.as_deref(), json),
+        },
         Command::Report { period: Some(period), pair, output, html, .. } => {
             let report = match global.server {
                 Some(_) => talk(remote::period(&endpoint(global)?, &period, pair.as_deref()))?,
@@ -184,6 +189,12 @@ fn dispatch(arguments: Arguments, watcher: Watcher) -> Outcome {
             records::show(&directory(named, global)?, after, pair.as_deref(), json)
         }
     }
+}
+
+/// `reload`.
+async fn reload(daemon: &Endpoint, json: bool) -> Outcome {
+    let answer = client::post(daemon, "/v1/reload").await?;
+    outcome::print(json, &serde_json::json!({ "answer": answer }), |_| format!("{answer}\n"))
 }
 
 /// Runs a command that talks to the daemon.
@@ -232,7 +243,7 @@ fn load(path: &Path) -> Result<Loaded, Failure> {
 /// `check`: every finding, errors first.
 fn lint(path: &Path, json: bool) -> Outcome {
     let loaded = load(path)?;
-    let findings = check(&loaded);
+    let findings = check_as_daemon(path, &loaded);
     let errors = findings.iter().filter(|finding| finding.severity == Severity::Error).count();
     if json {
         print_json(&findings)?;

@@ -5,6 +5,7 @@
 
 mod background;
 pub mod check;
+pub mod credentials;
 pub mod disk;
 mod halted;
 mod leadership;
@@ -29,8 +30,8 @@ use tokio_util::task::AbortOnDropHandle;
 use understudy_actions::replicas::lease_refusal;
 use understudy_config::Loaded;
 use understudy_core::{
-    Command, DataEffect, DurablePair, Ending, Event, Notice, Now, OperatorCommand, PairId, PairName, Policy, Record,
-    Refusal, Role, State, Ticket, resume, step,
+    AlertKind, Command, DataEffect, DurablePair, Ending, Event, Notice, Now, OperatorCommand, PairId, PairName, Policy,
+    Record, Refusal, Role, State, Ticket, resume, step,
 };
 use understudy_probes::clock;
 use understudy_words::sites::Sites;
@@ -103,6 +104,8 @@ pub struct Daemon {
     ticked: Arc<Notify>,
     /// Reloads under way, one after the other, so that the last one reads the latest file.
     reading: JoinSet<anyhow::Result<Reloaded>>,
+    /// Who waits for the result of that reload.
+    wait_for_reading: Vec<ReloadReply>,
     /// Damage in earlier parts of the journal, once they were read.
     damage: oneshot::Receiver<JournalError>,
 }
@@ -117,7 +120,17 @@ impl Daemon {
         let (inbox, messages) = Inbox::new();
         let (core, damage) = Core::open(&start, &inbox).await?;
         let (heart, ticked) = (HeartbeatTask::new(), Arc::default());
-        Ok(Self { start, inbox, messages, core, heart, ticked, reading: JoinSet::new(), damage })
+        Ok(Self {
+            start,
+            inbox,
+            messages,
+            core,
+            heart,
+            ticked,
+            reading: JoinSet::new(),
+            wait_for_reading: Vec::new(),
+            damage,
+        })
     }
 
     /// The progress of all running steps.
@@ -204,10 +217,12 @@ impl Daemon {
                     message => self.core.take(message),
                 },
                 () = self.start.reload.notified(), if self.reading.is_empty() && !was_halted => {
+                    self.wait_for_reading.append(&mut self.core.wait_for_reload);
                     self.reading.spawn_blocking(self.core.reload_of(&self.start.path));
                 }
                 Some(read) = self.reading.join_next() => {
-                    self.core.reload(read);
+                    let result = self.core.reload(read);
+                    self.wait_for_reading.drain(..).for_each(|reply| give(reply, result.clone()));
                     self.heart.follow(self.core.loaded.config.heartbeat.as_ref());
                 }
             }
@@ -240,6 +255,8 @@ struct Core {
     tickets: u64,
     /// Asks for a reload.
     reload: Arc<Notify>,
+    /// Who waits for the result of the next reload that begins.
+    wait_for_reload: Vec<ReloadReply>,
     /// This daemon as one of several, if it is.
     replica: Option<Arc<Replica>>,
     changes: mpsc::Receiver<Change>,
@@ -248,6 +265,8 @@ struct Core {
     /// Whether it has led since it last handed its alerts over.
     has_led: bool,
 }
+
+type ReloadReply = oneshot::Sender<Result<(), String>>;
 
 enum Waiter {
     Answer(oneshot::Sender<Result<String, Refusal>>),
@@ -297,9 +316,14 @@ impl Core {
         };
         let runner = Runner::new(directory, program, inbox.clone(), halted.clone(), sound, replica.clone());
         let notices = Notices::new(&loaded, start.metrics.clone());
+        let versions = credentials::versions_of(&loaded.config.credential_files());
         let prepared = Prepared::of(&loaded.config, &policy, Leases::New { holder: &holder }).await?;
         let mut monitor = Monitor::new(inbox, &start.metrics);
         let resources = monitor.follow(prepared, None, Rules::of(&loaded, &policy));
+        monitor.beside(
+            "credentials",
+            credentials::watch(loaded.clone(), monitor.renewal(), notices.local.clone(), versions),
+        );
         let core = Self {
             loaded,
             policy,
@@ -317,6 +341,7 @@ impl Core {
             waiting: BTreeMap::new(),
             tickets: 0,
             reload: start.reload.clone(),
+            wait_for_reload: Vec::new(),
             replica,
             changes,
             unshared,
@@ -403,12 +428,21 @@ impl Core {
                 LoopRequest::View { reply } => looks.push(reply),
                 LoopRequest::Command { reply, .. } if self.is_halted() => give(reply, Err(halted::refusal())),
                 LoopRequest::Command { pair, by, command, reply } => self.command(&pair, by, command, reply),
+                LoopRequest::Reload { reply } if self.is_halted() => give(reply, Err(halted::refusal().why)),
+                LoopRequest::Reload { reply } => {
+                    self.wait_for_reload.push(reply);
+                    self.reload.notify_one();
+                }
+                LoopRequest::Preflight => self.monitor.repeat_preflight(),
                 LoopRequest::Note { record } => self.carry_out(clock::now(), vec![Command::Journal(record)]),
             }
         }
         if !looks.is_empty() {
             let mut view = self.state().view(&self.policy, clock::now());
             view.pairs.iter_mut().take(1).for_each(|first| first.alerts.extend(self.notices.local.open()));
+            for (pair, settings) in view.pairs.iter_mut().zip(&self.loaded.config.pairs) {
+                pair.url = settings.watched_url().map(|url| url.origin().ascii_serialization() + url.path());
+            }
             let view = Arc::new(view);
             looks.into_iter().for_each(|reply| give(reply, view.clone()));
         }
@@ -616,19 +650,27 @@ impl Core {
     }
 
     /// Takes a new configuration, whole or not at all. Running steps keep what they were started with.
-    fn reload(&mut self, read: Result<anyhow::Result<Reloaded>, JoinError>) {
-        match read.map_err(anyhow::Error::from).flatten().and_then(|fresh| self.follow(fresh)) {
+    ///
+    /// # Errors
+    /// Why it is refused. That is also an alert, because the daemon may not start with these settings either.
+    fn reload(&mut self, read: Result<anyhow::Result<Reloaded>, JoinError>) -> Result<(), String> {
+        let result = read.map_err(anyhow::Error::from).flatten().and_then(|fresh| self.follow(fresh));
+        match &result {
             Ok(()) => tracing::info!(digest = %self.policy.config_digest, "configuration reloaded"),
             Err(error) => tracing::error!("configuration not reloaded, the old one stays in force: {error:#}"),
         }
+        self.notices.local.set(AlertKind::Settings, result.as_ref().err().map(reload::refused));
+        result.map_err(|error| format!("not reloaded, and the old settings stay in force: {error:#}"))
     }
 
     fn follow(&mut self, fresh: Reloaded) -> anyhow::Result<()> {
-        let Reloaded { loaded, policy, prepared } = fresh;
+        let Reloaded { loaded, policy, prepared, versions } = fresh;
         open_run::fits(self.state(), &self.loaded.config, &loaded.config)?;
         open_run::may_observe(self.state(), &self.policy, &policy)?;
         let before = Rules::of(&self.loaded, &self.policy);
         self.resources = self.monitor.follow(prepared, Some(before), Rules::of(&loaded, &policy));
+        let watching = credentials::watch(loaded.clone(), self.monitor.renewal(), self.notices.local.clone(), versions);
+        self.monitor.beside("credentials", watching);
         if let Some((replica, client)) =
             self.replica.as_ref().zip(self.resources.first().and_then(|of| of.standby.as_ref()))
         {

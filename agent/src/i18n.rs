@@ -11,11 +11,12 @@ mod language;
 mod protection;
 mod records;
 mod reports;
+mod request;
 mod texts;
 
 pub use alert::{alert_cause, alert_summary};
 pub(crate) use copy::size;
 pub use diagnostics::diagnostic;
 pub use language::{Language, capitalized};
-pub use protection::{is_idle, site_name};
+pub use protection::{is_idle, shown_state, site_name};
 pub use records::chinese_sentence;

@@ -24,6 +24,7 @@ use understudy_config::{EventName, Loaded, Receiver};
 use understudy_core::{Alert, AlertKind, Answer, Notice, Now, Outbox, PairName, Payload, Record};
 use understudy_probes::clock;
 use understudy_words::sites::Sites;
+use understudy_words::text::duration;
 
 use self::event::{Event, body_of};
 pub use self::local::LocalAlerts;
@@ -245,12 +246,16 @@ impl Notices {
     /// Reports that a request was answered.
     pub fn see(&self, record: &Record) {
         let Record::Answered { pair, request, by, answer } = record else { return };
+        let for_ms = if let Answer::Denied { for_ms, .. } = answer { *for_ms } else { None };
         let (answer, said, reason) = match answer {
             Answer::Approved { .. } => ("approved", format!("approved by {by}"), None),
-            Answer::Denied { reason } => ("denied", format!("rejected by {by}: {reason}"), Some(reason)),
+            Answer::Denied { reason, for_ms: None } => ("denied", format!("rejected by {by}: {reason}"), Some(reason)),
+            Answer::Denied { reason, for_ms: Some(ms) } => {
+                ("denied", format!("put off for {} by {by}: {reason}", duration(*ms)), Some(reason))
+            }
         };
         let message = format!("{pair}: approval request {request} was {said}");
-        let body = json!({ "request": request, "answer": answer, "by": by, "reason": reason, "message": message });
+        let body = json!({ "request": request, "answer": answer, "by": by, "reason": reason, "for_ms": for_ms, "message": message });
         self.post(pair.as_str(), &self.event(EventName::RequestAnswered, pair.as_str(), body));
     }
 

@@ -83,6 +83,13 @@ pub fn request() -> Request {
         obstacles: vec![],
         unproven: None,
         copy: None,
+        outage: Some(understudy_core::OutageFacts {
+            site: "gz".into(),
+            since_wall_ms: 1_699_999_990_000,
+            down: Domain::ALL.into(),
+            cause: "Nexus, Kubernetes and Ceph at gz do not answer".into(),
+        }),
+        fence: Some(understudy_core::FenceOutlook::Unreachable),
     }
 }
 
@@ -324,6 +331,7 @@ pub fn view() -> View {
         pairs: vec![PairView {
             name: "nexus".into(),
             protection: protection(vec![Concern::ProbesNotUp]),
+            url: None,
             targets: Targets {
                 rpo_max_ms: Some(900_000),
                 rto_max_ms: Some(300_000),
@@ -492,6 +500,7 @@ pub fn policy() -> Policy {
         lease_margin: 5 * second,
         standing_fence: false,
         reads_sites: false,
+        fence_hooks: false,
         compare: None,
         overlap: None,
         clone: None,
@@ -546,7 +555,13 @@ pub fn drill_status(state: understudy_core::DrillState) -> understudy_core::Dril
 /// The protection of the samples' pair if it has these reasons.
 pub fn protection(reasons: Vec<Concern>) -> Protection {
     let state = reasons.iter().map(Concern::state).min().unwrap_or(ProtectionState::Protected);
-    Protection { state, next: reasons.iter().find_map(|reason| reason.command("nexus")), reasons }
+    Protection {
+        state,
+        next: reasons.iter().find_map(|reason| reason.command("nexus")),
+        order: reasons.iter().find_map(Concern::order),
+        reasons,
+        ..Protection::default()
+    }
 }
 
 /// A file or state directory that an earlier release has written: see `tests/stored.rs`.
@@ -589,4 +604,10 @@ pub fn copy() -> understudy_core::CopyStatus {
         repairing: false,
         repair_problem: None,
     }
+}
+
+/// Gives `pair` this open approval request.
+pub fn ask(pair: &mut PairView, request: Request) {
+    pair.protection = protection(vec![Concern::ApprovalPending { request: request.id.clone() }]);
+    (pair.protection.next, pair.request) = (Some(request.approve_command()), Some(request));
 }

@@ -1,5 +1,8 @@
 //! The binary itself: its exit codes, its daemon, its socket, its signals.
 
+#[path = "command_line/upkeep.rs"]
+mod upkeep;
+
 use std::fs;
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -150,7 +153,7 @@ fn a_daemon_tells_systemd_answers_and_ends_in_order() {
     let status = place.json(&["status", "--json"]);
     assert_eq!((&status["site"], &status["view"]["pairs"][0]["name"]), (&"standby-b".into(), &"nexus".into()));
     assert!(text(&place.understudy(&["status"])).contains("nexus"));
-    assert!(text(&place.understudy(&["why", "nexus"])).contains("CLOSED"));
+    assert!(text(&place.understudy(&["why", "--verbose"])).contains("CLOSED"));
     assert_eq!(place.understudy(&["why", "other"]).status.code(), Some(USAGE));
 
     daemon.terminate();
@@ -221,7 +224,7 @@ fn orders_are_answered_refused_and_outlive_a_kill() {
     assert_eq!(code(&paused), DONE, "{}", errors(&paused));
     let refused = place.understudy(&["approve", "nexus-7"]);
     assert_eq!(code(&refused), REFUSED);
-    assert!(errors(&refused).contains("no question is open now"), "{}", errors(&refused));
+    assert!(errors(&refused).contains("no request is open now"), "{}", errors(&refused));
     assert_eq!(code(&place.understudy(&["failover", "nexus", "--reason", "x"])), REFUSED);
     assert_eq!(code(&place.understudy(&["retry", "nonsense"])), USAGE);
     daemon.kill();

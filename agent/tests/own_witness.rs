@@ -30,7 +30,7 @@ fn a_daemon_that_is_its_own_witness_says_so_with_what_to_do() {
     });
     let itself = "witness office is this daemon itself, so its answers do not count; set its `url` to";
     assert!(remark.starts_with(itself), "{remark}");
-    for words in [&["status"][..], &["why", "nexus"]] {
+    for words in [&["status", "--verbose"][..], &["why", "nexus"]] {
         let text = String::from_utf8(place.understudy(words).stdout).unwrap();
         assert!(text.contains(itself), "{words:?}: {text}");
     }

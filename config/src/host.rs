@@ -1,5 +1,6 @@
 //! What the settings refer to on this machine: kubeconfigs, proxies, file permissions and programs.
 
+pub(crate) mod daemon_user;
 pub(crate) mod kubeconfig;
 pub(crate) mod ownership;
 pub(crate) mod program;

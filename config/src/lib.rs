@@ -4,6 +4,7 @@
 //! core decides by. Nothing outside this crate sees a raw setting. Start reading at [`Config::load`].
 
 mod check;
+mod credentials;
 mod effective;
 pub mod fuzzing;
 mod host;
@@ -17,6 +18,8 @@ mod settings;
 mod yaml;
 
 pub use check::{BODY_VARIABLES, CheckResult, Location, Severity, check, check_failover_files, check_settings};
+pub use credentials::CredentialFiles;
+pub use host::daemon_user::DaemonUser;
 pub use host::kubeconfig::{Kubeconfig, KubeconfigError};
 pub use host::ownership::{Principal, Writer, writers_of};
 pub use host::program::program;

@@ -111,9 +111,7 @@ impl RouteTarget {
     #[must_use]
     pub fn name(&self) -> String {
         match self {
-            RouteTarget::Webhook(webhook) => {
-                format!("webhook {}", webhook.call.url.host_str().unwrap_or("?"))
-            }
+            RouteTarget::Webhook(webhook) => format!("webhook {}", webhook.call.url.host()),
             RouteTarget::DnsUpdate(update) => format!("dns_update {}", update.absolute_name()),
             RouteTarget::Switch(switch) => format!("switch {}", switch.kind),
         }
@@ -177,14 +175,21 @@ fn pair_policy(pair: &Pair, config: &Config) -> core::PairPolicy {
     }
 }
 
+impl Pair {
+    /// The address of a service that is only watched.
+    #[must_use]
+    pub fn watched_url(&self) -> Option<&url::Url> {
+        let of_probe = self.probes.iter().find_map(|probe| match &probe.kind {
+            ProbeKind::Http(http) => Some(&http.url),
+            _ => None,
+        });
+        self.nexus.as_ref().map(|nexus| &nexus.public.url).or(of_probe).filter(|_| self.purpose() == Purpose::Watch)
+    }
+}
+
 /// What a service is called that is only watched: its host, as people know it.
 fn watched_host(pair: &Pair) -> Option<String> {
-    let of_probe = pair.probes.iter().find_map(|probe| match &probe.kind {
-        ProbeKind::Http(http) => Some(&http.url),
-        _ => None,
-    });
-    let url = pair.nexus.as_ref().map(|nexus| &nexus.public.url).or(of_probe);
-    let host = url.and_then(url::Url::host_str).unwrap_or(&pair.name);
+    let host = pair.watched_url().and_then(url::Url::host_str).unwrap_or(&pair.name);
     (pair.purpose() == Purpose::Watch).then(|| host.to_owned())
 }
 
@@ -240,6 +245,7 @@ fn plan(pair: &Pair) -> core::PlanPolicy {
         lease_margin: lease_margin.0,
         standing_fence: pair.purpose().is_failover(),
         reads_sites: rbd.is_some() && pair.restore.is_some() && pair.nexus.is_some(),
+        fence_hooks: !pair.fence.hooks.is_empty(),
         overlap: (pair.purpose() != Purpose::Watch).then_some(OVERLAP),
         compare: (pair.compare.enabled && rbd.is_some() && pair.rbd_to_read_active().is_some())
             .then_some(core::ComparePolicy { within: pair.compare.within.0 }),

@@ -78,11 +78,7 @@ fn was_reordered(old: &[RouteTarget], new: &[RouteTarget], n: usize) -> bool {
 /// Identifies what a target switches, regardless of its other settings.
 fn switched(target: &RouteTarget) -> String {
     match target {
-        RouteTarget::Webhook(webhook) => {
-            let mut url = webhook.call.url.clone();
-            url.set_query(None);
-            url.into()
-        }
+        RouteTarget::Webhook(webhook) => webhook.call.url.to_string().split('?').next().unwrap_or_default().to_owned(),
         RouteTarget::DnsUpdate(update) => update.absolute_name(),
         RouteTarget::Switch(switch) => format!("{} {}", switch.kind, switch.with),
     }

@@ -46,8 +46,8 @@ pager_received() { tail -n "+$((from_page + 1))" "$LAB/run/users/pager.log" | gr
 seen() { understudy_ status --json | jq -e ".view.pairs[0] | $1"; } # FILTER
 domain_is() { seen "[.domains[] | select(.[0] == \"$1\")][0][1] | . == \"$2\" or .state? == \"$2\""; } # DOMAIN STATE
 domains_down() { seen '[.domains[][1]] | length == 3 and all(. == "down" or .state? == "down")'; }
-status_shows() { understudy_ status | grep -qF "$1"; } # WORDS
-last_life() { understudy_ status | grep -q "last sign of life  *$1"; }
+status_shows() { understudy_ status --verbose | grep -qF "$1"; } # WORDS
+last_life() { understudy_ status --verbose | grep -q "last sign of life  *$1"; }
 is_healthy() { is_ready && seen '.verdict == "Up"'; }
 nothing_written() { is_false recorded '.record == "intent" or .record == "role_changed"'; }
 routes_to() { # PLACE
@@ -114,6 +114,12 @@ lost_beyond() { # FILE BOUND
 snapshot_since() { recorded ".record == \"source_time\" and .image == \"rbd/$image\" and .time_ms > $1 * 1000"; } # EPOCH-SECONDS
 asked() { records '.record == "requested"' | tail -n 1 | jq -r .request.id; } # the newest request
 running() { records '.record == "run_started"' | tail -n 1 | jq -r .run.id; } # the newest run
+# Types the command that `status` offers.
+approve_as_shown() {
+  local words
+  read -ra words < <(seen .protection.next | jq -r .)
+  [ "${words[1]:-}" = approve ] && understudy_ "${words[@]:1}" --wait
+}
 approved() { # [ARGUMENTS...]
   local request word="the data centre says that the power is off"; request=$(asked)
   expect "an operator approves $request" understudy_ approve "$request" --accept-unfenced "$word" "$@"

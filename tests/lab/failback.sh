@@ -23,7 +23,7 @@ detail() { records ".record == \"outcome\" and .step == \"$1\"" | tail -n 1 | jq
 takes_over() {
   soon 180 "an approval is requested" recorded '.record == "requested"'
   soon 400 "Nexus is ready at b" answered
-  expect "an operator approves" understudy_ approve "$(asked)" --accept-unfenced "power is off" --accept-loss 10m --wait
+  expect "an operator approves" approve_as_shown
 }
 old_site_is_back() {
   restart a >/dev/null
@@ -104,7 +104,7 @@ mirror_is_equal() {
 opens_kept() { # SNAPSHOT
   local run
   from_record=$(newest)
-  expect "status shows the kept snapshot" eval "understudy_ status | grep -F 'inspect $pair $1'"
+  expect "status shows the kept snapshot" eval "understudy_ status --verbose | grep -F 'inspect $pair $1'"
   expect "it is opened" understudy_ inspect "$pair" "$1"
   soon 400 "its Nexus is ready" recorded '.record == "noted" and .step == "hold"'
   expect "it has the file that was not copied" eval \

@@ -52,7 +52,7 @@ lose() { # SITE OTHER
   soon 90 "an approval is requested" recorded '.record == "requested"'
   soon 300 "Nexus is ready at $2" answered
   yes=$(now_ms)
-  expect "an operator approves" understudy_ approve "$(asked)" --accept-unfenced "power is off" --accept-loss 10m --wait
+  expect "an operator approves" approve_as_shown
   soon 60 "users upload to $2" uploads_to "$2" "$yes"
   # Uploads after the recovery point may be lost.
   point=$(records '.record == "outcome" and .step == "clone"' | tail -n 1 | jq '[.. | .source_time_ms? // empty] | min')

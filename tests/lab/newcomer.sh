@@ -32,6 +32,7 @@ first_day() { # FILES
   lap preflight
   exports_follow_changes
   preflight_finds_obstacles
+  accounts_are_renewed
 
   begin_writing
   soon 20 "recovery points left no process in the pod at a: it has $processes" has_processes a "$processes"
@@ -58,7 +59,7 @@ first_outage() { # FILES
   soon 600 "Nexus is ready at b" answered
   lap "from then until Nexus is ready at b"
   pod=$(pod_identity b) yes=$(now_ms)
-  expect "an operator approves" understudy_ approve "$(asked)" --accept-unfenced "power is off" --accept-loss 10m --wait
+  expect "an operator approves" approve_as_shown
   soon 120 "users upload to b" uploads_to b "$yes"
   lap "takeover $(durations)"
   end_writing
@@ -72,6 +73,19 @@ first_outage() { # FILES
   expect "the approval restarted no pod" test "$(pod_identity b)" = "$pod"
   journal_verifies
   announce "with $1 files (steps in milliseconds):"; printf '%s\n' "${laps[@]}"
+}
+
+# The daemon's account at a is deleted. It is renewed in place, and the daemon uses the new token without a reload.
+accounts_are_renewed() {
+  local files=$LAB/newcomer/sh kept
+  kept=$(cat "$files/understudy.yaml" "$files"/secrets/* | sha256sum)
+  kubectl_at a -n "$namespace" delete serviceaccount understudy-fence >/dev/null
+  soon 90 "the probe of the API server at a is refused" seen 'any(.signals[]; .state.reason == "unauthorized")'
+  expect "init renews the accounts" at us "$programs/understudy" init "$files" --renew \
+    --active "gz=$LAB/k8s/site-a/admin.kubeconfig" --standby "sh=$LAB/k8s/site-b/admin.kubeconfig" \
+    --ceph "gz=$LAB/ceph/a/ceph.conf" --ceph "sh=$LAB/ceph/b/ceph.conf"
+  expect "the settings and keys are the same" test "$(cat "$files/understudy.yaml" "$files"/secrets/* | sha256sum)" = "$kept"
+  soon 90 "the probe works again" seen '.verdict == "Up" and all(.signals[]; .state.reason != "unauthorized")'
 }
 
 exports_follow_changes() {

@@ -548,7 +548,7 @@ scenario_stale() {
   expect "the journal has who accepted which loss" recorded '.record == "answered" and .answer.accept_loss_ms == 600000'
   loss_is_bounded
 }
-why_shows() { understudy_ why "$pair" | grep -Eq "$1"; } # PATTERN
+why_shows() { understudy_ why "$pair" --verbose | grep -Eq "$1"; } # PATTERN
 
 # A pair of three images is promoted together, and each has its own content.
 scenario_volumes() {

@@ -67,7 +67,7 @@ one_takeover() { # KIND FAULT REPAIR
   soon 300 "Nexus is ready at b" answered; ready=$(now_ms)
   sleep 2
   yes=$(now_ms)
-  expect "an operator approves" understudy_ approve "$(asked)" --accept-unfenced "measured" --accept-loss 10m --wait
+  expect "an operator approves" approve_as_shown
   soon 60 "users upload to b" eval "awk '\$2 > $yes && \$3 == \"${address[b]}\" { found = 1 } END { exit !found }' $numbers"
   first=$(awk -v yes="$yes" -v b="${address[b]}" '$2 > yes && $3 == b { print $2 - yes; exit }' "$numbers")
   point=$(records '.record == "outcome" and .step == "clone"' | head -n 1 | jq '[.. | .source_time_ms? // empty] | min')

@@ -27,7 +27,7 @@ const STOREYS: [&str; 7] = ["model", "detect", "run", "decide", "pair", "step", 
 const LAYERS: [(&str, &str); 4] = [
     ("agent", "i18n store replica resources process telemetry monitor notices daemon http cli boundary main"),
     ("actions", "context hook k8s manifests nexus rbd notify steps exports replicas preflight fuzzing"),
-    ("config", "yaml host settings load schema reload policy check effective fuzzing"),
+    ("config", "yaml host settings credentials load schema reload policy check effective fuzzing"),
     ("probes", "error measurement schedule result net context kinds probe witness fuzzing"),
 ];
 

@@ -19,7 +19,7 @@ use secrecy::{ExposeSecret, SecretString};
 use serde_json::{Value, json};
 use sha2::Sha256;
 use understudy_clients::clock::since_1970;
-use understudy_clients::http::{Answer, Endpoint, HttpError, LONGEST_ANSWER, Reach, shown};
+use understudy_clients::http::{Answer, Endpoint, HttpError, LONGEST_ANSWER, Reach, shown_call};
 use understudy_clients::text::brief;
 use understudy_config::{ExpectJson, SecretError, Webhook};
 use url::Url;
@@ -126,6 +126,14 @@ pub(crate) async fn post(hook: &Webhook, id: &str, body: &Value, limit: Duration
     send(hook, id, |_| Ok((body.to_string(), JSON)), limit).await
 }
 
+/// The URL of `hook`.
+///
+/// # Errors
+/// [`WebhookError::Unusable`] if it is a secret that cannot be read.
+pub(crate) fn address(hook: &Webhook) -> Result<url::Url, WebhookError> {
+    hook.url.read().map_err(|source| WebhookError::Unusable { target: shown_call(&hook.url), source: source.into() })
+}
+
 type Body = (String, &'static str);
 
 /// - `body`: returns the body and its content type, given the method.
@@ -135,7 +143,7 @@ async fn send(
     body: impl FnOnce(&Method) -> Result<Body, BadCall>,
     limit: Duration,
 ) -> Result<Bytes, WebhookError> {
-    let endpoint = Endpoint::open(Reach::from(hook), hook.timeout.0)?.at_most(limit);
+    let endpoint = Endpoint::open(Reach::like(hook, &address(hook)?), hook.timeout.0)?.at_most(limit);
     let unusable = |source: BadCall| WebhookError::Unusable { target: endpoint.target().into(), source: source.into() };
     let method =
         Method::from_bytes(hook.method.as_bytes()).map_err(|_| unusable(BadCall::Method(hook.method.clone())))?;
@@ -233,7 +241,7 @@ fn headers_of(hook: &Webhook, id: &str, body: &str, kind: &'static str) -> Resul
 /// # Errors
 /// [`WebhookError::Unusable`].
 pub(crate) fn own_headers(hook: &Webhook) -> Result<HeaderMap, WebhookError> {
-    configured(hook).map_err(|source| WebhookError::Unusable { target: shown(&hook.url), source: source.into() })
+    configured(hook).map_err(|source| WebhookError::Unusable { target: shown_call(&hook.url), source: source.into() })
 }
 
 fn configured(hook: &Webhook) -> Result<HeaderMap, BadCall> {
@@ -358,7 +366,13 @@ pub(crate) fn excerpt(hook: &Webhook, text: &str) -> String {
     let of_body = secrets_of_body(hook).unwrap_or_default();
     let of_body = of_body.values().map(ExposeSecret::expose_secret).filter(|secret| secret.len() >= SHORTEST_SECRET);
     let clean = of_body.fold(text.to_owned(), |text, secret| text.replace(secret, MARK));
-    let clean = secrets_of(&hook.url).iter().fold(clean, |text, secret| text.replace(secret, MARK));
+    let clean = hook
+        .url
+        .read()
+        .map(|url| secrets_of(&url))
+        .unwrap_or_default()
+        .iter()
+        .fold(clean, |text, secret| text.replace(secret, MARK));
     brief(&clean.replace(MARK, "(hidden)"))
 }
 

@@ -10,7 +10,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use secrecy::ExposeSecret;
 use serde_json::Value;
-use understudy_clients::http::shown;
+use understudy_clients::http::shown_call;
 use understudy_config::{Alertmanager, ChatRoom, ChatService, Notify, Pager, PagerService, Webhook};
 use url::Url;
 
@@ -61,7 +61,7 @@ impl Call {
     /// # Errors
     /// [`WebhookError`].
     pub async fn make(mut self, words: &Message, proxy: impl Fn(&Url) -> Option<Url>) -> Result<String, WebhookError> {
-        match (self.send(words).await, proxy(&self.hook.url)) {
+        match (self.send(words).await, self.hook.url.read().ok().and_then(|url| proxy(&url))) {
             (Err(error), Some(proxy)) if error.nothing_was_sent() && self.hook.proxy.is_none() => {
                 self.hook.proxy = Some(proxy);
                 self.send(words).await
@@ -82,7 +82,7 @@ impl Call {
             error => error,
         })?;
         let answer = String::from_utf8_lossy(&answer);
-        let (target, said) = (shown(&self.hook.url), webhook::excerpt(&self.hook, &answer));
+        let (target, said) = (shown_call(&self.hook.url), webhook::excerpt(&self.hook, &answer));
         match self.response_format.interpret(&answer) {
             Ok(()) => Ok(said),
             Err(Rejection::TooMany) => Err(WebhookError::NotNow { target, said, after: None }),
@@ -140,7 +140,7 @@ fn unusable(name: &str, source: impl Into<Box<dyn std::error::Error + Send + Syn
 /// A POST with default settings.
 fn post_to(url: Url) -> Webhook {
     Webhook {
-        url,
+        url: url.into(),
         method: "POST".into(),
         headers: BTreeMap::new(),
         secret_headers: BTreeMap::new(),

@@ -10,7 +10,7 @@ use futures::future::join_all;
 use http::Method;
 use understudy_clients::http::{Endpoint, HttpError, LONGEST_ANSWER, Reach};
 use understudy_clients::text::chain;
-use understudy_config::{CheckResult, Notify, Receiver};
+use understudy_config::{CheckResult, Notify, Receiver, proxy_of_environment};
 use url::Url;
 
 use crate::{ReadContext, notify};
@@ -18,10 +18,13 @@ use crate::{ReadContext, notify};
 const WITHIN: Duration = Duration::from_secs(10);
 
 pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
-    let receivers: Vec<Receiver> = ctx.pair.notify.iter().flat_map(Receiver::each_server).collect();
-    let tried = receivers.iter().map(async |Receiver { to, .. }| {
+    let receivers = Receiver::numbered(&ctx.pair.notify);
+    let tried = receivers.iter().map(async |(n, Receiver { to, .. })| {
         let found = match to {
-            Notify::Webhook(hook) => answers(Reach::from(&**hook)).await,
+            Notify::Webhook(hook) => match hook.url.read() {
+                Ok(url) => answers(Reach::like(hook, &url)).await,
+                Err(error) => CheckResult::warning(format!("notices would not be delivered: {}", chain(&error))),
+            },
             Notify::Alertmanager(one) => answers(reach(one.url(), one.0.ca.as_deref(), one.0.proxy.as_ref())).await,
             Notify::Chat(_, room) => match notify::address(room) {
                 Ok(url) => answers(reach(&url, room.ca.as_deref(), room.proxy.as_ref())).await,
@@ -30,7 +33,9 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
             Notify::Pager(_, pager) => answers(reach(&pager.url, pager.ca.as_deref(), pager.proxy.as_ref())).await,
             Notify::Command(_) => CheckResult::skipped("`understudy notify test` runs it with a message".into()),
         };
-        found.named(format!("receiver {}", notify::name(to)))
+        let name = notify::name(to);
+        let is_ambiguous = receivers.iter().filter(|(_, other)| notify::name(&other.to) == name).count() > 1;
+        found.named(if is_ambiguous { format!("receiver {name} (notify[{n}])") } else { format!("receiver {name}") })
     });
     join_all(tried).await
 }
@@ -40,7 +45,12 @@ fn reach<'a>(url: &'a Url, ca: Option<&'a Path>, proxy: Option<&'a Url>) -> Reac
 }
 
 async fn answers(reach: Reach<'_>) -> CheckResult {
-    match ask(reach).await {
+    // As for a real message, the proxy of the environment is tried if there is no direct connection.
+    let asked = match (ask(reach).await, proxy_of_environment(reach.url).filter(|_| reach.proxy.is_none())) {
+        (Err(HttpError::NotSent { .. }), Some(proxy)) => ask(Reach { proxy: Some(&proxy), ..reach }).await,
+        (asked, _) => asked,
+    };
+    match asked {
         // Any response shows that the server is reachable.
         Ok(()) | Err(HttpError::TooLong { .. }) => {
             CheckResult::ok("it answers; `understudy notify test` shows whether it takes a message".into())

@@ -130,7 +130,7 @@ async fn carry_out(ctx: &Context, part: &Part<'_>, share: Duration) -> Result<Ve
 async fn ask(ctx: &Context, hook: &Hook, share: Duration) -> Result<Verdict, StepError> {
     let name = match hook {
         Hook::Command(command) => format!("hook {}", command.command.first().map_or("(empty)", String::as_str)),
-        Hook::Webhook(call) => format!("webhook to {}", call.url.host_str().unwrap_or("(no host)")),
+        Hook::Webhook(call) => format!("webhook to {}", call.url.host()),
     };
     ctx.gate.progress(format!("asking {name}"));
     let permit = ctx.gate.permit().await?;

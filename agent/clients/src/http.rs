@@ -17,7 +17,7 @@ use http::{HeaderMap, HeaderValue, Method, StatusCode};
 use reqwest::redirect::Policy;
 use reqwest::{Client, Proxy, RequestBuilder};
 use tokio::time::{Instant, timeout_at};
-use understudy_config::{ConnectTo, HttpProbe, Place, Webhook};
+use understudy_config::{CallUrl, ConnectTo, HttpProbe, Place, Webhook};
 use url::{Host, Url};
 
 use self::secrets::Secrets;
@@ -90,14 +90,25 @@ impl<'a> From<&'a Place> for Reach<'a> {
 }
 
 impl<'a> From<&'a HttpProbe> for Reach<'a> {
-    fn from(look: &'a HttpProbe) -> Self {
-        Self { url: &look.url, connect_to: look.connect_to, ca: look.ca.as_deref(), proxy: None }
+    fn from(probe: &'a HttpProbe) -> Self {
+        Self { url: &probe.url, connect_to: probe.connect_to, ca: probe.ca.as_deref(), proxy: probe.proxy.as_ref() }
     }
 }
 
-impl<'a> From<&'a Webhook> for Reach<'a> {
-    fn from(hook: &'a Webhook) -> Self {
-        Self { url: &hook.url, connect_to: None, ca: hook.ca.as_deref(), proxy: hook.proxy.as_ref() }
+impl<'a> Reach<'a> {
+    /// `url` with the roots and the proxy of `hook`.
+    #[must_use]
+    pub fn like(hook: &'a Webhook, url: &'a Url) -> Self {
+        Self { url, connect_to: None, ca: hook.ca.as_deref(), proxy: hook.proxy.as_ref() }
+    }
+}
+
+/// Scheme, host and port of a URL, or where it is if it is a secret.
+#[must_use]
+pub fn shown_call(url: &CallUrl) -> String {
+    match url {
+        CallUrl::Plain(url) => shown(url),
+        CallUrl::Secret(secret) => secret.to_string(),
     }
 }
 

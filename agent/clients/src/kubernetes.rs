@@ -4,6 +4,7 @@
 //! by itself: the core decides whether a write is repeated. Start reading at [`client`].
 
 pub mod credentials;
+mod renewing;
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -84,12 +85,19 @@ pub async fn config(cluster: &Cluster) -> Result<kube::Config, KubeClientError> 
     }
 }
 
-/// A client of `cluster`. Nothing is sent yet.
+/// A client of `cluster`, which follows its kubeconfig when that is renewed. Nothing is sent yet.
 ///
 /// # Errors
 /// [`KubeClientError`], which names the file and the fix.
 pub async fn client(cluster: &Cluster, patience: Timeouts) -> Result<kube::Client, KubeClientError> {
-    let mut config = config(cluster).await?;
+    match cluster {
+        Cluster::Kubeconfig(path) => renewing::client(path, patience).await,
+        // `kube` reads the token of a service account again by itself.
+        Cluster::InCluster(_) => build(config(cluster).await?, patience),
+    }
+}
+
+fn build(mut config: kube::Config, patience: Timeouts) -> Result<kube::Client, KubeClientError> {
     // By default `kube` repeats writes 15 times, for minutes: the core decides whether a write is repeated.
     config.default_retry = false;
     config.connect_timeout = Some(patience.connect);

@@ -6,6 +6,8 @@
 
 pub mod clock;
 pub mod dns;
+pub mod expiry;
+pub mod files;
 pub mod fuzzing;
 pub mod http;
 pub mod kubernetes;

@@ -32,7 +32,9 @@ pub fn cause<'a, T: Error + 'static>(error: &'a (dyn Error + 'static)) -> Option
 #[must_use]
 pub fn chain(error: &dyn Error) -> String {
     std::iter::successors(error.source(), |&cause| cause.source())
-        .fold(error.to_string(), |text, cause| format!("{text}: {cause}"))
+        .map(ToString::to_string)
+        // Some errors repeat their source in their own text.
+        .fold(error.to_string(), |text, cause| if text.ends_with(&cause) { text } else { format!("{text}: {cause}") })
 }
 
 #[cfg(test)]

@@ -108,7 +108,7 @@ impl Pair<'_> {
                 // event.
                 self.evaluate();
                 self.decision.reconcile_request(self.run, &mut self.context);
-                self.decision.handle_command(self.run, &mut self.context, by, command, ticket);
+                self.context.handle_command(self.run, by, command, ticket);
             }
             Event::Tick | Event::SelfRead { .. } => {}
         }

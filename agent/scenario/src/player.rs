@@ -321,8 +321,7 @@ impl<'a> Player<'a> {
         };
         let (expected, found) = match (&said.refused, answer) {
             (None, Ok(_)) => return,
-            // Earlier releases wrote "can not", and users' scenarios quote it.
-            (Some(part), Err(refusal)) if refusal.why.contains(&part.replace("can not", "cannot")) => return,
+            (Some(part), Err(refusal)) if crate::expect::says(&refusal.why, part) => return,
             (None, Err(refusal)) => ("the command is accepted".to_owned(), format!("refused: {}", refusal.why)),
             (Some(part), Err(refusal)) => (format!("refused: {part:?}"), format!("refused: {}", refusal.why)),
             (Some(part), Ok(answer)) => (format!("refused: {part:?}"), format!("accepted: {answer}")),

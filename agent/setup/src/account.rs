@@ -25,6 +25,7 @@ const CANARIES: &str = "dr-canary";
 const MOST_TRIES: usize = 4;
 
 /// The login of a Nexus administrator.
+#[derive(Clone)]
 pub struct Login {
     pub user: String,
     pub password: SecretString,
@@ -89,13 +90,10 @@ pub async fn make(place: &Place, admin: &Login, password: &SecretString) -> Resu
     if known == StatusCode::NOT_FOUND {
         post_command(place, admin, "service/rest/v1/repositories/raw/hosted", repository).await?;
     }
-    let users =
-        call(place, admin, Method::GET, &format!("service/rest/v1/security/users?userId={USER}"), None).await?.1;
-    let exists = users.as_array().is_some_and(|users| users.iter().any(|user| user["userId"] == USER));
-    if exists {
+    if has_user(place, admin).await? {
         bail!(
             "Nexus has a user {USER} with another password: copy the daemon's secrets/nexus into both directories, or delete that user, and \
-             run init again"
+             run init again. For a daemon that is installed, use --renew"
         );
     }
     let user = json!({
@@ -104,6 +102,28 @@ pub async fn make(place: &Place, admin: &Login, password: &SecretString) -> Resu
         "status": "active", "roles": ["nx-admin"], "password": password.expose_secret(),
     });
     post_command(place, admin, "service/rest/v1/security/users", user).await
+}
+
+/// Makes Nexus accept `password` for the daemon's user, which is created if it was deleted.
+///
+/// # Errors
+/// If Nexus refuses.
+pub async fn restore(place: &Place, admin: &Login, password: &SecretString) -> Result<()> {
+    if !has_user(place, admin).await? {
+        return make(place, admin, password).await;
+    }
+    let path = format!("service/rest/v1/security/users/{USER}/change-password");
+    let (status, answer) = call(place, admin, Method::PUT, &path, Some(password.expose_secret().into())).await?;
+    if !status.is_success() {
+        bail!("Nexus refuses {path} with {status}: {answer}");
+    }
+    Ok(())
+}
+
+async fn has_user(place: &Place, admin: &Login) -> Result<bool> {
+    let users =
+        call(place, admin, Method::GET, &format!("service/rest/v1/security/users?userId={USER}"), None).await?.1;
+    Ok(users.as_array().is_some_and(|users| users.iter().any(|user| user["userId"] == USER)))
 }
 
 /// Whether Nexus accepts this password for the daemon's user.
@@ -134,8 +154,10 @@ async fn call(
     let query: Vec<(&str, &str)> = query.split_once('=').into_iter().collect();
     let endpoint = Endpoint::open(Reach::from(place), WITHIN).context("Nexus cannot be called")?;
     let mut request = endpoint.request_below(method, path, &query);
-    if let Some(body) = &body {
-        request = request.json(body);
+    match body {
+        Some(Value::String(text)) => request = request.header(http::header::CONTENT_TYPE, "text/plain").body(text),
+        Some(body) => request = request.json(&body),
+        None => {}
     }
     let request = request.basic_auth(&login.user, Some(login.password.expose_secret()));
     let answer = endpoint.call(request, LONGEST_ANSWER).await?;

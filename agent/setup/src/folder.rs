@@ -3,7 +3,7 @@
 //! Start reading at [`Folder::put`].
 
 use std::io::ErrorKind;
-use std::os::unix::fs::DirBuilderExt as _;
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
@@ -13,6 +13,8 @@ use understudy_actions::state_file;
 /// A directory with the files of one site.
 pub struct Folder {
     pub path: PathBuf,
+    /// The user and group that new files get, if not those of this process.
+    owner: Option<(u32, u32)>,
 }
 
 /// The result of writing a file.
@@ -41,7 +43,16 @@ impl Folder {
     /// If it cannot be created.
     pub fn make(path: PathBuf) -> Result<Self> {
         make_private(&path)?;
-        Ok(Self { path })
+        Ok(Self { path, owner: None })
+    }
+
+    /// The directory of an installed daemon. New files belong to whom its settings belong, so that the daemon can read them.
+    ///
+    /// # Errors
+    /// If it has no settings.
+    pub fn installed(path: PathBuf) -> Result<Self> {
+        let settings = std::fs::metadata(path.join("understudy.yaml"))?;
+        Ok(Self { path, owner: Some((settings.uid(), settings.gid())) })
     }
 
     /// Writes a generated file that users do not edit.
@@ -54,7 +65,15 @@ impl Folder {
         if std::fs::read_to_string(&path).is_ok_and(|known| known == content) {
             return Ok(());
         }
-        state_file::replace(&path, content.as_bytes(), 0o640)
+        // A running daemon must never find a file that it cannot read.
+        let ready = path.with_added_extension("ready");
+        let give = |(uid, gid)| {
+            std::os::unix::fs::chown(&ready, Some(uid), Some(gid))?;
+            std::fs::set_permissions(&ready, std::fs::Permissions::from_mode(0o640))
+        };
+        state_file::replace(&ready, content.as_bytes(), 0o640)
+            .and_then(|()| self.owner.map_or(Ok(()), give))
+            .and_then(|()| std::fs::rename(&ready, &path))
             .with_context(|| format!("{} cannot be written", path.display()))
     }
 
@@ -87,8 +106,6 @@ impl Folder {
 
 #[cfg(test)]
 mod tests {
-    use std::os::unix::fs::PermissionsExt as _;
-
     use super::*;
 
     #[test]

@@ -148,7 +148,7 @@ impl Settings {
         let mut lines = match self.takeover.no_clone {
             Some(why) => vec![remarked("    takeover: promote", why)],
             None => vec![
-                remarked("    takeover: clone", "Nexus runs at the standby before you say yes"),
+                remarked("    takeover: clone", "Nexus runs at the standby before you approve"),
                 remarked("    clone:", "a drill starts an isolated Nexus at the standby, checks it and removes it"),
                 remarked(
                     &format!("      first_drill: {}", self.first_drill),

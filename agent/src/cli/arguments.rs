@@ -6,8 +6,10 @@ use clap::{Args, Parser, Subcommand};
 use clap_complete::Shell;
 
 mod commands;
+mod groups;
 mod init;
 pub use commands::*;
+pub use groups::grouped;
 pub use init::*;
 
 const EXIT_CODES: &str = "\
@@ -77,7 +79,7 @@ pub struct GlobalArgs {
 pub enum Command {
     /// Run the daemon.
     ///
-    /// It continues where it stopped before. SIGTERM ends it, SIGHUP reloads the configuration. It does not start with an
+    /// It continues where it stopped before. SIGTERM ends it, SIGHUP or `reload` reloads the configuration. It does not start with an
     /// invalid configuration, a damaged journal, or a second daemon on the same state directory.
     #[command(after_help = "Example:\n  understudy run --config /etc/understudy/understudy.yaml")]
     Run,
@@ -116,7 +118,7 @@ pub enum Command {
     },
     /// Check a configuration file, and show how to fix each mistake.
     #[command(
-        after_help = "Examples:\n  understudy check understudy.yaml && systemctl reload understudy\n  understudy check understudy.yaml --explain --here gz\n\nExit code 2 if there is an error, 0 if there are only warnings."
+        after_help = "Examples:\n  understudy check understudy.yaml && understudy reload\n  understudy check understudy.yaml --explain --here gz\n\nExit code 2 if there is an error, 0 if there are only warnings."
     )]
     Check {
         /// The file to check [default: that of --config].
@@ -125,6 +127,12 @@ pub enum Command {
         #[arg(long)]
         explain: bool,
     },
+    /// Make the daemon read its configuration again, and wait for the result.
+    ///
+    /// If the daemon refuses the new configuration, it keeps the old one, and alerts until a reload succeeds. An open approval request is
+    /// replaced by a new one.
+    #[command(after_help = "Example:\n  understudy reload\n\nExit code 3 if the daemon refuses the configuration.")]
+    Reload,
     /// Try everything that a failover needs, and show how to fix what would fail.
     ///
     /// Nothing is changed: the API server judges each object without storing it, Nexus is only read, and the DNS server is told to
@@ -156,26 +164,29 @@ pub enum Command {
         /// Exit with 5 unless every pair is Protected. A service that is only watched must be Up.
         #[arg(long)]
         require_protected: bool,
-        /// Also show every probe, the copies and the gates.
+        /// Also show every probe, every step of a run, the copies and the gates.
         #[arg(long, short)]
         verbose: bool,
     },
     /// Show why there is no failover now, and what is still needed before one.
     #[command(after_help = "Example:\n  understudy why nexus-ddrs")]
     Why {
-        /// The pair.
-        pair: String,
+        /// The pair [default: the only one].
+        pair: Option<String>,
+        /// Also show every gate.
+        #[arg(long, short)]
+        verbose: bool,
     },
     #[command(flatten)]
     Change(Change),
     /// List outages, runs, and approval requests with their answers.
-    #[command(
-        after_help = "Example:\n  understudy history --pair nexus-ddrs\n\nIt also works while the daemon is down."
-    )]
+    #[command(after_help = "Example:\n  understudy history nexus-ddrs\n\nIt also works while the daemon is down.")]
     History {
         /// Only this pair.
-        #[arg(long)]
         pair: Option<String>,
+        /// The same as PAIR.
+        #[arg(long = "pair", value_name = "PAIR", conflicts_with = "pair")]
+        pair_option: Option<String>,
     },
     /// Show the report of a run, or write that of a month or a year.
     ///

@@ -72,6 +72,12 @@ pub async fn command(daemon: &Endpoint, command: &CommandBody) -> Result<String,
     Ok(one_line(&answer).into_owned())
 }
 
+/// Sends a request without arguments, and returns the answer.
+pub async fn post(daemon: &Endpoint, path: &str) -> Result<String, Failure> {
+    let AnswerBody { answer } = parse(&request(daemon, Method::POST, path, b"{}".to_vec()).await?)?;
+    Ok(one_line(&answer).into_owned())
+}
+
 /// The body at `path`, which may have a query.
 pub async fn get(daemon: &Endpoint, path: &str) -> Result<Bytes, Failure> {
     request(daemon, Method::GET, path, Vec::new()).await

@@ -5,7 +5,8 @@ use understudy_core::{OperatorCommand, PairName, PairView, Phase, Purpose, Role,
 
 use super::client::Endpoint;
 use super::outcome::{Exit, Failure, Outcome, print_json, progress};
-use super::typed::meant;
+use super::status::named_or_only;
+use super::typed::{Pairs, to_command};
 use super::{arguments, client, repair, wait};
 use crate::http::bodies::CommandBody;
 
@@ -14,10 +15,10 @@ pub async fn send(daemon: &Endpoint, typed: arguments::Change, json: bool) -> Ou
     let show = |text: &str| progress(json, text);
     let mut answers = Vec::new();
     let waits = typed.waits();
-    let (pair, command) = meant(typed).map_err(Failure::usage)?;
-    let pairs = match pair {
-        Some(pair) => vec![pair.into()],
-        None => concerned(daemon, &command).await?,
+    let (pairs, command) = to_command(typed).map_err(Failure::usage)?;
+    let pairs = match pairs {
+        Pairs::One(pair) => vec![named_or_only(daemon, pair).await?.into()],
+        Pairs::Concerned => concerned(daemon, &command).await?,
     };
     let Some(first) = pairs.first() else {
         return Err(Failure::new(Exit::Refused, anyhow::anyhow!("there is no pair for this command")));

@@ -8,13 +8,13 @@ use understudy_words::text::Page;
 
 use super::client::{self, Endpoint};
 use super::outcome::{Exit, Failure, Outcome, print_json, progress};
-use super::status::fetch;
+use super::status::{fetch, named_or_only};
 use super::text::reading_facts;
 use crate::http::bodies::CommandBody;
 
 /// The arguments.
 pub struct Wanted {
-    pub pair: String,
+    pub pair: Option<String>,
     pub site: Option<String>,
     pub yes: bool,
     pub reason: String,
@@ -23,6 +23,15 @@ pub struct Wanted {
 /// Runs the command.
 pub async fn declare(daemon: &Endpoint, wanted: Wanted, json: bool) -> Outcome {
     let Wanted { pair, site, yes, reason } = wanted;
+    let known = client::status(daemon).await?.view.pairs;
+    // With one pair, a single name that is not that of the pair is the site.
+    let (pair, site) = match (pair, site, &known[..]) {
+        (Some(name), None, [only]) if name != only.name => (only.name.clone(), Some(name)),
+        (pair, site, _) => (named_or_only(daemon, pair).await?, site),
+    };
+    if yes && site.is_none() {
+        return Err(Failure::usage("name the site that is active"));
+    }
     let view = fetch(daemon, Some(&pair)).await?.view.pairs.remove(0);
     progress(json, &seen(&view));
     let answer = match site {

@@ -1,29 +1,40 @@
 //! `init`: sets up a pair and runs its preflight checks.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use secrecy::SecretString;
 use understudy_config::{Config, Loaded};
 use understudy_setup::account::Login;
 use understudy_setup::ask::Prompter;
-use understudy_setup::{Access, InitOptions, set_up};
+use understudy_setup::{Access, InitOptions, renew, set_up};
 use understudy_words::text::one_line;
 
 use super::arguments::{Init, PerSite};
 use super::effects::{effects, first_drill};
 use super::outcome::{Exit, Failure, Outcome, print_json, progress};
-use super::preflight::check_pairs;
+use super::preflight::{check_pairs, follow_images};
 
 /// Reads both sites, writes the files, and tries them if nothing is missing.
-pub async fn init(wanted: Init, json: bool) -> Outcome {
+///
+/// - `config`: the settings of the daemon that is installed on this machine.
+pub async fn init(mut wanted: Init, config: &Path, json: bool) -> Outcome {
     let line = |text: &str| text.split('\n').for_each(|one| progress(json, &format!("{}\n", one_line(one))));
     let person = Prompter::new(wanted.yes);
+    let is_renewal = wanted.renew;
+    if is_renewal && wanted.directory.is_none() {
+        wanted.directory = config.parent().map(Path::to_owned);
+    }
     let wanted = options_of(wanted, &person)?;
     let (active, standby, directory) =
         (wanted.active.name.clone(), wanted.standby.name.clone(), wanted.directory.clone());
-    let made = set_up(wanted, &person, &line).await?;
-    line(&format!("written      {0}/{active} and {0}/{standby}", directory.display()));
+    let made = if is_renewal { renew(wanted, &line).await? } else { set_up(wanted, &person, &line).await? };
+    line(&match is_renewal {
+        true => {
+            format!("renewed      the accounts in {}; a running daemon uses them within seconds", directory.display())
+        }
+        false => format!("written      {0}/{active} and {0}/{standby}", directory.display()),
+    });
     let finish = |exit, preflight: Vec<serde_json::Value>| {
         if json {
             print_json(
@@ -34,14 +45,26 @@ pub async fn init(wanted: Init, json: bool) -> Outcome {
     };
     let loaded = Config::load(&made.settings);
     if !made.missing.is_empty() {
-        loaded.iter().for_each(|loaded| announce(loaded, &line));
+        loaded.iter().filter(|_| !is_renewal).for_each(|loaded| announce(loaded, &line));
         line("\nStill missing:");
         made.missing.iter().for_each(|what| line(&format!("  - {what}")));
         return finish(Exit::NotWell, Vec::new());
     }
-    let loaded = loaded.map_err(|error| Failure::new(Exit::Usage, error))?;
+    let mut loaded = loaded.map_err(|error| Failure::new(Exit::Usage, error))?;
+    if is_renewal {
+        follow_images(&mut loaded)?;
+    }
     let (exit, checks) = check_pairs(&loaded, None, json).await?;
+    if is_renewal {
+        return finish(exit, checks);
+    }
     announce(&loaded, &line);
+    if config.exists() {
+        line(&format!(
+            "\nThis machine has {} already. Do not copy over it: use --renew for its accounts.",
+            config.display()
+        ));
+    }
     line(&format!(
         "\nNext, at {standby}: copy {}/{standby} to /etc/understudy, let the daemon's group read it, and start the daemon:\n  \
          sudo cp -a {0}/{standby}/. /etc/understudy && sudo chgrp -R understudy /etc/understudy && sudo systemctl enable --now understudy",
@@ -100,7 +123,7 @@ fn options_of(init: Init, person: &Prompter) -> Result<InitOptions, Failure> {
         text.map(|text| Login { user: admin.site, password: SecretString::from(text.trim_end()), secret: None })
     });
     Ok(InitOptions {
-        directory: init.directory,
+        directory: init.directory.unwrap_or_else(|| "understudy".into()),
         active: access(active),
         standby: access(standby),
         nexus: init.nexus,

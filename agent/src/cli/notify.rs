@@ -13,11 +13,11 @@ use crate::notices::test_message;
 /// Sends the message to the receivers of `pair`, or of all, and prints what each answers.
 pub async fn test(loaded: &Loaded, pair: Option<&str>, json: bool) -> Outcome {
     let config = &loaded.config;
-    let mut receivers: Vec<(&str, Receiver)> = Vec::new();
+    let mut receivers: Vec<(&str, usize, Receiver)> = Vec::new();
     for (_, pair) in chosen(config, pair)? {
-        for notify in pair.notify.iter().flat_map(Receiver::each_server) {
-            if receivers.iter().all(|(_, known)| *known != notify) {
-                receivers.push((&pair.name, notify));
+        for (n, notify) in Receiver::numbered(&pair.notify) {
+            if receivers.iter().all(|(.., known)| *known != notify) {
+                receivers.push((&pair.name, n, notify));
             }
         }
     }
@@ -25,14 +25,15 @@ pub async fn test(loaded: &Loaded, pair: Option<&str>, json: bool) -> Outcome {
         return Err(Failure::usage("nobody would be notified of an outage: add a receiver to `notify`"));
     }
     let public = config.listen.as_ref().and_then(|listen| listen.public_url.as_ref());
-    let told = receivers.into_iter().map(|(pair, notify)| {
+    let told = receivers.into_iter().map(|(pair, n, notify)| {
         let link = public.map(|public| page_of(public, pair)).unwrap_or_default();
-        send_test(&config.site, pair, link, notify)
+        send_test(&config.site, pair, link, n, notify)
     });
     let told = join_all(told).await;
     print(json, &told, |all| {
         let row = |one: &Delivery| {
-            vec![if one.delivered { "ok" } else { "FAILED" }.into(), one.receiver.clone(), one.detail.clone()]
+            let state = if one.delivered { "ok" } else { "FAILED" };
+            vec![state.into(), one.receiver.clone(), one.setting.clone(), one.detail.clone()]
         };
         let mut page = Page::default();
         page.table("", &all.iter().map(row).collect::<Vec<_>>());
@@ -44,15 +45,17 @@ pub async fn test(loaded: &Loaded, pair: Option<&str>, json: bool) -> Outcome {
 /// What became of the message to one receiver.
 #[derive(serde::Serialize)]
 struct Delivery {
+    /// Its place in the settings, which tells two rooms of one service apart.
+    setting: String,
     receiver: String,
     delivered: bool,
     /// Its answer, or the error.
     detail: String,
 }
 
-async fn send_test(site: &str, pair: &str, link: String, to: Receiver) -> Delivery {
+async fn send_test(site: &str, pair: &str, link: String, n: usize, to: Receiver) -> Delivery {
     let sent = notify::send(&to.to, &test_message(&to, site, pair, link)).await;
     let delivered = sent.is_ok();
     let detail = sent.unwrap_or_else(|error| format!("{:#}", anyhow::Error::from(error)));
-    Delivery { receiver: notify::name(&to.to), delivered, detail }
+    Delivery { setting: format!("notify[{n}]"), receiver: notify::name(&to.to), delivered, detail }
 }

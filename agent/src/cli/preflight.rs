@@ -1,6 +1,7 @@
 //! `preflight`: checks everything that a failover needs, without the daemon.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::Context as _;
 use understudy_actions::exports::{in_use, may_read};
@@ -10,19 +11,48 @@ use understudy_clients::text::chain;
 use understudy_config::{CheckResult, Config, Key, Loaded, Pair, Severity};
 use understudy_core::{ProbeFault, Purpose, Reading, Reason, Site, SiteNames};
 use understudy_probes::{Probe, Shared};
-use understudy_words::text::{Page, no_such_pair, print_text};
+use understudy_words::text::{Page, no_such_pair, one_line, print_text};
 
+use super::client::{self, Endpoint};
 use super::outcome::{Exit, Failure, Outcome, print_json};
+use super::status::fetch;
 use crate::monitor::probes::Clients;
 use crate::monitor::readiness::files;
 
+/// How long the daemon's own check is waited for.
+const DAEMON_CHECKS_WITHIN: Duration = Duration::from_secs(60);
+const POLL: Duration = Duration::from_millis(500);
+
 /// Tries the pairs, prints what came of it, worst first, and fails if something is broken.
-pub async fn preflight(loaded: &Loaded, pair: Option<&str>, json: bool) -> Outcome {
+pub async fn preflight(loaded: &Loaded, daemon: &Endpoint, pair: Option<&str>, json: bool) -> Outcome {
     let (exit, results) = check_pairs(loaded, pair, json).await?;
+    if exit == Exit::Done {
+        update_daemon(daemon, pair).await;
+    }
     if json {
         print_json(&results)?;
     }
     Ok(exit)
+}
+
+/// Has a daemon that still reports a fault check again, and waits for that. It may see what this user does not.
+async fn update_daemon(daemon: &Endpoint, pair: Option<&str>) {
+    let faults = async || {
+        let pairs = fetch(daemon, pair).await.map(|status| status.view.pairs).unwrap_or_default();
+        pairs.into_iter().flat_map(|pair| pair.broken).collect::<Vec<String>>()
+    };
+    if faults().await.is_empty() || client::post(daemon, "/v1/preflight").await.is_err() {
+        return;
+    }
+    eprintln!("the daemon still reports a fault, and checks again");
+    let cleared = async {
+        while !faults().await.is_empty() {
+            tokio::time::sleep(POLL).await;
+        }
+    };
+    if tokio::time::timeout(DAEMON_CHECKS_WITHIN, cleared).await.is_err() {
+        eprintln!("the daemon, with its own user and settings, still finds: {}", one_line(&faults().await.join("; ")));
+    }
 }
 
 /// The exit code, and the results as JSON. They are printed as text unless JSON is wanted.
@@ -87,6 +117,7 @@ async fn of_pair(config: &Config, pair: &Pair, sites: &SiteNames, clients: &Clie
         results.push(CheckResult::error(why).named("clusters.standby"));
     }
     results.extend(crate::daemon::disk::check(&config.state.file));
+    results.extend(crate::daemon::credentials::check(&config.credential_files()));
     results.extend(serves(config, &pair, sites).await);
     let ctx = clients.context(pair, sites, &config.state.file);
     results.extend(Box::pin(preflight::all(&ctx)).await);

@@ -9,6 +9,7 @@ use understudy_words::text::{no_such_pair, print_json_line, print_text, redraw};
 use super::client::{self, Endpoint};
 use super::outcome::{Exit, Failure, Outcome, print};
 use super::text::{status_text, why_text};
+use super::typed::only_pair;
 use crate::http::bodies::Status;
 
 /// Time between two updates of `--watch`.
@@ -64,8 +65,18 @@ pub(super) async fn fetch(daemon: &Endpoint, pair: Option<&str>) -> Result<Statu
 }
 
 /// `why`.
-pub async fn why(daemon: &Endpoint, pair: &str, json: bool) -> Outcome {
-    print(json, &fetch(daemon, Some(pair)).await?.view.pairs[0], why_text)
+pub async fn why(daemon: &Endpoint, pair: Option<String>, verbose: bool, json: bool) -> Outcome {
+    let pair = named_or_only(daemon, pair).await?;
+    print(json, &fetch(daemon, Some(&pair)).await?.view.pairs[0], |pair| why_text(pair, verbose))
+}
+
+/// The pair that a command names, or else the daemon's only one.
+pub(super) async fn named_or_only(daemon: &Endpoint, pair: Option<String>) -> Result<String, Failure> {
+    match pair {
+        Some(pair) => Ok(pair),
+        None => only_pair(client::status(daemon).await?.view.pairs.iter().map(|pair| pair.name.as_str()))
+            .map_err(Failure::usage),
+    }
 }
 
 /// Whether there is nothing to do for an operator.

@@ -1,20 +1,30 @@
 //! Converts parsed arguments into the core's [`OperatorCommand`].
 
 use clap::Parser as _;
-use understudy_core::{OperatorCommand, PairName};
+use understudy_core::{OperatorCommand, PairName, RequestId};
 
 use super::arguments::{Accept, Arguments, Change as Typed, Command};
 
-/// The meaning of a command: the pair, and the command. Without a pair it is for each that it concerns.
-pub fn meant(typed: Typed) -> Result<(Option<String>, OperatorCommand), String> {
+/// The pairs that a command is for.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Pairs {
+    /// This one; none if the name was left out, which is possible with one pair.
+    One(Option<String>),
+    /// Each that the command concerns.
+    Concerned,
+}
+
+/// The command that the arguments stand for, and its pairs.
+pub fn to_command(typed: Typed) -> Result<(Pairs, OperatorCommand), String> {
+    let named_or_all = |pair: Option<String>| pair.map_or(Pairs::Concerned, |pair| Pairs::One(Some(pair)));
     let (pair, command) = match typed {
         Typed::Approve { request, accept, reason, .. } => {
             let Accept { accept_unfenced, accept_loss: accept_loss_ms } = accept;
-            let pair = pair_in(&request, "request")?;
+            let pair = pair_of_request(&request)?;
             (pair, OperatorCommand::Approve { request: request.into(), accept_unfenced, accept_loss_ms, reason })
         }
-        Typed::Deny { request, reason } => {
-            (pair_in(&request, "request")?, OperatorCommand::Deny { request: request.into(), reason })
+        Typed::Deny { request, reason, for_ms } => {
+            (pair_of_request(&request)?, OperatorCommand::Deny { request: request.into(), reason, for_ms })
         }
         Typed::Failover { pair, force, reason, accept, .. } => {
             let Accept { accept_unfenced, accept_loss: accept_loss_ms } = accept;
@@ -35,33 +45,54 @@ pub fn meant(typed: Typed) -> Result<(Option<String>, OperatorCommand), String> 
         Typed::Reprotect { planned, set_aside } => {
             (planned.pair, OperatorCommand::Reprotect { reason: planned.reason, set_aside: set_aside.map(Into::into) })
         }
-        Typed::Retry { run, step, .. } => (pair_in(&run, "run")?, OperatorCommand::Retry { run: run.into(), step }),
+        Typed::Retry { run, step, .. } => (pair_of_run(&run)?, OperatorCommand::Retry { run: run.into(), step }),
         Typed::Skip { run, step, reason, .. } => {
-            (pair_in(&run, "run")?, OperatorCommand::Skip { run: run.into(), step, reason })
+            (pair_of_run(&run)?, OperatorCommand::Skip { run: run.into(), step, reason })
         }
-        Typed::Abandon { run, reason } => (pair_in(&run, "run")?, OperatorCommand::Abandon { run: run.into(), reason }),
+        Typed::Abandon { run, reason } => (pair_of_run(&run)?, OperatorCommand::Abandon { run: run.into(), reason }),
         Typed::Declare { pair, site, reason, .. } => {
             (pair, OperatorCommand::Declare { site: site.ok_or("name the site that is active")?, reason })
         }
         Typed::Unblock { pair } => (pair, OperatorCommand::Unblock),
         Typed::Repair { pair, reason, dry_run, .. } => (pair, OperatorCommand::Repair { reason, dry_run }),
         Typed::TrustCopy { pair, image, reason } => (pair, OperatorCommand::TrustCopy { image: image.into(), reason }),
-        Typed::Pause { pair, for_ms, reason } => return Ok((pair, OperatorCommand::Pause { for_ms, reason })),
-        Typed::Resume { pair } => return Ok((pair, OperatorCommand::Resume)),
+        Typed::Pause { pair, for_ms, reason } => {
+            return Ok((named_or_all(pair), OperatorCommand::Pause { for_ms, reason }));
+        }
+        Typed::Resume { pair } => return Ok((named_or_all(pair), OperatorCommand::Resume)),
         Typed::Silence { pair, for_ms, reason, .. } => {
-            return Ok((
-                pair,
-                for_ms.map_or(OperatorCommand::EndSilence, |for_ms| OperatorCommand::Silence { for_ms, reason }),
-            ));
+            let command =
+                for_ms.map_or(OperatorCommand::EndSilence, |for_ms| OperatorCommand::Silence { for_ms, reason });
+            return Ok((named_or_all(pair), command));
         }
     };
-    Ok((Some(pair), command))
+    Ok((Pairs::One(pair), command))
 }
 
-/// The pair in the name of a run or an approval request.
-fn pair_in(name: &str, of: &str) -> Result<String, String> {
-    let wrong = || format!("{name:?} is not the name of a {of}: write PAIR-NUMBER, as `understudy status` shows it");
-    understudy_core::RequestId::from(name).parts().map(|(pair, _)| pair.to_owned()).ok_or_else(wrong)
+/// The one pair of `all`.
+///
+/// # Errors
+/// If there are several, with their names.
+pub fn only_pair<'a>(all: impl Iterator<Item = &'a str>) -> Result<String, String> {
+    match all.collect::<Vec<_>>()[..] {
+        [only] => Ok(only.to_owned()),
+        ref several => Err(format!("name the pair: one of {}", several.join(", "))),
+    }
+}
+
+fn pair_of_request(name: &str) -> Result<Option<String>, String> {
+    pair_in(name).ok_or_else(|| {
+        format!("{name:?} is not the name of an approval request, such as nexus-req3: `understudy status` shows the whole command")
+    })
+}
+
+fn pair_of_run(name: &str) -> Result<Option<String>, String> {
+    pair_in(name)
+        .ok_or_else(|| format!("{name:?} is not the name of a run, such as nexus-7: `understudy status` shows it"))
+}
+
+fn pair_in(name: &str) -> Option<Option<String>> {
+    RequestId::from(name).parts().map(|(pair, _)| Some(pair.to_owned()))
 }
 
 /// The commands of a command line without its first word `understudy`; `pairs` are all pairs.
@@ -76,9 +107,10 @@ pub fn parse_commands(line: &str, pairs: &[PairName]) -> Result<Vec<(PairName, O
             "{line:?} is not an operator command: write approve, deny, failover, drill, return, switchover, stay, reprotect, declare, retry, skip, abandon, unblock, repair, trust-copy, pause, resume or silence"
         ));
     };
-    match meant(change)? {
-        (Some(pair), command) => Ok(vec![(pair.into(), command)]),
-        (None, command) => Ok(pairs.iter().map(|pair| (pair.clone(), command.clone())).collect()),
+    match to_command(change)? {
+        (Pairs::One(Some(pair)), command) => Ok(vec![(pair.into(), command)]),
+        (Pairs::One(None), command) => Ok(vec![(only_pair(pairs.iter().map(PairName::as_str))?.into(), command)]),
+        (Pairs::Concerned, command) => Ok(pairs.iter().map(|pair| (pair.clone(), command.clone())).collect()),
     }
 }
 
@@ -111,36 +143,59 @@ fn split(line: &str) -> Result<Vec<String>, String> {
 
 #[cfg(test)]
 mod tests {
-    use understudy_core::{LossBound, Request, RequestKind};
-    use understudy_words::approval::approve;
+    use understudy_core::{Concern, FenceOutlook, LossBound, Request, RunKind, Step};
 
     use super::*;
     use crate::samples::request;
 
+    fn parsed(line: &str) -> Result<Vec<(PairName, OperatorCommand)>, String> {
+        parse_commands(line.strip_prefix("understudy ").expect("it is a command of ours"), &["nexus".into()])
+    }
+
     #[test]
-    fn the_command_that_says_yes_carries_every_consent_that_the_core_asks_for() {
+    fn the_offered_approval_is_the_command_that_the_core_has_tried() {
         let (known, unknown) = (LossBound::AtMost(960_001), LossBound::Infinite);
-        for (request_kind, bound, over, unfenced, loss_ms) in [
-            (RequestKind::Failover, known, false, None, None),
-            (RequestKind::Failover, known, true, None, Some(961_000)),
-            (RequestKind::Failover, unknown, true, None, Some(u64::MAX)),
-            (RequestKind::Unfenced, known, false, Some("REASON"), None),
-            (RequestKind::Unfenced, unknown, false, Some("REASON"), None),
-            (RequestKind::Unfenced, known, true, Some("REASON"), Some(961_000)),
+        for (fence, bound, is_over, flags) in [
+            (FenceOutlook::ByHook, known, false, ""),
+            (FenceOutlook::Witnessed, known, true, " --accept-loss 961s"),
+            (FenceOutlook::ByHook, unknown, true, " --accept-loss unknown --reason gz-does-not-answer"),
+            (FenceOutlook::Unreachable, known, false, " --accept-unfenced gz-does-not-answer"),
         ] {
-            let request = Request { request_kind, bound_at_expiry: bound, needs_loss_consent: over, ..request() };
+            let request =
+                Request { fence: Some(fence), bound_at_expiry: bound, needs_loss_consent: is_over, ..request() };
 
-            let line = approve(&request);
+            let line = request.approve_command();
 
-            let words = line.strip_prefix("understudy ").expect("it is a command of ours");
-            let command = OperatorCommand::Approve {
-                request: "nexus-1".into(),
-                accept_unfenced: unfenced.map(str::to_owned),
-                accept_loss_ms: loss_ms,
-                reason: (loss_ms == Some(u64::MAX)).then(|| "REASON".to_owned()),
-            };
-            let commands = parse_commands(words, &[]).expect("the command line takes it");
-            assert_eq!(commands, [(PairName::from("nexus"), command)], "{line}");
+            assert_eq!(line, format!("understudy approve nexus-1{flags}"));
+            assert_eq!(parsed(&line), Ok(vec![("nexus".into(), request.approval())]));
         }
+    }
+
+    #[test]
+    fn each_other_next_command_is_the_one_that_the_core_has_tried() {
+        for concern in [
+            Concern::StepStuck { run: "nexus-7".into(), kind: RunKind::Takeover, step: Step::Route(0) },
+            Concern::OnClone,
+            Concern::Rerouted,
+            Concern::CopyDiffers { image: "rbd/a".into() },
+            Concern::Paused,
+            Concern::NeverDrilled,
+        ] {
+            let line = concern.command("nexus").unwrap();
+
+            assert_eq!(parsed(&line), Ok(vec![("nexus".into(), concern.order().unwrap())]));
+        }
+    }
+
+    #[test]
+    fn the_name_may_be_left_out_only_with_one_pair() {
+        for (short, long) in [
+            ("drill", "drill nexus"),
+            ("inspect kept", "inspect nexus kept"),
+            ("trust-copy rbd/a --reason lost", "trust-copy nexus rbd/a --reason lost"),
+        ] {
+            assert_eq!(parsed(&format!("understudy {short}")).unwrap(), parsed(&format!("understudy {long}")).unwrap());
+        }
+        assert_eq!(parse_commands("drill", &["a".into(), "b".into()]), Err("name the pair: one of a, b".into()));
     }
 }

@@ -167,14 +167,14 @@ mod tests {
         let mut pair = view().pairs.remove(0);
         let mut told = Printed::default();
         assert_eq!(&*told.request_page(&pair, at(0)), "");
-        pair.request = Some(Request { request_kind: RequestKind::Unfenced, ..request() });
+        crate::samples::ask(&mut pair, Request { request_kind: RequestKind::Unfenced, ..request() });
 
         let first = told.request_page(&pair, at(200));
         let second = told.request_page(&pair, at(500));
         pair.request = Some(Request { id: "nexus-2".into(), ..request() });
         let next = told.request_page(&pair, at(800));
 
-        for part in ["understudy approve nexus-1 --accept-unfenced REASON", "understudy deny nexus-1 --reason"] {
+        for part in ["understudy approve nexus-1 --accept-unfenced no-fence-was-confirmed", "understudy deny nexus-1"] {
             assert!(first.contains(part), "{part} is not in\n{}", &*first);
         }
         assert_eq!(&*second, "");

@@ -3,12 +3,13 @@
 //! In: settings that were read. Out: findings, errors first. Start reading at [`check`].
 
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::ensure;
 use understudy_actions::exports::in_use;
 use understudy_clients::kubernetes::credentials;
-use understudy_config::{CheckResult, Cluster, Key, Loaded, Severity};
+use understudy_config::{CheckResult, Cluster, DaemonUser, Key, Loaded, Principal, Severity};
 
 use crate::monitor::readiness::files;
 use crate::telemetry;
@@ -19,11 +20,50 @@ pub fn check(loaded: &Loaded) -> Vec<CheckResult> {
     let mut findings = understudy_config::check(loaded);
     findings.extend(unreadable_filter(loaded));
     findings.extend(unusable_credentials(loaded));
+    findings.extend(super::credentials::check(&loaded.config.credential_files()));
     let errors = findings.iter().filter(|finding| finding.severity == Severity::Error);
     let told: BTreeSet<String> = errors.flat_map(|finding| [finding.key.clone(), finding.message.clone()]).collect();
     let is_new = |finding: &CheckResult| !told.contains(&finding.key) && !told.contains(&finding.message);
     findings.extend(check_files(loaded).into_iter().filter(is_new));
     findings.sort_by_key(|finding| (finding.severity, finding.line()));
+    findings
+}
+
+/// The same, and what is wrong only for the daemon's user. Root can read every file, and that user cannot.
+#[must_use]
+pub fn check_as_daemon(path: &Path, loaded: &Loaded) -> Vec<CheckResult> {
+    let mut findings = check(loaded);
+    let Some(user) = DaemonUser::of(path, &loaded.config.state.file) else { return findings };
+    let who = Principal::User(user.uid);
+    let give = |directory: &Path| {
+        format!(
+            "give the daemon's group read access: chgrp -R understudy {0} && chmod -R g+rX {0}",
+            directory.display()
+        )
+    };
+    let directory = std::path::absolute(path).ok().and_then(|path| Some(path.parent()?.to_owned())).unwrap_or_default();
+    let of_user = match user.run(|| std::fs::File::open(path).map(|_| check(loaded))) {
+        Ok(Ok(of_user)) => of_user,
+        Ok(Err(_)) if user.is_installed => {
+            vec![
+                CheckResult::error(format!("{} cannot be read: {}", path.display(), give(&directory)))
+                    .named("settings"),
+            ]
+        }
+        Ok(Err(_)) | Err(_) => {
+            let why = format!(
+                "the files were judged as root, and not as the daemon's {who}: check again where it reads them"
+            );
+            findings.push(CheckResult::warning(why).named("settings"));
+            return findings;
+        }
+    };
+    let only_for_user = of_user.into_iter().filter(|finding| finding.is_error() && !findings.contains(finding));
+    let explained = |mut finding: CheckResult| {
+        finding.message = format!("for the daemon's {who}: {}", finding.message);
+        finding
+    };
+    findings.splice(0..0, only_for_user.map(explained).collect::<Vec<_>>());
     findings
 }
 

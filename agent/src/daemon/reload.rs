@@ -8,13 +8,18 @@ use std::sync::Arc;
 use anyhow::bail;
 use tokio::runtime::Handle;
 use understudy_actions::images_in_use;
+use understudy_clients::clock;
+use understudy_clients::files::FileVersions;
+use understudy_clients::text::one_line;
 use understudy_config::{Loaded, reload_allowed};
-use understudy_core::Policy;
+use understudy_core::{Alert, AlertKind, Policy};
 
-use crate::daemon::check;
-use crate::daemon::settings;
+use crate::daemon::{check, credentials, settings};
 use crate::monitor::probes::{Leases, Prepared};
 use crate::resources::lease::Lease;
+
+/// How much of a refusal an alert has. `understudy reload` and the log have all of it.
+const MAX_CAUSE_CHARS: usize = 500;
 
 /// New settings, ready to use.
 pub struct Reloaded {
@@ -24,6 +29,8 @@ pub struct Reloaded {
     pub policy: Policy,
     /// Probes and clients.
     pub prepared: Prepared,
+    /// The credentials that those were made with.
+    pub versions: FileVersions,
 }
 
 /// Reads, checks and prepares. Blocks its thread, which must be one of the runtime's for that.
@@ -41,6 +48,19 @@ pub fn read(path: &Path, before: &Loaded, leases: &[Lease]) -> anyhow::Result<Re
         bail!("restart the daemon to change these settings: {}", needs_restart.join(", "));
     }
     let policy = loaded.policy();
+    let versions = credentials::versions_of(&loaded.config.credential_files());
     let prepared = Handle::current().block_on(Prepared::of(&loaded.config, &policy, Leases::Kept(leases)))?;
-    Ok(Reloaded { loaded, policy, prepared })
+    Ok(Reloaded { loaded, policy, prepared, versions })
+}
+
+/// The alert about settings that were refused.
+pub fn refused(error: &anyhow::Error) -> Alert {
+    let why = one_line(&format!("{error:#}"), MAX_CAUSE_CHARS);
+    let cause = format!("The daemon has refused its new settings, and runs on the old ones: {why}");
+    Alert {
+        subject: understudy_config::replica_name(),
+        advice: "Unless only a restart is needed, it would not start with them either. Fix them, and reload".into(),
+        state: why,
+        ..Alert::new(AlertKind::Settings, clock::now().wall_ms, cause, "understudy check")
+    }
 }

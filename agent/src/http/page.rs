@@ -17,6 +17,7 @@ mod period;
 mod probes;
 mod report;
 mod run;
+mod runbook;
 mod sites;
 mod state;
 mod targets;
@@ -32,6 +33,7 @@ pub use overview::overview;
 pub use pair::pair;
 pub use period::{period, period_file};
 pub use report::{report, report_file};
+pub use runbook::runbook;
 
 #[cfg(test)]
 mod tests;

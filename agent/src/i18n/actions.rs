@@ -13,8 +13,13 @@ messages! {
     not_offered_how: "The state of the pair has changed. Nothing was done. Go back to see the current state.", "配对的状态已改变，未执行任何操作。请返回查看当前状态。";
     action_needs_reason: "This action needs a reason. Nothing was changed.", "该操作需要填写原因。没有产生任何影响。";
 
+    do_force(to): "Force a failover to {to}", "强制故障切换到 {to}";
+    force_effect(from, to): "The outage of {from} is not confirmed. The daemon tries to fence {from}, and moves the service to {to}. Uploads that were not copied yet stay at {from}. If the fence is not confirmed, you are asked before the run continues.", "{from} 的整体故障尚未确认。守护进程将尝试隔离 {from}，并把服务迁移到 {to}。尚未复制的上传会留在 {from}。如果隔离未得到确认，继续之前会询问您。";
+    force_route_effect(to): "{to} is checked, and users are routed there.", "检查 {to}，然后将用户引导到该站点。";
+    do_repair: "Repair the copy", "修复副本";
+    repair_effect(from): "The objects that differ are written again at {from}, with the bytes that they have, so that they are copied again. Nexus keeps running.", "在 {from} 按原有内容重写存在差异的对象，使其被重新复制。Nexus 继续运行。";
     do_drill: "Run a drill", "开始演练";
-    drill_effect(to): "An isolated Nexus starts at {to} on a clone of the newest recovery point. It is checked and removed again. Users notice nothing.", "在 {to} 基于最新恢复点的克隆启动一个隔离的 Nexus，检查后将其删除。用户不受影响。";
+    drill_effect(to): "An isolated Nexus starts at {to} on a clone of the newest recovery point. It is checked and removed again. Users notice nothing.", "在 {to} 基于最新恢复点的克隆启动一个与外界断开的 Nexus，检查后将其删除。用户不受影响。";
     do_switchover(to): "Switch over to {to}", "计划切换到 {to}";
     switchover_clone_effect(from, to): "{from} stops taking uploads, its last data is copied, and users are routed to {to}. No data is lost. The service then runs on a clone and has no standby until it returns.", "{from} 停止接受上传，复制最后的数据后，用户被引导到 {to}。不会丢失数据。之后服务在克隆卷上运行，切回之前没有备用站点。";
     switchover_promote_effect(from, to): "Nexus at {from} is stopped, its last data is copied, Nexus starts at {to}, and users are routed there. No data is lost. The service is down until Nexus has started.", "停止 {from} 的 Nexus，复制最后的数据，在 {to} 启动 Nexus 并引导用户。不会丢失数据。Nexus 启动完成之前服务不可用。";
@@ -39,6 +44,6 @@ messages! {
     do_skip: "Skip the step", "跳过该步骤";
     skip_effect(step): "The run continues without the step “{step}”. Skip it only if you have done its work by hand, or do not need it.", "运行将跳过步骤“{step}”继续。仅在已手动完成或不需要该步骤时跳过。";
     do_abandon: "Abandon the run", "放弃本次运行";
-    abandon_early_effect: "The run is cancelled, and what it has done is undone. The active site stays the same.", "运行被取消，已完成的操作会被撤销。活动站点保持不变。";
+    abandon_early_effect: "The run is cancelled, and what it has done is undone. The active site stays the same.", "运行被取消，已完成的操作会被撤销。主用站点保持不变。";
     abandon_late_effect: "The run is past its point of no return, so nothing is undone. The move stays incomplete, and users may not be served until you finish it on the command line.", "运行已越过不可回退点，因此不会撤销任何操作。切换将处于未完成状态；通过命令行完成之前，用户可能无法访问服务。";
 }

@@ -3,10 +3,20 @@
 //! [`understudy_words::catalogue`] has the translations. The words of other programs stay as they are, marked as quotations.
 
 use maud::{Markup, html};
-use understudy_words::catalogue::{Part, translate};
+use understudy_words::catalogue::{Part, in_chinese, translate};
 use understudy_words::text::one_line;
 
 use super::language::Language;
+
+impl Language {
+    /// A reported text, without markup.
+    pub(crate) fn reported(self, text: &str) -> String {
+        match self {
+            Language::English => text.to_owned(),
+            Language::Chinese => in_chinese(text),
+        }
+    }
+}
 
 /// A reported text. A translation has the English original as its tooltip, since logs and the runbook quote that.
 pub fn diagnostic(text: &str, language: Language) -> Markup {

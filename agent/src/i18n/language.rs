@@ -45,6 +45,12 @@ impl Language {
         }
     }
 
+    /// `text` with the full stop of this language.
+    pub(crate) fn sentence(self, text: String) -> String {
+        let stop = if self == Language::English { "." } else { "。" };
+        capitalized(format!("{}{stop}", text.trim_end_matches(stop)))
+    }
+
     /// A length of time.
     #[must_use]
     pub fn length(self, ms: u64) -> String {

@@ -1,9 +1,10 @@
 //! The state of a pair, its reasons and its targets in words: the same in `status` and in the web UI.
 
 use understudy_core::{
-    AlertKind, Concern, Gate, PairView, ProtectionState, Purpose, Reading, RecoveryEstimate, Role, SignalView, Site,
-    Verdict,
+    Concern, Gate, OperatorCommand, PairView, ProtectionState, Purpose, Reading, Reason, RecoveryEstimate, Role,
+    SignalView, Site, StepStatus,
 };
+use understudy_words::text::date_time;
 
 use super::language::{Language, messages};
 
@@ -18,25 +19,28 @@ messages! {
     state_up: "Up", "正常";
 
     is_protected(from, to): "If {from} is lost, {to} can take over within the targets.", "如果 {from} 发生故障，{to} 可以在目标范围内接管。";
-    old_site_writable(old, new): "{old} serves again and may take writes, as {new} does. Unless it is fenced within moments, keep users away from it and stop its Nexus.", "{old} 又开始提供服务，可能与 {new} 同时接受写入。如果未能很快被重新隔离，请阻止用户访问它，并停止其 Nexus。";
-    standby_writable(standby, active): "{standby} should stand by, and takes writes as {active} does. Make its Nexus read-only, or stop it.", "{standby} 应处于备用状态，却与 {active} 同时接受写入。请将其 Nexus 设为只读或停止。";
+    old_site_writable(old, new): "{old} is back and takes uploads, as {new} does. Uploads to {old} do not reach {new}.", "{old} 已恢复，并与 {new} 同时接受上传。上传到 {old} 的内容不会到达 {new}。";
+    standby_writable(standby, active): "{standby} should stand by, and takes uploads as {active} does.", "{standby} 应处于备用状态，却与 {active} 同时接受上传。";
+    old_site_not_fenced(site): "{site} has confirmed no fence. Users who can still reach it may upload there.", "{site} 的隔离未得到确认。仍能访问它的用户可能继续向其上传。";
+    time_and_age(time, age): "{time} ({age} ago)", "{time}（{age}前）";
     wrong_volume(active): "There is no standby: the mirrored image does not hold the data of Nexus at {active}.", "没有备用站点：被镜像的卷不包含 {active} 的 Nexus 的数据。";
-    stray_clone(standby): "No failover can start: an earlier clone is in the way at {standby}. Declare which site is active.", "无法启动故障切换：{standby} 上留有先前的克隆卷。请声明哪个站点是活动站点。";
+    stray_clone(standby): "No failover can start: an earlier clone is in the way at {standby}. Declare which site is active.", "无法启动故障切换：{standby} 上留有先前的克隆卷。请声明哪个站点是主用站点。";
     users_not_served(site): "Users are not served at {site}.", "{site} 无法为用户提供服务。";
     approval_pending: "An approval request waits for an answer.", "有一项审批请求等待答复。";
-    step_is_stuck(run, step): "{run}: the step “{step}” is stuck. An operator must act.", "{run}：步骤“{step}”卡住，需要人工处理。";
+    step_is_stuck(run, step, why): "{run} is stuck at “{step}”: {why}", "{run}：步骤“{step}”卡住：{why}";
+    fix_then_retry: "Fix the cause, then retry the step.", "请先排除原因，再重试该步骤。";
     abandoned(run): "Run {run} was abandoned, and the move is incomplete.", "运行 {run} 已被放弃，切换未完成。";
     is_running(run): "{run} is under way.", "{run}，正在进行。";
-    on_clone(here, there): "There is no standby: {here} serves from a clone that is not copied to {there}. Return the service, or keep it here and reprotect it.", "没有备用站点：{here} 在克隆卷上提供服务，数据未复制到 {there}。请切回，或留在此处并重新建立保护。";
-    not_replicated(there, pair): "There is no standby: {there} has no current copy. Once it is up, run “understudy reprotect {pair}” with the daemon there.", "没有备用站点：{there} 没有最新的副本。该站点恢复后，请在其守护进程上执行 “understudy reprotect {pair}”。";
+    on_clone(here, there): "Users work at {here}, on a clone that is not copied to {there}: there is no standby.", "用户正在使用 {here} 的克隆卷，数据未复制到 {there}：没有备用站点。";
+    not_replicated(there, pair): "The service has moved here. There is no standby: {there} has no current copy. Once it is up, run “understudy reprotect {pair}” with the daemon there.", "服务已迁移到本站点。没有备用站点：{there} 没有最新的副本。该站点恢复后，请在其守护进程上执行 “understudy reprotect {pair}”。";
     rerouted(here, there): "Traffic is routed to {here}, and no failover leads back to {there}.", "流量已切换到 {here}，不会自动切回 {there}。";
-    standby_down(site): "{site} is down and cannot take over.", "{site} 已中断，无法接管。";
-    judged_by_peer(here, there): "{here} is active. The daemon at {there} reports whether that site can take over.", "{here} 是活动站点。{there} 能否接管，请查看该站点的守护进程。";
+    standby_down(site): "{site} does not answer, and cannot take over.", "{site} 没有应答，无法接管。";
+    judged_by_peer(here, there): "{here} is active. The daemon at {there} reports whether that site can take over.", "{here} 是主用站点。{there} 能否接管，请查看该站点的守护进程。";
     observe_only: "The mode is observe, so no failover starts. Set “mode: confirm” and reload.", "当前为 observe 模式，不会启动故障切换。请设置 “mode: confirm” 并重新加载。";
     failover_paused: "Failover is paused.", "故障切换已暂停。";
     not_ready(site): "{site} is not ready to take over.", "{site} 尚未做好接管准备。";
     copy_in_doubt(image): "The copy of {image} may lack data. It is in doubt until it has been compared (docs/on-call.md).", "{image} 的副本可能缺少数据。在完成比较之前，它仍然存疑（docs/on-call.md）。";
-    copy_differs(image): "The copy of {image} lacks data. Repair it.", "{image} 的副本缺少数据。请修复。";
+    copy_differs(image): "The standby's copy of {image} lacks data. Users are not affected. Repair the copy.", "备用站点的 {image} 副本缺少数据。用户不受影响。请修复副本。";
     copy_not_compared(site): "The copy is not fully compared with {site}.", "副本尚未与 {site} 完整比较。";
     loss_is_unknown: "The possible data loss is unknown.", "可能丢失的数据量未知。";
     loss_over_target(loss, target): "A failover may lose {loss} of data. The target is {target}.", "故障切换可能丢失 {loss}的数据，目标为 {target}。";
@@ -50,6 +54,8 @@ messages! {
     points_fail: "Recovery points are not taken as configured.", "恢复点未能按配置生成。";
     not_drillable: "A takeover by promotion cannot be drilled. Only the preflight checks vouch for it.", "通过提升进行的接管无法演练，仅由预检确认。";
     next_step: "Next", "下一步";
+    uptime: "Up in the last 30 days", "最近 30 天的可用率";
+    response_time: "Response time", "响应时间";
 
     time_to_recover: "Time to recover", "预计恢复时间";
     about(time): "about {time}", "约 {time}";
@@ -89,6 +95,11 @@ pub fn is_idle(pair: &PairView, signal: &SignalView) -> bool {
     is_cold && signal.domain == Some(understudy_core::Domain::Service) && !signal.state.is_up()
 }
 
+/// The state to show for a probe. One that has fewer readings than it needs for a state shows its last reading.
+pub fn shown_state(signal: &SignalView) -> Reading {
+    if signal.state == Reading::Unknown(Reason::NotYet) { signal.last } else { signal.state }
+}
+
 impl Language {
     /// The one word.
     pub(crate) fn state(self, state: ProtectionState) -> &'static str {
@@ -115,13 +126,13 @@ impl Language {
     }
 
     /// The state of a pair in one sentence.
-    pub(crate) fn summary(self, pair: &PairView) -> String {
-        let first = || pair.protection.reasons.first().map(|reason| self.concern(pair, reason));
+    pub(crate) fn summary(self, pair: &PairView, now_ms: i64) -> String {
+        let first = || pair.protection.reasons.first().map(|reason| self.concern(pair, reason, now_ms));
         self.assurance(pair).or_else(first).unwrap_or_default()
     }
 
     /// A reason for the state of `pair`.
-    pub(crate) fn concern(self, pair: &PairView, concern: &Concern) -> String {
+    pub(crate) fn concern(self, pair: &PairView, concern: &Concern, now_ms: i64) -> String {
         let (remote, local) = (site_name(pair, Site::Remote, self), site_name(pair, Site::Local, self));
         let active = pair.role.active_site();
         match concern {
@@ -131,10 +142,19 @@ impl Language {
             }
             Concern::WrongVolume => self.wrong_volume(remote),
             Concern::StrayClone { .. } => self.stray_clone(local),
-            Concern::Outage | Concern::ProbesNotUp => self.service_state(pair, *concern == Concern::Outage),
+            Concern::Outage | Concern::ProbesNotUp if let Some(outage) = &pair.protection.outage => {
+                self.outage_words(outage, &|ms| self.moment(ms, now_ms))
+            }
+            Concern::Outage => self.users_not_served(site_name(pair, active, self)),
+            Concern::ProbesNotUp => self.failing_probes(pair),
+            Concern::OldSiteNotFenced => self.old_site_not_fenced(remote),
             Concern::ApprovalPending { .. } => self.approval_pending().into(),
             Concern::StepStuck { kind, step, .. } => {
-                self.step_is_stuck(self.run_kind(*kind, remote, local), self.step_name(*step))
+                let why = match pair.run.as_ref().and_then(|run| run.entry(*step)).map(|entry| &entry.status) {
+                    Some(StepStatus::Stuck { message, .. }) => self.reported(message),
+                    _ => String::new(),
+                };
+                self.step_is_stuck(self.run_kind(*kind, remote, local), self.step_name(*step), why)
             }
             Concern::RunAbandoned { run } => self.abandoned(run),
             Concern::Running { kind, .. } => self.is_running(self.run_kind(*kind, remote, local)),
@@ -169,38 +189,33 @@ impl Language {
         }
     }
 
-    /// What is known of the active site, with the probes that are not Up.
-    fn service_state(self, pair: &PairView, is_down: bool) -> String {
+    /// What to wait for, or to do by hand.
+    pub(crate) fn advice(self, pair: &PairView) -> Option<String> {
+        let is_retry = matches!(pair.protection.order, Some(OperatorCommand::Retry { .. }));
+        let advice = pair.protection.advice.as_ref().map(|advice| self.sentence(self.reported(advice)));
+        advice.or_else(|| is_retry.then(|| self.fix_then_retry().into()))
+    }
+
+    /// A point in time with its age, which needs no time zone.
+    pub(crate) fn moment(self, wall_ms: i64, now_ms: i64) -> String {
+        self.time_and_age(date_time(wall_ms), self.rounded(u64::try_from(now_ms.saturating_sub(wall_ms)).unwrap_or(0)))
+    }
+
+    /// The probes of the active site that can report an outage, and are not Up.
+    fn failing_probes(self, pair: &PairView) -> String {
         let active = pair.role.active_site();
-        let alerted = pair.alerts.iter().find(|alert| alert.kind == AlertKind::Outage && !alert.site.is_empty());
-        let is_named = |name: &&String| alerted.is_some_and(|alert| alert.site == **name);
-        let named = pair.sites.local.iter().chain(&pair.sites.remote).find(is_named);
-        let site = named.map_or(site_name(pair, active, self), String::as_str);
-        let sentence = match (pair.purpose, pair.verdict, is_down) {
-            (Purpose::Watch, _, true) => self.says_site(&pair.name),
-            (Purpose::Watch, _, false) => self.says_suspect(&pair.name),
-            (_, _, false) => self.says_suspect(site),
-            (_, Verdict::ServiceDown | Verdict::StorageDown | Verdict::SiteDown, true)
-                if site == site_name(pair, Site::Remote, self) =>
-            {
-                self.verdict(pair.verdict, site)
+        let site = if pair.purpose == Purpose::Watch { &pair.name } else { site_name(pair, active, self) };
+        let voters = pair.signals.iter().filter(|signal| signal.votes && signal.site == Some(active));
+        let failing = voters.filter_map(|signal| match signal.state {
+            Reading::Up => None,
+            Reading::Down(why) | Reading::Unknown(why) => {
+                Some([signal.name.as_str(), &self.reported(why.explanation())].join(self.colon()))
             }
-            (_, _, true) => self.users_not_served(site),
-        };
-        let failing = pair.signals.iter().filter(|signal| signal.site == Some(active));
-        let names: Vec<String> = failing
-            .filter_map(|signal| match signal.state {
-                Reading::Up => None,
-                Reading::Down(why) | Reading::Unknown(why) => {
-                    Some(format!("{} ({})", signal.name, self.reading_reason(why)))
-                }
-            })
-            .collect();
-        // Of a site that is down, every probe fails.
-        if names.is_empty() || pair.verdict == Verdict::SiteDown && pair.purpose != Purpose::Watch {
-            return sentence;
+        });
+        match failing.collect::<Vec<_>>().join(self.semicolon()) {
+            probes if probes.is_empty() => self.probes_unsteady(site),
+            probes => self.probes_fail(site, probes),
         }
-        format!("{sentence} {}", self.not_up(names.join(self.chart_comma())))
     }
 
     /// A target or an estimate, in whole seconds and without a part that is zero.

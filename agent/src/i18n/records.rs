@@ -40,7 +40,7 @@ pub fn chinese_sentence<'a>(record: &'a Record, sites: &SiteNames) -> Option<(St
             format!("{}时检查条件：满足 {}，未满足 {closed}", name(at), gates.len() - closed)
         }
         Record::Requested { request } => {
-            format!("审批请求 {}，可能丢失的数据：{}", request.id, Chinese.loss(request.bound_at_expiry))
+            format!("审批请求 {}，可能丢失的数据：{}", request.id, Chinese.loss(request.bound))
         }
         Record::Escalated { request, .. } => format!("审批请求 {request} 仍未答复，已再次发送"),
         Record::Answered { request, by, answer, .. } => Chinese.answer_words(by, request.as_str(), answer),
@@ -68,9 +68,9 @@ pub fn chinese_sentence<'a>(record: &'a Record, sites: &SiteNames) -> Option<(St
             Ending::Abandoned { by, reason } => format!("运行 {run} 已由 {} 放弃：{reason}", who(by)),
         },
         Record::RoleChanged { role, epoch, .. } => match role {
-            Role::AtRemote => format!("{from} 是活动站点，纪元 {epoch}"),
+            Role::AtRemote => format!("{from} 是主用站点，纪元 {epoch}"),
             Role::Moving { run } => format!("正在切换到 {to}（运行 {run}），纪元 {epoch}"),
-            Role::AtLocal => format!("{to} 是活动站点，纪元 {epoch}"),
+            Role::AtLocal => format!("{to} 是主用站点，纪元 {epoch}"),
         },
         Record::RouteFollowed { .. } => "路由已指向另一站点，角色随之改变".into(),
         Record::VolumesRead { volumes, .. } => match (volumes.local.served_clone(), volumes.remote.is_unprotected()) {
@@ -78,11 +78,11 @@ pub fn chinese_sentence<'a>(record: &'a Record, sites: &SiteNames) -> Option<(St
             (None, true) => format!("被镜像的卷不包含 {from} 的 Nexus 的数据"),
             (None, false) => return None,
         },
-        Record::RouteConfirmed { .. } => "路由已指向活动站点".into(),
+        Record::RouteConfirmed { .. } => "路由已指向主用站点".into(),
         Record::Overruled { run, .. } => format!("运行 {run} 结束，其更改不会被撤销"),
         Record::RouteNotSwitched { run, .. } => format!("运行 {run} 未切换路由，可以撤销"),
         Record::Declared { role, consent, .. } => {
-            format!("{} 声明 {} 为活动站点：{}", who(&consent.by), sites.argument(role.active_site()), consent.reason)
+            format!("{} 声明 {} 为主用站点：{}", who(&consent.by), sites.argument(role.active_site()), consent.reason)
         }
         Record::Following { leader: Some(leader), .. } => format!("副本 {leader} 成为领导者"),
         Record::Following { leader: None, .. } | Record::Adopted { .. } => return None,
@@ -145,8 +145,8 @@ fn quoted(record: &Record) -> &str {
 fn reading(reading: Reading) -> String {
     match reading {
         Reading::Up => Chinese.up().into(),
-        Reading::Down(why) => format!("{}（{}）", Chinese.down(), Chinese.reading_reason(why)),
-        Reading::Unknown(why) => format!("{}（{}）", Chinese.unknown(), Chinese.reading_reason(why)),
+        Reading::Down(why) => format!("{}（{}）", Chinese.down(), Chinese.reported(why.explanation())),
+        Reading::Unknown(why) => format!("{}（{}）", Chinese.unknown(), Chinese.reported(why.explanation())),
     }
 }
 

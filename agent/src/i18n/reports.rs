@@ -1,6 +1,6 @@
 //! The texts of the report of a run and of the report of a period.
 
-use understudy_core::{ANY_LOSS, Answer, Authority, COPY, ImagePoint, LossBound, RunKind, SCHEDULE};
+use understudy_core::{ANY_LOSS, Answer, Authority, COPY, ImagePoint, LossBound, NO_REASON, RunKind, SCHEDULE};
 use understudy_words::text::date_time;
 
 use super::language::{Language, messages};
@@ -8,7 +8,7 @@ use super::language::{Language, messages};
 messages! {
     colon: ": ", "：";
     semicolon: "; ", "；";
-    done_active(site): "{site} is now active", "{site} 现在是活动站点";
+    done_active(site): "{site} is now active", "{site} 现在是主用站点";
     done_returned(site): "the service is back at {site}", "服务已切回 {site}";
     done_drill: "a failover would work", "故障切换可以正常工作";
     fence_not_confirmed: "Fencing not confirmed", "隔离未确认";
@@ -24,7 +24,6 @@ messages! {
     fence_confirmed(time): "confirmed at {time}", "已于 {time} 确认";
     not_confirmed: "NOT CONFIRMED", "未确认";
     the_old_site: "the old site", "原站点";
-    possible_loss_short: "Possible loss", "可能的丢失量";
     by_last_check(loss): "{loss}, by the last check before the promotion", "{loss}，按提升前的最后检查";
     expected_after_drill(time): "about {time}, estimated from this drill", "约 {time}，根据本次演练估算";
     overlap_not_seen: "not seen", "未发现";
@@ -40,7 +39,6 @@ messages! {
     any_loss: "any", "不限";
     any_amount: "any amount", "不限";
     no_loss: "none: Nexus is stopped before its last data is copied", "无：先停止 Nexus，再复制最后的数据";
-    data: "Data", "数据";
     data_snapshot(image, snapshot, time): "{image}: snapshot {snapshot}, taken at {time}", "{image}：快照 {snapshot}，生成于 {time}";
     data_point(image, time): "{image}: recovery point, taken at {time}", "{image}：恢复点，生成于 {time}";
     data_copy(time): "copy as of {time}", "副本时间：{time}";
@@ -55,6 +53,7 @@ messages! {
     by_witness(witness): "automatic, with witness {witness}", "自动（见证者 {witness}）";
     approved_by(by, request): "{by} approved {request}", "{by} 批准了 {request}";
     denied_by(by, request, reason): "{by} denied {request}: {reason}", "{by} 拒绝了 {request}：{reason}";
+    put_off_by(by, request, time, reason): "{by} put {request} off for {time}: {reason}", "{by} 将 {request} 推迟了 {time}：{reason}";
     forced_by(by, reason): "forced by {by}: {reason}", "由 {by} 强制执行：{reason}";
     commanded_by(by, reason): "ordered by {by}: {reason}", "由 {by} 发起：{reason}";
     by_nobody: "nobody yet: the run only prepares", "尚无：运行仅在准备";
@@ -77,20 +76,21 @@ messages! {
     period_empty: "The journal has no records for this period.", "日志中没有该期间的记录。";
     period_link: "Report of this month", "本月报告";
     time_protected: "Time protected", "受保护时间";
+    of_observed(share, time): "{share} of the {time} that were observed", "在已监控的 {time}中占 {share}";
+    states_of_outage: "An outage lasts from its first failed reading until users are served again. It is spread over the states At risk, Down and Moving.", "故障从第一次探测失败开始，到用户恢复访问为止。这段时间分别计入“有风险”“服务中断”和“切换中”。";
     time_up: "Time up", "正常时间";
     outages: "Outages", "故障";
     time_down: "Time in outages", "故障总时长";
     drills_passed: "Drills passed", "演练通过";
     part_of(part, all): "{part} of {all}", "{part}／{all}";
     time_by_state: "Time by state", "各状态时间";
-    loss_chart: "Highest possible data loss of each day", "每日最大可能丢失量";
-    loss_chart_words(worst, days): "The highest value was {worst}. Days above the target: {days}.", "最高值为 {worst}。超出目标的天数：{days}。";
+    loss_chart: "Highest possible loss of each day, while the active site was up", "主用站点正常期间，每日最大的可能丢失量";
+    loss_chart_words(worst, days): "The highest value was {worst}. Days above the target: {days}. The loss of a failover is listed with it below.", "最高值为 {worst}。超出目标的天数：{days}。故障切换的丢失量见下方相应条目。";
     failovers_and_moves: "Failovers and planned moves", "故障切换与计划切换";
     drills: "Drills", "演练";
     approvals: "Approvals", "审批";
     none_in_period: "None in this period.", "该期间内没有。";
     when: "When (UTC)", "时间（UTC）";
-    site_column: "Site", "站点";
     lasted: "Duration", "持续时间";
     ready_after: "Nexus ready after", "Nexus 就绪用时";
     record_column: "Record", "记录";
@@ -109,6 +109,7 @@ impl Language {
             Some(("link", from)) => self.by_link(from.trim_start_matches("from ")),
             Some(("uid", rest)) => match rest.strip_suffix(')').and_then(|rest| rest.split_once(" (")) {
                 Some((uid, name)) => format!("{name} (uid {uid})"),
+                None if rest == "0" => "root".into(),
                 None => by.into(),
             },
             _ => by.into(),
@@ -117,7 +118,7 @@ impl Language {
 
     /// The reason that somebody has given.
     pub(crate) fn given_reason(self, reason: &str) -> &str {
-        if reason == Language::English.no_reason() { self.no_reason() } else { reason }
+        if reason == NO_REASON { self.no_reason() } else { reason }
     }
 
     pub(crate) fn authority_words(self, authority: &Authority) -> String {
@@ -133,14 +134,19 @@ impl Language {
     /// An answer to `request`, with all that it accepts.
     pub(crate) fn answer_words(self, by: &str, request: &str, answer: &Answer) -> String {
         match answer {
-            Answer::Denied { reason } => self.denied_by(self.person(by), request, self.given_reason(reason)),
+            Answer::Denied { reason, for_ms: None } => {
+                self.denied_by(self.person(by), request, self.given_reason(reason))
+            }
+            Answer::Denied { reason, for_ms: Some(ms) } => {
+                self.put_off_by(self.person(by), request, self.rounded(*ms), self.given_reason(reason))
+            }
             Answer::Approved { accept_unfenced, accept_loss_ms, reason } => {
                 let mut words = self.approved_by(self.person(by), request);
+                words.extend(reason.as_ref().map(|why| format!(" ({why})")));
                 words.extend(accept_unfenced.as_ref().map(|why| self.accepting_unfenced(why)));
-                words.extend(accept_loss_ms.map(|ms| match (ms, reason) {
-                    (ANY_LOSS, Some(why)) => self.accepting_loss(format!("{} ({why})", self.any_amount())),
-                    (ANY_LOSS, None) => self.accepting_loss(self.any_amount()),
-                    (ms, _) => self.accepting_loss(self.length(ms)),
+                words.extend(accept_loss_ms.map(|ms| match ms {
+                    ANY_LOSS => self.accepting_loss(self.any_amount()),
+                    ms => self.accepting_loss(self.length(ms)),
                 }));
                 words
             }
@@ -178,8 +184,9 @@ mod tests {
 
     #[test]
     fn whoever_acted_is_named_as_a_person() {
-        let named = ["token maria", "user li", "uid 0 (maria)", "uid 7"].map(|by| Language::English.person(by));
+        let named =
+            ["token maria", "user li", "uid 0 (maria)", "uid 0", "uid 7"].map(|by| Language::English.person(by));
 
-        assert_eq!(named, ["maria (token)", "li", "maria (uid 0)", "uid 7"]);
+        assert_eq!(named, ["maria (token)", "li", "maria (uid 0)", "root", "uid 7"]);
     }
 }

@@ -7,19 +7,19 @@ use super::language::{Language, messages};
 messages! {
     // The frame.
     skip: "Skip to the content", "跳到正文";
-    overview: "All pairs", "全部配对";
+    overview: "Overview", "总览";
     this_language: "English", "中文";
     log_out: "Log out", "退出";
     as_of(time): "As of {time}", "截至 {time}";
     stale: "The daemon does not answer. This page shows the state of", "守护进程没有应答。本页显示的是此时的状态：";
     diagnostic: "Details", "详细信息";
     // The overview.
-    counts(all, troubled): "Pairs that need attention: {troubled} of {all}", "{all} 个配对中有 {troubled} 个需要关注";
+    counts(all, troubled): "{troubled} of {all} need attention", "{all} 项中有 {troubled} 项需要关注";
     all_well: "No problems", "一切正常";
     review: "Review and answer", "查看并答复";
     self_check_failed: "Self-check failed: failover is suspended.", "自检失败：故障切换已暂停。";
     undelivered(receiver): "Notifications are not delivered to {receiver}", "通知无法送达 {receiver}";
-    // Verdicts, as a badge and as a sentence about the active site.
+    // What the probes say of the active site.
     badge_up: "Up", "正常";
     badge_suspect: "Suspect", "可疑";
     badge_service: "Service down", "服务中断";
@@ -27,19 +27,13 @@ messages! {
     badge_site: "Site down", "站点中断";
     badge_blind: "Not known", "无法判断";
     says_up(site): "{site} is up.", "{site} 运行正常。";
-    says_suspect(site): "Something is wrong at {site}, or not yet known.", "{site} 有异常，或尚无法确定。";
-    says_service(site): "The service at {site} is down. The site itself is up, so no failover starts.", "{site} 的服务已中断。站点本身正常，因此不会启动故障切换。";
-    says_storage(site): "The Ceph storage of {site} is down. Its API server is up.", "{site} 的 Ceph 存储已中断，其 API 服务器正常。";
-    says_site(site): "{site} is down.", "{site} 已中断。";
+    probes_fail(site, probes): "Not every probe of {site} succeeds. {probes}.", "{site} 的探测并非全部成功。{probes}。";
+    probes_unsteady(site): "The probes of {site} have not been steady for long enough.", "{site} 的探测结果尚未稳定。";
     says_blind(site): "The self-check of this daemon fails, so it does not judge {site}.", "本守护进程自检失败，因此不对 {site} 作判断。";
-    not_up(probes): "Not up: {probes}.", "未正常的探测：{probes}。";
     since(time): "for {time}", "已持续 {time}";
     alerts: "Open alerts", "未恢复的告警";
     held_back: "silenced", "已静默";
     silenced(by, until, reason): "Silenced by {by} until {until}: {reason}", "已由 {by} 静默至 {until}：{reason}";
-    unproven: "Not proven", "未经验证";
-    would_fail: "It would fail", "将会失败";
-    outage: "Outage", "故障";
     paused(by, reason): "Paused by {by}: {reason}", "已由 {by} 暂停：{reason}";
     // Runs.
     run_failover(site): "Failover to {site}", "故障切换到 {site}";
@@ -70,38 +64,16 @@ messages! {
     step_skipped: "skipped", "已跳过";
     skipped_by(by, reason): "by {by}: {reason}", "{by}：{reason}";
     // The approval request.
-    ask_failover(site): "Start the failover to {site}?", "是否启动到 {site} 的故障切换？";
-    ask_unfenced(site): "Fencing of {site} is not confirmed. Continue anyway?", "{site} 的隔离未得到确认。仍要继续吗？";
-    asked_again: "Asked again", "再次询问";
     expires_in(time): "Expires in {time}", "{time} 后过期";
-    possible_loss: "Possible data loss", "可能丢失的数据";
-    loss_now(loss): "{loss} now", "现在：{loss}";
-    loss_later(loss): "{loss} when the request expires", "请求过期时：{loss}";
-    loss_unknown: "Why the loss is unknown", "丢失量未知的原因";
-    route_ttl: "DNS caches keep the old address for up to", "DNS 缓存保留旧地址的最长时间";
-    if_approved: "If you approve", "批准后";
-    if_rejected: "If you reject", "拒绝后";
-    yes_failover(from, to): "The daemon tries to fence {from}. The copy at {to} is promoted, Nexus starts there, and users are routed to {to}.", "尝试隔离 {from}，提升 {to} 的副本，在 {to} 启动 Nexus，并将用户引导到 {to}。";
-    yes_takeover(from, to): "The daemon tries to fence {from}, and continues even if that fails. Nexus at {to} takes writes on its clone, and users are routed to {to}. Nothing at {from} is overwritten.", "尝试隔离 {from}，即使失败也会继续。{to} 的 Nexus 在克隆上接受写入，并将用户引导到 {to}。{from} 的数据不会被覆盖。";
-    yes_reroute(to): "Users are routed to {to}. Nothing else is changed at either site.", "将用户引导到 {to}。两个站点的其他内容都不会改变。";
-    risk: "Risk", "风险";
-    may_be_alive(site): "A cut link looks the same as an outage. If {site} is still up, both sites take uploads until it can be fenced.", "链路中断与站点故障看起来相同。如果 {site} 仍在运行，在它被隔离之前两个站点都会接受上传。";
-    yes_unfenced(site): "The failover goes on. If {site} still takes writes, both sites are active and their data diverges.", "故障切换继续。如果 {site} 仍在接受写入，两个站点将同时活动，数据会分叉。";
-    no_failover(site): "Nothing is moved. Approval stays required until {site} has recovered.", "不作任何切换。在 {site} 恢复之前，始终需要批准。";
-    no_unfenced: "The run stops before the promotion, and mirroring is restored.", "运行在提升之前停止，并恢复镜像。";
-    no_takeover(site): "The run is cancelled, and nothing at {site} has changed.", "运行被取消，{site} 没有任何改变。";
     approve: "Approve", "批准";
-    reject: "Reject", "拒绝";
+    not_yet(time): "Ask again in {time}", "{time}之后再询问";
+    reject: "Reject, and do not ask again in this outage", "拒绝，本次故障中不再询问";
+    reject_run: "Reject, and cancel the run", "拒绝并取消运行";
     reason: "Reason, for the journal", "原因（写入日志）";
     reason_unfenced(site): "How do you know that {site} takes no writes any more?", "您如何确认 {site} 已不再接受写入？";
     accept_unfenced(site): "Continue even if fencing of {site} cannot be confirmed. This needs a reason; without it you are asked again.", "即使无法确认 {site} 已被隔离，也继续。需要填写原因；否则到时会再次询问。";
     type_loss: "To accept this loss, type", "如接受该丢失量，请输入";
     viewer_only: "You may read, but not answer. Ask somebody with the role approver.", "您只能查看，不能答复。请联系具有 approver 角色的人。";
-    promotion_instead: "Why the copy is promoted", "为什么提升副本";
-    clone_loses_more(loss): "The newest recovery point is older: a clone of it would lose {loss}.", "最新的恢复点更旧：基于它的克隆将丢失{loss}。";
-    clone_ready(site): "Nexus is ready at {site}", "Nexus 已在 {site} 就绪";
-    clone_prepares(site): "Nexus is being prepared at {site}. An approval waits for it.", "正在 {site} 准备 Nexus。批准后会等待其就绪。";
-    data_of(time): "Data of {time}", "数据时间：{time}";
     // Warnings that do not change the state.
     warnings: "Warnings", "警告";
     no_point: "No new recovery point can be taken.", "无法生成新的恢复点。";
@@ -116,10 +88,10 @@ messages! {
     not_met: "not met", "未满足";
     // Sites and probes.
     sites: "Sites", "站点";
-    active: "Active", "活动";
+    active: "Active", "主用";
     standby: "Standby", "备用";
     moving: "Moving", "切换中";
-    the_active_site: "the active site", "活动站点";
+    the_active_site: "the active site", "主用站点";
     the_standby_site: "the standby site", "备用站点";
     service: "Service", "服务";
     standby_not_ready: "Not ready", "未就绪";
@@ -200,7 +172,7 @@ messages! {
     only_tls: "This page is only served over TLS", "本页仅通过 TLS 提供";
     only_tls_how: "Set listen.tls and listen.tokens in the daemon's settings, restart it, and open this address with https://. Until then, use “understudy status” on the machine, or forward its local socket with ssh (see docs/web-ui.md).", "请在守护进程的设置中配置 listen.tls 和 listen.tokens，重启后用 https:// 打开本地址。在此之前，请在该机器上使用 “understudy status”，或用 ssh 转发其本地套接字（见手册 docs/web-ui.md）。";
     // Sites after a failover.
-    inactive: "Not active", "非活动";
+    inactive: "Not active", "非主用";
     // Charts of probes.
     chart(minutes, summary): "The last {minutes} min: {summary}", "最近 {minutes} 分钟：{summary}";
     chart_up(time): "up for {time}", "正常 {time}";
@@ -220,7 +192,7 @@ impl Language {
     #[must_use]
     pub fn loss(self, bound: LossBound) -> String {
         match bound {
-            LossBound::AtMost(ms) => self.at_most(self.length(ms)),
+            LossBound::AtMost(ms) => self.at_most(self.rounded(ms)),
             LossBound::Infinite => self.unknown().to_owned(),
         }
     }
@@ -233,18 +205,6 @@ impl Language {
             Verdict::StorageDown => self.badge_storage(),
             Verdict::SiteDown => self.badge_site(),
             Verdict::Blind => self.badge_blind(),
-        }
-    }
-
-    /// What the verdict says of `site`.
-    pub(crate) fn verdict(self, verdict: Verdict, site: &str) -> String {
-        match verdict {
-            Verdict::Up => self.says_up(site),
-            Verdict::Suspect => self.says_suspect(site),
-            Verdict::ServiceDown => self.says_service(site),
-            Verdict::StorageDown => self.says_storage(site),
-            Verdict::SiteDown => self.says_site(site),
-            Verdict::Blind => self.says_blind(site),
         }
     }
 

@@ -28,7 +28,7 @@ use crate::resources::lease::{self, Lease};
 use crate::resources::pair::PairResources;
 use crate::telemetry::metrics::{Metrics, ProbeSeries};
 
-pub use self::prepared::{Clients, Leases, Prepared};
+pub use self::prepared::{Clients, Leases, Prepared, ProbeRenewal};
 
 /// How long the tasks may take to end.
 const RELIEF: Duration = Duration::from_secs(3);
@@ -53,6 +53,8 @@ pub struct Monitor {
     leases: Vec<(watch::Sender<bool>, Lease)>,
     /// Cancelled when other settings come.
     settings: CancellationToken,
+    /// Asks for the preflight checks out of turn.
+    preflight: watch::Sender<()>,
 }
 
 /// The probes of one pair, or the self-checks. Their readings carry their position, which is valid for one configuration.
@@ -111,7 +113,25 @@ impl Monitor {
             metrics: metrics.clone(),
             pairs: vec![],
             leases: vec![],
+            preflight: watch::Sender::new(()),
         }
+    }
+
+    /// Runs `work` until the settings change.
+    pub fn beside(&self, name: &'static str, work: impl Future<Output = ()> + Send + 'static) {
+        self.spawn(name, &self.settings, work);
+    }
+
+    /// What replaces the probes of the settings in force.
+    #[must_use]
+    pub fn renewal(&self) -> ProbeRenewal {
+        let slots = |set: &ProbeSet| (set.probes.clone(), set.witnesses.clone());
+        ProbeRenewal { self_checks: self.self_checks.probes.clone(), pairs: self.pairs.iter().map(slots).collect() }
+    }
+
+    /// Repeats the preflight checks of the pairs that have failed them.
+    pub fn repeat_preflight(&self) {
+        self.preflight.send_replace(());
     }
 
     /// The leases of the pairs, by their places.
@@ -158,7 +178,7 @@ impl Monitor {
             self.after(
                 first + FIRST_TRIAL,
                 "preflight",
-                readiness::trials::renew(id, of_pair.clone(), self.of_settings()),
+                readiness::trials::renew(id, of_pair.clone(), self.of_settings(), self.preflight.subscribe()),
             );
             let exporting = readiness::exports::renew(id, of_pair.clone(), self.of_settings(), self.metrics.clone());
             self.after(first, "exports", exporting);

@@ -261,7 +261,7 @@ async fn people_read_cause_time_and_next_command_in_their_language_and_time_zone
     ] {
         assert!(english.contains(part), "{english}");
     }
-    for part in ["gz 的服务不可用", "2023-11-15 06:13:20 +08:00", "understudy status nexus", "/zh-CN/on-call.md#outage"]
+    for part in ["连接被拒绝", "2023-11-15 06:13:20 +08:00", "understudy status nexus", "/zh-CN/on-call.md#outage"]
     {
         assert!(chinese.contains(part), "{chinese}");
     }

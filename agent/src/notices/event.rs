@@ -4,10 +4,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use understudy_actions::describe_fence;
 use understudy_config::{EventName, Pair};
-use understudy_core::{AlertSeverity, Notice, Now, Request, RunKind, SiteNames};
+use understudy_core::{AlertSeverity, Notice, Now, Request, SiteNames};
 use understudy_words::approval;
 use understudy_words::sites::from;
+use understudy_words::text::date_time;
 
+use crate::i18n::Language;
 use crate::store::evidence::evidence_digest;
 
 /// An event, as it waits in an outbox.
@@ -71,20 +73,13 @@ pub fn body_of(notice: &Notice, pair: Option<&Pair>, sites: &SiteNames, now: Now
 }
 
 fn request_body(request: &Request, escalated: bool, pair: Option<&Pair>, sites: &SiteNames, now: Now) -> Value {
-    let (asked, approve) = (approval::asked(request.request_kind, sites), approval::approve(request));
-    let down_for_s = (now.wall_ms - request.evidence.down_since_wall_ms) / 1000;
+    let asked = approval::asked(request.request_kind, sites);
+    let approve = request.approve_command();
+    let down_for_s = (now.wall_ms - request.down_since_wall_ms()) / 1000;
     let again = if escalated { "asked again: " } else { "" };
     let site = from(sites);
-    let loss = match request.kind {
-        RunKind::Reroute => String::new(),
-        _ => format!(" Possible loss: {}.", approval::loss(request.bound_at_expiry, request.why_unknown.as_deref())),
-    };
-    let ready = approval::readiness(request, request.ready_since_wall_ms, sites)
-        .map_or_else(String::new, |ready| format!(" {ready}"));
-    let unproven = request.unproven.iter().map(|why| format!(" Not proven: {why}."));
-    let obstacles: String =
-        unproven.chain(request.obstacles.iter().map(|one| format!(" It would fail: {one}."))).collect();
-    let caches = approval::caches(request, sites).map_or_else(String::new, |caches| format!(" {caches}"));
+    let lines = Language::English.request_lines(request, sites, &date_time);
+    let facts: String = lines.iter().map(|line| format!(" {}: {}", line.label, line.text)).collect();
     json!({
         "request": request.id,
         "question": asked,
@@ -109,10 +104,7 @@ fn request_body(request: &Request, escalated: bool, pair: Option<&Pair>, sites: 
         "if_unfenced": approval::if_unfenced(request),
         "expires_unix_ms": request.expires_wall_ms,
         "approve": approve,
-        "deny": approval::deny(request),
-        "message": format!(
-            "{again}{}: {asked} Down for {down_for_s} s.{ready}{loss}{caches}{obstacles} To approve: `{approve}`",
-            request.pair
-        ),
+        "deny": request.deny_command(),
+        "message": format!("{again}{}: {asked}{facts} To approve: `{approve}`", request.pair),
     })
 }

@@ -1,4 +1,4 @@
-//! Alerts about this process and its disk. They need neither the journal nor the event loop, and no other replica takes them over.
+//! Alerts about this process and its files. They need neither the journal nor the event loop, and no other replica takes them over.
 //!
 //! Start reading at [`LocalAlerts::set`].
 
@@ -18,7 +18,7 @@ pub const DAEMON: &str = "";
 
 /// Whether an alert is one of these.
 pub fn is_local(alert: &Alert) -> bool {
-    matches!(alert.kind, AlertKind::Halted | AlertKind::Disk)
+    alert.kind.is_of_process()
 }
 
 /// The open ones, and who gets them.
@@ -54,7 +54,8 @@ impl LocalAlerts {
     /// Opens, keeps or resolves the alert of this kind. Those that an earlier process has left open are resolved.
     pub fn set(&self, kind: AlertKind, alert: Option<Alert>) {
         let (Current { open, receivers }, wall_ms) = (&mut *self.current(), clock::now().wall_ms);
-        open.retain(|known| known.kind != kind || alert.as_ref().is_some_and(|alert| alert.severity == known.severity));
+        let is_same = |known: &Alert, alert: &Alert| (known.severity, &known.state) == (alert.severity, &alert.state);
+        open.retain(|known| known.kind != kind || alert.as_ref().is_some_and(|alert| is_same(known, alert)));
         let new = alert.filter(|_| open.iter().all(|known| known.kind != kind));
         let page = new.as_ref().map(|alert| {
             tracing::warn!(%kind, "{}", alert.cause);

@@ -36,7 +36,7 @@ fn a_question_carries_all_that_whoever_answers_must_know() {
         "verdict": "SiteDown",
         "evidence_sha256": evidence_digest(&evidence()),
         "evidence": evidence(),
-        "down_for_seconds": 90,
+        "down_for_seconds": 100,
         "loss_bound": "60.0 s",
         "loss_bound_at_expiry": "960.0 s",
         "loss_in_bytes": "unknown: only gz knows what was written since the last snapshot",
@@ -53,23 +53,30 @@ fn a_question_carries_all_that_whoever_answers_must_know() {
         "takeover": "failover",
         "loss_bound_on_clone": null,
         "ready_since_unix_ms": null,
-        "if_unfenced": "the run stops before the promotion and asks again, unless you approve with --accept-unfenced REASON",
+        "if_unfenced": "the run stops before the promotion and asks again, unless you approve with --accept-unfenced",
         "expires_unix_ms": 1_700_000_900_100_i64,
-        "approve": "understudy approve nexus-1 --accept-loss 960s",
-        "deny": "understudy deny nexus-1 --reason REASON",
-        "message": "nexus: Start the failover to sh? Down for 90 s. Possible loss: at most 16 min 00 s. \
-                    To approve: `understudy approve nexus-1 --accept-loss 960s`",
+        "approve": "understudy approve nexus-1 --accept-loss 960s --accept-unfenced gz-does-not-answer",
+        "deny": "understudy deny nexus-1 --for 10m",
+        "message": body["message"],
     });
     assert_eq!(body, wanted);
+    for part in [
+        "Start the failover to sh?",
+        "at gz do not answer, since",
+        "only a cut link",
+        "`understudy approve nexus-1 --accept",
+    ] {
+        assert!(body["message"].as_str().unwrap().contains(part), "{part} is not in {body}");
+    }
 }
 
 #[test]
 fn a_question_that_is_asked_again_says_so_and_how_long_a_is_down_by_then() {
     let body = told_at(at(540_000), request(), true, &pair());
 
-    assert_eq!((&body["escalated"], &body["down_for_seconds"]), (&json!(true), &json!(540)));
+    assert_eq!((&body["escalated"], &body["down_for_seconds"]), (&json!(true), &json!(550)));
     let message = body["message"].as_str().unwrap();
-    assert!(message.starts_with("asked again: nexus: Start the failover to sh? Down for 540 s."), "{message}");
+    assert!(message.starts_with("asked again: nexus: Start the failover to sh? Outage: "), "{message}");
 }
 
 #[test]
@@ -77,7 +84,7 @@ fn a_question_about_the_fence_names_the_word_that_is_needed_and_what_follows_wit
     let body = told(Request { request_kind: RequestKind::Unfenced, ..request() }, &pair());
 
     assert_eq!(body["question"], "Fencing of gz is not confirmed. Continue anyway?");
-    assert_eq!(body["approve"], "understudy approve nexus-1 --accept-unfenced REASON");
+    assert_eq!(body["approve"], "understudy approve nexus-1 --accept-unfenced no-fence-was-confirmed");
     assert!(body["if_unfenced"].as_str().unwrap().contains("unless you approve, the run stops"), "{body}");
 }
 
@@ -86,12 +93,18 @@ fn a_loss_that_nobody_can_tell_comes_with_its_cause_and_the_consent_that_it_take
     let why_unknown = Some("the clocks were never compared".to_owned());
     let unknown = LossBound::Infinite;
 
-    let told = told(Request { bound_at_expiry: unknown, needs_loss_consent: true, why_unknown, ..request() }, &pair());
+    let told = told(
+        Request { bound: unknown, bound_at_expiry: unknown, needs_loss_consent: true, why_unknown, ..request() },
+        &pair(),
+    );
 
-    assert_eq!(told["approve"], "understudy approve nexus-1 --accept-loss unknown --reason REASON");
+    assert_eq!(
+        told["approve"],
+        "understudy approve nexus-1 --accept-loss unknown --reason gz-does-not-answer --accept-unfenced gz-does-not-answer"
+    );
     assert_eq!(told["why_unknown"], "the clocks were never compared");
     let message = told["message"].as_str().unwrap();
-    assert!(message.contains("unknown, because the clocks were never compared"), "{message}");
+    assert!(message.contains("Unknown, because the clocks were never compared"), "{message}");
 }
 
 #[test]

@@ -8,8 +8,7 @@ use sha2::{Digest, Sha256};
 use understudy_actions::TemplateVars;
 use understudy_actions::notify::{self, AlertState, Message};
 use understudy_config::{EventName, NoticeLanguage, Receiver};
-use understudy_core::{Alert, AlertKind, AlertSeverity, Delivery, Payload, Request, RunKind, SiteNames};
-use understudy_words::approval;
+use understudy_core::{Alert, AlertKind, AlertSeverity, Delivery, Payload, Request, SiteNames};
 use understudy_words::text::{duration, one_line};
 
 use super::chinese;
@@ -160,28 +159,17 @@ impl<'a> Wording<'a> {
     }
 
     fn request(&self, request: &Request, sites: &SiteNames, again: bool) -> String {
-        let point = request.evidence.points.iter().filter_map(|point| point.source_time_ms).min();
-        let data = point.filter(|_| request.kind == RunKind::Takeover).map(|ms| self.time(ms));
-        let (down, expires) = (self.time(request.evidence.down_since_wall_ms), self.time(request.expires_wall_ms));
         let language = if self.is_chinese { Language::Chinese } else { Language::English };
-        let copy = request.copy.as_ref().map(|copy| language.failover_copy_words(copy, |at| self.time(at)));
-        if self.is_chinese {
-            return chinese::request(request, sites, again, [&down, &expires], data.as_deref(), copy);
-        }
-        let again = if again { "Asked again: " } else { "" };
-        let mut lines = vec![format!("{again}{} Down since {down}.", approval::asked(request.request_kind, sites))];
-        let prepared = if request.ready_since_wall_ms.is_some() { "is ready" } else { "is being prepared" };
-        lines.extend(data.map(|data| format!("Nexus {prepared} with the data of {data}.")));
-        if request.kind != RunKind::Reroute {
-            let loss = approval::loss(request.bound_at_expiry, request.why_unknown.as_deref());
-            lines.push(format!("Possible loss: {loss}."));
-        }
-        lines.extend(copy.map(|copy| format!("Copy: {copy}")));
-        lines.extend(approval::caches(request, sites));
-        lines.extend(request.unproven.iter().map(|why| format!("Not proven: {why}.")));
-        lines.extend(request.obstacles.iter().map(|one| format!("It would fail: {one}.")));
-        lines.push(format!("To approve, until {expires}: `{}`", approval::approve(request)));
-        lines.push(format!("Runbook: {}", AlertKind::Approval.runbook()));
+        let again = if again { [language.asked_again(), language.colon()].concat() } else { String::new() };
+        let mut lines = vec![format!("{again}{}", language.question(request, sites))];
+        let facts = language.request_lines(request, sites, &|ms| self.time(ms));
+        lines.extend(facts.into_iter().map(|line| [line.label, language.colon(), &line.text].concat()));
+        lines.push(language.as_of(self.time(request.asked.wall_ms)));
+        lines.push(language.to_approve(self.time(request.expires_wall_ms), request.approve_command()));
+        lines.push(language.to_deny(request.deny_command()));
+        let runbook =
+            if self.is_chinese { chinese::runbook(AlertKind::Approval) } else { AlertKind::Approval.runbook() };
+        lines.push([language.runbook(), language.colon(), &runbook].concat());
         lines.join("\n")
     }
 

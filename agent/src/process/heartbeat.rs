@@ -81,7 +81,7 @@ async fn beat(settings: Heartbeat, turned: Arc<AtomicU64>, longest: Duration) {
         if still > longest {
             tracing::error!("no heartbeat sent: the event loop has not moved for {} s", still.as_secs());
         } else if let Err(error) = notify::beat(&settings).await {
-            tracing::warn!("{:#}", anyhow::Error::from(error));
+            tracing::warn!("no heartbeat sent: {:#}", anyhow::Error::from(error));
         }
     }
 }

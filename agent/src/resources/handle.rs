@@ -15,6 +15,8 @@ use understudy_core::{OperatorCommand, PairName, Record, Refusal, View};
 const WAITING: usize = 64;
 /// A loop that does not answer within this time hangs. A flush of the journal takes milliseconds.
 const PATIENCE: Duration = Duration::from_secs(5);
+/// Reading the settings of thousands of pairs takes seconds. The API gives a request 20 s.
+const RELOAD_WITHIN: Duration = Duration::from_secs(15);
 
 /// What is asked of the event loop.
 #[derive(Debug)]
@@ -40,6 +42,13 @@ pub enum LoopRequest {
         /// Who waits for the answer.
         reply: oneshot::Sender<Result<String, Refusal>>,
     },
+    /// Read the settings again.
+    Reload {
+        /// Who waits for the result: why they were refused, if they were.
+        reply: oneshot::Sender<Result<(), String>>,
+    },
+    /// Repeat the preflight checks now.
+    Preflight,
     /// Something that was refused before it reached the core, such as a forged token: only to be journaled.
     Note {
         /// A [`Record::Refused`].
@@ -61,7 +70,7 @@ pub enum LoopUnavailable {
     #[error("the daemon is stopping")]
     Stopping,
     /// It did not answer in time. A command may have been carried out: check before you repeat it.
-    #[error("the daemon is running, but did not answer within {} s: see its log", PATIENCE.as_secs())]
+    #[error("the daemon is running, but did not answer in time: see its log")]
     Hangs,
 }
 
@@ -102,6 +111,22 @@ impl Handle {
         self.ask(|reply| LoopRequest::Command { pair, by, command, reply }).await
     }
 
+    /// Has the settings read again, and waits for the result.
+    ///
+    /// # Errors
+    /// [`LoopUnavailable`] if the loop does not answer.
+    pub async fn reload(&self) -> Result<Result<(), String>, LoopUnavailable> {
+        self.ask_within(RELOAD_WITHIN, |reply| LoopRequest::Reload { reply }).await
+    }
+
+    /// Has the preflight checks repeated. Nobody waits for them.
+    ///
+    /// # Errors
+    /// [`LoopUnavailable`] if the loop takes nothing.
+    pub async fn preflight(&self) -> Result<(), LoopUnavailable> {
+        self.send(LoopRequest::Preflight).await
+    }
+
     /// Has a refusal journaled. Nobody waits for it.
     ///
     /// # Errors
@@ -122,9 +147,17 @@ impl Handle {
     }
 
     async fn ask<T>(&self, ask: impl FnOnce(oneshot::Sender<T>) -> LoopRequest) -> Result<T, LoopUnavailable> {
+        self.ask_within(PATIENCE, ask).await
+    }
+
+    async fn ask_within<T>(
+        &self,
+        limit: Duration,
+        ask: impl FnOnce(oneshot::Sender<T>) -> LoopRequest,
+    ) -> Result<T, LoopUnavailable> {
         let (reply, answer) = oneshot::channel();
         self.send(ask(reply)).await?;
-        timeout(PATIENCE, answer).await.map_err(|_| LoopUnavailable::Hangs)?.map_err(|_| LoopUnavailable::Stopping)
+        timeout(limit, answer).await.map_err(|_| LoopUnavailable::Hangs)?.map_err(|_| LoopUnavailable::Stopping)
     }
 
     async fn send(&self, ask: LoopRequest) -> Result<(), LoopUnavailable> {

@@ -147,7 +147,7 @@ fn close(events: &mut [(HistoryItem, understudy_core::Now)], entry: &Entry) {
         },
         Record::Answered { request, by, answer, .. } => match answer {
             Answer::Approved { .. } => ("request", request.as_str(), "approved", Some(by), None),
-            Answer::Denied { reason } => ("request", request.as_str(), "denied", Some(by), Some(reason)),
+            Answer::Denied { reason, .. } => ("request", request.as_str(), "denied", Some(by), Some(reason)),
         },
         Record::Voided { request, why, .. } => ("request", request.as_str(), "void", None, Some(why)),
         Record::Outcome { run, result: StepResult::Done { finding: Finding::Fence(fence), .. }, .. } => {
@@ -181,7 +181,16 @@ pub fn to_text(events: &[HistoryItem]) -> String {
         let why =
             event.why.as_deref().or(event.unfenced.then_some("FENCING NOT CONFIRMED")).unwrap_or_default().to_owned();
         let (id, pair) = (event.id.clone(), event.pair.to_string());
-        vec![date_time(event.at_wall_ms), kind, id, pair, outcome, took, event.by.clone(), why]
+        vec![
+            date_time(event.at_wall_ms),
+            kind,
+            id,
+            pair,
+            outcome,
+            took,
+            crate::i18n::Language::English.person(&event.by).to_string(),
+            why,
+        ]
     }));
     let mut page = Page::default();
     page.table("", &rows);

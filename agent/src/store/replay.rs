@@ -336,7 +336,7 @@ mod tests {
             }
         }
         let (request, reason) = ("nexus-1".into(), "no".to_owned());
-        let command = OperatorCommand::Deny { request, reason };
+        let command = OperatorCommand::Deny { request, reason, for_ms: None };
         tell(40_001, Event::Commanded { pair: PairId(0), by: "anna".into(), command, ticket: Ticket(1) });
         tell(41_000, Event::Tick);
         if let Some(finished) = recorder.finish() {

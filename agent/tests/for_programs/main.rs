@@ -81,7 +81,7 @@ fn the_command_line_reaches_a_remote_daemon_with_a_token() {
     );
     let (code, status) = ended(&daemon.remote("viewer", &["status", "--require-protected"]));
     assert!(
-        code == 5 && status.contains("nexus-ddrs  UNPROTECTED") && status.contains("next: understudy return"),
+        code == 5 && status.contains("nexus-ddrs  UNPROTECTED") && status.contains("lack `takeover: clone`"),
         "{status}"
     );
 

@@ -38,17 +38,13 @@ pub fn sentence(record: &Record, sites: &SiteNames) -> Option<String> {
         }
         Record::Requested { request } => {
             let asked = approval::asked(request.request_kind, sites);
-            format!(
-                "approval request {}: {asked} Possible loss: {}",
-                request.id,
-                approval::loss(request.bound_at_expiry, None)
-            )
+            format!("approval request {}: {asked} Possible loss: {}", request.id, approval::loss(request.bound, None))
         }
         Record::Escalated { request, .. } => {
             format!("approval request {request} is still unanswered and was sent again")
         }
         Record::Answered { request, by, answer: Answer::Approved { .. }, .. } => format!("{by} approved {request}"),
-        Record::Answered { request, by, answer: Answer::Denied { reason }, .. } => {
+        Record::Answered { request, by, answer: Answer::Denied { reason, .. }, .. } => {
             format!("{by} denied {request}: {reason}")
         }
         Record::Voided { request, why, .. } => format!("approval request {request} was withdrawn: {why}"),

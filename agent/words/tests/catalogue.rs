@@ -87,7 +87,7 @@ fn messages_within_messages_are_translated() {
     for (english, chinese) in [
         ("no write permission: lease nexus is held by sh-1", "没有写入许可：租约 nexus 由 sh-1 持有"),
         ("failed to list events: no answer within 5s", "未能列出事件：5s 内没有应答"),
-        ("the active site is down; mode is observe", "活动站点已中断；当前为 observe 模式"),
+        ("the active site is down; mode is observe", "主用站点已中断；当前为 observe 模式"),
         ("route-0 is not stuck in run nexus-1: nothing to retry", "运行 nexus-1 中 route-0 没有卡住：无需重试"),
         ("copy of rbd/a of snapshot 7, 3 of 9 objects", "rbd/a 的复制（快照 7），已完成 3/9 个对象"),
         ("secret /etc/a cannot be read: no connection", "无法读取密钥 /etc/a：无法连接"),

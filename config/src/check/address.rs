@@ -43,6 +43,11 @@ impl Machines {
 }
 
 impl Address {
+    /// None for a secret that cannot be read, which is reported with the files.
+    pub(super) fn of_call(url: &crate::CallUrl) -> Option<Self> {
+        Self::of_url(&url.read().ok()?)
+    }
+
     pub(super) fn of_url(url: &url::Url) -> Option<Self> {
         let host = match url.host()? {
             url::Host::Ipv4(ip) => Host::Ip(ip.into()),

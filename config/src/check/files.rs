@@ -288,6 +288,7 @@ fn read(files: &mut Files, what: &'static str, reference: &SecretRef, key: &Key)
         SecretError::WorldReadable { path, .. } => format!("run chmod o-rwx {path}, and change the secret"),
         SecretError::NotSet(name) => format!("set {name} in the environment of the daemon"),
         SecretError::Empty(_) => "put the secret there".to_owned(),
+        SecretError::NoUrl(_) => "put the full address there, with https://".to_owned(),
     };
     let message = match &error {
         SecretError::Read { path, source } => format!("{SECRET}{path} cannot be read: {source}"),
@@ -296,6 +297,7 @@ fn read(files: &mut Files, what: &'static str, reference: &SecretRef, key: &Key)
         }
         SecretError::NotSet(name) => format!("{SECRET}env:{name} is not set"),
         SecretError::Empty(of) => format!("{SECRET}{of} is empty"),
+        SecretError::NoUrl(of) => format!("{SECRET}{of} is not a URL"),
     };
     files.error(key, message, remedy);
     None

@@ -56,6 +56,11 @@ impl<'a> Lint<'a> {
         Address::of_url(&self.kubeconfig(which)?.server)
     }
 
+    /// Whether a cluster is reached through a platform such as Rancher or Alauda's, which names it in the path of the URL.
+    pub(super) fn is_behind_manager(&self, which: WhichCluster) -> bool {
+        self.kubeconfig(which).is_some_and(|kubeconfig| !kubeconfig.server.path().trim_matches('/').is_empty())
+    }
+
     /// The proxy for a cluster's API server.
     pub(super) fn proxy(&self, which: WhichCluster) -> Option<Address> {
         Address::of_url(self.kubeconfig(which)?.proxy.as_ref()?)

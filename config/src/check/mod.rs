@@ -76,6 +76,7 @@ fn settings(lint: &mut Lint<'_>) {
         plan::check(lint, pair, &at);
         route::check(lint, pair, &at);
     }
+    url::check_derived_names(lint);
     reach::check(lint);
     witness::check(lint);
 }

@@ -39,18 +39,11 @@ fn check_loss(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
         return;
     }
     let decided = Span(hold_down.0 + writeback_window.0);
-    let expires = Span(decided.0 + approval_ttl.0);
     if decided > *rpo_max {
         let message = format!(
             "at the end of the hold-down the possible loss is at least {decided}, which is more than {rpo_max}"
         );
         lint.warn(&at.key("rpo_max"), message, "write more, or every failover needs an override");
-    } else if expires > *rpo_max {
-        let message = format!(
-            "when an approval request expires after {approval_ttl}, the possible loss is at least {expires}, which is more than rpo_max {rpo_max}"
-        );
-        let most = Span(rpo_max.0.saturating_sub(decided.0));
-        lint.warn(&at.key("approval_ttl"), message, format!("write at most {most}, or a larger rpo_max"));
     }
 }
 

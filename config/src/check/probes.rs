@@ -156,6 +156,16 @@ fn check_kind(lint: &mut Lint<'_>, kind: &ProbeKind, at: &Key) {
             let remedy = "remove it, and write user: NAME and password: file:PATH beside url";
             super::url::check_with_login(lint, &http.url, &at.key("url"), remedy);
             super::url::check_login(lint, http.user.as_ref(), http.password.as_ref(), &at);
+            if let Some(proxy) = &http.proxy {
+                super::webhook::check_proxy(lint, proxy, &at.key("proxy"));
+                if proxy.scheme() == "https" {
+                    lint.error(&at.key("proxy"), "a probe cannot speak TLS to its proxy", "write http://HOST:PORT");
+                }
+                if http.connect_to.is_some() {
+                    let message = "a proxy resolves the name itself, so it may reach the other site";
+                    lint.error(&at.key("proxy"), message, "remove the proxy, or probe a name of this one site");
+                }
+            }
         }
         ProbeKind::Exec(exec) if exec.command.is_empty() => {
             lint.error(&at.key("command"), "there is no program", "write [PROGRAM, ARGUMENT, …]");

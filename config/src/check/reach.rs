@@ -23,8 +23,8 @@ pub(super) fn check(lint: &mut Lint<'_>) {
     let root = Key::root();
     if let Some(heartbeat) = &lint.config().heartbeat {
         let key = root.key("heartbeat").key("url");
-        super::webhook::check_url(lint, &heartbeat.url, &key);
-        needed(lint, &of_active, Address::of_url(&heartbeat.url), &key, "the receiver of the heartbeat");
+        super::webhook::check_call_url(lint, &heartbeat.url, &key);
+        needed(lint, &of_active, Address::of_call(&heartbeat.url), &key, "the receiver of the heartbeat");
     }
     if let Some(endpoint) = &lint.config().telemetry.otlp_endpoint {
         let key = root.key("telemetry").key("otlp_endpoint");
@@ -141,6 +141,15 @@ fn check_clusters(lint: &mut Lint<'_>, of_active: &Machines) {
     let key = Key::root().key("clusters").key("standby");
     needed(lint, of_active, lint.api_server(WhichCluster::Standby), &key, &server);
     needed(lint, of_active, lint.proxy(WhichCluster::Standby), &key, &format!("the proxy to {server}"));
+    let is_api = |probe: &Probe| probe.kind == ProbeKind::Kubernetes(WhichCluster::Primary);
+    if lint.is_behind_manager(WhichCluster::Primary) && lint.moved().any(|(pair, _)| pair.probes.iter().any(is_api)) {
+        let active = lint.active();
+        let message = format!(
+            "this kubeconfig leads through a cluster manager, whose errors do not prove that {active} is down, so no failover may be requested in an outage"
+        );
+        let remedy = format!("use a kubeconfig that reaches the API server of {active} directly");
+        lint.add(Severity::Warning, &Key::root().key("clusters").key("primary"), message, remedy);
+    }
 }
 
 /// Checks that the addresses of Nexus differ from each other.
@@ -205,7 +214,7 @@ fn check_needed(lint: &mut Lint<'_>, of_active: &Machines, pair: &Pair, at: &Key
     for (target, at) in targets(pair, at) {
         match target {
             RouteTarget::Webhook(webhook) => {
-                need(Address::of_url(&webhook.call.url), at.key("url"), "the receiver of the route webhook");
+                need(Address::of_call(&webhook.call.url), at.key("url"), "the receiver of the route webhook");
                 need(proxy(&webhook.call.proxy), at.key("proxy"), "the proxy to the route webhook");
                 let read = webhook.read.as_ref().and_then(|read| Address::of_url(&read.url));
                 need(read, at.key("read").key("url"), "the URL that reads the route back");
@@ -218,7 +227,7 @@ fn check_needed(lint: &mut Lint<'_>, of_active: &Machines, pair: &Pair, at: &Key
     for (notify, at) in at.key("notify").each(&pair.notify) {
         match &notify.to {
             Notify::Webhook(call) => {
-                need(Address::of_url(&call.url), at.key("webhook").key("url"), receiver);
+                need(Address::of_call(&call.url), at.key("webhook").key("url"), receiver);
                 need(proxy(&call.proxy), at.key("webhook").key("proxy"), to_receiver);
             }
             Notify::Alertmanager(cluster) => {
@@ -241,7 +250,7 @@ fn check_needed(lint: &mut Lint<'_>, of_active: &Machines, pair: &Pair, at: &Key
     }
     for (hook, at) in storage_hooks(pair, at) {
         if let Hook::Webhook(call) = hook {
-            need(Address::of_url(&call.url), at.key("webhook").key("url"), "the receiver of the storage hook");
+            need(Address::of_call(&call.url), at.key("webhook").key("url"), "the receiver of the storage hook");
         }
     }
     let verified = pair.verify.http.as_ref().and_then(|http| Address::of_target(&http.url, http.connect_to));

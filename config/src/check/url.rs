@@ -20,6 +20,20 @@ pub(super) fn check_with_login(lint: &mut Lint<'_>, url: &Url, at: &Key, remedy:
     }
 }
 
+/// The first unnamed URL of a host is called like the host, so another one above it would take its name and its history.
+pub(super) fn check_derived_names(lint: &mut Lint<'_>) {
+    let pairs = Key::root().key("pairs");
+    let mut hosts = std::collections::BTreeSet::new();
+    for (pair, at) in pairs.each(&lint.config().pairs) {
+        let is_unnamed = lint.loaded.written.origin(&at.key("name")).is_some();
+        let host = pair.watched_url().and_then(Url::host_str).filter(|_| is_unnamed);
+        if host.is_some_and(|host| !hosts.insert(host)) {
+            let message = format!("the name {} depends on the order of the URLs of its host", pair.name);
+            lint.warn(&at.key("name"), message, "give each of them a name, so that a new one takes none from another");
+        }
+    }
+}
+
 /// Basic authentication needs both.
 pub(super) fn check_login(lint: &mut Lint<'_>, user: Option<&String>, password: Option<&SecretRef>, at: &Key) {
     match (user, password) {

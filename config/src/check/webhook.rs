@@ -35,7 +35,7 @@ pub(super) fn check_of_notices(lint: &mut Lint<'_>, webhook: &Webhook, at: &Key)
 }
 
 fn check_call(lint: &mut Lint<'_>, webhook: &Webhook, at: &Key, variables: &[&str]) {
-    check_url(lint, &webhook.url, &at.key("url"));
+    check_call_url(lint, &webhook.url, &at.key("url"));
     if !METHODS.contains(&webhook.method.as_str()) {
         let message = format!("{:?} is not a known method", webhook.method);
         lint.error(&at.key("method"), message, format!("write one of {}", METHODS.join(", ")));
@@ -92,8 +92,8 @@ fn check_headers(lint: &mut Lint<'_>, webhook: &Webhook, at: &Key) {
     for name in webhook.secret_headers.keys() {
         check_header_name(lint, name, &at.key("secret_headers").key(name));
     }
-    let open =
-        webhook.url.scheme() == "http" && !Address::of_url(&webhook.url).is_some_and(|address| address.is_loopback());
+    let is_plain_http = webhook.url.read().is_ok_and(|url| url.scheme() == "http");
+    let open = is_plain_http && !Address::of_call(&webhook.url).is_some_and(|address| address.is_loopback());
     if open && !webhook.secret_headers.is_empty() {
         lint.warn(&at.key("url"), "secret headers cross the network in clear text", "write https");
     }
@@ -103,6 +103,16 @@ fn check_header_name(lint: &mut Lint<'_>, name: &str, at: &Key) {
     let token = |b: u8| b.is_ascii_alphanumeric() || b"!#$%&'*+-.^_`|~".contains(&b);
     if name.is_empty() || !name.bytes().all(token) {
         lint.error(at, format!("{name:?} is not a header"), "write letters, digits and -");
+    }
+}
+
+pub(super) fn check_call_url(lint: &mut Lint<'_>, url: &crate::CallUrl, at: &Key) {
+    match (url, url.read()) {
+        (crate::CallUrl::Plain(url), _) => check_url(lint, url, at),
+        (_, Err(error)) => {
+            lint.error(at, error.to_string(), "write the whole URL there, readable by the daemon's user alone")
+        }
+        (_, Ok(_)) => {}
     }
 }
 

@@ -133,6 +133,20 @@ pub(crate) fn has_others(group: u32, trusted: &[u32]) -> bool {
     others_in(&Table::read(USERS), &Table::read(GROUPS), group, trusted)
 }
 
+/// The number of the user with this name.
+pub(crate) fn user_named(name: &str) -> Option<u32> {
+    Table::read(USERS).0.iter().find(|user| user.name == name).map(|user| user.id)
+}
+
+/// The groups of a user, the primary one first; none if the user is not known.
+pub(crate) fn groups_of(uid: u32) -> Vec<u32> {
+    let users = Table::read(USERS);
+    let Some(user) = users.0.iter().find(|user| user.id == uid) else { return Vec::new() };
+    let groups = Table::read(GROUPS);
+    let further = groups.0.iter().filter(|group| group.next.split(',').any(|member| member == user.name));
+    user.next.parse().into_iter().chain(further.map(|group| group.id)).collect()
+}
+
 fn others_in(users: &Table, groups: &Table, group: u32, trusted: &[u32]) -> bool {
     let is_other = |user: &Row| user.id != 0 && !trusted.contains(&user.id);
     let members = groups.0.iter().filter(|row| row.id == group).flat_map(|row| row.next.split(','));

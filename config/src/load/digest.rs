@@ -85,7 +85,7 @@ records! {
         name, mode, namespace, url: URL, nexus, probes, standby_probes, witnesses, site_down_when, hold_down, veto_within, flap,
         rpo_max, writeback_window, skew_max, storage, takeover, clone, fence, restore, deploy, verify, route, route_check, notify,
         approval_ttl, recovery_block, limits
-    } added { rto_max, compare } expanded { ca, user, password };
+    } added { rto_max, compare } expanded { ca, user, password, contains, expect, period, proxy };
     Nexus as "Nexus" {
         resource: TEXT, url: URL, ca: PATH, user: TEXT, password: SECRET, primary, standby, public, credentials, node_id, checks,
         canary_repository
@@ -103,11 +103,11 @@ records! {
     RbdMirrorProbe as "RbdMirrorLook" { pool };
     RookProbe as "RookLook" { pool, namespace };
     CephProbe as "CephLook" { config, user, keyring, pool, rbd };
-    HttpProbe as "HttpLook" { url, connect_to, expect, contains, ca } added { user, password };
+    HttpProbe as "HttpLook" { url, connect_to, expect, contains, ca } added { user, password, proxy };
     TcpProbe as "TcpLook" { address };
     DnsProbe as "DnsLook" { name, server, expect };
     ExecProbe as "ExecLook" { command };
-    CertificateProbe as "KindLook" { name, url, connect_to, ca };
+    CertificateProbe as "KindLook" { name, url, connect_to, ca } added { proxy };
 
     Rbd as "Rbd" { images, replaced = "replaced", rbd, ceph, timeout, quiesce, undo_point, schedule };
     VolumeReplication as "VolumeReplication" { class, volumes, rbd, leases };
@@ -186,6 +186,10 @@ texts! {
     Mode, Domain, WitnessKind, AlertSeverity, ApiRole, LogFormat, NexusAspect, WhichCluster, Takeover, EventName, NoticeLanguage
         => |value| camel_case(serde_json::json!(value).as_str().unwrap_or_default());
     Span => |span| wrapped("Span", &span.0);
+    CallUrl => |url| match url {
+        CallUrl::Plain(url) => url.text(),
+        CallUrl::Secret(secret) => secret.text(),
+    };
     Urls => |urls| wrapped("Urls", &urls.0);
     Program => |program| wrapped("Program", &program.0);
     Network => |network| format!("Network({})", String::from(network.clone()));

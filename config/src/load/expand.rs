@@ -83,6 +83,17 @@ pub(crate) fn complete(written: &mut MergedSettings, path: &Path) -> Result<(), 
 /// Expands the short keys of a pair that do not depend on `sites`.
 fn short_keys(written: &mut MergedSettings, pair: &Key) -> Result<(), SettingError> {
     written.copy(&pair.key("notify"), &Key::root().key("notify"));
+    let moves_data = ["restore", "deploy", "takeover"].iter().any(|key| written.get(&pair.key(key)).is_some());
+    let has_own_probes = moves_data
+        || written.get(&pair.key("probes")).is_some()
+        || written.get(&pair.key("nexus").key("resource")).is_some();
+    if let Some(key) =
+        watch_only::PROBE_KEYS.map(|key| pair.key(key)).iter().find(|key| has_own_probes && written.get(key).is_some())
+    {
+        return Err(
+            written.wrong(key, "this key is for the probe that follows from a url: write it in an entry of probes")
+        );
+    }
     let nexus = pair.key("nexus");
     let resource = nexus.key("resource");
     if let Some(text) = written.text(&resource).map(str::to_owned) {

@@ -23,13 +23,16 @@ pub struct CertificateProbe {
     /// PEM file with the roots to trust instead of the system's.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ca: Option<PathBuf>,
+    /// The HTTP proxy to use for `url`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub proxy: Option<url::Url>,
 }
 
 #[derive(Deserialize, JsonSchema)]
 #[serde(untagged)]
 enum Written {
     Name(String),
-    Keys(CertificateKeys),
+    Keys(Box<CertificateKeys>),
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -46,20 +49,23 @@ struct CertificateKeys {
     /// PEM file with the roots to trust instead of the system's.
     #[serde(default)]
     ca: Option<PathBuf>,
+    /// The HTTP proxy to use for `url`.
+    #[serde(default)]
+    proxy: Option<url::Url>,
 }
 
 impl TryFrom<Written> for CertificateProbe {
     type Error = String;
 
     fn try_from(written: Written) -> Result<Self, String> {
-        let CertificateKeys { name, url, connect_to, ca } = match written {
-            Written::Name(name) => CertificateKeys { name, url: None, connect_to: None, ca: None },
-            Written::Keys(keys) => keys,
+        let CertificateKeys { name, url, connect_to, ca, proxy } = match written {
+            Written::Name(name) => CertificateKeys { name, url: None, connect_to: None, ca: None, proxy: None },
+            Written::Keys(keys) => *keys,
         };
         if name != "certificate" {
             return Err(format!("unknown kind of probe {name:?}: write certificate"));
         }
-        Ok(Self { name, url, connect_to, ca })
+        Ok(Self { name, url, connect_to, ca, proxy })
     }
 }
 

@@ -15,7 +15,7 @@ pub(super) fn period() -> Span {
     Span::secs(5)
 }
 
-pub(super) fn timeout() -> Span {
+pub(crate) fn timeout() -> Span {
     Span::secs(3)
 }
 

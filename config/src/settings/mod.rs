@@ -21,6 +21,7 @@ macro_rules! settings {
 }
 
 mod alertmanager;
+mod call_url;
 mod certificate;
 mod compare;
 pub(crate) mod connect_to;
@@ -39,6 +40,7 @@ mod sites;
 mod storage;
 
 pub use alertmanager::*;
+pub use call_url::*;
 pub use certificate::*;
 pub use compare::*;
 pub use login_proxy::*;
@@ -254,8 +256,8 @@ pub enum LogFormat {
 settings! {
     /// A heartbeat to a dead man's switch.
     pub struct Heartbeat {
-        /// The URL to call.
-        pub url: url::Url,
+        /// The URL to call; `file:PATH` or `env:NAME` if it is a secret.
+        pub url: CallUrl,
         /// The interval.
         #[serde(default = "defaults::secs::<30>")]
         pub every: Span,

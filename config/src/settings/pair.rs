@@ -108,6 +108,18 @@ settings! {
         /// Short form: that user's password.
         #[serde(default, skip_serializing)]
         pub password: Short<SecretRef>,
+        /// Short form: a text that the answer of `url` must contain.
+        #[serde(default, skip_serializing)]
+        pub contains: Short<String>,
+        /// Short form: the codes of `url` that are Up.
+        #[serde(default, skip_serializing)]
+        pub expect: Short<Vec<u16>>,
+        /// Short form: the time between two probes of `url`.
+        #[serde(default, skip_serializing)]
+        pub period: Short<Span>,
+        /// Short form: the HTTP proxy through which `url` is probed.
+        #[serde(default, skip_serializing)]
+        pub proxy: Short<url::Url>,
     }
 }
 

@@ -368,6 +368,9 @@ settings! {
         /// That user's password.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub password: Option<SecretRef>,
+        /// The HTTP proxy to use. That of the environment is never used by a probe.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub proxy: Option<url::Url>,
     }
 }
 

@@ -99,6 +99,12 @@ impl ReceiverOptions {
 }
 
 impl Receiver {
+    /// The receivers of `list`, one for each server, with their positions in it.
+    #[must_use]
+    pub fn numbered(list: &[Self]) -> Vec<(usize, Self)> {
+        list.iter().enumerate().flat_map(|(n, one)| one.each_server().into_iter().map(move |one| (n, one))).collect()
+    }
+
     /// One receiver for each server: every member of an Alertmanager cluster is updated separately.
     #[must_use]
     pub fn each_server(&self) -> Vec<Receiver> {

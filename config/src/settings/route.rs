@@ -148,7 +148,7 @@ settings! {
         pub pointer: String,
         /// The value for the standby site.
         pub expect: String,
-        /// The value for the active site. A value other than `from` or `to` stops the step.
+        /// The value for the active site. A value other than this or `expect` stops the step.
         #[serde(default)]
         pub before: Option<String>,
     }
@@ -161,8 +161,8 @@ macro_rules! with_webhook {
         #[derive(Debug, Clone, PartialEq, Deserialize, Serialize, JsonSchema)]
         #[serde(deny_unknown_fields)]
         $vis struct $name {
-            /// The URL to call.
-            pub url: url::Url,
+            /// The URL to call; `file:PATH` or `env:NAME` if it is a secret.
+            pub url: super::CallUrl,
             /// The HTTP method.
             #[serde(default = "defaults::method")]
             pub method: String,

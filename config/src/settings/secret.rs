@@ -44,6 +44,9 @@ pub enum SecretError {
     /// It is empty.
     #[error("secret {0} is empty")]
     Empty(String),
+    /// It should be the address of a call.
+    #[error("secret {0} is not a URL: put the full address there, with https://")]
+    NoUrl(String),
 }
 
 /// No secret that we use is longer.

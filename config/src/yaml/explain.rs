@@ -280,7 +280,8 @@ fn snippet(text: &str, at: Position, shown: usize) -> Option<String> {
     }
     let mut head: String = line.chars().take(before + shown).collect();
     if line.chars().count() > before + shown {
-        head.push('…');
+        // A value may be a secret.
+        head.push_str(if shown == 0 { "(not shown)" } else { "…" });
     }
     let margin = at.line.to_string();
     let carets = "^".repeat(shown.max(1));
@@ -304,7 +305,7 @@ mod tests {
 
         let shown = snippet(text, Position { line: 2, column: 11 }, 0).unwrap();
 
-        assert_eq!(shown, "  2 | password: …\n    |           ^");
+        assert_eq!(shown, "  2 | password: (not shown)\n    |           ^");
     }
 
     #[test]

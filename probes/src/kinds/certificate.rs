@@ -38,7 +38,12 @@ impl Certificate {
         let missing = |why: &str| ProbeError::Setting { what: "kind: certificate", why: why.to_owned() };
         let public = place.pair.and_then(|(pair, _)| Some(&pair.nexus.as_ref()?.public));
         let reach = match (&settings.url, public) {
-            (Some(url), _) => Reach { url, connect_to: settings.connect_to, ca: settings.ca.as_deref(), proxy: None },
+            (Some(url), _) => Reach {
+                url,
+                connect_to: settings.connect_to,
+                ca: settings.ca.as_deref(),
+                proxy: settings.proxy.as_ref(),
+            },
             (None, Some(public)) => Reach::from(public),
             (None, None) => return Err(missing("the pair has no nexus.public.url: name a url")),
         };
@@ -64,8 +69,8 @@ impl Certificate {
 
     /// The certificate that the server presents, as DER.
     async fn read(&self) -> Result<Vec<u8>, Fault> {
-        let Target { destination, tls: Some(tls), connect_within, .. } = &self.target else { return Ok(Vec::new()) };
-        let stream = tls.handshake(destination.connect(*connect_within).await?).await?;
+        let Some(tls) = &self.target.tls else { return Ok(Vec::new()) };
+        let stream = tls.handshake(self.target.connect().await?).await?;
         let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
         Ok(chain.first().map(|certificate| certificate.to_vec()).unwrap_or_default())
     }

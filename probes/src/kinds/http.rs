@@ -12,6 +12,7 @@
 //! | a redirect whose code is not in `expect` | the reading of its target; see [`Http::follow`] |
 //! | any other code | Unknown(Unmapped) |
 //! | no answer within the timeout | Down(TimedOut) |
+//! | any Down through a proxy without TLS, unless the pair is only watched | Unknown(Unreachable) |
 //! | no complete answer | as [`crate::net::fault`] lists |
 
 use std::time::Duration;
@@ -58,6 +59,19 @@ impl Http {
     }
 
     pub(crate) async fn measure(&self) -> Measurement {
+        let measurement = self.ask().await;
+        // A proxy that forwards a request answers its own faults like those of the service (S4).
+        let may_be_proxy = self.settings.proxy.is_some() && self.target.tls.is_none() && !self.is_only_watched;
+        match measurement.reading {
+            Reading::Down(_) if may_be_proxy => Measurement::unknown(
+                Reason::Unreachable,
+                format!("through a proxy: {}", measurement.detail.as_deref().unwrap_or_default()),
+            ),
+            _ => measurement,
+        }
+    }
+
+    async fn ask(&self) -> Measurement {
         match self.target.send(&self.call).await {
             Ok(answer) => match self.redirect(&self.settings.url, &answer) {
                 None => self.interpret(&answer),

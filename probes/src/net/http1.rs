@@ -1,7 +1,7 @@
 //! A small HTTP client: a new connection for every request, limited in time and size.
 //!
 //! In: a [`Target`] (an address, parsed once) and a [`Call`] to it (created once, sent as often as needed). Out: an
-//! [`Answer`], or the [`Fault`]. It follows no redirect, uses no proxy, keeps no connection and resumes no TLS session,
+//! [`Answer`], or the [`Fault`]. It follows no redirect, uses only a proxy that is named, keeps no connection and resumes no TLS session,
 //! so that every probe works like a new user. The caller sets the total timeout; connecting has its own.
 //! [`crate::net::fault`] lists the readings of errors. Start reading at [`Target::send`].
 
@@ -49,11 +49,11 @@ const LONGEST_HEAD: usize = 16 * 1024;
 pub(crate) struct Target {
     pub(crate) destination: Destination,
     /// The proxy, if there is one.
-    proxy: Option<ProxyRoute>,
+    proxy: Option<Box<ProxyRoute>>,
     pub(crate) tls: Option<Tls>,
     /// From the URL, even if another address is connected to.
     host: HeaderValue,
-    /// As the URL has it.
+    /// As the URL has it; for a proxy that forwards the request, with scheme and host.
     path: String,
     query: Option<String>,
     pub(crate) connect_within: Duration,
@@ -112,7 +112,13 @@ impl Target {
                 return Err(unusable(reach.url, format!("its scheme is {other}, and only http and https are spoken")));
             }
         };
-        Self::with_tls(reach, config, connect_within, net)
+        let mut target = Self::with_tls(reach, config, connect_within, net)?;
+        // Proxies usually open tunnels only to port 443.
+        if let Some(proxy) = target.proxy.as_mut().filter(|_| target.tls.is_none()) {
+            proxy.forwards = true;
+            target.path.insert_str(0, &reach.url.origin().ascii_serialization());
+        }
+        Ok(target)
     }
 
     /// The same with an existing TLS configuration.
@@ -136,7 +142,7 @@ impl Target {
                 let at = Reach { url: proxy, connect_to: None, ca: None, proxy: None };
                 let host = proxy.host().ok_or_else(|| unusable(proxy, "it has no host".into()))?;
                 let way = ProxyRoute::through(proxy, destination(&host, &at, net)?, url);
-                Some(way.ok_or_else(|| unusable(proxy, "it cannot be used as a proxy".into()))?)
+                Some(Box::new(way.ok_or_else(|| unusable(proxy, "it cannot be used as a proxy".into()))?))
             }
             None => None,
         };
@@ -184,13 +190,18 @@ impl Target {
         Ok(Call { method, uri, headers, body: Bytes::new(), keep })
     }
 
+    /// A new connection, without TLS.
+    pub(crate) async fn connect(&self) -> Result<TcpStream, Fault> {
+        match &self.proxy {
+            None => self.destination.connect(self.connect_within).await,
+            // On the heap, because it is much larger, too.
+            Some(way) => Box::pin(way.connect(self.connect_within)).await,
+        }
+    }
+
     /// Sends `call` on a new connection and reads the answer.
     pub(crate) async fn send(&self, call: &Call) -> Result<Answer, Fault> {
-        let stream = match &self.proxy {
-            None => self.destination.connect(self.connect_within).await?,
-            // On the heap, because it is much larger, too.
-            Some(way) => Box::pin(way.connect(self.connect_within)).await?,
-        };
+        let stream = self.connect().await?;
         match &self.tls {
             None => exchange(stream, call).await,
             // On the heap, because it is much larger than what a call without TLS needs.

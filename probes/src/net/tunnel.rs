@@ -25,6 +25,8 @@ pub(crate) struct ProxyRoute {
     /// Its address and login.
     access: Intercept,
     server: Uri,
+    /// Whether the proxy gets the request itself, and opens no tunnel.
+    pub(crate) forwards: bool,
 }
 
 impl ProxyRoute {
@@ -32,7 +34,7 @@ impl ProxyRoute {
     pub(crate) fn through(proxy: &Url, destination: Destination, server: &Url) -> Option<Self> {
         let server: Uri = server.as_str().parse().ok()?;
         let access = Matcher::builder().all(proxy.as_str()).build().intercept(&server)?;
-        Some(Self { proxy: destination, access, server })
+        Some(Self { proxy: destination, access, server, forwards: false })
     }
 
     /// A new connection to the server within `time_limit`.
@@ -43,6 +45,14 @@ impl ProxyRoute {
         });
         let (uri, server) = (self.access.uri().clone(), self.server.clone());
         let opened = async {
+            if self.forwards {
+                return self
+                    .proxy
+                    .connect(time_limit)
+                    .await
+                    .map(TokioIo::new)
+                    .map_err(|fault| fault.detail.to_string());
+            }
             if uri.scheme_str() == Some("socks5") {
                 return SocksV5::new(uri.clone(), connector).call(server).await.map_err(|error| chain(&error));
             }

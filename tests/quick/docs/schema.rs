@@ -83,7 +83,12 @@ impl<'a> Tables<'a> {
             _ => {}
         }
         if !self.seen.contains_key(reference) {
-            let heading = if self.heading == Heading::Key { path } else { name };
+            let heading = match self.heading {
+                // All chat services have the same keys.
+                Heading::Key if path == "notify.dingtalk" => "notify.CHAT",
+                Heading::Key => path,
+                Heading::Type => name,
+            };
             self.seen.insert(reference, heading.into());
             let text = format!("{}\n\n{}", cell(about(schema)), self.table(schema, path));
             assert!(self.sections.insert(heading.into(), text).is_none(), "two types are called {heading}");

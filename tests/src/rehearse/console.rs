@@ -89,10 +89,7 @@ fn milestone(record: &Record) -> Option<String> {
         Record::RunEnded { ending: Ending::Succeeded, .. } => "the run has succeeded, and its report is written",
         Record::Requested { request } => {
             let asked = approval::asked(request.request_kind, &SiteNames::default());
-            return Some(format!(
-                "requests approval: {asked} Possible loss: {}",
-                approval::loss(request.bound_at_expiry, None)
-            ));
+            return Some(format!("requests approval: {asked} Possible loss: {}", approval::loss(request.bound, None)));
         }
         Record::HoldDownBroken { .. }
         | Record::Voided { .. }

@@ -344,6 +344,7 @@ fn policy(rng: &mut Rng, environment: &Environment) -> Policy {
                 lease_margin: secs(if environment.lease > 15_000 { 6 } else { 4 }),
                 standing_fence: true,
                 reads_sites: true,
+                fence_hooks: false,
                 compare: None,
                 overlap: Some(secs(1)),
                 clone: None,

@@ -155,6 +155,12 @@ impl Default for CheckState {
             "world L4: no standby is alerted",
             "world L4: an old copy is alerted",
             "world L4: a failed self-check is alerted",
+            "world L5: Down means that users are not served",
+            "world L5: Protected means that users are served",
+            "world L5: Protected means one writer",
+            "world L5: a request names at least the true loss",
+            "world L5: a return is offered only to a site that is up",
+            "world L5: the next command is accepted",
         ];
         Self {
             violation: None,

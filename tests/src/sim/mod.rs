@@ -23,6 +23,7 @@ pub mod run;
 pub mod shell;
 pub mod shrink;
 pub mod standing_fence;
+mod statements;
 pub mod stats;
 pub mod steps;
 pub mod witness;
@@ -189,6 +190,7 @@ pub struct Sim<'p> {
     promotes: Vec<Promote>,
     pager: Pager,
     on_call: OnCall,
+    contradictions: statements::Contradictions,
     exposure: Exposure,
     check_state: CheckState,
     stats: Stats,
@@ -224,6 +226,7 @@ impl<'p> Sim<'p> {
             promotes: vec![],
             pager: Pager::default(),
             on_call: OnCall::new(case.seed),
+            contradictions: statements::Contradictions::default(),
             exposure: Exposure::default(),
             check_state: CheckState::default(),
             stats: Stats::new(),
@@ -403,6 +406,7 @@ impl<'p> Sim<'p> {
         self.settled_since = None;
         self.world.end(kind);
         self.end_problems();
+        self.forget_contradictions();
         match kind {
             Kind::ClockDrifts | Kind::ClockDriftsA => self.drift(kind, -amount),
             Kind::OperatorPauses => self.pause(false),

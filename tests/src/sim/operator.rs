@@ -99,7 +99,7 @@ impl Sim<'_> {
         }
         let environment = &self.case.environment;
         let after = environment.acts_after;
-        let deny = || OperatorCommand::Deny { request: request.id.clone(), reason: "not now".into() };
+        let deny = || OperatorCommand::Deny { request: request.id.clone(), reason: "not now".into(), for_ms: None };
         let unwilling = request.request_kind == RequestKind::Unfenced && !environment.accepts_unfenced;
         let right = approval(request, environment.accepts_unfenced, self.case.by_hooks());
         match environment.operator {

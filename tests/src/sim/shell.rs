@@ -348,6 +348,7 @@ impl Sim<'_> {
         self.take(Event::Tick);
         self.replicate();
         self.check_alerts();
+        self.check_statements();
         self.check_standing_fence();
         let probe_rounds: [fn(&mut Self); 2] = [Self::probe_site_a, Self::probe_others];
         let due = usize::try_from(self.daemon.seconds % 2).unwrap_or_default();

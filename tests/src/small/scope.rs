@@ -159,6 +159,7 @@ fn pair(name: &str, mode: Mode, mirrored: bool, kubernetes: bool) -> PairPolicy 
             lease_margin: secs(1),
             standing_fence: false,
             reads_sites: false,
+            fence_hooks: false,
             compare: None,
             overlap: None,
             ..of_tests.plan

@@ -247,7 +247,7 @@ impl World {
                 accept_loss_ms: None,
                 reason: None,
             },
-            (Act::Deny, Some(request), _) => OperatorCommand::Deny { request, reason: reason() },
+            (Act::Deny, Some(request), _) => OperatorCommand::Deny { request, reason: reason(), for_ms: None },
             (Act::Failover | Act::Force, ..) => {
                 let force = one.act == Act::Force;
                 OperatorCommand::Failover { force, reason: reason(), accept_unfenced: None, accept_loss_ms: None }

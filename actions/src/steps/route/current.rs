@@ -6,7 +6,7 @@ use futures::StreamExt;
 use futures::future::join_all;
 use futures::stream::FuturesUnordered;
 use tokio::time::{Instant, timeout, timeout_at};
-use understudy_clients::http::shown;
+use understudy_clients::http::shown_call;
 use understudy_config::{Pair, RouteTarget};
 use understudy_core::{Routed, Site, StepInput};
 
@@ -104,7 +104,7 @@ pub(crate) async fn account(ctx: &Context) -> Option<String> {
 fn name(target: &RouteTarget) -> String {
     match target {
         RouteTarget::DnsUpdate(update) => update.absolute_name(),
-        RouteTarget::Webhook(route) => shown(&route.call.url),
+        RouteTarget::Webhook(route) => shown_call(&route.call.url),
         RouteTarget::Switch(switch) => switch::name(switch),
     }
 }

@@ -8,7 +8,7 @@
 
 use http::{Method, StatusCode};
 use serde_json::{Value, json};
-use understudy_clients::http::{Answer, Endpoint, LONGEST_ANSWER, Reach, shown};
+use understudy_clients::http::{Answer, Endpoint, LONGEST_ANSWER, Reach, shown, shown_call};
 use understudy_clients::text::brief;
 use understudy_config::{ReadBack, RouteWebhook, Webhook};
 use understudy_core::{SentUnread, Site};
@@ -173,11 +173,11 @@ async fn await_done(ctx: &Context, call: &Webhook, read: &ReadBack) -> Result<()
 /// The current value of the route.
 async fn value_of(call: &Webhook, read: &ReadBack) -> Result<String, StepError> {
     let what = || format!("failed to read the route at {}", shown(&read.url));
-    let reach = Reach { url: &read.url, connect_to: None, ca: call.ca.as_deref(), proxy: call.proxy.as_ref() };
+    let reach = Reach::like(call, &read.url);
     let endpoint = Endpoint::open(reach, call.timeout.0).map_err(|error| error.of_read(what()))?;
     let mut request = endpoint.request(Method::GET);
     // Only the server that receives the switch also receives its secrets.
-    if read.url.origin() == call.url.origin() {
+    if call.url.read().is_ok_and(|url| url.origin() == read.url.origin()) {
         request = request.headers(webhook::own_headers(call).map_err(|error| error.of_read(what()))?);
     }
     let Answer { status, body, .. } =
@@ -203,7 +203,7 @@ pub(crate) fn value_in(body: &[u8], read: &ReadBack, what: impl Fn() -> String) 
 }
 
 fn name(call: &Webhook) -> String {
-    shown(&call.url)
+    shown_call(&call.url)
 }
 
 #[cfg(test)]

@@ -529,7 +529,7 @@ fn an_automatic_run_after_a_denial_breaks_s2() {
     world.run(20);
     let denied = changed(&world.journal, |record| {
         if let Record::Voided { pair, request, .. } = record {
-            let answer = Answer::Denied { reason: "they are mending it".into() };
+            let answer = Answer::Denied { reason: "they are mending it".into(), for_ms: None };
             *record = Record::Answered { pair: pair.clone(), request: request.clone(), by: "anna".into(), answer };
         }
     });

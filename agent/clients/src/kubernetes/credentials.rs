@@ -1,19 +1,19 @@
-//! Detects certificates and keys in a kubeconfig that `kubectl` accepts but our TLS stack (rustls with ring) does not.
+//! The credentials in a kubeconfig: their files, their expiry, and those that `kubectl` accepts but our TLS (rustls with ring) does not.
 //!
-//! In: a kubeconfig. Out: what cannot be used, and the fix. Client credentials are loaded as for a connection, so that nothing usable is
-//! refused. Start reading at [`unusable`].
+//! Client credentials are loaded as for a connection, so that nothing usable is refused. Start reading at [`unusable`].
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use kube::config::Kubeconfig;
+use kube::config::{AuthInfo, Cluster, Kubeconfig};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
 use rustls::{InconsistentKeys, RootCertStore};
 use secrecy::ExposeSecret;
 
+use crate::expiry::Validity;
 use crate::tls;
 
 /// The object identifiers of the curve P-521 and of RSA, in DER.
@@ -38,11 +38,7 @@ pub struct Unusable {
 /// read, which [`understudy_config::Kubeconfig`] reports.
 #[must_use]
 pub fn unusable(path: &Path) -> Option<Unusable> {
-    let file = Kubeconfig::read_from(path).ok()?;
-    let context =
-        file.contexts.iter().find(|one| Some(&one.name) == file.current_context.as_ref())?.context.as_ref()?;
-    let cluster = file.clusters.iter().find(|one| one.name == context.cluster)?.cluster.as_ref()?;
-    let user = file.auth_infos.iter().find(|one| Some(&one.name) == context.user.as_ref())?.auth_info.as_ref()?;
+    let (cluster, user) = current(path)?;
     let key = user.client_key_data.as_ref().map(ExposeSecret::expose_secret);
     let key = pem(key, user.client_key.as_deref());
     let certificate = pem(user.client_certificate_data.as_deref(), user.client_certificate.as_deref());
@@ -50,6 +46,50 @@ pub fn unusable(path: &Path) -> Option<Unusable> {
     let is_verified = cluster.server.as_deref()?.starts_with("https") && cluster.insecure_skip_tls_verify != Some(true);
     let of_client = certificate.zip(key).and_then(|(certificate, key)| of_client(&certificate, &key));
     of_client.or_else(|| of_authority(&authority.filter(|_| is_verified)?))
+}
+
+/// The kubeconfig at `path`, and the files that its current context names.
+#[must_use]
+pub fn files(path: &Path) -> Vec<PathBuf> {
+    let named = current(path).map(|(cluster, user)| {
+        [cluster.certificate_authority, user.client_certificate, user.client_key, user.token_file]
+    });
+    named.into_iter().flatten().flatten().map(PathBuf::from).chain([path.to_owned()]).collect()
+}
+
+/// A credential of a kubeconfig that expires.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Expiring {
+    /// What it is.
+    pub what: &'static str,
+    pub validity: Validity,
+    /// Whether it is a token in a file of its own, which is how programs rotate one.
+    pub is_rotated: bool,
+}
+
+/// The credentials of the current context that expire.
+#[must_use]
+pub fn expiring(path: &Path) -> Vec<Expiring> {
+    let Some((cluster, user)) = current(path) else { return Vec::new() };
+    let in_file = user.token_file.as_ref().and_then(|file| std::fs::read_to_string(file).ok());
+    let token = in_file.as_deref().or(user.token.as_ref().map(ExposeSecret::expose_secret));
+    let certificate = pem(user.client_certificate_data.as_deref(), user.client_certificate.as_deref());
+    let authority = pem(cluster.certificate_authority_data.as_deref(), cluster.certificate_authority.as_deref());
+    let all = [
+        ("the token", token.and_then(Validity::of_token), in_file.is_some()),
+        ("the client certificate", certificate.and_then(|pem| Validity::of_certificate(&pem)), false),
+        ("the certificate authority", authority.and_then(|pem| Validity::of_roots(&pem)), false),
+    ];
+    all.into_iter()
+        .filter_map(|(what, validity, is_rotated)| Some(Expiring { what, validity: validity?, is_rotated }))
+        .collect()
+}
+
+fn current(path: &Path) -> Option<(Cluster, AuthInfo)> {
+    let Kubeconfig { contexts, clusters, auth_infos, current_context, .. } = Kubeconfig::read_from(path).ok()?;
+    let context = contexts.into_iter().find(|one| Some(&one.name) == current_context.as_ref())?.context?;
+    let cluster = clusters.into_iter().find(|one| one.name == context.cluster)?.cluster?;
+    Some((cluster, auth_infos.into_iter().find(|one| Some(&one.name) == context.user.as_ref())?.auth_info?))
 }
 
 fn pem(inline: Option<&str>, file: Option<&str>) -> Option<Vec<u8>> {

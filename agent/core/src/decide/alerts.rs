@@ -8,14 +8,15 @@ use std::time::Duration;
 use super::alerting::Cause;
 use crate::detect::PairContext;
 use crate::model::{
-    AT_STANDBY, Alert, AlertKind, AlertSeverity, DIFFERS, Domain, GateState, LossBound, Mode, NOT_COMPARED, Now,
-    PageKind, ProbeFault, Purpose, Reading, Role, Run, STRAY_CLONE, Site, StepStatus, WRONG_VOLUME, Writes, millis,
+    AT_STANDBY, Alert, AlertKind, AlertSeverity, DIFFERS, Domain, Ending, GateState, LossBound, Mode, NOT_COMPARED,
+    Now, PageKind, Phase, ProbeFault, Purpose, Reading, Role, Run, STRAY_CLONE, Site, StepStatus, WRONG_VOLUME, Writes,
+    millis,
 };
 use crate::run::RunState;
 
 /// The time between two reviews of the alerts while nothing happens.
 const REVIEW: Duration = Duration::from_secs(1);
-/// For how long an [`AlertKind::Attention`] stays open.
+/// For how long an [`AlertKind::Attention`] stays open, unless the service moves before.
 const ATTENTION_MS: u64 = 3_600_000;
 
 impl PairContext<'_> {
@@ -156,7 +157,7 @@ impl PairContext<'_> {
     }
 
     fn failed_self_check(&mut self) -> Cause {
-        match self.self_check.failing_since().filter(|_| self.id.at() == 0) {
+        match self.self_check.failing_since().filter(|_| self.id.at() == 0 && self.distrusts_readings()) {
             None => Cause::Absent,
             Some(since) if !self.is_long_ago(since) => Cause::Undecided,
             Some(since) => {
@@ -298,16 +299,15 @@ impl PairContext<'_> {
                 .any(|one| !one.healthy);
         self.delayed_cause(AlertKind::NoStandby, on_clone || is_down, |pair| {
             let (here, there) = (pair.this_site(), pair.site(Site::Remote));
-            let (why, advice, verb) = match on_clone {
+            let (why, advice) = match on_clone {
                 true => (
                     format!("it runs on a clone that is not copied to {there}"),
-                    "Return the service, or keep it here with `stay` and `reprotect`",
-                    "return",
+                    "Once the other site is up, `return` the service, or keep it here with `stay` and `reprotect`",
                 ),
-                false => (format!("{there} is down"), "", "status"),
+                false => (format!("{there} is down"), ""),
             };
             let cause = format!("The service at {here} has no standby: {why}");
-            Alert { advice: advice.into(), ..pair.draft(AlertKind::NoStandby, Site::Local, cause, verb) }
+            Alert { advice: advice.into(), ..pair.draft(AlertKind::NoStandby, Site::Local, cause, "status") }
         })
     }
 
@@ -339,8 +339,18 @@ impl PairContext<'_> {
 
     fn reconcile_attention_alerts(&mut self) {
         let kind = AlertKind::Attention;
-        let is_old =
-            |alert: &&Alert| alert.kind == kind && self.now.wall_ms.abs_diff(alert.since_wall_ms) > ATTENTION_MS;
+        // What happened before the last move says nothing of the sites any more.
+        let moved_wall_ms = self.durable.run.as_ref().and_then(|run| match run.phase {
+            Phase::Ended { ending: Ending::Succeeded, at } if run.kind.is_return() || run.kind.takes_over() => {
+                Some(at.wall_ms)
+            }
+            _ => None,
+        });
+        let is_old = |alert: &&Alert| {
+            alert.kind == kind
+                && (self.now.wall_ms.abs_diff(alert.since_wall_ms) > ATTENTION_MS
+                    || Some(alert.since_wall_ms) < moved_wall_ms)
+        };
         let old: Vec<String> = self.durable.alerts.iter().filter(is_old).map(|alert| alert.subject.clone()).collect();
         for subject in old {
             self.conclude(kind, &subject, Cause::Absent);

@@ -1,9 +1,17 @@
 //! Creates approval requests with their possible loss, escalates them, and voids them when their evidence changes (S2).
 
+use std::time::Duration;
+
 use super::state::DecisionState;
 use crate::detect::PairContext;
-use crate::model::{Evidence, LossBound, Notice, Phase, Record, Request, RequestId, RequestKind, Run, millis};
+use crate::model::{
+    Evidence, FenceOutlook, LossBound, Notice, Phase, Record, Request, RequestId, RequestKind, Run, RunKind, Site,
+    bound_after, millis,
+};
 use crate::run::RunState;
+
+/// A request that would be open for less than this asks for consent to the loss instead.
+const MIN_TIME_TO_ANSWER: Duration = Duration::from_secs(120);
 
 impl PairContext<'_> {
     pub(super) fn submit_request(&mut self, request: Request) {
@@ -14,9 +22,11 @@ impl PairContext<'_> {
     }
 
     pub(super) fn request(&self, request_kind: RequestKind, evidence: Evidence) -> Request {
-        let (now, ttl) = (self.now, self.rules.approval_ttl);
+        let now = self.now;
+        let ttl = self.time_to_answer();
         let bound = self.bound();
         let bound_at_expiry = self.bound_at_expiry();
+        let kind = self.durable.moving_run().map_or_else(|| self.run_kind(), |run| run.kind);
         Request {
             id: RequestId::numbered(&self.rules.name, self.durable.requests + 1),
             pair: self.name(),
@@ -30,13 +40,76 @@ impl PairContext<'_> {
             needs_loss_consent: bound_at_expiry.exceeds(self.loss_limit()),
             escalated: false,
             why_unknown: self.why_unknown(),
-            kind: self.durable.moving_run().map_or_else(|| self.run_kind(), |run| run.kind),
+            kind,
             bound_on_clone: self.bound_on_older_clone(),
             ready_since_wall_ms: self.durable.open_run().and_then(Run::ready_at).map(|ready| ready.wall_ms),
             route_ttl_s: self.watch.route_ttl_s,
             obstacles: self.known_obstacles(),
             unproven: self.unproven().filter(|_| self.durable.moving_run().is_none()),
             copy: self.durable.moving_run().map_or_else(|| self.copy_status(), |run| run.copy.clone()),
+            outage: self.outage_facts(),
+            fence: Some(self.fence_outlook(request_kind, kind)),
+        }
+    }
+
+    /// The request with the facts that have changed since it was made.
+    pub(crate) fn as_of_now(&self, request: Request) -> Request {
+        let of_run = self.durable.moving_run().and_then(|run| run.bound_now(self.now, self.durable.clock_error_ms));
+        Request {
+            // A request of the leader is timed by the leader's boot.
+            expires_ms: if self.leads() { request.expires_ms } else { self.now.boot_ms_at(request.expires_wall_ms) },
+            bound: of_run.unwrap_or_else(|| self.bound()),
+            ready_since_wall_ms: self.durable.open_run().and_then(Run::ready_at).map(|ready| ready.wall_ms),
+            ..request
+        }
+    }
+
+    /// For how long a request is open. It ends early if the loss would pass the limit: nobody is asked to accept a loss that only a
+    /// late answer would cause. The next request asks for that consent (S8).
+    fn time_to_answer(&self) -> Duration {
+        let ttl = self.rules.approval_ttl;
+        let (LossBound::AtMost(bound), LossBound::AtMost(limit)) = (self.bound(), self.loss_limit()) else {
+            return ttl;
+        };
+        let until_limit = Duration::from_millis(limit.saturating_sub(bound));
+        if until_limit >= MIN_TIME_TO_ANSWER { until_limit.min(ttl) } else { ttl }
+    }
+
+    /// The loss bound at the expiry of an approval request that is made now.
+    pub(super) fn bound_at_expiry(&self) -> LossBound {
+        match self.rules.plan.purpose.is_failover() {
+            true => bound_after(self.bound(), self.time_to_answer()),
+            false => self.bound(),
+        }
+    }
+
+    fn fence_outlook(&self, request_kind: RequestKind, kind: RunKind) -> FenceOutlook {
+        match request_kind {
+            RequestKind::Unfenced => FenceOutlook::Failed,
+            RequestKind::Failover if kind.only_routes() => FenceOutlook::NotNeeded,
+            RequestKind::Failover if self.watch.seen.third_site_down(self.rules, 0, self.now).is_some() => {
+                FenceOutlook::Witnessed
+            }
+            // A takeover on a clone overwrites nothing, and does not wait for a fence that nobody answers (X7).
+            RequestKind::Failover if self.rules.plan.fence_hooks && !kind.is_takeover() => FenceOutlook::ByHook,
+            RequestKind::Failover => FenceOutlook::Unreachable,
+        }
+    }
+
+    /// Why a request for a failover no longer holds, and what follows.
+    fn why_outdated(&self, request: &Request) -> String {
+        let site = self.site(Site::Remote);
+        let life = self.watch.seen.life_source(self.rules).filter(|(_, at)| *at >= request.asked.boot_ms);
+        let is_same_hold =
+            self.watch.hold.is_some_and(|hold| hold.since.wall_ms == request.evidence.down_since_wall_ms);
+        match life {
+            Some((what, _)) => format!("{what} shows that {site} is up"),
+            None if self.self_check_fails() => "the self-check of the daemon fails".into(),
+            None if !is_same_hold => {
+                "a probe was late or inconclusive. The outage is being confirmed again, and a new request follows"
+                    .into()
+            }
+            None => "the probes, or the data that a failover would use, have changed. A new request follows".into(),
         }
     }
 
@@ -59,8 +132,7 @@ impl DecisionState {
     pub fn reconcile_request(&mut self, run: &mut RunState, pair: &mut PairContext<'_>) {
         let Some(request) = &pair.durable.request else { return };
         let now = pair.now;
-        let half = now.boot_ms + millis(pair.rules.approval_ttl) / 2;
-        let escalate = !request.escalated && half >= request.expires_ms;
+        let escalate = !request.escalated && now.boot_ms >= request.asked.boot_ms.midpoint(request.expires_ms);
         if now.boot_ms >= request.expires_ms {
             let unfenced = request.request_kind == RequestKind::Unfenced;
             pair.void_request("it expired unanswered");
@@ -70,9 +142,10 @@ impl DecisionState {
         } else if request.request_kind == RequestKind::Failover
             && (request.kind != pair.run_kind() || !pair.is_evidence_current(&request.evidence))
         {
-            pair.void_request("what it was bound to has changed");
+            let why = pair.why_outdated(request);
+            pair.void_request(&why);
         } else if escalate {
-            let request = request.clone();
+            let request = Request { asked: now, ..pair.as_of_now(request.clone()) };
             pair.journal(Record::Escalated { pair: request.pair.clone(), request: request.id.clone() });
             pair.notify(Notice::Request { request: Box::new(request), escalated: true });
         }

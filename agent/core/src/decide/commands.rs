@@ -1,11 +1,13 @@
 //! Executes or refuses operator commands.
 
+use std::time::Duration;
+
 use super::advice::{how_to_continue, no_return};
 use super::declare::{cancel_run, declare, is_switching, is_unswitched};
 use super::gates::{Initiator, refuse_if_closed};
+use super::outage::in_words;
 use super::planned;
 use super::start::{last_run, start};
-use super::state::DecisionState;
 use crate::detect::PairContext;
 use crate::model::{
     ANY_LOSS, Answer, Authority, Command, Consent, Ending, ImageName, LossBound, Notice, OperatorCommand, PageKind,
@@ -49,36 +51,24 @@ impl Accepts {
     /// The answer that is journaled.
     fn answer(&self) -> Answer {
         let Accepts { unfenced, loss_ms, reason } = self;
-        let reason = reason.clone().filter(|_| *loss_ms == Some(ANY_LOSS));
-        Answer::Approved { accept_unfenced: unfenced.clone(), accept_loss_ms: *loss_ms, reason }
+        Answer::Approved { accept_unfenced: unfenced.clone(), accept_loss_ms: *loss_ms, reason: reason.clone() }
     }
 }
 
-impl DecisionState {
+impl PairContext<'_> {
     /// Executes or refuses a command. Either result is journaled and answered.
-    pub fn handle_command(
-        &mut self,
-        run: &mut RunState,
-        pair: &mut PairContext<'_>,
-        by: String,
-        command: OperatorCommand,
-        ticket: Ticket,
-    ) {
+    pub fn handle_command(&mut self, run: &mut RunState, by: String, command: OperatorCommand, ticket: Ticket) {
+        let pair = self;
         let named = name_of(&command);
-        let answer = self.execute(run, pair, &by, command);
+        let answer = pair.execute(run, &by, command);
         if let Err(refusal) = &answer {
             pair.journal(Record::Refused { pair: pair.name(), by, command: named, why: refusal.why.clone() });
         }
         pair.out.push(Command::Answer { ticket, answer });
     }
 
-    fn execute(
-        &mut self,
-        run: &mut RunState,
-        pair: &mut PairContext<'_>,
-        by: &str,
-        command: OperatorCommand,
-    ) -> Outcome {
+    pub fn execute(&mut self, run: &mut RunState, by: &str, command: OperatorCommand) -> Outcome {
+        let pair = self;
         if pair.is_only_watched() && matches!(command, OperatorCommand::Pause { .. } | OperatorCommand::Resume) {
             let pair = &pair.rules.name;
             return Err(Refusal::new(format!(
@@ -109,7 +99,7 @@ impl DecisionState {
             OperatorCommand::Approve { request, accept_unfenced, accept_loss_ms, reason } => {
                 approve(pair, by, &request, Accepts { unfenced: accept_unfenced, loss_ms: accept_loss_ms, reason })
             }
-            OperatorCommand::Deny { request, reason } => self.deny(run, pair, by, &request, reason),
+            OperatorCommand::Deny { request, reason, for_ms } => deny(run, pair, by, &request, reason, for_ms),
             OperatorCommand::Failover { force, reason, accept_unfenced, accept_loss_ms } => {
                 let accepts = Accepts { unfenced: accept_unfenced, loss_ms: accept_loss_ms, reason: Some(reason) };
                 failover(pair, by, force, accepts)
@@ -136,7 +126,7 @@ impl DecisionState {
                 if pair.durable.blocked_until_wall_ms.is_none() && !pair.durable.denied {
                     return Err(Refusal::new("no recovery block is in force"));
                 }
-                self.denied = None;
+                (pair.watch.denied, pair.watch.deferred_until) = (None, None);
                 pair.journal(Record::Unblocked { pair: pair.name(), by: by.into() });
                 Ok("the recovery block is lifted".into())
             }
@@ -164,30 +154,44 @@ impl DecisionState {
             OperatorCommand::Declare { site, reason } => declare(run, pair, &site, Consent { by: by.into(), reason }),
         }
     }
+}
 
-    fn deny(
-        &mut self,
-        run: &mut RunState,
-        pair: &mut PairContext<'_>,
-        by: &str,
-        id: &RequestId,
-        reason: String,
-    ) -> Outcome {
-        let request = open_request(pair, id)?;
-        record_answer(pair, by, &request, Answer::Denied { reason });
-        match request.request_kind {
-            RequestKind::Failover => self.denied = pair.watch.hold.map(|hold| hold.since),
-            RequestKind::Unfenced => run.stop(pair, &format!("{by} did not accept that the fence is not confirmed")),
-        }
-        Ok("denied: nothing is done, and approval is not requested again until another hold-down is complete".into())
+fn deny(
+    run: &mut RunState,
+    pair: &mut PairContext<'_>,
+    by: &str,
+    id: &RequestId,
+    reason: String,
+    for_ms: Option<u64>,
+) -> Outcome {
+    let request = open_request(pair, id)?;
+    if request.request_kind == RequestKind::Unfenced && for_ms.is_some() {
+        return Err(Refusal::new("a run waits for this answer, and cannot ask again later: leave `--for` out"));
     }
+    record_answer(pair, by, &request, Answer::Denied { reason, for_ms });
+    Ok(match (request.request_kind, for_ms) {
+        (RequestKind::Unfenced, _) => {
+            run.stop(pair, &format!("{by} did not accept that the fence is not confirmed"));
+            "denied: the run is cancelled".into()
+        }
+        (RequestKind::Failover, Some(ms)) => {
+            let time = Duration::from_millis(ms);
+            pair.watch.deferred_until = Some(pair.now + time);
+            format!("denied for now: if the outage lasts, the daemon asks again in {}", in_words(time))
+        }
+        (RequestKind::Failover, None) => {
+            pair.watch.denied = pair.watch.hold.map(|hold| hold.since);
+            "denied: the daemon does not ask again while every probe stays down. `understudy failover` still starts one"
+                .into()
+        }
+    })
 }
 
 fn open_request(pair: &PairContext<'_>, id: &RequestId) -> Result<Request, Refusal> {
     let asked_now = match &pair.durable.request {
         Some(open) if open.id.is_same(id) => return Ok(open.clone()),
         Some(open) => format!("the open one is {}", open.id),
-        None => "no question is open now".into(),
+        None => "no request is open now".into(),
     };
     Err(Refusal::new(format!("request {id} is not open: it was answered, expired or became void; {asked_now}")))
 }
@@ -214,8 +218,9 @@ fn approve(pair: &mut PairContext<'_>, by: &str, id: &RequestId, accepts: Accept
         RequestKind::Unfenced => {
             let Some(consent) = consent else {
                 return Err(Refusal::new(format!(
-                    "fencing of {} is not confirmed: it may still write. Add `--accept-unfenced REASON` to continue anyway",
-                    pair.site(Site::Remote)
+                    "fencing of {} is not confirmed: it may still write. To continue anyway: `{}`",
+                    pair.site(Site::Remote),
+                    request.approve_command()
                 )));
             };
             let Some(run) = pair.durable.open_run().map(|run| run.id.clone()) else {

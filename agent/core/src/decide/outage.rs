@@ -1,4 +1,4 @@
-//! The outage alert: why users are not served, and what prevents an approval request (L4).
+//! The outage: what is down, what follows, and its alert (L4, L5).
 //!
 //! It is derived from the probes of the site that receives the traffic. A run changes its advice, and a planned move
 //! delays it by at most `page_after`. Only a failed self-check suppresses it. Start reading at
@@ -8,13 +8,27 @@ use std::time::Duration;
 
 use super::alerting::Cause;
 use super::gates::Initiator;
-use crate::detect::PairContext;
+use crate::detect::{FailureHistory, PairContext};
 use crate::model::{
-    Alert, AlertKind, Domain, Gate, GateState, INTERMITTENT, Notice, ProbeFault, Reason, Run, Site, Verdict,
+    Alert, AlertKind, Domain, Gate, GateState, INTERMITTENT, MISROUTED, Mode, Notice, OutageFacts, ProbeFault, Reason,
+    Run, Site, Step, Verdict, millis,
 };
+
+/// What follows an outage.
+pub(crate) struct Outlook {
+    /// The `state` of its alert.
+    state: String,
+    /// What to wait for, or to do.
+    pub advice: String,
+    /// The subcommand that shows more; none where waiting is right.
+    pub verb: Option<&'static str>,
+}
 
 impl PairContext<'_> {
     pub(super) fn reconcile_outage_alert(&mut self) {
+        if self.watch.hold.is_some() {
+            self.watch.inputs.held_ms = Some(self.now.boot_ms);
+        }
         let cause = self.outage();
         match &cause {
             Cause::Holds(alert) if !self.watch.inputs.outage_reported && !self.is_reported_elsewhere(alert) => {
@@ -54,10 +68,7 @@ impl PairContext<'_> {
 
     fn outage_by_probes(&self) -> Cause {
         let site = self.serving_site();
-        let watched = self.is_only_watched();
-        let matters =
-            |domain| watched || domain == Domain::Service || domain == Domain::Storage && site == Site::Remote;
-        let mut probes = self.failure_histories(site, matters);
+        let mut probes = self.probes_of_users();
         let is_planned = |run: &Run| is_planned_move(run) && run.stuck().next().is_none();
         let planned = self.durable.open_run().is_some_and(is_planned);
         // Right after a move, the verdict is still based on earlier readings.
@@ -74,73 +85,180 @@ impl PairContext<'_> {
         let is_back = self.durable.run.as_ref().is_some_and(|run| run.has_ended() && is_planned_move(run))
             && probes.clone().any(|one| one.failing)
             && probes.clone().all(|one| one.worked.0 > 0);
-        if self.self_check_fails() || is_back {
+        if self.distrusts_readings() || is_back {
             return Cause::Undecided;
+        }
+        if self.has_moved_in_outage() && self.serves_again() && probes.clone().any(|one| one.worked.0 > 0) {
+            return Cause::Absent;
         }
         if !by_verdict && (is_expected || !probes.clone().any(|one| one.failing)) {
             return if probes.all(|one| one.healthy) { Cause::Absent } else { Cause::Undecided };
         }
-        let intermittent = probes.clone().any(|one| one.failing && one.is_intermittent());
-        let faults: Vec<ProbeFault> = probes.filter_map(|one| one.fault.clone()).collect();
-        let what = if intermittent { "keeps failing" } else { "is down" };
-        let mut cause = match watched {
-            true => format!("{} {what}", self.site(site)),
-            false => format!("The service at {} {what}", self.site(site)),
-        };
-        if !faults.is_empty() {
-            cause = format!("{cause}: {}", faults.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "));
-        }
-        let mut alert =
-            Alert { since_wall_ms: since.wall_ms, faults, ..self.draft(AlertKind::Outage, site, cause, "status") };
-        self.advise_on_outage(&mut alert, site);
-        if intermittent {
-            alert.state = INTERMITTENT.into();
-        }
-        alert.into()
+        let facts = self.read_outage();
+        let Outlook { state, advice, verb } = self.outlook();
+        let alert = self.draft(AlertKind::Outage, site, facts.cause, verb.unwrap_or("status"));
+        let state = if self.is_intermittent() { INTERMITTENT.into() } else { state };
+        Alert { since_wall_ms: facts.since_wall_ms, faults: self.faults(), advice, state, ..alert }.into()
     }
 
-    fn advise_on_outage(&self, alert: &mut Alert, site: Site) {
+    /// The probes whose failure means that users are not served.
+    fn probes_of_users(&self) -> impl Iterator<Item = &FailureHistory> + Clone {
+        let site = self.serving_site();
+        let is_watched = self.is_only_watched();
+        self.failure_histories(site, move |domain| {
+            is_watched || domain == Domain::Service || domain == Domain::Storage && site == Site::Remote
+        })
+    }
+
+    fn faults(&self) -> Vec<ProbeFault> {
+        self.probes_of_users().filter_map(|one| one.fault.clone()).collect()
+    }
+
+    fn is_intermittent(&self) -> bool {
+        self.probes_of_users().any(|one| one.failing && one.is_intermittent())
+    }
+
+    /// Whether a failover has verified the service and switched the route since the open outage began.
+    fn has_moved_in_outage(&self) -> bool {
+        let Some((alert, run)) = self.open_alert(AlertKind::Outage, "").zip(self.durable.run.as_ref()) else {
+            return false;
+        };
+        let is_switched = self.serving_site() == Site::Local && run.kind.takes_over() && run.is_done(Step::Verify);
+        is_switched && run.started.wall_ms >= alert.since_wall_ms
+    }
+
+    /// Whether users are served again, although the alert waits for more readings before it ends.
+    pub(crate) fn serves_again(&self) -> bool {
+        let is_unsteady = |alert: &Alert| [INTERMITTENT, MISROUTED].contains(&alert.state.as_str());
+        let has_moved = self.has_moved_in_outage();
+        let mut probes = self.probes_of_users();
+        (has_moved || !self.open_alert(AlertKind::Outage, "").is_some_and(is_unsteady))
+            && probes.clone().all(|one| one.fault.is_none() || one.worked.0 > 0 && !one.is_intermittent())
+            && (has_moved || probes.any(|one| one.worked.0 > 0))
+    }
+
+    /// The outage as it is now. None if no probe of the site that users are routed to fails, and no alert says otherwise.
+    pub(crate) fn outage_facts(&self) -> Option<OutageFacts> {
+        let alert = self.open_alert(AlertKind::Outage, "");
+        let facts = self.read_outage();
+        match alert.filter(|alert| alert.state == MISROUTED || facts.down.is_empty()) {
+            Some(Alert { site, since_wall_ms, cause, .. }) => Some(OutageFacts {
+                site: site.clone(),
+                since_wall_ms: *since_wall_ms,
+                down: Vec::new(),
+                cause: cause.clone(),
+            }),
+            None => (!facts.down.is_empty()).then_some(facts),
+        }
+    }
+
+    fn read_outage(&self) -> OutageFacts {
+        let serving = self.serving_site();
+        let site = self.site(serving).to_owned();
+        let faults = self.faults();
+        let is_down = |domain: &Domain| {
+            let mut voters = self.watch.seen.voters(self.rules, serving).filter(|(probe, _)| probe.domain == *domain);
+            voters.any(|(probe, signal)| signal.state.is_down() || faults.iter().any(|fault| fault.probe == probe.name))
+        };
+        let down: Vec<Domain> = Domain::ALL.into_iter().filter(is_down).collect();
+        let why = faults.first().map_or_else(String::new, |fault| format!(": {}", fault.in_short()));
+        let cause = match down[..] {
+            _ if self.is_only_watched() && self.is_intermittent() => format!("{site} keeps failing{why}"),
+            _ if self.is_only_watched() => format!("{site} is down{why}"),
+            _ if self.is_intermittent() => format!("The service at {site} keeps failing{why}"),
+            [_, _, _] => format!("Nexus, Kubernetes and Ceph at {site} do not answer"),
+            [Domain::Service, Domain::ControlPlane] => format!("The service and Kubernetes at {site} do not answer"),
+            [Domain::Service, Domain::Storage] => format!("Nexus and Ceph at {site} do not answer"),
+            [Domain::ControlPlane, Domain::Storage] => format!("Kubernetes and Ceph at {site} do not answer"),
+            [Domain::ControlPlane] => format!("Kubernetes at {site} does not answer"),
+            [Domain::Storage] => format!("Ceph at {site} does not answer"),
+            _ => format!("The service at {site} is down{why}"),
+        };
+        let first_failure = self.probes_of_users().filter_map(|one| one.since).min_by_key(|since| since.boot_ms);
+        let first_failure = first_failure.or(self.watch.hold.map(|hold| hold.since)).unwrap_or(self.now);
+        let alerted = self.open_alert(AlertKind::Outage, "").map(|alert| alert.since_wall_ms);
+        OutageFacts { site, since_wall_ms: alerted.unwrap_or(first_failure.wall_ms), down, cause }
+    }
+
+    /// What follows the outage, or what an operator can do about it.
+    pub(crate) fn outlook(&self) -> Outlook {
         let pair = &self.rules.name;
-        let force = || Some(format!("understudy failover {pair} --force --reason REASON"));
-        let (state, advice, command) = match self.watch.verdict {
-            _ if self.is_only_watched() => ("down", hint_on_settings(&alert.faults).to_owned(), None),
-            _ if site == Site::Local => ("here", "There is no site to fail over to: repair it there".into(), None),
-            _ if self.durable.moving_run().is_some() => ("moving", "A run is moving the service".into(), None),
-            _ if self.durable.request.is_some() => ("requested", "A failover waits for approval".into(), None),
-            Verdict::SiteDown => {
-                let gates: Vec<GateState> = self.gates(Initiator::Operator { accept_loss_ms: None });
-                match gates.iter().find(|gate| !gate.open && gate.gate != Gate::Rpo) {
-                    Some(GateState { gate, value, .. }) => {
-                        alert.state = format!("gate {gate}");
-                        alert.advice = format!("No failover can start: {gate}: {value}");
-                        alert.command = format!("understudy why {pair}");
-                        return;
-                    }
-                    None => {
-                        let command = format!("understudy failover {pair} --reason REASON");
-                        (
-                            "unrequested",
-                            "No approval request is open, and you can start a failover".into(),
-                            Some(command),
-                        )
-                    }
-                }
+        let outlook = |state: &str, advice: String, verb| Outlook { state: state.into(), advice, verb };
+        if let Some(alert) = self.open_alert(AlertKind::Outage, "").filter(|_| self.misrouted_to().is_some()) {
+            return outlook(&alert.state, alert.advice.clone(), None);
+        }
+        let force = format!("understudy failover {pair} --force --reason forced-in-an-outage");
+        match self.watch.verdict {
+            _ if self.is_only_watched() => outlook("down", hint_on_settings(&self.faults()).into(), Some("status")),
+            _ if self.serving_site() == Site::Local => {
+                outlook("here", "There is no site to fail over to: repair it there".into(), Some("status"))
+            }
+            _ if self.durable.moving_run().is_some() => outlook("moving", "A run is moving the service".into(), None),
+            _ if let Some(why) = self.standby_fault() => {
+                outlook("no standby", format!("A failover would not help: {why}"), Some("status"))
             }
             Verdict::ServiceDown | Verdict::StorageDown => {
-                let advice = "The site itself is up, so no failover is requested. Repair it there, or force a failover";
-                ("site up", advice.into(), force())
+                let advice =
+                    format!("The site itself is up, so no failover is requested. Repair it there, or run `{force}`");
+                outlook("site up", advice, Some("why"))
             }
-            Verdict::Up | Verdict::Suspect | Verdict::Blind => {
-                let why = self.why_unrequested();
-                (
-                    "unproven",
-                    format!("No failover is requested, because {why}. If the site is lost, force one"),
-                    force(),
+            _ if self.is_denied()
+                && self.watch.deferred_until.is_some_and(|until| self.now.boot_ms < until.boot_ms) =>
+            {
+                outlook(
+                    "deferred",
+                    "The failover was put off. Wait: the daemon asks again if the outage lasts".into(),
+                    None,
                 )
             }
-        };
-        (alert.state, alert.advice) = (state.into(), advice);
-        alert.command = command.unwrap_or_else(|| std::mem::take(&mut alert.command));
+            _ if self.is_denied() => {
+                let advice = format!(
+                    "The failover was denied. Wait for the site, or run `understudy failover {pair}` with a reason"
+                );
+                outlook("denied", advice, None)
+            }
+            _ if self.is_being_confirmed() => {
+                let gates: Vec<GateState> = self.gates(Initiator::Operator { accept_loss_ms: None });
+                let closed = gates.into_iter().find(|one| !one.open && !matches!(one.gate, Gate::Verdict | Gate::Rpo));
+                // One state before, during and between requests, so that a late reading sends no message about the outage.
+                let advice = match (closed, self.rules.mode) {
+                    (Some(GateState { gate, value, .. }), _) => {
+                        return outlook(
+                            &format!("gate {gate}"),
+                            format!("No failover can start: {gate}: {value}"),
+                            Some("why"),
+                        );
+                    }
+                    (None, Mode::Auto) => {
+                        "Wait: once the outage is confirmed, the daemon fails over or asks for approval"
+                    }
+                    (None, Mode::Confirm | Mode::Observe) => {
+                        "A failover needs your approval. Wait for the request, which comes once the outage is confirmed"
+                    }
+                };
+                outlook("requested", advice.into(), None)
+            }
+            Verdict::Up | Verdict::Suspect | Verdict::Blind | Verdict::SiteDown => {
+                let why = self.why_unrequested();
+                let advice = format!(
+                    "No failover is requested, because {why}. Only if you know that the site is lost, run `{force}`"
+                );
+                outlook("unproven", advice, Some("why"))
+            }
+        }
+    }
+
+    /// Whether the outage is confirmed, or will be if nothing changes. One late reading starts the hold-down again, and a site's
+    /// probes fail one after the other: neither is a reason to force a failover.
+    fn is_being_confirmed(&self) -> bool {
+        let seen = self.watch.seen.assess(self.rules, Site::Remote, self.now);
+        let time_to_confirm = 2 * self.rules.hold_down;
+        let is_young = self.now.wall_ms.abs_diff(self.read_outage().since_wall_ms) < millis(time_to_confirm);
+        let was_held = self.watch.hold.is_some()
+            || self.watch.inputs.held_ms.is_some_and(|at| self.now.since(at) < time_to_confirm);
+        let shows_life = seen.life_ms.is_some_and(|at| self.now.since(at) < self.rules.veto_within);
+        self.watch.verdict == Verdict::SiteDown
+            || !seen.flapping && (was_held && !shows_life || is_young && (was_held || seen.may_reach_quorum))
     }
 
     /// Which rule keeps the verdict from being `SiteDown`.
@@ -150,7 +268,6 @@ impl PairContext<'_> {
         match life.filter(|(_, at)| self.now.since(*at) < self.rules.veto_within) {
             _ if seen.flapping => "it goes up and down".into(),
             Some((what, _)) => format!("{what} shows that the site is up"),
-            None if seen.quorum_down => "the hold-down is not complete".into(),
             None => "the probes do not prove that the whole site is down".into(),
         }
     }
@@ -181,7 +298,7 @@ fn hint_on_settings(faults: &[ProbeFault]) -> &'static str {
     }
 }
 
-fn in_words(time: Duration) -> String {
+pub(super) fn in_words(time: Duration) -> String {
     match time.as_secs() {
         seconds @ 0..120 => format!("{seconds} s"),
         seconds @ 120..7200 => format!("{} min", seconds / 60),

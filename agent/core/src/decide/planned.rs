@@ -72,6 +72,11 @@ pub(super) fn start_kind(
             return refuse(format!("{local} is active: run the command at {remote}, which will become the standby"));
         }
         RunKind::ReturnByPromote if !pair.rules.plan.demotes => return refuse(CANNOT_DEMOTE.into()),
+        RunKind::Return | RunKind::Stay if !cloned && pair.durable.runs_on_a_clone() => {
+            return refuse(
+                "the settings lack `takeover: clone`, with which the service has moved: add it, and reload".into(),
+            );
+        }
         RunKind::Return | RunKind::Stay if !cloned => {
             return refuse(format!("the service does not run on a clone at {local}"));
         }

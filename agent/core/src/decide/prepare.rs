@@ -43,7 +43,7 @@ impl DecisionState {
     /// Whether to start Nexus at this site before the failover is approved.
     fn is_suspected(&self, pair: &PairContext<'_>) -> bool {
         let wanted = pair.rules.plan.clone.as_ref().is_some_and(|clone| clone.prepare);
-        let hold = pair.watch.hold.filter(|hold| !hold.alive && self.denied != Some(hold.since));
+        let hold = pair.watch.hold.filter(|hold| !hold.alive && pair.watch.denied != Some(hold.since));
         wanted && hold.is_some() && pair.run_kind().is_takeover()
     }
 
@@ -56,7 +56,7 @@ impl DecisionState {
         };
         self.unsuspected = None;
         match () {
-            () if self.denied == Some(hold.since) => Some("an operator declined the failover"),
+            () if pair.watch.denied == Some(hold.since) => Some("an operator declined the failover"),
             () if !self.is_wanted(pair) => Some("the settings no longer ask for it"),
             () if !pair.run_kind().is_takeover() => Some("a promotion would lose less"),
             () => None,

@@ -2,10 +2,7 @@
 
 use super::alerting::Cause;
 use crate::detect::PairContext;
-use crate::model::{Alert, AlertKind, Role, Site, SitesReading, VolumeState};
-
-/// The `state` of an outage in which the route points to a site that cannot serve.
-const MISROUTED: &str = "misrouted";
+use crate::model::{Alert, AlertKind, MISROUTED, Role, Site, SitesReading, VolumeState};
 
 impl PairContext<'_> {
     /// The outage of users who are routed to the wrong site. None if the route is not the cause of an outage.

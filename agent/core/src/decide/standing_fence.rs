@@ -51,10 +51,10 @@ impl PairContext<'_> {
             return;
         }
         let remote = self.site(Site::Remote);
-        let now = if writes == Writes::Refused { "is read-only" } else { "does not answer" };
+        let effect = if writes == Writes::Refused { "was made read-only" } else { "stopped answering" };
         let message = format!(
-            "{remote} took writes after the service had moved, and was fenced again: its Nexus {now} now. What was uploaded there \
-             meanwhile is only at {remote}"
+            "{remote} took writes after the service had moved, and was fenced again: its Nexus {effect}. Uploads of that time were \
+             not copied from {remote}"
         );
         self.page(PageKind::Warning, message);
     }

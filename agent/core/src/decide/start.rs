@@ -23,7 +23,7 @@ impl DecisionState {
             return;
         }
         // The policy never overrides a denial, even if a gate opens afterwards (S2).
-        if pair.watch.hold.is_some_and(|hold| self.denied == Some(hold.since)) {
+        if pair.is_denied() {
             return;
         }
         if !self.shadowed || pair.rules.mode == Mode::Auto {

@@ -3,13 +3,11 @@
 use serde::{Deserialize, Serialize};
 
 use crate::detect::{Changes, ConditionTimer};
-use crate::model::{Gate, Now};
+use crate::model::Gate;
 
 /// The decision state. A restart resets it.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 pub(crate) struct DecisionState {
-    /// The start of the hold-down in which an operator denied the failover.
-    pub(super) denied: Option<Now>,
     /// Whether the result of `auto` is already recorded for this verdict.
     pub(super) shadowed: bool,
     /// The gate that last kept `auto` from acting; none = it would have acted, or was not evaluated.

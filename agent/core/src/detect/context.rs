@@ -1,8 +1,10 @@
 //! The context in which one event is handled for one pair.
 
-use super::self_check::SelfCheckState;
+use super::self_check::{FailureCause, SelfCheckState};
 use super::watch::WatchState;
-use crate::model::{Command, DurablePair, Notice, Now, PageKind, PairId, PairName, PairPolicy, Policy, Record, Site};
+use crate::model::{
+    Command, DurablePair, Notice, Now, PageKind, PairId, PairName, PairPolicy, Policy, Purpose, Record, Site,
+};
 
 /// One pair while one event is handled.
 pub(crate) struct PairContext<'a> {
@@ -45,6 +47,20 @@ impl PairContext<'_> {
 
     pub fn self_check_fails(&self) -> bool {
         self.self_check.failure().is_some()
+    }
+
+    /// Whether a failed self-check makes the readings worthless for alerts, too. The only self-check of a switch may be its standby:
+    /// when that fails, the standby is down, and an alert that gets out shows that this machine is not cut off (L4).
+    pub fn distrusts_readings(&self) -> bool {
+        let is_only_standby = self.rules.plan.purpose == Purpose::Route
+            && matches!(&self.policy.self_checks[..], [only] if Some(&only.name) == self.rules.sites.local.as_ref());
+        self.self_check.failure().is_some_and(|cause| !is_only_standby || !matches!(cause, FailureCause::SelfCheck(_)))
+    }
+
+    /// Whether an operator has denied the failover in this outage, or has put it off (S2).
+    pub fn is_denied(&self) -> bool {
+        self.watch.deferred_until.is_some_and(|until| self.now.boot_ms < until.boot_ms)
+            || self.watch.hold.is_some_and(|hold| self.watch.denied == Some(hold.since))
     }
 
     /// Whether this replica decides, alerts and acts.

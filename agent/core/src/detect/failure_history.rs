@@ -99,6 +99,9 @@ pub(crate) struct AlertInputs {
     pub one_time_pages: Vec<(PageKind, String)>,
     /// Why the route does not decide which site is active.
     pub route: Option<String>,
+    /// When a hold-down was last running, in milliseconds of `Now::boot_ms`.
+    #[serde(default)]
+    pub held_ms: Option<u64>,
     /// Whether a page or a request has reported this outage since the start.
     pub outage_reported: bool,
     /// When the alerts, the copy's age and the text of the outage were brought up to date, in milliseconds of `Now::boot_ms`.

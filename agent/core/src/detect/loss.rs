@@ -4,7 +4,7 @@
 
 use super::context::PairContext;
 use crate::model::{
-    DB_FLUSH_MS, ImageFacts, ImagePoint, LossBound, LossTerms, Site, bound_after, loss_bound, millis, signed, skew_ms,
+    DB_FLUSH_MS, ImageFacts, ImagePoint, LossBound, LossTerms, Site, loss_bound, millis, signed, skew_ms,
 };
 
 impl PairContext<'_> {
@@ -40,14 +40,6 @@ impl PairContext<'_> {
         let end_wall_ms = self.served_until().unwrap_or(self.now.wall_ms);
         let (now_wall_ms, clock_error_ms) = (self.now.wall_ms, self.durable.clock_error_ms);
         loss_bound(points, LossTerms { end_wall_ms, now_wall_ms, clock_error_ms, writeback_ms })
-    }
-
-    /// The loss bound at the expiry of an approval request that is made now.
-    pub fn bound_at_expiry(&self) -> LossBound {
-        match self.rules.plan.purpose.is_failover() {
-            true => bound_after(self.bound(), self.rules.approval_ttl),
-            false => self.bound(),
-        }
     }
 
     /// The end of the loss window, if a third-site witness reports Down. It is the later of two times: one probe period

@@ -39,7 +39,7 @@ impl PairContext<'_> {
     /// Counts a reading of the `n`th probe.
     pub(super) fn count_for_users(&mut self, n: usize, seen: &Observation) {
         let (probe, now) = (&self.rules.probes[n], self.now);
-        if !probe.votes || self.self_check_fails() {
+        if !probe.votes || self.distrusts_readings() {
             return;
         }
         let Some(failure) = self.failure_for_users(probe, seen.reading) else { return };

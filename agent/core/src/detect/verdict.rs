@@ -30,6 +30,9 @@ impl PairContext<'_> {
                 verdict => verdict,
             }
         };
+        if verdict == Verdict::Up {
+            self.watch.deferred_until = None;
+        }
         if verdict == Verdict::Up && !self.durable.seen_alive {
             self.journal(Record::SeenAlive { pair: self.name() });
         }
@@ -100,7 +103,7 @@ impl PairContext<'_> {
             Verdict::ServiceDown => {
                 let message = format!(
                     "Nexus at {site} is down: {cause}. The site itself is up, so no failover starts. Repair Nexus there, or move the \
-                     service with `understudy failover {pair} --force --reason …`: uploads that were not copied yet are lost then, \
+                     service with `understudy failover {pair} --force` and a reason: uploads that were not copied yet are lost then, \
                      unless csi-addons demotes the volumes first (fence.replication)"
                 );
                 self.page_once(PageKind::ServiceDown, message);
@@ -108,7 +111,7 @@ impl PairContext<'_> {
             Verdict::StorageDown => {
                 let message = format!(
                     "Ceph at {site} is down: {cause}. Its API server is up and can still fence Nexus: `understudy failover {pair} \
-                     --force --reason …` uses it"
+                     --force` uses it"
                 );
                 self.page_once(PageKind::StorageDown, message);
             }

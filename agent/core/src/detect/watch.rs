@@ -106,6 +106,12 @@ pub(crate) struct WatchState {
     pub verdict_since: Now,
     /// The hold-down that is running, or complete.
     pub hold: Option<Hold>,
+    /// An operator has put the approval request off until then.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deferred_until: Option<Now>,
+    /// The start of the hold-down in which an operator denied the failover.
+    #[serde(default)]
+    pub denied: Option<Now>,
     /// What the standby site lacks to take over; none = not checked yet.
     pub missing: Option<Vec<String>>,
     /// The failures of the last preflight.
@@ -154,6 +160,8 @@ impl WatchState {
             verdict: Verdict::Suspect,
             verdict_since: now,
             hold: None,
+            deferred_until: None,
+            denied: None,
             missing: None,
             broken: Vec::new(),
             route_ttl_s: None,
@@ -176,6 +184,7 @@ impl WatchState {
         self.points = Points { healthy: self.points.healthy, ..Points::default() };
         (self.fence, self.alarms) = Default::default();
         (self.lease_until_ms, self.lease_holder, self.role_since_ms) = (None, None, now.boot_ms);
+        (self.deferred_until, self.denied) = (None, None);
         self.elected_ms = Some(now.boot_ms);
         std::mem::take(&mut self.clock_jumps_ms)
     }

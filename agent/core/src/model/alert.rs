@@ -8,7 +8,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::notice::PageKind;
-use super::reading::Reason;
+use super::reading::{Reading, Reason};
 
 /// How soon an operator must act.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, schemars::JsonSchema)]
@@ -86,6 +86,10 @@ kinds! {
     Halted = "halted", Critical, Stuck;
     /// The disk of the state directory is nearly full. It is critical if the disk hangs or fails.
     Disk = "disk", Warning, Warning;
+    /// The settings on disk were refused, so that the daemon runs on older ones.
+    Settings = "settings", Warning, Warning;
+    /// A token or a certificate of the daemon expires soon, or has expired.
+    Credentials = "credentials", Warning, Warning;
     /// Too many probes are inconclusive for a failover ever to be requested.
     Blind = "blind", Warning, Blind;
     /// A failover would not work.
@@ -106,7 +110,13 @@ impl AlertKind {
     /// Whether it concerns the daemon and not one pair. The first pair stores it.
     #[must_use]
     pub fn is_daemon_wide(self) -> bool {
-        matches!(self, AlertKind::SelfCheck | AlertKind::Halted | AlertKind::Disk)
+        self == AlertKind::SelfCheck || self.is_of_process()
+    }
+
+    /// Whether it concerns one process and its files. Such an alert is not journaled, and no other replica takes it over.
+    #[must_use]
+    pub fn is_of_process(self) -> bool {
+        matches!(self, AlertKind::Halted | AlertKind::Disk | AlertKind::Settings | AlertKind::Credentials)
     }
 
     /// Its section of the runbook, where the packages install that.
@@ -118,8 +128,8 @@ impl AlertKind {
     /// Whether a silence covers it. Planned work does not explain a pending decision or a risk to the data.
     #[must_use]
     pub fn can_be_silenced(self) -> bool {
-        use AlertKind::{Approval, Disk, Halted, OldPrimaryReturned, Stuck};
-        !matches!(self, Approval | Stuck | OldPrimaryReturned | Halted | Disk)
+        use AlertKind::{Approval, OldPrimaryReturned, Stuck};
+        !matches!(self, Approval | Stuck | OldPrimaryReturned) && !self.is_of_process()
     }
 }
 
@@ -174,6 +184,9 @@ pub const DIFFERS: &str = "differs";
 /// The subject of a `stale_copy` about a comparison that fails or does not keep up.
 pub const NOT_COMPARED: &str = "comparison";
 
+/// The `state` of an outage in which the route points to a site that cannot serve.
+pub const MISROUTED: &str = "misrouted";
+
 /// The `state` of an outage in which some requests succeed.
 pub const INTERMITTENT: &str = "intermittent";
 
@@ -225,36 +238,23 @@ pub struct ProbeFault {
     pub detail: Option<Box<str>>,
 }
 
+impl ProbeFault {
+    /// Why it fails, without the probe's name, and with its detail only where that adds something, such as a status code.
+    #[must_use]
+    pub fn in_short(&self) -> String {
+        const MAX_DETAIL_CHARS: usize = 100;
+        let what = self.reason.explanation();
+        let detail = self.detail.as_deref().filter(|_| !Reading::Down(self.reason).is_silence());
+        match detail.and_then(|detail| detail.lines().next()) {
+            Some(detail) => format!("{what} ({})", detail.chars().take(MAX_DETAIL_CHARS).collect::<String>()),
+            None => what.into(),
+        }
+    }
+}
+
 impl fmt::Display for ProbeFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let what = match self.reason {
-            Reason::Refused => "the connection is refused",
-            Reason::Reset => "the connection is closed before an answer",
-            Reason::TimedOut => "there is no answer in time",
-            Reason::ServerError => "the server reports an error",
-            Reason::WrongIdentity => "the answer is not that of the service",
-            Reason::NotWritable => "it takes no writes",
-            Reason::CheckFailed => "a system check fails",
-            Reason::CanaryRefused => "a test upload is refused",
-            Reason::CanaryDamaged => "a test upload does not come back intact",
-            Reason::StorageSilent => "the storage does not answer",
-            Reason::ProgramSaysDown => "the check program reports a failure",
-            Reason::WrongAnswer => "the name does not have the expected address",
-            Reason::Unauthorized => "the login is missing or not accepted",
-            Reason::Forbidden => "access is denied",
-            Reason::Tls => "the TLS connection fails",
-            Reason::LocalDns => "the name cannot be resolved",
-            Reason::Unreachable => "there is no route to the host",
-            Reason::Unparsable => "the answer cannot be understood",
-            Reason::TooLarge => "the answer is too large",
-            Reason::ToolMissing => "the program that it needs is missing",
-            Reason::LocalFault => "this machine lacks a resource",
-            Reason::Starting => "it is still starting",
-            Reason::NotYet | Reason::Stale | Reason::Late => "there is no recent reading",
-            Reason::NoAdvance | Reason::BadSignature | Reason::WitnessBlind | Reason::NoVote | Reason::Unmapped => {
-                "the answer is not the expected one"
-            }
-        };
+        let what = self.reason.explanation();
         match &self.detail {
             Some(detail) => write!(f, "{what} (probe {}: {detail})", self.probe),
             None => write!(f, "{what} (probe {})", self.probe),

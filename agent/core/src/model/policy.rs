@@ -152,7 +152,7 @@ pub struct PairPolicy {
     pub writeback_window: Duration,
     /// Several images: their consistency points may lie this far apart.
     pub skew_max: Duration,
-    /// How long an approval request is valid.
+    /// How long an approval request is valid at most.
     pub approval_ttl: Duration,
     /// After a failover no automatic one for this long, and then only after an operator's `unblock`.
     pub recovery_block: Duration,
@@ -274,6 +274,9 @@ pub struct PlanPolicy {
     /// Whether claims, images and Nexus are read at both sites, and not the route alone (X9). Earlier releases did not.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub reads_sites: bool,
+    /// Whether the fence has a hook for power or network, which can confirm it while the site does not answer.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub fence_hooks: bool,
     /// Time between the extra readings that are started while a recheck is near; none = there are none, as in earlier releases.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub overlap: Option<Duration>,

@@ -1,10 +1,14 @@
-//! The one word that says whether a pair is protected, with its reasons. `view/assess.rs` derives it.
+//! The description of a pair that every screen renders: its state, the reasons, the outage, and what to do next (L5).
+//!
+//! `view/assess.rs` derives the state, and `view/next.rs` the next action.
 
 use serde::{Deserialize, Serialize};
 
 use super::alert::{Alert, AlertKind, AlertSeverity, STRAY_CLONE, WRONG_VOLUME};
 use super::kind::RunKind;
 use super::names::{ImageName, RequestId, RunId};
+use super::operator::{NO_REASON, OperatorCommand};
+use super::outage::OutageFacts;
 use super::step::Step;
 
 /// Whether a pair is protected. The most urgent state comes first.
@@ -90,8 +94,17 @@ pub struct Protection {
     pub state: ProtectionState,
     /// The reasons, the most important first. A protected pair may have remarks here.
     pub reasons: Vec<Concern>,
-    /// The next command, if there is something to do.
+    /// What is down, if users are not served or an outage is being confirmed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outage: Option<OutageFacts>,
+    /// What to wait for, or to do by hand.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub advice: Option<String>,
+    /// The next command, if there is something to do. It works as it is typed.
     pub next: Option<String>,
+    /// That command as `POST /v1/orders` takes it; absent if it only reads.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub order: Option<OperatorCommand>,
 }
 
 /// A reason for the state of a pair. Times are in milliseconds.
@@ -130,6 +143,8 @@ pub enum Concern {
         /// Its kind.
         kind: RunKind,
     },
+    /// The site that the service has left does not answer, and has confirmed no fence.
+    OldSiteNotFenced,
     /// The service runs on a clone that is not copied to the other site.
     OnClone,
     /// The service has moved here, and the other site has no copy of its data.
@@ -216,7 +231,7 @@ impl Concern {
         let moves = |kind: &RunKind| kind.takes_over() || kind.is_return();
         match self {
             Self::OldSiteWritable | Self::StandbyWritable => ProtectionState::TwoWriters,
-            Self::WrongVolume | Self::StrayClone { .. } => ProtectionState::Unprotected,
+            Self::WrongVolume | Self::StrayClone { .. } | Self::OldSiteNotFenced => ProtectionState::Unprotected,
             Self::Outage | Self::ApprovalPending { .. } => ProtectionState::Down,
             Self::Running { kind, .. } | Self::StepStuck { kind, .. } if moves(kind) => ProtectionState::Moving,
             Self::Running { kind, .. } if kind.is_isolated() => ProtectionState::Protected,
@@ -265,6 +280,7 @@ impl Concern {
             }
             Self::OldSiteWritable
             | Self::StandbyWritable
+            | Self::OldSiteNotFenced
             | Self::WrongVolume
             | Self::Running { .. }
             | Self::NotReplicated
@@ -276,6 +292,20 @@ impl Concern {
             | Self::NotDrillable => return None,
         };
         Some(format!("understudy {arguments}"))
+    }
+
+    /// What [`Self::command`] sends to the daemon. None if it only reads, and for an approval, which its request knows.
+    #[must_use]
+    pub fn order(&self) -> Option<OperatorCommand> {
+        let reason = NO_REASON.to_owned();
+        Some(match self {
+            Self::StepStuck { run, step, .. } => OperatorCommand::Retry { run: run.clone(), step: Some(*step) },
+            Self::OnClone | Self::Rerouted => OperatorCommand::Return { reason },
+            Self::CopyDiffers { .. } => OperatorCommand::Repair { reason, dry_run: false },
+            Self::Paused => OperatorCommand::Resume,
+            Self::NeverDrilled | Self::DrillOverdue | Self::DrillOutdated => OperatorCommand::Drill { reason },
+            _ => return None,
+        })
     }
 }
 

@@ -177,6 +177,42 @@ pub enum Reason {
     Unmapped,
 }
 
+impl Reason {
+    /// What it means, for a reader who does not know the probes.
+    #[must_use]
+    pub fn explanation(self) -> &'static str {
+        match self {
+            Reason::Refused => "the connection is refused",
+            Reason::Reset => "the connection is closed before an answer",
+            Reason::TimedOut => "there is no answer in time",
+            Reason::ServerError => "the server reports an error",
+            Reason::WrongIdentity => "the answer is not that of the service",
+            Reason::NotWritable => "it takes no writes",
+            Reason::CheckFailed => "a system check fails",
+            Reason::CanaryRefused => "a test upload is refused",
+            Reason::CanaryDamaged => "a test upload does not come back intact",
+            Reason::StorageSilent => "the storage does not answer",
+            Reason::ProgramSaysDown => "the check program reports a failure",
+            Reason::WrongAnswer => "the name does not have the expected address",
+            Reason::Unauthorized => "the login is missing or not accepted",
+            Reason::Forbidden => "access is denied",
+            Reason::Tls => "the TLS connection fails",
+            Reason::LocalDns => "the name cannot be resolved",
+            Reason::Unreachable => "there is no route to the host",
+            Reason::Unparsable => "the answer cannot be understood",
+            Reason::TooLarge => "the answer is too large",
+            Reason::ToolMissing => "the program that it needs is missing",
+            Reason::LocalFault => "this machine lacks a resource",
+            Reason::Starting => "it is still starting",
+            Reason::NotYet => "there are too few readings so far",
+            Reason::Stale | Reason::Late => "there is no recent reading",
+            Reason::NoAdvance => "no new snapshot has arrived since the last reading",
+            Reason::NoVote => "it only warns, and has found nothing",
+            Reason::BadSignature | Reason::WitnessBlind | Reason::Unmapped => "the answer is not the expected one",
+        }
+    }
+}
+
 impl fmt::Display for Reason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {

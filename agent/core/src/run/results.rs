@@ -3,8 +3,8 @@
 use super::fence::fence_always_ends;
 use crate::detect::PairContext;
 use crate::model::{
-    DataEffect, Ending, Failure, Finding, Notice, PageKind, Phase, Record, Role, Run, RunId, Site, Step, StepResult,
-    StepStatus, backoff, millis,
+    DataEffect, Ending, Failure, FenceOutcome, Finding, Notice, PageKind, Phase, Record, Role, Run, RunId, Site, Step,
+    StepResult, StepStatus, backoff, millis,
 };
 
 impl PairContext<'_> {
@@ -155,10 +155,21 @@ impl PairContext<'_> {
             Phase::Forward | Phase::RollingBack { .. } => None,
         });
         let Some((run, ending, cancelled)) = ended else { return };
+        let is_unfenced =
+            self.durable.run.as_ref().is_some_and(|run| matches!(run.fence, Some(FenceOutcome::Unconfirmed { .. })));
         self.watch.alarms.forget();
         let (how, succeeded) = match ending {
             Ending::Succeeded if self.durable.role == Role::AtRemote => {
                 (format!("{} is the active site again", self.site(Site::Remote)), true)
+            }
+            Ending::Succeeded if is_unfenced => {
+                let (here, there) = (self.this_site(), self.site(Site::Remote));
+                (
+                    format!(
+                        "{here} is the active site now. {there} has confirmed no fence: it is fenced when it answers again"
+                    ),
+                    true,
+                )
             }
             Ending::Succeeded => (format!("{} is the active site now", self.this_site()), true),
             Ending::Stopped { why } => (format!("{cancelled}: {why}"), false),

@@ -7,7 +7,7 @@ use crate::decide::{DrillObstacle, DrillState};
 use crate::detect::PairContext;
 use crate::model::{
     AT_STANDBY, AlertKind, Concern, Domain, Ending, GateState, ImageName, LossBound, Mode, NOT_COMPARED, Phase,
-    Protection, ProtectionState, Purpose, Role, Run, RunKind, Site, Verdict, millis,
+    Protection, ProtectionState, Purpose, Reading, Role, Run, RunKind, Site, Verdict, Writes, millis,
 };
 
 /// What a running daemon knows from its probes and checks, and a reader of the journal from records.
@@ -19,6 +19,8 @@ pub(super) struct Observed {
     /// What a failover would stop at.
     pub findings: Vec<String>,
     pub copies_in_doubt: Vec<ImageName>,
+    /// Whether the probes succeed again, although the outage alert is still open.
+    pub serves_again: bool,
     /// Whether the site that is not active is down.
     pub standby_down: bool,
     /// Whether the images are primary here and nowhere else.
@@ -36,17 +38,15 @@ impl Observed {
         findings.extend((needs_lease && !lease.open).then(|| format!("lease: {}", lease.value)));
         let images = || pair.watch.seen.mirror.iter().flat_map(|(_, facts)| &facts.images);
         let in_doubt = images().filter(|image| pair.durable.in_doubt_mark(image).is_some());
-        // Nexus does not run at a standby that has a copy of the data.
-        let moves_data = pair.rules.plan.purpose.is_failover();
-        let mut remote = pair.failure_histories(Site::Remote, |domain| (domain == Domain::Service) != moves_data);
         Self {
             verdict: pair.watch.verdict,
             self_check_fails: pair.self_check_fails(),
             loss: Some(pair.bound()),
             findings,
             copies_in_doubt: in_doubt.map(|image| image.image.clone()).collect(),
+            serves_again: pair.serves_again(),
             standby_down: match pair.durable.role {
-                Role::AtLocal => remote.any(|probe| probe.failing),
+                Role::AtLocal => old_site_probes(pair).any(Reading::is_down) || old_site_fails(pair),
                 Role::AtRemote | Role::Moving { .. } => pair.standby_fault().is_some(),
             },
             sole_primary: images().next().is_some() && images().all(|image| image.primary && !image.peer_primary),
@@ -54,6 +54,23 @@ impl Observed {
     }
 }
 
+/// Whether a probe of `domain` shows that the other site could take the service back. Nexus does not run at a standby that has a
+/// copy of the data.
+fn matters_at_standby(pair: &PairContext<'_>, domain: Domain) -> bool {
+    (domain == Domain::Service) != pair.rules.plan.purpose.is_failover()
+}
+
+fn old_site_fails(pair: &PairContext<'_>) -> bool {
+    pair.failure_histories(Site::Remote, |domain| matters_at_standby(pair, domain)).any(|probe| probe.failing)
+}
+
+/// The states of the probes that show whether the site that the service has left could take it back.
+pub(super) fn old_site_probes<'p>(pair: &'p PairContext<'_>) -> impl Iterator<Item = Reading> + 'p {
+    let voters = pair.watch.seen.voters(pair.rules, Site::Remote);
+    voters.filter(|(probe, _)| matters_at_standby(pair, probe.domain)).map(|(_, signal)| signal.state)
+}
+
+/// The state and its reasons. [`super::next::describe`] adds what to do.
 pub(super) fn assess(pair: &PairContext<'_>, observed: Observed) -> Protection {
     if pair.is_only_watched() {
         return of_watchdog(pair, &observed);
@@ -70,11 +87,7 @@ pub(super) fn assess(pair: &PairContext<'_>, observed: Observed) -> Protection {
     }
     reasons.sort_by_key(Concern::state);
     let state = reasons.first().map_or(ProtectionState::Protected, Concern::state);
-    // What waits for an operator comes before what only explains.
-    let waits = |reason: &&Concern| matches!(reason, Concern::ApprovalPending { .. } | Concern::StepStuck { .. });
-    let of_state = reasons.iter().filter(|reason| reason.state() == state);
-    let next = reasons.iter().filter(waits).chain(of_state).find_map(|reason| reason.command(pair.rules.name.as_str()));
-    Protection { state, reasons, next }
+    Protection { state, reasons, ..Protection::default() }
 }
 
 fn of_watchdog(pair: &PairContext<'_>, observed: &Observed) -> Protection {
@@ -84,8 +97,7 @@ fn of_watchdog(pair: &PairContext<'_>, observed: &Observed) -> Protection {
         Verdict::Up => (ProtectionState::Up, None),
         _ => (ProtectionState::Unknown, Some(Concern::ProbesNotUp)),
     };
-    let next = reason.as_ref().and_then(|reason| reason.command(pair.rules.name.as_str()));
-    Protection { state, reasons: reason.into_iter().collect(), next }
+    Protection { state, reasons: reason.into_iter().collect(), ..Protection::default() }
 }
 
 /// Two writers, an outage, and runs.
@@ -120,7 +132,7 @@ fn is_down(pair: &PairContext<'_>, observed: &Observed) -> bool {
     // Right after a move the verdict still rests on readings from before it.
     let has_not_moved = pair.durable.role != Role::AtLocal && pair.serving_site() == Site::Remote;
     let by_verdict = matches!(observed.verdict, Verdict::ServiceDown | Verdict::StorageDown | Verdict::SiteDown);
-    has_alert(pair, AlertKind::Outage) || by_verdict && has_not_moved
+    !observed.serves_again && (has_alert(pair, AlertKind::Outage) || by_verdict && has_not_moved)
 }
 
 /// Where no data moves, an old site that serves again is harmless.
@@ -142,7 +154,14 @@ fn while_active(pair: &PairContext<'_>, observed: &Observed) -> Vec<Concern> {
         _ => None,
     };
     let mut reasons: Vec<Concern> = moved.into_iter().collect();
-    reasons.extend(observed.standby_down.then_some(Concern::StandbyDown));
+    let is_fenced = durable.old_site.writes == Writes::Refused
+        || durable.run.as_ref().is_some_and(|run| run.fence_confirmed().is_some());
+    let may_take_writes = pair.rules.plan.purpose.is_failover() && !durable.at_home && !is_fenced;
+    match (observed.standby_down, may_take_writes) {
+        (true, true) => reasons.extend([Concern::OldSiteNotFenced, Concern::StandbyDown]),
+        (true, false) => reasons.push(Concern::StandbyDown),
+        (false, _) => {}
+    }
     reasons.extend(reasons.is_empty().then_some(Concern::JudgedByPeer));
     reasons
 }

@@ -2,20 +2,21 @@
 
 mod assess;
 mod estimate;
+mod next;
 mod past;
 
 use serde::{Deserialize, Serialize};
 
-use self::assess::{Observed, assess};
 pub use self::estimate::estimate_recovery;
 pub use self::past::JournalView;
 use crate::decide::{DrillStatus, Initiator};
 use crate::detect::{DomainState, MIN_ROUNDS, PairContext, Signal};
 use crate::model::{
-    Alert, CopyStatus, Domain, Drill, GateState, ImageName, ImagePoint, LossBound, MirrorFacts, Mode, Now, PairId,
-    Pause, PlannedSwitchover, Policy, Protection, Purpose, Reading, RecoveryPoint, Request, Role, Run, RunKind, Site,
-    SiteNames, SitesReading, Targets, Verdict, WitnessKind, WitnessReport, millis,
+    Alert, CopyStatus, Domain, Drill, GateState, ImageName, ImagePoint, LossBound, MirrorFacts, Mode, Now,
+    OperatorCommand, PairId, Pause, PlannedSwitchover, Policy, Protection, Purpose, Reading, RecoveryPoint, Request,
+    Role, Run, RunKind, Site, SiteNames, SitesReading, Targets, Verdict, WitnessKind, WitnessReport, millis,
 };
+use crate::run::RunState;
 use crate::step::State;
 
 /// Everything, at one moment.
@@ -102,6 +103,9 @@ pub struct PairView {
     /// What its two sites are called.
     #[serde(default)]
     pub sites: SiteNames,
+    /// The address of a service that is only watched, without login and query.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub url: Option<String>,
     /// What it is there for.
     #[serde(default, skip_serializing_if = "Purpose::is_failover")]
     pub purpose: Purpose,
@@ -209,36 +213,61 @@ impl State {
     }
 
     fn pair_view(&self, n: usize, policy: &Policy, now: Now) -> Option<PairView> {
-        let (rules, pair) = (policy.pairs.get(n)?, self.pairs.get(n)?);
-        // Copies: whoever looks changes nothing.
-        let (mut durable, mut watch) = (pair.durable.clone(), pair.watch.clone());
-        let context = PairContext {
+        let protection = self.protection(policy, PairId(u32::try_from(n).ok()?), now)?;
+        self.on_copy(n, policy, now, |pair, _| PairView::of(pair, protection))
+    }
+
+    /// The description of one pair.
+    #[must_use]
+    pub fn protection(&self, policy: &Policy, pair: PairId, now: Now) -> Option<Protection> {
+        let trial = |command: &OperatorCommand| {
+            // A follower has the leader judge the command.
+            let tried = self.on_copy(pair.at(), policy, now, |pair, run| match pair.leads() {
+                true => pair.execute(run, "", command.clone()).map(drop),
+                false => Ok(()),
+            });
+            tried.unwrap_or(Ok(()))
+        };
+        self.on_copy(pair.at(), policy, now, |pair, _| next::describe(pair, &trial))
+    }
+
+    /// Calls `work` with a copy of a pair's state, so that nothing changes.
+    fn on_copy<T>(
+        &self,
+        n: usize,
+        policy: &Policy,
+        now: Now,
+        work: impl FnOnce(&mut PairContext<'_>, &mut RunState) -> T,
+    ) -> Option<T> {
+        let mut pair = self.pairs.get(n)?.clone();
+        let mut context = PairContext {
             id: PairId(u32::try_from(n).unwrap_or(u32::MAX)),
-            rules,
+            rules: policy.pairs.get(n)?,
             policy,
             self_check: &self.self_check,
             automatic_wall_ms: &self.automatic_wall_ms,
             others: &|_| None,
             now,
-            durable: &mut durable,
-            watch: &mut watch,
+            durable: &mut pair.durable,
+            watch: &mut pair.watch,
             out: &mut Vec::new(),
         };
-        Some(PairView::of(&context))
+        Some(work(&mut context, &mut pair.run))
     }
 }
 
 impl PairView {
-    fn of(pair: &PairContext<'_>) -> Self {
+    fn of(pair: &PairContext<'_>, protection: Protection) -> Self {
         let (rules, now, durable, watch) = (pair.rules, pair.now, &pair.durable, &pair.watch);
         let seen = watch.seen.assess(rules, durable.role.active_site(), now);
         let signals = rules.probes.iter().zip(&watch.seen.signals);
         let witnesses = rules.witnesses.iter().zip(&watch.seen.witnesses).enumerate();
         Self {
             name: rules.name.to_string(),
-            protection: assess(pair, Observed::live(pair)),
+            protection,
             targets: estimate::targets(pair),
             sites: rules.sites.clone(),
+            url: None,
             purpose: rules.plan.purpose,
             mode: rules.mode,
             role: durable.role.clone(),
@@ -283,11 +312,7 @@ impl PairView {
             gates: gates(pair, Initiator::Operator { accept_loss_ms: None }),
             automatic: gates(pair, Initiator::Automatic),
             would_flip: would_flip(pair),
-            // A request of the leader is timed by the leader's boot.
-            request: durable.request.clone().map(|request| match pair.leads() {
-                true => request,
-                false => Request { expires_ms: now.boot_ms_at(request.expires_wall_ms), ..request },
-            }),
+            request: durable.request.clone().map(|request| pair.as_of_now(request)),
             run: durable.run.clone(),
             takeover: pair.run_kind(),
             point: durable.point.filter(|_| rules.plan.clone.is_some()),
@@ -323,7 +348,10 @@ fn would_flip(pair: &PairContext<'_>) -> Vec<String> {
     if !assessment.quorum_down {
         let not_down = seen.quorum(rules).filter(|(_, s)| !s.state.is_down());
         let names: Vec<String> = not_down.map(|(p, s)| format!("{} ({})", p.name, s.state)).collect();
-        flips.push(format!("at least {} domains go Down; not Down are: {}", rules.at_least, names.join(", ")));
+        flips.push(match rules.at_least {
+            0 | 1 => format!("every probe of one domain is Down; not Down are: {}", names.join(", ")),
+            count => format!("at least {count} domains go Down; not Down are: {}", names.join(", ")),
+        });
     }
     if assessment.flapping {
         flips.push(format!("every signal keeps its state for {} s: one is flapping", rules.flap.quiet.as_secs()));

@@ -117,6 +117,7 @@ impl JournalView {
             loss,
             findings: alerts(AlertKind::NotReady).map(|alert| alert.cause.clone()).collect(),
             copies_in_doubt: resumed.map(|(image, _)| image.clone()).collect(),
+            serves_again: false,
             standby_down: alerts(AlertKind::NoStandby).next().is_some()
                 || alerts(AlertKind::NotReady).any(|alert| alert.subject == "service"),
             sole_primary: false,

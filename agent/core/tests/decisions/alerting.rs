@@ -57,10 +57,7 @@ fn an_unproven_site_outage_is_alerted_with_its_cause_and_next_command() {
 
         let alert = open(&world, AlertKind::Outage).expect("users are not served");
         assert!(alert.cause.contains(words), "{alert:?}");
-        assert_eq!(
-            (alert.command.as_str(), world.request()),
-            ("understudy failover nexus --force --reason REASON", None)
-        );
+        assert_eq!((alert.command.as_str(), world.request()), ("understudy status nexus", None));
     }
 }
 

@@ -273,7 +273,9 @@ fn a_denial_is_kept_until_another_hold_down() {
     let mut world = down_and_asked();
     let request = world.request().expect("it is open").id;
 
-    world.command(OperatorCommand::Deny { request, reason: "they are mending it".into() }).expect("it is open");
+    world
+        .command(OperatorCommand::Deny { request, reason: "they are mending it".into(), for_ms: None })
+        .expect("it is open");
     world.run(300);
     assert!(world.request().is_none());
     world.sees = ALIVE;
@@ -476,7 +478,9 @@ fn a_denial_binds_auto_too_whichever_gate_opens_afterwards() {
     world.sees = DEAD;
     world.run(20);
     let request = world.request().expect("without a witness it is asked").id;
-    world.command(OperatorCommand::Deny { request, reason: "they are mending it".into() }).expect("it is open");
+    world
+        .command(OperatorCommand::Deny { request, reason: "they are mending it".into(), for_ms: None })
+        .expect("it is open");
 
     world.witness = Says::Down;
     world.run(60);
@@ -511,7 +515,9 @@ fn after_a_denial_auto_needs_approval_until_the_site_recovers_or_an_unblock() {
     world.sees = DEAD;
     world.run(20);
     let request = world.request().expect("without a witness it is asked").id;
-    world.command(OperatorCommand::Deny { request, reason: "they are mending it".into() }).expect("it is open");
+    world
+        .command(OperatorCommand::Deny { request, reason: "they are mending it".into(), for_ms: None })
+        .expect("it is open");
 
     world.witness = Says::Down;
     world.sees.api = UNKNOWN;
@@ -533,7 +539,9 @@ fn after_a_denial_auto_needs_approval_until_the_site_recovers_or_an_unblock() {
 fn lifting_a_denial_reissues_the_request_in_the_same_outage() {
     let mut world = down_and_asked();
     let request = world.request().expect("it is open").id;
-    world.command(OperatorCommand::Deny { request, reason: "they are mending it".into() }).expect("it is open");
+    world
+        .command(OperatorCommand::Deny { request, reason: "they are mending it".into(), for_ms: None })
+        .expect("it is open");
     world.run(30);
     assert!(world.request().is_none());
 

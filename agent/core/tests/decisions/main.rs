@@ -6,6 +6,7 @@ mod by_hand;
 mod common;
 mod comparing;
 mod copies;
+mod description;
 mod drills;
 mod edges;
 mod edges_loss;

@@ -75,7 +75,7 @@ fn nothing_is_prepared_in_observe_or_if_the_settings_say_so() {
 fn a_preparation_is_removed_when_the_suspicion_ends_and_does_not_restart() {
     let deny: Change = |world| {
         let request = world.request().expect("it is open").id;
-        world.command(OperatorCommand::Deny { request, reason: "no".into() }).expect("it is open");
+        world.command(OperatorCommand::Deny { request, reason: "no".into(), for_ms: None }).expect("it is open");
     };
     let cases: [(Change, &str); 3] = [
         (deny, "an operator declined the failover"),

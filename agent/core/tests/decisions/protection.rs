@@ -26,12 +26,13 @@ fn a_pair_is_at_risk_until_a_drill_has_proven_it() {
     assert_eq!((before.state, before.reasons), (AtRisk, vec![Concern::NeverDrilled]));
     assert_eq!(before.next.as_deref(), Some("understudy drill nexus --wait"));
 
-    assert_eq!(protection(&drilled(cloning())), Protection { state: Protected, reasons: vec![], next: None });
+    let Protection { state, reasons, advice, next, .. } = protection(&drilled(cloning()));
+    assert_eq!((state, reasons, advice, next), (Protected, vec![], None, None));
 }
 
 #[test]
 fn a_pair_that_cannot_be_drilled_is_protected_with_a_remark() {
-    let Protection { state, reasons, next } = protection(&World::healthy(policy()));
+    let Protection { state, reasons, next, .. } = protection(&World::healthy(policy()));
 
     assert_eq!((state, reasons, next), (Protected, vec![Concern::NotDrillable], None));
 }

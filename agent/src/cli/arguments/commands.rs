@@ -2,7 +2,7 @@
 
 use clap::{Args, Subcommand};
 use understudy_config::Span;
-use understudy_core::{ANY_LOSS, Step};
+use understudy_core::{ANY_LOSS, NO_REASON, Step};
 
 /// Commands that change something. The daemon decides on each, journals it and answers.
 #[derive(Debug, Subcommand)]
@@ -25,15 +25,21 @@ pub enum Change {
         #[command(flatten)]
         follow: Follow,
     },
-    /// Deny an approval request: no failover starts.
+    /// Deny an approval request, or put it off: no failover starts.
     ///
-    /// The daemon asks again only after another hold-down is complete. If you change your mind, use `failover`.
-    #[command(after_help = "Example:\n  understudy deny nexus-ddrs-req3 --reason \"gz is back in ten minutes\"")]
+    /// With --for the daemon asks again after that time, if the outage lasts. Without it, it does not ask again while every probe stays
+    /// down. If you change your mind, use `failover`.
+    #[command(
+        after_help = "Examples:\n  understudy deny nexus-ddrs-req3 --for 10m --reason \"gz is back in ten minutes\"\n  understudy deny nexus-ddrs-req3 --reason \"only the link is cut\""
+    )]
     Deny {
         /// The approval request.
         request: String,
+        /// Ask again after this time, such as 10m.
+        #[arg(long = "for", value_name = "DURATION", value_parser = milliseconds)]
+        for_ms: Option<u64>,
         /// Why.
-        #[arg(long, default_value = "no reason given")]
+        #[arg(long, default_value = NO_REASON)]
         reason: String,
     },
     /// Start a failover now, without waiting for the daemon to ask.
@@ -44,8 +50,8 @@ pub enum Change {
         after_help = "Examples:\n  understudy failover nexus-ddrs --reason \"ticket 4711\"\n  understudy failover nexus-ddrs --force --reason \"Ceph at gz is lost\" --wait"
     )]
     Failover {
-        /// The pair.
-        pair: String,
+        /// The pair [default: the only one].
+        pair: Option<String>,
         /// Also if the daemon does not consider the site down.
         #[arg(long)]
         force: bool,
@@ -83,6 +89,7 @@ pub enum Change {
     /// `status` lists these snapshots, and shows how to reach that Nexus once it is ready. It is removed after the time, by `abandon`, or
     /// when an outage is suspected.
     #[command(
+        allow_missing_positional = true,
         after_help = "Example:\n  understudy inspect nexus-ddrs understudy-kept-1798254000-12MiB --for 30m --wait"
     )]
     Inspect {
@@ -143,15 +150,15 @@ pub enum Change {
         after_help = "Examples:\n  understudy declare nexus-ddrs\n  understudy declare nexus-ddrs gz --yes --reason \"users were sent back by hand\""
     )]
     Declare {
-        /// The pair.
-        pair: String,
+        /// The pair [default: the only one].
+        pair: Option<String>,
         /// The name of the site; or `local` for the daemon's own, `remote` for the other [default: only show the sites].
         site: Option<String>,
         /// Declare it, after you have read what the daemon sees.
-        #[arg(long, requires = "site")]
+        #[arg(long, requires = "pair")]
         yes: bool,
         /// Why, for the journal.
-        #[arg(long, default_value = "no reason given")]
+        #[arg(long, default_value = NO_REASON)]
         reason: String,
     },
     /// Try the stuck steps of a run again.
@@ -193,13 +200,13 @@ pub enum Change {
         #[arg(long)]
         reason: String,
     },
-    /// Allow automatic failover again.
+    /// In mode auto: allow automatic failover again.
     ///
     /// After each failover it is blocked until an operator allows it.
     #[command(after_help = "Example:\n  understudy unblock nexus-ddrs")]
     Unblock {
-        /// The pair.
-        pair: String,
+        /// The pair [default: the only one].
+        pair: Option<String>,
     },
     /// Repair a copy that differs from the active site.
     ///
@@ -209,10 +216,10 @@ pub enum Change {
         after_help = "Examples:\n  understudy repair nexus-ddrs --dry-run\n  understudy repair nexus-ddrs --reason \"ticket 4711\" --wait"
     )]
     Repair {
-        /// The pair.
-        pair: String,
+        /// The pair [default: the only one].
+        pair: Option<String>,
         /// Why, for the journal.
-        #[arg(long, default_value = "no reason given")]
+        #[arg(long, default_value = NO_REASON)]
         reason: String,
         /// Only show what would be written.
         #[arg(long)]
@@ -226,11 +233,12 @@ pub enum Change {
     /// While the active site is up, the comparison and `repair` settle both. In an outage, this lets a failover use the newest data
     /// although it may be damaged.
     #[command(
+        allow_missing_positional = true,
         after_help = "Example:\n  understudy trust-copy nexus-ddrs rbd/csi-vol-459e6f28 --reason \"gz is lost, and the proven point is too old\""
     )]
     TrustCopy {
-        /// The pair.
-        pair: String,
+        /// The pair [default: the only one].
+        pair: Option<String>,
         /// The image, as POOL/IMAGE.
         image: String,
         /// Why you accept it, for the journal.
@@ -250,7 +258,7 @@ pub enum Change {
         #[arg(long = "for", value_name = "DURATION", value_parser = milliseconds)]
         for_ms: Option<u64>,
         /// Why.
-        #[arg(long, default_value = "no reason given")]
+        #[arg(long, default_value = NO_REASON)]
         reason: String,
     },
     /// End a pause.
@@ -273,7 +281,7 @@ pub enum Change {
         #[arg(long = "for", value_name = "DURATION", value_parser = milliseconds, required_unless_present = "end")]
         for_ms: Option<u64>,
         /// Why.
-        #[arg(long, default_value = "no reason given")]
+        #[arg(long, default_value = NO_REASON)]
         reason: String,
         /// End the silence now.
         #[arg(long, conflicts_with = "for_ms")]
@@ -303,10 +311,10 @@ pub struct Follow {
 /// The arguments of a planned run.
 #[derive(Debug, Args)]
 pub struct Planned {
-    /// The pair.
-    pub pair: String,
+    /// The pair [default: the only one].
+    pub pair: Option<String>,
     /// Why, for the journal.
-    #[arg(long, default_value = "no reason given")]
+    #[arg(long, default_value = NO_REASON)]
     pub reason: String,
     #[command(flatten)]
     pub follow: Follow,

@@ -13,6 +13,7 @@ Examples:
   understudy init --active gz=gz-admin.kubeconfig --standby sh=sh-admin.kubeconfig
   understudy init --active gz=gz-admin.kubeconfig --standby sh=sh-admin.kubeconfig --ceph gz=gz/ceph.conf --ceph sh=sh/ceph.conf \\
     --address sh=10.2.0.20 --tsig dr.key --notify http://alertmanager.example.org:9093 --apply --drill --yes
+  understudy init --renew --active gz=gz-admin.kubeconfig --standby sh=sh-admin.kubeconfig
 
 It writes a directory for each site. Copy that of a site to /etc/understudy there.
 
@@ -37,9 +38,11 @@ impl<T: FromStr<Err: std::fmt::Display>> FromStr for PerSite<T> {
 
 #[derive(Debug, Args)]
 pub struct Init {
-    /// Where the files are written, a directory for each site.
-    #[arg(default_value = "understudy")]
-    pub directory: PathBuf,
+    /// Where the files are written, a directory for each site [default: understudy; with --renew, the directory of --config].
+    pub directory: Option<PathBuf>,
+    /// Only renew the accounts of the daemon that is installed on this machine. Its settings and its keys stay as they are.
+    #[arg(long, conflicts_with_all = ["nexus", "url", "ca", "route", "route_to", "external_dns", "dns_server", "tsig", "notify", "drill", "no_drill"])]
+    pub renew: bool,
     /// The name of the site where Nexus runs now, and an administrator's kubeconfig for it.
     #[arg(long, value_name = "SITE=KUBECONFIG")]
     pub active: Option<PerSite<PathBuf>>,

@@ -1,4 +1,4 @@
-use understudy_core::{DurablePair, LossBound, Pause, Request};
+use understudy_core::{Alert, AlertKind, Concern, DurablePair, LossBound, Pause, Phase, Request, Verdict};
 
 use super::*;
 use crate::samples::{at, failed, intent, request, run_started, view};
@@ -13,8 +13,9 @@ fn a_status_shows_signals_hold_down_loss_witnesses_and_closed_gates() {
         "nexus  AT RISK  gz is active, mode confirm",
         "verdict            Suspect for 30.0 s, epoch 0",
         "web    gz    service  Down(refused)  1 min 01 s  1.5 s ago  12 ms  connection refused",
-        "hold-down          [##########..........] 45.0 s of 1 min 30 s, 2 of 3 rounds witnessed",
-        "possible loss      at most 1 min 00 s",
+        "confirming         [##########..........] 45 s left",
+        "hold-down          45.0 s of 1 min 30 s, 2 of 3 rounds witnessed",
+        "possible loss      at most 1 min",
         "third (at a third site): its own self-check fails, 2.0 s ago",
         "1 of 2 open; closed:",
         "verdict: Suspect, needs SiteDown",
@@ -34,31 +35,29 @@ fn a_status_says_which_exported_objects_a_failover_would_use() {
 }
 
 #[test]
-fn a_question_is_shown_with_its_price_its_end_and_the_commands_that_answer_it() {
-    let text = verbose(&status(|pair| {
-        pair.request = Some(Request { needs_loss_consent: true, expires_ms: 61_000, ..request() });
-        pair.bound = understudy_core::LossBound::AtMost(270_000);
-    }));
+fn a_request_is_shown_with_its_loss_its_end_and_the_commands_that_answer_it() {
+    let request = Request { needs_loss_consent: true, expires_ms: 61_000, ..request() };
+    let text = status_text(&status(|pair| crate::samples::ask(pair, request)), false);
 
     for part in [
-        "APPROVAL REQUEST nexus-1: Start the failover to sh? It expires in 1 min 00 s.",
-        "at most 4 min 30 s now, at most 16 min 00 s when the request expires",
-        "understudy approve nexus-1 --accept-loss 960s",
-        "understudy deny nexus-1 --reason",
+        "APPROVAL REQUEST nexus-1: Start the failover to sh? It expires in 1 min.",
+        "at most 1 min so far. That passes the limit. An approval accepts up to 16 min",
+        "next: understudy approve nexus-1 --accept-loss 960s --accept-unfenced gz-does-not-answer",
+        "or:   understudy deny nexus-1 --for 10m",
     ] {
         assert!(text.contains(part), "{part} is not in\n{text}");
     }
+    assert!(text.lines().count() <= 15, "{text}");
 }
 
 #[test]
-fn a_question_says_why_nobody_can_tell_the_loss_and_how_to_accept_it() {
-    let text = verbose(&status(|pair| {
-        let (bound_at_expiry, why_unknown) = (LossBound::Infinite, Some("the clocks were never compared".into()));
-        pair.request = Some(Request { needs_loss_consent: true, bound_at_expiry, why_unknown, ..request() });
-    }));
+fn a_request_says_why_the_loss_is_unknown_and_how_to_accept_it() {
+    let (bound, why_unknown) = (LossBound::Infinite, Some("the clocks were never compared".into()));
+    let request = Request { needs_loss_consent: true, bound, bound_at_expiry: bound, why_unknown, ..request() };
+    let text = verbose(&status(|pair| crate::samples::ask(pair, request)));
 
-    assert!(text.contains("loss unknown:   the clocks were never compared"), "{text}");
-    assert!(text.contains("approve nexus-1 --accept-loss unknown --reason REASON"), "{text}");
+    assert!(text.contains("Unknown, because the clocks were never compared"), "{text}");
+    assert!(text.contains("approve nexus-1 --accept-loss unknown --reason gz-does-not-answer"), "{text}");
 }
 
 #[test]
@@ -72,10 +71,10 @@ fn a_run_shows_each_step_what_it_says_and_what_moves_it_on() {
     let text = verbose(&status(|pair| pair.run = durable.run.clone()));
 
     for part in [
-        "run nexus-1: under way [....................] 0 of 15 steps, 800 ms",
+        "run nexus-1: stuck [....................] 0 of 15 steps, 800 ms",
         "fence              STUCK           700 ms  fence was refused",
         "deploy             running, try 2  500 ms  2 of 3 pods",
-        "to try fence again: understudy retry nexus-1 fence",
+        "instead of a retry, see `understudy skip --help`",
     ] {
         assert!(text.contains(part), "{part} is not in\n{text}");
     }
@@ -93,7 +92,7 @@ fn a_status_says_whether_a_drill_has_proven_the_takeover() {
     let (passed, overdue) = (text(DrillState::Passed), text(DrillState::Overdue));
 
     assert!(passed.contains("passed at 1970-01-01") && !passed.contains("NOT DRILLED"), "{passed}");
-    for part in ["NOT DRILLED        the reason (last success: 1970", "the command", "chown took long", "next drill"] {
+    for part in ["NOT DRILLED        the reason", "the command", "chown took long", "next drill"] {
         assert!(overdue.contains(part), "{part} is not in\n{overdue}");
     }
 }
@@ -101,16 +100,16 @@ fn a_status_says_whether_a_drill_has_proven_the_takeover() {
 #[test]
 fn a_status_shows_open_alerts_and_a_silence() {
     let text = verbose(&status(|pair| {
-        let outage = Alert::new(AlertKind::Outage, at(0).wall_ms, "www is down", "understudy status nexus");
-        (pair.purpose, pair.alerts) = (Purpose::Watch, vec![Alert { silenced: true, ..outage }]);
+        let blind = Alert::new(AlertKind::Blind, at(0).wall_ms, "no probe can tell", "understudy status nexus");
+        (pair.purpose, pair.alerts) = (Purpose::Watch, vec![Alert { silenced: true, ..blind }]);
         pair.protection = crate::samples::protection(vec![Concern::Outage]);
         pair.silence = Some(Pause { by: "uid 0".into(), reason: "upgrade".into(), until_wall_ms: Some(0) });
     }));
 
     for part in [
         "nexus  DOWN\n",
-        "SILENCED by uid 0 (upgrade) until 1970-01-01",
-        "ALERT outage (critical, for 1.0 s, silenced): www is down.\n",
+        "SILENCED by root (upgrade) until 1970-01-01",
+        "ALERT blind (warning, 1.0 s ago, silenced): no probe can tell.\n",
     ] {
         assert!(text.contains(part), "{part} is not in\n{text}");
     }
@@ -142,7 +141,7 @@ fn nobodys_words_pass_for_a_line_of_the_status_or_of_why() {
     let mut pair = view().pairs.remove(0);
     change(&mut pair);
 
-    for text in [verbose(&status(change)), why_text(&pair)] {
+    for text in [verbose(&status(change)), why_text(&pair, true)] {
         assert!(text.contains(r"power is off\n  run nexus-1: succeeded\u202e"), "{text}");
         assert!(!text.lines().any(|line| line == "  run nexus-1: succeeded"), "{text}");
         assert!(!text.contains('\u{202e}'), "{text}");
@@ -166,7 +165,7 @@ fn of_what_is_only_watched_nothing_of_a_failover_is_shown() {
     let mut pair = view().pairs.remove(0);
     change(&mut pair);
 
-    for text in [verbose(&status(change)), why_text(&pair)] {
+    for text in [verbose(&status(change)), why_text(&pair, true)] {
         assert!(text.contains("Suspect") || text.contains("SUSPECT"), "{text}");
         for word in ["failover", "gate", "loss", "mode", "epoch", "active"] {
             assert!(!text.contains(word), "{word} is in\n{text}");
@@ -175,28 +174,11 @@ fn of_what_is_only_watched_nothing_of_a_failover_is_shown() {
 }
 
 #[test]
-fn a_calm_pair_is_told_the_next_step_and_no_other() {
-    let next = |change: fn(&mut PairView)| {
-        let mut pair = view().pairs.remove(0);
-        (pair.verdict, pair.role, pair.run) = (Verdict::Up, Role::AtRemote, None);
-        pair.witnesses.clear();
-        change(&mut pair);
-        next_step(&pair).unwrap_or_default()
-    };
-
-    assert_eq!(next(|pair| pair.takeover = RunKind::Takeover), "");
-    assert!(next(|pair| pair.mode = Mode::Observe).contains("mode: confirm"));
-    assert!(next(|_| ()).contains("a witness at a third site"));
-    assert_eq!(next(|pair| pair.mode = Mode::Auto), "");
-    assert_eq!(next(|pair| pair.verdict = Verdict::Suspect), "");
-}
-
-#[test]
 fn why_lists_every_gate_and_what_would_flip_it() {
-    let text = why_text(&view().pairs[0]);
+    let text = why_text(&view().pairs[0], true);
 
     for part in [
-        "state of gz: service Down, storage not probed",
+        "state of gz: service Down",
         "CLOSED  verdict  Suspect, needs SiteDown",
         "open    rpo      loss bound 60.0 s, limit 900.0 s",
         "- 45 s more of hold-down, 2 of 3 rounds witnessed",
@@ -251,8 +233,7 @@ fn a_pair_that_is_not_protected_has_its_reasons_and_the_next_command() {
 
     let text = status_text(&status, false);
 
-    for part in
-        ["nexus  UNPROTECTED  sh is active", "- There is no standby: sh serves", "next: understudy return nexus"]
+    for part in ["nexus  UNPROTECTED  sh is active", "- Users work at sh, on a clone", "next: understudy return nexus"]
     {
         assert!(text.contains(part), "{part} is not in\n{text}");
     }

@@ -15,9 +15,10 @@ use axum::extract::Path;
 use axum::http::StatusCode;
 use axum::http::header::{LOCATION, SET_COOKIE};
 use axum::response::{IntoResponse, Response};
-use understudy_core::{LossBound, OperatorCommand, PairName, PairView, Request};
+use understudy_core::{
+    ASK_AGAIN_MINUTES, Consents, LossBound, NO_REASON, OperatorCommand, PairName, PairView, Request,
+};
 use understudy_probes::clock;
-use understudy_words::approval::{Consents, accepted_loss};
 
 use super::auth::{Caller, holder, token_digest};
 use super::cookies;
@@ -28,9 +29,6 @@ use super::visitor::{Browser, Visitor, html};
 use crate::http::page::{log_in, note};
 use crate::i18n::Language;
 use crate::notices::links::APPROVALS;
-
-/// What a reject without a word says in the journal.
-const NO_REASON: &str = "no reason given";
 
 /// The fields of a form.
 pub struct Fields(BTreeMap<String, String>);
@@ -92,19 +90,20 @@ fn command_of(fields: &Fields, request: &Request, language: Language) -> Result<
     let (request_id, reason) = (request.id.clone(), fields.get("reason").to_owned());
     match fields.get("answer") {
         "approve" => {}
-        "reject" if reason.is_empty() => {
-            return Ok(OperatorCommand::Deny { request: request_id, reason: NO_REASON.into() });
+        answer @ ("reject" | "later") => {
+            let reason = if reason.is_empty() { NO_REASON.into() } else { reason };
+            let for_ms = (answer == "later").then_some(ASK_AGAIN_MINUTES * 60_000);
+            return Ok(OperatorCommand::Deny { request: request_id, reason, for_ms });
         }
-        "reject" => return Ok(OperatorCommand::Deny { request: request_id, reason }),
         _ => return Err(language.old_form_how()),
     }
-    let asked = Consents::of(request);
+    let asked = request.consents();
     // Offered with the first approval request, so that a site that is surely down needs one answer, and not two.
     let consents = Consents { unfenced: asked.unfenced || fields.get("unfenced") == "yes", ..asked };
-    if consents.reason() && reason.is_empty() {
+    if consents.needs_reason() && reason.is_empty() {
         return Err(language.missing_reason());
     }
-    let accept_loss_ms = match consents.loss.map(accepted_loss) {
+    let accept_loss_ms = match consents.loss.map(LossBound::as_consent) {
         Some((word, _)) if !fields.get("loss").eq_ignore_ascii_case(&word) => return Err(language.missing_loss()),
         accepted => accepted.map(|(_, ms)| ms),
     };
@@ -112,7 +111,8 @@ fn command_of(fields: &Fields, request: &Request, language: Language) -> Result<
         request: request_id,
         accept_unfenced: consents.unfenced.then(|| reason.clone()),
         accept_loss_ms,
-        reason: (consents.loss == Some(LossBound::Infinite)).then_some(reason),
+        reason: Some(reason)
+            .filter(|reason| !reason.is_empty() && (!consents.unfenced || consents.loss == Some(LossBound::Infinite))),
     })
 }
 
@@ -157,16 +157,20 @@ pub fn see(path: &str) -> Response {
 /// Where a login redirects to: one of our pages, whatever the form says.
 fn own_path(next: &str) -> &str {
     let is_plain = next.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-/".contains(&byte));
-    let is_ours = ["/pairs/", "/runs/", "/reports/", APPROVALS].iter().any(|ours| next.starts_with(ours));
+    let is_ours = ["/pairs/", "/runs/", "/reports/", "/runbook", APPROVALS].iter().any(|ours| next.starts_with(ours));
     if is_plain && is_ours { next } else { "/" }
 }
 
 #[cfg(test)]
 mod tests {
-    use understudy_core::{ANY_LOSS, RequestKind};
+    use understudy_core::{ANY_LOSS, FenceOutlook};
 
     use super::*;
-    use crate::samples::request;
+
+    /// One that needs no consent.
+    fn request() -> Request {
+        Request { fence: Some(FenceOutlook::ByHook), ..crate::samples::request() }
+    }
 
     fn command(body: &str, request: &Request) -> Result<OperatorCommand, &'static str> {
         command_of(&Fields::read(body.as_bytes()), request, Language::English)
@@ -174,7 +178,7 @@ mod tests {
 
     #[test]
     fn a_yes_carries_the_consents_that_were_typed_and_none_without_them() {
-        let over = Request { needs_loss_consent: true, request_kind: RequestKind::Unfenced, ..request() };
+        let over = Request { needs_loss_consent: true, fence: Some(FenceOutlook::Failed), ..request() };
         let approve = |loss_ms: Option<u64>, unfenced: Option<&str>, reason: Option<&str>| OperatorCommand::Approve {
             request: "nexus-1".into(),
             accept_unfenced: unfenced.map(str::to_owned),
@@ -206,7 +210,11 @@ mod tests {
     fn a_no_needs_no_consent_and_anything_else_is_no_answer() {
         let over = Request { needs_loss_consent: true, ..request() };
 
-        let deny = |reason: &str| Ok(OperatorCommand::Deny { request: "nexus-1".into(), reason: reason.into() });
+        let deny =
+            |reason: &str| Ok(OperatorCommand::Deny { request: "nexus-1".into(), reason: reason.into(), for_ms: None });
+        let later =
+            OperatorCommand::Deny { request: "nexus-1".into(), reason: NO_REASON.into(), for_ms: Some(600_000) };
+        assert_eq!(command("answer=later", &over), Ok(later));
         assert_eq!(command("answer=reject&reason=maintenance", &over), deny("maintenance"));
         assert_eq!(command("answer=reject", &over), deny(NO_REASON));
         assert!(command("", &over).is_err());

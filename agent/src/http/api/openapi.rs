@@ -106,8 +106,9 @@ pub fn document(operations: &[Operation]) -> JsonObject {
         let method = if operation.body.is_some() { "post" } else { "get" };
         paths.insert(operation.path.into(), json!({ method: described }));
     }
-    let mut schemas = requests.take_definitions(true);
-    schemas.extend(answers.take_definitions(true));
+    // Where both have a type, that of the requests is the looser one: fields may be left out there.
+    let mut schemas = answers.take_definitions(true);
+    schemas.extend(requests.take_definitions(true));
     let about = "On the local socket no token is needed. Later releases add fields and values: ignore those that you do not know.";
     let token = json!({ "token": { "type": "http", "scheme": "bearer" } });
     JsonObject::from_iter([

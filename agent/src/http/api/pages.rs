@@ -6,6 +6,7 @@
 //! | `GET /pairs/PAIR` | one pair: approval request, run, sites, readiness, probes |
 //! | `GET /pairs/PAIR/history` | its runs and approval requests, the newest first |
 //! | `GET /reports/PERIOD` | the report of a month or a year |
+//! | `GET /runbook` | the runbook |
 //! | `GET /runs/RUN` | the report of a run, to be printed or kept |
 //!
 //! Whoever may read the API may read these; over plain TCP they say what to set. What
@@ -57,6 +58,7 @@ fn known() -> Router<Arc<State>> {
         .route("/pairs/{pair}", get(pair))
         .route("/pairs/{pair}/answer", post(forms::answer))
         .route("/pairs/{pair}/actions/{action}", get(commands::confirm).post(commands::carry_out))
+        .route("/runbook", get(runbook))
         .route("/reports/{period}", get(period))
         .route("/pairs/{pair}/history", get(past))
         .route("/runs/{run}", get(report))
@@ -116,6 +118,10 @@ async fn pair(
     let traces = state.deps.metrics.recent.of(&name, status.view.now.boot_ms);
     let days = state.days.get(&state.settings.directory, status.view.now.wall_ms).await;
     Ok(html(StatusCode::OK, page::pair(&status, pair, &traces, &days, &browser.reader)))
+}
+
+async fn runbook(Visitor { browser, .. }: Visitor) -> Response {
+    html(StatusCode::OK, page::runbook(&browser.reader))
 }
 
 async fn period(

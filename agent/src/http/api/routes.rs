@@ -11,9 +11,10 @@ use axum::routing::{get, post};
 use axum::{Json, Router};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use understudy_config::ApiRole;
 use understudy_core::PairView;
 
-use super::auth::Peer;
+use super::auth::{Caller, Peer};
 use super::openapi::{Access, JsonObject, NoQuery, Operation, document};
 use super::slots::FullBody;
 use super::state::{ApiError, Authenticated, SharedState, State, pair_of};
@@ -73,6 +74,18 @@ fn operations() -> Vec<Operation> {
             "order",
             "Sends a command. Approve and deny need the role approver, all others the role operator.",
             post(command),
+        ),
+        Operation::post::<JsonObject, AnswerBody>(
+            "/v1/reload",
+            "reload",
+            "Reads the settings of this replica again, and answers 409 if they are refused. It needs the role operator.",
+            post(reload),
+        ),
+        Operation::post::<JsonObject, AnswerBody>(
+            "/v1/preflight",
+            "preflight",
+            "Repeats the preflight checks now, without waiting for them. It needs the role operator.",
+            post(preflight),
         ),
         Operation::get::<NoQuery, JsonObject>("/v1/openapi.json", "openapi", "This document.", get(describe)),
         Operation {
@@ -248,6 +261,23 @@ async fn command(
     let CommandBody { pair, command } = CommandBody::read(&body).map_err(unreadable)?;
     let answer = state.command(caller, pair, command).await?;
     Ok(Json(AnswerBody { answer }))
+}
+
+async fn reload(state: SharedState, Authenticated(caller): Authenticated) -> Result<Json<AnswerBody>, ApiError> {
+    require_operator(&caller)?;
+    state.deps.handle.reload().await?.map_err(|why| ApiError::error(StatusCode::CONFLICT, why))?;
+    Ok(Json(AnswerBody { answer: "reloaded: the new settings are in force".into() }))
+}
+
+async fn preflight(state: SharedState, Authenticated(caller): Authenticated) -> Result<Json<AnswerBody>, ApiError> {
+    require_operator(&caller)?;
+    state.deps.handle.preflight().await?;
+    Ok(Json(AnswerBody { answer: "the preflight checks are repeated".into() }))
+}
+
+fn require_operator(caller: &Caller) -> Result<(), ApiError> {
+    let forbidden = || ApiError::error(StatusCode::FORBIDDEN, "this needs the role operator");
+    (caller.role >= ApiRole::Operator).then_some(()).ok_or_else(forbidden)
 }
 
 #[derive(Deserialize, JsonSchema)]

@@ -152,6 +152,12 @@ impl State {
         if caller.role < needed {
             return Err(forbid(self, caller, pair, &command, needed).await);
         }
+        if let Some(placeholder) = placeholder_in(&command) {
+            let why = format!(
+                "{placeholder:?} is a placeholder: write the real reason, which the journal and the report keep"
+            );
+            return Err(ApiError::error(StatusCode::BAD_REQUEST, why));
+        }
         let answer = self.deps.handle.command(pair, caller.name, command).await;
         *self.shown.lock().await = None;
         answer?.map_err(|refusal| ApiError::error(StatusCode::CONFLICT, refusal.why))
@@ -271,6 +277,21 @@ async fn note_unauthenticated(state: &State, peer: Peer, path: &str, why: &str, 
     let why = format!("{why}{more}");
     // The answer is the same whether it could be journaled or not.
     drop(state.deps.handle.note(Record::Refused { pair, by, command: path, why }).await);
+}
+
+/// A required reason that is only the placeholder of a help text or of the manual.
+fn placeholder_in(command: &OperatorCommand) -> Option<&str> {
+    let reasons = match command {
+        OperatorCommand::Approve { accept_unfenced, reason, .. } => [accept_unfenced.as_ref(), reason.as_ref()],
+        OperatorCommand::Failover { accept_unfenced, reason, .. } => [accept_unfenced.as_ref(), Some(reason)],
+        OperatorCommand::Skip { reason, .. }
+        | OperatorCommand::Abandon { reason, .. }
+        | OperatorCommand::TrustCopy { reason, .. } => [Some(reason), None],
+        _ => [None, None],
+    };
+    let is_placeholder =
+        |reason: &&str| ["REASON", "WHY", "…", "..."].contains(&reason.trim().trim_matches(['<', '>']));
+    reasons.into_iter().flatten().map(String::as_str).find(is_placeholder)
 }
 
 /// The pair of this name.

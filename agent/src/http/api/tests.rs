@@ -466,6 +466,8 @@ async fn answer(mut asks: mpsc::Receiver<LoopRequest>, heard: Arc<Mutex<Heard>>)
                 drop(reply.send(answer));
             }
             LoopRequest::Note { record } => heard.lock().unwrap().noted.push(record),
+            LoopRequest::Reload { reply } => drop(reply.send(Err("line 3: unknown key".into()))),
+            LoopRequest::Preflight => {}
         }
     }
 }

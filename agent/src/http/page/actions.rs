@@ -1,11 +1,13 @@
 //! What an operator can do in the web UI: which actions a pair offers now, what each will do, and the command that it sends.
 
 use maud::{Markup, html};
-use understudy_core::{Concern, DrillState, Mode, OperatorCommand, PairView, Phase, Purpose, Role, Run, Step};
+use understudy_core::{
+    Concern, DrillState, Mode, NO_REASON, OperatorCommand, PairView, Phase, Purpose, Role, Run, Step, Verdict,
+};
 use understudy_words::text::one_line;
 
 use super::frame::{Page, Reader};
-use super::state::{badge, from_and_to};
+use super::state::{badge, old_and_new_site};
 use crate::i18n::Language;
 
 const HOUR_MS: u64 = 3_600_000;
@@ -19,6 +21,8 @@ pub enum Action {
     Abandon,
     Return,
     Stay,
+    Force,
+    Repair,
     Drill,
     Switchover,
     CancelSwitchover,
@@ -29,12 +33,14 @@ pub enum Action {
 }
 
 /// Each action with its name in addresses.
-const NAMES: [(Action, &str); 12] = [
+const NAMES: [(Action, &str); 14] = [
     (Action::Retry, "retry"),
     (Action::Skip, "skip"),
     (Action::Abandon, "abandon"),
     (Action::Return, "return"),
     (Action::Stay, "stay"),
+    (Action::Force, "force"),
+    (Action::Repair, "repair"),
     (Action::Drill, "drill"),
     (Action::Switchover, "switchover"),
     (Action::CancelSwitchover, "cancel-switchover"),
@@ -59,17 +65,16 @@ impl Action {
         matches!(self, Self::Retry | Self::Skip | Self::Abandon)
     }
 
-    /// The actions that end a concern, the usual one first.
-    pub(super) fn remedies(concern: &Concern) -> &'static [Self] {
-        match concern {
-            Concern::StepStuck { .. } => &[Self::Retry],
-            Concern::OnClone | Concern::Rerouted => &[Self::Return, Self::Stay],
-            Concern::Paused => &[Self::Resume],
-            Concern::NeverDrilled | Concern::DrillFailed { .. } | Concern::DrillOverdue | Concern::DrillOutdated => {
-                &[Self::Drill]
-            }
-            _ => &[],
-        }
+    /// The action that sends `order`, if the web UI has one.
+    pub(super) fn of_order(order: &OperatorCommand) -> Option<Self> {
+        Some(match order {
+            OperatorCommand::Retry { .. } => Self::Retry,
+            OperatorCommand::Return { .. } => Self::Return,
+            OperatorCommand::Repair { .. } => Self::Repair,
+            OperatorCommand::Drill { .. } => Self::Drill,
+            OperatorCommand::Resume => Self::Resume,
+            _ => return None,
+        })
     }
 
     pub(super) fn fits(self, pair: &PairView) -> bool {
@@ -81,12 +86,18 @@ impl Action {
             Self::Retry => stuck(pair).is_some(),
             Self::Skip => stuck(pair).is_some_and(|(run, step)| run.may_be_skipped(step)),
             Self::Abandon => open_run(pair).is_some_and(|run| run.phase == Phase::Forward && !run.is_preparing()),
-            Self::Return => can_start && (has(Concern::OnClone) || has(Concern::Rerouted) || has_swapped(pair)),
+            Self::Return => {
+                let has_moved = has(Concern::OnClone) || has(Concern::Rerouted) || has_swapped(pair);
+                can_start && has_moved && !has(Concern::StandbyDown)
+            }
+            // While the outage is being confirmed, the approval request is the way.
+            Self::Force => can_start && pair.role == Role::AtRemote && has(Concern::Outage) && pair.hold.is_none(),
+            Self::Repair => pair.protection.reasons.iter().any(|reason| matches!(reason, Concern::CopyDiffers { .. })),
             Self::Stay => can_start && has(Concern::OnClone),
             Self::Drill => {
                 stands_by && pair.drill_status.as_ref().is_some_and(|one| one.state != DrillState::Impossible)
             }
-            Self::Switchover => stands_by && pair.verdict == understudy_core::Verdict::Up,
+            Self::Switchover => stands_by && pair.verdict == Verdict::Up,
             Self::CancelSwitchover => pair.planned.is_some(),
             Self::Pause => moves && pair.pause.is_none(),
             Self::Resume => pair.pause.is_some(),
@@ -96,7 +107,7 @@ impl Action {
     }
 
     fn needs_reason(self) -> bool {
-        matches!(self, Self::Skip | Self::Abandon | Self::Pause)
+        matches!(self, Self::Skip | Self::Abandon | Self::Pause | Self::Force)
     }
 
     /// The command; none if the form lacks something.
@@ -104,7 +115,7 @@ impl Action {
         if reason.is_empty() && self.needs_reason() {
             return None;
         }
-        let reason = if reason.is_empty() { Language::English.no_reason() } else { reason }.to_owned();
+        let reason = if reason.is_empty() { NO_REASON } else { reason }.to_owned();
         let for_ms = hours.map(|hours| hours.saturating_mul(HOUR_MS));
         Some(match self {
             Self::Retry => {
@@ -114,6 +125,10 @@ impl Action {
             Self::Abandon => OperatorCommand::Abandon { run: open_run(pair)?.id.clone(), reason },
             Self::Return => OperatorCommand::Return { reason },
             Self::Stay => OperatorCommand::Stay { reason },
+            Self::Force => {
+                OperatorCommand::Failover { force: true, reason, accept_unfenced: None, accept_loss_ms: None }
+            }
+            Self::Repair => OperatorCommand::Repair { reason, dry_run: false },
             Self::Drill => OperatorCommand::Drill { reason },
             Self::Switchover => OperatorCommand::Switchover { reason, at_wall_ms: None, promote: false },
             Self::CancelSwitchover => OperatorCommand::CancelSwitchover { reason },
@@ -125,13 +140,15 @@ impl Action {
     }
 
     fn label(self, pair: &PairView, language: Language) -> String {
-        let (from, to) = from_and_to(pair, language);
+        let (from, to) = old_and_new_site(pair, language);
         match self {
             Self::Retry => language.do_retry().into(),
             Self::Skip => language.do_skip().into(),
             Self::Abandon => language.do_abandon().into(),
             Self::Return => language.do_return(from),
             Self::Stay => language.do_stay(to),
+            Self::Force => language.do_force(to),
+            Self::Repair => language.do_repair().into(),
             Self::Drill => language.do_drill().into(),
             Self::Switchover => language.do_switchover(to),
             Self::CancelSwitchover => language.do_cancel_switchover().into(),
@@ -143,7 +160,7 @@ impl Action {
     }
 
     fn effect(self, pair: &PairView, language: Language) -> String {
-        let (from, to) = from_and_to(pair, language);
+        let (from, to) = old_and_new_site(pair, language);
         let step = stuck(pair).map_or("", |(_, step)| language.step_name(step));
         match self {
             Self::Retry => language.retry_effect(step),
@@ -156,6 +173,9 @@ impl Action {
             Self::Return if has_swapped(pair) => language.return_promote_effect(from, to),
             Self::Return => language.return_effect(from, to),
             Self::Stay => language.stay_effect(from, to),
+            Self::Force if pair.purpose == Purpose::Route => language.force_route_effect(to),
+            Self::Force => language.force_effect(from, to),
+            Self::Repair => language.repair_effect(from),
             Self::Drill => language.drill_effect(to),
             Self::Switchover if pair.protection.reasons.contains(&Concern::NotDrillable) => {
                 language.switchover_promote_effect(from, to)

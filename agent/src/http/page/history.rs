@@ -6,7 +6,7 @@ use understudy_words::text::{date_time, one_line};
 
 use super::frame::{Page, Reader};
 use super::report::result_badge;
-use super::state::from_and_to;
+use super::state::old_and_new_site;
 use crate::i18n::{Language, diagnostic};
 use crate::store::history::{HistoryItem, OUTAGE};
 
@@ -30,7 +30,7 @@ pub fn past(view: &PairView, events: &[HistoryItem], reader: &Reader) -> String 
 
 fn row(pair: &PairView, event: &HistoryItem, reader: &Reader) -> Markup {
     let language = reader.language;
-    let (from, to) = from_and_to(pair, language);
+    let (from, to) = old_and_new_site(pair, language);
     let is_run = event.run_kind.is_some();
     let what = match event.run_kind {
         Some(kind) => language.run_kind(kind, from, to),

@@ -62,8 +62,9 @@ fn row(pair: &PairView, days: Option<&Days>, now: Now, reader: &Reader) -> Marku
         a class=(Tone::of(state).class()) href=(reader.link(&format!("/pairs/{}", pair.name))) {
             span.line.between { strong { (pair.name) } (badge(state, language)) }
             @if let Some(days) = days {
-                span { (one_line(&language.summary(pair))) }
-                (figures(pair, now, false, language))
+                @if let Some(url) = &pair.url { span.soft.small { (one_line(url)) } }
+                span { (one_line(&language.summary(pair, now.wall_ms))) }
+                (figures(pair, days, now, false, language))
                 (recent(days, pair, now.wall_ms, language))
             }
         }

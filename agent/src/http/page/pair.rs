@@ -25,7 +25,7 @@ use crate::i18n::{Language, alert_summary, diagnostic};
 #[must_use]
 pub fn pair(status: &Status, pair: &PairView, traces: &Traces, days: &Days, reader: &Reader) -> String {
     let (now, language, moves) = (status.view.now, reader.language, pair.purpose != Purpose::Watch);
-    let mut parts = vec![("head".to_owned(), head(pair, reader))];
+    let mut parts = vec![("head".to_owned(), head(pair, now, reader))];
     parts.extend(notes(status, language));
     if let Some(request) = &pair.request {
         let action = format!("/pairs/{}/answer", pair.name);
@@ -59,31 +59,35 @@ pub fn pair(status: &Status, pair: &PairView, traces: &Traces, days: &Days, read
     parts.extend(sections.into_iter().filter_map(|(id, part)| Some((id.to_owned(), part?))));
     let (path, of) = (format!("/pairs/{}", pair.name), Some((status.site.as_str(), now.wall_ms)));
     let title = [&pair.name, language.state(pair.protection.state)].join(language.colon());
-    let news = format!("{title}. {}", language.summary(pair));
+    let news = format!("{title}. {}", language.summary(pair, now.wall_ms));
     Page { of, title: &title, path: &path, news: Some(&news), parts }.render(reader)
 }
 
-fn head(pair: &PairView, reader: &Reader) -> Markup {
+fn head(pair: &PairView, now: Now, reader: &Reader) -> Markup {
     let (language, protection) = (reader.language, &pair.protection);
-    // The request stands right below.
-    let reasons = protection.reasons.iter().filter(|reason| !matches!(reason, Concern::ApprovalPending { .. }));
-    let remedies: Vec<Action> = match protection.state {
-        // During a pause the old site is not fenced again.
-        ProtectionState::TwoWriters if pair.pause.is_some() => vec![Action::Resume],
-        _ => protection.reasons.iter().flat_map(Action::remedies).copied().filter(|one| one.fits(pair)).collect(),
-    };
+    // The request stands right below, and begins with the outage.
+    let is_in_request = |reason: &&Concern| matches!(reason, Concern::ApprovalPending { .. } | Concern::Outage);
+    let reasons = protection.reasons.iter().filter(|reason| pair.request.is_none() || !is_in_request(reason));
+    // Only the command that the core has tried is offered as the next step.
+    let remedies: Vec<Action> = protection.order.iter().filter_map(Action::of_order).collect();
+    let section = pair.alerts.iter().max_by_key(|alert| (alert.severity, alert.kind == AlertKind::Approval));
     let has_button = pair.request.is_some() || reader.may_operate && !remedies.is_empty();
     html! {
-        div.hero { a.small href=(reader.link("/")) { "← " (language.overview()) } }
+        div.hero.line.between {
+            a.small href=(reader.link("/")) { "← " (language.overview()) }
+            @if let Some(alert) = section { a.small href={ (reader.link("/runbook")) "#" (alert.kind) } { (language.runbook()) } }
+        }
         div class={ "card state " (Tone::of(protection.state).class()) } {
             h1 { span.name { (pair.name) } " " span #state .word { (language.state(protection.state)) } }
+            @if let Some(url) = &pair.url { p.soft.small { (one_line(url)) } }
             @if let Some(text) = language.assurance(pair) { p { (one_line(&text)) } }
             @for reason in reasons {
-                p.soft[reason.state() == ProtectionState::Protected] { (one_line(&language.concern(pair, reason))) }
+                p.soft[reason.state() == ProtectionState::Protected] { (one_line(&language.concern(pair, reason, now.wall_ms))) }
                 @if let Concern::NotReady { findings } = reason {
                     ul.small { @for finding in findings { li { (diagnostic(finding, language)) } } }
                 }
             }
+            @if let Some(advice) = language.advice(pair) { p.advice { (one_line(&advice)) } }
             (buttons(pair, &remedies, true, reader))
             @if let Some(command) = protection.next.as_ref().filter(|_| !has_button) {
                 p.small { (language.next_step()) (language.colon()) code { (one_line(command)) } }
@@ -105,7 +109,7 @@ fn head(pair: &PairView, reader: &Reader) -> Markup {
 fn targets(pair: &PairView, days: &Days, now: Now, language: Language) -> Markup {
     html! {
         div.card {
-            (figures(pair, now, true, language))
+            (figures(pair, days, now, true, language))
             (recent(days, pair, now.wall_ms, language))
         }
     }
@@ -132,7 +136,7 @@ fn alerts(pair: &PairView, language: Language) -> Option<Markup> {
                             span.soft.small { (date_time(alert.since_wall_ms)) }
                         }
                         div { (one_line(&alert_summary(alert, language))) }
-                        @if language != Language::English {
+                        @if language != Language::English && alert.kind != AlertKind::Outage {
                             details.small id={ "alert-" (n) } { summary { (language.diagnostic()) } (diagnostic(&alert.cause, language)) }
                         }
                     }

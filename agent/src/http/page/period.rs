@@ -8,7 +8,7 @@ use super::days::{bar, date};
 use super::frame::{Page, Reader, file};
 use super::report::result_badge;
 use super::state::badge;
-use crate::i18n::Language;
+use crate::i18n::{Language, diagnostic};
 use crate::store::period::{DAY_MS, PairPeriod, PeriodReport, RunSummary};
 
 /// The height of the chart's bars, in pixels.
@@ -72,7 +72,7 @@ fn day_count(report: &PeriodReport) -> i64 {
     ((report.to_wall_ms - report.from_wall_ms + DAY_MS - 1) / DAY_MS).max(1)
 }
 
-fn percent(hundredths: u64) -> String {
+pub(super) fn percent(hundredths: u64) -> String {
     format!("{}.{:02} %", hundredths / 100, hundredths % 100)
 }
 
@@ -86,14 +86,22 @@ fn summary(report: &PeriodReport, pair: &PairPeriod, language: Language) -> Mark
         u64::try_from(end_ms.min(report.to_wall_ms) - outage.at_wall_ms.max(report.from_wall_ms)).unwrap_or(0)
     });
     let down_ms: u64 = down_ms.sum();
+    let observed_ms = pair.total_ms() - pair.unobserved_ms;
     let good = if pair.purpose == Purpose::Watch { language.time_up() } else { language.time_protected() };
     html! {
         div.card {
             h2.pair { (pair.pair) }
             dl.figures {
-                div { dt { (good) } dd { (percent(pair.good_share())) } }
+                div {
+                    dt { (good) }
+                    dd { (percent(pair.good_share())) }
+                    @if pair.unobserved_ms > 0 {
+                        @let share = percent(pair.good_ms() * 10_000 / observed_ms.max(1));
+                        dd.soft.small { (language.of_observed(share, language.length(observed_ms))) }
+                    }
+                }
                 div { dt { (language.outages()) } dd { (pair.outages.len()) } }
-                div { dt { (language.time_down()) } dd { (language.rounded(down_ms)) } }
+                div { dt { (language.time_down()) } dd { (language.length(down_ms)) } }
                 @if pair.purpose.is_failover() {
                     div { dt { (language.drills_passed()) } dd { (language.part_of(passed, drills().count())) } }
                 }
@@ -117,6 +125,7 @@ fn summary(report: &PeriodReport, pair: &PairPeriod, language: Language) -> Mark
                     }
                 }
             }
+            @if !pair.outages.is_empty() && pair.purpose != Purpose::Watch { p.soft.small { (language.states_of_outage()) } }
             @if pair.omitted > 0 { p.badge.warn { (language.list_cut(pair.omitted)) } }
         }
     }
@@ -189,9 +198,9 @@ fn when(wall_ms: i64) -> Markup {
 fn outages(pair: &PairPeriod, language: Language) -> Markup {
     let rows = pair.outages.iter().map(|outage| {
         let took = outage.took_ms.map_or(language.outcome("ongoing").into(), |ms| language.length(ms));
-        html! { tr { (when(outage.at_wall_ms)) td { (one_line(&outage.site)) } td.number { (took) } td.number { (outage.seq) } } }
+        html! { tr { (when(outage.at_wall_ms)) td { (diagnostic(&outage.cause, language)) } td.number { (took) } td.number { (outage.seq) } } }
     });
-    let columns = [language.when(), language.site_column(), language.lasted()];
+    let columns = [language.when(), language.outage(), language.lasted()];
     table(language.outages(), &columns, &rows.collect::<Vec<_>>(), language)
 }
 
@@ -201,8 +210,7 @@ fn ending(run: &RunSummary, language: Language) -> Markup {
 }
 
 fn moves(pair: &PairPeriod, language: Language) -> Markup {
-    let from = pair.sites.remote.as_deref().unwrap_or(language.the_active_site());
-    let to = pair.sites.local.as_deref().unwrap_or(language.the_standby_site());
+    let (from, to) = language.old_and_new_site(&pair.sites);
     let rows = pair.runs.iter().filter(|run| !run.kind.is_isolated()).map(|run| {
         html! {
             tr {

@@ -8,7 +8,7 @@ use understudy_core::{PairView, Purpose, Reading, SignalView, WitnessKind, Witne
 use understudy_words::text::one_line;
 
 use super::chart::chart;
-use crate::i18n::{Language, diagnostic, is_idle, site_name};
+use crate::i18n::{Language, diagnostic, is_idle, shown_state, site_name};
 use crate::telemetry::recent::Trace;
 
 /// The last minutes of probes, by their names.
@@ -38,7 +38,7 @@ fn probe(pair: &PairView, signal: &SignalView, trace: Option<&Trace>, language: 
         li.resting[rests] {
             div.line.between {
                 span { strong { (one_line(&signal.name)) } " " span.soft.small { (one_line(place)) } }
-                @if rests { span.badge { (language.idle()) } } @else { (reading(signal.state, language)) }
+                @if rests { span.badge { (language.idle()) } } @else { (reading(shown_state(signal), language)) }
             }
             @if let Some(trace) = trace { (chart(trace, language)) }
             div.soft.small.number {
@@ -46,6 +46,9 @@ fn probe(pair: &PairView, signal: &SignalView, trace: Option<&Trace>, language: 
                 (read)
                 @if signal.changes > 1 { ", " (language.flapping(signal.changes)) }
                 @if !signal.votes { ", " (language.no_vote()) }
+            }
+            @if let Reading::Down(why) | Reading::Unknown(why) = shown_state(signal) {
+                @if !rests { div.small { (diagnostic(why.explanation(), language)) } }
             }
             // While the probe is Up, its detail is from an earlier reading.
             @if let Some(detail) = signal.detail.as_ref().filter(|_| !signal.last.is_up() && !rests) { div.soft.small { (diagnostic(detail, language)) } }
@@ -78,8 +81,8 @@ pub fn reading(state: Reading, language: Language) -> Markup {
     html! {
         @match state {
             Reading::Up => span.badge.good { (language.up()) },
-            Reading::Down(why) => span.badge.bad { (language.down()) " (" (language.reading_reason(why)) ")" },
-            Reading::Unknown(why) => span.badge.warn { (language.unknown()) " (" (language.reading_reason(why)) ")" },
+            Reading::Down(_) => span.badge.bad { (language.down()) },
+            Reading::Unknown(_) => span.badge { (language.unknown()) },
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The state of a pair as a colour and a badge, and its run in words.
 
 use maud::{Markup, html};
-use understudy_core::{Ending, FenceOutcome, Now, PairView, Phase, ProtectionState, Request, RequestKind, Run};
+use understudy_core::{Ending, FenceOutcome, Now, PairView, Phase, ProtectionState, Run};
 use understudy_words::text::between;
 
 use crate::i18n::Language;
@@ -49,23 +49,13 @@ pub fn badge(state: ProtectionState, language: Language) -> Markup {
 }
 
 /// The site that an outage would be of, and the one that takes over.
-pub fn from_and_to(pair: &PairView, language: Language) -> (&str, &str) {
-    let from = pair.sites.remote.as_deref().unwrap_or(language.the_active_site());
-    (from, pair.sites.local.as_deref().unwrap_or(language.the_standby_site()))
-}
-
-/// What an approval request asks.
-pub fn asked(pair: &PairView, request: &Request, language: Language) -> String {
-    let (from, to) = from_and_to(pair, language);
-    match request.request_kind {
-        RequestKind::Failover => language.ask_failover(to),
-        RequestKind::Unfenced => language.ask_unfenced(from),
-    }
+pub fn old_and_new_site(pair: &PairView, language: Language) -> (&str, &str) {
+    language.old_and_new_site(&pair.sites)
 }
 
 /// What a run is for.
 pub fn run_title(pair: &PairView, run: &Run, language: Language) -> String {
-    let (from, to) = from_and_to(pair, language);
+    let (from, to) = old_and_new_site(pair, language);
     match run.is_preparing() && !run.has_ended() {
         true if run.ready_at().is_some() => language.run_prepared(to),
         true => language.run_prepares(to),
@@ -79,7 +69,7 @@ pub fn run_state<'a>(pair: &PairView, run: &'a Run, now: Now, language: Language
     let words = match &run.phase {
         Phase::Ended { ending: Ending::Succeeded, at } => {
             let result = match run.fence {
-                Some(FenceOutcome::Unconfirmed { .. }) => language.run_unfenced(from_and_to(pair, language).0),
+                Some(FenceOutcome::Unconfirmed { .. }) => language.run_unfenced(old_and_new_site(pair, language).0),
                 _ => language.run_succeeded().into(),
             };
             [result, language.run_took(until(*at))].join(language.semicolon())

@@ -1,14 +1,20 @@
-//! The figures of a pair beside their targets: possible loss, time to recover, last drill.
+//! The figures of a pair beside their targets: possible loss, time to recover, last drill. Of a watched service: uptime and
+//! response time.
 
 use maud::{Markup, html};
-use understudy_core::{Concern, Now, PairView, Role};
+use understudy_core::{Concern, Now, PairView, ProtectionState, Purpose, Role};
 
+use super::days::Days;
+use super::period::percent;
 use crate::i18n::Language;
 
 /// Nothing where this site does not stand by.
 ///
 /// - `in_full`: with what the time to recover is made of.
-pub fn figures(pair: &PairView, now: Now, in_full: bool, language: Language) -> Markup {
+pub fn figures(pair: &PairView, days: &Days, now: Now, in_full: bool, language: Language) -> Markup {
+    if pair.purpose == Purpose::Watch {
+        return of_watched(pair, days, language);
+    }
     let Some(recovery) = pair.targets.recovery.filter(|_| pair.role == Role::AtRemote) else { return html! {} };
     let drill = match pair.drill {
         _ if pair.protection.reasons.contains(&Concern::NotDrillable) => language.drill_not_possible().into(),
@@ -20,7 +26,7 @@ pub fn figures(pair: &PairView, now: Now, in_full: bool, language: Language) -> 
             @if let Some(target) = pair.targets.rpo_max_ms {
                 div {
                     dt { (language.possible_loss()) }
-                    dd { (language.loss(pair.bound)) }
+                    dd { (language.loss(pair.request.as_ref().map_or(pair.bound, |request| request.bound))) }
                     dd.soft.small { (language.target_or_none(Some(target))) }
                 }
             }
@@ -32,5 +38,23 @@ pub fn figures(pair: &PairView, now: Now, in_full: bool, language: Language) -> 
             @if pair.purpose.is_failover() { div { dt { (language.last_drill()) } dd { (drill) } } }
         }
         @if in_full { p.soft.small { (language.time_to_recover()) (language.colon()) (language.recovery_details(recovery)) } }
+    }
+}
+
+/// The uptime counts only the time in which the service was known to be up or down.
+fn of_watched(pair: &PairView, days: &Days, language: Language) -> Markup {
+    let days = days.get(&pair.name).map_or(&[][..], Vec::as_slice);
+    let time_ms = |state| days.iter().filter_map(|day| day.time_ms.get(&state)).sum::<u64>();
+    let up_ms = time_ms(ProtectionState::Up);
+    let uptime = (up_ms * 10_000).checked_div(up_ms + time_ms(ProtectionState::Down));
+    let answered = pair.signals.iter().filter(|signal| signal.votes && signal.last.is_up());
+    html! {
+        dl.figures {
+            div { dt { (language.uptime()) } dd { (uptime.map_or("–".into(), percent)) } }
+            div {
+                dt { (language.response_time()) }
+                dd { (answered.map(|signal| signal.latency_ms).max().map_or("–".into(), |ms| language.length(ms.into()))) }
+            }
+        }
     }
 }

@@ -104,12 +104,14 @@ fn of_what_is_only_watched_nothing_of_a_failover_is_shown() {
     let status = status(|pair| {
         pair.purpose = understudy_core::Purpose::Watch;
         (pair.protection, pair.targets) = (protection(vec![Concern::Outage]), understudy_core::Targets::default());
+        let outage = request().outage.unwrap();
+        pair.protection.outage = Some(understudy_core::OutageFacts { cause: "www is down".into(), ..outage });
         (pair.gates, pair.automatic) = (vec![], vec![]);
     });
 
     let page = pair(&status, &status.view.pairs[0], &BTreeMap::new(), &Days::new(), &reader(Language::English));
 
-    assert!(page.contains("nexus is down."), "{page}");
+    assert!(page.contains("ww is down, since"), "{page}");
     let said = page.split_once("<main").unwrap().1.split_once("</main>").unwrap().0;
     for word in ["ailover", "Readiness", "data loss", "tandby", "Nexus"] {
         assert!(!said.contains(word), "{word} is in\n{said}");
@@ -153,7 +155,7 @@ fn after_a_failover_the_state_the_result_and_the_next_step_come_first_and_the_si
     let page = pair(&status, &status.view.pairs[0], &BTreeMap::new(), &Days::new(), &reader(Language::English));
 
     let main = page.split_once("<main").unwrap().1;
-    let parts = [">Unprotected<", "Return to gz", "Stay at sh", "fencing of gz was not confirmed", "<h3>gz", "<h3>sh"];
+    let parts = [">Unprotected<", "Return to gz", "fencing of gz was not confirmed", "<h3>gz", "<h3>sh", "Stay at sh"];
     let places = parts.map(|part| main.find(part).unwrap_or_else(|| panic!("{part} is not in {main}")));
     assert!(places.is_sorted() && !main.contains("Succeeded"), "{places:?}");
 }

@@ -10,10 +10,11 @@ use std::sync::Arc;
 use anyhow::Context as _;
 use understudy_actions::ReadContext;
 use understudy_clients::kubernetes::{self, Timeouts};
-use understudy_config::{Cluster, Clusters, Config, Pair};
-use understudy_core::{PairPolicy, Policy, SiteNames};
+use understudy_config::{Cluster, Clusters, Config, Loaded, Pair};
+use understudy_core::{Policy, Site, SiteNames};
 use understudy_probes::{Probe, Shared, Witness};
 
+use super::slot::ProbeSlot;
 use crate::monitor::copy_age::CopyAge;
 use crate::resources::lease::Lease;
 use crate::resources::pair::PairResources;
@@ -48,11 +49,7 @@ impl Prepared {
     pub async fn of(config: &Config, policy: &Policy, leases: Leases<'_>) -> anyhow::Result<Self> {
         let clients = Clients::of(&config.clusters).await?;
         let mut shared = Shared::new();
-        let mut self_checks = Vec::new();
-        for check in &config.self_checks {
-            let probe = Probe::of_self_check(check, config, &mut shared).await;
-            self_checks.push(Arc::new(probe.with_context(|| format!("self-check {}", check.name))?));
-        }
+        let self_checks = self_checks_of(config, &mut shared).await?;
         let (mut pairs, state) = (Vec::new(), Arc::<Path>::from(config.state.file.as_path()));
         for (n, (pair, rules)) in config.pairs.iter().zip(&policy.pairs).enumerate() {
             let lease = match leases {
@@ -62,33 +59,71 @@ impl Prepared {
             let (primary, standby) = (clients.primary.clone(), clients.standby.clone());
             let (pair, sites) = (Arc::new(pair.clone()), rules.sites.clone());
             let resources = PairResources { pair, sites, primary, standby, lease, state: state.clone() };
-            pairs.push(PreparedPair::of(resources, rules, config, &mut shared).await?);
+            let (probes, witnesses) = probes_of(&resources.pair, config, &mut shared).await?;
+            let age = CopyAge::of(&resources.pair, &config.site).map(Arc::new);
+            pairs.push(PreparedPair { probes, witnesses, age, resources });
         }
         Ok(Self { standby: clients.standby, self_checks, pairs })
     }
 }
 
-impl PreparedPair {
-    async fn of(
-        resources: PairResources,
-        rules: &PairPolicy,
-        config: &Config,
-        shared: &mut Shared,
-    ) -> anyhow::Result<Self> {
-        let pair = &resources.pair;
-        let mut probes = Vec::new();
-        for (setting, rules) in pair.probes.iter().chain(&pair.standby_probes).zip(&rules.probes) {
-            let probe = Probe::of_pair(setting, pair, rules.site, config, shared).await;
-            let probe = probe.with_context(|| format!("probe {} of pair {}", setting.name, pair.name))?;
-            probes.push(Arc::new(probe));
+async fn self_checks_of(config: &Config, shared: &mut Shared) -> anyhow::Result<Vec<Arc<Probe>>> {
+    let mut probes = Vec::new();
+    for check in &config.self_checks {
+        let probe = Probe::of_self_check(check, config, shared).await;
+        probes.push(Arc::new(probe.with_context(|| format!("self-check {}", check.name))?));
+    }
+    Ok(probes)
+}
+
+async fn probes_of(
+    pair: &Pair,
+    config: &Config,
+    shared: &mut Shared,
+) -> anyhow::Result<(Vec<Arc<Probe>>, Vec<Arc<Witness>>)> {
+    let mut probes = Vec::new();
+    for (settings, site) in [(&pair.probes, Site::Remote), (&pair.standby_probes, Site::Local)] {
+        for setting in settings {
+            let probe = Probe::of_pair(setting, pair, site, config, shared).await;
+            probes.push(Arc::new(probe.with_context(|| format!("probe {} of pair {}", setting.name, pair.name))?));
         }
-        let mut witnesses = Vec::new();
-        for setting in &pair.witnesses {
-            let witness = Witness::new(setting, &pair.name, shared);
-            let witness = witness.with_context(|| format!("witness {} of pair {}", setting.name, pair.name))?;
-            witnesses.push(Arc::new(witness));
+    }
+    let mut witnesses = Vec::new();
+    for setting in &pair.witnesses {
+        let witness = Witness::new(setting, &pair.name, shared);
+        witnesses.push(Arc::new(witness.with_context(|| format!("witness {} of pair {}", setting.name, pair.name))?));
+    }
+    Ok((probes, witnesses))
+}
+
+type Slots<L> = Vec<Arc<ProbeSlot<L>>>;
+
+/// The running probes and witnesses, so that they can be made again with renewed credentials.
+pub struct ProbeRenewal {
+    pub(super) self_checks: Slots<Probe>,
+    pub(super) pairs: Vec<(Slots<Probe>, Slots<Witness>)>,
+}
+
+impl ProbeRenewal {
+    /// Replaces them from their next round on. Their signals, a hold-down and an approval request stay as they are.
+    ///
+    /// # Errors
+    /// The first credential that cannot be used. The probes that have it stay as they were.
+    pub async fn renew(&self, loaded: &Loaded) -> anyhow::Result<()> {
+        fn replace<L>(slots: &Slots<L>, renewed: Vec<Arc<L>>) {
+            slots.iter().zip(renewed).for_each(|(slot, renewed)| slot.replace(renewed));
         }
-        Ok(Self { probes, witnesses, age: CopyAge::of(pair, &config.site).map(Arc::new), resources })
+        let (config, mut shared) = (&loaded.config, Shared::new());
+        let mut result = self_checks_of(config, &mut shared).await.map(|renewed| replace(&self.self_checks, renewed));
+        for (pair, (probe_slots, witness_slots)) in config.pairs.iter().zip(&self.pairs) {
+            let renewed = probes_of(pair, config, &mut shared).await;
+            result = result.and(renewed.map(|(probes, witnesses)| {
+                replace(probe_slots, probes);
+                replace(witness_slots, witnesses);
+            }));
+            tokio::task::yield_now().await;
+        }
+        result.and(Clients::of(&config.clusters).await.map(drop))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, watch};
 use understudy_actions::preflight;
 use understudy_config::CheckResult;
 use understudy_core::{Event, PairId};
@@ -12,18 +12,24 @@ use crate::resources::pair::PairResources;
 
 /// From one trial to the next.
 const EVERY: Duration = Duration::from_secs(3600);
-/// While something is broken, so that whoever mends it soon sees that it is.
+/// While something is broken, so that whoever fixes it soon sees that it is.
 const WHILE_BROKEN: Duration = Duration::from_secs(300);
 /// Pairs that are tried at once: a trial may download artifacts.
 static AT_ONCE: Semaphore = Semaphore::const_new(2);
 
 /// Tries everything of a pair, and tells the loop what a failover would stop at.
-pub async fn renew(pair: PairId, resources: PairResources, inbox: Inbox) {
+///
+/// - `asked`: changes when an operator wants a pair with a fault to be tried at once.
+pub async fn renew(pair: PairId, resources: PairResources, inbox: Inbox, mut asked: watch::Receiver<()>) {
     loop {
+        asked.mark_unchanged();
         let broken = broken(&tried(&resources).await);
-        let pause = if broken.is_empty() { EVERY } else { WHILE_BROKEN };
+        let is_broken = !broken.is_empty();
         inbox.event(Event::Tried { pair, broken }).await;
-        tokio::time::sleep(pause).await;
+        tokio::select! {
+            () = tokio::time::sleep(if is_broken { WHILE_BROKEN } else { EVERY }) => {}
+            Ok(()) = asked.changed(), if is_broken => {}
+        }
     }
 }
 

@@ -48,7 +48,7 @@ pub struct PairPeriod {
     pub purpose: Purpose,
     /// Milliseconds in each state.
     pub time_ms: BTreeMap<ProtectionState, u64>,
-    /// Milliseconds in which the daemon did not run.
+    /// Milliseconds of the period in which the daemon did not run, or did not have the pair.
     pub unobserved_ms: u64,
     /// Each day on which the pair was configured.
     pub days: Vec<Day>,
@@ -84,9 +84,12 @@ pub struct Outage {
     pub seq: u64,
     /// The site that was down.
     pub site: String,
+    /// What was down.
+    #[serde(default)]
+    pub cause: String,
     /// Its start.
     pub at_wall_ms: i64,
-    /// Its length; null while it lasts.
+    /// Its length, which is the time to recover if a failover has ended it; null while it lasts.
     pub took_ms: Option<u64>,
 }
 
@@ -136,8 +139,13 @@ impl PairPeriod {
     /// The share of the time in which it was protected or up, in hundredths of a percent, rounded down.
     #[must_use]
     pub fn good_share(&self) -> u64 {
-        let good: u64 = self.time_ms.iter().filter(|(state, _)| state.is_good()).map(|(_, ms)| ms).sum();
-        good * 10_000 / self.total_ms().max(1)
+        self.good_ms() * 10_000 / self.total_ms().max(1)
+    }
+
+    /// The time in which it was protected or up.
+    #[must_use]
+    pub fn good_ms(&self) -> u64 {
+        self.time_ms.iter().filter(|(state, _)| state.is_good()).map(|(_, ms)| ms).sum()
     }
 
     /// The time that the report covers.

@@ -12,7 +12,7 @@ use understudy_words::text::{between, ended_at};
 
 use super::content::{Approval, DAY_MS, Day, Outage, PairPeriod, PeriodReport, RecordRef, RunSummary};
 use crate::store::journal::Entry;
-use crate::store::report::{Results, approver};
+use crate::store::report::{Results, approver, outage_start};
 
 /// Without a record, a state changes only as a copy or a drill grows old. That is checked this often.
 const STEP_MS: i64 = 60_000;
@@ -116,7 +116,7 @@ impl Ledger {
             from_wall_ms: self.from_ms,
             to_wall_ms: self.to_ms,
             journal: self.range,
-            pairs: pairs.map(|(name, tally)| tally.into_period(name)).collect(),
+            pairs: pairs.map(|(name, tally)| tally.into_period(name, self.to_ms.abs_diff(self.from_ms))).collect(),
         }
     }
 
@@ -173,8 +173,11 @@ impl Ledger {
                 self.close_run(name);
             }
             Record::Alerted { alert, .. } if alert.kind == AlertKind::Outage => {
-                let (site, at_wall_ms) = (alert.site.clone(), alert.since_wall_ms);
-                tally.outage.get_or_insert(Outage { seq, site, at_wall_ms, took_ms: None });
+                let start = outage_start(alert, entry.at);
+                tally.first_sign = Some(start);
+                tally.run.iter_mut().for_each(|(_, first_sign)| *first_sign = first_sign.and(Some(start)));
+                let (site, cause) = (alert.site.clone(), alert.cause.clone());
+                tally.outage.get_or_insert(Outage { seq, site, cause, at_wall_ms: start.wall_ms, took_ms: None });
             }
             Record::AlertResolved { kind: AlertKind::Outage, .. } => self.close_outage(name, Some(at_wall_ms)),
             Record::Answered { request, by, answer, .. } if (self.from_ms..self.to_ms).contains(&at_wall_ms) => {
@@ -190,7 +193,7 @@ impl Ledger {
         let overlaps = |outage: &Outage| outage.at_wall_ms < self.to_ms && end_ms.is_none_or(|end| end > self.from_ms);
         if let Some(outage) = tally.outage.take().filter(overlaps) {
             let took_ms = end_ms.map(|end| u64::try_from(end.saturating_sub(outage.at_wall_ms)).unwrap_or(0));
-            push(&mut tally.outages, &mut tally.omitted, Outage { took_ms, ..outage });
+            push(&mut tally.outages, &mut tally.omitted, Outage { took_ms: outage.took_ms.or(took_ms), ..outage });
         }
     }
 
@@ -215,6 +218,13 @@ impl Ledger {
             ready_after_ms: run.ready_after_ms(),
             targets: Results::of(run, self.view.settings_of(name), first_sign, tally.route_ttl_s),
         };
+        // The alert ends a few readings after users are served again.
+        let recovery_ms =
+            summary.targets.as_ref().filter(|results| !results.estimated).and_then(|results| results.recovery_ms);
+        let ended_by_run = |outage: &&mut Outage| first_sign.is_some_and(|sign| sign.wall_ms == outage.at_wall_ms);
+        if let Some(outage) = tally.outage.iter_mut().chain(tally.outages.last_mut()).find(ended_by_run) {
+            outage.took_ms = recovery_ms.or(outage.took_ms);
+        }
         push(&mut tally.runs, &mut tally.omitted, summary);
     }
 }
@@ -228,13 +238,13 @@ fn push<T>(list: &mut Vec<T>, omitted: &mut u64, event: T) {
 }
 
 impl Tally {
-    fn into_period(self, pair: PairName) -> PairPeriod {
+    fn into_period(self, pair: PairName, period_ms: u64) -> PairPeriod {
         let mut time_ms = BTreeMap::new();
         for (state, ms) in self.days.values().flat_map(|day| &day.time_ms) {
             *time_ms.entry(*state).or_default() += ms;
         }
         let Self { sites, purpose, days, outages, runs, approvals, omitted, .. } = self;
-        let unobserved_ms = days.values().map(|day| day.unobserved_ms).sum();
+        let unobserved_ms = period_ms.saturating_sub(time_ms.values().sum());
         let days = days.into_values().collect();
         PairPeriod { pair, sites, purpose, time_ms, unobserved_ms, days, outages, runs, approvals, omitted }
     }

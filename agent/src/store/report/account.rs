@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 
 use understudy_core::{
-    Authority, CopyStatus, Drill, DurablePair, Ending, Evidence, Now, PUBLISHED_AFTER, PairName, PairPolicy, Phase,
-    Record, RequestId, Run, RunId, SiteNames, Step, StepEntry, StepStatus, Verdict,
+    AlertKind, Authority, CopyStatus, Drill, DurablePair, Ending, Evidence, Mode, Now, PUBLISHED_AFTER, PairName,
+    PairPolicy, Phase, Record, RequestId, Run, RunId, SiteNames, Step, StepEntry, StepStatus, Verdict,
 };
 use understudy_words::records::{sentence, step_word};
 use understudy_words::text::{between, ended_at};
@@ -15,7 +15,7 @@ use understudy_words::text::{between, ended_at};
 use super::content::{Answered, Loss, Moment, Outcome, Report, Stages, StepReport};
 use super::lost::LostArtifacts;
 use super::old_site::OldSiteAccount;
-use super::results::{Results, approver};
+use super::results::{Results, approver, outage_start};
 use crate::i18n::chinese_sentence;
 use crate::store::evidence::evidence_digest;
 use crate::store::expected::step_ms;
@@ -103,6 +103,8 @@ pub struct Account {
     began: Option<Now>,
     /// Number and time of the last record.
     last: Option<(u64, Now)>,
+    /// The start of the outage that the run answers, as its alert has it.
+    outage: Option<Now>,
     /// The verdict that led to the run.
     verdict: Option<Now>,
     /// The last drill before the run.
@@ -134,6 +136,7 @@ impl Account {
             end: End::Open,
             began: None,
             last: None,
+            outage: None,
             verdict: None,
             drill: None,
             evidence: None,
@@ -185,6 +188,9 @@ impl Account {
             Record::Requested { request } if self.run().is_none_or(Run::is_preparing) => {
                 (self.evidence, self.route_ttl_s) = (Some(request.evidence.clone()), request.route_ttl_s);
             }
+            Record::Alerted { alert, .. } if alert.kind == AlertKind::Outage => {
+                self.outage.get_or_insert(outage_start(alert, entry.at));
+            }
             Record::RunStarted { .. } => self.drill = self.pair.drill,
             Record::Intent { run, step, .. } if *run == self.range.run => *self.tries.entry(*step).or_default() += 1,
             Record::RunEnded { run, .. } if *run == self.range.run => self.end = End::Ended,
@@ -196,7 +202,9 @@ impl Account {
             }),
             _ => {}
         }
-        if let Some(what) = sentence(&entry.record, &self.range.sites) {
+        let is_automatic = self.range.rules.as_ref().is_none_or(|rules| rules.mode != Mode::Confirm);
+        let is_of_auto = matches!(entry.record, Record::Shadow { .. } | Record::Blocked { .. });
+        if let Some(what) = sentence(&entry.record, &self.range.sites).filter(|_| is_automatic || !is_of_auto) {
             let after_ms = between(began, entry.at);
             let chinese = chinese_sentence(&entry.record, &self.range.sites).map(|(text, quote)| (text, quote.into()));
             self.timeline.push(Moment { seq: entry.seq, at_wall_ms: entry.at.wall_ms, after_ms, what, chinese });
@@ -226,7 +234,7 @@ impl Account {
             warnings: state.warnings().map(str::to_owned).collect(),
             authority: state.authority.clone(),
             approver: approver(&state.authority),
-            targets: Results::of(state, self.range.rules.as_ref(), self.began, self.route_ttl_s),
+            targets: Results::of(state, self.range.rules.as_ref(), self.outage.or(self.began), self.route_ttl_s),
             lost_artifacts: LostArtifacts::pending(state),
             started_wall_ms: state.started.wall_ms,
             ended_wall_ms: ended_at(state).map(|at| at.wall_ms),
@@ -255,7 +263,7 @@ impl Account {
 
     fn stages(&self, run: &Run) -> Stages {
         let end = ended_at(run).or(self.last.map(|(_, at)| at)).unwrap_or(run.started);
-        let first = self.began.unwrap_or(run.started);
+        let first = self.outage.filter(|_| !run.plan().planned).or(self.began).unwrap_or(run.started);
         Stages {
             detection_ms: self.verdict.map(|at| between(first, at)),
             decision_ms: self.verdict.map(|at| between(at, run.started)),

@@ -3,7 +3,8 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use understudy_core::{
-    Authority, Drill, LossBound, Now, PairPolicy, Run, RunKind, SCHEDULE, Step, StepStatus, estimate_recovery, millis,
+    Alert, Authority, Drill, LossBound, Now, PairPolicy, Run, RunKind, SCHEDULE, Step, StepStatus, estimate_recovery,
+    millis,
 };
 use understudy_words::text::between;
 
@@ -84,6 +85,12 @@ impl Results {
         });
         [recovery].into_iter().chain(loss).collect()
     }
+}
+
+/// When the outage of `alert` began, on the clocks of the record that reports it `at`.
+pub fn outage_start(alert: &Alert, at: Now) -> Now {
+    let before_ms = u64::try_from(at.wall_ms.saturating_sub(alert.since_wall_ms)).unwrap_or(0);
+    Now { boot_ms: at.boot_ms.saturating_sub(before_ms), wall_ms: alert.since_wall_ms, ..at }
 }
 
 /// When every route had been switched. A run that skipped one, or has none, serves once it has reported.

@@ -109,7 +109,7 @@ fn a_forced_run_without_a_verdict_begins_with_itself() {
     let report = report(&entries(range), &run_id()).unwrap();
 
     assert_eq!((report.stages.detection_ms, report.stages.total_ms), (None, 1000));
-    assert!(report.to_text().contains("forced by uid 0: Ceph is gone"));
+    assert!(report.to_text().contains("forced by root: Ceph is gone"));
 }
 
 #[test]
@@ -141,7 +141,7 @@ fn the_text_names_authority_fence_loss_answers_and_every_step() {
         "Data loss (RPO)        15 min",
         "uid 1000 approved nexus-1",
         "NOT CONFIRMED: A does not answer",
-        "at most 53.7 s, by the last check before the promotion",
+        "at most 54 s, by the last check before the promotion",
         "accepting an unconfirmed fence: power is off",
         "detection",
         "route-check",

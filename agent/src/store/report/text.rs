@@ -1,6 +1,6 @@
 //! A report as text.
 
-use understudy_core::{FenceOutcome, Writes};
+use understudy_core::{Authority, FenceOutcome, Writes};
 use understudy_words::records::done_words;
 use understudy_words::text::{Page, date_time, duration, time_of_day};
 
@@ -41,7 +41,7 @@ impl Report {
         page.line("duration");
         page.table("  ", &self.durations());
         page.line("");
-        page.line("timeline, from the first sign of the outage");
+        page.line("timeline");
         let moments = self
             .timeline
             .iter()
@@ -86,17 +86,23 @@ impl Report {
             facts.push((language.loss_accepted(), language.no_loss().into(), ""));
             return facts;
         }
-        facts.push(match &self.fence {
+        // A drill fences nothing, and a planned run needs no consent to a loss.
+        let is_isolated = self.kind.is_isolated();
+        let fence = match &self.fence {
             None => (language.fencing(), language.fence_not_done().into(), ""),
-            Some(FenceOutcome::Unconfirmed { why }) => (language.fencing(), language.not_confirmed().into(), why),
-            Some(FenceOutcome::Confirmed { how, at_wall_ms }) => {
-                (language.fencing(), language.fence_confirmed(time_of_day(*at_wall_ms)), how)
+            Some(FenceOutcome::Unconfirmed { why }) => {
+                (language.fencing(), language.not_confirmed().into(), why.as_str())
             }
-        });
-        facts.push((language.loss_accepted(), language.accepted(self.loss.accepted), ""));
+            Some(FenceOutcome::Confirmed { how, at_wall_ms }) => {
+                (language.fencing(), language.fence_confirmed(time_of_day(*at_wall_ms)), how.as_str())
+            }
+        };
+        facts.extend((!is_isolated).then_some(fence));
+        let is_failover = !is_isolated && !matches!(self.authority, Authority::Commanded { .. });
+        facts.extend(is_failover.then(|| (language.loss_accepted(), language.accepted(self.loss.accepted), "")));
         facts.extend(self.loss.bound.map(|bound| language.loss(bound)).map(|loss| {
             let loss = if self.kind.is_failover() { language.by_last_check(loss) } else { loss };
-            (language.possible_loss_short(), loss, "")
+            (language.possible_loss(), loss, "")
         }));
         facts.extend(self.loss.points.iter().map(|point| (language.data(), language.data_words(point), "")));
         facts.extend(
@@ -136,14 +142,25 @@ impl Report {
         let stage = |name: &str, took: Option<u64>, what: &str| {
             vec![name.to_owned(), String::new(), took.map_or("-".into(), duration), String::new(), what.to_owned()]
         };
-        let mut rows = vec![
-            ["", "after", "took", "tries", ""].map(String::from).to_vec(),
-            stage("detection", self.stages.detection_ms, "first sign of the outage until verdict SiteDown"),
-            stage("decision", self.stages.decision_ms, "verdict SiteDown until the start of the run"),
-        ];
+        let mut rows = vec![["", "after", "took", "tries", ""].map(String::from).to_vec()];
+        let is_outage = self.stages.detection_ms.is_some();
+        if is_outage {
+            rows.push(stage(
+                "detection",
+                self.stages.detection_ms,
+                "from the start of the outage until it was confirmed",
+            ));
+            rows.push(stage("decision", self.stages.decision_ms, "from then until the start of the run"));
+        }
         rows.extend(self.steps.iter().map(step_row));
-        rows.push(stage("run", Some(self.stages.run_ms), "start of the run until its end"));
-        rows.push(stage("total", Some(self.stages.total_ms), "first sign of the outage until the end of the run"));
+        rows.push(stage("run", Some(self.stages.run_ms), "from the start of the run until its end"));
+        if is_outage {
+            rows.push(stage(
+                "total",
+                Some(self.stages.total_ms),
+                "from the start of the outage until the end of the run",
+            ));
+        }
         rows
     }
 }

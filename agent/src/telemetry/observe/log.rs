@@ -40,7 +40,7 @@ pub fn line(record: &Record, sites: &SiteNames) {
         }
         Record::Escalated { request, .. } => error!(pair, %request, "approval request still unanswered"),
         Record::Answered { request, by, answer: Answer::Approved { .. }, .. } => info!(pair, %request, by, "approved"),
-        Record::Answered { request, by, answer: Answer::Denied { reason }, .. } => {
+        Record::Answered { request, by, answer: Answer::Denied { reason, .. }, .. } => {
             info!(pair, %request, by, cause = reason, "denied");
         }
         Record::Voided { request, why, .. } => info!(pair, %request, cause = why, "approval request withdrawn"),

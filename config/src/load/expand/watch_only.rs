@@ -19,6 +19,9 @@ use crate::{Config, Span};
 /// changes nothing.
 pub(crate) const SOON: Duration = Duration::from_secs(30);
 
+/// The keys beside a URL that belong to its probe.
+pub(crate) const PROBE_KEYS: [&str; 4] = ["contains", "expect", "period", "proxy"];
+
 /// The keys that show that a pair is more than monitored.
 pub(crate) const FAILOVER_KEYS: [&str; 16] = [
     "approval_ttl",
@@ -114,6 +117,8 @@ pub(crate) struct Service {
     ca: Option<String>,
     /// User and password, as they are written.
     login: [Option<String>; 2],
+    /// Those of [`PROBE_KEYS`] that are written.
+    options: serde_json::Map<String, Value>,
 }
 
 impl Service {
@@ -144,7 +149,11 @@ impl Service {
         }
         let [ca, user, password] = beside.map(|key| written.text(&key).map(str::to_owned));
         let ca = ca.or_else(|| written.text(&public.key("ca")).map(str::to_owned));
-        Ok(Some(Self { key, url, asked, ca, login: [user, password] }))
+        let mut options = serde_json::Map::new();
+        for name in PROBE_KEYS.into_iter().filter(|name| written.get(&pair.key(name)).is_some()) {
+            options.insert(name.to_owned(), written.read(&pair.key(name))?);
+        }
+        Ok(Some(Self { key, url, asked, ca, login: [user, password], options }))
     }
 
     /// Its host name, changed into a valid name for a pair.
@@ -168,6 +177,9 @@ impl Service {
         for (key, value) in ["user", "password"].into_iter().zip(&self.login) {
             value.iter().for_each(|value| http_probe[key] = json!(value));
         }
+        for key in ["contains", "expect"] {
+            self.options.get(key).into_iter().for_each(|value| http_probe[key] = value.clone());
+        }
         http_probe
     }
 
@@ -175,12 +187,21 @@ impl Service {
         let mut http_probe = json!({ "url": url });
         connect_to.iter().for_each(|address| http_probe["connect_to"] = json!(address));
         self.ca.iter().for_each(|ca| http_probe["ca"] = json!(ca));
+        self.options.get("proxy").into_iter().for_each(|proxy| http_probe["proxy"] = proxy.clone());
         http_probe
     }
 
     /// Its probes at one address.
     pub(crate) fn probes(&self, name: &str, connect_to: Option<&str>) -> Value {
         let mut probes = vec![json!({ "name": name, "http": self.http_probe(connect_to) })];
+        if let Some(period) = self.options.get("period") {
+            probes[0]["period"] = period.clone();
+            // A probe must end before the next one begins.
+            let timeout = period.as_str().and_then(Span::parse).map(|period| period.0 * 2 / 3);
+            if let Some(timeout) = timeout.map(Span).filter(|timeout| *timeout < crate::settings::defaults::timeout()) {
+                probes[0]["timeout"] = json!(timeout);
+            }
+        }
         if self.url.scheme() == "https" {
             let mut kind = self.at(&self.url, connect_to);
             kind["name"] = json!("certificate");

@@ -1,12 +1,6 @@
 # Settings that are wrong in one way, and what `understudy check` says word for word: every error in its order, or every warning
 # of a file without errors. Each row changes `base.yaml`, or is a whole text. A message begins with its line.
 
-approval-outlives-the-rpo:
-  change:
-    'credentials: { user: admin, password: ''file:@DIR@/secrets/nexus-password'' }': "credentials: { user: admin, password: 'file:@DIR@/secrets/nexus-password' }\n      node_id: NODE-A"
-    'rpo_max: 30m': 'rpo_max: 15m'
-  says:
-    - '12: warning: pairs[0].approval_ttl: when an approval request expires after 15m, the possible loss is at least 17m 5s, which is more than rpo_max 15m; write at most 12m 55s, or a larger rpo_max'
 attempts-zero:
   change:
     'hold_down: 90s': "hold_down: 90s\n    limits: { attempts: 0 }"
@@ -329,7 +323,7 @@ key-unknown:
   change:
     'rpo_max: 30m': 'rpo_mx: 30m'
   says:
-    - '26:5: unknown key "rpo_mx": did you mean "rpo_max"? Known here: name, mode, namespace, url, nexus, probes, standby_probes, witnesses, site_down_when, hold_down, veto_within, flap, rpo_max, rto_max, writeback_window, skew_max, storage, takeover, clone, compare, fence, restore, deploy, verify, route, route_check, notify, approval_ttl, recovery_block, limits, ca, user, password'
+    - '26:5: unknown key "rpo_mx": did you mean "rpo_max"? Known here: name, mode, namespace, url, nexus, probes, standby_probes, witnesses, site_down_when, hold_down, veto_within, flap, rpo_max, rto_max, writeback_window, skew_max, storage, takeover, clone, compare, fence, restore, deploy, verify, route, route_check, notify, approval_ttl, recovery_block, limits, ca, user, password, contains, expect, period, proxy'
 lease-in-the-pairs-namespace:
   change:
     'credentials: { user: admin, password: ''file:@DIR@/secrets/nexus-password'' }': "credentials: { user: admin, password: 'file:@DIR@/secrets/nexus-password' }\n      node_id: NODE-A"

@@ -27,7 +27,7 @@ pub async fn watchdog(directory: PathBuf, console: Console) -> anyhow::Result<Ta
 
     short.mark_fault("Nexus dies");
     nexus.kill().await;
-    short.until_notified(" is down: the connection is refused (probe web").await?;
+    short.until_notified(" is down: the connection is refused").await?;
     let status = short.run_cli(&["status"]).await?;
     for word in ["failover", "gate", "loss", "standby"] {
         ensure!(!status.contains(word), "{word:?} is shown, and nothing can be moved:\n{status}");

@@ -181,7 +181,7 @@ impl Object {
             value: text_of(field),
             reading,
             is_partial: false,
-            details: json!({ "path": path, "tests": tests }),
+            details: json!({ "path": path, "tests": tests, "metadata": object["metadata"] }),
         })
     }
 

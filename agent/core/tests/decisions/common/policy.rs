@@ -93,6 +93,7 @@ pub fn policy() -> Policy {
                 lease_margin: secs(5),
                 standing_fence: false,
                 reads_sites: false,
+                fence_hooks: false,
                 compare: None,
                 overlap: None,
                 clone: None,

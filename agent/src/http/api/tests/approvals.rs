@@ -4,7 +4,7 @@ use super::pages::Browser;
 use super::*;
 use crate::notices::links::Links;
 
-const ANSWER: &str = "request=nexus-1&answer=approve";
+const ANSWER: &str = "request=nexus-1&answer=approve&reason=no+power";
 
 /// A daemon with an open approval request, and the path of the link to it.
 async fn asked(more: &str) -> (Daemon, String) {

@@ -87,11 +87,16 @@ async fn an_approver_answers_the_question_in_his_own_name() {
 
     let (_, page) = annie.get("/pairs/nexus").await;
     assert!(page.contains("Start the failover to sh?") && page.contains("value=\"approve\""), "{page}");
-    let (status, page) = annie.post("/pairs/nexus/answer", "request=nexus-1&answer=approve").await;
+    let (status, page) = annie.post("/pairs/nexus/answer", "request=nexus-1&answer=approve&reason=no+power").await;
 
     assert_eq!(status, 303, "{page}");
     let request = RequestId::from("nexus-1");
-    let command = OperatorCommand::Approve { request, accept_unfenced: None, accept_loss_ms: None, reason: None };
+    let command = OperatorCommand::Approve {
+        request,
+        accept_unfenced: Some("no power".into()),
+        accept_loss_ms: None,
+        reason: None,
+    };
     assert_eq!(daemon.commands(), [("nexus".into(), "token annie".into(), command)]);
 }
 
@@ -104,7 +109,7 @@ async fn a_viewer_reads_the_question_and_his_answer_is_refused_and_journaled() {
 
     let (_, page) = vera.get("/pairs/nexus").await;
     assert!(page.contains("Start the failover to sh?") && !page.contains("value=\"approve\""), "{page}");
-    let (status, _) = vera.post("/pairs/nexus/answer", "request=nexus-1&answer=approve").await;
+    let (status, _) = vera.post("/pairs/nexus/answer", "request=nexus-1&answer=approve&reason=no+power").await;
 
     assert_eq!((status, daemon.commands()), (403, vec![]));
     assert_eq!(daemon.noted().iter().map(refused_by).collect::<Vec<_>>(), ["token vera"]);
@@ -117,7 +122,7 @@ async fn an_answer_that_no_page_of_ours_has_sent_is_none() {
     let mut annie = Browser::new(&daemon);
     annie.log_in("answer").await;
     annie.get("/").await;
-    let body = "request=nexus-1&answer=approve";
+    let body = "request=nexus-1&answer=approve&reason=no+power";
 
     let without = annie.send("POST", "/pairs/nexus/answer", body, None).await.0;
     let forged = annie.send("POST", "/pairs/nexus/answer", &format!("{body}&form=0"), None).await.0;
@@ -136,7 +141,7 @@ async fn an_answer_to_a_question_that_is_closed_changes_nothing_and_says_so() {
     annie.log_in("answer").await;
     annie.get("/").await;
 
-    let (status, page) = annie.post("/pairs/nexus/answer", "request=nexus-1&answer=approve").await;
+    let (status, page) = annie.post("/pairs/nexus/answer", "request=nexus-1&answer=approve&reason=no+power").await;
 
     assert!(status == 409 && page.contains("no longer open"), "{status} {page}");
     assert_eq!(daemon.commands(), []);
@@ -169,7 +174,11 @@ async fn whoever_a_login_proxy_names_may_read_and_its_approvers_answer_in_their_
             vec![("x-user", user.into()), ("x-groups", groups.into()), ("authorization", "Basic eDp5".into())];
 
         assert_eq!(browser.get("/pairs/nexus").await.0, 200, "{user}");
-        assert_eq!(browser.post("/pairs/nexus/answer", "request=nexus-1&answer=approve").await.0, status, "{user}");
+        assert_eq!(
+            browser.post("/pairs/nexus/answer", "request=nexus-1&answer=approve&reason=no+power").await.0,
+            status,
+            "{user}"
+        );
         assert_eq!(browser.send("POST", "/v1/orders", APPROVE, None).await.0, 401, "the API needs a token");
     }
     let authors: Vec<_> = daemon.commands().into_iter().map(|(_, by, _)| by).collect();

@@ -1,0 +1,161 @@
+//! The commands of operators.
+
+use serde::{Deserialize, Serialize};
+
+use super::names::{ImageName, RequestId, RunId};
+use super::step::Step;
+
+/// What the journal has for a reason that was left out.
+pub const NO_REASON: &str = "no reason given";
+
+/// An operator's command.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename = "Order", rename_all = "snake_case", tag = "order", deny_unknown_fields)]
+pub enum OperatorCommand {
+    /// Approve a request.
+    Approve {
+        /// The request.
+        request: RequestId,
+        /// The reason to continue even if the fence is not confirmed.
+        accept_unfenced: Option<String>,
+        /// The loss accepted, in milliseconds, where the bound is over the limit.
+        accept_loss_ms: Option<u64>,
+        /// Why. An unknown loss is accepted only with a reason.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        reason: Option<String>,
+    },
+    /// Deny a request.
+    Deny {
+        /// The request.
+        request: RequestId,
+        /// Why.
+        reason: String,
+        /// Ask again after this time, in milliseconds; none = not in this outage.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        for_ms: Option<u64>,
+    },
+    /// Start a failover without waiting for a request.
+    Failover {
+        /// Skip the verdict. The fence, the RPO gate and the order of steps still apply.
+        force: bool,
+        /// Why.
+        reason: String,
+        /// The reason to continue even if the fence is not confirmed.
+        accept_unfenced: Option<String>,
+        /// The loss accepted, in milliseconds, where the bound is over the limit.
+        accept_loss_ms: Option<u64>,
+    },
+    /// Retry a stuck step.
+    Retry {
+        /// The run.
+        run: RunId,
+        /// The step; none = every stuck one.
+        step: Option<Step>,
+    },
+    /// Skip a stuck step.
+    Skip {
+        /// The run.
+        run: RunId,
+        /// The step.
+        step: Step,
+        /// Why.
+        reason: String,
+    },
+    /// Abandon a run.
+    Abandon {
+        /// The run.
+        run: RunId,
+        /// Why.
+        reason: String,
+    },
+    /// Start no new step.
+    Pause {
+        /// For how long; none = until `resume`.
+        for_ms: Option<u64>,
+        /// Why.
+        reason: String,
+    },
+    /// End the pause.
+    Resume,
+    /// Hold new alerts back during planned work.
+    Silence {
+        /// For how long, in milliseconds.
+        for_ms: u64,
+        /// Why.
+        reason: String,
+    },
+    /// End the silence early.
+    EndSilence,
+    /// Lift the recovery block.
+    Unblock,
+    /// Write the objects in which the copy differs again at the active site, so that they are copied again.
+    Repair {
+        /// Why.
+        reason: String,
+        /// Only say what would be written.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        dry_run: bool,
+    },
+    /// Accept a copy that was interrupted or that differs, as it is.
+    TrustCopy {
+        /// The image.
+        image: ImageName,
+        /// The evidence.
+        reason: String,
+    },
+    /// Start Nexus on a clone, check it, and remove it again.
+    Drill {
+        /// Why.
+        reason: String,
+    },
+    /// Bring the service back to the site that it was taken over from.
+    Return {
+        /// Why.
+        reason: String,
+    },
+    /// Move the service here from a site that is up, without any loss.
+    Switchover {
+        /// Why.
+        reason: String,
+        /// When, in milliseconds since the Unix epoch; none = now.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        at_wall_ms: Option<i64>,
+        /// Use a promotion, although the pair takes over on a clone.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        promote: bool,
+    },
+    /// Start an isolated Nexus on a snapshot that a return has kept.
+    Inspect {
+        /// Why.
+        reason: String,
+        /// Its name.
+        snapshot: String,
+        /// For how long, in milliseconds.
+        for_ms: u64,
+    },
+    /// Cancel the scheduled switchover.
+    CancelSwitchover {
+        /// Why.
+        reason: String,
+    },
+    /// Keep the service at this site.
+    Stay {
+        /// Why.
+        reason: String,
+    },
+    /// Make this site a standby again: its image is set aside, and it gets a new copy from the active site.
+    Reprotect {
+        /// Why.
+        reason: String,
+        /// The image of this site that will not be used any more.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        set_aside: Option<ImageName>,
+    },
+    /// Say which site is active. It ends the open run, and deletes nothing.
+    Declare {
+        /// The name of the site; or `local` for the daemon's own, `remote` for the other.
+        site: String,
+        /// Why.
+        reason: String,
+    },
+}

@@ -1,0 +1,110 @@
+//! Completes the description of a pair: what is down, and what to do next (L5).
+//!
+//! A command is offered only after it was tried on a copy of the state, so the daemon accepts it. Start reading at [`describe`].
+
+use super::assess::{Observed, assess, old_site_probes};
+use crate::detect::PairContext;
+use crate::model::{AlertKind, Concern, OperatorCommand, Protection, ProtectionState, Reading, Refusal, Site};
+
+/// Executes a command on a copy of the pair's state.
+pub(super) type Trial<'a> = &'a dyn Fn(&OperatorCommand) -> Result<(), Refusal>;
+
+/// What a concern asks of an operator.
+#[derive(Default)]
+struct Next {
+    advice: Option<String>,
+    command: Option<String>,
+    order: Option<OperatorCommand>,
+}
+
+impl Next {
+    fn advice(advice: impl Into<String>) -> Self {
+        Self { advice: Some(advice.into()), ..Self::default() }
+    }
+}
+
+pub(super) fn describe(pair: &PairContext<'_>, trial: Trial<'_>) -> Protection {
+    let Protection { state, reasons, .. } = assess(pair, Observed::live(pair));
+    let is_suspected = pair.watch.hold.is_some() && reasons.contains(&Concern::ProbesNotUp);
+    let outage = (is_suspected || reasons.contains(&Concern::Outage)).then(|| pair.outage_facts()).flatten();
+    // Two writers come first, then what waits for an operator, then the outage, then what only explains.
+    let rank = |reason: &Concern| match reason {
+        _ if reason.state() == ProtectionState::TwoWriters => Some(0),
+        Concern::ApprovalPending { .. } | Concern::StepStuck { .. } => Some(1),
+        Concern::ProbesNotUp if is_suspected => Some(2),
+        _ => (reason.state() == state).then_some(3),
+    };
+    let mut ranked: Vec<(u8, &Concern)> = reasons.iter().filter_map(|reason| Some((rank(reason)?, reason))).collect();
+    ranked.sort_by_key(|(rank, _)| *rank);
+    let next = ranked.into_iter().find_map(|(_, reason)| next_for(pair, reason, trial));
+    let Next { advice, command, order } = next.unwrap_or_default();
+    Protection { state, reasons, outage, advice, next: command, order }
+}
+
+/// None if the text of the concern says all that there is to do.
+fn next_for(pair: &PairContext<'_>, concern: &Concern, trial: Trial<'_>) -> Option<Next> {
+    let name = pair.rules.name.as_str();
+    let next = match concern {
+        Concern::OldSiteWritable | Concern::StandbyWritable => {
+            let alert = pair.durable.alerts.iter().find(|alert| alert.kind == AlertKind::OldPrimaryReturned)?;
+            let resume = resume(pair).filter(|_| *concern == Concern::OldSiteWritable);
+            match resume {
+                Some(resume) => {
+                    let old = pair.site(Site::Remote);
+                    Next {
+                        advice: Some(format!(
+                            "During the pause {old} is not fenced. End the pause, or stop uploads there"
+                        )),
+                        ..resume
+                    }
+                }
+                None => {
+                    Next { advice: Some(alert.advice.clone()).filter(|advice| !advice.is_empty()), ..Next::default() }
+                }
+            }
+        }
+        Concern::ApprovalPending { .. } => {
+            let request = pair.durable.request.as_ref()?;
+            Next { advice: None, command: Some(request.approve_command()), order: Some(request.approval()) }
+        }
+        Concern::Outage => of_outage(pair),
+        Concern::ProbesNotUp if pair.watch.hold.is_some() => of_outage(pair),
+        Concern::Running { .. } if concern.state() < ProtectionState::AtRisk => match resume(pair) {
+            Some(resume) => Next { advice: Some("The run waits until the pause ends".into()), ..resume },
+            None => Next::advice("Wait: the run continues by itself"),
+        },
+        Concern::OnClone | Concern::Rerouted if !old_site_probes(pair).all(Reading::is_up) => {
+            Next::advice(format!("Wait until {} is up again. Then the service can return", pair.site(Site::Remote)))
+        }
+        _ => Next { advice: None, command: Some(concern.command(name)?), order: concern.order() },
+    };
+    Some(match next.order.as_ref().map(trial) {
+        Some(Err(Refusal { why })) => Next {
+            advice: Some(format!("The next step is not possible now: {why}")),
+            ..resume(pair).unwrap_or_default()
+        },
+        Some(Ok(())) | None => next,
+    })
+}
+
+fn of_outage(pair: &PairContext<'_>) -> Next {
+    let outlook = pair.outlook();
+    let advice = Some(outlook.advice).filter(|advice| !advice.is_empty());
+    let name = &pair.rules.name;
+    match (outlook.verb, resume(pair)) {
+        (Some("why"), Some(resume)) if pair.watch.hold.is_some() => Next { advice, ..resume },
+        (Some("status"), _) => {
+            Next { advice, command: Some(format!("understudy status {name} --verbose")), order: None }
+        }
+        (verb, _) => Next { advice, command: verb.map(|verb| format!("understudy {verb} {name}")), order: None },
+    }
+}
+
+fn resume(pair: &PairContext<'_>) -> Option<Next> {
+    pair.durable.pause.as_ref()?;
+    Some(Next {
+        advice: None,
+        command: Concern::Paused.command(pair.rules.name.as_str()),
+        order: Concern::Paused.order(),
+    })
+}

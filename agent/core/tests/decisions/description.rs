@@ -1,0 +1,153 @@
+//! L5: the description of a pair is true, and its next command works.
+
+use std::time::Duration;
+
+use understudy_core::*;
+
+use crate::common::*;
+
+/// The seconds in which the probes of [`policy`] report a change, and an alert follows.
+const SETTLED: u64 = 30;
+
+/// The same numbers for the same seed.
+fn numbers(mut seed: u64) -> impl FnMut(u64) -> u64 {
+    move |below| {
+        seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        (seed >> 33) % below
+    }
+}
+
+fn protection(world: &World) -> Protection {
+    world.view().protection
+}
+
+/// Gives the offered command, and ends each step that it starts. Returns whether there was one.
+fn follow_next(world: &mut World) -> bool {
+    let described = protection(world);
+    let Some(order) = described.order else { return false };
+    let requests = world.records(|record| matches!(record, Record::Requested { .. }));
+    let is_approval = matches!(order, OperatorCommand::Approve { .. });
+    let answer = world.command(order);
+    assert!(answer.is_ok(), "{:?} is refused: {answer:?}", described.next);
+    if is_approval {
+        world.standby = Reading::Up;
+        world.second();
+        world.play_until(None);
+        assert_eq!(world.records(|record| matches!(record, Record::Requested { .. })), requests, "it asked again");
+    }
+    true
+}
+
+#[test]
+fn in_each_use_the_description_follows_the_sites_and_its_next_command_is_accepted() {
+    let sights = [ALIVE, ALIVE, DEAD, DEAD, Sees { web: DOWN, ..ALIVE }, Sees { web: UNKNOWN, ..DEAD }];
+    let (mut followed, mut outages) = (0, 0);
+    for (seed, policy) in (0..60).zip([cloning(), policy(), routed(), watched()].into_iter().cycle()) {
+        let (mut draw, purpose) = (numbers(seed), policy.pairs[0].plan.purpose);
+        let mut world = World::with_a_point(policy);
+        world.standby = if purpose == Purpose::Route { Reading::Up } else { DOWN };
+        while world.durable().role == Role::AtRemote && world.now.boot_ms < 1_300_000 {
+            world.sees = sights[usize::try_from(draw(6)).unwrap()];
+            world.run(SETTLED + draw(10));
+            let described = protection(&world);
+            let is_flapping = described.outage.as_ref().is_some_and(|outage| outage.cause.contains("keeps failing"));
+            let is_down = described.reasons.contains(&Concern::Outage);
+            assert!(is_down || !world.sees.web.is_down(), "seed {seed}: {described:?}");
+            assert!(!is_down || !world.sees.web.is_up() || is_flapping, "seed {seed}: {described:?}");
+            assert_eq!(is_down, is_down && described.outage.is_some(), "seed {seed}: {described:?}");
+            assert!(!is_down || described.next.is_some() || described.advice.is_some() || purpose == Purpose::Watch);
+            outages += u32::from(is_down);
+            if is_down && draw(2) == 0 {
+                followed += u32::from(follow_next(&mut world));
+            }
+        }
+    }
+    assert!(outages > 60 && followed > 10, "{outages} outages, {followed} commands");
+}
+
+#[test]
+fn after_a_failover_users_are_served_and_no_return_to_a_dead_site_is_offered() {
+    for policy in [cloning(), routed()] {
+        let is_routed = policy.pairs[0].plan.purpose == Purpose::Route;
+        let mut world = World::with_a_point(policy);
+        (world.sees, world.standby) = (DEAD, if is_routed { Reading::Up } else { DOWN });
+        world.run(SETTLED);
+
+        assert!(follow_next(&mut world));
+        world.second();
+
+        let described = protection(&world);
+        assert_eq!((world.durable().role.clone(), described.state), (Role::AtLocal, ProtectionState::Unprotected));
+        assert!(described.order.is_none() && described.advice.is_some_and(|advice| advice.starts_with("Wait until")));
+        assert_eq!(described.reasons.contains(&Concern::OldSiteNotFenced), !is_routed);
+    }
+}
+
+#[test]
+fn one_late_reading_keeps_the_start_of_the_outage_and_advises_no_force() {
+    let mut world = down_and_asked();
+    let since = protection(&world).outage.expect("it is down").since_wall_ms;
+    let about_outage =
+        |record: &Record| matches!(record, Record::Alerted { alert, .. } if alert.kind == AlertKind::Outage);
+    let messages = world.records(about_outage);
+
+    world.sees.api = Reading::Unknown(Reason::Late);
+    world.second();
+    world.sees = DEAD;
+    for _ in 0..SETTLED {
+        let described = protection(&world);
+        assert_eq!(described.outage.map(|outage| outage.since_wall_ms), Some(since));
+        assert!(!described.advice.unwrap_or_default().contains("--force"));
+        world.second();
+    }
+
+    assert_eq!(world.request().map(|request| request.down_since_wall_ms()), Some(since));
+    assert_eq!(world.records(about_outage), messages);
+}
+
+#[test]
+fn a_denial_for_some_time_is_followed_by_a_new_request() {
+    let mut world = down_and_asked();
+    let request = world.request().expect("it is open").id;
+
+    world
+        .command(OperatorCommand::Deny { request, reason: "not yet".into(), for_ms: Some(40_000) })
+        .expect("it is open");
+    world.run(35);
+    assert_eq!(world.request(), None);
+    assert!(protection(&world).advice.is_some_and(|advice| advice.contains("asks again")));
+
+    world.run(10);
+    assert!(world.request().is_some());
+}
+
+#[test]
+fn the_request_in_status_has_the_loss_of_now() {
+    let mut world = down_and_asked();
+    let loss = |world: &World| match world.view().request.expect("it is open").bound {
+        LossBound::AtMost(ms) => ms,
+        LossBound::Infinite => panic!("the loss is unknown"),
+    };
+    let first = loss(&world);
+
+    world.run(10);
+
+    assert!(loss(&world) >= first + 10_000);
+}
+
+#[test]
+fn a_request_ends_where_the_loss_would_pass_the_limit_and_asks_for_no_consent() {
+    let mut policy = policy();
+    let LossBound::AtMost(loss_ms) = down_and_asked().request().expect("it is open").bound else { panic!("unknown") };
+    let pair = &mut policy.pairs[0];
+    pair.approval_ttl = Duration::from_secs(900);
+    pair.rpo_max = Duration::from_millis(loss_ms + 600_000);
+    let mut world = World::healthy(policy);
+
+    world.sees = DEAD;
+    world.run(20);
+
+    let request = world.request().expect("it is open");
+    assert!(!request.needs_loss_consent && !request.approve_command().contains("--accept-loss"), "{request:?}");
+    assert!(request.expires_ms - request.asked.boot_ms <= 600_000);
+}

@@ -1,0 +1,45 @@
+//! The list of commands in `understudy --help`: grouped by when they are needed, with the rare ones last.
+
+use std::fmt::Write as _;
+
+const GROUPS: [(&str, &[&str]); 6] = [
+    ("In an outage", &["status", "approve", "deny", "why", "failover", "retry", "skip", "abandon"]),
+    ("After a failover", &["return", "stay", "reprotect", "report", "history"]),
+    ("Planned work", &["drill", "switchover", "pause", "resume", "silence", "repair"]),
+    ("Setup", &["init", "check", "preflight", "notify", "run", "reload"]),
+    ("Rarely needed", &["declare", "inspect", "trust-copy", "unblock", "capture", "witness", "journal"]),
+    ("Tools", &["test", "replay", "schema", "completions", "man"]),
+];
+
+/// `command` with that list in place of clap's own.
+pub fn grouped(command: clap::Command) -> clap::Command {
+    let mut list = String::new();
+    for (title, names) in GROUPS {
+        let _ = writeln!(list, "{title}:");
+        for subcommand in names.iter().filter_map(|name| command.find_subcommand(name)) {
+            let about = subcommand.get_about().map(ToString::to_string).unwrap_or_default();
+            let _ = writeln!(list, "  {:<12} {about}", subcommand.get_name());
+        }
+        list.push('\n');
+    }
+    command.help_template(format!(
+        "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{list}With one pair, its name may be left out.\n\nGlobal options:\n{{options}}{{after-help}}"
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_command_is_in_one_group() {
+        let command = crate::cli::command();
+        let mut commands: Vec<&str> = command.get_subcommands().map(clap::Command::get_name).collect();
+        let mut listed: Vec<&str> = GROUPS.iter().flat_map(|(_, names)| names.iter().copied()).collect();
+
+        commands.sort_unstable();
+        listed.sort_unstable();
+
+        assert_eq!(commands, listed);
+    }
+}

@@ -1,0 +1,59 @@
+//! The runbook as a page, so that it can be read on the phone that shows the alert.
+
+use maud::{PreEscaped, html};
+use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
+
+use super::frame::{Page, Reader};
+use crate::i18n::Language;
+
+const ENGLISH: &str = include_str!("../../../../docs/on-call.md");
+const CHINESE: &str = include_str!("../../../../docs/zh-CN/on-call.md");
+
+/// The page.
+#[must_use]
+pub fn runbook(reader: &Reader) -> String {
+    let language = reader.language;
+    let text = if language == Language::English { ENGLISH } else { CHINESE };
+    let parts = vec![("runbook".to_owned(), html! { div.card.runbook { (PreEscaped(to_html(text))) } })];
+    Page { of: None, title: language.runbook(), path: "/runbook", news: None, parts }.render(reader)
+}
+
+/// Headings get the anchors that the Markdown links to. Links to other documents become plain text.
+fn to_html(markdown: &str) -> String {
+    let with_anchor = |line: &str| match line.strip_prefix("## ").or_else(|| line.strip_prefix("### ")) {
+        Some(title) => format!("{line} {{#{}}}\n", title.to_lowercase().replace(' ', "-")),
+        None => format!("{line}\n"),
+    };
+    let markdown: String = markdown.lines().map(with_anchor).collect();
+    let mut is_outside = false;
+    let events = Parser::new_ext(&markdown, Options::ENABLE_TABLES | Options::ENABLE_HEADING_ATTRIBUTES);
+    let events = events.filter(|event| match event {
+        Event::Start(Tag::Link { dest_url, .. }) => {
+            is_outside = !dest_url.starts_with('#');
+            !is_outside
+        }
+        Event::End(TagEnd::Link) => !is_outside,
+        _ => true,
+    });
+    let mut html = String::new();
+    pulldown_cmark::html::push_html(&mut html, events);
+    html
+}
+
+#[cfg(test)]
+mod tests {
+    use understudy_core::AlertKind;
+
+    use super::*;
+
+    #[test]
+    fn each_alert_has_its_section_in_both_languages_and_no_link_leaves_the_page() {
+        for html in [ENGLISH, CHINESE].map(to_html) {
+            let missing: Vec<_> =
+                AlertKind::ALL.iter().filter(|kind| !html.contains(&format!("id=\"{kind}\""))).collect();
+
+            assert!(missing.is_empty(), "{missing:?}");
+            assert_eq!(html.matches("href=\"").count(), html.matches("href=\"#").count());
+        }
+    }
+}
