@@ -76,6 +76,8 @@ scenarios! {
 scenarios! {
     #[ignore = "takes long: tests/run rehearse"]
     users_are_led_back_from_a_clone_with_all_that_they_uploaded "there-and-back"
+    the_manual_shows_the_real_output "manual"
+    each_next_command_works_as_it_is_shown "follow-next"
     a_false_alarm_leaves_no_clone "false-alarm"
     a_service_moves_by_promote_and_returns_with_every_upload "switchover"
     a_switchover_that_fails_leads_back_by_itself "switchover-fails"

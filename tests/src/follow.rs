@@ -104,7 +104,7 @@ impl Follower {
     }
 }
 
-fn ticks() -> Interval {
+pub(crate) fn ticks() -> Interval {
     let mut ticks = interval(POLL_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     ticks

@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use clap::Parser;
 use understudy_tests::rehearse::console::Console;
 use understudy_tests::rehearse::moment;
+use understudy_tests::rehearse::practice::Practice;
 use understudy_tests::rehearse::scenario::{ALL, Scenario};
 use understudy_tests::roles;
 
@@ -16,11 +17,14 @@ use understudy_tests::roles;
 #[derive(Debug, Parser)]
 #[command(
     name = "rehearse",
-    after_help = "Examples:\n  rehearse                 the default scenario\n  rehearse --verbose\n  rehearse --list\n  rehearse --all --json"
+    after_help = "Examples:\n  rehearse                 the default scenario\n  rehearse --keep          practise by hand\n  rehearse --verbose\n  rehearse --list\n  rehearse --all --json"
 )]
 struct Arguments {
     /// The scenario to run.
     name: Option<String>,
+    /// Keeps the sites and the daemon running, with the web UI, and lets you cut the power or the link.
+    #[arg(long, conflicts_with_all = ["name", "all", "json", "verbose"])]
+    keep: bool,
     /// Lists every scenario and what it expects.
     #[arg(long)]
     list: bool,
@@ -74,6 +78,13 @@ fn main() -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
+    if arguments.keep {
+        println!("Starting two fake sites and the daemon ...");
+        let ended = runtime.block_on(async { Practice::begin(&root).await?.converse().await });
+        return ended
+            .inspect_err(|error| eprintln!("rehearse: {error:#}"))
+            .map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS);
+    }
     let mut failed = 0;
     for scenario in &chosen {
         failed += usize::from(!runtime.block_on(run_scenario(scenario, root.join(scenario.name), &arguments)));
@@ -119,7 +130,9 @@ async fn run_scenario(scenario: &Scenario, directory: PathBuf, arguments: &Argum
             }
             println!("== passed in {took_s:.1} s; settings and journal: {}", directory.display());
             if !verbose && arguments.name.is_none() && !arguments.all {
-                println!("   --verbose shows every record of the journal, --list the other scenarios");
+                println!(
+                    "   --keep lets you practise by hand, --verbose shows the journal, --list the other scenarios"
+                );
             }
         }
         Err(error) => {

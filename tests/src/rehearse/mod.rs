@@ -7,6 +7,7 @@ pub mod console;
 pub mod driver;
 pub mod end;
 pub mod moment;
+pub mod practice;
 pub mod scenario;
 pub mod short;
 pub mod table;

@@ -19,6 +19,8 @@ use crate::fake::web;
 
 /// The name that users know, in the zone of the [`TestbedOptions`]' plan.
 pub const PUBLIC_NAME: &str = "nexus.rehearse.test";
+/// The token of a user who may do everything.
+pub const OPERATOR: &str = "olga-may-do-everything";
 /// The token of a user who may approve.
 pub const APPROVER: &str = "maria-may-answer";
 /// The token of a user who may only read.
@@ -43,7 +45,7 @@ pub struct TestbedOptions {
     pub refused_for: &'static str,
     /// Whether the daemon exports the objects of A by itself.
     pub captures: bool,
-    /// Whether the daemon serves its page over TLS, to [`APPROVER`] and [`VIEWER`].
+    /// Whether the daemon serves its page over TLS, to [`OPERATOR`], [`APPROVER`] and [`VIEWER`].
     pub page: bool,
     /// What the world holds, and how long things take in it.
     pub plan: Plan,
@@ -119,6 +121,7 @@ impl Testbed {
         self.write_private("secrets/tsig", &self.world.zone.key().text())?;
         self.write_private("secrets/witness", "the witness' shared secret")?;
         self.write_private("secrets/exports", "what encrypts the exported objects")?;
+        self.write_private("secrets/olga", OPERATOR)?;
         self.write_private("secrets/maria", APPROVER)?;
         self.write_private("secrets/victor", VIEWER)?;
         if options.page {

@@ -1,0 +1,109 @@
+//! Scenarios that do what the manual and `status` tell a person to do, word for word.
+
+use std::path::PathBuf;
+use std::time::Instant;
+
+use anyhow::{Context as _, bail, ensure};
+
+use super::RUN;
+use crate::follow::ticks;
+use crate::rehearse::console::Console;
+use crate::rehearse::practice::Practice;
+use crate::rehearse::table::Table;
+
+const STATUS: &str = "understudy status";
+/// The most lines of `status` without `--verbose`.
+const ONE_SCREEN: usize = 15;
+
+/// Types the lines of `docs/practice.md` that begin with `> `. Each line below them must be in the output, apart from numbers.
+pub async fn walkthrough(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let mut practice = Practice::begin(&directory).await?;
+    let blocks = include_str!("../../../../docs/practice.md").split("```console\n").skip(1);
+    let lines = blocks.flat_map(|block| block.lines().take_while(|line| *line != "```"));
+    let mut exchanges: Vec<(&str, Vec<&str>)> = Vec::new();
+    for line in lines {
+        match line.strip_prefix("> ") {
+            Some(typed) => exchanges.push((typed, Vec::new())),
+            None => exchanges.last_mut().context("a block begins without a command")?.1.push(line),
+        }
+    }
+    let mut next = None;
+    for (typed, expected) in exchanges {
+        console.event(typed);
+        if typed == STATUS {
+            next = next_of(&status_with(&mut practice, &expected).await?);
+            continue;
+        }
+        // The number of a request or a run may differ from the manual's.
+        let offered = next.take().filter(|next: &String| without_numbers(typed).starts_with(&without_numbers(next)));
+        let typed = offered.map_or(typed.into(), |next| next + if typed.ends_with(" --wait") { " --wait" } else { "" });
+        let output = practice.act(&typed.replace("--wait --wait", "--wait")).await?;
+        if let Some(line) = lacking(&output, &expected) {
+            bail!("`{typed}` does not print {line:?}:\n{output}");
+        }
+    }
+    practice.rehearsal().verify_journal().await?;
+    Ok(practice.rehearsal().table())
+}
+
+/// A damaged copy, a cut link and a stuck step. Only the offered commands lead back to Protected.
+pub async fn follow_next(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let mut practice = Practice::begin(&directory).await?;
+    for (actions, offered) in [
+        (&[][..], "drill"),
+        (&["damage"], "repair"),
+        (&["route off", "link off"], "approve"),
+        (&[], "retry"),
+        (&["link on"], "return"),
+    ] {
+        for action in actions {
+            console.event(action);
+            practice.act(action).await?;
+        }
+        let status = status_with(&mut practice, &[&format!("next: understudy {offered}")]).await?;
+        let next = next_of(&status).context("no command is offered")?;
+        if offered == "retry" {
+            practice.act("route on").await?;
+        }
+        console.event(&next);
+        practice.act(&next).await?;
+        match offered {
+            "drill" | "repair" | "return" => status_with(&mut practice, &["nexus PROTECTED gz is active"]).await?,
+            "retry" => status_with(&mut practice, &["Wait until gz is up again"]).await?,
+            _ => continue,
+        };
+    }
+    practice.rehearsal().verify_journal().await?;
+    Ok(practice.rehearsal().table())
+}
+
+/// Waits until `status` has these lines. Whatever it shows meanwhile must fit one screen.
+async fn status_with(practice: &mut Practice, expected: &[&str]) -> anyhow::Result<String> {
+    let (deadline, mut ticks) = (Instant::now() + 2 * RUN, ticks());
+    loop {
+        let status = practice.act(STATUS).await?;
+        ensure!(status.lines().count() <= ONE_SCREEN, "status is too long:\n{status}");
+        let Some(line) = lacking(&status, expected) else { return Ok(status) };
+        ensure!(Instant::now() < deadline, "status does not show {line:?}:\n{status}");
+        for _ in 0..10 {
+            ticks.tick().await;
+        }
+    }
+}
+
+fn next_of(status: &str) -> Option<String> {
+    status.lines().find_map(|line| line.trim().strip_prefix("next: ")).map(str::to_owned)
+}
+
+/// The first of the `expected` lines that is not in `output`. `...` stands for lines that the manual leaves out.
+fn lacking<'a>(output: &str, expected: &[&'a str]) -> Option<&'a str> {
+    let output = without_numbers(output);
+    expected.iter().copied().find(|line| line.trim() != "..." && !output.contains(&without_numbers(line)))
+}
+
+/// The words of `text` without times, durations and counts.
+fn without_numbers(text: &str) -> String {
+    let is_unit = |word: &str| ["ms", "s", "min"].contains(&word.trim_matches(|c: char| !c.is_alphanumeric()));
+    let words = text.split_whitespace().filter(|word| !word.contains(|c: char| c.is_ascii_digit()) && !is_unit(word));
+    words.collect::<Vec<_>>().join(" ")
+}
