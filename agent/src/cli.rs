@@ -208,8 +208,26 @@ fn endpoint(global: &GlobalArgs) -> Result<Endpoint, Failure> {
     match (&global.server, &global.socket) {
         (Some(url), _) => Endpoint::remote(url, global.token_file.as_deref(), global.server_ca.as_deref()),
         (None, Some(socket)) => Ok(Endpoint::Socket(socket.clone())),
-        (None, None) => Ok(Endpoint::Socket(directory(None, global)?.join(SOCKET))),
+        (None, None) => {
+            let socket = directory(None, global).map(|state| state.join(SOCKET));
+            socket.or_else(|failure| socket_despite_mistakes(&global.config).ok_or(failure)).map(Endpoint::Socket)
+        }
     }
+}
+
+/// The socket of the daemon whose settings cannot be loaded now: a mistake in them must not keep anybody from approving.
+fn socket_despite_mistakes(settings: &Path) -> Option<PathBuf> {
+    let text = String::from_utf8_lossy(&std::fs::read(settings).ok()?).into_owned();
+    let state = match format!("\n{text}").split_once("\nstate:") {
+        Some((_, rest)) => {
+            let mut words = rest.split_once("file:")?.1.split(|c: char| c.is_whitespace() || "'\",}".contains(c));
+            settings.parent()?.join(words.find(|word| !word.is_empty())?)
+        }
+        None => settings.starts_with("/etc/understudy").then(|| PathBuf::from("/var/lib/understudy"))?,
+    };
+    let socket = Some(state.join(SOCKET)).filter(|socket| socket.exists())?;
+    eprintln!("understudy: warning: {} has a mistake, which `understudy check` shows", settings.display());
+    Some(socket)
 }
 
 /// The state directory: the one that the command names, or else the configured one.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use crate::{Cluster, Config, Hook, Notify, Pair, ProbeKind, RouteTarget, SecretRef, Webhook};
+use crate::{CallUrl, Cluster, Config, Hook, Notify, Pair, ProbeKind, RouteTarget, SecretRef, Webhook};
 
 /// Where credentials are.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -16,6 +16,8 @@ pub struct CredentialFiles {
     pub certificate: Option<PathBuf>,
     /// Passwords and tokens with which other systems are called.
     pub secrets: BTreeSet<SecretRef>,
+    /// Addresses that are secrets.
+    pub urls: BTreeSet<SecretRef>,
 }
 
 impl Config {
@@ -30,6 +32,7 @@ impl Config {
                 files.kubeconfigs.insert(path.clone());
             }
         }
+        self.heartbeat.iter().for_each(|heartbeat| files.add_url(&heartbeat.url));
         self.self_checks.iter().for_each(|check| files.add_probe(&check.kind));
         self.pairs.iter().for_each(|pair| files.add_pair(pair));
         files
@@ -61,10 +64,17 @@ impl CredentialFiles {
                 Notify::Webhook(call) => self.add_webhook(call),
                 Notify::Alertmanager(cluster) => {
                     self.roots.extend(cluster.0.ca.clone());
-                    self.secrets.extend(cluster.0.secret_headers.values().cloned());
+                    self.secrets.extend(cluster.0.secret_headers.values().chain(&cluster.0.password).cloned());
                 }
-                Notify::Chat(_, room) => self.roots.extend(room.ca.clone()),
-                Notify::Pager(_, pager) => self.roots.extend(pager.ca.clone()),
+                Notify::Chat(_, room) => {
+                    self.roots.extend(room.ca.clone());
+                    self.secrets.extend(room.secret.clone());
+                    self.urls.insert(room.url.clone());
+                }
+                Notify::Pager(_, pager) => {
+                    self.roots.extend(pager.ca.clone());
+                    self.secrets.insert(pager.key.clone());
+                }
                 Notify::Command(_) => {}
             }
         }
@@ -81,7 +91,14 @@ impl CredentialFiles {
         }
     }
 
+    fn add_url(&mut self, url: &CallUrl) {
+        if let CallUrl::Secret(secret) = url {
+            self.urls.insert(secret.clone());
+        }
+    }
+
     fn add_webhook(&mut self, call: &Webhook) {
+        self.add_url(&call.url);
         self.roots.extend(call.ca.clone());
         self.secrets.extend(call.secret_headers.values().chain(call.secrets.values()).cloned());
     }

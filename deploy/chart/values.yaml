@@ -62,7 +62,7 @@ secrets:
 # cannot be changed later. Uninstalling keeps the volumes.
 state:
   storageClass: local-path   # empty: the default class of the cluster
-  size: 1Gi
+  size: 1Gi                  # a pair with a recovery point each minute fills it in under a year: see docs/operations.md
   # No volumes: a pod can move to any node, but its journal, and with it the history and the reports, ends with the pod.
   emptyDir: false
 

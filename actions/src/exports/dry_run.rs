@@ -61,6 +61,13 @@ async fn object(ctx: &ReadContext, client: &kube::Client, namespace: &str, item:
         at.try_apply(ctx, object).await?;
         return Ok("can be created".into());
     };
+    // A cancelled promotion leaves its claim, and so does a failover by hand.
+    if kind == "PersistentVolumeClaim" && ctx.uses_clone() {
+        return Err(StepError::permanent(format!(
+            "it exists at {} already, so no clone can get its name. Make sure that its volume has the reclaim policy Retain, and delete the claim",
+            ctx.standby_site()
+        )));
+    }
     let differ = differences(kind, object, &json!(current));
     if differ.is_empty() {
         return Ok("exists already, and is the same".into());

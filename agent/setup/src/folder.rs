@@ -46,7 +46,7 @@ impl Folder {
         Ok(Self { path, owner: None })
     }
 
-    /// The directory of an installed daemon. New files belong to whom its settings belong, so that the daemon can read them.
+    /// The directory of an installed daemon. A file keeps its owner and mode, and a new one belongs to whom the settings belong.
     ///
     /// # Errors
     /// If it has no settings.
@@ -68,8 +68,10 @@ impl Folder {
         // A running daemon must never find a file that it cannot read.
         let ready = path.with_added_extension("ready");
         let give = |(uid, gid)| {
+            let old = std::fs::metadata(&path).map(|old| (old.uid(), old.gid(), old.mode()));
+            let (uid, gid, mode) = old.unwrap_or((uid, gid, 0o640));
             std::os::unix::fs::chown(&ready, Some(uid), Some(gid))?;
-            std::fs::set_permissions(&ready, std::fs::Permissions::from_mode(0o640))
+            std::fs::set_permissions(&ready, std::fs::Permissions::from_mode(mode))
         };
         state_file::replace(&ready, content.as_bytes(), 0o640)
             .and_then(|()| self.owner.map_or(Ok(()), give))

@@ -1,15 +1,18 @@
 //! `init --renew`: makes the accounts of an installed daemon work again, in its own directory.
 //!
-//! It writes only kubeconfigs, keyrings and Ceph's addresses. The settings, the exported objects and every file in `secrets/` stay as
-//! they are. Start reading at [`renew`].
+//! It replaces only the tokens in the kubeconfigs, and the keyrings. Every address, the settings, the exported objects and the files in
+//! `secrets/` stay as they are. Start reading at [`renew`].
 
-use anyhow::{Context as _, Result, bail};
-use understudy_config::{Cluster, Config};
+use anyhow::{Context as _, Result, bail, ensure};
+use serde_json::Value;
+use understudy_config::{Cluster, Config, RouteTarget};
 
 use crate::folder::Folder;
 use crate::site_accounts::Accounts;
 use crate::sites::Site;
 use crate::{InitOptions, Output, account, workload};
+
+const AUTHORITY: &str = "certificate-authority-data";
 
 /// Applies the accounts and rights at both sites again, and writes their credentials into `wanted.directory`.
 ///
@@ -36,6 +39,11 @@ pub async fn renew(wanted: InitOptions, show: &dyn Fn(&str)) -> Result<Output> {
             bail!("the settings name another kubeconfig for {name} than {}: replace that file instead", own.display());
         }
     }
+    ensure!(
+        config.pairs.iter().any(|pair| pair.purpose().is_failover()),
+        "no pair of {} has accounts that init has made: replace its credentials yourself",
+        settings.display()
+    );
     let (active, standby) = futures::try_join!(Site::open(&wanted.active), Site::open(&wanted.standby))?;
     let mut all = workload::all(&active.cluster).await?;
     let mut missing = Vec::new();
@@ -46,10 +54,12 @@ pub async fn renew(wanted: InitOptions, show: &dyn Fn(&str)) -> Result<Output> {
         let workload = all.swap_remove(position.with_context(|| {
             format!("{} has no Nexus of {}: name the site where it runs with --active", active.name, pair.name)
         })?);
-        let accounts = Accounts::of(&[&active, &standby], &workload)?;
+        let mut accounts = Accounts::of(&[&active, &standby], &workload)?;
+        accounts.allow_route(&standby.name, &pair.route.iter().filter_map(dns_endpoint).collect());
         accounts.make(show).await?;
         for site in [&active, &standby] {
-            missing.extend(accounts.write(site, &config.site, &folder, true).await?);
+            renew_token(site, &accounts.kubeconfig(site, &config.site).await?, &folder).await?;
+            missing.extend(renew_keyring(site, &folder).await?);
         }
         let Some((nexus, login)) = pair.nexus.as_ref().and_then(|nexus| Some((nexus, nexus.credentials.as_ref()?)))
         else {
@@ -73,4 +83,93 @@ pub async fn renew(wanted: InitOptions, show: &dyn Fn(&str)) -> Result<Output> {
     missing.sort();
     missing.dedup();
     Ok(Output { settings, missing })
+}
+
+fn dns_endpoint(target: &RouteTarget) -> Option<&str> {
+    let RouteTarget::Switch(switch) = target else { return None };
+    switch.with["object"].as_str().filter(|_| switch.with["kind"] == "DNSEndpoint")
+}
+
+/// Puts the token of the kubeconfig `fresh` into the daemon's own, after it has worked at the address that this has.
+async fn renew_token(site: &Site, fresh: &str, folder: &Folder) -> Result<()> {
+    let name = format!("{}.kubeconfig", site.name);
+    let Ok(old) = std::fs::read_to_string(folder.path.join(&name)) else { return folder.renew(&name, fresh) };
+    let renewed =
+        with_token(&old, fresh).with_context(|| format!("{name} is no kubeconfig: remove it, and try again"))?;
+    let trial = format!("{name}.trial");
+    folder.renew(&trial, &renewed)?;
+    let tried = async { crate::cluster::Cluster::open(&folder.path.join(&trial), None).await?.get("/api").await }.await;
+    std::fs::remove_file(folder.path.join(&trial))?;
+    tried.with_context(|| {
+        format!("the new token does not work at the server in {name}, which is unchanged. Is the administrator's kubeconfig that of {}?", site.name)
+    })?;
+    folder.renew(&name, &renewed)
+}
+
+/// The kubeconfig `old` with the user of `fresh`, and with its CA if both name the same server.
+fn with_token(old: &str, fresh: &str) -> Option<String> {
+    fn named<'a>(list: &'a mut Value, name: &Value) -> Option<&'a mut Value> {
+        list.as_array_mut()?.iter_mut().find(|one| one["name"] == *name)
+    }
+    let (mut old, fresh): (Value, Value) = (serde_saphyr::from_str(old).ok()?, serde_saphyr::from_str(fresh).ok()?);
+    let current = old.get("current-context")?.clone();
+    let context = named(&mut old["contexts"], &current)?["context"].clone();
+    named(&mut old["users"], &context["user"])?["user"] = fresh["users"][0]["user"].clone();
+    let (cluster, new) = (
+        named(&mut old["clusters"], &context["cluster"])?["cluster"].as_object_mut()?,
+        &fresh["clusters"][0]["cluster"],
+    );
+    let is_same_server = cluster.get("server") == new.get("server");
+    if let Some((own, new)) = cluster.get_mut(AUTHORITY).zip(new.get(AUTHORITY)).filter(|_| is_same_server) {
+        own.clone_from(new);
+    }
+    serde_saphyr::to_string(&old).ok()
+}
+
+/// Returns what is missing for it.
+async fn renew_keyring(site: &Site, folder: &Folder) -> Result<Option<String>> {
+    let name = &site.name;
+    let Some(ceph) = &site.ceph else {
+        return Ok(Some(format!(
+            "the Ceph cluster of {name}: use --ceph {name}=CEPH.CONF, with an administrator's keyring"
+        )));
+    };
+    let fsid =
+        |conf: &str| conf.lines().find_map(|line| Some(line.trim().strip_prefix("fsid")?.replace(['=', ' '], "")));
+    let (conf, fresh) = (format!("{name}.conf"), ceph.short_conf().await?);
+    match std::fs::read_to_string(folder.path.join(&conf)) {
+        Ok(old) if fsid(&old).is_some_and(|old| Some(old) != fsid(&fresh)) => {
+            bail!("{} is another Ceph cluster than that of {conf}: name the one of {name}", ceph.from)
+        }
+        Ok(_) => {}
+        Err(_) => folder.renew(&conf, &fresh)?,
+    }
+    let keyring =
+        ceph.keyring(false).await?.with_context(|| format!("Ceph at {name} has not made the daemon's user"))?;
+    folder.renew(&format!("{name}.keyring"), &keyring).map(|()| None)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_renewed_kubeconfig_keeps_the_address_that_its_user_has_written() {
+        let kubeconfig = |cluster: &str, token: &str| {
+            format!(
+                "current-context: a\ncontexts: [{{ name: a, context: {{ cluster: b, user: c }} }}]\n\
+                 clusters: [{{ name: b, cluster: {{ {cluster} }} }}]\nusers: [{{ name: c, user: {{ token: {token} }} }}]\n"
+            )
+        };
+        let old = kubeconfig("server: direct, proxy-url: via, certificate-authority-data: own", "old");
+        let renewed =
+            |cluster| serde_saphyr::from_str::<Value>(&with_token(&old, &kubeconfig(cluster, "new")).unwrap()).unwrap();
+        let expected = |authority: &str| {
+            let cluster = format!("server: direct, proxy-url: via, certificate-authority-data: {authority}");
+            serde_saphyr::from_str::<Value>(&kubeconfig(&cluster, "new")).unwrap()
+        };
+
+        assert_eq!(renewed("server: rancher, certificate-authority-data: other"), expected("own"));
+        assert_eq!(renewed("server: direct, certificate-authority-data: next"), expected("next"));
+    }
 }

@@ -109,6 +109,16 @@ impl<'s> Accounts<'s> {
         Ok(missing)
     }
 
+    /// A kubeconfig with which the daemon at `here` reaches `site`.
+    ///
+    /// # Errors
+    /// If the site does not answer, or has no such account.
+    pub async fn kubeconfig(&self, site: &Site, here: &str) -> Result<String> {
+        let found = self.0.iter().find(|one| one.site.name == site.name).context("the site has no accounts")?;
+        let account = if site.name == here { &found.own } else { &found.other };
+        site.cluster.kubeconfig_of(&account.namespace, &account.secret, true).await?.context("the account has no token")
+    }
+
     /// Writes the accounts to files: manifests for `kubectl apply -f`, and the command for Ceph.
     ///
     /// # Errors

@@ -158,7 +158,8 @@ fn add_run(page: &mut Page, pair: &PairView, run: &Run, now: Now, progress: &BTr
     let since = duration(between(run.started, ended_at(run).unwrap_or(now)));
     page.line(format!("  run {}: {} {bar} {over} of {all} steps, {since}", run.id, phase_words(pair, run)));
     if run.has_ended() {
-        page.line(format!("    details: understudy report {}", run.id));
+        let command = if run.is_preparing() { "journal show".into() } else { format!("report {}", run.id) };
+        page.line(format!("    details: understudy {command}"));
         return;
     }
     let steps = run.steps.iter().map(|entry| step_row(entry, now, progress.get(&entry.step)));

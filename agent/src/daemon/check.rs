@@ -3,7 +3,8 @@
 //! In: settings that were read. Out: findings, errors first. Start reading at [`check`].
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::ensure;
@@ -42,7 +43,9 @@ pub fn check_as_daemon(path: &Path, loaded: &Loaded) -> Vec<CheckResult> {
         )
     };
     let directory = std::path::absolute(path).ok().and_then(|path| Some(path.parent()?.to_owned())).unwrap_or_default();
-    let of_user = match user.run(|| std::fs::File::open(path).map(|_| check(loaded))) {
+    let of_user = match user
+        .run(|| std::fs::File::open(path).map(|_| [check(loaded), unwritable_state(loaded, &user)].concat()))
+    {
         Ok(Ok(of_user)) => of_user,
         Ok(Err(_)) if user.is_installed => {
             vec![
@@ -65,6 +68,23 @@ pub fn check_as_daemon(path: &Path, loaded: &Loaded) -> Vec<CheckResult> {
     };
     findings.splice(0..0, only_for_user.map(explained).collect::<Vec<_>>());
     findings
+}
+
+/// A restore by root leaves files in the user's state directory that the daemon cannot open.
+fn unwritable_state(loaded: &Loaded, user: &DaemonUser) -> Vec<CheckResult> {
+    let state = &loaded.config.state.file;
+    let is_own = std::fs::metadata(state).is_ok_and(|directory| directory.uid() == user.uid);
+    let files = std::fs::read_dir(state).into_iter().flatten().flatten().filter(|_| is_own).map(|entry| entry.path());
+    let is_opened =
+        |path: &PathBuf| path.ends_with("lock") || path.extension().is_some_and(|extension| extension == "jsonl");
+    let is_foreign = |path: &PathBuf| std::fs::metadata(path).is_ok_and(|file| file.uid() != user.uid);
+    let refused = files
+        .filter(is_opened)
+        .filter(is_foreign)
+        .find(|path| std::fs::File::options().append(true).open(path).is_err());
+    let error =
+        |path: PathBuf| format!("{} cannot be written: run chown -R {} {}", path.display(), user.uid, state.display());
+    refused.map(|path| CheckResult::error(error(path)).named("state")).into_iter().collect()
 }
 
 /// Logs what is wrong with the files that the pairs restore and deploy. It keeps no daemon from starting: a bad file concerns one

@@ -2,6 +2,7 @@
 //!
 //! Steps and notifications read theirs for each call, and clients of API servers follow by themselves. Start reading at [`watch`].
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +12,7 @@ use tokio::task::spawn_blocking;
 use understudy_clients::expiry::Validity;
 use understudy_clients::files::FileVersions;
 use understudy_clients::kubernetes::credentials;
-use understudy_config::{CheckResult, CredentialFiles, Loaded, SecretRef};
+use understudy_config::{CallUrl, CheckResult, CredentialFiles, Loaded, SecretRef};
 use understudy_core::{Alert, AlertKind};
 use understudy_probes::clock;
 use understudy_words::text::date_time;
@@ -29,28 +30,46 @@ const RENEW_ACCOUNTS: &str = "understudy init --renew";
 /// Runs until the settings change.
 pub async fn watch(loaded: Arc<Loaded>, probes: ProbeRenewal, alerts: Arc<LocalAlerts>, mut versions: FileVersions) {
     let files = Arc::new(loaded.config.credential_files());
-    let (mut was_renewed, mut unusable) = (false, None);
+    let addresses: Vec<_> = files.kubeconfigs.iter().map(|path| credentials::address(path)).collect();
+    let (mut rotation, mut unusable) = (Rotation::default(), None);
     let mut checks = tokio::time::interval(EVERY);
     for n in (0..CHECKS_BETWEEN_READINGS).cycle() {
         checks.tick().await;
         let has_changed = versions.have_changed();
         if has_changed {
             versions = versions_of(&files);
-            unusable = probes.renew(&loaded).await.err().map(|error| format!("{error:#}"));
-            was_renewed = true;
+            let has_moved = |(path, before): &(&PathBuf, &Option<_>)| {
+                credentials::address(path).is_some_and(|now| Some(now) != **before)
+            };
+            unusable = match files.kubeconfigs.iter().zip(&addresses).find(has_moved) {
+                Some((path, _)) => Some(format!(
+                    "{} leads to another server. If that is intended, run `understudy reload`",
+                    path.display()
+                )),
+                None => {
+                    probes.renew(&loaded).await.err().map(|error| format!("{error:#}")).or_else(|| unreadable(&files))
+                }
+            };
             tracing::info!(is_usable = unusable.is_none(), "credentials have changed on disk");
         }
         if has_changed || n == 0 {
             let files = files.clone();
-            let due = spawn_blocking(move || due(&files, was_renewed)).await.unwrap_or_default();
-            alerts.set(AlertKind::Credentials, alert(unusable.as_deref(), &due));
+            let expiring = spawn_blocking(move || expiring(&files)).await.unwrap_or_default();
+            alerts.set(AlertKind::Credentials, alert(unusable.as_deref(), &rotation.due(expiring)));
         }
     }
 }
 
+/// Why a secret cannot be used that only steps and notifications read.
+fn unreadable(files: &CredentialFiles) -> Option<String> {
+    let error = files.secrets.iter().find_map(|secret| secret.read().err());
+    let error = error.or_else(|| files.urls.iter().find_map(|url| CallUrl::Secret(url.clone()).read().err()));
+    error.map(|error| format!("{:#}", anyhow::Error::from(error)))
+}
+
 /// The files as they are now. Take this before the probes read them.
 pub fn versions_of(files: &CredentialFiles) -> FileVersions {
-    let secrets = files.secrets.iter().filter_map(|secret| match secret {
+    let secrets = files.secrets.iter().chain(&files.urls).filter_map(|secret| match secret {
         SecretRef::File(path) => Some(PathBuf::from(path)),
         SecretRef::Env(_) => None,
     });
@@ -60,26 +79,46 @@ pub fn versions_of(files: &CredentialFiles) -> FileVersions {
 
 /// A warning for each credential that expires soon, for `check` and `preflight`.
 pub fn check(files: &CredentialFiles) -> Vec<CheckResult> {
-    let warning = |due: Due| CheckResult::warning(format!("{}: {}", due.cause(), due.remedy())).named("credentials");
-    due(files, false).into_iter().map(warning).collect()
+    let warning =
+        |due: Expiring| CheckResult::warning(format!("{}: {}", due.cause(), due.remedy())).named("credentials");
+    Rotation::default().due(expiring(files)).into_iter().map(warning).collect()
 }
 
-/// A credential that must be renewed.
-struct Due {
+/// For each credential: when it expired at first. One that has since been replaced by a later one may be rotated by a program.
+#[derive(Default)]
+struct Rotation(BTreeMap<String, i64>);
+
+impl Rotation {
+    /// Those that must be renewed now, the most urgent first.
+    fn due(&mut self, mut all: Vec<Expiring>) -> Vec<Expiring> {
+        let now_s = clock::now().wall_ms / 1000;
+        all.retain(|one| {
+            let first = *self.0.entry(one.what.clone()).or_insert(one.validity.until_s);
+            one.validity.is_due(now_s, one.is_rotated || one.validity.until_s > first)
+        });
+        all.sort_by_key(|one| one.validity.until_s);
+        all
+    }
+}
+
+/// A credential that expires.
+struct Expiring {
     what: String,
-    until_s: i64,
+    validity: Validity,
+    /// Whether it is kept the way that programs rotate it.
+    is_rotated: bool,
     /// Whether it is in a kubeconfig.
     is_account: bool,
 }
 
-impl Due {
+impl Expiring {
     fn cause(&self) -> String {
-        let (what, time) = (&self.what, date_time(self.until_s.saturating_mul(1000)));
+        let (what, time) = (&self.what, date_time(self.validity.until_s.saturating_mul(1000)));
         if self.has_expired() { format!("{what} has expired at {time}") } else { format!("{what} expires at {time}") }
     }
 
     fn has_expired(&self) -> bool {
-        self.until_s <= clock::now().wall_ms / 1000
+        self.validity.until_s <= clock::now().wall_ms / 1000
     }
 
     fn remedy(&self) -> String {
@@ -90,13 +129,10 @@ impl Due {
     }
 }
 
-/// - `was_renewed`: a file has changed since the settings were loaded, so a program may be rotating them.
-fn due(files: &CredentialFiles, was_renewed: bool) -> Vec<Due> {
-    let now_s = clock::now().wall_ms / 1000;
-    let mut due = Vec::new();
-    let mut add = |what: String, validity: Option<Validity>, is_rotated: bool, is_account| {
-        let validity = validity.filter(|validity| validity.is_due(now_s, is_rotated || was_renewed));
-        due.extend(validity.map(|validity| Due { what, until_s: validity.until_s, is_account }));
+fn expiring(files: &CredentialFiles) -> Vec<Expiring> {
+    let mut all = Vec::new();
+    let mut add = |what: String, validity: Option<Validity>, is_rotated, is_account| {
+        all.extend(validity.map(|validity| Expiring { what, validity, is_rotated, is_account }));
     };
     for path in &files.kubeconfigs {
         for one in credentials::expiring(path) {
@@ -114,19 +150,18 @@ fn due(files: &CredentialFiles, was_renewed: bool) -> Vec<Due> {
         let validity = secret.read().ok().and_then(|token| Validity::of_token(token.expose_secret()));
         add(format!("the token {secret}"), validity, false, false);
     }
-    due.sort_by_key(|due| due.until_s);
-    due
+    all
 }
 
-fn alert(unusable: Option<&str>, due: &[Due]) -> Option<Alert> {
+fn alert(unusable: Option<&str>, due: &[Expiring]) -> Option<Alert> {
     let (cause, advice, command) = match (unusable, due.first()) {
         (Some(why), _) => (
             format!("Credentials have changed on disk and cannot be used: {why}"),
-            "The daemon keeps the old ones, and would not start again".to_owned(),
+            "The probes keep the old ones. Correct the file before the daemon is restarted".to_owned(),
             "understudy check",
         ),
         (None, Some(first)) => (
-            format!("Credentials must be renewed: {}", due.iter().map(Due::cause).collect::<Vec<_>>().join("; ")),
+            format!("Credentials must be renewed: {}", due.iter().map(Expiring::cause).collect::<Vec<_>>().join("; ")),
             format!("To renew the first, {}", first.remedy()),
             if first.is_account { RENEW_ACCOUNTS } else { "understudy check" },
         ),

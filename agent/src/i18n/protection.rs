@@ -40,7 +40,7 @@ messages! {
     failover_paused: "Failover is paused.", "故障切换已暂停。";
     not_ready(site): "{site} is not ready to take over.", "{site} 尚未做好接管准备。";
     copy_in_doubt(image): "The copy of {image} may lack data. It is in doubt until it has been compared (docs/on-call.md).", "{image} 的副本可能缺少数据。在完成比较之前，它仍然存疑（docs/on-call.md）。";
-    copy_differs(image): "The standby's copy of {image} lacks data. Users are not affected. Repair the copy.", "备用站点的 {image} 副本缺少数据。用户不受影响。请修复副本。";
+    copy_differs(image): "The standby's copy of {image} lacks data. The original is intact.", "备用站点的 {image} 副本缺少数据。原始数据完好。";
     copy_not_compared(site): "The copy is not fully compared with {site}.", "副本尚未与 {site} 完整比较。";
     loss_is_unknown: "The possible data loss is unknown.", "可能丢失的数据量未知。";
     loss_over_target(loss, target): "A failover may lose {loss} of data. The target is {target}.", "故障切换可能丢失 {loss}的数据，目标为 {target}。";

@@ -20,11 +20,12 @@ messages! {
     possible_loss: "Possible loss", "可能的丢失量";
     loses_uploads(loss): "The uploads after that time: at most {loss} so far.", "此后的上传：目前最多 {loss}。";
     loss_unknown_because(why): "Unknown, because {why}.", "未知，原因：{why}。";
-    loss_needs_consent(loss): "That passes the limit. An approval accepts up to {loss}, its value when the request expires.", "这将超出上限。批准即接受最多 {loss}，即请求过期时的值。";
+    loss_needs_consent(loss): "An approval accepts up to {loss}, its value when the request expires. That is over the limit.", "批准即接受最多 {loss}，即请求过期时的值。这超出了上限。";
+    accepts_any_loss: "An approval accepts any loss.", "批准即接受任意的丢失量。";
     clone_loses_more(loss): "The copy is promoted, because a clone of the newest recovery point would lose {loss}.", "将提升副本，因为基于最新恢复点的克隆会丢失{loss}。";
     nexus_is_ready(site): "Ready at {site}.", "已在 {site} 就绪。";
     nexus_is_prepared(site): "Still starting at {site}. An approval waits for it.", "仍在 {site} 启动。批准后会等待其就绪。";
-    nexus_starts_later(site): "It starts at {site} after the approval.", "批准之后才在 {site} 启动。";
+    nexus_starts_later(site): "It starts at {site} after the approval, on the promoted copy. The way back then copies all data.", "批准之后才在 {site} 基于提升后的副本启动。之后切回需要复制全部数据。";
     fence_label: "Fence", "隔离";
     fence_unreachable(site): "{site} cannot be fenced while it does not answer.", "{site} 没有应答，因此现在无法隔离。";
     fence_by_hook(site): "A hook will try to fence {site}. If that fails, you are asked again.", "钩子将尝试隔离 {site}。如果失败，会再次询问。";
@@ -137,7 +138,7 @@ impl Language {
     fn loss_of_request(self, request: &Request) -> String {
         let LossBound::AtMost(ms) = request.bound else {
             let why = request.why_unknown.as_deref().map(|why| self.loss_unknown_because(self.reported(why)));
-            return why.unwrap_or_else(|| self.loss_is_unknown().into());
+            return format!("{} {}", why.unwrap_or_else(|| self.loss_is_unknown().into()), self.accepts_any_loss());
         };
         let now = self.loses_uploads(self.rounded(ms));
         match request.consents().loss {

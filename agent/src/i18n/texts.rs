@@ -67,7 +67,7 @@ messages! {
     expires_in(time): "Expires in {time}", "{time} 后过期";
     approve: "Approve", "批准";
     not_yet(time): "Ask again in {time}", "{time}之后再询问";
-    reject: "Reject, and do not ask again in this outage", "拒绝，本次故障中不再询问";
+    reject: "Reject the failover", "拒绝故障切换";
     reject_run: "Reject, and cancel the run", "拒绝并取消运行";
     reason: "Reason, for the journal", "原因（写入日志）";
     reason_unfenced(site): "How do you know that {site} takes no writes any more?", "您如何确认 {site} 已不再接受写入？";

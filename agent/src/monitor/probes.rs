@@ -190,6 +190,7 @@ impl Monitor {
 
     /// Begins something after a while that ends with the settings.
     fn after(&self, pause: Duration, name: &'static str, work: impl Future<Output = ()> + Send + 'static) {
+        let work = Box::pin(work);
         self.spawn(name, &self.settings, async move {
             tokio::time::sleep(pause).await;
             work.await;
@@ -198,7 +199,8 @@ impl Monitor {
 
     /// Starts a supervised task that ends with `cancel`.
     fn spawn(&self, name: &'static str, cancel: &CancellationToken, work: impl Future<Output = ()> + Send + 'static) {
-        self.tasks.spawn(cancel.clone().run_until_cancelled_owned(self.inbox.supervised(name, work)));
+        // Each async block around a future holds it twice, unless it is boxed.
+        self.tasks.spawn(cancel.clone().run_until_cancelled_owned(self.inbox.supervised(name, Box::pin(work))));
     }
 
     fn of_settings(&self) -> Inbox {

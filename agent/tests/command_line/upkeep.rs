@@ -63,6 +63,9 @@ fn a_refused_reload_fails_and_is_an_alert_until_the_settings_are_right() {
     assert!(code(&refused) == REFUSED && errors(&refused).contains("restart"), "{}", errors(&refused));
     place.until(|| status_at_socket(&place).contains("ALERT settings"));
 
+    fs::write(&place.config, good.replace("hold_down: 30s", "hold_down: [")).unwrap();
+    assert_eq!(code(&place.understudy(&["reload"])), REFUSED, "the daemon is found despite the mistake");
+
     fs::write(&place.config, good.replace("hold_down: 30s", "hold_down: 40s")).unwrap();
     assert_eq!(code(&place.understudy(&["reload"])), DONE);
     place.until(|| !status_at_socket(&place).contains("ALERT settings"));
@@ -141,23 +144,45 @@ fn check_fails_on_a_file_that_the_daemons_user_cannot_read() {
 
 #[test]
 fn check_warns_of_a_kubeconfig_that_leads_through_a_cluster_manager() {
-    let place = Place::new("clusters: { primary: { kubeconfig: gz.kubeconfig } }");
-    let settings = fs::read_to_string(&place.config).unwrap();
-    fs::write(
-        &place.config,
-        settings.replace("    probes:\n", "    probes:\n      - { name: api, kubernetes: primary }\n"),
-    )
-    .unwrap();
+    let place = with_a_cluster();
 
     let warns = ["", "/k8s/clusters/c-1"].map(|cluster| {
-        let kubeconfig = format!(
-            "current-context: a\ncontexts: [{{ name: a, context: {{ cluster: a, user: a }} }}]\nusers: [{{ name: a, user: {{ token: t }} }}]\n\
-             clusters: [{{ name: a, cluster: {{ server: 'https://127.0.0.6:9{cluster}' }} }}]\n"
-        );
-        write_secret(&place, "gz.kubeconfig", &kubeconfig);
+        write_kubeconfig(&place, &format!("https://127.0.0.6:9{cluster}"));
         let checked = place.understudy(&["check"]);
         (text(&checked) + &errors(&checked)).contains("leads through a cluster manager")
     });
 
     assert_eq!(warns, [false, true]);
+}
+
+/// A pair that also probes the API server of `gz.kubeconfig`.
+fn with_a_cluster() -> Place {
+    let place = Place::new("");
+    let probe = "    probes:\n      - { name: api, kubernetes: primary, period: 500ms, timeout: 400ms }\n";
+    let settings = fs::read_to_string(&place.config).unwrap().replace("    probes:\n", probe);
+    let clusters = format!("clusters: {{ primary: {{ kubeconfig: {}/gz.kubeconfig }} }}", path(place.dir.path()));
+    fs::write(&place.config, settings + &clusters).unwrap();
+    place
+}
+
+fn write_kubeconfig(place: &Place, server: &str) {
+    let kubeconfig = format!(
+        "current-context: a\ncontexts: [{{ name: a, context: {{ cluster: a, user: a }} }}]\nusers: [{{ name: a, user: {{ token: t }} }}]\n\
+         clusters: [{{ name: a, cluster: {{ server: '{server}' }} }}]\n"
+    );
+    write_secret(place, "gz.kubeconfig", &kubeconfig);
+}
+
+#[test]
+fn a_kubeconfig_that_leads_elsewhere_is_an_alert_and_is_not_followed() {
+    let place = with_a_cluster();
+    write_kubeconfig(&place, &format!("http://{}", server("never")));
+    let _daemon = place.start();
+    until_probe_is(&place, "unauthorized");
+
+    write_kubeconfig(&place, "http://127.0.0.6:9");
+
+    place.until(|| status_at_socket(&place).contains("leads to another server"));
+    assert_eq!(code(&place.understudy(&["reload"])), DONE);
+    until_probe_is(&place, "refused");
 }

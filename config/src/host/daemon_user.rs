@@ -24,13 +24,14 @@ pub struct DaemonUser {
 }
 
 impl DaemonUser {
-    /// The owner of the state directory or, before that exists, the packages' user. None if that is root, or if this process is not.
+    /// The owner of the state directory or, unless it has one besides root, the packages' user. None if this process is not root.
     #[must_use]
     pub fn of(settings: &Path, state: &Path) -> Option<Self> {
         let is_installed = std::path::absolute(settings).is_ok_and(|path| path.starts_with(PACKAGED_SETTINGS));
         let (uid, group_of_state) = match std::fs::metadata(state) {
-            Ok(directory) => (directory.uid(), Some(directory.gid())),
-            Err(_) => (user_named(PACKAGED_USER).filter(|_| is_installed)?, None),
+            Ok(directory) if directory.uid() != 0 => (directory.uid(), Some(directory.gid())),
+            // systemd gives a directory of root to that user at the next start.
+            Ok(_) | Err(_) => (user_named(PACKAGED_USER).filter(|_| is_installed)?, None),
         };
         let mut groups = groups_of(uid);
         // systemd and Kubernetes can set a group that the user database does not know.

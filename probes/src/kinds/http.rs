@@ -60,10 +60,13 @@ impl Http {
 
     pub(crate) async fn measure(&self) -> Measurement {
         let measurement = self.ask().await;
-        // A proxy that forwards a request answers its own faults like those of the service (S4).
-        let may_be_proxy = self.settings.proxy.is_some() && self.target.tls.is_none() && !self.is_only_watched;
+        // Only an answer within TLS is surely the service's own: a proxy can close, stall, or answer a plain request (S4).
+        let may_be_proxy = |reason| {
+            let is_silence = matches!(reason, Reason::Refused | Reason::Reset | Reason::TimedOut);
+            self.settings.proxy.is_some() && !self.is_only_watched && (self.target.tls.is_none() || is_silence)
+        };
         match measurement.reading {
-            Reading::Down(_) if may_be_proxy => Measurement::unknown(
+            Reading::Down(reason) if may_be_proxy(reason) => Measurement::unknown(
                 Reason::Unreachable,
                 format!("through a proxy: {}", measurement.detail.as_deref().unwrap_or_default()),
             ),

@@ -62,8 +62,8 @@ pub(crate) async fn read(ctx: &ReadContext, input: Option<&StepInput>, switch: &
 /// The name and the metadata of the Kubernetes object that is switched; none for another kind of route, or if it cannot be read.
 pub(crate) async fn metadata(ctx: &ReadContext, switch: &Switch) -> Option<(String, serde_json::Value)> {
     let route = made(switch).ok().filter(|_| switch.kind == Switch::KUBERNETES)?;
-    let mut seen = route.read(ctx, None).await.ok()?;
-    Some((route.name(), seen.details["metadata"].take()))
+    let seen = route.read(ctx, None).await.ok()?;
+    Some((route.name(), kubernetes::metadata(ctx, switch, &seen).await?))
 }
 
 /// Where it points now, and whether it can be switched.

@@ -57,6 +57,15 @@ pub fn files(path: &Path) -> Vec<PathBuf> {
     named.into_iter().flatten().flatten().map(PathBuf::from).chain([path.to_owned()]).collect()
 }
 
+/// Where the current context leads: its server, the proxy, and the name in the server's certificate. A renewal must keep all three,
+/// or the daemon would judge another cluster, or share its state with nobody.
+#[must_use]
+pub fn address(path: &Path) -> Option<[Option<String>; 3]> {
+    let (cluster, _) = current(path)?;
+    let server = cluster.server.map(|server| server.trim_end_matches('/').to_owned());
+    Some([server, cluster.proxy_url, cluster.tls_server_name])
+}
+
 /// A credential of a kubeconfig that expires.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Expiring {

@@ -1,4 +1,5 @@
-//! A client that is made again when its kubeconfig, or a file that this names, has changed. Every clone of it follows.
+//! A client that is made again when its kubeconfig, or a file that this names, has changed. Every clone of it follows. It never
+//! follows to another server.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -14,6 +15,7 @@ use crate::files::FileVersions;
 struct Renewing {
     path: PathBuf,
     timeouts: Timeouts,
+    address: Option<[Option<String>; 3]>,
     current: Mutex<(FileVersions, kube::Client)>,
 }
 
@@ -21,7 +23,12 @@ pub(super) async fn client(path: &Path, timeouts: Timeouts) -> Result<kube::Clie
     let versions = FileVersions::of(credentials::files(path));
     let first = read(path, timeouts).await?;
     let namespace = first.default_namespace().to_owned();
-    let renewing = Arc::new(Renewing { path: path.to_owned(), timeouts, current: Mutex::new((versions, first)) });
+    let renewing = Arc::new(Renewing {
+        path: path.to_owned(),
+        timeouts,
+        address: credentials::address(path),
+        current: Mutex::new((versions, first)),
+    });
     let send = move |request: Request<Body>| {
         let renewing = renewing.clone();
         async move { renewing.client().await.send(request).await }
@@ -35,7 +42,9 @@ impl Renewing {
         if versions.have_changed() {
             let now = FileVersions::of(credentials::files(&self.path));
             // Files that are half renewed are read again when the other half changes. The daemon alerts if they stay unusable.
-            if let Ok(renewed) = read(&self.path, self.timeouts).await {
+            if let Ok(renewed) = read(&self.path, self.timeouts).await
+                && credentials::address(&self.path) == self.address
+            {
                 *client = renewed;
             }
             *versions = now;

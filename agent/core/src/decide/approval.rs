@@ -72,7 +72,12 @@ impl PairContext<'_> {
             return ttl;
         };
         let until_limit = Duration::from_millis(limit.saturating_sub(bound));
-        if until_limit >= MIN_TIME_TO_ANSWER { until_limit.min(ttl) } else { ttl }
+        // The expiry of a run's request cancels the run.
+        if until_limit >= MIN_TIME_TO_ANSWER && self.durable.moving_run().is_none() {
+            until_limit.min(ttl)
+        } else {
+            ttl
+        }
     }
 
     /// The loss bound at the expiry of an approval request that is made now.

@@ -213,7 +213,7 @@ impl PairContext<'_> {
             }
             _ if self.is_denied() => {
                 let advice = format!(
-                    "The failover was denied. Wait for the site, or run `understudy failover {pair}` with a reason"
+                    "The failover was denied. Wait for the site, or run `understudy failover {pair} --reason decided-after-a-denial`"
                 );
                 outlook("denied", advice, None)
             }

@@ -53,8 +53,8 @@ impl PairContext<'_> {
         let remote = self.site(Site::Remote);
         let effect = if writes == Writes::Refused { "was made read-only" } else { "stopped answering" };
         let message = format!(
-            "{remote} took writes after the service had moved, and was fenced again: its Nexus {effect}. Uploads of that time were \
-             not copied from {remote}"
+            "{remote} could take writes after the service had moved, and was fenced again: its Nexus {effect}. Any uploads of that time \
+             were not copied from {remote}"
         );
         self.page(PageKind::Warning, message);
     }

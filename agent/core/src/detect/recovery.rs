@@ -69,7 +69,11 @@ impl PairContext<'_> {
     fn has_clone_failed(&self) -> bool {
         // Once an operator has accepted the difference, a newer point is worth a try.
         let is_outdated = |run: &Run| run.avoids_damage() && self.differing_images().next().is_none();
-        self.tried(RunKind::Takeover).is_some_and(|run| !is_outdated(run)) && self.damaged_point().is_none()
+        // A denial removes the preparation, which says nothing against a clone.
+        let is_denied = self.watch.hold.is_some_and(|hold| self.watch.denied == Some(hold.since));
+        let was_declined = |run: &Run| is_denied && run.is_preparing();
+        self.tried(RunKind::Takeover).is_some_and(|run| !is_outdated(run) && !was_declined(run))
+            && self.damaged_point().is_none()
     }
 
     /// The last run, if it has this kind, belongs to this outage, and has ended without success.

@@ -102,7 +102,7 @@ impl PairContext<'_> {
         }
         let is_down = |one: &&FailureHistory| one.failing || !one.healthy && self.watch.hold.is_some();
         let fault = self.failure_histories(Site::Local, |_| true).filter(is_down).find_map(|one| one.fault.as_ref())?;
-        Some(format!("{} would not serve: {fault}", self.site(Site::Local)))
+        Some(format!("{} would not serve: {}", self.site(Site::Local), fault.in_short()))
     }
 
     /// The known problems at which a failover would stop.

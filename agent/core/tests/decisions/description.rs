@@ -151,3 +151,21 @@ fn a_request_ends_where_the_loss_would_pass_the_limit_and_asks_for_no_consent() 
     assert!(!request.needs_loss_consent && !request.approve_command().contains("--accept-loss"), "{request:?}");
     assert!(request.expires_ms - request.asked.boot_ms <= 600_000);
 }
+
+#[test]
+fn a_failover_after_a_denial_still_uses_a_clone() {
+    let mut world = World::with_a_point(cloning());
+    world.sees = DEAD;
+    world.run(20);
+    let request = world.request().expect("it is open").id;
+    world.command(OperatorCommand::Deny { request, reason: "no".into(), for_ms: None }).expect("it is open");
+    world.play_until(None);
+    assert!(world.run_state().has_ended(), "the preparation is removed");
+
+    let reason = "decided after all".to_owned();
+    world
+        .command(OperatorCommand::Failover { force: false, reason, accept_unfenced: None, accept_loss_ms: None })
+        .expect("gz is down");
+
+    assert_eq!(world.run_state().kind, RunKind::Takeover);
+}

@@ -34,7 +34,12 @@ pub(super) fn figures(pair: &PairView, now: Now) -> Vec<(&'static str, String)> 
 fn data_facts(pair: &PairView, now: Now) -> Vec<(&'static str, String)> {
     let ago = |wall_ms: i64| duration(u64::try_from(now.wall_ms.saturating_sub(wall_ms)).unwrap_or(0));
     let mut facts = Vec::new();
-    facts.extend(pair.point.map(|point| ("recovery point", format!("{} ago", ago(point.taken_ms)))));
+    let proven =
+        pair.copy.as_ref().filter(|copy| copy.uses_proven && copy.proven != pair.point).and_then(|copy| copy.proven);
+    let used = proven
+        .map(|point| format!("; a takeover uses the proven one of {} ago", ago(point.taken_ms)))
+        .unwrap_or_default();
+    facts.extend(pair.point.map(|point| ("recovery point", format!("{} ago{used}", ago(point.taken_ms)))));
     facts.extend(pair.point_problem.as_ref().map(|why| ("NO NEW POINT", why.clone())));
     if let Some(copy) = &pair.copy {
         facts.push(("copy", English.comparison_words(copy, |at| format!("{} ago", ago(at)))));

@@ -41,7 +41,7 @@ fn a_request_is_shown_with_its_loss_its_end_and_the_commands_that_answer_it() {
 
     for part in [
         "APPROVAL REQUEST nexus-1: Start the failover to sh? It expires in 1 min.",
-        "at most 1 min so far. That passes the limit. An approval accepts up to 16 min",
+        "at most 1 min so far. An approval accepts up to 16 min",
         "next: understudy approve nexus-1 --accept-loss 960s --accept-unfenced gz-does-not-answer",
         "or:   understudy deny nexus-1 --for 10m",
     ] {

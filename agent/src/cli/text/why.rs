@@ -27,7 +27,8 @@ pub fn why_text(pair: &PairView, verbose: bool) -> String {
     let needed: Vec<String> = of_outage.chain(closed).collect();
     needed.iter().for_each(|needed| page.line(format!("  - {needed}")));
     if needed.is_empty() {
-        page.line(if pair.request.is_some() { "  only your approval" } else { "  nothing" });
+        let waits_for = pair.request.as_ref().map(|_| "only your approval").or(pair.protection.advice.as_deref());
+        page.line(format!("  {}", waits_for.unwrap_or("nothing")));
     }
     add_list(&mut page, "A failover would stop at:", pair.broken.clone());
     add_list(&mut page, "Witnesses:", pair.witnesses.iter().filter_map(|witness| witness.remark.clone()).collect());

@@ -104,6 +104,16 @@ pub(super) fn make(switch: &Switch) -> Result<Box<dyn Route>, Fault> {
     Ok(Box::new(Object { switch: switch.clone(), kind: version.with_kind(&with.kind), with }))
 }
 
+/// The metadata of the object that was `seen`.
+pub(super) async fn metadata(ctx: &ReadContext, switch: &Switch, seen: &RouteValue) -> Option<Value> {
+    let client = match backend::with::<With>(switch, REMEDY).ok()?.cluster {
+        Cluster::Standby => ctx.standby(),
+        Cluster::Primary => ctx.primary(),
+    };
+    let request = Request::get(seen.details["path"].as_str()?).body(Vec::new()).ok()?;
+    Some(call::send_once(client.ok()?.request::<Value>(request)).await.ok()?["metadata"].take())
+}
+
 impl Object {
     /// The API server that has the object, and the name of its site.
     fn cluster<'a>(&self, ctx: &'a ReadContext) -> Result<(&'a kube::Client, &'a str), StepError> {
@@ -181,7 +191,7 @@ impl Object {
             value: text_of(field),
             reading,
             is_partial: false,
-            details: json!({ "path": path, "tests": tests, "metadata": object["metadata"] }),
+            details: json!({ "path": path, "tests": tests }),
         })
     }
 
