@@ -42,9 +42,8 @@ async fn an_outage_is_seen_answered_and_followed_on_a_phone() {
     phone.reads("Start the failover to sh?", SOON).await.unwrap();
     is_the_same_page(&phone).await;
     phone.click("a.main").await.unwrap();
-    phone.reads("If you approve", NOW).await.unwrap();
+    phone.reads("This may be only a cut link", NOW).await.unwrap();
 
-    phone.click("[name=unfenced]").await.unwrap();
     phone.fill("[name=reason]", "the power is off").await.unwrap();
     phone.click("[value=approve]").await.unwrap();
     phone.reads("Under way", NOW).await.unwrap();
@@ -100,7 +99,7 @@ async fn a_viewer_reads_the_question_and_can_not_answer_it() {
 
     viewer.reads("Your role does not allow this", NOW).await.unwrap();
     viewer.click("main a").await.unwrap();
-    viewer.reads("If you approve", NOW).await.unwrap();
+    viewer.reads("This may be only a cut link", NOW).await.unwrap();
     assert_eq!(viewer.run(QUESTION).await.unwrap(), question, "the question is still open");
 }
 
@@ -185,8 +184,8 @@ async fn every_screen_leads_an_operator_from_at_risk_through_an_outage_back_to_p
 async fn approve(browser: &Browser, pair: &str) {
     for _ in 0..3 {
         browser.go(pair).await.unwrap();
-        browser.reads("If you approve", SOON).await.unwrap();
-        browser.run("document.querySelector('[name=unfenced]')?.click(); window.mark = true").await.unwrap();
+        browser.reads("This may be only a cut link", SOON).await.unwrap();
+        browser.run("window.mark = true").await.unwrap();
         browser.fill("[name=reason]", "PDU 7").await.unwrap();
         browser.click("[value=approve]").await.unwrap();
         browser.until("return !window.mark && document.readyState === 'complete'", NOW).await.unwrap();

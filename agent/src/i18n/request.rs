@@ -16,7 +16,7 @@ messages! {
     data_is_proven: "It is proven: the copy was compared.", "该数据已证实：副本已经过比较。";
     data_avoids_damage: "It is proven. The newer copy is damaged, and is not used.", "该数据已证实。较新的副本已损坏，不会使用。";
     data_is_damaged: "The copy is DAMAGED: it lacks data.", "副本已损坏：缺少数据。";
-    data_is_unproven: "It is not proven: it was not compared.", "该数据未经证实：尚未比较。";
+    data_is_unproven: "It is not proven: not all of it was compared.", "该数据未经证实：尚未全部比较。";
     possible_loss: "Possible loss", "可能的丢失量";
     loses_uploads(loss): "The uploads after that time: at most {loss} so far.", "此后的上传：目前最多 {loss}。";
     loss_unknown_because(why): "Unknown, because {why}.", "未知，原因：{why}。";

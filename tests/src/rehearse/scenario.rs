@@ -85,7 +85,7 @@ scenarios! {
     "we-are-cut-off", no_failover::we_are_cut_off, "our own link is down: Blind, no request";
     "frozen-api", no_failover::frozen_api, "A's API server hangs, the rest is up: Suspect, nothing is done";
     "frozen-agent", no_failover::frozen_agent, "the daemon is stopped for 5 s: its self-check fails, failover is suspended, and a later outage is still detected";
-    "stale-mirror", approval::stale_mirror, "the copy is too old: a plain approval is refused; the commands in the notifications, for the loss and for the fence, work verbatim";
+    "stale-mirror", approval::stale_mirror, "the copy is too old: a plain approval is refused; the command in the notification accepts the loss and the fence, and needs no second approval";
     "promote-hangs", run_faults::promote_hangs, "the promote hangs: Stuck and an alert; neither a retry nor a new daemon kills or repeats it, and the route is unchanged; the run continues when the promote ends";
     "returns-before-promote", run_faults::returns_before_promote, "A recovers before the promote: the run is cancelled, and mirroring resumes";
     "mid-sync", run_faults::mid_sync, "A goes down during a sync: B gets the older generation, within the reported bound";

@@ -111,10 +111,10 @@ pub async fn stale_mirror(directory: PathBuf, console: Console) -> anyhow::Resul
     ensure!(!rehearsal.has(run_started), "a run was begun");
 
     rehearsal.approve_as_notified(&request).await?;
-    let approval_request = rehearsal.approval_request(RequestKind::Unfenced, SOON).await?;
-    rehearsal.approve_as_notified(&approval_request).await?;
     ensure!(rehearsal.run_ends(RUN).await?, "the run did not succeed");
     b_serves(&mut rehearsal).await?;
-    ensure!(rehearsal.has(asked), "nobody was asked");
+    let is_second =
+        |r: &Record| matches!(r, Record::Requested { request } if request.request_kind == RequestKind::Unfenced);
+    ensure!(!rehearsal.has(is_second), "the offered command needed a second approval");
     Ok(rehearsal.table())
 }

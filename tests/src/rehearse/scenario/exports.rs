@@ -20,7 +20,7 @@ pub async fn exports_follow(directory: PathBuf, console: Console) -> anyhow::Res
     let mut rehearsal =
         Rehearsal::begin(&directory, &TestbedOptions { captures: true, ..TestbedOptions::default() }, console).await?;
     let (pair, namespace) = (rehearsal.testbed.world.plan.name.clone(), rehearsal.testbed.world.plan.namespace.clone());
-    until_said(&rehearsal, &["status"], ", proven").await?;
+    until_said(&rehearsal, &["status", "--verbose"], ", proven").await?;
 
     rehearsal.say("somebody gives Nexus at A a licence");
     let mut secret = rehearsal.testbed.world.a.kube.object("Secret", &namespace, SECRET).unwrap_or_default();

@@ -173,7 +173,7 @@ pub async fn route_refused(directory: PathBuf, console: Console) -> anyhow::Resu
     ensure!(rehearsal.pages().contains(&"stuck".to_owned()), "paged: {:?}", rehearsal.pages());
     rehearsal.route_is_at(Side::A).await.context("the route was moved")?;
     let run = rehearsal.run_id()?;
-    says(&rehearsal.command(&["status", "--exit-code"]).await?, EXIT_UNHEALTHY, "STUCK")?;
+    says(&rehearsal.command(&["status", "--exit-code"]).await?, EXIT_UNHEALTHY, "is stuck at")?;
     says(&rehearsal.command(&["report", &run]).await?, FAILED, "STUCK, an operator must act")?;
     rehearsal
         .say("`status --exit-code` ended with 5, `approve --wait` and `report` with 1; the hook takes the call again");
