@@ -30,6 +30,8 @@ impl Sim<'_> {
             return;
         }
         let Some(state) = &self.daemon.state else { return };
+        // A fault may have begun within this second's tick, such as a step of the clock. The next tick sees it.
+        let (state, _) = step(&self.case.policy, state.clone(), Event::Tick, self.now());
         let Some(described) = state.protection(&self.case.policy, PAIR, self.now()) else { return };
         let refusal = described.order.clone().map(|order| self.refusal_of(state, order));
         let t = self.world.t;
@@ -108,9 +110,9 @@ impl Sim<'_> {
     }
 
     /// Why the daemon would refuse `command` now.
-    fn refusal_of(&self, state: &State, command: OperatorCommand) -> Option<String> {
+    fn refusal_of(&self, state: State, command: OperatorCommand) -> Option<String> {
         let event = Event::Commanded { pair: PAIR, by: "anna".into(), command, ticket: Ticket(0) };
-        let (_, commands) = step(&self.case.policy, state.clone(), event, self.now());
+        let (_, commands) = step(&self.case.policy, state, event, self.now());
         commands.into_iter().find_map(|command| match command {
             Command::Answer { answer: Err(refusal), .. } => Some(refusal.why),
             _ => None,
