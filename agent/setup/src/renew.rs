@@ -44,6 +44,14 @@ pub async fn renew(wanted: InitOptions, show: &dyn Fn(&str)) -> Result<Output> {
         "no pair of {} has accounts that init has made: replace its credentials yourself",
         settings.display()
     );
+    // A kubeconfig has one token, and the account that init makes has rights in one namespace.
+    let mut namespaces = config.pairs.iter().filter(|pair| pair.purpose().is_failover()).map(|pair| &pair.namespace);
+    let first = namespaces.next();
+    ensure!(
+        namespaces.all(|namespace| Some(namespace) == first),
+        "the pairs of {} are in several namespaces, and init makes an account for one: replace the tokens yourself",
+        settings.display()
+    );
     let (active, standby) = futures::try_join!(Site::open(&wanted.active), Site::open(&wanted.standby))?;
     let mut all = workload::all(&active.cluster).await?;
     let mut missing = Vec::new();
