@@ -3,7 +3,6 @@
 //! In: the open alerts of each pair, and events. Out: notifications in the outbox of each receiver that wants them, which its
 //! [`Sender`] delivers. Start reading at [`Notices::follow`].
 
-mod chinese;
 mod event;
 mod filter;
 pub mod links;

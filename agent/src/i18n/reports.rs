@@ -6,6 +6,17 @@ use understudy_words::text::date_time;
 use super::language::{Language, messages};
 
 messages! {
+    outcome_under_way: "under way", "进行中";
+    outcome_succeeded: "succeeded", "成功";
+    outcome_stuck: "stuck", "卡住";
+    outcome_stopped: "stopped", "已取消";
+    outcome_abandoned: "abandoned", "已放弃";
+    outcome_open: "open", "待答复";
+    outcome_approved: "approved", "已批准";
+    outcome_denied: "denied", "已拒绝";
+    outcome_void: "void", "已失效";
+    outcome_ongoing: "ongoing", "未恢复";
+    outcome_resolved: "resolved", "已恢复";
     colon: ": ", "：";
     semicolon: "; ", "；";
     done_active(site): "{site} is now active", "{site} 现在是主用站点";

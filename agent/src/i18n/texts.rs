@@ -249,21 +249,18 @@ impl Language {
 
     /// How a run or an approval request ended, by its word in the history.
     pub(crate) fn outcome(self, word: &'static str) -> &'static str {
-        if self == Language::English {
-            return word;
-        }
         match word {
-            "under way" => "进行中",
-            "succeeded" => "成功",
-            "stuck" => "卡住",
-            "stopped" => "已取消",
-            "abandoned" => "已放弃",
-            "open" => "待答复",
-            "approved" => "已批准",
-            "denied" => "已拒绝",
-            "void" => "已失效",
-            "ongoing" => "未恢复",
-            "resolved" => "已恢复",
+            "under way" => self.outcome_under_way(),
+            "succeeded" => self.outcome_succeeded(),
+            "stuck" => self.outcome_stuck(),
+            "stopped" => self.outcome_stopped(),
+            "abandoned" => self.outcome_abandoned(),
+            "open" => self.outcome_open(),
+            "approved" => self.outcome_approved(),
+            "denied" => self.outcome_denied(),
+            "void" => self.outcome_void(),
+            "ongoing" => self.outcome_ongoing(),
+            "resolved" => self.outcome_resolved(),
             other => other,
         }
     }
@@ -280,7 +277,16 @@ impl Language {
     }
 
     /// What a step does.
-    pub(crate) fn step_name(self, step: Step) -> &'static str {
-        if self == Language::English { step.spec().title } else { step.spec().title_zh }
+    pub(crate) fn step_name(self, step: Step) -> String {
+        self.reported(step.spec().title)
+    }
+}
+
+#[test]
+fn every_step_has_a_chinese_name() {
+    for step in Step::ALL {
+        let name = Language::Chinese.step_name(*step);
+
+        assert!(!name.is_ascii() && !name.contains(step.spec().title), "{name}");
     }
 }

@@ -9,13 +9,12 @@ use understudy_actions::TemplateVars;
 use understudy_actions::notify::{self, AlertState, Message};
 use understudy_config::{EventName, NoticeLanguage, Receiver};
 use understudy_core::{Alert, AlertKind, AlertSeverity, Delivery, Payload, Request, SiteNames};
-use understudy_words::text::{duration, one_line};
+use understudy_words::text::one_line;
 
-use super::chinese;
 use super::event::{Event, new_key};
 use super::filter::Audience;
 use super::shared::Shared;
-use crate::i18n::Language;
+use crate::i18n::{Language, alert_cause};
 
 /// The letter with each of its texts on one line, so that what a probe or an operator has written cannot pass for a line of ours.
 fn on_one_line(letter: &Delivery<Event>) -> Option<Delivery<Event>> {
@@ -36,14 +35,14 @@ fn on_one_line(letter: &Delivery<Event>) -> Option<Delivery<Event>> {
 pub struct Wording<'a> {
     shared: &'a Shared,
     reader: Audience,
-    is_chinese: bool,
+    language: Language,
     zone: TimeZone,
 }
 
 impl<'a> Wording<'a> {
     pub fn of(receiver: &Receiver, shared: &'a Shared) -> Self {
         let zone = receiver.options.zone().unwrap_or(TimeZone::UTC);
-        Self { shared, reader: Audience::of(&receiver.to), is_chinese: is_chinese(receiver), zone }
+        Self { shared, reader: Audience::of(&receiver.to), language: language_of(receiver), zone }
     }
 
     pub fn message(&self, letter: &Delivery<Event>) -> Message {
@@ -61,10 +60,7 @@ impl<'a> Wording<'a> {
     pub fn in_place_of(&self, failed: &Receiver, letter: &Delivery<Event>) -> Message {
         let mut message = Message { alerts: Vec::new(), ..self.message(letter) };
         let failed = notify::name(&failed.to);
-        message.words.message += &match self.is_chinese {
-            true => format!("（未能通知 {failed}）"),
-            false => format!(" (failed to notify {failed})"),
-        };
+        message.words.message += &self.language.not_notified(failed);
         message
     }
 
@@ -100,29 +96,28 @@ impl<'a> Wording<'a> {
         let state = self.state(scope, alert, ended_wall_ms);
         let lasted_ms = ended_wall_ms.map(|end| u64::try_from(end.saturating_sub(alert.since_wall_ms)).unwrap_or(0));
         let since = self.time(alert.since_wall_ms);
-        let text = match (self.reader, self.is_chinese, lasted_ms) {
-            (Audience::Pager | Audience::Webhook, ..) => state.text.clone(),
-            (Audience::People, true, lasted_ms) => chinese::alert(alert, &since, lasted_ms),
-            (Audience::People, false, None) => {
+        let language = self.language;
+        let text = match (self.reader, lasted_ms) {
+            (Audience::Pager | Audience::Webhook, _) => state.text.clone(),
+            (Audience::People, Some(ms)) => {
+                language.alert_resolved(language.length(ms), since, alert_cause(alert, language).trim_end_matches('.'))
+            }
+            (Audience::People, None) if language == Language::English => {
                 format!("{}\nSince {since}. Runbook: {}", state.text, alert.kind.runbook())
             }
-            (Audience::People, false, Some(ms)) => {
-                format!(
-                    "Resolved after {}. Since {since}, the alert was: {}.",
-                    duration(ms),
-                    alert.cause.trim_end_matches('.')
-                )
+            (Audience::People, None) => {
+                let advice = (!alert.advice.is_empty()).then(|| language.sentence(language.reported(&alert.advice)));
+                let since = language.alert_since(since, &alert.command, self.runbook(alert.kind));
+                [alert_cause(alert, language)].into_iter().chain(advice).chain([since]).collect::<Vec<_>>().join("\n")
             }
         };
         let (name, what) = match (ended_wall_ms, alert.kind, alert.severity) {
-            (Some(_), ..) => (EventName::Recovered, ["resolved", "已恢复"]),
-            (None, AlertKind::Approval, _) => (EventName::Request, ["approval needed", "待审批"]),
-            _ if changed => (EventName::Page, ["alert updated", "告警更新"]),
-            _ if let Some(state) = alert.protection() => {
-                (EventName::Page, [Language::English, Language::Chinese].map(|language| language.state(state)))
-            }
-            (None, _, AlertSeverity::Critical) => (EventName::Page, ["needs attention", "严重告警"]),
-            (None, _, AlertSeverity::Warning | AlertSeverity::Info) => (EventName::Page, ["warning", "警告"]),
+            (Some(_), ..) => (EventName::Recovered, language.notice_resolved()),
+            (None, AlertKind::Approval, _) => (EventName::Request, language.notice_request()),
+            _ if changed => (EventName::Page, language.notice_updated()),
+            _ if let Some(state) = alert.protection() => (EventName::Page, language.state(state)),
+            (None, _, AlertSeverity::Critical) => (EventName::Page, language.notice_critical()),
+            (None, _, AlertSeverity::Warning | AlertSeverity::Info) => (EventName::Page, language.notice_warning()),
         };
         let identity = json!([self.shared.site, scope, alert, ended_wall_ms.is_some()]).to_string();
         let key = format!("evt_{}", HEXLOWER.encode(&Sha256::digest(identity)[..16]));
@@ -131,35 +126,63 @@ impl<'a> Wording<'a> {
             |event| event.body,
         );
         let words = TemplateVars { key, message: text, link: state.link.clone(), ..self.words(scope, name) };
-        Message { alerts: vec![state], data, ..titled(words, what, self.is_chinese) }
+        Message { alerts: vec![state], data, ..titled(words, what, language) }
     }
 
     fn of_event(&self, scope: &str, event: &Event) -> Message {
         let text = match (self.reader, event.request.as_deref()) {
             (Audience::People, Some((request, sites))) => self.request(request, sites, event.body["escalated"] == true),
-            (Audience::People, None) if self.is_chinese => chinese::event(event),
-            (Audience::People, None) if event.name == EventName::RequestVoid => {
-                format!("Approval request {} was withdrawn: {}", event.text("request"), event.text("message"))
+            (Audience::People, None) if self.language != Language::English || event.name == EventName::RequestVoid => {
+                self.sentence(event)
             }
             _ => event.text("message").to_owned(),
         };
+        let language = self.language;
         let what = match event.name {
-            EventName::Page => ["needs attention", "告警"],
-            EventName::Recovered => ["resolved", "已恢复"],
-            EventName::Request => ["approval needed", "待审批"],
-            EventName::RequestVoid => ["request withdrawn", "审批已撤回"],
-            EventName::RequestAnswered => ["request answered", "审批已答复"],
-            EventName::Verdict => ["state changed", "状态变化"],
-            EventName::RunStarted => ["run started", "运行开始"],
-            EventName::RunEnded => ["run ended", "运行结束"],
+            EventName::Page => language.notice_page(),
+            EventName::Recovered => language.notice_resolved(),
+            EventName::Request => language.notice_request(),
+            EventName::RequestVoid => language.notice_withdrawn(),
+            EventName::RequestAnswered => language.notice_answered(),
+            EventName::Verdict => language.notice_verdict(),
+            EventName::RunStarted => language.notice_run_started(),
+            EventName::RunEnded => language.notice_run_ended(),
         };
         let (key, link) = (event.key.clone(), event.text("link").to_owned());
         let words = TemplateVars { key, message: text, link, ..self.words(scope, event.name) };
-        Message { data: event.body.clone(), ..titled(words, what, self.is_chinese) }
+        Message { data: event.body.clone(), ..titled(words, what, language) }
+    }
+
+    /// An event that is no alert and no request.
+    fn sentence(&self, event: &Event) -> String {
+        let language = self.language;
+        let [request, run, by, reason] = ["request", "run", "by", "reason"].map(|field| event.text(field));
+        let message = language.reported(event.text("message"));
+        match event.name {
+            EventName::RequestVoid => language.event_withdrawn(request, message),
+            EventName::RequestAnswered if event.text("answer") == "approved" => language.event_approved(by, request),
+            EventName::RequestAnswered if let Some(ms) = event.body["for_ms"].as_u64() => {
+                language.put_off_by(by, request, language.rounded(ms), reason)
+            }
+            EventName::RequestAnswered => language.event_denied(by, request, reason),
+            EventName::RunStarted => language.event_started(run),
+            EventName::RunEnded if event.body["succeeded"] == true => language.event_succeeded(run, message),
+            EventName::RunEnded => language.event_failed(run, message),
+            EventName::Verdict => language.event_verdict(message),
+            EventName::Page | EventName::Recovered | EventName::Request => message,
+        }
+    }
+
+    /// The section of an alert in the runbook of the reader's language.
+    fn runbook(&self, kind: AlertKind) -> String {
+        match self.language {
+            Language::English => kind.runbook(),
+            Language::Chinese => kind.runbook().replace("on-call.md", "zh-CN/on-call.md"),
+        }
     }
 
     fn request(&self, request: &Request, sites: &SiteNames, again: bool) -> String {
-        let language = if self.is_chinese { Language::Chinese } else { Language::English };
+        let language = self.language;
         let again = if again { [language.asked_again(), language.colon()].concat() } else { String::new() };
         let mut lines = vec![format!("{again}{}", language.question(request, sites))];
         let facts = language.request_lines(request, sites, &|ms| self.time(ms));
@@ -167,8 +190,7 @@ impl<'a> Wording<'a> {
         lines.push(language.as_of(self.time(request.asked.wall_ms)));
         lines.push(language.to_approve(self.time(request.expires_wall_ms), request.approve_command()));
         lines.push(language.to_deny(request.deny_command()));
-        let runbook =
-            if self.is_chinese { chinese::runbook(AlertKind::Approval) } else { AlertKind::Approval.runbook() };
+        let runbook = self.runbook(AlertKind::Approval);
         lines.push([language.runbook(), language.colon(), &runbook].concat());
         lines.join("\n")
     }
@@ -192,33 +214,25 @@ impl<'a> Wording<'a> {
 /// The message of `understudy notify test`.
 #[must_use]
 pub fn test_message(to: &Receiver, site: &str, pair: &str, link: String) -> Message {
-    let message = match is_chinese(to) {
-        true => format!("{pair}：这是 {site} 的 understudy 发出的测试消息。没有发生故障，无需处理"),
-        false => {
-            format!("{pair}: this is a test of understudy at {site}. Nothing has happened, and nothing is to be done")
-        }
-    };
+    let language = language_of(to);
+    let message = language.test_text(pair, site);
     let data = json!({ "site": site, "pair": pair, "message": message });
     let (pair, site, event) = (pair.to_owned(), site.to_owned(), "test".to_owned());
     let words = TemplateVars { pair, site, key: new_key(), event, message, link, ..TemplateVars::default() };
-    Message { data, ..titled(words, ["test", "测试"], is_chinese(to)) }
+    Message { data, ..titled(words, language.notice_test(), language) }
 }
 
-fn is_chinese(receiver: &Receiver) -> bool {
-    receiver.options.language == Some(NoticeLanguage::Zh) && Audience::of(&receiver.to) == Audience::People
+/// Programs always get English.
+fn language_of(receiver: &Receiver) -> Language {
+    let is_chinese =
+        receiver.options.language == Some(NoticeLanguage::Zh) && Audience::of(&receiver.to) == Audience::People;
+    if is_chinese { Language::Chinese } else { Language::English }
 }
 
-/// - `what`: the kind of message, in English and in Chinese.
-fn titled(words: TemplateVars, what: [&str; 2], is_chinese: bool) -> Message {
-    let (pair, site) = (if words.pair.is_empty() { "understudy" } else { &words.pair }, &words.site);
-    let (title, link_text) = match (is_chinese, words.event == EventName::Request.as_str()) {
-        (true, asks) => {
-            (format!("{pair}：{}（understudy，{site}）", what[1]), if asks { "查看并答复" } else { "打开页面" })
-        }
-        (false, asks) => (
-            format!("{pair}: {} (understudy at {site})", what[0]),
-            if asks { "Review and answer" } else { "Open the page" },
-        ),
-    };
+fn titled(words: TemplateVars, kind: &str, language: Language) -> Message {
+    let pair = if words.pair.is_empty() { "understudy" } else { &words.pair };
+    let title = language.notice_title(pair, kind, &words.site);
+    let link_text =
+        if words.event == EventName::Request.as_str() { language.link_to_answer() } else { language.link_to_page() };
     Message { title, link_text: link_text.into(), words, ..Message::default() }
 }

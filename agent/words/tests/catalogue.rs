@@ -27,7 +27,7 @@ const SOURCES: [&str; 17] = [
     "config/src/settings/secret.rs",
 ];
 
-/// Its table has both languages.
+/// Its titles are in `common.json`, and its summaries are not shown in Chinese.
 const STEP_TABLE: &str = "agent/core/src/model/step.rs";
 
 /// Calls whose strings are logged, or are compared with the output of other programs.

@@ -123,7 +123,7 @@ fn open_run(pair: &PairView, now: Now) -> Option<String> {
     let is_shown = |run: &&Run| !run.has_ended() && (pair.request.is_none() || !run.is_preparing());
     let run = pair.run.as_ref().filter(is_shown)?;
     let done = run.steps.iter().filter(|entry| entry.status.is_over()).count();
-    let running: Vec<&str> = run.running().map(|(step, ..)| English.step_name(step)).collect();
+    let running: Vec<&str> = run.running().map(|(step, ..)| step.spec().title).collect();
     let now_at = if running.is_empty() { String::new() } else { format!("; now: {}", running.join(", ")) };
     let time = duration(between(run.started, now));
     Some(format!("  run {}: {}, {done} of {} steps, {time}{now_at}", run.id, phase_words(pair, run), run.steps.len()))

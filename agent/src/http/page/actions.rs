@@ -161,7 +161,7 @@ impl Action {
 
     fn effect(self, pair: &PairView, language: Language) -> String {
         let (from, to) = old_and_new_site(pair, language);
-        let step = stuck(pair).map_or("", |(_, step)| language.step_name(step));
+        let step = stuck(pair).map_or(String::new(), |(_, step)| language.step_name(step));
         match self {
             Self::Retry => language.retry_effect(step),
             Self::Skip => language.skip_effect(step),

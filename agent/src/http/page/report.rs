@@ -7,7 +7,7 @@ use super::frame::{Page, Reader, file};
 use super::state::Tone;
 use crate::i18n::Language;
 use crate::i18n::diagnostic;
-use crate::store::report::{Moment, Outcome, Report, StepReport};
+use crate::store::report::{Outcome, Report, StepReport};
 
 /// The page.
 #[must_use]
@@ -215,20 +215,11 @@ fn timeline(report: &Report, language: Language) -> Markup {
                     @for moment in &report.timeline {
                         tr {
                             td.number.soft { (time_of_day(moment.at_wall_ms)) }
-                            td { (event(moment, language)) }
+                            td { (diagnostic(&moment.what, language)) }
                         }
                     }
                 }
             }
         }
-    }
-}
-
-fn event(moment: &Moment, language: Language) -> Markup {
-    match moment.chinese.as_ref().filter(|_| language == Language::Chinese) {
-        Some((text, quote)) => {
-            html! { (one_line(text)) @if !quote.is_empty() { (language.colon()) (diagnostic(quote, language)) } }
-        }
-        None => diagnostic(&moment.what, language),
     }
 }

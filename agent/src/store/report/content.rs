@@ -166,7 +166,4 @@ pub struct Moment {
     pub after_ms: u64,
     /// In one sentence.
     pub what: String,
-    /// The same in Chinese, and the diagnostic text that it quotes.
-    #[serde(skip)]
-    pub chinese: Option<(String, String)>,
 }
