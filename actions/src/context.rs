@@ -5,78 +5,26 @@ pub(crate) mod done;
 pub(crate) mod error;
 pub(crate) mod poller;
 pub(crate) mod read;
+pub(crate) mod site;
 pub mod state_file;
 pub(crate) mod under_lease;
+pub(crate) mod verdict;
 
-use std::borrow::Borrow;
 use std::ops::{Deref, DerefMut};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use tokio::time::Instant;
-use understudy_clients::clock::boot_ms;
-use understudy_core::{Step, StepInput, millis};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use understudy_clients::permit::Permit;
+use understudy_core::note::{WAITS, WARNING};
+use understudy_core::{Note, Notes, Step, StepInput};
 
 use self::read::ReadContext;
+use self::site::Move;
 use crate::StepError;
-
-/// Proof that the lease at the standby site was just read, is ours, and lasts long enough for one write (S1).
-///
-/// Every function that sends a write takes one by value: a permit is valid for a single write.
-#[derive(Debug)]
-pub struct Permit {
-    /// No write may be in progress after this.
-    deadline: Instant,
-    /// A write that was delayed beyond this reads the lease again first.
-    begin_by: Instant,
-    /// `begin_by` in milliseconds since boot. That clock keeps running while the machine is suspended.
-    begin_by_boot_ms: u64,
-}
-
-impl Permit {
-    /// Only a [`Gatekeeper`] makes permits.
-    #[must_use]
-    pub fn until(deadline: Instant) -> Self {
-        Self { deadline, begin_by: deadline, begin_by_boot_ms: u64::MAX }
-    }
-
-    /// The same permit, for a write that starts within `margin`.
-    #[must_use]
-    pub fn begun_within(self, margin: Duration) -> Self {
-        let begin_by_boot_ms = self.begin_by_boot_ms.min(boot_ms().saturating_add(millis(margin)));
-        Self { begin_by: self.begin_by.min(Instant::now() + margin), begin_by_boot_ms, ..self }
-    }
-
-    /// A permit for a write that both allow.
-    #[must_use]
-    pub fn and(self, other: &Self) -> Self {
-        Self {
-            deadline: self.deadline.min(other.deadline),
-            begin_by: self.begin_by.min(other.begin_by),
-            begin_by_boot_ms: self.begin_by_boot_ms.min(other.begin_by_boot_ms),
-        }
-    }
-
-    /// The time left for the write; zero if it did not start in time.
-    #[must_use]
-    pub fn remaining(&self) -> Duration {
-        if self.to_begin().is_zero() { Duration::ZERO } else { self.deadline.saturating_duration_since(Instant::now()) }
-    }
-
-    /// Consumes the permit and returns the time left for the write. If none is left, the error says `why`.
-    pub(crate) fn time_or(self, why: impl Into<String>) -> Result<Duration, StepError> {
-        Some(self.remaining()).filter(|left| !left.is_zero()).ok_or_else(|| StepError::NoLease(why.into()))
-    }
-
-    /// The time left to start the write.
-    #[must_use]
-    pub fn to_begin(&self) -> Duration {
-        let by_boot = Duration::from_millis(self.begin_by_boot_ms.saturating_sub(boot_ms()));
-        self.begin_by.saturating_duration_since(Instant::now()).min(by_boot)
-    }
-}
 
 /// The services that the daemon provides to a step: permits, journal notes and progress.
 pub trait Gatekeeper: Send + Sync {
@@ -85,6 +33,14 @@ pub trait Gatekeeper: Send + Sync {
     /// # Errors
     /// [`StepError::NoLease`] if it is not ours, too short, or cannot be read.
     fn permit(&self) -> BoxFuture<'_, Result<Permit, StepError>>;
+
+    /// Fails if the step may no longer write, such as after its run was cancelled. A step that only waits calls this.
+    ///
+    /// # Errors
+    /// As [`Gatekeeper::permit`].
+    fn check_cancelled(&self) -> BoxFuture<'_, Result<(), StepError>> {
+        Box::pin(async { self.permit().await.map(drop) })
+    }
 
     /// Writes `key = value` into the journal; it is on disk when this returns. Later attempts find it in
     /// [`StepInput::notes`].
@@ -123,12 +79,6 @@ impl DerefMut for Context {
     }
 }
 
-impl Borrow<ReadContext> for Context {
-    fn borrow(&self) -> &ReadContext {
-        &self.read
-    }
-}
-
 impl Context {
     /// The same step with other settings or clients.
     #[must_use]
@@ -137,33 +87,48 @@ impl Context {
         self
     }
 
-    /// The context for a move in the opposite direction, back to the original site.
-    ///
-    /// # Errors
-    /// [`StepError::Permanent`] if a route cannot be reversed.
-    pub fn turned(&self) -> Result<Self, StepError> {
-        let mut pair = self.pair.turned().map_err(StepError::permanent)?;
-        if self.input.kind.swaps_roles() {
-            // This check has an address of this site, where Nexus is stopped by then.
-            pair.verify.http = None;
-        }
-        Ok(self.with_sites_swapped().with(|read| read.pair = Arc::new(pair)))
+    /// The direction of the run.
+    pub(crate) fn direction(&self) -> Move<'_> {
+        if self.input.kind.is_return() { self.way_back() } else { self.takeover() }
     }
 
-    /// Exchanges the two sites, so that code written for the active site acts on the standby site.
-    #[must_use]
-    pub(crate) fn with_sites_swapped(&self) -> Self {
-        Self { read: self.read.swapped(), ..self.clone() }
+    /// The notes of earlier attempts and steps.
+    pub(crate) fn notes(&self) -> Notes<'_> {
+        Notes::of(&self.input.notes)
     }
 
     /// What an earlier attempt of this step has noted.
-    #[must_use]
-    pub fn noted(&self, key: &str) -> Option<&str> {
-        self.noted_by(self.input.step, key)
+    pub(crate) fn noted<T>(&self, note: Note<T>) -> Result<Option<T>, StepError> {
+        self.noted_by(self.input.step, note)
     }
 
     /// What `step` has noted.
-    pub(crate) fn noted_by(&self, step: Step, key: &str) -> Option<&str> {
-        self.input.notes.get(&format!("{step}/{key}")).map(String::as_str)
+    pub(crate) fn noted_by<T>(&self, step: Step, note: Note<T>) -> Result<Option<T>, StepError> {
+        Ok(self.notes().get(step, &note)?)
     }
+
+    /// Whether `step` has written `note`.
+    pub(crate) fn has_noted<T>(&self, step: Step, note: Note<T>) -> bool {
+        self.notes().has(step, &note)
+    }
+
+    /// Journals a note of this step. It is on disk when this returns.
+    pub(crate) async fn note<T>(&self, note: Note<T>, value: &T) -> Result<(), StepError> {
+        self.gate.note(note.key(), note.encode(value)).await
+    }
+
+    /// Journals a warning for operators, and returns it. It replaces this step's earlier warning about `subject`.
+    pub(crate) async fn warn(&self, subject: Option<&str>, warning: String) -> Result<String, StepError> {
+        self.note(subject.map_or(WARNING, |subject| WARNING.about(subject)), &warning).await.map(|()| warning)
+    }
+
+    /// Has the core add `time` to the limit of this step.
+    pub(crate) async fn may_wait(&self, subject: &str, time: Duration) -> Result<(), StepError> {
+        self.note(WAITS.about(subject), &time.as_secs()).await
+    }
+}
+
+/// A note that is stored as JSON.
+pub(crate) const fn json_note<T: Serialize + DeserializeOwned>(key: &'static str) -> Note<T> {
+    Note::new(key, |value| serde_json::json!(value).to_string(), |text| serde_json::from_str(text).ok())
 }

@@ -20,10 +20,12 @@ mod steps;
 pub use context::done::StepDone;
 pub use context::error::{Failed, StepError};
 pub use context::read::ReadContext;
-pub use context::{Context, Gatekeeper, Permit};
+use context::site::{Move, Site};
+pub use context::{Context, Gatekeeper};
 pub use hook::template::{Secrets, TemplateVars, UnknownVariable, VARIABLES, fill};
 pub use steps::fence::parts::describe as describe_fence;
 pub use steps::run;
+pub use understudy_clients::permit::Permit;
 
 // The parts of the private folders that the daemon and `init` use.
 pub use self::{

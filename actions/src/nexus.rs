@@ -1,4 +1,4 @@
-//! What several steps need from Nexus: its API, its log and its read-only mode.
+//! All that is special about Nexus. Steps reach it through [`App`]; each file here adds the methods of one subject.
 
 pub(crate) mod last_write;
 pub(crate) mod log;
@@ -8,25 +8,77 @@ pub(crate) mod second_instance;
 
 use std::time::Duration;
 
+use tokio::task::JoinSet;
 use tokio::time::timeout;
-use understudy_clients::nexus::{Again, NexusApi, OpenError, Writable};
+use understudy_clients::nexus::{Again, NexusApi, NexusError, OpenError, Writable};
 use understudy_config::{Nexus, Place};
 use understudy_core::Writes;
 
-use crate::{Failed, ReadContext, StepError};
+use crate::context::poller::Poller;
+use crate::{Context, Failed, Site, StepError};
 
 /// A Nexus that is slower counts as not answering.
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 
-/// Whether the Nexus at one of the pair's addresses takes writes.
-pub(crate) async fn writes_at(ctx: &ReadContext, place: fn(&Nexus) -> &Place) -> Writes {
-    let Some(nexus) = &ctx.pair.nexus else { return Writes::Unknown };
-    let Ok(api) = api_of(place(nexus), nexus).await else { return Writes::Unknown };
-    match timeout(ANSWER_WITHIN, api.writable()).await {
-        Ok(Ok(Writable::Yes)) => Writes::Accepted,
-        Ok(Ok(Writable::Frozen { .. } | Writable::NotNow)) => Writes::Refused,
-        Ok(Err(error)) if error.again() != Again::WhileStarting => Writes::Unknown,
-        Ok(Err(_)) | Err(_) => Writes::NoAnswer,
+/// The Nexus of one site.
+pub(crate) struct App<'a> {
+    pub(crate) site: Site<'a>,
+    pub(crate) settings: &'a Nexus,
+    pub(crate) api: NexusApi,
+    /// The port forward of an isolated Nexus. It ends when this is dropped.
+    pub(crate) forward: JoinSet<()>,
+}
+
+impl<'a> Site<'a> {
+    /// Its Nexus, with the pair's login. Nothing is sent yet.
+    pub(crate) async fn app(&self) -> Result<App<'a>, StepError> {
+        self.app_at(self.address(self.ctx.nexus()?)).await
+    }
+
+    /// Its Nexus by another address, such as the public one.
+    pub(crate) async fn app_at(&self, address: &Place) -> Result<App<'a>, StepError> {
+        let settings = self.ctx.nexus()?;
+        Ok(App { site: self.clone(), settings, api: api_of(address, settings).await?, forward: JoinSet::new() })
+    }
+
+    /// Whether its Nexus takes writes.
+    pub(crate) async fn writes(&self) -> Writes {
+        let Ok(app) = self.app().await else { return Writes::Unknown };
+        match timeout(ANSWER_WITHIN, app.api.writable()).await {
+            Ok(Ok(Writable::Yes)) => Writes::Accepted,
+            Ok(Ok(Writable::Frozen { .. } | Writable::NotNow)) => Writes::Refused,
+            Ok(Err(error)) if error.again() != Again::WhileStarting => Writes::Unknown,
+            Ok(Err(_)) | Err(_) => Writes::NoAnswer,
+        }
+    }
+}
+
+impl App<'_> {
+    /// The same Nexus, with this time limit for each download.
+    pub(crate) fn with_downloads_within(self, limit: Duration) -> Self {
+        Self { api: self.api.with_downloads_within(limit), ..self }
+    }
+
+    /// Whether anything answers at its address.
+    pub(crate) async fn is_reachable(&self) -> bool {
+        !matches!(self.api.version().await, Err(NexusError::Http(_)))
+    }
+
+    /// Whether it takes writes, however long the answer takes.
+    pub(crate) async fn is_writable(&self) -> bool {
+        matches!(self.api.writable().await, Ok(Writable::Yes))
+    }
+
+    /// Waits for a Nexus that is starting. Returns whether it has answered `within` this time.
+    pub(crate) async fn has_started(&self, ctx: &Context, within: Duration) -> bool {
+        let mut poller = Poller::within(within);
+        ctx.gate.progress(format!("waiting for Nexus at {} to start", self.site.name()));
+        while self.api.version().await.is_err() {
+            if !poller.next().await {
+                return false;
+            }
+        }
+        true
     }
 }
 

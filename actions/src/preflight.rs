@@ -98,7 +98,7 @@ async fn images(ctx: &ReadContext) -> Vec<CheckResult> {
 /// Finds a VolumeReplication that would make csi-addons undo a promotion by `rbd`. A switchover leaves one at the site
 /// that had one.
 async fn rival(ctx: &ReadContext) -> Option<CheckResult> {
-    let objects = volume_replication::existing::of_claims(ctx).await.ok()?;
+    let objects = volume_replication::existing::of_claims(&ctx.local()).await.ok()?;
     let (name, site) = (objects.iter().find(|object| !object.asks_for_primary())?.name(), ctx.standby_site());
     let fault = format!(
         "VolumeReplication {name} at {site} asks for a copy, so csi-addons may demote the image after `rbd` has promoted it: write \

@@ -19,9 +19,9 @@ pub mod recovery_point;
 pub mod repair;
 pub(crate) mod snapshots;
 pub(crate) mod trash;
-pub(crate) mod verdict;
 
-use understudy_clients::process::{Call, CallError};
+use understudy_clients::permit::Change;
+use understudy_clients::process::CallError;
 use understudy_clients::rbd::{self, EACCES, EBUSY, EEXIST, EINVAL, ENOENT, EROFS, RbdError};
 
 use crate::{Permit, StepError};
@@ -44,22 +44,20 @@ impl From<RbdError> for StepError {
 }
 
 /// Makes a change. Only a clear refusal means that nothing happened.
-pub(crate) async fn change(call: Call, permit: Permit) -> Result<(), StepError> {
+pub(crate) async fn change(call: Change, permit: Permit) -> Result<(), StepError> {
     send(call, permit).await?.map_err(of_write)
 }
 
 /// Makes a change that is safe to repeat: if the cluster does not answer, the outcome does not matter.
-pub(crate) async fn change_again(call: Call, permit: Permit) -> Result<(), StepError> {
+pub(crate) async fn change_again(call: Change, permit: Permit) -> Result<(), StepError> {
     send(call, permit).await?.map_err(|error| match error.is_silence() {
         true => StepError::transient(NOT_CHANGED).because(error),
         false => of_write(error),
     })
 }
 
-async fn send(call: Call, permit: Permit) -> Result<Result<(), RbdError>, StepError> {
-    let left = permit.time_or(format!("the lease leaves no time for {}", call.name))?;
-    let within = call.within.min(left);
-    Ok(rbd::answer(Call { within, ..call }).await.map(drop))
+async fn send(call: Change, permit: Permit) -> Result<Result<(), RbdError>, StepError> {
+    Ok(rbd::answer(call.permitted(permit)?).await.map(drop))
 }
 
 fn of_write(error: RbdError) -> StepError {

@@ -9,15 +9,17 @@ pub mod sites;
 pub mod standing_fence;
 pub mod storage;
 pub(crate) mod switchover;
+pub(crate) mod verify;
 pub(crate) mod workload;
 
+use crate::nexus::last_write;
 use std::future::ready;
 
 use futures::future::BoxFuture;
 use understudy_core::{RunKind, Step, StepResult};
 
 use self::route::route_check;
-use self::workload::{bound, deploy, restore, verify};
+use self::workload::deploy;
 use crate::{Context, StepDone, StepError};
 
 /// Runs one attempt of a step. Each step reads before it writes, so a completed step is not repeated.
@@ -39,16 +41,31 @@ fn dispatch(ctx: &Context) -> BoxFuture<'_, Result<StepDone, StepError>> {
         Step::Fence => Box::pin(fence::run(ctx)),
         Step::Restore => Box::pin(async {
             on_clone::discard::leftover(ctx).await?;
-            restore::run(ctx).await
+            workload::restore(ctx).await
         }),
-        Step::Bound => Box::pin(bound::run(ctx)),
+        Step::Bound => Box::pin(workload::bound(ctx)),
         Step::ConsistencyPoint => Box::pin(storage::consistency_point(ctx)),
         Step::Quiesce => Box::pin(storage::quiesce(ctx)),
         Step::Promote => Box::pin(storage::promote(ctx)),
         Step::UndoPoint => Box::pin(storage::undo_point(ctx)),
         Step::MirrorBack => Box::pin(storage::mirror_back(ctx)),
-        Step::Deploy => Box::pin(deploy::run(ctx)),
-        Step::Verify | Step::Route(_) | Step::RouteCheck => Box::pin(verify_and_route(ctx)),
+        Step::Deploy => Box::pin(workload::deploy(ctx)),
+        // The step `release` has asked the operator to publish Nexus, and has not waited for it.
+        Step::Verify if ctx.has_noted(Step::Clone, on_clone::POINT) && !is_return => Box::pin(async {
+            tokio::select! {
+                verified = verify::run(ctx) => verified,
+                failed = deploy::until_failed(ctx) => Err(failed),
+            }
+        }),
+        Step::Verify => Box::pin(verify::run(ctx)),
+        Step::Route(number) => Box::pin(async move {
+            match ctx.input.kind {
+                RunKind::Return => failback::hand_over::confirm(ctx).await?,
+                _ => last_write::confirm_fenced(ctx).await?,
+            }
+            route::run(ctx, number).await
+        }),
+        Step::RouteCheck => Box::pin(route_check::run(ctx)),
         // The agent writes the report from the journal.
         Step::Report => Box::pin(ready(Ok(StepDone::with_detail("")))),
         Step::Clone => Box::pin(on_clone::clone::run(ctx)),
@@ -75,7 +92,7 @@ fn dispatch(ctx: &Context) -> BoxFuture<'_, Result<StepDone, StepError>> {
         Step::Refence => Box::pin(failback::refence::run(ctx)),
         Step::Unfence if is_return => Box::pin(failback::unfence::run(ctx)),
         Step::Hold => Box::pin(on_clone::hold::run(ctx)),
-        Step::Carry => Box::pin(on_clone::carry::run(ctx)),
+        Step::Carry => Box::pin(reprotect::carry::run(ctx)),
         Step::Survey => Box::pin(reprotect::survey::run(ctx)),
         Step::Clear => Box::pin(reprotect::clear::run(ctx)),
         Step::Copy => Box::pin(reprotect::copy::run(ctx)),
@@ -86,26 +103,5 @@ fn dispatch(ctx: &Context) -> BoxFuture<'_, Result<StepDone, StepError>> {
             }
             fence::unfence::run(ctx).await
         }),
-    }
-}
-
-/// Runs the steps that verify the destination site and route traffic to it.
-async fn verify_and_route(ctx: &Context) -> Result<StepDone, StepError> {
-    match (ctx.input.kind, ctx.input.step) {
-        (RunKind::Return, Step::Route(_)) => failback::hand_over::confirm(ctx).await?,
-        (_, Step::Route(_)) => crate::nexus::last_write::confirm_fenced(ctx).await?,
-        _ => {}
-    }
-    let turned = if ctx.input.kind.is_return() { Some(ctx.turned()?) } else { None };
-    let ctx = turned.as_ref().unwrap_or(ctx);
-    match ctx.input.step {
-        Step::Route(number) => route::run(ctx, number).await,
-        Step::RouteCheck => route_check::run(ctx).await,
-        // The step `release` has asked the operator to publish Nexus, and has not waited for it.
-        _ if ctx.noted_by(Step::Clone, on_clone::POINT).is_some() && turned.is_none() => tokio::select! {
-            verified = verify::run(ctx) => verified,
-            failed = deploy::until_failed(ctx) => Err(failed),
-        },
-        _ => verify::run(ctx).await,
     }
 }

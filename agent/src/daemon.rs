@@ -98,7 +98,7 @@ pub struct Daemon {
     start: Start,
     inbox: Inbox,
     messages: mpsc::Receiver<Incoming>,
-    core: Core,
+    core: EventLoop,
     heart: HeartbeatTask,
     /// Signalled at each tick.
     ticked: Arc<Notify>,
@@ -118,7 +118,7 @@ impl Daemon {
     pub async fn open(start: Start) -> anyhow::Result<Self> {
         descriptors::allow_enough();
         let (inbox, messages) = Inbox::new();
-        let (core, damage) = Core::open(&start, &inbox).await?;
+        let (core, damage) = EventLoop::open(&start, &inbox).await?;
         let (heart, ticked) = (HeartbeatTask::new(), Arc::default());
         Ok(Self {
             start,
@@ -235,7 +235,7 @@ impl Daemon {
 }
 
 /// The state, the journal and the outputs of the loop.
-struct Core {
+struct EventLoop {
     loaded: Arc<Loaded>,
     policy: Policy,
     /// Taken out and put back by each step.
@@ -273,7 +273,7 @@ enum Waiter {
     Ack(oneshot::Sender<bool>),
 }
 
-impl Core {
+impl EventLoop {
     async fn open(start: &Start, inbox: &Inbox) -> anyhow::Result<(Self, oneshot::Receiver<JournalError>)> {
         let loaded = start.loaded.clone();
         let policy = loaded.policy();
@@ -518,27 +518,14 @@ impl Core {
         }
     }
 
-    /// Remember first, act second: a restart may repeat a step, but never forgets one (S10).
     fn carry_out(&mut self, now: Now, commands: Vec<Command>) {
-        if !self.is_halted()
-            && let Err(error) = self.write_down(now, &commands)
-        {
-            self.halt(&error);
-        }
+        let left = understudy_core::carry_out(self, now, commands);
         if self.is_halted() {
-            return self.act_without_journal(commands);
-        }
-        for command in commands {
-            self.act(command);
+            self.act_without_journal(left);
         }
     }
 
-    fn write_down(&mut self, now: Now, commands: &[Command]) -> anyhow::Result<()> {
-        let records: Vec<Record> = commands.iter().filter_map(as_record).cloned().collect();
-        if records.is_empty() {
-            return Ok(());
-        }
-        let sync = commands.iter().any(Command::has_effect) || records.iter().any(Record::needs_flush);
+    fn write_down(&mut self, now: Now, records: &[Record], sync: bool) -> anyhow::Result<()> {
         let last = records.len() - 1;
         for (n, record) in records.iter().enumerate() {
             let (one, flush) = (std::slice::from_ref(record), sync && n == last);
@@ -550,7 +537,7 @@ impl Core {
             self.watcher.see(record);
             self.observer.observe(now, record);
         }
-        self.share(now, &records);
+        self.share(now, records);
         if self.journal.is_full() {
             let snapshot = self.state().snapshot(&self.policy);
             tokio::task::block_in_place(|| self.journal.rotate(now, &snapshot))?;
@@ -558,7 +545,7 @@ impl Core {
         Ok(())
     }
 
-    fn act(&mut self, command: Command) {
+    fn dispatch(&mut self, command: Command) {
         match command {
             Command::Journal(record) => {
                 self.runner.see(&record);
@@ -694,10 +681,19 @@ impl Core {
     }
 }
 
-fn as_record(command: &Command) -> Option<&Record> {
-    match command {
-        Command::Journal(record) => Some(record),
-        _ => None,
+impl understudy_core::Shell for EventLoop {
+    fn write(&mut self, now: Now, records: Vec<Record>, flush: bool) {
+        if let Err(error) = self.write_down(now, &records, flush) {
+            self.halt(&error);
+        }
+    }
+
+    fn may_act(&self) -> bool {
+        !self.is_halted()
+    }
+
+    fn act(&mut self, command: Command) {
+        self.dispatch(command);
     }
 }
 

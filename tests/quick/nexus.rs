@@ -16,7 +16,9 @@ use understudy_tests::fake::port::loopback;
 use understudy_tests::fake::volume::{ADMIN_PASSWORD, Content, Volume};
 use understudy_tests::lab::compare::{Findings, differences};
 
-const LEFT: Duration = Duration::from_secs(10);
+fn permit() -> understudy_actions::Permit {
+    understudy_actions::Permit::until(tokio::time::Instant::now() + Duration::from_secs(10))
+}
 
 #[tokio::test]
 async fn the_fake_answers_as_a_real_3_81_1_did() {
@@ -77,7 +79,7 @@ async fn the_read_only_mode_is_found_where_it_exists_and_a_404_of_a_proxy_is_no_
         let (api, which) = (api(&config).await, format!("{version:?} {header:?}"));
 
         for _ in 0..2 {
-            api.freeze(LEFT).await.unwrap();
+            api.freeze(permit()).await.unwrap();
         }
 
         if version.has_read_only_mode() {
@@ -88,12 +90,12 @@ async fn the_read_only_mode_is_found_where_it_exists_and_a_404_of_a_proxy_is_no_
             assert_eq!(api.read_only().await.unwrap(), ReadOnly::Absent, "{which}");
         }
         for _ in 0..2 {
-            api.release(LEFT).await.unwrap();
+            api.release(permit()).await.unwrap();
         }
         assert_eq!(api.writable().await.unwrap(), Writable::Yes, "{which}");
         nexus.set_answer_fault(AnswerFault::ProxyError(http::StatusCode::NOT_FOUND));
         assert!(matches!(api.read_only().await, Err(NexusError::NotNexus { .. })), "{which}");
-        assert!(matches!(api.freeze(LEFT).await, Err(NexusError::NotNexus { .. })), "{which}");
+        assert!(matches!(api.freeze(permit()).await, Err(NexusError::NotNexus { .. })), "{which}");
         assert!(matches!(api.known("files/a").await, Err(NexusError::NotNexus { .. })), "{which}");
     }
 }
@@ -108,7 +110,7 @@ async fn files_of_any_name_are_stored_listed_and_found_in_each_version() {
         names.extend((0..8).map(|number| format!("plain-{number}")));
 
         for name in &names {
-            api.upload(&format!("files/{name}"), name.clone(), LEFT).await.unwrap();
+            api.upload(&format!("files/{name}"), name.clone(), permit()).await.unwrap();
         }
 
         names.sort();

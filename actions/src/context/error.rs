@@ -2,8 +2,9 @@
 
 use understudy_clients::dns::DnsError;
 use understudy_clients::http::HttpError;
+use understudy_clients::permit::Expired;
 use understudy_clients::text::{chain, one_line};
-use understudy_core::{Failure, StepResult};
+use understudy_core::{Failure, StepResult, UnreadableNote};
 
 /// Why a step failed. [`StepError::failure`] says what can be done about it.
 #[derive(Debug, thiserror::Error)]
@@ -34,6 +35,9 @@ pub enum StepError {
     /// For a promotion: no attempt of the run has started one, and an operator must check what prevents it.
     #[error("nothing was promoted: {0}")]
     Refused(String),
+    /// Nexus cannot start, because its database or its file system is damaged. An older recovery point may be intact.
+    #[error("{0}")]
+    Damaged(String),
     /// Retrying will not help.
     #[error("{what}")]
     Permanent {
@@ -45,7 +49,7 @@ pub enum StepError {
 }
 
 /// Longer than every message of ours.
-const LONGEST_MESSAGE: usize = 2000;
+const MAX_MESSAGE_CHARS: usize = 2000;
 
 impl StepError {
     /// A [`StepError::Transient`] without a source.
@@ -82,21 +86,33 @@ impl StepError {
             StepError::Unknown { .. } => Failure::Unknown,
             StepError::NotBegun(_) => Failure::NotBegun,
             StepError::Refused(_) => Failure::Refused,
-            StepError::Permanent { .. } => Failure::Permanent,
+            StepError::Damaged(_) | StepError::Permanent { .. } => Failure::Permanent,
         }
     }
 
-    /// The error with its causes, on one line of at most `LONGEST_MESSAGE` characters: a cause may contain a complete
+    /// The error with its causes, on one line of at most `MAX_MESSAGE_CHARS` characters: a cause may contain a complete
     /// response of another program, and the journal is never shortened.
     #[must_use]
     pub fn with_causes(&self) -> String {
-        one_line(&chain(self), LONGEST_MESSAGE)
+        one_line(&chain(self), MAX_MESSAGE_CHARS)
     }
 
     /// The error with its causes, for the journal.
     #[must_use]
     pub fn into_result(self) -> StepResult {
         StepResult::Failed { failure: self.failure(), message: self.with_causes() }
+    }
+}
+
+impl From<Expired> for StepError {
+    fn from(Expired(why): Expired) -> Self {
+        StepError::NoLease(why)
+    }
+}
+
+impl From<UnreadableNote> for StepError {
+    fn from(error: UnreadableNote) -> Self {
+        StepError::permanent(error.to_string())
     }
 }
 
@@ -152,7 +168,7 @@ mod tests {
         let whole = error.with_causes();
 
         assert!(whole.starts_with("failed to look: invalid type: string \" [2J ä"), "{whole}");
-        assert_eq!(whole.chars().count(), LONGEST_MESSAGE);
+        assert_eq!(whole.chars().count(), MAX_MESSAGE_CHARS);
         assert!(!whole.contains(char::is_control));
     }
 

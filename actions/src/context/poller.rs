@@ -7,7 +7,7 @@ use backon::{BackoffBuilder, ExponentialBackoff, ExponentialBuilder};
 use tokio::time::{Instant, sleep};
 use understudy_core::Failure;
 
-use crate::{Gatekeeper, StepError};
+use crate::{Context, Gatekeeper, StepError};
 
 /// Between two reads of [`while_progressing`]. Ceph has no watch for the state of a copy.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -46,6 +46,24 @@ impl Poller {
     }
 }
 
+/// rbd-mirror looks for work every 30 s, and its status is as old again.
+const MIRROR_STALLED: Duration = Duration::from_secs(120);
+
+impl Context {
+    /// Waits until `missing` returns `None`. Fails if the text that it returns has not changed for `stall_limit`.
+    pub(crate) async fn until<F>(&self, stall_limit: Duration, missing: impl Fn() -> F) -> Result<(), StepError>
+    where
+        F: Future<Output = Result<Option<String>, StepError>>,
+    {
+        while_progressing(&*self.gate, stall_limit, || async { Ok(missing().await?.map_or(Ok(()), Err)) }).await
+    }
+
+    /// How long a move waits for Ceph or csi-addons without progress, while users cannot upload.
+    pub(crate) fn stall_limit(&self) -> Duration {
+        MIRROR_STALLED.min(self.limits().step_overdue.0)
+    }
+}
+
 /// Repeats `attempt` until it returns a value. Its inner error says what it waits for, and is shown as progress.
 ///
 /// # Errors
@@ -58,26 +76,27 @@ pub(crate) async fn while_progressing<T, F>(
 where
     F: Future<Output = Result<Result<T, String>, StepError>>,
 {
-    let (mut seen, mut news) = (BTreeSet::new(), Instant::now());
+    let mut seen = BTreeSet::new();
+    let mut last_progress = Instant::now();
     loop {
         let text = match attempt().await {
             Ok(Ok(value)) => return Ok(value),
             Ok(Err(text)) => {
                 // A text that was seen before is no progress.
                 if seen.insert(text.clone()) {
-                    news = Instant::now();
+                    last_progress = Instant::now();
                 }
                 text
             }
             Err(error) if error.failure() == Failure::Transient => error.with_causes(),
             Err(error) => return Err(error),
         };
-        if news.elapsed() >= time_limit {
+        if last_progress.elapsed() >= time_limit {
             return Err(StepError::permanent(format!("no progress for {} s: {text}", time_limit.as_secs())));
         }
         gate.progress(text);
-        // A cancelled run gets no permit. That ends the wait, so the roll-back need not wait for the copy.
-        gate.permit().await?;
+        // The roll-back of a cancelled run need not wait for the copy.
+        gate.check_cancelled().await?;
         sleep(PAUSE).await;
     }
 }

@@ -32,13 +32,13 @@ impl ReadContext {
         Self { pair, sites, primary: None, standby: None, state: PathBuf::new() }
     }
 
-    /// The name of the site that the service moves away from.
+    /// The name of the site that this daemon takes over from, also during a return.
     #[must_use]
     pub fn active_site(&self) -> &str {
         self.sites.name(Site::Remote, Site::Remote)
     }
 
-    /// The name of the site that takes over.
+    /// The name of the site of this daemon.
     #[must_use]
     pub fn standby_site(&self) -> &str {
         self.sites.name(Site::Local, Site::Remote)
@@ -47,13 +47,6 @@ impl ReadContext {
     /// Whether the pair takes over on a clone, and not by promotion.
     pub(crate) fn uses_clone(&self) -> bool {
         self.pair.takeover == Takeover::Clone
-    }
-
-    /// The same context with the names and API servers of the two sites exchanged.
-    pub(crate) fn swapped(&self) -> Self {
-        let name = |name: &str| Some(name.to_owned());
-        let sites = SiteNames { remote: name(self.standby_site()), local: name(self.active_site()) };
-        Self { sites, primary: self.standby.clone(), standby: self.primary.clone(), ..self.clone() }
     }
 
     #[must_use]

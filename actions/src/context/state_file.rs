@@ -19,6 +19,12 @@ pub(crate) fn save(path: &Path, content: &str) -> Result<(), StepError> {
     saved.map_err(|error| StepError::NotNoted(format!("{}: {error}", path.display())))
 }
 
+/// Escapes a name for use as one component of a path.
+pub(crate) fn as_file_name(name: &str) -> String {
+    let safe = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
+    name.bytes().map(|byte| if safe(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") }).collect()
+}
+
 /// Reads a file of JSON.
 pub(crate) fn load<T: DeserializeOwned>(path: &Path) -> io::Result<T> {
     Ok(serde_json::from_slice(&std::fs::read(path)?)?)

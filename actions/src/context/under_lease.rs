@@ -7,44 +7,48 @@
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
-use understudy_clients::process::{self, Answer, Call, CallError};
+use understudy_clients::permit::Change;
+use understudy_clients::process::{self, Answer, CallError};
 
 use crate::{Gatekeeper, Permit, StepError};
 
 /// With less time than this left, the lease is not read again.
 const LAST_READ: Duration = Duration::from_secs(1);
 
-/// Runs `call` to its end, within its own limit.
+/// Runs `change` to its end, within its own limit.
 ///
 /// # Errors
 /// [`StepError::NoLease`] if the permit leaves no time to start; the inner error as for [`process::run`].
 pub(crate) async fn run(
     gate: &dyn Gatekeeper,
     permit: Permit,
-    call: Call,
+    change: impl Into<Change>,
 ) -> Result<Result<Answer, CallError>, StepError> {
+    let (call, left) = change.into().supervised(permit)?;
     let name = call.name.clone();
-    let ended = hold(gate, permit, &name, process::run(call)).await?;
-    Ok(ended.unwrap_or_else(|why| Err(CallError::Stopped { name, why })))
+    Ok(supervise(gate, left, process::run(call)).await.unwrap_or_else(|why| Err(CallError::Stopped { name, why })))
 }
 
-/// Awaits `work` while we hold the lease. The inner error says why it was abandoned.
+/// Awaits `work` while we hold the lease. Each write in it still needs a permit of its own.
 ///
 /// # Errors
-/// [`StepError::NoLease`] if the permit leaves no time to start.
+/// [`StepError::NoLease`] if the lease ends first.
 pub(crate) async fn hold<T>(
     gate: &dyn Gatekeeper,
-    permit: Permit,
     what: &str,
-    work: impl Future<Output = T>,
-) -> Result<Result<T, String>, StepError> {
-    let left = permit.time_or(format!("the lease leaves no time for {what}"))?;
-    let ends = lease_ends(gate, Instant::now() + left);
-    Ok(tokio::select! {
+    work: impl Future<Output = Result<T, StepError>>,
+) -> Result<T, StepError> {
+    let left = gate.permit().await?.time_or(format!("the lease leaves no time for {what}"))?;
+    supervise(gate, left, work).await.map_err(StepError::NoLease)?
+}
+
+/// The error says why `work` was abandoned.
+async fn supervise<T>(gate: &dyn Gatekeeper, left: Duration, work: impl Future<Output = T>) -> Result<T, String> {
+    tokio::select! {
         biased;
         ended = work => Ok(ended),
-        why = ends => Err(format!("changes are allowed only while we hold the lease: {why}")),
-    })
+        why = lease_ends(gate, Instant::now() + left) => Err(format!("changes are allowed only while we hold the lease: {why}")),
+    }
 }
 
 /// Returns the reason when the lease is lost. It is known to be ours until `until`.

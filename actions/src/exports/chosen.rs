@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use understudy_config::Pair;
-use understudy_core::{Step, StepInput};
+use understudy_core::{Note, Step};
 
 use super::store::{Validation, Version, versions, with_version};
 use crate::manifests::bundle::Bundle;
@@ -18,7 +18,11 @@ use crate::manifests::manifest::Fault;
 use crate::{Context, StepError};
 
 /// The journal note with the name of the run and that of its version.
-const NOTE: &str = "exports";
+const NOTE: Note<(String, String)> = Note::new(
+    "exports",
+    |(run, version)| format!("{run} {version}"),
+    |text| text.split_once(' ').map(|(run, version)| (run.into(), version.into())),
+);
 
 /// Noted instead of a version if the run uses the files of the settings.
 const FILES: &str = "files";
@@ -75,14 +79,14 @@ pub async fn of_run(ctx: Context, began: Timestamp) -> Result<Context, StepError
     if !ctx.input.step.spec().uses_exports {
         return Ok(ctx);
     }
-    let name = match noted(&ctx.input) {
-        Some(name) => name.to_owned(),
+    let name = match noted(&ctx)? {
+        Some(name) => name,
         None if ctx.pair.restore.as_ref().is_none_or(|restore| restore.capture.is_none()) => return Ok(ctx),
         None => {
             let InUse { version, unusable, .. } = proven_by(&ctx.pair, &ctx.state, began);
             unusable.iter().for_each(|why| tracing::error!(pair = ctx.pair.name, "a failover cannot use {why}"));
             let name = version.map_or(FILES.to_owned(), |version| version.name);
-            ctx.gate.note(NOTE, format!("{} {name}", ctx.input.run)).await?;
+            ctx.note(NOTE, &(ctx.input.run.to_string(), name.clone())).await?;
             name
         }
     };
@@ -95,17 +99,20 @@ pub async fn of_run(ctx: Context, began: Timestamp) -> Result<Context, StepError
 
 /// The versions that the notes of a run name, each after the run that has chosen it.
 pub(crate) fn noted_versions(notes: &BTreeMap<String, String>) -> impl Iterator<Item = (&str, &str)> {
-    notes.iter().filter(|(key, _)| key.rsplit('/').next() == Some(NOTE)).filter_map(|(_, note)| note.split_once(' '))
+    notes
+        .iter()
+        .filter(|(key, _)| key.rsplit('/').next() == Some(NOTE.key()))
+        .filter_map(|(_, note)| note.split_once(' '))
 }
 
 /// What the run has chosen. One that takes a clone back, or keeps it, continues with the objects of that clone.
-fn noted(input: &StepInput) -> Option<&str> {
-    let own = noted_versions(&input.notes).find(|(run, _)| *run == input.run.as_str());
-    let of_clone = || {
-        let note = input.notes.get(&format!("{}/{NOTE}", Step::Clone)).filter(|_| input.kind.continues_on_clone());
-        note?.split_once(' ')
-    };
-    own.or_else(of_clone).map(|(_, name)| name)
+fn noted(ctx: &Context) -> Result<Option<String>, StepError> {
+    for step in Step::ALL {
+        if let Some((_, version)) = ctx.noted_by(*step, NOTE)?.filter(|(run, _)| run == ctx.input.run.as_str()) {
+            return Ok(Some(version));
+        }
+    }
+    Ok(ctx.noted_by(Step::Clone, NOTE)?.filter(|_| ctx.input.kind.continues_on_clone()).map(|(_, version)| version))
 }
 
 #[cfg(test)]

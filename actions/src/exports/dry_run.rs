@@ -58,7 +58,7 @@ async fn object(ctx: &ReadContext, client: &kube::Client, namespace: &str, item:
     let Item { kind, name, object } = item;
     let at = Object::core(client, namespace, kind, name);
     let Some(current) = at.get().await? else {
-        at.try_apply(ctx, object).await?;
+        at.try_apply(ctx.standby_site(), object).await?;
         return Ok("can be created".into());
     };
     // A cancelled promotion leaves its claim, and so does a failover by hand.
@@ -86,6 +86,6 @@ async fn deployed(ctx: &ReadContext, client: &kube::Client, resource: &CustomRes
         let site = ctx.standby_site();
         return Err(StepError::permanent(format!("it exists at {site} already, and no run has made it: delete it")));
     }
-    at.try_apply(ctx, &resource.object).await?;
+    at.try_apply(ctx.standby_site(), &resource.object).await?;
     Ok(if exists { "exists already, and can be changed" } else { "can be created" }.into())
 }

@@ -9,16 +9,13 @@ use kube::api::ListParams;
 use crate::StepError;
 use crate::k8s::call::{read, shortened};
 
-/// How a message about a damaged file system begins.
-pub(crate) const DAMAGED_VOLUME: &str = "the file system of the volume is damaged";
-
 /// What the kernel (`EBADMSG`, `EUCLEAN`) and the mount code of Kubernetes say about a damaged file system, in lower case.
 const DAMAGE: [&str; 3] = ["bad message", "structure needs cleaning", "'fsck' found errors"];
 
 /// The newest warning about `pod` if it is Pending, as the end of a message; otherwise empty.
 ///
 /// # Errors
-/// [`StepError::Permanent`] if a mount has failed repeatedly because the file system is damaged: waiting does not help.
+/// [`StepError::Damaged`] if a mount has failed repeatedly because the file system is damaged: waiting does not help.
 pub(crate) async fn why_pending(client: &kube::Client, namespace: &str, pod: &Pod) -> Result<String, StepError> {
     let is_pending = pod.status.as_ref().is_some_and(|status| status.phase.as_deref() == Some("Pending"));
     let Some(uid) = pod.metadata.uid.as_ref().filter(|_| is_pending) else { return Ok(String::new()) };
@@ -29,7 +26,7 @@ pub(crate) async fn why_pending(client: &kube::Client, namespace: &str, pod: &Po
     // The message may name another file each time, and is then a new event.
     let damaged: Vec<&Event> = warnings.iter().filter(|event| shows_damage(event)).collect();
     if let Some(last) = damaged.last().filter(|last| damaged.len() > 1 || last.count.unwrap_or(1) > 1) {
-        return Err(StepError::permanent(format!("{DAMAGED_VOLUME}: {}", text(last))));
+        return Err(StepError::Damaged(format!("the file system of the volume is damaged: {}", text(last))));
     }
     Ok(warnings.last().map(|event| format!("; {}", text(event))).unwrap_or_default())
 }

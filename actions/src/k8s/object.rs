@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use crate::context::read::NO_RUN;
 use crate::k8s::call::{FIELD_MANAGER, OURS, get, merge_patch, only, send_once, try_write, write};
-use crate::{Context, ReadContext, StepError};
+use crate::{Context, StepError};
 
 /// The collection of a kind, cluster-wide or of one namespace.
 pub(crate) fn collection(client: &kube::Client, resource: &ApiResource, namespace: Option<&str>) -> Api<DynamicObject> {
@@ -69,7 +69,14 @@ impl Object {
     /// [`StepError::Permanent`] if a field has another owner, [`StepError::Unknown`] if it is unknown whether the object
     /// was stored.
     pub(crate) async fn apply(&self, ctx: &Context, object: &Value) -> Result<Value, StepError> {
-        let (params, patch) = (PatchParams::apply(FIELD_MANAGER), Patch::Apply(marked(marks(ctx), object)));
+        self.apply_for(ctx, ctx.input.run.as_str(), object).await
+    }
+
+    /// Like [`Object::apply`], for an object that belongs to `run`.
+    pub(crate) async fn apply_for(&self, ctx: &Context, run: &str, object: &Value) -> Result<Value, StepError> {
+        let marks = marks_of(run, ctx.input.epoch);
+        let params = PatchParams::apply(FIELD_MANAGER);
+        let patch = Patch::Apply(marked(marks.clone(), object));
         let what = format!("failed to apply {self}");
         let error = match try_write(&*ctx.gate, self.api.patch(&self.name, &params, &patch)).await? {
             Ok(kept) => return Ok(json!(kept)),
@@ -80,7 +87,7 @@ impl Object {
         };
         if matches!(error, StepError::Unknown { .. })
             && let Ok(Some(found)) = self.get().await
-            && marks(ctx).iter().all(|(key, value)| found.annotations().get(key) == Some(value))
+            && marks.iter().all(|(key, value)| found.annotations().get(key) == Some(value))
         {
             return Ok(json!(found));
         }
@@ -92,7 +99,7 @@ impl Object {
     ///
     /// # Errors
     /// [`StepError::Permanent`] with the server's reason for refusing it.
-    pub(crate) async fn try_apply(&self, ctx: &ReadContext, object: &Value) -> Result<(), StepError> {
+    pub(crate) async fn try_apply(&self, site: &str, object: &Value) -> Result<(), StepError> {
         let params = PatchParams::apply(FIELD_MANAGER).dry_run();
         // Whoever has created the object again by hand owns its annotations, and other values would be a conflict.
         let mut marks = marks_of(NO_RUN, 0);
@@ -102,7 +109,7 @@ impl Object {
             Err(fault) if self.kind == "Secret" => fault.without_content(),
             Err(fault) => fault,
         };
-        Err(fault.of_write(format!("{} would refuse it", ctx.standby_site())))
+        Err(fault.of_write(format!("{site} would refuse it")))
     }
 
     /// Changes some fields of the `current` object: a merge patch that fails if the object has changed since it was read.

@@ -14,6 +14,7 @@ use kube::core::NamespaceResourceScope;
 use kube::{Api, Resource};
 use serde::de::DeserializeOwned;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
+use understudy_core::Failure;
 
 use crate::k8s::call::read;
 use crate::{Context, StepError};
@@ -32,7 +33,7 @@ pub(crate) const LAST_READ: Duration = Duration::from_secs(2);
 const PAGE: u32 = 500;
 
 /// Pages of one list. A cluster with more VolumeAttachments has other problems.
-const MOST_PAGES: usize = 40;
+const MAX_PAGES: usize = 40;
 
 /// One read of a wait that ends at `deadline`. The inner error is the text of a failed read that is not final: the
 /// server may recover before the deadline.
@@ -44,7 +45,7 @@ pub(crate) async fn read_until<T>(
     let late =
         |_| Err(StepError::transient(format!("the API server of {} did not answer in time", ctx.standby_site())));
     match timeout_at(deadline + LAST_READ, observe).await.unwrap_or_else(late) {
-        Err(error) if matches!(error, StepError::Permanent { .. }) || Instant::now() >= deadline => Err(error),
+        Err(error) if error.failure() == Failure::Permanent || Instant::now() >= deadline => Err(error),
         observe => Ok(observe.map_err(|error| error.to_string())),
     }
 }
@@ -86,7 +87,7 @@ impl<K: Clone + DeserializeOwned + Debug> Watched<K> {
     pub(crate) async fn list(&self) -> Result<Listing<K>, StepError> {
         let mut items = Vec::new();
         let mut params = ListParams { field_selector: self.fields.clone(), ..ListParams::default() }.limit(PAGE);
-        for _ in 0..MOST_PAGES {
+        for _ in 0..MAX_PAGES {
             let page = read(&format!("list {}", self.what), self.api.list(&params)).await?;
             items.extend(page.items);
             match page.metadata.continue_.filter(|token| !token.is_empty()) {
@@ -94,7 +95,7 @@ impl<K: Clone + DeserializeOwned + Debug> Watched<K> {
                 None => return Ok(Listing { items, version: page.metadata.resource_version.unwrap_or_default() }),
             }
         }
-        Err(StepError::permanent(format!("failed to list {}: more than {MOST_PAGES} pages", self.what)))
+        Err(StepError::permanent(format!("failed to list {}: more than {MAX_PAGES} pages", self.what)))
     }
 
     /// Returns when something changed after `version`, and after [`SILENCE`] at the latest.

@@ -41,8 +41,7 @@ impl CustomResource {
     /// # Errors
     /// The first [`Fault`].
     pub fn of(pair: &Pair, bundle: Option<&Bundle>) -> Result<Self, Fault> {
-        let deploy = pair.deploy.as_ref();
-        let deploy = deploy.ok_or_else(|| Fault::new("the pair has no deploy.manifest", "add it to the settings"))?;
+        let deploy = settings(pair)?;
         let resource = Self::of_manifests(read_resource(pair, deploy)?, deploy, namespace_of(pair)?)?;
         bundle.map_or(Ok(()), |bundle| resource.check_claims(bundle))?;
         if pair.takeover == Takeover::Clone && resource.has_external_database() {
@@ -53,8 +52,23 @@ impl CustomResource {
         Ok(resource)
     }
 
-    /// Cleans and patches the object of the file.
+    /// The custom resource of a pair without the changes that are meant for the standby site.
+    pub(crate) fn as_exported(pair: &Pair) -> Result<Self, Fault> {
+        let deploy = settings(pair)?;
+        Self::patched(read_resource(pair, deploy)?, deploy, namespace_of(pair)?, (&[], &BTreeMap::new()))
+    }
+
+    /// Cleans the object of the file, and patches it for the standby site.
     pub(crate) fn of_manifests(manifests: Vec<Manifest>, deploy: &Deploy, namespace: &str) -> Result<Self, Fault> {
+        Self::patched(manifests, deploy, namespace, (&deploy.patch, &deploy.image_registry))
+    }
+
+    fn patched(
+        manifests: Vec<Manifest>,
+        deploy: &Deploy,
+        namespace: &str,
+        (patches, registries): (&[Value], &BTreeMap<String, String>),
+    ) -> Result<Self, Fault> {
         let [manifest] = manifests.as_slice() else {
             let message = format!("{} holds {} objects", deploy.manifest.display(), manifests.len());
             let remedy = "keep only the custom resource in it; Secrets and volumes belong in restore.bundle";
@@ -64,14 +78,14 @@ impl CustomResource {
         let mut object = clean(manifest);
         object["metadata"]["namespace"] = json!(namespace);
         let named = identity(&object);
-        for patch in &deploy.patch {
+        for patch in patches {
             merge(&mut object, patch);
         }
         if identity(&object) != named {
             let message = format!("{manifest}: deploy.patch changes its apiVersion, kind, name or namespace");
             return Err(Fault::new(message, "remove them from the patch"));
         }
-        replace_registries(&mut object, &deploy.image_registry);
+        replace_registries(&mut object, registries);
         check_texts(manifest, &object, false)?;
         let Manifest { api_version, kind, name, .. } = manifest.clone();
         let (namespace, plural) = (namespace.to_owned(), deploy.plural.clone());
@@ -165,6 +179,10 @@ impl CustomResource {
         let found = read(&format!("find {named} in the API"), found).await?;
         found.ok_or_else(|| StepError::permanent(format!("the API server does not know {named}: install its operator")))
     }
+}
+
+fn settings(pair: &Pair) -> Result<&Deploy, Fault> {
+    pair.deploy.as_ref().ok_or_else(|| Fault::new("the pair has no deploy.manifest", "add it to the settings"))
 }
 
 /// The custom resource as it was exported.

@@ -1,48 +1,47 @@
 //! The file that a planned move uploads just before its fence. If the destination has it, nothing is missing (X9).
 //!
-//! Start reading at [`upload`].
+//! Start reading at [`App::upload_last`].
 
-use understudy_clients::nexus::{NexusApi, NexusError, Writable};
-use understudy_core::{RunKind, StepInput, Writes};
+use understudy_clients::nexus::{NexusError, Writable};
+use understudy_core::{Note, RunKind, Writes};
 
-use super::nonce::Nonce;
-use super::writes_at;
+use super::App;
+use super::nonce::{NONCE, Nonce};
 use crate::{Context, StepError};
 
-/// Uploads the file to the Nexus at `site`, once for each run.
-///
-/// A Nexus that takes no uploads has nothing new to lose, so the move goes on with a warning.
-///
-/// # Errors
-/// [`StepError::Transient`] if Nexus does not answer, or the upload fails.
-pub(crate) async fn upload(ctx: &Context, api: &NexusApi, site: &str) -> Result<(), StepError> {
-    let key = key(&ctx.input);
-    let written = format!("{key}-written");
-    if ctx.noted(&written).is_some() {
-        return Ok(());
-    }
-    let failed = |error| StepError::transient(format!("failed to upload the last file to {site}")).because(error);
-    if !api.has_login() || api.writable().await.map_err(failed)? != Writable::Yes {
-        return warn(ctx, site).await;
-    }
-    let nonce = match ctx.noted(&key) {
-        Some(note) => Nonce::of_note(note)?,
-        None => Nonce::new(&format!("{}/understudy/{}/", ctx.nexus()?.canary_repository, ctx.pair.name)),
-    };
-    ctx.gate.note(&key, nonce.note()?).await?;
-    if !api.content(&nonce.path).await.is_ok_and(|content| content == nonce.content) {
-        let left = ctx.gate.permit().await?.time_or("the lease leaves no time for the upload")?;
-        match api.upload(&nonce.path, nonce.content.clone(), left).await {
-            Err(NexusError::AtLimit { .. }) => return warn(ctx, site).await,
-            uploaded => uploaded.map_err(failed)?,
+impl App<'_> {
+    /// Uploads the file, once for each run.
+    ///
+    /// A Nexus that takes no uploads has nothing new to lose, so the move goes on with a warning.
+    ///
+    /// # Errors
+    /// [`StepError::Transient`] if Nexus does not answer, or the upload fails.
+    pub(crate) async fn upload_last(&self, ctx: &Context) -> Result<(), StepError> {
+        let site = self.site.name();
+        if ctx.has_noted(ctx.input.step, written(ctx)) {
+            return Ok(());
         }
+        let failed = |error| StepError::transient(format!("failed to upload the last file to {site}")).because(error);
+        if !self.api.has_login() || self.api.writable().await.map_err(failed)? != Writable::Yes {
+            return warn(ctx, site).await;
+        }
+        let new = || Nonce::new(&format!("{}/understudy/{}/", self.settings.canary_repository, ctx.pair.name));
+        let nonce = ctx.noted(chosen(ctx))?.unwrap_or_else(new);
+        ctx.note(chosen(ctx), &nonce).await?;
+        if self.serves(&nonce).await != Ok(true) {
+            match self.api.upload(&nonce.path, nonce.content.clone(), ctx.gate.permit().await?).await {
+                Err(NexusError::NoPermit(expired)) => return Err(expired.into()),
+                Err(NexusError::AtLimit { .. }) => return warn(ctx, site).await,
+                uploaded => uploaded.map_err(failed)?,
+            }
+        }
+        ctx.note(written(ctx), &nonce).await
     }
-    ctx.gate.note(&written, nonce.note()?).await
 }
 
 /// Refuses to go on with a switchover whose fence somebody has ended: the clone would lack the uploads since.
 pub(crate) async fn confirm_fenced(ctx: &Context) -> Result<(), StepError> {
-    if ctx.input.kind != RunKind::Switchover || writes_at(ctx, |nexus| &nexus.primary).await != Writes::Accepted {
+    if ctx.input.kind != RunKind::Switchover || ctx.remote().writes().await != Writes::Accepted {
         return Ok(());
     }
     Err(StepError::permanent(format!(
@@ -52,18 +51,22 @@ pub(crate) async fn confirm_fenced(ctx: &Context) -> Result<(), StepError> {
 }
 
 /// The file that a step of this run has uploaded, if one has.
-pub(crate) fn noted(input: &StepInput) -> Result<Option<Nonce>, StepError> {
-    let ending = format!("/{}-written", key(input));
-    input.notes.iter().find(|(key, _)| key.ends_with(&ending)).map(|(_, note)| Nonce::of_note(note)).transpose()
+pub(crate) fn noted(ctx: &Context) -> Result<Option<Nonce>, StepError> {
+    Ok(ctx.notes().of_any_step(&written(ctx))?)
 }
 
-/// It names the run, because later runs inherit the notes of a fence.
-fn key(input: &StepInput) -> String {
-    format!("last-write-{}", input.run)
+/// The note of the file before its upload. Its key names the run, because later runs inherit the notes of a fence.
+fn chosen(ctx: &Context) -> Note<Nonce> {
+    NONCE.with_key(format!("last-write-{}", ctx.input.run))
+}
+
+/// The note of the file after its upload.
+fn written(ctx: &Context) -> Note<Nonce> {
+    chosen(ctx).about("written")
 }
 
 async fn warn(ctx: &Context, site: &str) -> Result<(), StepError> {
     let warning =
         format!("Nexus at {site} took no upload before its fence, so no file proves that the copy is complete");
-    ctx.gate.note(&format!("warning-{}", key(&ctx.input)), warning).await
+    ctx.warn(Some(chosen(ctx).key()), warning).await.map(drop)
 }

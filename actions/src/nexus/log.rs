@@ -3,12 +3,13 @@
 //! In: the pods at the standby site. Out: the message in which H2 reports a damaged file, or the kernel a disk that
 //! takes no writes. A copy of a running Nexus is in the state after a power failure: H2 normally recovers, and if it
 //! does not, only the log says why. With a partly damaged database Nexus may still serve requests. Start reading at
-//! [`trouble`].
+//! [`fault`].
 //!
 //! # Source
 //! Nexus 3.71 on a damaged `nexus.mv.db`: H2 2.2 reports `[90030-224]` (`FILE_CORRUPTED_1`), and Nexus exits. The
 //! storage layer below reports `[2.2.224/6]`, `ERROR_FILE_CORRUPT` of H2's `DataUtils`.
 
+use crate::StepError;
 use std::time::Duration;
 
 use futures::AsyncReadExt;
@@ -24,13 +25,10 @@ use crate::k8s::pods;
 const LAST_LINES: i64 = 1000;
 
 /// Lines of Nexus are shorter than 200 bytes on average.
-const MOST_BYTES: u32 = 256 * 1024;
+const MAX_BYTES: u32 = 256 * 1024;
 
 /// For all logs together. Shorter than the last read of a wait: a kubelet that does not answer delays nothing.
 const WITHIN: Duration = Duration::from_millis(1500);
-
-/// How a message about a damaged database begins.
-pub(crate) const DAMAGED: &str = "the database is damaged";
 
 /// What the operator should do about a damaged database.
 const REMEDY: &str = "what to do: docs/on-call.md, \"A database that came over damaged\"";
@@ -49,19 +47,27 @@ pub(crate) enum Nexus {
 
 /// The fault in the log of any pod with a claim: the database is damaged, or the disk took no writes and Nexus exited.
 /// A log that cannot be read in time is ignored.
-pub(crate) async fn trouble(
+pub(crate) async fn fault(
     site: &str,
     client: &kube::Client,
     namespace: &str,
     pods: &[Pod],
     nexus: Nexus,
-) -> Option<String> {
+) -> Option<StepError> {
     let api = Api::namespaced(client.clone(), namespace);
-    let trouble = timeout(WITHIN, trouble_in_logs(&api, pods, nexus)).await.ok()??;
-    Some(format!("Nexus at {site}: {trouble}"))
+    let at_site = |fault: String| format!("Nexus at {site}: {fault}");
+    Some(match timeout(WITHIN, fault_in_logs(&api, pods, nexus)).await.ok()?? {
+        Fault::Database(fault) => StepError::Damaged(at_site(fault)),
+        Fault::Disk(fault) => StepError::permanent(at_site(fault)),
+    })
 }
 
-async fn trouble_in_logs(api: &Api<Pod>, pods: &[Pod], nexus: Nexus) -> Option<String> {
+enum Fault {
+    Database(String),
+    Disk(String),
+}
+
+async fn fault_in_logs(api: &Api<Pod>, pods: &[Pod], nexus: Nexus) -> Option<Fault> {
     for pod in pods.iter().filter(|pod| pods::mounts_a_claim(pod)) {
         for container in statuses(pod) {
             let before = (nexus == Nexus::Fails && container.restart_count > 0).then_some(true);
@@ -70,7 +76,9 @@ async fn trouble_in_logs(api: &Api<Pod>, pods: &[Pod], nexus: Nexus) -> Option<S
                 let log = String::from_utf8_lossy(&log);
                 // A running Nexus may recover.
                 let of_the_disk = || log.lines().find_map(full_or_read_only).filter(|_| previous || is_over(container));
-                if let Some(found) = log.lines().find_map(damage).or_else(of_the_disk) {
+                if let Some(found) =
+                    log.lines().find_map(damage).map(Fault::Database).or_else(|| of_the_disk().map(Fault::Disk))
+                {
                     return Some(found);
                 }
             }
@@ -85,12 +93,12 @@ async fn log(api: &Api<Pod>, pod: &str, container: &str, previous: bool) -> kube
         container: Some(container.to_owned()),
         previous,
         tail_lines: Some(LAST_LINES),
-        limit_bytes: Some(MOST_BYTES.into()),
+        limit_bytes: Some(MAX_BYTES.into()),
         ..LogParams::default()
     };
     let mut log = Vec::new();
     let stream = api.log_stream(pod, &asked).await?;
-    stream.take(MOST_BYTES.into()).read_to_end(&mut log).await.map_err(kube::Error::ReadEvents)?;
+    stream.take(MAX_BYTES.into()).read_to_end(&mut log).await.map_err(kube::Error::ReadEvents)?;
     Ok(log)
 }
 
@@ -114,7 +122,7 @@ fn damage(line: &str) -> Option<String> {
         () if line.contains("/6]") => line.find("MVStoreException: ")?,
         () => return None,
     };
-    Some(format!("{DAMAGED} ({}): {REMEDY}", shortened(&line[at..])))
+    Some(format!("the database is damaged ({}): {REMEDY}", shortened(&line[at..])))
 }
 
 /// A copy is as full as its original, and an ext4 with an aborted journal stays read-only.

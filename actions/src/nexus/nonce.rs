@@ -5,20 +5,30 @@
 //! must find it behind the public name.
 
 use serde::{Deserialize, Serialize};
-use understudy_core::{Step, StepInput};
+use understudy_clients::text::chain;
+use understudy_core::{Note, Step};
 use uuid::Uuid;
 
-use crate::StepError;
+use super::App;
+use crate::Context;
+use crate::context::json_note;
 
-/// The note of `verify` that holds it.
-pub(crate) const NOTE: &str = "nonce";
+/// Of `verify`: the artifact.
+pub(crate) const NONCE: Note<Nonce> = json_note("nonce");
 
-/// The note by which `verify` records that Nexus refused the nonce because of its licence limit.
-pub(crate) const REFUSED: &str = "nonce-refused";
+/// Of `verify`: why Nexus refused the artifact, which is the limit of its licence.
+pub(crate) const REFUSED: Note<String> = Note::text("nonce-refused");
 
 /// Whether this run has no nonce because Nexus refused it.
-pub(crate) fn was_refused(input: &StepInput) -> bool {
-    input.nonce.is_none() && input.notes.contains_key(&format!("{}/{REFUSED}", Step::Verify))
+pub(crate) fn was_refused(ctx: &Context) -> bool {
+    ctx.input.nonce.is_none() && ctx.has_noted(Step::Verify, REFUSED)
+}
+
+impl App<'_> {
+    /// Whether it serves `nonce` with the right content. The error says why it serves nothing.
+    pub(crate) async fn serves(&self, nonce: &Nonce) -> Result<bool, String> {
+        self.api.content(&nonce.path).await.map(|content| content == nonce.content).map_err(|error| chain(&error))
+    }
 }
 
 /// A random artifact.
@@ -34,26 +44,6 @@ impl Nonce {
     pub(crate) fn new(folder: &str) -> Self {
         let content = format!("{}{}\n", Uuid::new_v4().simple(), Uuid::new_v4().simple());
         Self { path: format!("{folder}nonce-{}", Uuid::new_v4()), content }
-    }
-
-    /// The one that an earlier attempt of `verify` has noted.
-    ///
-    /// # Errors
-    /// [`StepError::Permanent`] if the note cannot be parsed.
-    pub(crate) fn noted(input: &StepInput) -> Result<Option<Self>, StepError> {
-        input.notes.get(&format!("{}/{NOTE}", Step::Verify)).map(|note| Self::of_note(note)).transpose()
-    }
-
-    pub(super) fn of_note(note: &str) -> Result<Self, StepError> {
-        serde_json::from_str(note).map_err(|source| {
-            StepError::permanent("the journal's note of the nonce artifact cannot be read").because(source)
-        })
-    }
-
-    /// As a note.
-    pub(crate) fn note(&self) -> Result<String, StepError> {
-        serde_json::to_string(self)
-            .map_err(|source| StepError::permanent("the nonce artifact cannot be written down").because(source))
     }
 
     /// Whether `path` may belong to such an artifact.

@@ -1,53 +1,142 @@
-//! The read-only mode of Nexus, which persists across restarts. Nexus 3.91 and later have none.
+//! The read-only mode of Nexus, which persists across restarts. Nexus 3.91 and later have none. Start reading at [`App::freeze`].
 
 use std::time::Duration;
 
-use tokio::time::timeout;
-use understudy_clients::nexus::{Again, NexusApi, NexusError, ReadOnly};
+use serde_json::json;
+use tokio::time::{Instant, timeout};
+use understudy_clients::nexus::{Again, NexusError, ReadOnly, Writable};
+use understudy_core::note::FROZEN;
 
-use crate::{Context, Failed, StepError};
+use super::App;
+use crate::context::poller::Poller;
+use crate::context::verdict::Verdict;
+use crate::{Context, Failed, Site, StepError};
 
 /// The timeout for reading the state.
 const WITHIN: Duration = Duration::from_secs(3);
 
-/// The note that this run has made a Nexus read-only.
-pub(crate) const FROZEN: &str = "frozen";
+impl App<'_> {
+    /// Makes it read-only, and reads the state back. Returns the reason that Nexus gives for it.
+    pub(crate) async fn freeze(&self, ctx: &Context) -> Result<String, StepError> {
+        let sent = self.api.freeze(ctx.gate.permit().await?).await;
+        sent.map_err(|error| of_command("failed to make Nexus read-only", error))?;
+        match self.read_only().await? {
+            ReadOnly::Frozen { reason } => Ok(reason),
+            ReadOnly::Absent => Err(StepError::permanent("this Nexus has no read-only mode")),
+            ReadOnly::Off | ReadOnly::ByTask => {
+                Err(StepError::transient("Nexus was set to read-only, but does not report it"))
+            }
+        }
+    }
 
-/// Makes a Nexus read-only, and reads the state back. Returns the reason that Nexus gives for it.
-pub(crate) async fn freeze(ctx: &Context, api: &NexusApi) -> Result<String, StepError> {
-    let permit = ctx.gate.permit().await?;
-    let told = api.freeze(permit.remaining()).await;
-    told.map_err(|error| of_command("failed to make Nexus read-only", error))?;
-    match state(api).await? {
-        ReadOnly::Frozen { reason } => Ok(reason),
-        ReadOnly::Absent => Err(StepError::permanent("this Nexus has no read-only mode")),
-        ReadOnly::Off | ReadOnly::ByTask => {
-            Err(StepError::transient("Nexus was set to read-only, but does not report it"))
+    /// Ends the read-only mode, and reads that back. A Nexus without the mode takes writes anyway.
+    pub(crate) async fn release(&self, ctx: &Context) -> Result<(), StepError> {
+        let sent = self.api.release(ctx.gate.permit().await?).await;
+        sent.map_err(|error| of_command("failed to end the read-only mode", error))?;
+        match self.frozen_reason().await? {
+            Some(_) => Err(StepError::transient("Nexus was released, but is still read-only")),
+            None => Ok(()),
+        }
+    }
+
+    /// Waits until a starting Nexus takes writes, and ends a read-only mode that came with its data. Returns false at `deadline`.
+    pub(crate) async fn release_once_started(&self, ctx: &Context, deadline: Instant) -> Result<bool, StepError> {
+        let mut poller = Poller::until(deadline);
+        loop {
+            match self.api.writable().await {
+                Ok(Writable::Yes) => return Ok(true),
+                Ok(Writable::Frozen { .. }) => {
+                    self.release(ctx).await?;
+                    poller = Poller::until(deadline);
+                }
+                Ok(Writable::NotNow) | Err(_) => {
+                    ctx.gate.progress(format!("waiting for Nexus at {} to start", self.site.name()));
+                }
+            }
+            // After a cancellation users can upload to the other site again at once.
+            ctx.gate.check_cancelled().await?;
+            if !poller.next().await {
+                return Ok(false);
+            }
+        }
+    }
+
+    /// Whether its release has the mode.
+    pub(crate) async fn can_freeze(&self) -> Result<bool, StepError> {
+        Ok(self.read_only().await? != ReadOnly::Absent)
+    }
+
+    /// Whether it has the mode, and is not in it.
+    pub(crate) async fn is_released(&self) -> bool {
+        matches!(self.read_only().await, Ok(ReadOnly::Off))
+    }
+
+    /// The reason that it gives for being read-only; `None` if nobody has made it so.
+    pub(crate) async fn frozen_reason(&self) -> Result<Option<String>, StepError> {
+        Ok(match self.read_only().await? {
+            ReadOnly::Frozen { reason } => Some(reason),
+            ReadOnly::Absent | ReadOnly::Off | ReadOnly::ByTask => None,
+        })
+    }
+
+    /// Describes what keeps a prepared Nexus from changing anything until it is released.
+    pub(crate) async fn protection(&self) -> Result<&'static str, StepError> {
+        let unread = |error| StepError::transient("failed to ask whether the clone is read-only").because(error);
+        match self.api.read_only().await.map_err(unread)? {
+            ReadOnly::Frozen { .. } => Ok("read-only"),
+            ReadOnly::Absent => Ok("this Nexus has no read-only mode, so only its isolation keeps users and mail away"),
+            ReadOnly::ByTask => Err(StepError::transient("Nexus on the clone is read-only only for one of its tasks")),
+            ReadOnly::Off => Err(StepError::permanent(
+                "Nexus on the clone takes writes and runs its tasks: it did not find db/frozen.marker. Check that its data directory is on the \
+                 volume of the pair",
+            )),
+        }
+    }
+
+    /// The content of `db/frozen.marker`, with which Nexus starts read-only.
+    pub(crate) fn frozen_marker(run: &str) -> String {
+        let now = jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%S.000Z").to_string();
+        let reason = format!("prepared by understudy, run {run}");
+        json!({ "reason": reason, "frozenAt": now, "frozenBy": "understudy", "frozenByIp": "127.0.0.1" }).to_string()
+    }
+
+    async fn read_only(&self) -> Result<ReadOnly, StepError> {
+        match timeout(WITHIN, self.api.read_only()).await {
+            Ok(state) => state.map_err(|error| StepError::transient(error.to_string())),
+            Err(_late) => Err(StepError::transient("it does not answer")),
         }
     }
 }
 
-/// Whether it has the mode, and is in it.
-pub(crate) async fn state(api: &NexusApi) -> Result<ReadOnly, StepError> {
-    match timeout(WITHIN, api.read_only()).await {
-        Ok(state) => state.map_err(|error| StepError::transient(error.to_string())),
-        Err(_late) => Err(StepError::transient("it does not answer")),
-    }
-}
-
-/// Ends the read-only mode of a Nexus, and reads that back. One without the mode takes writes anyway.
-pub(crate) async fn release(ctx: &Context, api: &NexusApi) -> Result<(), StepError> {
-    let permit = ctx.gate.permit().await?;
-    api.release(permit.remaining()).await.map_err(|error| of_command("failed to end the read-only mode", error))?;
-    match state(api).await? {
-        ReadOnly::Frozen { .. } => Err(StepError::transient("Nexus was released, but is still read-only")),
-        ReadOnly::Absent | ReadOnly::Off | ReadOnly::ByTask => Ok(()),
+impl Site<'_> {
+    /// Fences the site by making its Nexus read-only. `None` if it has no such mode; nothing was done then.
+    ///
+    /// # Errors
+    /// Only if the lease is lost or the journal is not writable.
+    pub(crate) async fn make_read_only(&self, ctx: &Context) -> Result<Option<Verdict>, StepError> {
+        let site = self.name();
+        let confirmed = || Ok(Some(Verdict::Confirmed(format!("Nexus at {site} is read-only"))));
+        let unconfirmed = |why: &str| Ok(Some(Verdict::Unconfirmed(format!("Nexus at {site}: {why}"))));
+        let Ok(app) = self.app().await else { return unconfirmed("its login cannot be read") };
+        match app.read_only().await {
+            Ok(ReadOnly::Absent) => return Ok(None),
+            Ok(ReadOnly::Frozen { .. }) => return confirmed(),
+            Ok(ReadOnly::Off | ReadOnly::ByTask) => {}
+            Err(error) => return unconfirmed(&error.with_causes()),
+        }
+        ctx.note(FROZEN, &format!("Nexus at {site}")).await?;
+        match app.freeze(ctx).await {
+            Ok(_reason) => confirmed(),
+            Err(error @ StepError::NoLease(_)) => Err(error),
+            Err(error) => unconfirmed(&error.with_causes()),
+        }
     }
 }
 
 /// Maps the failure of a command that is safe to repeat.
 fn of_command(what: &str, error: NexusError) -> StepError {
     match error {
+        NexusError::NoPermit(expired) => expired.into(),
         NexusError::Http(error) => error.of_write(what),
         error if error.again() == Again::Never => {
             let what = format!("{what}: the login needs the role nx-admin");

@@ -13,9 +13,10 @@ use understudy_clients::nexus::{Again, BlobStore, Installation, NexusApi, NexusE
 use understudy_config::Pair;
 
 pub(crate) use self::pod::Layout;
+use crate::StepError;
 use crate::context::state_file::{load, save};
 use crate::manifests::bundle::Bundle;
-use crate::nexus::api_of;
+use crate::nexus::{App, api_of};
 
 /// The result for one part.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -50,6 +51,20 @@ pub(crate) async fn survey(pair: &Pair, site: &str, api: &NexusApi, pod: Option<
         }
     });
     Survey { licence: licence(pair, site, &installation), database: database(&installation, pod), blob_stores }
+}
+
+impl App<'_> {
+    /// Refuses storage that both instances share: the old Nexus would keep using files that this one deletes.
+    pub(crate) async fn refuse_shared(&self, pod: Option<&Layout>) -> Result<(), StepError> {
+        let survey = survey(&self.site.ctx.pair, self.site.name(), &self.api, pod).await;
+        match (survey.database, survey.blob_stores) {
+            (Suitability::No(why), _) | (_, Suitability::No(why)) => Err(StepError::permanent(shared(&why))),
+            (_, Suitability::Withheld(why)) => Err(StepError::permanent(format!("Nexus on the clone: {why}"))),
+            (_, Suitability::Unknown(why)) => Err(StepError::transient(format!("Nexus on the clone: {why}"))),
+            // A Nexus that has started without a network must have a local database.
+            (_, Suitability::Yes(_)) => Ok(()),
+        }
+    }
 }
 
 /// Why no second Nexus may run beside the active one, if so. A part that cannot be checked now keeps its last result.

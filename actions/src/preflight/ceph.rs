@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use understudy_clients::rbd::{Cli, EACCES, ENOENT, RbdError, answer, beside, pool_of};
+use understudy_clients::rbd::{Cli, EACCES, ENOENT, RbdError, beside, pool_of};
 use understudy_config::{CheckResult, Rbd};
 use understudy_core::ImageName;
 use uuid::Uuid;
@@ -83,9 +83,8 @@ async fn client(cli: &Cli<'_>, site: &str) -> CheckResult {
 async fn read_only(cli: &Cli<'_>, settings: &Rbd, site: &str) -> Result<Option<String>, String> {
     let images: Vec<ImageName> = settings.images.iter().map(|image| image.as_str().into()).collect();
     for pool in images.iter().map(pool_of).collect::<BTreeSet<_>>() {
-        let nothing = ImageName::from(format!("{pool}/understudy-{}", Uuid::new_v4()).as_str());
-        match answer(cli.remove(&nothing)).await {
-            Ok(_) => {}
+        match cli.try_removal(pool, &format!("understudy-{}", Uuid::new_v4())).await {
+            Ok(()) => {}
             Err(error) if error.code() == Some(ENOENT) => {}
             Err(error) if error.to_string().contains("(1) Operation not permitted") => {
                 return Ok(Some(format!("the user may only read pool {pool} at {site}: give it osd 'profile rbd'")));
@@ -97,8 +96,8 @@ async fn read_only(cli: &Cli<'_>, settings: &Rbd, site: &str) -> Result<Option<S
 }
 
 async fn blocklist(cli: &Cli<'_>, site: &str) -> CheckResult {
-    match answer(cli.blocklist_remove(UNUSED_ADDRESS)).await {
-        Ok(_) => CheckResult::ok(
+    match cli.try_blocklist_removal(UNUSED_ADDRESS).await {
+        Ok(()) => CheckResult::ok(
             "the user may remove from it; whether it may add to it cannot be tried without doing so".into(),
         ),
         Err(error) if error.code() == Some(EACCES) => CheckResult::warning(format!(

@@ -7,14 +7,11 @@ use std::time::Duration;
 use tokio::time::Instant;
 use understudy_clients::nexus::{NamedChecks, NexusApi, ReadOnly, known};
 use understudy_config::{CheckResult, Nexus, NexusAspect, ProbeKind};
-use understudy_core::SiteNames;
 
 use crate::context::check::at_active;
 use crate::k8s::call::is_silence;
-use crate::nexus::api_of;
 use crate::nexus::second_instance::{self, Layout, Suitability, Survey, shared};
 use crate::steps::fence::stop;
-use crate::steps::workload::verify;
 use crate::{ReadContext, StepError};
 
 /// Known artifacts are downloaded, which may take a while.
@@ -23,30 +20,28 @@ const WITHIN: Duration = Duration::from_secs(50);
 pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let Some(nexus) = &ctx.pair.nexus else { return Vec::new() };
     // An unreadable password is reported by the check of the files.
-    let Ok(api) = api_of(&nexus.primary, nexus).await else { return Vec::new() };
-    let api = api.with_downloads_within(WITHIN);
-    // Swap the names, so that messages name the site that is queried.
-    let asked = SiteNames { local: Some(ctx.active_site().to_owned()), remote: Some(ctx.standby_site().to_owned()) };
-    let there = ReadContext { sites: asked, ..ctx.clone() };
-    let tried = verify::settings(&there, nexus, &api, Instant::now() + WITHIN).await;
+    let Ok(app) = ctx.remote().app().await else { return Vec::new() };
+    let app = app.with_downloads_within(WITHIN);
+    let tried = app.check_settings(Instant::now() + WITHIN).await;
+    let api = &app.api;
     if let Some((_, Err(error))) = tried.iter().find(|(_, tried)| matches!(tried, Err(StepError::Transient { .. }))) {
         // Report an unreachable Nexus once, not for every check.
         return vec![at_active("nexus", Err(StepError::transient(error.with_causes())))];
     }
     let mut results: Vec<CheckResult> = tried.into_iter().map(|(name, tried)| at_active(name, tried)).collect();
     let is_broken = results.iter().any(|result| result.is_error());
-    results.extend(choice_of_artifacts(ctx, &api).await);
+    results.extend(choice_of_artifacts(ctx, api).await);
     let (Some(login), false) = (&nexus.credentials, is_broken) else { return results };
-    results.push(canaries(&login.user, &nexus.canary_repository, &api).await.named("nexus canaries"));
-    results.push(system_checks(ctx, nexus, &login.user, &api).await.named("nexus system checks"));
-    results.extend(request_limit(ctx, &api).await);
+    results.push(canaries(&login.user, &nexus.canary_repository, api).await.named("nexus canaries"));
+    results.push(system_checks(ctx, nexus, &login.user, api).await.named("nexus system checks"));
+    results.extend(request_limit(ctx, api).await);
     let pod = match (&ctx.primary, ctx.bundle()) {
         (Some(active), Ok(bundle)) => Layout::read(active, &bundle).await,
         _ => None,
     };
-    let survey = second_instance::survey(&ctx.pair, ctx.active_site(), &api, pod.as_ref()).await;
+    let survey = second_instance::survey(&ctx.pair, ctx.active_site(), api, pod.as_ref()).await;
     if ctx.uses_clone() {
-        results.push(fence(ctx, &api).await.named("nexus fence"));
+        results.push(fence(ctx, api).await.named("nexus fence"));
         results.extend(for_a_clone(survey));
     } else {
         results.extend(for_a_promote(survey, ctx.standby_site()));

@@ -6,8 +6,10 @@
 //!
 //! In: the images. Out: no watcher on any of them. Start reading at [`clear`].
 
+use crate::context::json_note;
 use std::collections::BTreeSet;
 use std::time::Duration;
+use understudy_core::Note;
 
 use futures::future::try_join_all;
 use tokio::time::{self, Instant};
@@ -22,7 +24,7 @@ use crate::{Context, StepError};
 const EXPIRY_SECONDS: u64 = 3600;
 
 /// The note of the step `quiesce` that holds the addresses, as a JSON list.
-pub(crate) const NOTE: &str = "blocklisted";
+pub(crate) const NOTE: Note<Vec<String>> = json_note("blocklisted");
 
 /// How long [`clear`] waits.
 #[derive(Debug, Clone, Copy)]
@@ -126,7 +128,7 @@ async fn refuse(ctx: &Context, cli: &Cli<'_>, open: &[ImageClient], noted: &mut 
     for address in addresses {
         if !noted.contains(address) {
             noted.push(address.clone());
-            ctx.gate.note(NOTE, serde_json::json!(noted).to_string()).await?;
+            ctx.note(NOTE, noted).await?;
         }
         // Also an address that was noted before: the daemon may have stopped between the note and the block.
         change_again(cli.blocklist_add(address, EXPIRY_SECONDS), ctx.gate.permit().await?).await?;
@@ -150,10 +152,7 @@ pub(crate) async fn lift(ctx: &Context, cli: &Cli<'_>) -> Result<usize, StepErro
 
 /// The addresses that the step `quiesce` of this run has blocked, or was about to.
 pub(crate) fn noted(ctx: &Context) -> Result<Vec<String>, StepError> {
-    let Some(note) = ctx.noted_by(Step::Quiesce, NOTE) else { return Ok(Vec::new()) };
-    serde_json::from_str(note).map_err(|error| {
-        StepError::permanent(format!("failed to understand the note {note:?} of what was blocklisted")).because(error)
-    })
+    Ok(ctx.noted_by(Step::Quiesce, NOTE)?.unwrap_or_default())
 }
 
 /// The message about a client that is not an rbd-mirror.

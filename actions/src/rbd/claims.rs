@@ -1,15 +1,15 @@
 //! Follows the claims of Nexus at a site to their volumes and images (X9). Only reads. Start reading at [`volume_state`].
 
+use crate::Site;
 use kube::api::DynamicObject;
 use serde_json::{Value, json};
-use understudy_clients::rbd::{Cli, pool_of};
+use understudy_clients::rbd::pool_of;
 use understudy_core::{ImageMark, ImageName, VolumeState, Writes};
 
 use crate::k8s::object::Object;
 use crate::k8s::pods;
-use crate::manifests::bundle::Bundle;
+use crate::manifests::bundle::{Bundle, Claim};
 use crate::manifests::ceph_csi::image_of;
-use crate::nexus::writes_at;
 use crate::rbd::marks;
 use crate::{ReadContext, StepError};
 
@@ -34,6 +34,34 @@ pub(crate) async fn with_volume(
     Ok((claim, volume))
 }
 
+fn only_claim(bundle: &Bundle) -> Result<&Claim, StepError> {
+    match &bundle.claims[..] {
+        [claim] => Ok(claim),
+        _ => Err(StepError::permanent(
+            "only a pair with one volume gets a new copy by itself: see docs/on-call.md, \"Copying an image again\"",
+        )),
+    }
+}
+
+/// The claim of Nexus at a site and its volume, as far as they exist.
+pub(crate) async fn claim_and_volume(
+    client: &kube::Client,
+    bundle: &Bundle,
+) -> Result<(ExistingObject, ExistingObject), StepError> {
+    with_volume(client, &bundle.namespace, &only_claim(bundle)?.claim.name).await
+}
+
+/// The image of Nexus at a site, in the pool of `images`; `None` if it has no volume there.
+pub(crate) async fn image_at(
+    images: &[ImageName],
+    client: &kube::Client,
+    bundle: &Bundle,
+) -> Result<Option<ImageName>, StepError> {
+    let (_, Some((at, volume))) = claim_and_volume(client, bundle).await? else { return Ok(None) };
+    let image = image_behind(&json!(volume), images);
+    image.map(Some).ok_or_else(|| StepError::permanent(format!("{at} names no image of Ceph")))
+}
+
 /// The images that the settings name for the pair.
 pub(crate) fn images_of(ctx: &ReadContext) -> Vec<ImageName> {
     ctx.pair.storage.rbd().iter().flat_map(|rbd| &rbd.images).map(|image| image.as_str().into()).collect()
@@ -50,15 +78,11 @@ pub(crate) fn image_behind(volume: &Value, images: &[ImageName]) -> Option<Image
     Some(format!("{}/{name}", neighbour.map(pool_of).or(pool).unwrap_or("rbd")).into())
 }
 
-/// Where the claims of `bundle` lead at the site of `client`. A clone counts as another image here.
-///
-/// - `cli`: the `rbd` of that site. Without it, no mark is read.
-pub(crate) async fn volume_state(
-    ctx: &ReadContext,
-    bundle: &Bundle,
-    client: &kube::Client,
-    cli: Option<Cli<'_>>,
-) -> Result<VolumeState, StepError> {
+/// Where the claims of Nexus lead at `site`. A clone counts as another image here. Without the `rbd` of the site, no mark is read.
+pub(crate) async fn volume_state(site: &Site<'_>) -> Result<VolumeState, StepError> {
+    let ctx = site.ctx;
+    let client = site.kube()?;
+    let bundle = ctx.bundle()?;
     let images = images_of(ctx);
     let is_mirrored = |volume: &Value| image_behind(volume, &images).is_some_and(|image| images.contains(&image));
     for exported in bundle.claims.iter().filter(|claim| bundle.claims.len() == 1 || is_mirrored(&claim.volume.object)) {
@@ -71,7 +95,7 @@ pub(crate) async fn volume_state(
         }
     }
     // Only a return from a clone overwrites an image.
-    if let (Some(cli), [image], true) = (cli, &images[..], ctx.uses_clone())
+    if let (Ok(cli), [image], true) = (site.rbd(), &images[..], ctx.uses_clone())
         && marks::read(&cli, image).await? == Some(ImageMark::Overwriting)
     {
         return Ok(VolumeState::Overwritten { image: image.clone() });
@@ -83,15 +107,13 @@ pub(crate) async fn volume_state(
 pub(crate) async fn at_active_site(ctx: &ReadContext) -> Result<VolumeState, StepError> {
     let client = ctx.primary()?;
     let bundle = ctx.bundle()?;
-    let rbd = ctx.pair.rbd_to_read_active();
-    let cli = rbd.as_deref().zip(ctx.pair.storage.rbd()).map(|(rbd, settings)| Cli::of_rbd(rbd, settings.timeout.0));
-    let state = volume_state(ctx, &bundle, client, cli).await?;
+    let state = volume_state(&ctx.remote()).await?;
     if state.is_unprotected() {
         return Ok(state);
     }
     // The pods are read first. A Nexus that answers afterwards had its pod by then.
     let has_pod = bundle.pods(&pods::list(client, &bundle.namespace).await?).next().is_some();
-    if !has_pod && writes_at(ctx, |nexus| &nexus.primary).await == Writes::Accepted {
+    if !has_pod && ctx.remote().writes().await == Writes::Accepted {
         return Ok(VolumeState::Other { image: None });
     }
     Ok(state)

@@ -8,6 +8,7 @@
 
 use std::collections::BTreeMap;
 use std::time::Duration;
+use understudy_core::Note;
 
 use tokio::time::{self, Instant};
 use understudy_clients::rbd::Cli;
@@ -17,7 +18,7 @@ use crate::rbd::{images, interrupted};
 use crate::{Context, StepError};
 
 /// The note of the stalled copies: the next step does not wait for them again.
-const STALLED: &str = "stalled";
+const STALLED: Note<String> = Note::text("stalled");
 
 /// The timeouts for waiting on a copy.
 #[derive(Debug, Clone, Copy)]
@@ -50,7 +51,7 @@ pub(crate) async fn wait(ctx: &Context, cli: &Cli<'_>, timeouts: Timeouts) -> Re
     }
     let left = interrupted::noted(ctx)?;
     let began = Instant::now();
-    let (mut last, mut news) = (String::new(), began);
+    let (mut last, mut last_progress) = (String::new(), began);
     loop {
         let copies = under_way(cli, &ctx.input.images, &left).await?;
         if copies.is_empty() {
@@ -58,11 +59,11 @@ pub(crate) async fn wait(ctx: &Context, cli: &Cli<'_>, timeouts: Timeouts) -> Re
         }
         let text = copies.iter().map(progress).collect::<Vec<_>>().join(", ");
         if text != last {
-            (last, news) = (text.clone(), Instant::now());
+            (last, last_progress) = (text.clone(), Instant::now());
         }
-        if news.elapsed() >= timeouts.stalled || stood_still(ctx, &text) {
+        if last_progress.elapsed() >= timeouts.stalled || stood_still(ctx, &text)? {
             ctx.gate.progress(format!("{text}: no progress, so the step continues without it"));
-            ctx.gate.note(STALLED, text).await?;
+            ctx.note(STALLED, &text).await?;
             return Ok(false);
         }
         if began.elapsed() >= timeouts.all {
@@ -81,9 +82,9 @@ pub(crate) async fn wait(ctx: &Context, cli: &Cli<'_>, timeouts: Timeouts) -> Re
 }
 
 /// Whether the previous step saw the same state. On a retry, the operator may have changed something.
-fn stood_still(ctx: &Context, text: &str) -> bool {
-    let noted = ctx.noted_by(Step::ConsistencyPoint, STALLED);
-    ctx.input.step != Step::ConsistencyPoint && !ctx.input.resumed && noted == Some(text)
+fn stood_still(ctx: &Context, text: &str) -> Result<bool, StepError> {
+    let noted = ctx.noted_by(Step::ConsistencyPoint, STALLED)?;
+    Ok(ctx.input.step != Step::ConsistencyPoint && !ctx.input.resumed && noted.as_deref() == Some(text))
 }
 
 /// The copies in progress, except those that a quiesce has `left` interrupted: rbd-mirror is stopped.

@@ -6,16 +6,15 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use understudy_clients::process::Call;
 use understudy_clients::rbd::Cli;
 use understudy_core::ImageName;
 
+pub use crate::context::verdict::Verdict;
 use crate::rbd::change;
-pub use crate::rbd::verdict::Verdict;
 use crate::{Context, StepError};
 
 /// One read takes 0.1 s while the site is up. While it is down, the whole failover waits for this timeout.
-const LOOK_WITHIN: Duration = Duration::from_secs(6);
+const READ_WITHIN: Duration = Duration::from_secs(6);
 
 /// Took 0.8 to 3.8 s on an idle cluster of Ceph 16.
 const DEMOTE_WITHIN: Duration = Duration::from_secs(30);
@@ -25,7 +24,7 @@ const DEMOTE_WITHIN: Duration = Duration::from_secs(30);
 /// # Errors
 /// Only if the lease is lost.
 pub async fn demote_primary(ctx: &Context, rbd: &[String]) -> Result<Verdict, StepError> {
-    let cli = Cli::of_rbd(rbd, LOOK_WITHIN);
+    let cli = Cli::of_rbd(rbd, READ_WITHIN);
     let results = join_all(ctx.input.images.iter().map(|image| demote(ctx, &cli, image))).await;
     let mut open = Vec::new();
     for (image, result) in ctx.input.images.iter().zip(results) {
@@ -52,7 +51,7 @@ pub(crate) async fn demote(ctx: &Context, cli: &Cli<'_>, image: &ImageName) -> R
         return Ok(());
     }
     let permit = ctx.gate.permit().await?;
-    let demoted = change(Call { within: DEMOTE_WITHIN, ..cli.demote(image) }, permit).await;
+    let demoted = change(cli.demote(image).within(DEMOTE_WITHIN), permit).await;
     match (is_primary(cli, image).await, demoted) {
         (Ok(false), _) => Ok(()),
         (Ok(true), Ok(())) => Err(StepError::permanent("demoted, but it still reports that it is primary")),

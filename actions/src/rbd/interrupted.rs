@@ -7,6 +7,7 @@
 //! In: the state of the images. Out: notes by [`CopyNote::key`]. Start reading at [`Copies::note`].
 
 use std::collections::BTreeMap;
+use understudy_core::Note;
 
 use understudy_clients::rbd::Cli;
 use understudy_core::{CopyNote, ImageFacts, ImageName, InterruptedCopy, Step};
@@ -46,7 +47,7 @@ impl<'a> Copies<'a> {
         // For a primary it no longer matters how its copy ended.
         for facts in images.iter().filter(|facts| !facts.primary) {
             let Some(note) = next_note(self.noted.get(&facts.image), under_way(facts), interrupted) else { continue };
-            self.ctx.gate.note(&CopyNote::key(&facts.image), note.to_string()).await?;
+            self.ctx.note(note_of(&facts.image), &note).await?;
             match note {
                 CopyNote::Intact => self.noted.remove(&facts.image),
                 CopyNote::Interrupted(copy) => self.noted.insert(facts.image.clone(), copy),
@@ -65,6 +66,10 @@ pub(crate) async fn note_late_interruptions(ctx: &Context, cli: &Cli<'_>) -> Res
         return Ok(());
     }
     Copies::noted(ctx)?.note(&images, true).await
+}
+
+fn note_of(image: &ImageName) -> Note<CopyNote> {
+    Note::text("").with_key(CopyNote::key(image))
 }
 
 /// The new note for an image; `None` if the old one is still correct.
@@ -95,11 +100,7 @@ pub(crate) fn under_way(facts: &ImageFacts) -> Option<InterruptedCopy> {
 pub(crate) fn noted(ctx: &Context) -> Result<BTreeMap<ImageName, InterruptedCopy>, StepError> {
     let mut copies = BTreeMap::new();
     for image in &ctx.input.images {
-        let Some(note) = ctx.noted_by(Step::Quiesce, &CopyNote::key(image)) else { continue };
-        let note = note.parse().map_err(|error| {
-            StepError::permanent(format!("failed to read what was noted of the copy of {image}")).because(error)
-        })?;
-        if let CopyNote::Interrupted(copy) = note {
+        if let Some(CopyNote::Interrupted(copy)) = ctx.noted_by(Step::Quiesce, note_of(image))? {
             copies.insert(image.clone(), copy);
         }
     }

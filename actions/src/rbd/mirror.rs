@@ -15,10 +15,10 @@ use understudy_core::{ImageName, mirror_has_room};
 
 use crate::context::poller::while_progressing;
 use crate::rbd::change_again;
-use crate::{Gatekeeper, StepError};
+use crate::{Gatekeeper, Site, StepError};
 
 /// A mirror that has copied this many snapshots during a wait, and still has no room, is no faster than its schedule.
-const MOST_COPIES: usize = 20;
+const MAX_COPIES: usize = 20;
 
 /// An image at the site where it is primary, and its copy.
 #[derive(Clone, Copy)]
@@ -38,6 +38,16 @@ pub(crate) struct Room<'a> {
 }
 
 impl<'a> Mirror<'a> {
+    /// `image`, which is primary at `source` and mirrored to `copy`.
+    pub fn of(
+        source: &'a Site<'_>,
+        copy: &'a Site<'_>,
+        image: &'a ImageName,
+        gate: &'a dyn Gatekeeper,
+    ) -> Result<Self, StepError> {
+        Ok(Self { source: source.rbd()?, copy: copy.rbd()?, copy_site: copy.name(), image, gate })
+    }
+
     /// None while the mirror lags.
     pub async fn room(self) -> Result<Option<Room<'a>>, StepError> {
         Ok(self.read().await?.ok())
@@ -48,10 +58,10 @@ impl<'a> Mirror<'a> {
     /// # Errors
     /// [`StepError::Permanent`] if rbd-mirror stalls, or does not gain on Ceph's schedule.
     pub async fn until_room(self, stall_limit: Duration) -> Result<Room<'a>, StepError> {
-        self.wait(stall_limit, MOST_COPIES).await
+        self.wait(stall_limit, MAX_COPIES).await
     }
 
-    async fn wait(self, stall_limit: Duration, most_copies: usize) -> Result<Room<'a>, StepError> {
+    async fn wait(self, stall_limit: Duration, max_copies: usize) -> Result<Room<'a>, StepError> {
         let (image, site, oldest_seen) = (self.image, self.copy_site, Mutex::new(BTreeSet::new()));
         let attempt = || async {
             let held = match self.read().await? {
@@ -63,7 +73,7 @@ impl<'a> Mirror<'a> {
                 seen.insert(held[0]);
                 seen.len() - 1
             };
-            if copies >= most_copies {
+            if copies >= max_copies {
                 return Err(StepError::permanent(format!(
                     "mirror snapshots of {image} are taken faster than rbd-mirror at {site} copies them: make their schedule longer, \
                      then retry"

@@ -5,7 +5,6 @@
 
 use std::time::Duration;
 
-use understudy_clients::process::Call;
 use understudy_clients::rbd::objects::{Image, Pace, Rewritten};
 use understudy_clients::rbd::{self, Cli};
 use understudy_core::{Comparison, ImageName};
@@ -40,10 +39,11 @@ pub async fn run(
             known.differing.ranges().iter().map(|(first, end)| (bytes(*first), bytes(*end))).collect();
         left.retain(|(first, end)| first < end);
         while let Some(&(from, _)) = left.first() {
-            let allowed = gate.permit().await?.time_or("the lease leaves no time for a repair")?;
-            let pace = Pace { time: CALL.min(allowed / 4), bytes_per_second: ctx.pair.compare.bytes_per_second() };
+            let permit = gate.permit().await?;
+            let pace =
+                Pace { time: CALL.min(permit.remaining() / 4), bytes_per_second: ctx.pair.compare.bytes_per_second() };
             let call = cli.rewrite(Image { name, info: &info }, &left, pace);
-            let answer = rbd::answer(Call { within: call.within.min(allowed), ..call }).await;
+            let answer = rbd::answer(call.permitted(permit)?).await;
             let failed = |error| StepError::transient(format!("failed to write {name} again at {site}")).because(error);
             let done = answer.and_then(|answer| Rewritten::of(&answer.stdout)).map_err(failed)?;
             if done.until <= from {

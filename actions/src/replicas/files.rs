@@ -14,10 +14,10 @@ use serde::{Deserialize, Serialize};
 use understudy_config::Pair;
 use understudy_core::Run;
 
+use crate::context::state_file::as_file_name;
 use crate::context::state_file::{PRIVATE, make_folder, replace};
 use crate::exports::{Validation, noted_versions, versions};
 use crate::rbd::images_in_use::{self, Replacement};
-use crate::steps::storage::promote_attempt::as_file_name;
 
 /// The only folders that a replica writes to for another.
 const FOLDERS: [&str; 5] = ["exports", "pods", "runs", "second-nexus", "stopped"];

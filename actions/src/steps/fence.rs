@@ -4,7 +4,6 @@
 //! Out: a [`FenceOutcome`] within a bounded time. If the site does not answer, the step does not fail: the fence is
 //! unconfirmed, and the core decides what follows (S6). Only what was read back is confirmed. Start reading at [`apply`].
 
-pub(crate) mod freeze;
 pub(crate) mod parts;
 mod replication;
 pub(crate) mod stop;
@@ -15,14 +14,13 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use tokio::time::{Instant, timeout};
-use understudy_clients::nexus::ReadOnly;
 use understudy_config::Hook;
 use understudy_core::{FenceMethod, FenceOutcome, Finding};
 
 use self::parts::Part;
-use crate::nexus::{api_of, read_only};
+use crate::context::verdict::Verdict;
 use crate::rbd::demote::demote_primary;
-use crate::rbd::verdict::Verdict;
+use crate::steps::fence::workload::{GIVE_UP, Stop, is_gone, is_stopped_by_fence};
 use crate::{Context, StepDone, StepError, TemplateVars, hook};
 use understudy_clients::clock::wall_ms;
 
@@ -45,7 +43,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 }
 
 /// Runs the parts in their order, each with its share of the remaining time.
-pub(super) async fn apply(ctx: &Context, parts: &[Part<'_>], method: FenceMethod) -> Result<FenceOutcome, StepError> {
+pub(crate) async fn apply(ctx: &Context, parts: &[Part<'_>], method: FenceMethod) -> Result<FenceOutcome, StepError> {
     let is_silent = join_all(parts.iter().map(|part| part.is_silent(ctx))).await;
     let deadline = Instant::now() + ctx.pair.fence.within.map_or(WITHIN, |within| within.0);
     let mut tally = Tally::default();
@@ -70,7 +68,7 @@ pub(super) async fn apply(ctx: &Context, parts: &[Part<'_>], method: FenceMethod
                 "volumes of {}: not demoted, because its workload may still run",
                 ctx.active_site()
             ))),
-            part => carry_out(ctx, part, share).await,
+            part => apply_part(ctx, part, share).await,
         };
         match done {
             Ok(verdict) => tally.add(verdict),
@@ -81,36 +79,36 @@ pub(super) async fn apply(ctx: &Context, parts: &[Part<'_>], method: FenceMethod
             Err(error) => return Err(error),
         }
     }
-    if tally.is_contradicted() && workload::is_gone(ctx, deadline).await {
+    if tally.is_contradicted() && is_gone(ctx, &ctx.remote(), deadline).await {
         tally.no_longer_shown();
     }
     Ok(tally.outcome())
 }
 
-async fn carry_out(ctx: &Context, part: &Part<'_>, share: Duration) -> Result<Verdict, StepError> {
+async fn apply_part(ctx: &Context, part: &Part<'_>, share: Duration) -> Result<Verdict, StepError> {
+    let site = ctx.remote();
     match part {
-        Part::ReadOnly(nexus) => Ok(freeze::freeze(ctx, nexus).await?.unwrap_or_else(|| {
+        Part::ReadOnly => Ok(site.make_read_only(ctx).await?.unwrap_or_else(|| {
             let fix = if ctx.pair.fence.workload { "" } else { ": set fence.workload to have it stopped instead" };
             Verdict::Unconfirmed(format!("Nexus at {} has no read-only mode{fix}", ctx.active_site()))
         })),
         // After a restart of the daemon Nexus may not answer any more.
-        Part::Lossless(_) if stop::was_begun(ctx) => stop::gracefully(ctx).await,
-        Part::Lossless(nexus) => {
-            let mode = async { read_only::state(&api_of(&nexus.primary, nexus).await?).await };
-            if matches!(mode.await, Ok(ReadOnly::Absent)) {
+        Part::Lossless if is_stopped_by_fence(ctx) => stop::gracefully(ctx).await,
+        Part::Lossless => {
+            if matches!(async { site.app().await?.can_freeze().await }.await, Ok(false)) {
                 return stop::gracefully(ctx).await;
             }
             if let Some(failed) = stop::upload_last(ctx).await? {
                 return Ok(failed);
             }
-            match freeze::freeze(ctx, nexus).await? {
+            match site.make_read_only(ctx).await? {
                 Some(verdict) => Ok(verdict),
                 None => stop::gracefully(ctx).await,
             }
         }
-        Part::Workload => workload::stop(ctx, Instant::now() + share).await,
-        Part::WorkloadKeepingClaims => match timeout(workload::GIVE_UP, stop::refuse_owned_claims(ctx)).await {
-            Ok(Ok(())) => workload::stop(ctx, Instant::now() + share).await,
+        Part::Workload => site.stop(ctx, Stop::Forcibly, share).await,
+        Part::WorkloadKeepingClaims => match timeout(GIVE_UP, site.refuse_owned_claims()).await {
+            Ok(Ok(())) => site.stop(ctx, Stop::Forcibly, share).await,
             Ok(Err(error)) => Ok(Verdict::Unconfirmed(format!(
                 "workload of {}: not stopped: {}",
                 ctx.active_site(),
@@ -137,7 +135,7 @@ async fn ask(ctx: &Context, hook: &Hook, share: Duration) -> Result<Verdict, Ste
     let words = TemplateVars::of_step(ctx, format!("fence {}", ctx.active_site()));
     // If its caller is dropped, a program is killed with all its children.
     match timeout(share, hook::write(hook, &words, permit, &*ctx.gate)).await {
-        Ok(Ok(_)) => Ok(Verdict::Said(format!("{name} reported that {} is fenced", ctx.active_site()))),
+        Ok(Ok(_)) => Ok(Verdict::Reported(format!("{name} reported that {} is fenced", ctx.active_site()))),
         Ok(Err(error @ (StepError::NoLease(_) | StepError::NotNoted(_)))) => Err(error),
         Ok(Err(error)) => Ok(Verdict::Unconfirmed(error.with_causes())),
         Err(_late) => Ok(late(&name, share)),
@@ -165,7 +163,7 @@ impl Tally {
         self.read_back |= matches!(verdict, Verdict::Confirmed(_));
         self.shown |= matches!(verdict, Verdict::Shown(_));
         match verdict {
-            Verdict::Confirmed(how) | Verdict::Said(how) => {
+            Verdict::Confirmed(how) | Verdict::Reported(how) => {
                 self.at_wall_ms.get_or_insert_with(wall_ms);
                 self.confirmed.push(how);
             }

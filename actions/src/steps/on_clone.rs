@@ -9,7 +9,6 @@
 //! flatten     makes the clone independent of its parent image
 //! last-point  takes a recovery point with every upload, for a planned move
 //! hold        keeps a Nexus on a kept snapshot up for an operator
-//! carry       copies uploads that only the old site has to the site that serves users
 //! ```
 //!
 //! Every object is annotated with the run that created it, and nothing else is ever deleted (X3). The journal names the
@@ -35,8 +34,10 @@ mod sample;
 pub(crate) mod serving;
 pub(crate) mod start;
 
+use crate::context::json_note;
 use understudy_clients::rbd::{Cli, pool_of};
-use understudy_core::{ImageName, RecoveryPoint, Step};
+use understudy_core::note::MADE_BY;
+use understudy_core::{ImageName, Note, Notes, RecoveryPoint, Step};
 
 use self::provision::Provisioned;
 use crate::context::read::NO_RUN;
@@ -46,15 +47,14 @@ use crate::{Context, ReadContext, StepError};
 /// The prefix of the names of our objects. The name of the run follows.
 const PREFIX: &str = "understudy-";
 
-/// Notes of the step `clone`: the run that has made the clone, the name of its objects, and then either its provisioned volume or the
-/// image of a static one.
-const RUN: &str = "run";
-const NAME: &str = "name";
-const VOLUME: &str = "volume";
-const IMAGE: &str = "image";
+/// Notes of the step `clone`, after [`MADE_BY`]: the name of the clone's objects, and then either its provisioned volume or the image of
+/// a static one.
+pub(crate) const NAME: Note<String> = Note::text("name");
+pub(crate) const VOLUME: Note<Provisioned> = json_note("volume");
+pub(crate) const IMAGE: Note<ImageName> = Note::image("image");
 
-/// The note of the recovery point that the clone holds.
-pub(crate) const POINT: &str = "point";
+/// The note of the snapshot that the clone holds: a recovery point, or a kept snapshot.
+pub(crate) const POINT: Note<String> = Note::text("point");
 
 /// A clone, and the run that created it.
 pub(crate) struct CloneRef {
@@ -74,42 +74,42 @@ impl CloneRef {
     /// # Errors
     /// [`StepError::Permanent`] if no step has noted one.
     pub(crate) fn of(ctx: &Context) -> Result<Self, StepError> {
-        Self::noted(ctx).ok_or_else(not_noted)
+        Self::noted(ctx.notes())?.ok_or_else(not_noted)
     }
 
     /// What a step has found by the claim is newer than what the step `clone` has noted.
-    pub(crate) fn noted(ctx: &Context) -> Option<Self> {
-        [Step::Survey, Step::Flatten, Step::Clone].into_iter().find_map(|step| Self::noted_by(ctx, step))
-    }
-
-    pub(crate) fn is_noted_by(ctx: &Context, step: Step) -> bool {
-        Self::noted_by(ctx, step).is_some()
+    pub(crate) fn noted(notes: Notes<'_>) -> Result<Option<Self>, StepError> {
+        let mut found = [Step::Survey, Step::Flatten, Step::Clone].into_iter().map(|step| Self::noted_by(notes, step));
+        found.find_map(Result::transpose).transpose()
     }
 
     /// The recovery point that the journal names for the clone, unless the claim is on another one by now.
-    pub(crate) fn noted_point(ctx: &Context) -> Option<RecoveryPoint> {
-        let is_same = Self::noted_by(ctx, Step::Clone)?.image == Self::noted(ctx)?.image;
-        ctx.noted_by(Step::Clone, POINT).filter(|_| is_same).and_then(RecoveryPoint::named)
+    pub(crate) fn noted_point(ctx: &Context) -> Result<Option<RecoveryPoint>, StepError> {
+        let made = Self::noted_by(ctx.notes(), Step::Clone)?;
+        let is_same = made.zip(Self::noted(ctx.notes())?).is_some_and(|(made, current)| made.image == current.image);
+        Ok(ctx.noted_by(Step::Clone, POINT)?.filter(|_| is_same).as_deref().and_then(RecoveryPoint::named))
     }
 
     /// Notes the clone for the later steps of this run. The name is written last, and makes the other notes valid.
     pub(crate) async fn note(&self, ctx: &Context) -> Result<(), StepError> {
-        ctx.gate.note(RUN, self.run.clone()).await?;
+        ctx.note(MADE_BY, &self.run).await?;
         match &self.provisioned {
-            Some(volume) => ctx.gate.note(VOLUME, serde_json::json!(volume).to_string()).await?,
-            None => ctx.gate.note(IMAGE, self.image()?.to_string()).await?,
+            Some(volume) => ctx.note(VOLUME, volume).await?,
+            None => ctx.note(IMAGE, self.image()?).await?,
         }
-        ctx.gate.note(NAME, self.name.clone()).await
+        ctx.note(NAME, &self.name).await
     }
 
-    fn noted_by(ctx: &Context, step: Step) -> Option<Self> {
-        let noted = |key| ctx.noted_by(step, key);
+    pub(crate) fn noted_by(notes: Notes<'_>, step: Step) -> Result<Option<Self>, StepError> {
+        let image = notes.get(step, &IMAGE)?;
         // Earlier releases noted the image and the run, or the image alone.
-        let name = noted(NAME).or_else(|| noted(IMAGE)?.rsplit('/').next())?;
-        let run = noted(RUN).or_else(|| name.strip_prefix(PREFIX))?;
-        let provisioned: Option<Provisioned> = noted(VOLUME).and_then(|text| serde_json::from_str(text).ok());
-        let image = provisioned.as_ref().map(|volume| volume.image.clone()).or_else(|| noted(IMAGE).map(Into::into));
-        Some(Self { run: run.to_owned(), name: name.to_owned(), image, provisioned })
+        let of_image = || Some(image.as_ref()?.as_str().rsplit('/').next()?.to_owned());
+        let Some(name) = notes.get(step, &NAME)?.or_else(of_image) else { return Ok(None) };
+        let of_name = || name.strip_prefix(PREFIX).map(str::to_owned);
+        let Some(run) = notes.get(step, &MADE_BY)?.or_else(of_name) else { return Ok(None) };
+        let provisioned = notes.get(step, &VOLUME)?;
+        let image = provisioned.as_ref().map(|volume| volume.image.clone()).or(image);
+        Ok(Some(Self { run, name, image, provisioned }))
     }
 
     /// The clone that this run creates. Its name includes the site: the other site's daemon numbers its runs the same

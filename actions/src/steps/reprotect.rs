@@ -3,39 +3,31 @@
 //!
 //! ```text
 //! survey  finds the image that Nexus uses at each site; an operator must confirm the one that is set aside
-//! carry   copies uploads that only this site has to the active one (`on_clone/carry.rs`)
+//! carry   copies uploads that only this site has to the active one
 //! clear   deletes Nexus here with its claim and volume; the image stays, and is no longer mirrored
 //! copy    mirrors the active site's image, until its copy here is complete
 //! ```
 //!
 //! "Here" is the site of this daemon. Nothing is deleted that holds data. The names of the images come from the claims, and
-//! [`images_in_use`](crate::rbd::images_in_use) keeps them for the daemon. Start reading at [`image_at`].
+//! [`images_in_use`](crate::rbd::images_in_use) keeps them for the daemon. Start reading at [`survey::run`].
 
-pub(crate) mod apart;
+pub(crate) mod carry;
 pub(crate) mod clear;
 pub(crate) mod copy;
 pub(crate) mod survey;
 
-use serde_json::json;
 use understudy_clients::rbd::Cli;
 use understudy_config::{Rbd, Storage};
-use understudy_core::{ImageName, Step};
+use understudy_core::{ImageName, Note, Step};
 
-use crate::manifests::bundle::{Bundle, Claim};
-use crate::rbd::claims::{self, ExistingObject, find};
 use crate::{Context, StepError};
 
 /// Notes of `survey`: the image that Nexus uses at the active site, and the one that it used here.
-const THERE: &str = "there";
-const HERE: &str = "here";
-
-/// What `survey` has noted.
-fn surveyed(ctx: &Context, key: &str) -> Option<ImageName> {
-    ctx.noted_by(Step::Survey, key).map(ImageName::from)
-}
+const THERE: Note<ImageName> = Note::image("there");
+const HERE: Note<ImageName> = Note::image("here");
 
 fn image_there(ctx: &Context) -> Result<ImageName, StepError> {
-    surveyed(ctx, THERE)
+    ctx.noted_by(Step::Survey, THERE)?
         .ok_or_else(|| StepError::permanent("the journal does not say which image the active site uses"))
 }
 
@@ -57,34 +49,6 @@ fn active(ctx: &Context) -> Result<Cli<'_>, StepError> {
         StepError::permanent(format!("nothing names the rbd of {}: write clone.rbd", ctx.active_site()))
     })?;
     Ok(Cli::of_rbd(program, storage(ctx)?.timeout.0))
-}
-
-fn only_claim(bundle: &Bundle) -> Result<&Claim, StepError> {
-    match &bundle.claims[..] {
-        [claim] => Ok(claim),
-        _ => Err(StepError::permanent(
-            "only a pair with one volume gets a new copy by itself: see docs/on-call.md, \"Copying an image again\"",
-        )),
-    }
-}
-
-/// The claim of Nexus at a site and its volume, as far as they exist.
-pub(crate) async fn claim_and_volume(
-    client: &kube::Client,
-    bundle: &Bundle,
-) -> Result<(ExistingObject, ExistingObject), StepError> {
-    claims::with_volume(client, &bundle.namespace, &only_claim(bundle)?.claim.name).await
-}
-
-/// The image of Nexus at a site, in the pool of `images`; `None` if it has no volume there.
-pub(crate) async fn image_at(
-    images: &[ImageName],
-    client: &kube::Client,
-    bundle: &Bundle,
-) -> Result<Option<ImageName>, StepError> {
-    let (_, Some((at, volume))) = claim_and_volume(client, bundle).await? else { return Ok(None) };
-    let image = claims::image_behind(&json!(volume), images);
-    image.map(Some).ok_or_else(|| StepError::permanent(format!("{at} names no image of Ceph")))
 }
 
 #[cfg(test)]

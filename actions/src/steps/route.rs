@@ -13,7 +13,8 @@ use understudy_config::RouteTarget;
 use crate::{Context, StepDone, StepError};
 
 pub(crate) async fn run(ctx: &Context, number: u8) -> Result<StepDone, StepError> {
-    let mut result = match ctx.pair.route.get(usize::from(number)) {
+    let route = ctx.direction().route()?;
+    let mut result = match route.get(usize::from(number)) {
         Some(RouteTarget::Webhook(target)) => webhook::run(ctx, target).await,
         Some(RouteTarget::DnsUpdate(target)) => dns_update::run(ctx, target).await,
         Some(RouteTarget::Switch(target)) => switch::run(ctx, target).await,
@@ -25,7 +26,7 @@ pub(crate) async fn run(ctx: &Context, number: u8) -> Result<StepDone, StepError
     if let Err(StepError::Transient { what, .. } | StepError::Unknown { what, .. } | StepError::Permanent { what, .. }) =
         &mut result
         && number > 0
-        && let Some(account) = current::account(ctx).await
+        && let Some(account) = current::account(ctx, &route).await
     {
         *what = format!("the route is only partly switched ({account}): {what}");
     }

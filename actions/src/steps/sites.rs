@@ -7,21 +7,21 @@ use understudy_core::{SiteReading, SitesReading, VolumeState};
 
 use super::on_clone::{cli, serving};
 use super::route::current;
-use crate::nexus::writes_at;
 use crate::rbd::claims;
-use crate::{ReadContext, StepError};
+use crate::{Move, ReadContext, StepError};
 
 /// A site that is down must not hold up the reading of the other one for long.
 const WITHIN: Duration = Duration::from_secs(10);
 
 /// Reads both sites. Returns the longest TTL of the route, too.
 pub async fn read(ctx: &ReadContext) -> (SitesReading, Option<Duration>) {
+    let Move { from: remote, to: local } = ctx.takeover();
     let (route, local_volume, local_nexus, remote_volume, remote_nexus) = tokio::join!(
         current::now(ctx),
         or_unknown(ctx, local_volume(ctx)),
-        writes_at(ctx, |nexus| &nexus.standby),
+        local.writes(),
         or_unknown(ctx, claims::at_active_site(ctx)),
-        writes_at(ctx, |nexus| &nexus.primary),
+        remote.writes(),
     );
     let sites = SitesReading {
         local: SiteReading { volume: local_volume, nexus: local_nexus },
@@ -33,7 +33,9 @@ pub async fn read(ctx: &ReadContext) -> (SitesReading, Option<Duration>) {
 }
 
 async fn local_volume(ctx: &ReadContext) -> Result<VolumeState, StepError> {
-    let state = claims::volume_state(ctx, &ctx.bundle()?, ctx.standby()?, Some(cli(ctx)?)).await?;
+    // Without images nothing says whether the claim leads to the right one.
+    cli(ctx)?;
+    let state = claims::volume_state(&ctx.local()).await?;
     match state {
         VolumeState::Other { image: Some(_) } => Ok(serving::read(ctx).await?.map_or(state, VolumeState::Clone)),
         _ => Ok(state),

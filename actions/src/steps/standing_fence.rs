@@ -6,7 +6,6 @@ use understudy_core::{FenceMethod, FenceOutcome, Writers, Writes};
 
 use super::fence;
 use super::fence::parts::{self, Part};
-use crate::nexus::writes_at;
 use crate::steps::route::current;
 use crate::{Context, ReadContext};
 
@@ -14,11 +13,12 @@ use crate::{Context, ReadContext};
 ///
 /// - `answers`: whether a probe gets answers from the old site.
 pub async fn read(ctx: &ReadContext, answers: bool) -> Writers {
-    let remote = writes_at(ctx, |nexus| &nexus.primary).await;
+    let remote = ctx.remote().writes().await;
     if remote == Writes::Refused || remote != Writes::Accepted && !answers {
         return Writers { remote, ..Writers::default() };
     }
-    let (local, route) = tokio::join!(writes_at(ctx, |nexus| &nexus.standby), current::by_those_that_answer(ctx));
+    let site = ctx.local();
+    let (local, route) = tokio::join!(site.writes(), current::by_those_that_answer(ctx));
     Writers { remote, local, route }
 }
 

@@ -21,6 +21,7 @@ pub(crate) mod mirror_back;
 mod object_map;
 pub(crate) mod promote;
 pub(crate) mod promote_attempt;
+pub(crate) mod promote_image;
 pub mod promote_supervisor;
 pub(crate) mod quiesce;
 pub(crate) mod undo_point;

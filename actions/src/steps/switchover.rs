@@ -12,16 +12,9 @@ mod newest;
 mod roles;
 pub(crate) mod roll_back;
 pub(crate) mod service;
-pub(crate) mod side;
 pub(crate) mod stop;
 
-use understudy_core::Step;
+use understudy_core::Note;
 
-use crate::Context;
-
-/// The note that a step may have changed something, which `roll-back` must then undo.
-const BEGUN: &str = "begun";
-
-fn has_begun(ctx: &Context, step: Step) -> bool {
-    ctx.noted_by(step, BEGUN).is_some()
-}
+/// The note that a step may have changed something at this site, which `roll-back` must then undo.
+const BEGUN: Note<String> = Note::text("begun");

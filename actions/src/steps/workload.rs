@@ -1,6 +1,43 @@
-//! The steps that bring Nexus up at the standby site, in their order: `restore`, `bound`, `deploy`, `verify`.
+//! The steps that bring Nexus up at the standby site, in their order: `restore`, `bound`, `deploy`.
 
 pub(crate) mod bound;
 pub(crate) mod deploy;
 pub(crate) mod restore;
-pub mod verify;
+pub(crate) mod verify;
+
+use self::deploy::Ready;
+use crate::{Context, StepDone, StepError};
+
+/// Step `restore`.
+///
+/// # Errors
+/// [`StepError::Permanent`] names each object that differs, and how.
+pub(crate) async fn restore(ctx: &Context) -> Result<StepDone, StepError> {
+    if ctx.pair.restore.is_none() {
+        return Ok(StepDone::with_detail("the pair has no restore.bundle: nothing to restore"));
+    }
+    restore::put(ctx, &ctx.bundle()?).await
+}
+
+/// Step `bound`.
+///
+/// # Errors
+/// [`StepError::Permanent`] with the binder's message if a claim stays unbound or is bound to something else.
+pub(crate) async fn bound(ctx: &Context) -> Result<StepDone, StepError> {
+    if ctx.pair.restore.is_none() {
+        return Ok(StepDone::with_detail("the pair has no restore.bundle: nothing to wait for"));
+    }
+    bound::wait(ctx, &ctx.bundle()?).await
+}
+
+/// Step `deploy`.
+///
+/// # Errors
+/// [`StepError::Permanent`] if it does not become ready in time, or if no pod mounts the restored volume.
+pub(crate) async fn deploy(ctx: &Context) -> Result<StepDone, StepError> {
+    if ctx.pair.deploy.is_none() {
+        return Ok(StepDone::with_detail("the pair has no deploy.manifest: nothing to deploy"));
+    }
+    let bundle = ctx.pair.restore.as_ref().map(|_| ctx.bundle()).transpose()?;
+    deploy::until_ready(ctx, &deploy::load(ctx, bundle.as_ref())?, bundle.as_ref(), Ready::Serving).await
+}

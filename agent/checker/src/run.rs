@@ -106,7 +106,7 @@ pub struct TrackedRun {
 /// The seconds that a note announces, if its key (`STEP/KEY`) marks a wait.
 pub fn wait_of(key: &str, value: &str) -> Option<(String, u64)> {
     let (_, part) = key.split_once('/')?;
-    Some((key.to_owned(), value.parse().ok().filter(|_| part.starts_with(understudy_core::WAITS))?))
+    Some((key.to_owned(), value.parse().ok().filter(|_| part.starts_with(understudy_core::note::WAITS.key()))?))
 }
 
 impl TrackedRun {

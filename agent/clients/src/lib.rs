@@ -12,6 +12,7 @@ pub mod fuzzing;
 pub mod http;
 pub mod kubernetes;
 pub mod nexus;
+pub mod permit;
 pub mod process;
 pub mod rbd;
 pub mod rbd_diff;

@@ -28,6 +28,7 @@ use sha2::{Digest, Sha256};
 use understudy_config::{Credentials, Place, SecretError};
 
 use crate::http::{Answer, Endpoint, HttpError, LONGEST_ANSWER, Reach, time_in};
+use crate::permit::{Expired, Permit};
 use crate::text::brief;
 
 pub use self::checks::{NamedChecks, SystemCheck};
@@ -83,6 +84,8 @@ impl Responder {
 #[derive(Debug, thiserror::Error)]
 pub enum NexusError {
     #[error(transparent)]
+    NoPermit(#[from] Expired),
+    #[error(transparent)]
     Http(#[from] HttpError),
     /// Another service responds: a proxy in front of a Nexus that is not up yet, or something else at its address.
     #[error("{what}: {status} from {server}, which does not call itself a Nexus")]
@@ -122,7 +125,7 @@ impl NexusError {
     pub fn again(&self) -> Again {
         match self {
             NexusError::Http(HttpError::Unusable { .. } | HttpError::TooLong { .. }) => Again::Never,
-            NexusError::Http(_) | NexusError::NotNexus { .. } => Again::WhileStarting,
+            NexusError::Http(_) | NexusError::NotNexus { .. } | NexusError::NoPermit(_) => Again::WhileStarting,
             NexusError::Said { status, .. } if status.is_server_error() => Again::WhileStarting,
             NexusError::Said { status: StatusCode::NOT_FOUND, .. }
             | NexusError::Garbled { .. }
@@ -434,9 +437,14 @@ impl NexusApi {
         Ok(self.checked(artifact, answer).await?.body)
     }
 
-    /// Uploads a file to `REPOSITORY/PATH`, within `left`.
-    pub async fn upload(&self, artifact: &str, content: String, left: Duration) -> Result<(), NexusError> {
-        self.put(self.endpoint.clone().at_most(left), artifact, content.into()).await
+    /// Uploads a file to `REPOSITORY/PATH`.
+    pub async fn upload(&self, artifact: &str, content: String, permit: Permit) -> Result<(), NexusError> {
+        self.put(
+            self.endpoint.clone().at_most(permit.time_or("the lease leaves no time for the upload")?),
+            artifact,
+            content.into(),
+        )
+        .await
     }
 
     /// - `endpoint`: this Nexus' endpoint, with the timeout for the upload.
@@ -453,18 +461,19 @@ impl NexusApi {
     }
 
     /// Makes it read-only: it serves downloads, and refuses uploads also after a restart. Safe to repeat.
-    pub async fn freeze(&self, left: Duration) -> Result<(), NexusError> {
-        self.post_command("read-only/freeze", left).await
+    pub async fn freeze(&self, permit: Permit) -> Result<(), NexusError> {
+        self.post_command("read-only/freeze", permit).await
     }
 
     /// Ends the read-only mode. Safe to repeat.
-    pub async fn release(&self, left: Duration) -> Result<(), NexusError> {
-        self.post_command("read-only/release", left).await
+    pub async fn release(&self, permit: Permit) -> Result<(), NexusError> {
+        self.post_command("read-only/release", permit).await
     }
 
     /// Sends a command. Nexus responds with 404 if there is nothing to do or it has no read-only mode;
     /// [`Self::read_only`] shows which.
-    async fn post_command(&self, what: &str, left: Duration) -> Result<(), NexusError> {
+    async fn post_command(&self, what: &str, permit: Permit) -> Result<(), NexusError> {
+        let left = permit.time_or("the lease leaves no time for a write")?;
         let request = self.request(Method::POST, &format!("service/rest/v1/{what}"), &[]);
         let answer = self.endpoint.clone().at_most(left).call(request, LONGEST_ANSWER).await?;
         unless(StatusCode::NOT_FOUND, self.checked(what, answer).await).map(drop)

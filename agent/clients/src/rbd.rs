@@ -2,8 +2,8 @@
 //!
 //! In: their command lines. Out: their output, parsed by [`rbd_output`](crate::rbd_output), or an [`RbdError`]. By
 //! default `rbd` waits 300 s for a cluster that is down, and without limit for an OSD that is down. So each call sets
-//! all timeouts of `rbd`, and is killed if they do not work. Changes are returned as a [`Call`], which the caller runs
-//! by [`answer`] or supervises. Start reading at [`Cli`].
+//! all timeouts of `rbd`, and is killed if they do not work. A write is returned as a [`Change`], which needs a
+//! permit. Start reading at [`Cli`].
 
 pub mod blocks;
 pub mod objects;
@@ -14,6 +14,7 @@ use std::time::Duration;
 use understudy_config::Rbd;
 use understudy_core::ImageName;
 
+use crate::permit::Change;
 use crate::process::{self, Answer, Call, CallError, Exit, last_words};
 use crate::rbd_output::{self as output, ImageStatus, Info, Pool, PoolStatus, Release, Snapshot, Unreadable, Watcher};
 
@@ -99,6 +100,15 @@ impl RbdError {
         RbdError::Failed { name, exit: answer.exit, last_words }
     }
 
+    /// The answer of the program `name`, if it has exited with 0.
+    ///
+    /// # Errors
+    /// Why it has not.
+    pub fn unless_successful(name: &str, ended: Result<Answer, CallError>) -> Result<Answer, Self> {
+        let answer = ended?;
+        if answer.exit == Exit::SUCCESS { Ok(answer) } else { Err(Self::of(name.to_owned(), &answer)) }
+    }
+
     /// The exit code of a program that understood its command and failed.
     #[must_use]
     pub fn code(&self) -> Option<i32> {
@@ -127,7 +137,7 @@ fn remedy(exit: Exit) -> &'static str {
     }
 }
 
-/// The programs of one site. Methods that return a [`Call`] change something; all others only read.
+/// The programs of one site. Methods that return a [`Change`] change something; all others only read.
 #[derive(Debug, Clone, Copy)]
 pub struct Cli<'a> {
     rbd: &'a [String],
@@ -234,40 +244,38 @@ impl<'a> Cli<'a> {
     }
 
     /// Adds a schedule of mirror snapshots. Safe to repeat.
-    #[must_use]
-    pub fn add_schedule(&self, image: &ImageName, interval: &str) -> Call {
-        self.rbd_call(&[&["mirror", "snapshot", "schedule", "add"], &*by_options(image), &[interval]].concat())
+    pub fn add_schedule(&self, image: &ImageName, interval: &str) -> Change {
+        Change(self.rbd_call(&[&["mirror", "snapshot", "schedule", "add"], &*by_options(image), &[interval]].concat()))
     }
 
     /// Takes a snapshot that is not for mirroring. It is an error if one of the same name exists.
-    #[must_use]
-    pub fn take_snapshot(&self, snapshot: &str) -> Call {
-        self.rbd_call(&["snap", "create", "--no-progress", snapshot])
+    pub fn take_snapshot(&self, snapshot: &str) -> Change {
+        Change(self.rbd_call(&["snap", "create", "--no-progress", snapshot]))
     }
 
     /// Removes a snapshot of ours.
-    #[must_use]
-    pub fn remove_snapshot(&self, snapshot: &str) -> Call {
-        self.rbd_call(&["snap", "rm", "--no-progress", snapshot])
+    pub fn remove_snapshot(&self, snapshot: &str) -> Change {
+        Change(self.rbd_call(&["snap", "rm", "--no-progress", snapshot]))
     }
 
     /// Takes a snapshot for mirroring.
-    #[must_use]
-    pub fn mirror_snapshot(&self, image: &ImageName) -> Call {
-        self.rbd_call(&["mirror", "image", "snapshot", image.as_str()])
+    pub fn mirror_snapshot(&self, image: &ImageName) -> Change {
+        Change(self.rbd_call(&["mirror", "image", "snapshot", image.as_str()]))
     }
 
     /// Makes `image` a clone of a snapshot, which may be removed later.
-    #[must_use]
-    pub fn clone_snapshot(&self, snapshot: &str, image: &ImageName, data_pool: Option<&str>) -> Call {
+    pub fn clone_snapshot(&self, snapshot: &str, image: &ImageName, data_pool: Option<&str>) -> Change {
         let data_pool: Vec<&str> = data_pool.into_iter().flat_map(|pool| ["--data-pool", pool]).collect();
-        self.rbd_call(&[&["clone", "--rbd-default-clone-format", "2", snapshot, image.as_str()], &*data_pool].concat())
+        Change(
+            self.rbd_call(
+                &[&["clone", "--rbd-default-clone-format", "2", snapshot, image.as_str()], &*data_pool].concat(),
+            ),
+        )
     }
 
     /// Makes an image larger. It is an error if that would shrink it.
-    #[must_use]
-    pub fn grow(&self, image: &ImageName, bytes: u64) -> Call {
-        self.rbd_call(&["resize", "--no-progress", "--size", &format!("{bytes}B"), image.as_str()])
+    pub fn grow(&self, image: &ImageName, bytes: u64) -> Change {
+        Change(self.rbd_call(&["resize", "--no-progress", "--size", &format!("{bytes}B"), image.as_str()]))
     }
 
     /// The value of `key` in the metadata of an image. `None` if it has no such key, or there is no such image.
@@ -279,15 +287,13 @@ impl<'a> Cli<'a> {
     }
 
     /// Sets a key in the metadata of an image. Safe to repeat.
-    #[must_use]
-    pub fn set_metadata(&self, image: &ImageName, key: &str, value: &str) -> Call {
-        self.rbd_call(&["image-meta", "set", image.as_str(), key, value])
+    pub fn set_metadata(&self, image: &ImageName, key: &str, value: &str) -> Change {
+        Change(self.rbd_call(&["image-meta", "set", image.as_str(), key, value]))
     }
 
     /// Removes a key from the metadata of an image.
-    #[must_use]
-    pub fn remove_metadata(&self, image: &ImageName, key: &str) -> Call {
-        self.rbd_call(&["image-meta", "remove", image.as_str(), key])
+    pub fn remove_metadata(&self, image: &ImageName, key: &str) -> Change {
+        Change(self.rbd_call(&["image-meta", "remove", image.as_str(), key]))
     }
 
     /// Checks that `rados` can be run, and may read the pool of `image`.
@@ -313,69 +319,63 @@ impl<'a> Cli<'a> {
     }
 
     /// Removes a key from the map of an object in the pool of `image`. It is no error if the object lacks the key.
-    #[must_use]
-    pub fn remove_key(&self, image: &ImageName, object: &str, key: &str) -> Call {
-        self.rados_call(image, &["rmomapkey", object, key])
+    pub fn remove_key(&self, image: &ImageName, object: &str, key: &str) -> Change {
+        Change(self.rados_call(image, &["rmomapkey", object, key]))
     }
 
     /// Copies all data from the parent into a clone, within `within`. Safe to repeat.
-    #[must_use]
-    pub fn flatten(&self, image: &ImageName, within: Duration) -> Call {
-        Call { within, ..self.rbd_call(&["flatten", "--no-progress", image.as_str()]) }
+    pub fn flatten(&self, image: &ImageName, within: Duration) -> Change {
+        Change(Call { within, ..self.rbd_call(&["flatten", "--no-progress", image.as_str()]) })
     }
 
     /// Removes the object maps of an image and its snapshots, together with the feature `fast-diff`.
-    #[must_use]
-    pub fn disable_object_map(&self, image: &ImageName) -> Call {
-        self.rbd_call(&["feature", "disable", image.as_str(), "object-map"])
+    pub fn disable_object_map(&self, image: &ImageName) -> Change {
+        Change(self.rbd_call(&["feature", "disable", image.as_str(), "object-map"]))
     }
 
     /// Creates object maps that are marked as invalid until they are rebuilt, and enables `fast-diff`.
-    #[must_use]
-    pub fn enable_object_map(&self, image: &ImageName) -> Call {
-        self.rbd_call(&["feature", "enable", image.as_str(), "object-map"])
+    pub fn enable_object_map(&self, image: &ImageName) -> Change {
+        Change(self.rbd_call(&["feature", "enable", image.as_str(), "object-map"]))
     }
 
-    /// Deletes an image. It is an error while it is in use.
-    #[must_use]
-    pub fn remove(&self, image: &ImageName) -> Call {
-        self.rbd_call(&["rm", "--no-progress", image.as_str()])
+    /// Tests the right to write to `pool`, by removing an image that does not exist.
+    pub async fn try_removal(&self, pool: &str, unused_name: &str) -> Result<(), RbdError> {
+        answer(self.rbd_call(&["rm", "--no-progress", &format!("{pool}/{unused_name}")])).await.map(drop)
+    }
+
+    /// Tests the right to remove from the blocklist, with an address that no client has.
+    pub async fn try_blocklist_removal(&self, unused_address: &str) -> Result<(), RbdError> {
+        answer(self.blocklist_remove(unused_address).0).await.map(drop)
     }
 
     /// Demotes an image.
-    #[must_use]
-    pub fn demote(&self, image: &ImageName) -> Call {
-        self.rbd_call(&["mirror", "image", "demote", image.as_str()])
+    pub fn demote(&self, image: &ImageName) -> Change {
+        Change(self.rbd_call(&["mirror", "image", "demote", image.as_str()]))
     }
 
     /// Enables snapshot mirroring for an image, which takes the first mirror snapshot.
-    #[must_use]
-    pub fn enable_mirroring(&self, image: &ImageName) -> Call {
-        self.rbd_call(&["mirror", "image", "enable", image.as_str(), "snapshot"])
+    pub fn enable_mirroring(&self, image: &ImageName) -> Change {
+        Change(self.rbd_call(&["mirror", "image", "enable", image.as_str(), "snapshot"]))
     }
 
     /// Disables mirroring for a primary image. Other sites then delete their copies of it.
-    #[must_use]
-    pub fn disable_mirroring(&self, image: &ImageName) -> Call {
-        self.rbd_call(&["mirror", "image", "disable", image.as_str()])
+    pub fn disable_mirroring(&self, image: &ImageName) -> Change {
+        Change(self.rbd_call(&["mirror", "image", "disable", image.as_str()]))
     }
 
     /// Renames an image that is not in use.
-    #[must_use]
-    pub fn rename(&self, image: &ImageName, to: &ImageName) -> Call {
-        self.rbd_call(&["rename", image.as_str(), to.as_str()])
+    pub fn rename(&self, image: &ImageName, to: &ImageName) -> Change {
+        Change(self.rbd_call(&["rename", image.as_str(), to.as_str()]))
     }
 
     /// Blocks one client at the OSDs, by `ADDRESS:PORT/NONCE`, for `seconds`. Repeating it extends the time.
-    #[must_use]
-    pub fn blocklist_add(&self, address: &str, seconds: u64) -> Call {
-        self.ceph_call(&["osd", "blocklist", "add", address, &seconds.to_string()])
+    pub fn blocklist_add(&self, address: &str, seconds: u64) -> Change {
+        Change(self.ceph_call(&["osd", "blocklist", "add", address, &seconds.to_string()]))
     }
 
     /// Removes an address from the blocklist. It is no error if it is not listed.
-    #[must_use]
-    pub fn blocklist_remove(&self, address: &str) -> Call {
-        self.ceph_call(&["osd", "blocklist", "rm", address])
+    pub fn blocklist_remove(&self, address: &str) -> Change {
+        Change(self.ceph_call(&["osd", "blocklist", "rm", address]))
     }
 
     /// The command line of a forced promotion. Only connecting has a timeout, because then nothing was sent: an
@@ -449,8 +449,7 @@ impl<'a> Cli<'a> {
 /// [`RbdError`].
 pub async fn answer(call: Call) -> Result<Answer, RbdError> {
     let name = call.name.clone();
-    let answer = process::run(call).await?;
-    if answer.exit == Exit::SUCCESS { Ok(answer) } else { Err(RbdError::of(name, &answer)) }
+    RbdError::unless_successful(&name, process::run(call).await)
 }
 
 /// The pool of `POOL/IMAGE` or `POOL/NAMESPACE/IMAGE`, with its namespace.
@@ -495,7 +494,7 @@ mod tests {
     fn every_call_of_rbd_carries_all_three_limits_which_end_before_the_kill_timer() {
         let rbd = ["rbd".to_owned(), "--name".to_owned(), "client.watch".to_owned()];
 
-        let call = Cli::of_rbd(&rbd, Duration::from_millis(5900)).take_snapshot("rbd/data@undo");
+        let call = Cli::of_rbd(&rbd, Duration::from_millis(5900)).take_snapshot("rbd/data@undo").0;
 
         let expected = "rbd --name client.watch snap create --no-progress rbd/data@undo --client-mount-timeout 4 \
                         --rados-mon-op-timeout 4 --rados-osd-op-timeout 4 --log-to-stderr=false --err-to-stderr=false";
@@ -514,7 +513,8 @@ mod tests {
         for (rbd, rados) in table {
             let rbd: Vec<String> = rbd.split(' ').map(str::to_owned).collect();
 
-            let call = Cli::of_rbd(&rbd, Duration::from_secs(5)).remove_key(&"block/team/data".into(), "object", "key");
+            let call =
+                Cli::of_rbd(&rbd, Duration::from_secs(5)).remove_key(&"block/team/data".into(), "object", "key").0;
 
             let expected =
                 format!("{rados} --pool block --namespace team rmomapkey object key --client-mount-timeout 4");

@@ -1,13 +1,13 @@
 //! The event loop without a journal: it carries out no command and no step, and still reports outages (S10, L4).
 //!
-//! Start reading at [`Core::halt`].
+//! Start reading at [`EventLoop::halt`].
 
 use std::sync::atomic::Ordering;
 
 use understudy_core::{AlertKind, Command, Event, Notice, PageKind, PairName, Record, Refusal};
 use understudy_probes::clock;
 
-use super::Core;
+use super::EventLoop;
 
 /// The answer to every command.
 pub(super) fn refusal() -> Refusal {
@@ -21,7 +21,7 @@ pub(super) fn lack() -> Vec<String> {
     vec!["the journal cannot be written".into()]
 }
 
-impl Core {
+impl EventLoop {
     pub(super) fn is_halted(&self) -> bool {
         self.halted.load(Ordering::Acquire)
     }
@@ -63,12 +63,12 @@ impl Core {
                 Command::Journal(Record::AlertResolved { pair, kind: AlertKind::Outage, .. }) => {
                     self.follow_outage(&pair);
                 }
-                Command::Answer { ticket, .. } => self.act(Command::Answer { ticket, answer: Err(refusal()) }),
-                Command::Ack { ticket, .. } => self.act(Command::Ack { ticket, go_on: false }),
+                Command::Answer { ticket, .. } => self.dispatch(Command::Answer { ticket, answer: Err(refusal()) }),
+                Command::Ack { ticket, .. } => self.dispatch(Command::Ack { ticket, go_on: false }),
                 Command::ProbeNow { .. } | Command::Notify { notice: Notice::Recovered { .. }, .. } => {
-                    self.act(command)
+                    self.dispatch(command)
                 }
-                _ if is_page(&command) => self.act(command),
+                _ if is_page(&command) => self.dispatch(command),
                 _ => {}
             }
         }

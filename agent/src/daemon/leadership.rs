@@ -1,6 +1,6 @@
 //! The event loop's part as a replica: it shares what it journals while it leads, and copies the leader's state while it follows.
 //!
-//! Start reading at [`Core::take_change`].
+//! Start reading at [`EventLoop::take_change`].
 
 use std::path::Path;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 use understudy_core::{DurablePair, Event, Now, PairId, Record, Refusal, Role};
 use understudy_probes::clock;
 
-use super::{Core, give, open_run};
+use super::{EventLoop, give, open_run};
 use crate::replica::{Change, Checkpoint, Replica, ReplicaRole, Resume, forget_positions};
 
 /// This file in the state directory says that the state is the same as that of the other replicas, or an earlier one.
@@ -49,7 +49,7 @@ pub(super) fn once_stored(
     inner
 }
 
-impl Core {
+impl EventLoop {
     pub(super) fn leads(&self, pair: PairId) -> bool {
         self.state().durable(pair).is_some_and(|durable| durable.leadership.leads())
     }

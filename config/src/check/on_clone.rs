@@ -23,7 +23,7 @@ pub(super) fn check(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
         let message = "the newest recovery point may not have arrived yet when the previous one is removed";
         lint.error(&at.key("keep"), message, "write at least 2");
     }
-    if let Err(why) = pair.turned() {
+    if let Err(why) = pair.route_back() {
         lint.warn(&takeover, format!("`understudy return` will not work: {why}"), "or switch the route back by hand");
     }
     if let Some(every) = clone.drill_every {

@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use understudy_core::{Domain, Mode, Purpose, WitnessKind};
 
 use super::{
-    Compare, Deploy, Fence, OnClone, Probe, ProbeKind, Receiver, Restore, RouteCheck, RouteTarget, Short, Storage,
-    Takeover, Verify, defaults, names,
+    Compare, Deploy, Fence, HttpProbe, OnClone, Probe, ProbeKind, Receiver, Restore, RouteCheck, RouteTarget, Short,
+    Storage, Takeover, Verify, defaults, names,
 };
 use crate::{ConnectTo, SecretRef, Span};
 
@@ -124,31 +124,25 @@ settings! {
 }
 
 impl Pair {
-    /// The settings of a move the other way: what is said of either site is said of the other one.
+    /// The targets of the route with `from` and `to` exchanged, for a return.
     ///
     /// # Errors
-    /// Why a route cannot be switched back.
-    pub fn turned(&self) -> Result<Self, String> {
-        let mut pair = self.clone();
-        if let Some(nexus) = &mut pair.nexus {
-            std::mem::swap(&mut nexus.primary, &mut nexus.standby);
+    /// Why a target cannot be switched back.
+    pub fn route_back(&self) -> Result<Vec<RouteTarget>, String> {
+        let mut route = self.route.clone();
+        for (number, target) in route.iter_mut().enumerate() {
+            target.reverse().map_err(|why| format!("route {number} cannot be switched back: {why}"))?;
         }
-        for (number, target) in pair.route.iter_mut().enumerate() {
-            target.turn().map_err(|why| format!("route {number} cannot be switched back: {why}"))?;
-        }
-        if pair.purpose() == Purpose::Route {
-            // Each site is asked the same at its own address.
-            std::mem::swap(&mut pair.probes, &mut pair.standby_probes);
-            pair.verify.http = pair.standby_probes.iter().find_map(|probe| match &probe.kind {
-                ProbeKind::Http(look) => Some(look.clone()),
-                _ => None,
-            });
-        }
-        if let Some(check) = &mut pair.route_check {
-            // They follow from the route.
-            check.expect.clear();
-        }
-        Ok(pair)
+        Ok(route)
+    }
+
+    /// The request of the first HTTP probe of the active site. It verifies that site before a switch routes traffic back to it.
+    #[must_use]
+    pub fn request_to_active(&self) -> Option<&HttpProbe> {
+        self.probes.iter().find_map(|probe| match &probe.kind {
+            ProbeKind::Http(request) => Some(request),
+            _ => None,
+        })
     }
 
     /// What it is there for.

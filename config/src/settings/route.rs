@@ -71,20 +71,13 @@ impl RouteTarget {
     }
 
     /// Reverses the target, so that it routes to the active site.
-    pub(super) fn turn(&mut self) -> Result<(), &'static str> {
+    pub(super) fn reverse(&mut self) -> Result<(), &'static str> {
         match self {
             RouteTarget::DnsUpdate(update) => {
                 std::mem::swap(&mut update.from, &mut update.to);
                 std::mem::swap(&mut update.from_alias, &mut update.to_alias);
             }
-            RouteTarget::Switch(switch) => {
-                std::mem::swap(&mut switch.from, &mut switch.to);
-                // The object stays in its cluster, but the two clusters swap roles.
-                if let (Switch::KUBERNETES, Some(with)) = (switch.kind.as_str(), switch.with.as_object_mut()) {
-                    let is_primary = with.get("cluster").is_some_and(|cluster| cluster == "primary");
-                    with.insert("cluster".into(), if is_primary { "standby" } else { "primary" }.into());
-                }
-            }
+            RouteTarget::Switch(switch) => std::mem::swap(&mut switch.from, &mut switch.to),
             RouteTarget::Webhook(webhook) => {
                 let Some(read) = &mut webhook.read else { return Err("nothing reads it back: add read") };
                 let Some(before) = &mut read.before else {

@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 
-use understudy_config::{Config, LoadError, Loaded, ProbeKind, Severity, check_settings};
+use understudy_config::{Config, LoadError, Loaded, Severity, check_settings};
 use understudy_core::{Mode, Purpose, Site};
 
 const SWITCH: &str = include_str!("../../switch.yaml");
@@ -52,11 +52,7 @@ fn on_the_way_back_the_other_site_is_verified_before_traffic_is_routed_there() {
     let asked = |pair: &understudy_config::Pair| pair.verify.http.as_ref().and_then(|look| look.connect_to).unwrap().ip;
     assert_eq!(asked(pair).to_string(), "10.2.0.20");
 
-    let turned = pair.turned().unwrap();
-
-    assert_eq!(asked(&turned).to_string(), "10.1.0.20");
-    let ProbeKind::Http(look) = &turned.probes[0].kind else { panic!("a GET") };
-    assert_eq!(look.connect_to.unwrap().ip.to_string(), "10.2.0.20");
+    assert_eq!(pair.request_to_active().and_then(|request| request.connect_to).unwrap().ip.to_string(), "10.1.0.20");
 }
 
 #[test]
@@ -99,7 +95,8 @@ fn the_lines_in_the_table_of_the_manual_are_complete_and_reversible_routes() {
 
         let pair = &loaded.config.pairs[0];
         assert_eq!((errors(&loaded), pair.purpose()), (vec![], Purpose::Route), "{target}");
-        let to = [pair, &pair.turned().unwrap()].map(|pair| pair.route[0].destination().unwrap().to_string());
+        let to =
+            [pair.route.clone(), pair.route_back().unwrap()].map(|route| route[0].destination().unwrap().to_string());
         assert_eq!(to, ["10.2.0.20", "10.1.0.20"]);
         assert_eq!(Config::from_text("again.yaml", &loaded.effective(), []).unwrap().config, loaded.config);
     }

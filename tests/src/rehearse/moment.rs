@@ -124,7 +124,8 @@ pub fn effect_label(effect: &Effect) -> String {
         return format!("{kind:?} {place}");
     }
     // A uid or a time follows these.
-    let varies_from = ["/pvc-", "@understudy-base-"].iter().find_map(|start| Some(target.find(start)? + start.len()));
+    let varies_from =
+        ["/pvc-", "@understudy-base-", "csi-vol-"].iter().find_map(|start| Some(target.find(start)? + start.len()));
     format!("{kind:?} {place} {}", &target[..varies_from.unwrap_or(target.len())])
 }
 

@@ -137,6 +137,27 @@ impl Daemon {
     }
 }
 
+/// One process of the simulated daemon, while it carries out the commands of one event.
+struct Process<'s, 'a> {
+    sim: &'s mut Sim<'a>,
+    generation: u32,
+    has_failed: bool,
+}
+
+impl understudy_core::Shell for Process<'_, '_> {
+    fn write(&mut self, now: Now, records: Vec<Record>, flush: bool) {
+        self.has_failed = !self.sim.persist(now, records, flush);
+    }
+
+    fn may_act(&self) -> bool {
+        !self.has_failed && self.sim.daemon.generation == self.generation
+    }
+
+    fn act(&mut self, command: Command) {
+        self.sim.act(command);
+    }
+}
+
 impl Sim<'_> {
     /// The daemon's clocks, now.
     pub fn now(&self) -> Now {
@@ -223,27 +244,12 @@ impl Sim<'_> {
     }
 
     fn carry_out(&mut self, now: Now, commands: Vec<Command>) {
-        let flush = commands.iter().any(Command::has_effect);
-        let records = commands.iter().filter_map(|command| match command {
-            Command::Journal(record) => Some(record.clone()),
-            _ => None,
-        });
-        let records: Vec<Record> = records.collect();
         let generation = self.daemon.generation;
-        if !records.is_empty() && !self.persist(now, records, flush) {
-            return;
-        }
-        for command in commands {
-            if self.daemon.generation != generation {
-                return;
-            }
-            self.act(command);
-        }
+        understudy_core::carry_out(&mut Process { sim: self, generation, has_failed: false }, now, commands);
     }
 
     /// Whether every record is written, and flushed where it must be. The daemon may have ended meanwhile.
-    fn persist(&mut self, now: Now, records: Vec<Record>, effect: bool) -> bool {
-        let flush = effect || records.iter().any(Record::needs_flush);
+    fn persist(&mut self, now: Now, records: Vec<Record>, flush: bool) -> bool {
         let (generation, last) = (self.daemon.generation, records.len() - 1);
         let has_boundary = flush && !records.iter().all(is_about_an_alert);
         let machine = self.daemon.machine;

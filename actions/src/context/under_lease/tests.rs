@@ -1,3 +1,4 @@
+use understudy_clients::process::Call;
 use understudy_clients::process::Exit;
 
 use super::*;

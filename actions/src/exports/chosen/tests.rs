@@ -1,4 +1,5 @@
 use std::collections::BTreeMap;
+use understudy_core::StepInput;
 
 use understudy_core::{RunKind, StepResult};
 
@@ -76,7 +77,7 @@ async fn a_note_of_another_run_counts_only_where_its_clone_is_taken_back_or_kept
         let (ctx, _) = sites.step(Step::Release);
         let input = StepInput { kind, notes: note(of), ..(*ctx.input).clone() };
 
-        assert_eq!(noted(&input), expected, "{kind:?} {of}");
+        assert_eq!(noted(&Context { input: Arc::new(input), ..ctx }).unwrap().as_deref(), expected, "{kind:?} {of}");
     }
 }
 

@@ -15,7 +15,7 @@ async fn h2s_own_words_are_found_in_the_log_of_the_run_before() {
         server(|asked| Reply::Text(200, if asked.query.contains("previous=true") { DAMAGED } else { "" }));
 
     let pods = [pod(2, json!({ "running": {} }))];
-    let damage = trouble("sh", &client, "nexus-dr", &pods, Nexus::Fails).await.unwrap();
+    let damage = message("sh", &client, "nexus-dr", &pods, Nexus::Fails).await.unwrap();
 
     let words = "damaged (File corrupted while reading record: \"/nexus-data/db/nexus.mv.db\". Possible solution: use the recovery";
     assert!(damage.contains(words) && damage.ends_with(REMEDY), "{damage}");
@@ -23,7 +23,7 @@ async fn h2s_own_words_are_found_in_the_log_of_the_run_before() {
     assert_eq!(asked.line(), "GET /api/v1/namespaces/nexus-dr/pods/nexus-0/log");
     assert!(asked.query.contains("container=nexus&") && asked.query.contains("limitBytes="), "{}", asked.query);
 
-    let now = trouble("sh", &client, "nexus-dr", &pods, Nexus::Serves).await;
+    let now = message("sh", &client, "nexus-dr", &pods, Nexus::Serves).await;
     assert_eq!(now, None, "what ran before was mended");
 }
 
@@ -31,7 +31,7 @@ async fn h2s_own_words_are_found_in_the_log_of_the_run_before() {
 async fn a_full_disk_counts_once_nexus_has_ended_of_it() {
     let full = "Writing to file failed; java.io.IOException: No space left on device [2.2.224/2]";
     let (client, _) = server(move |_| Reply::Text(200, full));
-    let said = async |pod| trouble("sh", &client, "nexus-dr", &[pod], Nexus::Fails).await;
+    let said = async |pod| message("sh", &client, "nexus-dr", &[pod], Nexus::Fails).await;
 
     assert_eq!(said(pod(0, json!({ "running": {} }))).await, None);
     for ended in [pod(1, json!({ "running": {} })), pod(0, json!({ "terminated": { "exitCode": 1 } }))] {
@@ -45,7 +45,7 @@ async fn a_pod_without_a_claim_is_no_nexus() {
     let mut other = pod(1, json!({ "running": {} }));
     other.spec = None;
 
-    assert_eq!(trouble("sh", &client, "nexus-dr", &[other], Nexus::Fails).await, None);
+    assert_eq!(message("sh", &client, "nexus-dr", &[other], Nexus::Fails).await, None);
     assert!(asked.all().is_empty());
 }
 
@@ -66,7 +66,7 @@ async fn another_failure_and_a_log_that_cannot_be_read_are_no_damage() {
         let (client, asked) = server(move |_| Reply::Text(reply.0, reply.1));
 
         assert_eq!(
-            trouble("sh", &client, "nexus-dr", &[pod(0, json!({ "running": {} }))], Nexus::Fails).await,
+            message("sh", &client, "nexus-dr", &[pod(0, json!({ "running": {} }))], Nexus::Fails).await,
             None,
             "{reply:?}"
         );
@@ -80,7 +80,7 @@ async fn a_kubelet_that_does_not_answer_delays_nothing() {
     let began = tokio::time::Instant::now();
 
     let pods = [pod(3, json!({ "running": {} })), pod(3, json!({}))];
-    assert_eq!(trouble("sh", &client, "nexus-dr", &pods, Nexus::Fails).await, None);
+    assert_eq!(message("sh", &client, "nexus-dr", &pods, Nexus::Fails).await, None);
     assert_eq!(began.elapsed(), WITHIN);
 }
 
@@ -97,4 +97,11 @@ fn pod(restarts: u32, state: Value) -> Pod {
     let spec = json!({ "containers": [], "volumes": volumes });
     let status = json!({ "containerStatuses": [container] });
     serde_json::from_value(json!({ "metadata": { "name": "nexus-0" }, "spec": spec, "status": status })).unwrap()
+}
+
+/// The message of the fault. Only that of a database may lead to an older recovery point.
+async fn message(site: &str, client: &kube::Client, namespace: &str, pods: &[Pod], nexus: Nexus) -> Option<String> {
+    let found = fault(site, client, namespace, pods, nexus).await?;
+    assert_eq!(matches!(found, StepError::Damaged(_)), found.to_string().ends_with(REMEDY));
+    Some(found.to_string())
 }

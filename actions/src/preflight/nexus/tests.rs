@@ -9,8 +9,6 @@ use tokio::time::Instant;
 use understudy_config::{CheckResult, Severity};
 use understudy_core::{Failure, FenceOutcome, Finding, RunKind, Step};
 
-use crate::nexus::api_of;
-use crate::nexus::read_only;
 use crate::nexus::second_instance::tests::{layout, pod};
 use crate::steps::fence;
 use crate::steps::on_clone::check;
@@ -56,9 +54,9 @@ async fn a_switchover_that_was_interrupted_goes_on_stopping_a_nexus_that_no_long
     assert!(matches!(outcome, FenceOutcome::Confirmed { .. }), "{outcome:?}");
     assert!(site.gate.notes().contains(&("waits-grace".into(), "120".into())), "{:?}", site.gate.notes());
     let ctx = site.context(RunKind::Switchover, Step::LastPoint);
-    fence::stop::confirm(&ctx).await.unwrap();
+    assert_eq!(ctx.remote().remaining_workload().await.unwrap(), None);
     site.shelf.put(POD, pod(json!({})));
-    assert!(fence::stop::confirm(&ctx).await.unwrap_err().with_causes().contains("was started again"));
+    assert!(ctx.remote().remaining_workload().await.unwrap().is_some());
 }
 
 #[tokio::test]
@@ -188,8 +186,7 @@ async fn the_clone_must_be_read_only_where_it_can_be_and_is_released_either_way(
         assert!(without.check().await.unwrap().contains("only its isolation"));
         for site in [with, without] {
             let ctx = site.context(RunKind::Takeover, Step::Release);
-            let api = api_of(&ctx.nexus().unwrap().standby, ctx.nexus().unwrap()).await.unwrap();
-            read_only::release(&ctx, &api).await.unwrap();
+            ctx.local().app().await.unwrap().release(&ctx).await.unwrap();
             assert_eq!(site.nexus.inside().frozen, None);
         }
     }
@@ -337,8 +334,8 @@ impl Site {
 
     async fn check(&self) -> Result<String, StepError> {
         let ctx = self.context(RunKind::Takeover, Step::Check);
-        let api = api_of(&ctx.nexus()?.standby, ctx.nexus()?).await?;
-        check::of_nexus(&ctx, &api, Some(&layout(json!({}))), Instant::now() + Duration::from_secs(20)).await
+        let app = ctx.local().app().await?;
+        check::of_nexus(&ctx, &app, Some(&layout(json!({}))), Instant::now() + Duration::from_secs(20)).await
     }
 
     async fn result(&self, name: &str) -> Option<CheckResult> {

@@ -4,18 +4,17 @@
 //! The step `preserve` keeps a snapshot of everything, so a Nexus that does not start there is only a warning. Start
 //! reading at [`run`].
 
+use crate::steps::fence::workload::is_stopped_by_fence;
+use crate::steps::switchover::service::{Saved, Until};
 use jiff::Timestamp;
-use understudy_core::{Step, WAITS};
+use understudy_core::Step;
+use understudy_core::note::WAITS;
 
 use super::sites::ReturnSites;
 use super::users;
-use crate::nexus::api_of;
-use crate::nexus::read_only::{self, FROZEN};
 use crate::rbd::snapshots;
-use crate::steps::fence::stop;
-use crate::steps::on_clone::carry::{copy_new_files, until_it_answers};
-use crate::steps::switchover::service;
 use crate::{Context, StepDone, StepError};
+use understudy_core::note::FROZEN;
 
 /// Runs the step.
 ///
@@ -23,46 +22,45 @@ use crate::{Context, StepDone, StepError};
 /// [`StepError::Transient`] if a site stops answering.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     users::confirm_on_clone(ctx).await?;
-    let (sites, from) = (ReturnSites::of(ctx).await?, ctx.turned()?);
+    let sites = ReturnSites::of(ctx).await?;
     let there = sites.there.name();
-    let names = snapshots::names(&sites.there.cli(), &sites.image).await?;
+    let names = snapshots::names(&sites.there.rbd()?, &sites.image).await?;
     let overwritten_ms = names.iter().filter_map(|name| snapshots::time_of_pass(name)).max();
-    let parted_ms = overwritten_ms.or(sites.point.map(|point| point.taken_ms));
-    let Some(parted) = parted_ms.and_then(|ms| Timestamp::from_millisecond(ms).ok()) else {
+    let diverged_ms = overwritten_ms.or(sites.point.map(|point| point.taken_ms));
+    let Some(diverged) = diverged_ms.and_then(|ms| Timestamp::from_millisecond(ms).ok()) else {
         return warn(
             ctx,
             format!("it is unknown from which recovery point the clone was made, so the last uploads to {there}"),
         )
         .await;
     };
-    if !service::exists(&sites.there).await? {
+    if !sites.there.has_resource().await? {
         // An image that an earlier return has begun to overwrite must not be mounted.
-        if overwritten_ms.is_some() || stop::was_begun(ctx) {
+        if overwritten_ms.is_some() || is_stopped_by_fence(ctx) {
             return Ok(StepDone::with_detail(format!(
                 "Nexus at {there} is stopped, and has nothing that the clone lacks"
             )));
         }
-        service::create(&sites.there).await?;
+        sites.there.start(ctx, Saved::ByMove, Until::Created(sites.there.start_limit())).await?;
     }
-    ctx.gate.note(WAITS, service::within(&sites.there).as_secs().to_string()).await?;
-    let Ok(api) = until_it_answers(&from).await? else {
+    ctx.note(WAITS, &sites.there.start_limit().as_secs()).await?;
+    let old = sites.there.app().await?;
+    if old.until_it_answers(ctx).await?.is_err() {
         return warn(ctx, format!("Nexus at {there} does not answer, so its last uploads")).await;
-    };
+    }
     // Later uploads would be missing from the list.
-    if let Err(error @ StepError::NoLease(_)) = read_only::freeze(ctx, &api).await {
+    if let Err(error @ StepError::NoLease(_)) = old.freeze(ctx).await {
         return Err(error);
     }
     // An abandoned return has left the clone read-only.
-    if ctx.noted_by(Step::HandOver, FROZEN).is_some() {
-        let nexus = ctx.nexus()?;
-        read_only::release(ctx, &api_of(&nexus.standby, nexus).await?).await?;
+    if ctx.has_noted(Step::HandOver, FROZEN) {
+        ctx.local().app().await?.release(ctx).await?;
     }
-    copy_new_files(&from, parted).await
+    old.copy_late_uploads(ctx, &sites.here, diverged).await
 }
 
 async fn warn(ctx: &Context, beginning: String) -> Result<StepDone, StepError> {
     let warning =
         format!("{beginning} were neither copied nor listed: they are in the snapshot that the next step keeps");
-    ctx.gate.note("warning", warning.clone()).await?;
-    Ok(StepDone::with_detail(warning))
+    ctx.warn(None, warning).await.map(StepDone::with_detail)
 }

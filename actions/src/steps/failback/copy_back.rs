@@ -4,13 +4,12 @@
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
-use understudy_core::Failure;
+use understudy_core::{Failure, Note};
 
 use super::pass::Passes;
-use super::sites::{ReturnSites, size};
+use super::sites::{ReturnSites, STALLED_WHILE_SERVING as STALL_LIMIT, size};
 use super::users;
 use crate::rbd::snapshots;
-use crate::steps::switchover::side::STALLED_WHILE_SERVING as STALL_LIMIT;
 use crate::{Context, StepDone, StepError};
 
 /// A pass that writes no more than this is the last one.
@@ -20,10 +19,13 @@ const LITTLE: u64 = 32 << 20;
 const QUICK: Duration = Duration::from_secs(10);
 
 /// The limit of passes, in case users upload as fast as the link copies.
-const MOST_PASSES: u32 = 8;
+const MAX_PASSES: u32 = 8;
 
 /// The pause between two attempts.
 const PAUSE: Duration = Duration::from_secs(5);
+
+/// Why the copy was last interrupted.
+const INTERRUPTED: Note<String> = Note::text("interrupted");
 
 /// Runs the step.
 ///
@@ -31,14 +33,14 @@ const PAUSE: Duration = Duration::from_secs(5);
 /// [`StepError`] if the old site stays unreachable, or its image differs from what was written.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     users::confirm_on_clone(ctx).await?;
-    let (sites, mut passes, mut failing_since) = (ReturnSites::of(ctx).await?, Passes::noted(ctx), None);
+    let (sites, mut passes, mut failing_since) = (ReturnSites::of(ctx).await?, Passes::noted(ctx)?, None);
     loop {
         // The snapshot of a pass that is resumed may be old.
         let (began, is_resumed) = (Instant::now(), passes.open.is_some());
         match round(ctx, &sites, &mut passes).await {
             Ok(bytes) => {
                 let is_small = began.elapsed() <= QUICK || bytes <= LITTLE && passes.count > 1;
-                if !is_resumed && (is_small || passes.count >= MOST_PASSES) {
+                if !is_resumed && (is_small || passes.count >= MAX_PASSES) {
                     let (bytes, count) = (size(passes.bytes), passes.count);
                     return Ok(StepDone::with_detail(format!("{bytes} copied and compared, passes: {count}")));
                 }
@@ -52,8 +54,8 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
                     return Err(error);
                 }
                 // Stop waiting if the run was cancelled or paused.
-                ctx.gate.note("interrupted", error.with_causes()).await?;
-                ctx.gate.permit().await?;
+                ctx.note(INTERRUPTED, &error.with_causes()).await?;
+                ctx.gate.check_cancelled().await?;
                 ctx.gate.progress(format!("interrupted, and tried again: {}", error.with_causes()));
                 sleep(PAUSE).await;
             }
@@ -62,11 +64,11 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 }
 
 /// Runs a pass and waits until rbd-mirror has copied it back. That shortens the wait later, while uploads are refused.
-async fn round(ctx: &Context, sites: &ReturnSites, passes: &mut Passes) -> Result<u64, StepError> {
+async fn round(ctx: &Context, sites: &ReturnSites<'_>, passes: &mut Passes) -> Result<u64, StepError> {
     let bytes = passes.run(ctx, sites).await?;
-    let (local, remote, equal) = (sites.here.cli(), sites.there.cli(), passes.equal.clone().unwrap_or_default());
-    sites.there.until_room(&sites.image, &sites.here).await?.mirror_snapshot().await?;
-    sites.until_mirrored(&equal, STALL_LIMIT).await?;
+    let (local, remote, equal) = (sites.here.rbd()?, sites.there.rbd()?, passes.equal.clone().unwrap_or_default());
+    sites.until_room(ctx).await?.mirror_snapshot().await?;
+    sites.until_mirrored(ctx, &equal, STALL_LIMIT).await?;
     let is_older = |name: &str| snapshots::time_of_pass(name).is_some() && name != equal;
     tokio::try_join!(
         snapshots::remove(&local, &sites.clone, is_older, &*ctx.gate),

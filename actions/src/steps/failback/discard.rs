@@ -1,27 +1,25 @@
 //! Step `discard` of a return: deletes Nexus on the clone. The image goes to the trash only if both sites have all of its
 //! data, and is kept otherwise (X8). Start reading at [`run`].
 
-use understudy_core::Step;
+use understudy_core::{Note, Step};
 
 use super::hand_over;
 use super::replicate::REPLICATED;
 use crate::steps::on_clone::CloneRef;
 use crate::steps::on_clone::discard::{self, Fate};
-use crate::steps::switchover::service;
-use crate::steps::switchover::side::Side;
 use crate::{Context, StepDone, StepError};
 
 /// The note with whether the hand-over still held when Nexus on the clone was deleted.
-const HELD: &str = "hand-over-held";
+const HELD: Note<bool> = Note::text("hand-over-held");
 
 /// Runs the step.
 ///
 /// # Errors
 /// [`StepError`] if users may still work on the clone, or something of it is left.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    let Some(clone) = CloneRef::noted(ctx) else { return Ok(StepDone::with_detail("nothing was made")) };
+    let Some(clone) = CloneRef::noted(ctx.notes())? else { return Ok(StepDone::with_detail("nothing was made")) };
     let clone = discard::as_retired(ctx, clone).await?;
-    let fate = if ctx.noted_by(Step::Replicate, REPLICATED).is_none() {
+    let fate = if !ctx.has_noted(Step::Replicate, REPLICATED) {
         Fate::Kept("an earlier release has copied only some of its files to the other site")
     } else if has_held(ctx).await? {
         Fate::Copied
@@ -33,13 +31,13 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 
 /// The result is noted, because a later attempt finds no Nexus to ask.
 async fn has_held(ctx: &Context) -> Result<bool, StepError> {
-    let (here, _) = Side::both(ctx)?;
-    match ctx.noted(HELD) {
-        Some("true") if !service::exists(&here).await? => return Ok(true),
-        Some("true") | None => {}
-        Some(_) => return Ok(false),
+    let here = ctx.local();
+    match ctx.noted(HELD)? {
+        Some(true) if !here.has_resource().await? => return Ok(true),
+        Some(true) | None => {}
+        Some(false) => return Ok(false),
     }
     let has_held = hand_over::holds(ctx).await.unwrap_or(false);
-    ctx.gate.note(HELD, has_held.to_string()).await?;
+    ctx.note(HELD, &has_held).await?;
     Ok(has_held)
 }

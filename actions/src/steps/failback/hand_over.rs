@@ -1,36 +1,33 @@
 //! Step `hand-over`: Nexus on the clone stops accepting writes, and the last changes are copied. The old site's image
 //! then equals the clone, and gets a recovery point. Start reading at [`run`].
 
+use crate::nexus::App;
 use std::time::Duration;
 
 use tokio::time::sleep;
 use understudy_clients::clock::wall_ms;
-use understudy_clients::nexus::{NexusApi, ReadOnly};
 use understudy_clients::rbd::blocks::SCAN_WITHIN;
-use understudy_core::{DB_FLUSH_MS, RecoveryPoint, Site, Step};
+use understudy_core::{DB_FLUSH_MS, Note, RecoveryPoint, Site, Step};
 
 use super::pass::Passes;
 use super::sites::{ReturnSites, size};
 use super::{preserve, users};
-use crate::nexus::read_only::{self, FROZEN};
-use crate::nexus::{api_of, last_write};
 use crate::rbd::recovery_point;
-use crate::steps::switchover::service;
-use crate::steps::switchover::side::Side;
 use crate::{Context, StepDone, StepError};
+use understudy_core::note::FROZEN;
 
 /// The note that Nexus on the clone is stopped, because it cannot be made read-only.
-pub(super) const STOPPED: &str = "stopped";
+pub(super) const STOPPED: Note<String> = Note::text("stopped");
 
 /// The note with the recovery point.
-pub(super) const POINT: &str = "point";
+pub(super) const POINT: Note<RecoveryPoint> = Note::point("point");
 
 /// The note with the reason that Nexus gives for its read-only mode. It names the time, so it changes if somebody ends the
 /// mode and sets it again.
-const REASON: &str = "read-only-reason";
+const REASON: Note<String> = Note::text("read-only-reason");
 
 /// The note of a step `route-…` with when it last found that the hand-over holds.
-const CONFIRMED_AT: &str = "hand-over-confirmed";
+const CONFIRMED_AT: Note<i64> = Note::text("hand-over-confirmed");
 
 /// No Nexus starts, takes an upload and stops again in less time.
 const SHORTEST_RUN_MS: u64 = 45_000;
@@ -40,26 +37,27 @@ const SHORTEST_RUN_MS: u64 = 45_000;
 /// # Errors
 /// [`StepError`] if writes cannot be stopped, or the pass fails.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    let (sites, mut passes, nexus) = (ReturnSites::of(ctx).await?, Passes::noted(ctx), ctx.nexus()?);
+    let sites = ReturnSites::of(ctx).await?;
+    let mut passes = Passes::noted(ctx)?;
     users::confirm_on_clone(ctx).await?;
     // Someone may have released the read-only mode since an earlier attempt set it.
     if passes.open.is_some() {
         passes.run(ctx, &sites).await?;
     }
-    let api = api_of(&nexus.standby, nexus).await?;
-    let frozen = stop_writes(ctx, &sites, &api).await?;
+    let app = sites.here.app().await?;
+    let frozen = stop_writes(ctx, &sites, &app).await?;
     let point = RecoveryPoint { taken_ms: wall_ms() };
     let bytes = passes.run(ctx, &sites).await?;
-    let room = sites.there.until_room(&sites.image, &sites.here).await?;
+    let room = sites.until_room(ctx).await?;
     if let Some(reason) = &frozen
-        && !is_frozen_for(&api, Some(reason)).await?
+        && !is_frozen_for(&app, Some(reason)).await?
     {
         return Err(StepError::transient(format!("the read-only mode was released at {}", sites.here.name())));
     }
     sites.confirm_stopped().await?;
     preserve::clear_mark(ctx, &sites).await?;
     room.send(&point.to_string()).await?;
-    ctx.gate.note(POINT, point.to_string()).await?;
+    ctx.note(POINT, &point).await?;
     Ok(StepDone::with_detail(format!(
         "{} at {} equals the clone; the last {} were copied and compared",
         sites.image,
@@ -74,11 +72,11 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 /// [`StepError::Permanent`] if it may have, and [`StepError::Transient`] if that cannot be read.
 pub(crate) async fn confirm(ctx: &Context) -> Result<(), StepError> {
     // A pair that moves no data has no hand-over.
-    if [STOPPED, FROZEN].iter().all(|key| ctx.noted_by(Step::HandOver, key).is_none()) {
+    if !ctx.has_noted(Step::HandOver, STOPPED) && !ctx.has_noted(Step::HandOver, FROZEN) {
         return Ok(());
     }
     if holds(ctx).await? && !has_changed(ctx).await? {
-        return ctx.gate.note(CONFIRMED_AT, wall_ms().to_string()).await;
+        return ctx.note(CONFIRMED_AT, &wall_ms()).await;
     }
     let here = ctx.standby_site();
     Err(StepError::permanent(format!(
@@ -91,46 +89,45 @@ pub(crate) async fn confirm(ctx: &Context) -> Result<(), StepError> {
 
 /// Whether Nexus on the clone is still stopped, or has been read-only without a break.
 pub(super) async fn holds(ctx: &Context) -> Result<bool, StepError> {
-    if ctx.noted_by(Step::HandOver, STOPPED).is_some() {
-        return Ok(!service::exists(&Side::both(ctx)?.0).await?);
+    if ctx.has_noted(Step::HandOver, STOPPED) {
+        return Ok(!ctx.local().has_resource().await?);
     }
-    let nexus = ctx.nexus()?;
-    is_frozen_for(&api_of(&nexus.standby, nexus).await?, ctx.noted_by(Step::HandOver, REASON)).await
+    is_frozen_for(&ctx.local().app().await?, ctx.noted_by(Step::HandOver, REASON)?.as_deref()).await
 }
 
 /// Whether a stopped Nexus has run while the step waited for an operator. Only its image shows that, and reading it visits
 /// every object.
 async fn has_changed(ctx: &Context) -> Result<bool, StepError> {
-    let confirmed_ms = ctx.noted(CONFIRMED_AT).and_then(|note| note.parse::<i64>().ok());
+    let confirmed_ms = ctx.noted(CONFIRMED_AT)?;
     let is_recent = confirmed_ms.is_some_and(|at_ms| wall_ms().abs_diff(at_ms) < SHORTEST_RUN_MS);
-    let has_waited = ctx.input.resumed && !is_recent && ctx.noted_by(Step::HandOver, STOPPED).is_some();
-    let Some(last_pass) = Passes::handed_over(ctx).filter(|_| has_waited) else { return Ok(false) };
-    ctx.gate.note("waits-scan", SCAN_WITHIN.as_secs().to_string()).await?;
+    let has_waited = ctx.input.resumed && !is_recent && ctx.has_noted(Step::HandOver, STOPPED);
+    let Some(last_pass) = Passes::handed_over(ctx)?.filter(|_| has_waited) else { return Ok(false) };
+    ctx.may_wait("scan", SCAN_WITHIN).await?;
     let sites = ReturnSites::of(ctx).await?;
-    Ok(!sites.here.cli().changed(sites.clone.as_str(), Some(&last_pass)).await?.is_empty())
+    Ok(!sites.here.rbd()?.changed(sites.clone.as_str(), Some(&last_pass)).await?.is_empty())
 }
 
 /// - `noted`: the reason that it gave before. Earlier releases noted none.
-async fn is_frozen_for(api: &NexusApi, noted: Option<&str>) -> Result<bool, StepError> {
-    Ok(matches!(read_only::state(api).await?, ReadOnly::Frozen { reason } if noted.is_none_or(|noted| noted == reason)))
+async fn is_frozen_for(app: &App<'_>, noted: Option<&str>) -> Result<bool, StepError> {
+    Ok(app.frozen_reason().await?.is_some_and(|reason| noted.is_none_or(|noted| noted == reason)))
 }
 
 /// Afterwards the clone holds all that Nexus has acknowledged. Returns the reason of its read-only mode, unless it is stopped.
-async fn stop_writes(ctx: &Context, sites: &ReturnSites, api: &NexusApi) -> Result<Option<String>, StepError> {
+async fn stop_writes(ctx: &Context, sites: &ReturnSites<'_>, app: &App<'_>) -> Result<Option<String>, StepError> {
     let here = sites.here.name();
-    if ctx.noted(STOPPED).is_none() {
-        last_write::upload(ctx, api, here).await?;
-        if read_only::state(api).await? != ReadOnly::Absent {
-            ctx.gate.note(FROZEN, format!("Nexus at {here}")).await?;
-            let reason = read_only::freeze(ctx, api).await?;
-            ctx.gate.note(REASON, reason.clone()).await?;
+    if !ctx.has_noted(Step::HandOver, STOPPED) {
+        app.upload_last(ctx).await?;
+        if app.can_freeze().await? {
+            ctx.note(FROZEN, &format!("Nexus at {here}")).await?;
+            let reason = app.freeze(ctx).await?;
+            ctx.note(REASON, &reason).await?;
             // The database flushes acknowledged writes to its file within this time.
             sleep(Duration::from_millis(DB_FLUSH_MS)).await;
             recovery_point::sync_pod(&ctx.bundle()?, here, ctx.standby()?).await?;
             return Ok(Some(reason));
         }
-        service::keep(&sites.here).await?;
-        ctx.gate.note(STOPPED, format!("Nexus at {here}")).await?;
+        sites.here.save_resource().await?;
+        ctx.note(STOPPED, &format!("Nexus at {here}")).await?;
     }
-    service::stop(&sites.here).await.map(|_| None)
+    sites.here.stop_for_move(ctx).await.map(|_| None)
 }

@@ -5,19 +5,18 @@
 //! [`Passes::run`].
 
 use std::path::{Path, PathBuf};
+use understudy_clients::rbd::RbdError;
 
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 use tokio::time::Instant;
-use understudy_clients::rbd;
 use understudy_clients::rbd::blocks::Blocks;
 use understudy_clients::rbd_diff::{Diff, total, union};
-use understudy_core::Step;
+use understudy_core::{Note, Step};
 
 use super::ledger::{Comparison, Entry, Ledger};
 use super::preserve;
 use super::sites::{ReturnSites, size};
-use crate::context::under_lease;
+use crate::context::{json_note, under_lease};
 use crate::rbd::{change_again, snapshots};
 use crate::{Context, StepError};
 
@@ -28,7 +27,7 @@ const BATCH: usize = 32 << 20;
 const ENTRIES: usize = 1024;
 
 /// The note of [`Passes`].
-const NOTE: &str = "passes";
+const NOTE: Note<Passes> = json_note("passes");
 
 /// The progress of a return.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -53,29 +52,26 @@ pub(super) struct Pass {
 
 impl Passes {
     /// The state that this step has noted, or else the one of `copy-back`.
-    pub fn noted(ctx: &Context) -> Self {
-        let note = ctx.noted(NOTE).or_else(|| ctx.noted_by(Step::CopyBack, NOTE));
-        note.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default()
+    pub fn noted(ctx: &Context) -> Result<Self, StepError> {
+        Ok(ctx.noted(NOTE)?.or(ctx.noted_by(Step::CopyBack, NOTE)?).unwrap_or_default())
     }
 
     /// The snapshot of the last pass of `hand-over`.
-    pub fn handed_over(ctx: &Context) -> Option<String> {
-        serde_json::from_str::<Self>(ctx.noted_by(Step::HandOver, NOTE)?).ok()?.equal
+    pub fn handed_over(ctx: &Context) -> Result<Option<String>, StepError> {
+        Ok(ctx.noted_by(Step::HandOver, NOTE)?.and_then(|passes| passes.equal))
     }
 
     /// Completes the open pass, or makes a new one. Returns how many bytes it has written.
     ///
     /// # Errors
     /// [`StepError::Permanent`] if the images differ afterwards. The next pass then starts from the beginning.
-    pub async fn run(&mut self, ctx: &Context, sites: &ReturnSites) -> Result<u64, StepError> {
+    pub async fn run(&mut self, ctx: &Context, sites: &ReturnSites<'_>) -> Result<u64, StepError> {
         // Reading may take long between two writes, and must end when the run does.
-        let ended =
-            under_lease::hold(&*ctx.gate, ctx.gate.permit().await?, "the copy", self.complete(ctx, sites)).await?;
-        ended.unwrap_or_else(|why| Err(StepError::NoLease(why)))
+        under_lease::hold(&*ctx.gate, "the copy", self.complete(ctx, sites)).await
     }
 
-    async fn complete(&mut self, ctx: &Context, sites: &ReturnSites) -> Result<u64, StepError> {
-        let (local, remote, gate) = (sites.here.cli(), sites.there.cli(), &*ctx.gate);
+    async fn complete(&mut self, ctx: &Context, sites: &ReturnSites<'_>) -> Result<u64, StepError> {
+        let (local, remote, gate) = (sites.here.rbd()?, sites.there.rbd()?, &*ctx.gate);
         sites.confirm_stopped().await?;
         preserve::confirm_marked(ctx, sites).await?;
         let pass = self.begin(ctx).await?;
@@ -83,13 +79,13 @@ impl Passes {
         let mut ledger = Ledger::open(&path).map_err(unwritable(&path))?;
         if !snapshots::names(&remote, &sites.image).await?.contains(&pass.name) {
             if self.equal.is_none() {
-                sites.there.until_room(&sites.image, &sites.here).await?.snapshot(&pass.since).await?;
+                sites.until_room(ctx).await?.snapshot(&pass.since).await?;
             }
             snapshots::ensure(&local, &sites.clone, &pass.name, gate).await?;
             let (blocks, bytes) = self.source(ctx, sites, &pass, &ledger).await?;
             let progress = Progress::new(ctx, format!("pass {}: copied", self.count + 1), bytes, ledger.bytes);
             copy(ctx, sites, blocks, (&mut ledger, &path), &progress).await?;
-            sites.there.until_room(&sites.image, &sites.here).await?.snapshot(&pass.name).await?;
+            sites.until_room(ctx).await?.snapshot(&pass.name).await?;
         } else if ledger.bytes == 0 {
             // Another replica may have made this pass. Its ledger follows from the snapshots.
             let (mut blocks, _) = self.source(ctx, sites, &pass, &ledger).await?;
@@ -112,7 +108,7 @@ impl Passes {
             }
             Err(_) => Self { equal: None, open: None, ..*self },
         };
-        gate.note(NOTE, json!(self).to_string()).await?;
+        ctx.note(NOTE, self).await?;
         // Nothing reads it again.
         drop(std::fs::remove_file(&path));
         compared.map(|()| ledger.bytes).map_err(|why| {
@@ -131,7 +127,7 @@ impl Passes {
         }
         let since = self.equal.clone().unwrap_or_else(|| snapshots::new_pass(0));
         let pass = Pass { name: snapshots::new_pass(self.count + 1), since };
-        ctx.gate.note(NOTE, json!(Self { open: Some(pass.clone()), ..self.clone() }).to_string()).await?;
+        ctx.note(NOTE, &Self { open: Some(pass.clone()), ..self.clone() }).await?;
         Ok(self.open.insert(pass).clone())
     }
 
@@ -139,11 +135,12 @@ impl Passes {
     async fn source(
         &self,
         ctx: &Context,
-        sites: &ReturnSites,
+        sites: &ReturnSites<'_>,
         pass: &Pass,
         ledger: &Ledger,
     ) -> Result<(Blocks, Option<u64>), StepError> {
-        let (local, remote, snapshot) = (sites.here.cli(), sites.there.cli(), format!("{}@{}", sites.clone, pass.name));
+        let (local, remote, snapshot) =
+            (sites.here.rbd()?, sites.there.rbd()?, format!("{}@{}", sites.clone, pass.name));
         let (clone, image) = tokio::try_join!(local.info(&sites.clone), remote.info(&sites.image))?;
         // The claim was expanded here.
         if image.size < clone.size {
@@ -162,7 +159,7 @@ impl Passes {
 
 async fn copy(
     ctx: &Context,
-    sites: &ReturnSites,
+    sites: &ReturnSites<'_>,
     mut blocks: Blocks,
     (ledger, path): (&mut Ledger, &Path),
     progress: &Progress<'_>,
@@ -176,8 +173,9 @@ async fn copy(
             entries.push(Entry::of(block));
         }
         if diff.size() >= BATCH || block.is_none() && !entries.is_empty() {
-            ctx.gate.permit().await?.time_or("the lease leaves no time for the copy")?;
-            let written = rbd::answer(sites.there.cli().write(&sites.image, std::mem::take(&mut diff))).await;
+            let change = sites.there.rbd()?.write(&sites.image, std::mem::take(&mut diff));
+            let written = under_lease::run(&*ctx.gate, ctx.gate.permit().await?, change).await?;
+            let written = RbdError::unless_successful("rbd import-diff", written);
             written.map_err(|error| {
                 StepError::unknown(format!("failed to write to {}", sites.there.name())).because(error)
             })?;
@@ -192,12 +190,12 @@ async fn copy(
 
 /// Reads back everything that changed at the old site during the pass. The inner error says what differs.
 async fn compare(
-    sites: &ReturnSites,
+    sites: &ReturnSites<'_>,
     pass: &Pass,
     path: &Path,
     progress: &Progress<'_>,
 ) -> Result<Result<(), String>, StepError> {
-    let mut blocks = sites.there.cli().read_changes(&format!("{}@{}", sites.image, pass.name), &pass.since)?;
+    let mut blocks = sites.there.rbd()?.read_changes(&format!("{}@{}", sites.image, pass.name), &pass.since)?;
     let (mut comparison, mut bytes) = (Comparison::open(path).map_err(unwritable(path))?, 0);
     while let Some(block) = blocks.next().await? {
         if let Err(why) = comparison.take(&block) {

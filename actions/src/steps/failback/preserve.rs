@@ -2,22 +2,21 @@
 //! snapshot (X8).
 
 use understudy_clients::clock::wall_ms;
-use understudy_core::{ImageMark, KeptSnapshot, Step};
+use understudy_core::{ImageMark, KeptSnapshot, Note, Step};
 
 use super::sites::ReturnSites;
 use super::users;
 use crate::rbd::marks;
-use crate::steps::switchover::service;
 use crate::{Context, StepDone, StepError};
 
 /// The note with the name of the snapshot.
-const KEPT: &str = "kept";
+const KEPT: Note<KeptSnapshot> = Note::new("kept", ToString::to_string, KeptSnapshot::named);
 
 /// The note that the image has the mark [`ImageMark::Overwriting`].
-const MARKED: &str = "marked";
+const MARKED: Note<bool> = Note::text("marked");
 
 /// The note that `hand-over` removes the mark.
-const UNMARKED: &str = "unmarked";
+const UNMARKED: Note<bool> = Note::text("unmarked");
 
 /// Runs the step.
 ///
@@ -26,21 +25,21 @@ const UNMARKED: &str = "unmarked";
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     users::confirm_on_clone(ctx).await?;
     let sites = ReturnSites::of(ctx).await?;
-    service::stop(&sites.there).await?;
-    let remote = sites.there.cli();
+    sites.there.stop_for_move(ctx).await?;
+    let remote = sites.there.rbd()?;
     // Without the mark, Nexus may have run on the image since an earlier attempt.
     let is_marked = marks::read(&remote, &sites.image).await? == Some(ImageMark::Overwriting);
-    let kept = match ctx.noted(KEPT).filter(|_| is_marked) {
-        Some(name) => name.to_owned(),
+    let kept = match ctx.noted(KEPT)?.filter(|_| is_marked) {
+        Some(kept) => kept.to_string(),
         None => {
             let written = sites.difference(None, None).await?.written_there;
             let kept = KeptSnapshot { taken_s: wall_ms().unsigned_abs() / 1000, size_mib: written.div_ceil(1 << 20) };
-            ctx.gate.note(KEPT, kept.to_string()).await?;
+            ctx.note(KEPT, &kept).await?;
             kept.to_string()
         }
     };
-    let room = sites.there.until_room(&sites.image, &sites.here).await?;
-    ctx.gate.note(MARKED, "true".into()).await?;
+    let room = sites.until_room(ctx).await?;
+    ctx.note(MARKED, &true).await?;
     marks::set(&remote, &sites.image, ImageMark::Overwriting, &*ctx.gate).await?;
     room.snapshot(&kept).await?;
     let (image, there, pair) = (&sites.image, sites.there.name(), &ctx.pair.name);
@@ -50,13 +49,13 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 }
 
 /// Refuses to write to an image that has lost its mark: Nexus may have run on it since the snapshot was kept (X9).
-pub(super) async fn confirm_marked(ctx: &Context, sites: &ReturnSites) -> Result<(), StepError> {
-    let remote = sites.there.cli();
+pub(super) async fn confirm_marked(ctx: &Context, sites: &ReturnSites<'_>) -> Result<(), StepError> {
+    let remote = sites.there.rbd()?;
     if marks::read(&remote, &sites.image).await? == Some(ImageMark::Overwriting) {
         return Ok(());
     }
     // Earlier releases set no mark.
-    if ctx.noted_by(Step::Preserve, MARKED).is_none() || ctx.noted(UNMARKED).is_some() {
+    if !ctx.has_noted(Step::Preserve, MARKED) || ctx.has_noted(ctx.input.step, UNMARKED) {
         return marks::set(&remote, &sites.image, ImageMark::Overwriting, &*ctx.gate).await;
     }
     Err(StepError::permanent(format!(
@@ -67,7 +66,7 @@ pub(super) async fn confirm_marked(ctx: &Context, sites: &ReturnSites) -> Result
 }
 
 /// Removes the mark from an image that equals the clone.
-pub(super) async fn clear_mark(ctx: &Context, sites: &ReturnSites) -> Result<(), StepError> {
-    ctx.gate.note(UNMARKED, "true".into()).await?;
-    marks::clear(&sites.there.cli(), &sites.image, &*ctx.gate).await
+pub(super) async fn clear_mark(ctx: &Context, sites: &ReturnSites<'_>) -> Result<(), StepError> {
+    ctx.note(UNMARKED, &true).await?;
+    marks::clear(&sites.there.rbd()?, &sites.image, &*ctx.gate).await
 }

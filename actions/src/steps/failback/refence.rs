@@ -1,15 +1,12 @@
 //! Step `refence` of a cancelled return: the old site stops accepting writes again.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::Instant;
 use understudy_core::Step;
 
 use super::users;
-use crate::rbd::verdict::Verdict;
-use crate::steps::fence::freeze::freeze;
-use crate::steps::fence::workload;
+use crate::context::verdict::Verdict;
+use crate::steps::fence::workload::Stop;
 use crate::steps::on_clone::CloneRef;
 use crate::{Context, StepDone, StepError};
 
@@ -22,25 +19,22 @@ const STOP_WITHIN: Duration = Duration::from_secs(10);
 /// # Errors
 /// Only if the lease is lost or the journal is not writable.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    if !CloneRef::is_noted_by(ctx, Step::Survey) {
+    if CloneRef::noted_by(ctx.notes(), Step::Survey)?.is_none() {
         return Ok(StepDone::with_detail("nothing was changed"));
     }
     if users::confirm_on_clone(ctx).await.is_err() {
         let warning = format!("{} is not fenced: nothing shows that users work on the clone", ctx.active_site());
-        ctx.gate.note("warning", warning.clone()).await?;
-        return Ok(StepDone::with_detail(warning));
+        return ctx.warn(None, warning).await.map(StepDone::with_detail);
     }
-    if let Some(Verdict::Confirmed(how)) = freeze(ctx, ctx.nexus()?).await? {
+    let old = ctx.remote();
+    if let Some(Verdict::Confirmed(how)) = old.make_read_only(ctx).await? {
         return Ok(StepDone::with_detail(how));
     }
-    let mut gracefully = ctx.clone();
-    Arc::make_mut(&mut gracefully.pair).fence.polite = Some(understudy_config::Span(2 * STOP_WITHIN));
-    Ok(StepDone::with_detail(match workload::stop(&gracefully, Instant::now() + STOP_WITHIN).await? {
+    Ok(StepDone::with_detail(match old.stop(ctx, Stop::Gracefully, STOP_WITHIN).await? {
         Verdict::Confirmed(how) => how,
-        Verdict::Shown(why) | Verdict::Said(why) | Verdict::Unconfirmed(why) | Verdict::Incomplete(why) => {
+        Verdict::Shown(why) | Verdict::Reported(why) | Verdict::Unconfirmed(why) | Verdict::Incomplete(why) => {
             let warning = format!("fencing of {} is not confirmed: {why}", ctx.active_site());
-            ctx.gate.note("warning", warning.clone()).await?;
-            warning
+            ctx.warn(None, warning).await?
         }
     }))
 }

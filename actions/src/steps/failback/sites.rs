@@ -1,23 +1,26 @@
 //! The two ends of a return, and what differs between their images. Start reading at [`ReturnSites::of`].
 
-use std::borrow::Borrow;
+use crate::rbd::mirror::{Mirror, Room};
+use crate::{Move, Site};
 use std::time::Duration;
+use understudy_core::Step;
 
 use understudy_clients::rbd_diff::{Extent, total, union};
 use understudy_clients::rbd_output::{Snapshot, complete};
 use understudy_core::{ImageName, RecoveryPoint};
 
 use crate::rbd::snapshots;
-use crate::steps::fence::workload::site_of;
 use crate::steps::on_clone::CloneRef;
-use crate::steps::switchover::side::Side;
-use crate::{Context, ReadContext, StepError};
+use crate::{Context, StepError};
 
-pub(super) struct ReturnSites<C = Context> {
+/// How long a return waits for a broken link or a stalled mirror while users are served.
+pub(super) const STALLED_WHILE_SERVING: Duration = Duration::from_secs(1800);
+
+pub(super) struct ReturnSites<'a> {
     /// The site that serves from the clone.
-    pub here: Side<C>,
+    pub here: Site<'a>,
     /// The old site.
-    pub there: Side<C>,
+    pub there: Site<'a>,
     pub clone: ImageName,
     /// The image of the old site. Its copy here has the same name.
     pub image: ImageName,
@@ -34,25 +37,26 @@ pub(super) struct Difference {
     pub is_everything: Option<String>,
 }
 
-impl<C: Borrow<ReadContext>> ReturnSites<C> {
+impl<'a> ReturnSites<'a> {
     /// `noted` is the recovery point that the journal names, for a clone that does not show its own.
     pub async fn new(
-        (here, there): (Side<C>, Side<C>),
+        direction: Move<'a>,
         clone: &CloneRef,
         images: &[ImageName],
         noted: Option<RecoveryPoint>,
     ) -> Result<Self, StepError> {
+        let Move { from: here, to: there } = direction.planned()?;
         let clone = clone.image()?.clone();
         let [image] = images else {
             return Err(StepError::permanent("only a pair with one image returns from a clone"));
         };
-        let base = snapshots::names(&here.cli(), &clone).await?.iter().find_map(|name| snapshots::point_of_base(name));
+        let base = snapshots::names(&here.rbd()?, &clone).await?.iter().find_map(|name| snapshots::point_of_base(name));
         Ok(Self { here, there, clone, image: image.clone(), point: base.or(noted) })
     }
 
     /// The difference between the two images as they are, or as they are in these snapshots.
     pub async fn difference(&self, of_clone: Option<&str>, of_image: Option<&str>) -> Result<Difference, StepError> {
-        let (local, remote) = (self.here.cli(), self.there.cli());
+        let (local, remote) = (self.here.rbd()?, self.there.rbd()?);
         let (at_clone, at_image) =
             tokio::try_join!(snapshots::names(&local, &self.clone), snapshots::names(&remote, &self.image))?;
         let base = self.point.map(snapshots::base_of).filter(|name| at_clone.contains(name));
@@ -79,22 +83,19 @@ impl<C: Borrow<ReadContext>> ReturnSites<C> {
         }
         Ok(Difference { extents: union(extents, 0, info.size), written_there, is_everything })
     }
-}
 
-impl ReturnSites {
     /// The sites of a run whose `survey` is done.
-    pub async fn of(ctx: &Context) -> Result<Self, StepError> {
+    pub async fn of(ctx: &'a Context) -> Result<Self, StepError> {
         Self::with(ctx, &CloneRef::of(ctx)?).await
     }
 
-    pub async fn with(ctx: &Context, clone: &CloneRef) -> Result<Self, StepError> {
-        Self::new(Side::both(ctx)?, clone, &ctx.input.images, CloneRef::noted_point(ctx)).await
+    pub async fn with(ctx: &'a Context, clone: &CloneRef) -> Result<Self, StepError> {
+        Self::new(ctx.way_back(), clone, &ctx.input.images, CloneRef::noted_point(ctx)?).await
     }
 
     /// Refuses if anything at the old site may have its image mounted.
     pub async fn confirm_stopped(&self) -> Result<(), StepError> {
-        let site = site_of(&self.here.ctx).await?;
-        let Some(left) = site.observe().await?.left(&site) else { return Ok(()) };
+        let Some(left) = self.there.remaining_workload().await? else { return Ok(()) };
         Err(StepError::permanent(format!(
             "Nexus at {} was started while its image is being overwritten: {left}. Suspend what creates it, such as Argo CD, and \
              delete it",
@@ -102,14 +103,21 @@ impl ReturnSites {
         )))
     }
 
+    /// Waits until a snapshot may be taken of the old site's image.
+    pub async fn until_room<'r>(&'r self, ctx: &'r Context) -> Result<Room<'r>, StepError> {
+        let are_users_served = matches!(ctx.input.step, Step::Preserve | Step::CopyBack);
+        let mirror = Mirror::of(&self.there, &self.here, &self.image, &*ctx.gate)?;
+        mirror.until_room(if are_users_served { STALLED_WHILE_SERVING } else { ctx.stall_limit() }).await
+    }
+
     /// Waits until the data of the snapshot `name` of the image is complete here, as long as the copy makes progress within
     /// `time_limit`. Returns whether the snapshot itself has arrived: rbd-mirror passes over one that was taken at the same moment as
     /// a mirror snapshot.
-    pub async fn until_mirrored(&self, name: &str, time_limit: Duration) -> Result<bool, StepError> {
-        let at_source = self.there.cli().snapshots(&self.image).await?;
+    pub async fn until_mirrored(&self, ctx: &Context, name: &str, time_limit: Duration) -> Result<bool, StepError> {
+        let at_source = self.there.rbd()?.snapshots(&self.image).await?;
         let id = at_source.iter().find(|snapshot| snapshot.name == name).map_or(u64::MAX, |snapshot| snapshot.id);
         let left = || async {
-            let all = self.here.cli().snapshots(&self.image).await?;
+            let all = self.here.rbd()?.snapshots(&self.image).await?;
             let newest = all.iter().rev().find_map(|snapshot| snapshot.mirror.as_ref());
             let object = newest.filter(|copy| !copy.complete).and_then(|copy| copy.last_copied_object_number);
             let state = object.map_or("it has not begun".into(), |object| format!("it is at object {object}"));
@@ -120,8 +128,8 @@ impl ReturnSites {
                 format!("waiting for rbd-mirror to copy {}@{name} to {}: {state}", self.image, self.here.name())
             }))
         };
-        self.here.until_within(time_limit, left).await?;
-        Ok(has_arrived(&self.here.cli().snapshots(&self.image).await?, name))
+        ctx.until(time_limit, left).await?;
+        Ok(has_arrived(&self.here.rbd()?.snapshots(&self.image).await?, name))
     }
 }
 

@@ -1,28 +1,20 @@
 //! Step `survey` of a return, and `return --dry-run`: finds the clone, and checks all that can be checked before Nexus at the old site is
 //! stopped. It changes nothing at either site. Start reading at [`run`].
 
-use std::borrow::Borrow;
-
+use crate::Site;
+use crate::rbd::change_again;
 use k8s_openapi::api::core::v1::Pod;
-use understudy_clients::nexus::ReadOnly;
 use understudy_clients::rbd::blocks::SCAN_WITHIN;
-use understudy_clients::rbd::{self, beside};
 use understudy_clients::rbd_diff::{Diff, total};
-use understudy_core::{ImageName, WAITS};
+use understudy_core::ImageName;
+use understudy_core::note::WAITS;
 
 use super::sites::{Difference, ReturnSites, size};
 use super::users;
 use crate::k8s::pods;
-use crate::nexus::api_of;
-use crate::nexus::read_only;
-use crate::rbd::claims::images_of;
-use crate::steps::fence::stop::refuse_owned_claims;
-use crate::steps::fence::workload::copy_path;
+use crate::rbd::claims::{image_at, images_of};
 use crate::steps::on_clone::serving;
-use crate::steps::reprotect::image_at;
 use crate::steps::route::current;
-use crate::steps::switchover::service;
-use crate::steps::switchover::side::Side;
 use crate::{Context, ReadContext, StepDone, StepError};
 
 /// What the last pass, `verify` and the route add to the start of Nexus, in seconds.
@@ -41,22 +33,24 @@ struct Survey {
 /// # Errors
 /// [`StepError::Permanent`] with what an operator has to do first.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    ctx.gate.note(WAITS, SCAN_WITHIN.as_secs().to_string()).await?;
-    ctx.turned()?;
+    ctx.note(WAITS, &SCAN_WITHIN.as_secs()).await?;
+    ctx.way_back().route()?;
     users::refuse_unless_here(ctx, users::routed(ctx).await)?;
     let clone = serving::find(ctx).await?;
     let sites = ReturnSites::with(ctx, &clone).await?;
     ctx.gate.progress("reading what has changed at both sites".into());
     let Survey { difference, room, interruption } = survey(ctx, &sites).await?;
-    let empty = sites.there.cli().write(&sites.image, Diff::default());
-    ctx.gate.permit().await?;
     // An empty diff changes nothing.
-    rbd::answer(empty).await.map_err(|error| {
+    let empty = sites.there.rbd()?.write(&sites.image, Diff::default());
+    change_again(empty, ctx.gate.permit().await?).await.map_err(|error| {
+        if matches!(error, StepError::NoLease(_)) {
+            return error;
+        }
         let what =
             format!("`rbd import-diff` must work at {}; through `kubectl exec` it needs `-i`", sites.there.name());
         StepError::permanent(what).because(error)
     })?;
-    service::remember(&sites.there, &copy_path(ctx, &clone.run)).await?;
+    sites.there.save_last_resource(ctx, &clone.run).await?;
     clone.note(ctx).await?;
     Ok(StepDone::with_detail(format!("{}; {room}; {interruption}", amount(&difference))))
 }
@@ -66,12 +60,12 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 /// # Errors
 /// Why a return is not possible.
 pub async fn preview(ctx: ReadContext) -> Result<Vec<String>, StepError> {
-    ctx.pair.turned().map_err(StepError::permanent)?;
+    ctx.way_back().route()?;
     users::refuse_unless_here(&ctx, current::now(&ctx).await.routed)?;
     let images = images_of(&ctx);
     let clone = serving::by_claim(&ctx).await?;
     serving::confirm_writable(&ctx).await?;
-    let sites = ReturnSites::new(Side::local_and_remote(ctx.clone(), ctx.swapped())?, &clone, &images, None).await?;
+    let sites = ReturnSites::new(ctx.way_back(), &clone, &images, None).await?;
     let Survey { difference, room, interruption } = survey(&ctx, &sites).await?;
     let (here, there, ReturnSites { clone, image, .. }) = (sites.here.name(), sites.there.name(), &sites);
     Ok(vec![
@@ -87,14 +81,14 @@ pub async fn preview(ctx: ReadContext) -> Result<Vec<String>, StepError> {
     ])
 }
 
-async fn survey<C: Borrow<ReadContext>>(ctx: &ReadContext, sites: &ReturnSites<C>) -> Result<Survey, StepError> {
+async fn survey(ctx: &ReadContext, sites: &ReturnSites<'_>) -> Result<Survey, StepError> {
     refuse_other_image(ctx, sites).await?;
-    refuse_owned_claims(ctx).await?;
-    service::may_stop(&sites.there).await?;
+    sites.there.refuse_owned_claims().await?;
+    sites.there.may_stop().await?;
     let difference = sites.difference(None, None).await?;
     let (image, bytes) = (&sites.image, total(&difference.extents));
     let room = [room(&sites.there, image, bytes).await?, room(&sites.here, image, bytes).await?].join(", ");
-    let interruption = interruption(ctx, sites.there.read()).await?;
+    let interruption = interruption(ctx).await?;
     Ok(Survey { difference, room, interruption })
 }
 
@@ -107,13 +101,13 @@ fn amount(difference: &Difference) -> String {
 }
 
 /// Nexus at the old site must start on the image that is overwritten, and that image must be mirrored to this site.
-async fn refuse_other_image(ctx: &ReadContext, sites: &ReturnSites<impl Borrow<ReadContext>>) -> Result<(), StepError> {
+async fn refuse_other_image(ctx: &ReadContext, sites: &ReturnSites<'_>) -> Result<(), StepError> {
     let (image, there) = (&sites.image, sites.there.name());
     let why = match image_at(std::slice::from_ref(image), ctx.primary()?, &ctx.bundle()?).await? {
         None => format!("Nexus has no volume at {there}"),
         Some(used) if used != *image => format!("Nexus at {there} uses {used}, and no longer {image}"),
         Some(_) => {
-            let (local, remote) = (sites.here.cli(), sites.there.cli());
+            let (local, remote) = (sites.here.rbd()?, sites.there.rbd()?);
             let (copy, original) = tokio::try_join!(local.info(image), remote.info(image))?;
             match (original.mirroring, copy.mirroring) {
                 (Some(original), Some(copy))
@@ -133,13 +127,11 @@ async fn refuse_other_image(ctx: &ReadContext, sites: &ReturnSites<impl Borrow<R
 }
 
 /// Both pools keep the old content beside the new one, because of the kept snapshot.
-async fn room(side: &Side<impl Borrow<ReadContext>>, image: &ImageName, bytes: u64) -> Result<String, StepError> {
-    let (site, own) =
-        (side.name(), side.read().pair.storage.rbd().filter(|_| side.is_local).map(|rbd| rbd.ceph.clone()));
-    let ceph = own.or_else(|| beside(&side.rbd, "ceph")).unwrap_or_default();
-    let data_pool = side.cli().info(image).await?.data_pool;
+async fn room(at: &Site<'_>, image: &ImageName, bytes: u64) -> Result<String, StepError> {
+    let site = at.name();
+    let data_pool = at.rbd()?.info(image).await?.data_pool;
     let in_pool = data_pool.map_or(image.clone(), |pool| format!("{pool}/data").into());
-    match side.cli().with_ceph(&ceph).room(&in_pool).await {
+    match at.rbd()?.room(&in_pool).await {
         Ok(free) if free < bytes => Err(StepError::permanent(format!(
             "the pool at {site} has {} free, and the return needs {}: free space there",
             size(free),
@@ -151,19 +143,18 @@ async fn room(side: &Side<impl Borrow<ReadContext>>, image: &ImageName, bytes: u
 }
 
 /// Nexus needs about as long to start at the old site as it did here.
-async fn interruption(ctx: &ReadContext, there: &ReadContext) -> Result<String, StepError> {
-    let (nexus, bundle) = (ctx.nexus()?, ctx.bundle()?);
+async fn interruption(ctx: &ReadContext) -> Result<String, StepError> {
+    let bundle = ctx.bundle()?;
     let all = pods::list(ctx.standby()?, &bundle.namespace).await?;
     let pod = bundle.pods(&all).next();
     let about = |more: i64| match pod.and_then(seconds_to_start) {
         Some(start) => format!("about {} s", start + BESIDE_START + more),
         None => "as long as Nexus needs to start".into(),
     };
-    let api = api_of(&nexus.standby, nexus).await?;
-    if matches!(read_only::state(&api).await, Ok(ReadOnly::Frozen { .. } | ReadOnly::Off | ReadOnly::ByTask)) {
+    if ctx.local().app().await?.can_freeze().await.unwrap_or(false) {
         return Ok(format!("uploads are refused for {}, and downloads continue", about(0)));
     }
-    refuse_owned_claims(there).await?;
+    ctx.local().refuse_owned_claims().await?;
     let grace = pod.and_then(|pod| pod.spec.as_ref()?.termination_grace_period_seconds).unwrap_or_default();
     Ok(format!("Nexus is unavailable for {}, because it cannot be made read-only", about(grace)))
 }

@@ -2,7 +2,8 @@
 //!
 //! Somebody may have sent them back by hand, and the journal may be older than that. Start reading at [`confirm_on_clone`].
 
-use understudy_core::{ROUTE_IGNORED, Routed};
+use understudy_core::note::ROUTE_IGNORED;
+use understudy_core::{Routed, Step};
 
 use crate::steps::on_clone::{CloneRef, serving};
 use crate::steps::route::current;
@@ -10,7 +11,7 @@ use crate::{Context, ReadContext, StepError};
 
 /// Where the route points. An operator who has declared this site active outranks it.
 pub(super) async fn routed(ctx: &Context) -> Routed {
-    if ctx.input.notes.contains_key(ROUTE_IGNORED) { Routed::Here } else { current::now(ctx).await.routed }
+    if ctx.has_noted(Step::Survey, ROUTE_IGNORED) { Routed::Here } else { current::now(ctx).await.routed }
 }
 
 /// Refuses unless users are routed to this site, and its claim still leads to the clone that `survey` has found.

@@ -5,21 +5,19 @@
 use std::time::Duration;
 
 use tokio::time::timeout;
-use understudy_clients::nexus::NexusError;
-use understudy_config::{Fence, Hook, Nexus, Pair, Storage, VolumeReplication};
+use understudy_config::{Fence, Hook, Pair, Storage, VolumeReplication};
 use understudy_core::{Domain, FenceMethod, RunKind};
 
 use crate::Context;
-use crate::nexus::api_of;
 
 /// The probes have just given the site longer than this. It is for an address that only the fence uses.
 const FIRST_ANSWER: Duration = Duration::from_millis(250);
 
 /// One way to stop writes. Any one is enough, unless the site itself shows that it still writes.
 pub(crate) enum Part<'a> {
-    ReadOnly(&'a Nexus),
+    ReadOnly,
     /// Read-only, or else stopped gracefully.
-    Lossless(&'a Nexus),
+    Lossless,
     Workload,
     /// The same, unless a claim would be deleted with it: the old image may hold the only copy of the last uploads (S7).
     WorkloadKeepingClaims,
@@ -34,10 +32,10 @@ pub(crate) fn of(pair: &Pair, method: FenceMethod) -> Vec<Part<'_>> {
     let hooks = hooks.iter().map(Part::Hook);
     match method {
         FenceMethod::NotFenced => Vec::new(),
-        FenceMethod::Lossless => pair.nexus.iter().map(Part::Lossless).collect(),
+        FenceMethod::Lossless => pair.nexus.iter().map(|_| Part::Lossless).collect(),
         FenceMethod::Mildest => {
             let workload = workload.then_some(Part::WorkloadKeepingClaims);
-            pair.nexus.iter().map(Part::ReadOnly).chain(workload).chain(hooks).collect()
+            pair.nexus.iter().map(|_| Part::ReadOnly).chain(workload).chain(hooks).collect()
         }
         FenceMethod::Everything => {
             let replication = match &pair.storage {
@@ -55,8 +53,8 @@ pub(crate) fn of(pair: &Pair, method: FenceMethod) -> Vec<Part<'_>> {
 pub fn describe(pair: &Pair, kind: RunKind, site: &str) -> Vec<String> {
     let method = kind.plan().fence;
     let line = |part: &Part<'_>| match part {
-        Part::ReadOnly(_) => format!("make Nexus at {site} read-only"),
-        Part::Lossless(_) => format!("make Nexus at {site} read-only, or else stop it gracefully"),
+        Part::ReadOnly => format!("make Nexus at {site} read-only"),
+        Part::Lossless => format!("make Nexus at {site} read-only, or else stop it gracefully"),
         Part::Workload | Part::WorkloadKeepingClaims => {
             format!("delete the workload at {site} (custom resource, pods, volume attachments)")
         }
@@ -76,7 +74,7 @@ impl Part<'_> {
     /// What it sends its requests to.
     pub(super) fn target(&self, site: &str) -> String {
         match self {
-            Part::ReadOnly(_) | Part::Lossless(_) => format!("Nexus at {site}"),
+            Part::ReadOnly | Part::Lossless => format!("Nexus at {site}"),
             Part::Workload | Part::WorkloadKeepingClaims | Part::Replication(_) => format!("the API server of {site}"),
             Part::Demote(_) => format!("Ceph at {site}"),
             Part::Hook(_) => "a hook".into(),
@@ -88,8 +86,8 @@ impl Part<'_> {
         let may_skip = |domain| ctx.input.silent.contains(&domain);
         let answers = async {
             match self {
-                Part::ReadOnly(nexus) if may_skip(Domain::Service) => match api_of(&nexus.primary, nexus).await {
-                    Ok(api) => !matches!(api.version().await, Err(NexusError::Http(_))),
+                Part::ReadOnly if may_skip(Domain::Service) => match ctx.remote().app().await {
+                    Ok(app) => app.is_reachable().await,
                     Err(_) => true,
                 },
                 Part::Workload | Part::WorkloadKeepingClaims if may_skip(Domain::ControlPlane) => match &ctx.primary {

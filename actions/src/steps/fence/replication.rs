@@ -18,16 +18,16 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, timeout_at};
 use understudy_config::VolumeReplication;
 
-use super::workload::{GIVE_UP, Unreachability};
+use crate::context::verdict::Verdict;
 use crate::k8s::call::{merge_patch, try_write};
 use crate::k8s::object::{collection, marks};
 use crate::k8s::watch::Watched;
-use crate::rbd::verdict::Verdict;
+use crate::steps::fence::workload::{GIVE_UP, Unreachability};
 use crate::steps::storage::volume_replication::object::{Demotion, Replication, resource};
 use crate::{Context, StepError};
 
 /// The limit of attempts, in case something else keeps reverting an object.
-const MOST_TURNS: u32 = 5;
+const MAX_ATTEMPTS: u32 = 5;
 
 /// At most this long between two reads, even if the watch reports nothing.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -46,14 +46,14 @@ pub(super) async fn demote(
     };
     let objects = collection(client, &resource(), Some(namespace));
     let watched = Watched::all(objects.clone(), format!("the VolumeReplications of {}", ctx.active_site()));
-    let mut demoter = Demoter { ctx, settings, objects, turns: 0, faults: Vec::new() };
+    let mut demoter = Demoter { ctx, settings, objects, attempts: 0, faults: Vec::new() };
     let mut silence = Unreachability::from_now(ctx);
     let (mut left, mut version) = ("nobody has answered".to_owned(), String::new());
     loop {
         let observed = async {
             let seen = watched.list().await?;
             let objects: Vec<_> = seen.items.into_iter().map(Replication::from).collect();
-            Ok::<_, StepError>((demoter.turn(&objects).await?, seen.version))
+            Ok::<_, StepError>((demoter.attempt(&objects).await?, seen.version))
         };
         match timeout_at(deadline.min(silence.answered + GIVE_UP), observed).await {
             Ok(Ok((None, _))) => {
@@ -64,11 +64,11 @@ pub(super) async fn demote(
                 )));
             }
             Ok(Ok((Some(now), seen))) => {
-                silence.broken();
+                silence.reset();
                 (left, version) = (now, seen);
             }
             Ok(Err(error @ (StepError::NoLease(_) | StepError::NotNoted(_)))) => return Err(error),
-            Ok(Err(error)) => ctx.gate.progress(silence.goes_on(&error)),
+            Ok(Err(error)) => ctx.gate.progress(silence.count_failure(&error)),
             // The result of the previous read is still the best answer.
             Err(_late) => {}
         }
@@ -95,7 +95,7 @@ struct Demoter<'a> {
     ctx: &'a Context,
     settings: &'a VolumeReplication,
     objects: Api<DynamicObject>,
-    turns: u32,
+    attempts: u32,
     /// Why the last writes failed.
     faults: Vec<String>,
 }
@@ -103,7 +103,7 @@ struct Demoter<'a> {
 impl Demoter<'_> {
     /// Changes the objects that ask for something else. Returns what is left to do; none once the standby site has all
     /// data.
-    async fn turn(&mut self, objects: &[Replication]) -> Result<Option<String>, StepError> {
+    async fn attempt(&mut self, objects: &[Replication]) -> Result<Option<String>, StepError> {
         let wanted = json!({ "replicationState": "secondary", "autoResync": false });
         let (mut left, mut others) = (Vec::new(), Vec::new());
         for claim in self.settings.volumes.iter().map(|volume| volume.claim.as_str()) {
@@ -122,8 +122,8 @@ impl Demoter<'_> {
                 Demotion::Settled => {}
             }
         }
-        if !others.is_empty() && self.turns < MOST_TURNS {
-            self.turns += 1;
+        if !others.is_empty() && self.attempts < MAX_ATTEMPTS {
+            self.attempts += 1;
             self.make_secondary(&others, &wanted).await?;
         }
         left.extend(self.faults.iter().cloned());

@@ -3,13 +3,12 @@
 
 use std::time::Duration;
 
-use understudy_clients::nexus::NexusApi;
 use understudy_core::Step;
+use understudy_core::note::FROZEN;
 
-use super::stop;
-use crate::context::poller::Poller;
-use crate::nexus::api_of;
-use crate::nexus::read_only::{self, FROZEN};
+use super::stop::BEYOND_GRACE;
+use crate::steps::fence::workload::{DELETED, is_stopped_by_fence};
+use crate::steps::switchover::service::{Saved, Until};
 use crate::{Context, StepDone, StepError};
 
 /// How long the step waits for a Nexus that it has started. After that, the probes report it.
@@ -20,29 +19,21 @@ const START_WITHIN: Duration = Duration::from_secs(120);
 /// # Errors
 /// [`StepError::Transient`] while that Nexus or its API server does not answer.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    let site = ctx.active_site();
-    let (was_frozen, was_stopped) = (ctx.noted_by(Step::Fence, FROZEN).is_some(), stop::start_again(ctx).await?);
-    if !was_frozen && !was_stopped {
+    let remote = ctx.remote();
+    let site = remote.name();
+    let was_frozen = ctx.has_noted(Step::Fence, FROZEN);
+    let was_stopped = ctx.has_noted(Step::Fence, DELETED);
+    if was_stopped {
+        remote.start(ctx, Saved::ByFence, Until::Created(BEYOND_GRACE)).await?;
+    } else if !was_frozen {
         return Ok(StepDone::with_detail(format!("Nexus at {site} was not made read-only by this run")));
     }
-    let nexus = ctx.nexus()?;
-    let api = api_of(&nexus.primary, nexus).await?;
+    let app = remote.app().await?;
     // A Nexus that did not answer before a takeover may not do so afterwards either.
-    let is_up = was_stopped && (was_frozen || stop::was_begun(ctx)) && has_started(ctx, &api).await;
+    let is_up = was_stopped && (was_frozen || is_stopped_by_fence(ctx)) && app.has_started(ctx, START_WITHIN).await;
     if was_frozen {
-        read_only::release(ctx, &api).await?;
+        app.release(ctx).await?;
     }
     let state = if was_frozen || is_up { "takes writes again" } else { "is starting again" };
     Ok(StepDone::with_detail(format!("Nexus at {site} {state}")))
-}
-
-async fn has_started(ctx: &Context, api: &NexusApi) -> bool {
-    let mut poller = Poller::within(START_WITHIN);
-    ctx.gate.progress(format!("waiting for Nexus at {} to start", ctx.active_site()));
-    while api.version().await.is_err() {
-        if !poller.next().await {
-            return false;
-        }
-    }
-    true
 }

@@ -11,7 +11,7 @@ use jiff::Timestamp;
 use tokio::time::timeout;
 use understudy_clients::nexus::{Asset, Checksum};
 
-use crate::Context;
+use crate::Site;
 use crate::k8s::pod_shell::Shell;
 use crate::k8s::pods;
 
@@ -42,16 +42,17 @@ pub(super) fn is_canary(file: &Asset) -> bool {
     file.path.starts_with("understudy/")
 }
 
-/// The files that were written here since the two sites diverged.
+/// The files that were written at `site` since the two sites diverged.
 ///
 /// # Errors
 /// Why the blob store cannot be read.
-pub(super) async fn since(ctx: &Context, parted: Timestamp) -> Result<Files, String> {
+pub(super) async fn since(site: &Site<'_>, diverged: Timestamp) -> Result<Files, String> {
+    let ctx = site.ctx;
     let bundle = ctx.bundle().map_err(|error| error.to_string())?;
-    let client = ctx.standby().map_err(|error| error.to_string())?;
+    let client = site.kube().map_err(|error| error.to_string())?;
     let all = pods::list(client, &bundle.namespace).await.map_err(|error| error.to_string())?;
     let shell = Shell::of(&all, bundle.claim_names()).ok_or("no pod of Nexus runs here")?;
-    let minutes = Timestamp::now().duration_since(parted).as_mins() + 2;
+    let minutes = Timestamp::now().duration_since(diverged).as_mins() + 2;
     let listed = timeout(WITHIN, shell.run(client, LIST, &minutes.to_string())).await;
     let listed = listed.map_err(|_late| format!("its blob store was not listed within {WITHIN:?}"))??;
     let text = String::from_utf8(listed).map_err(|error| error.to_string())?;

@@ -1,10 +1,11 @@
-//! Step `carry`: copies the files that were uploaded to one site after the sites diverged to the site that serves
-//! users.
+//! Copies the files that were uploaded to one site after the sites diverged to the site that serves users.
 //!
 //! Each copied file is downloaded again, and its SHA-256 is compared. Files that cannot be copied are listed in a file
 //! of the run, and remain in the image or snapshot that the run keeps. Safe to repeat. Start reading at
-//! [`copy_new_files`].
+//! [`App::copy_late_uploads`].
 
+use crate::Site;
+use crate::nexus::App;
 use std::time::Duration;
 
 use futures::{StreamExt, stream};
@@ -16,8 +17,6 @@ use super::blobs;
 use crate::context::poller::Poller;
 use crate::context::state_file::save;
 use crate::context::under_lease;
-use crate::nexus::api_of;
-use crate::steps::reprotect::apart;
 use crate::{Context, StepDone, StepError};
 
 /// A blob is created shortly before the database lists it, and Nexus' clock is read in whole seconds. A file from this
@@ -33,67 +32,52 @@ const AT_ONCE: usize = 8;
 /// The file of the run that lists what was not copied.
 const LIST: &str = "only-at-the-old-site.txt";
 
-/// Runs the step in a reprotect.
-///
-/// # Errors
-/// [`StepError`] if one of the two does not answer.
-pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    let parted = match apart::since(ctx).await? {
-        Ok(parted) => parted,
-        Err(nothing) => return Ok(StepDone::with_detail(nothing)),
-    };
-    until_it_answers(ctx).await?.map_err(|error| {
-        let site = ctx.standby_site();
-        let what =
-            format!("Nexus at {site} does not answer. To do without the uploads that only it has, stop it, then retry");
-        StepError::permanent(what).because(error)
-    })?;
-    copy_new_files(ctx, parted).await
-}
-
-/// Waits for Nexus at the standby site of `ctx`, which may still be starting. The inner error says why it did not
-/// respond in time.
-pub(crate) async fn until_it_answers(ctx: &Context) -> Result<Result<NexusApi, NexusError>, StepError> {
-    let (nexus, site) = (ctx.nexus()?, ctx.standby_site());
-    let within = ctx.pair.deploy.as_ref().map_or(ctx.pair.verify.within, |deploy| deploy.ready_within).0;
-    let (api, mut poller) = (api_of(&nexus.standby, nexus).await?, Poller::within(within));
-    while let Err(error) = api.repositories().await {
-        ctx.gate.progress(format!("waiting for Nexus at {site}, which may have uploads that the other site lacks"));
-        // A cancelled run gets no permit, which ends the wait.
-        ctx.gate.permit().await?;
-        if !poller.next().await {
-            return Ok(Err(error));
+impl App<'_> {
+    /// Waits until it lists its repositories: it may still be starting. The inner error says why it did not in time.
+    pub(crate) async fn until_it_answers(&self, ctx: &Context) -> Result<Result<(), NexusError>, StepError> {
+        let site = self.site.name();
+        let within = ctx.pair.deploy.as_ref().map_or(ctx.pair.verify.within, |deploy| deploy.ready_within).0;
+        let mut poller = Poller::within(within);
+        while let Err(error) = self.api.repositories().await {
+            ctx.gate.progress(format!("waiting for Nexus at {site}, which may have uploads that the other site lacks"));
+            ctx.gate.check_cancelled().await?;
+            if !poller.next().await {
+                return Ok(Err(error));
+            }
         }
+        Ok(Ok(()))
     }
-    Ok(Ok(api))
-}
 
-/// Copies from the standby site of `ctx` to its active site, for as long as we hold the lease.
-///
-/// # Errors
-/// [`StepError::Transient`] if one of the two does not answer.
-pub(crate) async fn copy_new_files(ctx: &Context, parted: Timestamp) -> Result<StepDone, StepError> {
-    let nexus = ctx.nexus()?;
-    let (from, to) = (api_of(&nexus.standby, nexus).await?, api_of(&nexus.primary, nexus).await?);
-    let (from, to) = (from.with_downloads_within(FILE_WITHIN), to.with_downloads_within(FILE_WITHIN));
-    let carrier = Copier { ctx, from, to, parted };
-    let carried = under_lease::hold(&*ctx.gate, ctx.gate.permit().await?, "the files", carrier.carry()).await?;
-    let Totals { copied, there, mut left } = carried.unwrap_or_else(|why| Err(StepError::NoLease(why)))?;
-    left.sort_unstable();
-    let path = ctx.folder_of(ctx.input.run.as_str()).join(LIST);
-    save(&path, &left.iter().map(|line| format!("{line}\n")).collect::<String>())?;
-    let mut detail = format!("files copied to {}: {copied}, there already: {there}", ctx.active_site());
-    if !left.is_empty() {
-        let warning = format!(
-            "files of {} that were not copied: {}, listed in {}",
-            ctx.standby_site(),
-            left.len(),
-            path.display()
-        );
-        detail = format!("{detail}; {warning}");
-        ctx.gate.note("warning", warning).await?;
+    /// Copies what it has taken since `diverged` to the Nexus at `target`, for as long as we hold the lease.
+    ///
+    /// # Errors
+    /// [`StepError::Transient`] if one of the two does not answer.
+    pub(crate) async fn copy_late_uploads(
+        self,
+        ctx: &Context,
+        target: &Site<'_>,
+        diverged: Timestamp,
+    ) -> Result<StepDone, StepError> {
+        let source = self.site.clone();
+        let to = target.app().await?.with_downloads_within(FILE_WITHIN).api;
+        let copier = Copier { ctx, source: &source, from: self.with_downloads_within(FILE_WITHIN).api, to, diverged };
+        let Totals { copied, there, mut left } = under_lease::hold(&*ctx.gate, "the files", copier.copy_all()).await?;
+        left.sort_unstable();
+        let path = ctx.folder_of(ctx.input.run.as_str()).join(LIST);
+        save(&path, &left.iter().map(|line| format!("{line}\n")).collect::<String>())?;
+        let mut detail = format!("files copied to {}: {copied}, there already: {there}", target.name());
+        if !left.is_empty() {
+            let warning = format!(
+                "files of {} that were not copied: {}, listed in {}",
+                source.name(),
+                left.len(),
+                path.display()
+            );
+            detail = format!("{detail}; {warning}");
+            ctx.warn(None, warning).await?;
+        }
+        Ok(StepDone::with_detail(detail))
     }
-    Ok(StepDone::with_detail(detail))
 }
 
 #[derive(Default)]
@@ -117,33 +101,34 @@ enum Outcome {
 
 struct Copier<'a> {
     ctx: &'a Context,
+    source: &'a Site<'a>,
     from: NexusApi,
     to: NexusApi,
     /// When the sites diverged, by our own clock.
-    parted: Timestamp,
+    diverged: Timestamp,
 }
 
 impl Copier<'_> {
-    async fn carry(&self) -> Result<Totals, StepError> {
+    async fn copy_all(&self) -> Result<Totals, StepError> {
         let all = self.from.repositories().await.map_err(failed("list repositories"))?;
         let (canaries, mut sum) = (&self.ctx.nexus()?.canary_repository, Totals::default());
-        let (parted_there, parted_here) = (self.parted_by(&self.from).await?, self.parted_by(&self.to).await?);
-        let mut blobs = blobs::since(self.ctx, self.parted).await;
+        let (diverged_there, diverged_here) = (self.diverged_by(&self.from).await?, self.diverged_by(&self.to).await?);
+        let mut blobs = blobs::since(self.source, self.diverged).await;
         if let Err(why) = &blobs {
             tracing::warn!(cause = %why, "Nexus lists its files itself, which takes long if there are many");
         }
         for repository in all.iter().filter(|repository| repository.sort == "hosted") {
             let mut new = match &mut blobs {
                 Ok(blobs) => blobs.remove(&repository.name).unwrap_or_default(),
-                Err(_) => self.listed(repository, parted_there).await?,
+                Err(_) => self.listed(repository, diverged_there).await?,
             };
             // A download touches the files of a blob, so their age says nothing.
             new.retain(|asset| {
-                is_new(asset, parted_there) && (repository.name != *canaries || !blobs::is_canary(asset))
+                is_new(asset, diverged_there) && (repository.name != *canaries || !blobs::is_canary(asset))
             });
             let take = |asset: Asset| async move {
                 let path = format!("{}/{}", repository.name, asset.path);
-                self.take(&path, Upload::of(&repository.format, &asset.path), &asset, parted_here)
+                self.take(&path, Upload::of(&repository.format, &asset.path), &asset, diverged_here)
                     .await
                     .map(|end| (path, end))
             };
@@ -163,20 +148,20 @@ impl Copier<'_> {
     }
 
     /// When the sites diverged, by the clock of `api`.
-    async fn parted_by(&self, api: &NexusApi) -> Result<Timestamp, StepError> {
+    async fn diverged_by(&self, api: &NexusApi) -> Result<Timestamp, StepError> {
         let theirs = api.date().await.map_err(failed("read the time of Nexus"))?;
         let ahead = theirs.map(|theirs| theirs.duration_since(Timestamp::now())).unwrap_or_default();
-        Ok(self.parted.saturating_add(ahead).unwrap_or(self.parted))
+        Ok(self.diverged.saturating_add(ahead).unwrap_or(self.diverged))
     }
 
     /// The new files of `repository`, from Nexus' own list.
-    async fn listed(&self, repository: &Repository, parted: Timestamp) -> Result<Vec<Asset>, StepError> {
+    async fn listed(&self, repository: &Repository, diverged: Timestamp) -> Result<Vec<Asset>, StepError> {
         let (mut found, mut next, mut seen) = (Vec::new(), None, 0);
         loop {
             let page = self.from.page_of_assets(&repository.name, next.as_deref()).await;
             let (assets, token) = page.map_err(failed("list files"))?;
             seen += assets.len();
-            found.extend(assets.into_iter().filter(|asset| is_new(asset, parted)));
+            found.extend(assets.into_iter().filter(|asset| is_new(asset, diverged)));
             self.ctx.gate.progress(format!("{}: {seen} files read, {} are new", repository.name, found.len()));
             if token.is_none() {
                 return Ok(found);
@@ -185,8 +170,8 @@ impl Copier<'_> {
         }
     }
 
-    /// - `parted`: by the clock of the destination.
-    async fn take(&self, path: &str, upload: Upload, asset: &Asset, parted: Timestamp) -> Result<Outcome, StepError> {
+    /// - `diverged`: by the clock of the destination.
+    async fn take(&self, path: &str, upload: Upload, asset: &Asset, diverged: Timestamp) -> Result<Outcome, StepError> {
         if upload == Upload::Generated {
             return Ok(Outcome::NotNeeded);
         }
@@ -197,7 +182,7 @@ impl Copier<'_> {
                     return Ok(Outcome::IsThere);
                 }
             }
-            Some(FileInfo { last_modified, .. }) if last_modified.is_none_or(|at| at >= parted) => {
+            Some(FileInfo { last_modified, .. }) if last_modified.is_none_or(|at| at >= diverged) => {
                 return Ok(Outcome::Left("it was changed at both sites".into()));
             }
             Some(_) | None => {}
@@ -209,7 +194,8 @@ impl Copier<'_> {
         if upload == Upload::Unsupported {
             return Ok(Outcome::Left("only the client of its format can upload it".into()));
         }
-        match self.from.copy_to(&self.to, path, (upload, &original), FILE_WITHIN).await {
+        let permit = self.ctx.gate.permit().await?;
+        match self.from.copy_to(&self.to, path, (upload, &original), FILE_WITHIN, permit).await {
             Ok(()) if content(&self.to, path).await?.is_ok_and(|copy| copy == original) => Ok(Outcome::Copied),
             Ok(()) => Ok(Outcome::Left("it was uploaded, but a download of this path differs".into())),
             // Nexus answers 500 to a package that it cannot parse.
@@ -221,8 +207,8 @@ impl Copier<'_> {
     }
 }
 
-fn is_new(asset: &Asset, parted: Timestamp) -> bool {
-    asset.blob_created.or(asset.last_modified).is_none_or(|at| parted.duration_since(at) <= SLACK)
+fn is_new(asset: &Asset, diverged: Timestamp) -> bool {
+    asset.blob_created.or(asset.last_modified).is_none_or(|at| diverged.duration_since(at) <= SLACK)
 }
 
 /// Downloads a file. The inner error is the outcome if that is not possible.

@@ -4,17 +4,15 @@
 //! ends when the claim is Bound to the clone. Start reading at [`run`].
 
 use std::time::Duration;
+use understudy_core::note::{MADE_BY, OLDER_THAN, PREFERRED, SNAPSHOT};
 
-use serde_json::json;
 use tokio::time::Instant;
 use understudy_clients::rbd::Cli;
 use understudy_clients::rbd_output::{Snapshot, complete, recovery_points};
-use understudy_core::{
-    Finding, ImageMark, ImageName, ImagePoint, OLDER_THAN, PREFERRED_POINT, Preference, RecoveryPoint, SNAPSHOT,
-};
+use understudy_core::{Finding, ImageMark, ImageName, ImagePoint, Preference, RecoveryPoint};
 
 use super::provision::{self, Provisioned, exists_already};
-use super::{CloneRef, IMAGE, NAME, POINT, RUN, VOLUME, cli, discard, isolation, objects, serving};
+use super::{CloneRef, IMAGE, NAME, POINT, VOLUME, cli, discard, isolation, objects, serving};
 use crate::context::poller::Poller;
 use crate::k8s::events;
 use crate::k8s::object::{Object, run_of};
@@ -52,7 +50,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let exported = ctx.bundle()?;
     let claim = cloneable(&exported)?;
     refuse_foreign_claim(ctx, &exported, claim).await?;
-    let mut clone = match CloneRef::noted(ctx) {
+    let mut clone = match CloneRef::noted(ctx.notes())? {
         Some(clone) => serving::refuse_served(ctx).await.map(|()| clone)?,
         None => {
             // Nothing is created without a recovery point.
@@ -69,8 +67,8 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     }
     let image = clone.image()?;
     let is_made = exists(&cli, image).await? && cli.info(image).await?.is_clone;
-    let snapshot = match ctx.noted(POINT) {
-        Some(snapshot) if is_made => snapshot.to_owned(),
+    let snapshot = match ctx.noted(POINT)? {
+        Some(snapshot) if is_made => snapshot,
         // A point that was noted earlier may have been pruned since.
         _ => make(ctx, &cli, source, &clone).await?,
     };
@@ -107,7 +105,8 @@ pub(crate) fn cloneable(bundle: &Bundle) -> Result<&Claim, StepError> {
 /// Another Nexus may serve from a claim that this run has not made, and must not be isolated.
 async fn refuse_foreign_claim(ctx: &Context, bundle: &Bundle, Claim { claim, .. }: &Claim) -> Result<(), StepError> {
     let at = Object::core(ctx.standby()?, &bundle.namespace, &claim.kind, &claim.name);
-    let is_ours = |found| CloneRef::noted(ctx).is_some_and(|clone| run_of(found) == Some(&clone.run));
+    let noted = CloneRef::noted(ctx.notes())?;
+    let is_ours = |found| noted.as_ref().is_some_and(|clone| run_of(found) == Some(&clone.run));
     if at.get().await?.as_ref().is_none_or(is_ours) { Ok(()) } else { Err(exists_already(ctx, &at)) }
 }
 
@@ -119,8 +118,8 @@ async fn begin(ctx: &Context, cli: &Cli<'_>, source: &ImageName) -> Result<Clone
     if exists(cli, &image).await? {
         return Err(exists_already(ctx, &image));
     }
-    ctx.gate.note(RUN, clone.run.clone()).await?;
-    ctx.gate.note(NAME, clone.name.clone()).await?;
+    ctx.note(MADE_BY, &clone.run).await?;
+    ctx.note(NAME, &clone.name).await?;
     Ok(clone)
 }
 
@@ -140,8 +139,9 @@ async fn choose_volume(
         Some(why) => why,
         None => {
             if let Some(volume) = provision::claim(ctx, cli, bundle, claim, source, within).await? {
-                ctx.gate.note(VOLUME, json!(volume).to_string()).await?;
-                (clone.image, clone.provisioned) = (Some(volume.image.clone()), Some(volume));
+                ctx.note(VOLUME, &volume).await?;
+                clone.image = Some(volume.image.clone());
+                clone.provisioned = Some(volume);
                 return Ok(());
             }
             let event = events::about_claim(ctx.standby()?, &bundle.namespace, &claim.claim.name).await;
@@ -155,9 +155,9 @@ async fn choose_volume(
     };
     let is_empty = clone.image.is_none();
     objects::delete_claim(ctx, clone, bundle, claim, is_empty, &mut Poller::within(PROVISIONER_WITHIN)).await?;
-    ctx.gate.note("warning-static", static_because(ctx, &why)).await?;
+    ctx.warn(Some("static"), static_because(ctx, &why)).await?;
     let image = clone.static_image(source);
-    ctx.gate.note(IMAGE, image.to_string()).await?;
+    ctx.note(IMAGE, &image).await?;
     clone.image = Some(image);
     Ok(())
 }
@@ -181,7 +181,7 @@ async fn make(ctx: &Context, cli: &Cli<'_>, source: &ImageName, clone: &CloneRef
         Some(pool) => Some(pool.to_owned()),
         None => cli.info(source).await?.data_pool,
     };
-    ctx.gate.note(POINT, point.clone()).await?;
+    ctx.note(POINT, &point).await?;
     ctx.gate.progress(format!("cloning {source}@{point}"));
     let call = cli.clone_snapshot(&format!("{source}@{point}"), image, data_pool.as_deref());
     change(call, ctx.gate.permit().await?).await?;
@@ -192,22 +192,22 @@ async fn make(ctx: &Context, cli: &Cli<'_>, source: &ImageName, clone: &CloneRef
 /// The name of the snapshot to clone: the one that an operator has named, or the recovery point that the core prefers.
 async fn chosen(ctx: &Context, cli: &Cli<'_>, source: &ImageName) -> Result<String, StepError> {
     let all = cli.snapshots(source).await?;
-    match ctx.input.notes.get(SNAPSHOT) {
+    match ctx.noted(SNAPSHOT)? {
         None => Ok(newest_usable(ctx, source, &recovery_points(&all))?.to_string()),
-        Some(named) if complete(&all).any(|name| name == named) => Ok(named.clone()),
+        Some(named) if complete(&all).any(|name| name == named) => Ok(named),
         Some(named) => Err(StepError::permanent(format!("{source}@{named} is not complete at {}", ctx.standby_site()))),
     }
 }
 
 fn newest_usable(ctx: &Context, source: &ImageName, points: &[RecoveryPoint]) -> Result<RecoveryPoint, StepError> {
-    let damaged = ctx.input.notes.get(OLDER_THAN).and_then(|name| RecoveryPoint::named(name));
+    let damaged = ctx.noted(OLDER_THAN)?;
     let usable = damaged.and_then(|damaged| points.iter().position(|point| *point == damaged)).unwrap_or(points.len());
     let (points, site) = (&points[..usable], ctx.standby_site());
     let newest = points.last().copied().ok_or_else(|| {
         let which = if damaged.is_some() { "older" } else { "complete" };
         StepError::permanent(format!("there is no {which} recovery point of {source} at {site}"))
     })?;
-    match ctx.input.notes.get(PREFERRED_POINT).and_then(|note| Preference::noted(note)) {
+    match ctx.noted(PREFERRED)? {
         Some(preference) if points.contains(&preference.proven) => Ok(preference.choose(newest)),
         Some(Preference { proven, within_ms: None }) if damaged.is_none() => Err(StepError::permanent(format!(
             "{source}@{proven} is gone at {site}, and the newer points lack data: `understudy trust-copy` accepts them"

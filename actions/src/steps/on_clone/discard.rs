@@ -3,31 +3,27 @@
 //! Only objects that are annotated with the clone's run are deleted. Other objects and the namespace stay. Whether users
 //! have had the clone is read from the site, and never taken from the journal (X9). Start reading at [`run`].
 
-use std::sync::Arc;
+use crate::context::verdict::Verdict;
+use crate::steps::fence::workload::Stop;
 use std::time::Duration;
+use understudy_core::note::MADE_BY;
 
-use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::storage::v1::VolumeAttachment;
 use kube::Api;
 use serde_json::json;
 use understudy_clients::rbd::pool_of;
-use understudy_core::{CloneUsage, ImageMark, ImageName, KEEP_IMAGE, LEFTOVER, MADE_BY, Step, StepInput};
+use understudy_core::{CloneUsage, ImageMark, ImageName, Step};
 
-use super::objects::{delete, delete_and_wait, delete_claim};
+use super::objects::{delete_and_wait, delete_claim};
 use super::{CloneRef, cli, isolation, provision, serving};
 use crate::context::poller::Poller;
 use crate::k8s::call::is_forbidden;
-use crate::k8s::object::{Object, run_of};
-use crate::k8s::pods;
+use crate::k8s::object::Object;
 use crate::k8s::watch::Watched;
-use crate::manifests::bundle::Bundle;
-use crate::manifests::references::is_part_of;
-use crate::nexus::writes_at;
 use crate::rbd::images::exists;
 use crate::rbd::marks;
 use crate::rbd::trash::{self, KEPT_DAYS, Keep};
 use crate::steps::route::current;
-use crate::steps::workload::deploy;
 use crate::{Context, StepDone, StepError};
 
 /// The pod is stopped within seconds, and its volume is released half a minute after that at the latest.
@@ -56,7 +52,7 @@ pub(crate) enum Fate {
 /// [`StepError`] if the clone may have served, or something of it is left.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     leftover(ctx).await?;
-    let Some(clone) = CloneRef::noted(ctx) else { return Ok(StepDone::with_detail("nothing was made")) };
+    let Some(clone) = CloneRef::noted(ctx.notes())? else { return Ok(StepDone::with_detail("nothing was made")) };
     let (clone, fate) = as_preparation(ctx, clone).await?;
     remove(ctx, &clone, fate, WITHIN).await.map(StepDone::with_detail)
 }
@@ -67,15 +63,13 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 /// # Errors
 /// [`StepError`] if an object is left.
 pub(crate) async fn leftover(ctx: &Context) -> Result<(), StepError> {
-    let notes =
-        ctx.input.notes.iter().filter_map(|(key, value)| Some((key.strip_prefix(LEFTOVER)?.to_owned(), value.clone())));
-    let ctx = &Context { input: Arc::new(StepInput { notes: notes.collect(), ..(*ctx.input).clone() }), ..ctx.clone() };
+    let notes = ctx.notes().leftover();
     // After `declare` only the run is known.
-    let declared = || ctx.input.notes.get(MADE_BY).map(|run| CloneRef::named(ctx, run));
-    let Some(clone) = CloneRef::noted(ctx).or_else(declared) else { return Ok(()) };
-    ctx.gate.note("waits-leftover", WITHIN.as_secs().to_string()).await?;
+    let declared = notes.get(Step::Clone, &MADE_BY)?.map(|run| CloneRef::named(ctx, &run));
+    let Some(clone) = CloneRef::noted(notes)?.or(declared) else { return Ok(()) };
+    ctx.may_wait("leftover", WITHIN).await?;
     ctx.gate.progress(format!("removing what run {} has left", clone.run));
-    let (clone, fate) = if ctx.input.notes.contains_key(KEEP_IMAGE) || CloneRef::is_noted_by(ctx, Step::Survey) {
+    let (clone, fate) = if notes.keeps_image() || CloneRef::noted_by(notes, Step::Survey)?.is_some() {
         (as_retired(ctx, clone).await?, Fate::Kept("it may hold uploads that the other site lacks"))
     } else {
         as_preparation(ctx, clone).await?
@@ -110,7 +104,8 @@ async fn as_preparation(ctx: &Context, noted: CloneRef) -> Result<(CloneRef, Fat
 /// Reads a clone that has served, and refuses while users may still work on it.
 pub(crate) async fn as_retired(ctx: &Context, noted: CloneRef) -> Result<CloneRef, StepError> {
     let Some(found) = serving::at_claim(ctx).await?.filter(|found| found.run == noted.run) else { return Ok(noted) };
-    let (route, nexus) = tokio::join!(current::now(ctx), writes_at(ctx, |nexus| &nexus.standby));
+    let local = ctx.local();
+    let (route, nexus) = tokio::join!(current::now(ctx), local.writes());
     let has_left = route.routed.has_left_the_clone(serving::has_nexus(ctx).await?.then_some(nexus));
     if !has_left && serving::usage(ctx, &found).await? != CloneUsage::Prepared {
         return Err(StepError::transient(format!(
@@ -153,7 +148,7 @@ pub(crate) async fn remove(
     gone += remove_rest(ctx, clone).await?;
     if let Err(error) = trash::purge(&cli, pool_of(image), &*ctx.gate).await {
         let warning = format!("expired clones stay in Ceph's trash at {}: {}", ctx.standby_site(), error.with_causes());
-        ctx.gate.note("warning-trash", warning).await?;
+        ctx.warn(Some("trash"), warning).await?;
     }
     let left = delete_volume(ctx, clone).await?;
     Ok(match keep_in_trash {
@@ -202,14 +197,14 @@ async fn is_proven_unused(ctx: &Context, clone: &CloneRef, image: &ImageName) ->
 async fn keep(ctx: &Context, image: &ImageName, why: &str) -> Result<String, StepError> {
     let warning =
         format!("the clone {image} at {} is kept: {why}. Delete it when nothing on it is needed", ctx.standby_site());
-    ctx.gate.note("warning-kept", warning.clone()).await?;
-    Ok(warning)
+    ctx.warn(Some("kept"), warning).await
 }
 
 /// Deletes Nexus and its claim. Returns the number of deleted objects.
 async fn remove_workload(ctx: &Context, clone: &CloneRef, fate: Fate) -> Result<usize, StepError> {
     let bundle = clone.bundle(ctx)?;
-    let mut gone = stop_nexus(ctx, clone, &bundle).await?;
+    let stopped = ctx.local().stop(ctx, Stop::Discarding { made_by: &clone.run }, WITHIN).await?;
+    let mut gone = usize::from(matches!(stopped, Verdict::Confirmed(_)));
     let mut poller = Poller::within(WITHIN);
     let init_pod = Object::core(ctx.standby()?, &bundle.namespace, "Pod", &clone.name);
     gone += delete_and_wait(ctx, &init_pod, clone, &mut poller).await?;
@@ -235,50 +230,6 @@ async fn remove_rest(ctx: &Context, clone: &CloneRef) -> Result<usize, StepError
         gone += delete_and_wait(ctx, &object, clone, &mut poller).await?;
     }
     Ok(gone)
-}
-
-/// Deletes the custom resource if it is ours, and waits until its pods are gone. Returns the number of deleted objects.
-///
-/// Delete the pods first, without a grace period. A sidecar that ignores SIGTERM would use all of it and prolong an
-/// outage, and the data is deleted anyway.
-async fn stop_nexus(ctx: &Context, clone: &CloneRef, bundle: &Bundle) -> Result<usize, StepError> {
-    let client = ctx.standby()?;
-    let nexus = deploy::load(ctx, Some(bundle))?.at(client).await?;
-    let found = nexus.get().await?;
-    if found.as_ref().is_some_and(|found| run_of(found) != Some(&clone.run)) {
-        return Ok(0);
-    }
-    let mut left = pods_of(client, bundle, &nexus.name).await?;
-    let grace = left.iter().filter_map(|pod| pod.spec.as_ref()?.termination_grace_period_seconds).max();
-    let grace = Duration::from_secs(grace.unwrap_or_default().unsigned_abs());
-    if !grace.is_zero() {
-        // The operator may be the first to delete a pod.
-        ctx.gate.note("waits-grace", grace.as_secs().to_string()).await?;
-    }
-    let mut poller = Poller::within(WITHIN + grace);
-    loop {
-        // If there is no resource of ours, a pod that is not terminating belongs to someone else.
-        left.retain(|pod| found.is_some() || pod.metadata.deletion_timestamp.is_some());
-        for pod in &left {
-            pods::kill(ctx, client, &bundle.namespace, pod).await?;
-        }
-        let is_there = delete(ctx, &nexus, clone).await?;
-        if !is_there && left.is_empty() {
-            return Ok(usize::from(found.is_some()));
-        }
-        if !poller.next().await {
-            let what =
-                if is_there { format!("{nexus} is still there: check its operator") } else { pods::summary(&left) };
-            return Err(StepError::transient(format!("Nexus has not stopped within {:?}: {what}", WITHIN + grace)));
-        }
-        left = pods_of(client, bundle, &nexus.name).await?;
-    }
-}
-
-/// The pods of the Nexus `name` that mount its claim.
-async fn pods_of(client: &kube::Client, bundle: &Bundle, name: &str) -> Result<Vec<Pod>, StepError> {
-    let all = pods::list(client, &bundle.namespace).await?;
-    Ok(bundle.pods(&all).filter(|pod| is_part_of(&json!(pod), name)).cloned().collect())
 }
 
 /// Leaves a provisioned volume, whose image is gone, to the provisioner. Returns the end of the step's message.

@@ -15,16 +15,15 @@ use crate::context::under_lease;
 use crate::k8s::pods;
 use crate::k8s::watch::Watched;
 use crate::manifests::bundle::Bundle;
-use crate::nexus::api_of;
-use crate::nexus::read_only::{self, FROZEN};
 use crate::rbd::snapshots;
 use crate::{Context, StepDone, StepError};
+use understudy_core::note::FROZEN;
 
 /// A terabyte takes two hours (measured: 6 s for each GiB).
 const WITHIN: Duration = Duration::from_secs(24 * 3600);
 
 /// A pod that has not mounted the volume by then waits for something else.
-const LONGEST_PAUSE: Duration = Duration::from_secs(1800);
+const MAX_PAUSE: Duration = Duration::from_secs(1800);
 
 /// Runs the step.
 ///
@@ -34,9 +33,8 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let (cli, clone) = (cli(ctx)?, clone(ctx).await?);
     let (image, bundle) = (clone.image()?, clone.bundle(ctx)?);
     // An abandoned return has left Nexus read-only.
-    if ctx.noted_by(Step::HandOver, FROZEN).is_some() {
-        let nexus = ctx.nexus()?;
-        read_only::release(ctx, &api_of(&nexus.standby, nexus).await?).await?;
+    if ctx.has_noted(Step::HandOver, FROZEN) {
+        ctx.local().app().await?.release(ctx).await?;
     }
     // A snapshot would still depend on the parent image.
     snapshots::remove(&cli, image, snapshots::is_temporary, &*ctx.gate).await?;
@@ -58,9 +56,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
             None => {
                 ctx.gate.progress("paused until the new pod of Nexus has mounted the volume".into());
                 let mounted = until(&watched, |all| has_mounted(all, &bundle));
-                timeout(LONGEST_PAUSE, mounted).await.map_err(|_late| {
+                timeout(MAX_PAUSE, mounted).await.map_err(|_late| {
                     StepError::transient(format!(
-                        "the copy is paused, and no pod has mounted {image} within {LONGEST_PAUSE:?}"
+                        "the copy is paused, and no pod has mounted {image} within {MAX_PAUSE:?}"
                     ))
                 })?;
             }
@@ -71,7 +69,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 
 /// The clone that the journal names, if it is already flattened; otherwise the one that the claim is bound to.
 async fn clone(ctx: &Context) -> Result<CloneRef, StepError> {
-    if let Some(noted) = CloneRef::noted(ctx)
+    if let Some(noted) = CloneRef::noted(ctx.notes())?
         && let Some(image) = &noted.image
         && cli(ctx)?.info(image).await.is_ok_and(|info| !info.is_clone)
     {

@@ -5,7 +5,8 @@ use std::time::Duration;
 use kube::ResourceExt;
 use tokio::time::sleep;
 use understudy_clients::clock::wall_ms;
-use understudy_core::WAITS;
+use understudy_core::note::WAITS;
+use understudy_core::{Note, signed};
 
 use super::CloneRef;
 use super::inside::port_of;
@@ -14,7 +15,7 @@ use crate::k8s::pods;
 use crate::{Context, StepDone, StepError};
 
 /// The note with the end time, in milliseconds since the Unix epoch.
-const UNTIL: &str = "until";
+const UNTIL: Note<i64> = Note::text("until");
 
 /// Runs the step.
 ///
@@ -25,9 +26,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let all = pods::list(ctx.standby()?, &bundle.namespace).await?;
     let shell = Shell::of(&all, bundle.claim_names())
         .ok_or_else(|| StepError::transient("no pod of Nexus runs on the clone"))?;
-    let number = |key| ctx.noted(key).and_then(|text| text.parse::<i64>().ok());
-    let until_ms = number(UNTIL).unwrap_or_else(|| wall_ms() + number(WAITS).unwrap_or_default() * 1000);
-    ctx.gate.note(UNTIL, until_ms.to_string()).await?;
+    let open_ms = signed(ctx.noted(WAITS)?.unwrap_or_default().saturating_mul(1000));
+    let until_ms = ctx.noted(UNTIL)?.unwrap_or_else(|| wall_ms() + open_ms);
+    ctx.note(UNTIL, &until_ms).await?;
     let left = Duration::from_millis(u64::try_from(until_ms - wall_ms()).unwrap_or(0));
     let (namespace, pod, port) = (&bundle.namespace, shell.pod.name_any(), port_of(shell.container));
     ctx.gate.progress(format!(

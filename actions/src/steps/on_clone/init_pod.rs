@@ -6,6 +6,7 @@
 //! In: the [`PodTemplate`] of the active site, so that this pod runs wherever Nexus can, and under the same policies. Out: the marker is
 //! written, and the pod is gone. Start reading at [`run`].
 
+use crate::nexus::App;
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod};
@@ -71,7 +72,7 @@ pub(super) async fn run(
     let at = Object::core(client, &bundle.namespace, "Pod", &clone.name);
     let mut pod =
         accepted(ctx, &at, manifest(ctx, ctx.input.run.as_str(), &clone.name, bundle, template, resource)).await?;
-    ctx.gate.note("waits-init-pod", WITHIN.as_secs().to_string()).await?;
+    ctx.may_wait("init-pod", WITHIN).await?;
     loop {
         objects::delete_and_wait(ctx, &at, clone, &mut Poller::within(GONE_WITHIN)).await?;
         isolation::allow_test(ctx, clone, bundle).await?;
@@ -98,11 +99,11 @@ pub(crate) async fn accepted(ctx: &ReadContext, at: &Object, mut pod: Value) -> 
     let mut probe = pod.clone();
     let probe_at = at.named(&format!("{}-dry-run", at.name));
     probe["metadata"]["name"] = json!(probe_at.name);
-    if probe_at.try_apply(ctx, &probe).await.is_err() {
+    if probe_at.try_apply(ctx.standby_site(), &probe).await.is_err() {
         for pod in [&mut pod, &mut probe] {
             remove_fields(pod, &["serviceAccountName", "serviceAccount", "priorityClassName"]);
         }
-        probe_at.try_apply(ctx, &probe).await?;
+        probe_at.try_apply(ctx.standby_site(), &probe).await?;
     }
     Ok(pod)
 }
@@ -186,13 +187,6 @@ fn refusal(ctx: &Context, end: &ContainerStateTerminated) -> StepError {
     })
 }
 
-/// The content of the marker file, with the reason that Nexus shows.
-fn marker(run: &str) -> String {
-    let now = jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%S.000Z").to_string();
-    let reason = format!("prepared by understudy, run {run}");
-    json!({ "reason": reason, "frozenAt": now, "frozenBy": "understudy", "frozenByIp": "127.0.0.1" }).to_string()
-}
-
 /// The pod. It asks for the resources of Nexus, and so fits every quota and limit range that Nexus fits.
 pub(crate) fn manifest(
     ctx: &ReadContext,
@@ -203,7 +197,7 @@ pub(crate) fn manifest(
     resource: &CustomResource,
 ) -> Value {
     let claim = bundle.claims.first().map_or("", |claim| claim.claim.name.as_str());
-    let env = [("MARKER", marker(run)), ("LIMIT", LIMIT.into()), ("DATA", "/nexus-data".into())];
+    let env = [("MARKER", App::frozen_marker(run)), ("LIMIT", LIMIT.into()), ("DATA", "/nexus-data".into())];
     let env = env.map(|(name, value)| json!({ "name": name, "value": value }));
     let container = |name: &str, script: &str| {
         json!({

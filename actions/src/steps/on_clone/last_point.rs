@@ -10,7 +10,7 @@ use understudy_core::{DB_FLUSH_MS, PointState, RecoveryPoint};
 
 use crate::context::poller::Poller;
 use crate::rbd::{claims, recovery_point};
-use crate::steps::fence::stop;
+use crate::steps::fence::workload::is_stopped_by_fence;
 use crate::{Context, StepDone, StepError};
 use understudy_clients::clock::wall_ms;
 
@@ -27,7 +27,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     };
     let site = ctx.active_site();
     claims::refuse_unprotected(site, &claims::at_active_site(ctx).await?)?;
-    let is_stopped = stop::was_begun(ctx);
+    let is_stopped = is_stopped_by_fence(ctx);
     if !is_stopped {
         // The database flushes acknowledged writes to its file within this time.
         sleep(Duration::from_millis(DB_FLUSH_MS)).await;
@@ -36,7 +36,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     ctx.gate.progress(format!("taking the last recovery point at {site}"));
     if is_stopped {
         // No pod is left to sync, and none is needed: the volume was unmounted.
-        stop::confirm(ctx).await?;
+        if let Some(left) = ctx.remote().remaining_workload().await? {
+            return Err(StepError::permanent(format!("Nexus at {site} was started again: {left}")));
+        }
         recovery_point::send(ctx, point, &*ctx.gate).await?;
     } else {
         recovery_point::take_last(ctx, point, &*ctx.gate).await?;
@@ -51,8 +53,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
             _ => return Err(StepError::transient(format!("rbd-mirror has passed over {image}@{point}"))),
         }
         ctx.gate.progress(format!("copying the last uploads to {}", ctx.standby_site()));
-        // A cancelled run gets no permit, which ends the wait.
-        ctx.gate.permit().await?;
+        ctx.gate.check_cancelled().await?;
         if !poller.next().await {
             return Err(StepError::transient(format!("{image}@{point} did not arrive within {WITHIN:?}")));
         }

@@ -3,14 +3,11 @@
 //! It runs when Nexus is ready and the old site can no longer write. It marks the image, releases the read-only
 //! mode, applies the regular custom resource, and removes the isolation. Each part is safe to repeat. Start reading at [`run`].
 
-use std::time::Duration;
-
 use understudy_core::ImageMark;
 
-use super::inside::PortForward;
 use super::{CloneRef, cli, isolation, objects};
 use crate::k8s::object::Object;
-use crate::nexus::{last_write, read_only};
+use crate::nexus::last_write;
 use crate::rbd::marks;
 use crate::steps::workload::deploy;
 use crate::{Context, StepDone, StepError};
@@ -26,8 +23,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     last_write::confirm_fenced(ctx).await?;
     let cli = cli(ctx)?;
     let mark = marks::set(&cli, clone.image()?, ImageMark::Released, &*ctx.gate);
-    let (inside, ()) = tokio::try_join!(PortForward::open(ctx, client, &bundle, Duration::ZERO), mark)?;
-    read_only::release(ctx, &inside.api).await?;
+    let local = ctx.local();
+    let (app, ()) = tokio::try_join!(local.isolated_app(&bundle), mark)?;
+    app.release(ctx).await?;
     let publish = async { resource.at(client).await?.apply(ctx, &resource.object).await };
     let [policy, _] = isolation::policies(client, &bundle, &clone);
     tokio::try_join!(publish, objects::delete(ctx, &policy, &clone))?;

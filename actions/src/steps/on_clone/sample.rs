@@ -1,9 +1,11 @@
 //! What a drill reads beyond the checks of a failover: the whole file system of the clone, and a random sample of the artifacts.
 //!
 //! The kernel verifies each directory and inode when it is read. Each sampled blob is downloaded from Nexus, and compared with the SHA-1
-//! that was stored at its upload. Start reading at [`run`].
+//! that was stored at its upload. Start reading at [`App::read_sample`].
 
+use crate::nexus::App;
 use std::time::Duration;
+use understudy_core::note::READ_MS;
 
 use futures::{StreamExt, stream};
 use http::StatusCode;
@@ -59,7 +61,7 @@ struct Walk {
     /// Files and directories that are not empty.
     entries: u64,
     blobs: u64,
-    is_whole: bool,
+    is_complete: bool,
     /// The first sign of a damaged file system.
     damage: Option<String>,
     /// Sampled blobs whose properties file is empty.
@@ -86,27 +88,27 @@ struct Downloads {
     failed: Vec<String>,
 }
 
-/// Reads for at most `clone.drill_reads_for`, and returns how much.
-///
-/// # Errors
-/// [`StepError::Permanent`] if the file system or an artifact is damaged.
-pub(super) async fn run(ctx: &Context, api: &NexusApi, bundle: &Bundle) -> Result<String, StepError> {
-    let (began, budget) = (Instant::now(), ctx.pair.clone.drill_reads_for.0);
-    if budget.is_zero() {
-        return Ok("no sample was read: clone.drill_reads_for is 0".into());
-    }
-    ctx.gate.note("waits-sample", (budget + GRACE).as_secs().to_string()).await?;
-    ctx.gate.progress("reading every directory and inode of the clone".into());
-    let read = match walk(ctx, bundle, budget / 2).await {
-        Ok(walk) => judge(ctx, api, walk, began + budget).await?,
-        Err(why) => {
-            let warning = format!("the file system and the artifacts were not read: {why}");
-            ctx.gate.note("warning-sample", warning.clone()).await?;
-            warning
+impl App<'_> {
+    /// Reads for at most `clone.drill_reads_for`, and returns how much.
+    ///
+    /// # Errors
+    /// [`StepError::Permanent`] if the file system or an artifact is damaged.
+    pub(crate) async fn read_sample(&self, ctx: &Context, bundle: &Bundle) -> Result<String, StepError> {
+        let (began, budget) = (Instant::now(), ctx.pair.clone.drill_reads_for.0);
+        if budget.is_zero() {
+            return Ok("no sample was read: clone.drill_reads_for is 0".into());
         }
-    };
-    ctx.gate.note("read-ms", millis(began.elapsed()).to_string()).await?;
-    Ok(read)
+        ctx.may_wait("sample", budget + GRACE).await?;
+        ctx.gate.progress("reading every directory and inode of the clone".into());
+        let read = match walk(ctx, bundle, budget / 2).await {
+            Ok(walk) => judge(ctx, &self.api, walk, began + budget).await?,
+            Err(why) => {
+                ctx.warn(Some("sample"), format!("the file system and the artifacts were not read: {why}")).await?
+            }
+        };
+        ctx.note(READ_MS, &millis(began.elapsed())).await?;
+        Ok(read)
+    }
 }
 
 async fn walk(ctx: &Context, bundle: &Bundle, within: Duration) -> Result<Walk, String> {
@@ -127,7 +129,7 @@ impl Walk {
         let numbers: Vec<u64> = line("#walked ")?.split(' ').map(|word| word.parse().ok()).collect::<Option<_>>()?;
         let &[entries, blobs, errors, whole] = numbers.as_slice() else { return None };
         let damage = line("#error ").map(|first| format!("{errors} entries cannot be read ({})", shortened(first)));
-        let mut walk = Self { entries, blobs, is_whole: whole == 1, damage, ..Self::default() };
+        let mut walk = Self { entries, blobs, is_complete: whole == 1, damage, ..Self::default() };
         for (path, properties) in parts.map(|part| part.split_once('\n').unwrap_or((part, ""))) {
             if properties.contains('\0') {
                 walk.damage.get_or_insert_with(|| format!("{} has zeros in place of its text", shortened(path)));
@@ -140,7 +142,7 @@ impl Walk {
 }
 
 async fn judge(ctx: &Context, api: &NexusApi, walk: Walk, deadline: Instant) -> Result<String, StepError> {
-    let Walk { entries, blobs, is_whole, damage, empty, sample } = walk;
+    let Walk { entries, blobs, is_complete, damage, empty, sample } = walk;
     if let Some(damage) = damage {
         return Err(StepError::permanent(format!(
             "the file system of the clone is damaged: {damage}. See docs/on-call.md, \"A damaged file system\""
@@ -160,15 +162,15 @@ async fn judge(ctx: &Context, api: &NexusApi, walk: Walk, deadline: Instant) -> 
     }
     if let Some(first) = failed.first() {
         let warning = format!("{} artifacts of the sample could not be downloaded, such as {first}", failed.len());
-        ctx.gate.note("warning-sample", warning).await?;
+        ctx.warn(Some("sample"), warning).await?;
     }
     if empty > MAX_UPLOADS_IN_SAMPLE {
         let warning = format!(
             "{empty} blobs of the sample have an empty properties file, so Nexus on the clone cannot serve them"
         );
-        ctx.gate.note("warning-blobs", warning).await?;
+        ctx.warn(Some("blobs"), warning).await?;
     }
-    let walked = match is_whole {
+    let walked = match is_complete {
         true => format!("all {entries} files and directories can be read"),
         false => format!(
             "the first {entries} files and directories can be read, and clone.drill_reads_for left no time for the rest"

@@ -4,19 +4,16 @@
 //! [`read`].
 
 use serde_json::json;
-use understudy_clients::nexus::{ReadOnly, Writable};
 use understudy_core::{CloneEvidence, CloneUsage, FoundClone, Routed, Step, Writes};
 
 use super::provision::Provisioned;
 use super::{CloneRef, cli, isolation};
 use crate::k8s::object::run_of;
-use crate::nexus::read_only::{self, FROZEN};
-use crate::nexus::{api_of, writes_at};
 use crate::rbd::images::exists;
 use crate::rbd::{claims, marks, snapshots};
 use crate::steps::route::current;
-use crate::steps::workload::deploy;
 use crate::{Context, ReadContext, StepError};
+use understudy_core::note::FROZEN;
 
 /// The clone behind the claim, for the regular reading of the sites. `None` if it leads to an ordinary image.
 pub(crate) async fn read(ctx: &ReadContext) -> Result<Option<FoundClone>, StepError> {
@@ -70,18 +67,17 @@ pub(crate) async fn usage(ctx: &ReadContext, clone: &CloneRef) -> Result<CloneUs
 
 /// Whether the custom resource exists at this site.
 pub(super) async fn has_nexus(ctx: &ReadContext) -> Result<bool, StepError> {
-    let nexus = deploy::load(ctx, Some(&ctx.bundle()?))?.at(ctx.standby()?).await?;
+    let nexus = ctx.local().workload().await?.nexus;
     Ok(nexus.get().await?.is_some())
 }
 
 /// Whether Nexus takes writes at this site's own address, after its read-only mode was ended or with users routed to it.
 async fn is_open(ctx: &ReadContext) -> bool {
-    let Some(nexus) = &ctx.pair.nexus else { return false };
-    if writes_at(ctx, |nexus| &nexus.standby).await != Writes::Accepted {
+    if ctx.local().writes().await != Writes::Accepted {
         return false;
     }
-    let mode = async { read_only::state(&api_of(&nexus.standby, nexus).await?).await };
-    matches!(mode.await, Ok(ReadOnly::Off)) || current::now(ctx).await.routed == Routed::Here
+    let Ok(app) = ctx.local().app().await else { return false };
+    app.is_released().await || current::now(ctx).await.routed == Routed::Here
 }
 
 /// The clone behind the claim, if this run has made it and it has served. The run then takes it for a preparation.
@@ -112,8 +108,8 @@ pub(crate) fn has_served(ctx: &ReadContext, clone: &CloneRef) -> StepError {
 /// [`StepError::Permanent`] if there is none, or nothing shows that it is the one that serves users.
 pub(crate) async fn find(ctx: &Context) -> Result<CloneRef, StepError> {
     let clone = by_claim(ctx).await?;
-    let is_known = CloneRef::noted(ctx).is_some_and(|noted| noted.image == clone.image)
-        || ctx.noted_by(Step::HandOver, FROZEN).is_some();
+    let is_known = CloneRef::noted(ctx.notes())?.is_some_and(|noted| noted.image == clone.image)
+        || ctx.has_noted(Step::HandOver, FROZEN);
     if !is_known {
         confirm_writable(ctx).await?;
     }
@@ -145,8 +141,7 @@ pub(crate) async fn by_claim(ctx: &ReadContext) -> Result<CloneRef, StepError> {
 /// The clone of a return that has succeeded is left read-only or stopped, and its data is old.
 pub(crate) async fn confirm_writable(ctx: &ReadContext) -> Result<(), StepError> {
     let here = ctx.standby_site();
-    let nexus = ctx.nexus()?;
-    if !matches!(api_of(&nexus.standby, nexus).await?.writable().await, Ok(Writable::Yes)) {
+    if !ctx.local().app().await?.is_writable().await {
         return Err(StepError::permanent(format!(
             "Nexus on the clone at {here} takes no writes, so the service may have returned already. If it has not, start that Nexus or end \
              its read-only mode"

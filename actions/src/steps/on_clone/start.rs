@@ -6,17 +6,16 @@
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
 use serde_json::json;
-use understudy_core::Step;
+use understudy_core::note::DAMAGED;
+use understudy_core::{RecoveryPoint, Step};
 
 use super::private::{published, unpublished};
 use super::{CloneRef, POINT, init_pod, isolation, ownership, serving};
-use crate::k8s::events::DAMAGED_VOLUME;
 use crate::k8s::object::run_of;
 use crate::k8s::pod_shell::Shell;
 use crate::k8s::pod_template::{PodTemplate, layout};
 use crate::k8s::pods;
 use crate::manifests::bundle::Bundle;
-use crate::nexus::log::DAMAGED;
 use crate::steps::workload::deploy::{self, Ready};
 use crate::{Context, StepDone, StepError};
 
@@ -54,9 +53,10 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     };
     let ready = match started.await {
         // An older recovery point may be intact.
-        Err(error) if [DAMAGED, DAMAGED_VOLUME].iter().any(|sign| error.with_causes().contains(sign)) => {
-            let point = ctx.noted_by(Step::Clone, POINT).unwrap_or_default();
-            ctx.gate.note("damaged", point.to_owned()).await?;
+        Err(error @ StepError::Damaged(_)) => {
+            if let Some(point) = ctx.noted_by(Step::Clone, POINT)?.as_deref().and_then(RecoveryPoint::named) {
+                ctx.note(DAMAGED, &point).await?;
+            }
             return Err(error);
         }
         ready => ready?,
@@ -86,7 +86,7 @@ async fn inspect(ctx: &Context, bundle: &Bundle, template: &PodTemplate) -> Resu
     let warnings = [("policies", unlisted), ("restart", restart(ctx, pod, template)), ("chown", ownership::cost(pod))];
     for (key, warning) in warnings {
         if let Some(warning) = warning {
-            ctx.gate.note(&format!("warning-{key}"), warning).await?;
+            ctx.warn(Some(key), warning).await?;
         }
     }
     Ok(())

@@ -1,7 +1,7 @@
 use std::sync::Arc;
 
 use serde_json::json;
-use understudy_core::{Failure, OLDER_THAN, RunKind, Step, StepInput};
+use understudy_core::{Failure, RunKind, Step, StepInput};
 
 use super::*;
 use crate::testing::kube::{Ledger, Shelf, bundle, manifest, server};
@@ -191,9 +191,7 @@ async fn a_proven_point_is_cloned_if_it_is_near_or_the_newer_ones_differ() {
     ] {
         let site = Site::new();
         let mut ctx = site.context(Step::Clone);
-        Arc::make_mut(&mut ctx.input)
-            .notes
-            .insert(understudy_core::PREFERRED_POINT.into(), format!("understudy-point-{note}"));
+        Arc::make_mut(&mut ctx.input).notes.insert("clone/preferred".into(), format!("understudy-point-{note}"));
 
         let cloned = clone::run(&ctx).await.ok().map(|done| done.detail);
 
@@ -319,7 +317,7 @@ async fn a_clone_that_an_earlier_release_has_noted_is_discarded() {
         };
         clone::run(&named(Step::Clone)).await.unwrap();
         let mut ctx = named(Step::Discard);
-        let image = ctx.noted_by(Step::Clone, IMAGE).unwrap().to_owned();
+        let image = ctx.noted_by(Step::Clone, IMAGE).unwrap().unwrap();
         let notes = notes.iter().copied().chain([("image", image.as_str())]);
         Arc::make_mut(&mut ctx.input).notes =
             notes.map(|(key, value)| (format!("clone/{key}"), value.into())).collect();
@@ -372,7 +370,7 @@ async fn where_a_point_was_damaged_the_one_before_it_is_cloned() {
     let site = Site::new();
     let with = |damaged: &str| {
         let mut ctx = site.context(Step::Clone);
-        Arc::make_mut(&mut ctx.input).notes.insert(OLDER_THAN.into(), damaged.into());
+        Arc::make_mut(&mut ctx.input).notes.insert("clone/older-than".into(), damaged.into());
         ctx
     };
 

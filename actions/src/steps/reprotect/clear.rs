@@ -9,19 +9,19 @@ use std::time::Duration;
 use kube::ResourceExt;
 use kube::api::DynamicObject;
 use serde_json::json;
-use tokio::time::Instant;
 use understudy_clients::rbd::Cli;
-use understudy_core::{ImageName, Routed};
+use understudy_core::{ImageName, Routed, Step};
 
-use super::{ExistingObject, HERE, claim_and_volume, find, image_at, image_there, storage, surveyed};
+use super::{HERE, image_there, storage};
 use crate::context::poller::Poller;
 use crate::context::state_file::save;
+use crate::context::verdict::Verdict;
 use crate::k8s::object::Object;
 use crate::manifests::bundle::Bundle;
 use crate::rbd::change;
+use crate::rbd::claims::{ExistingObject, claim_and_volume, find, image_at};
 use crate::rbd::images::exists;
-use crate::rbd::verdict::Verdict;
-use crate::steps::fence::workload;
+use crate::steps::fence::workload::Stop;
 use crate::steps::route::current;
 use crate::steps::storage::volume_replication::object::{OWNER, resource};
 use crate::{Context, StepDone, StepError};
@@ -34,7 +34,7 @@ const WITHIN: Duration = Duration::from_secs(100);
 /// # Errors
 /// [`StepError::Transient`] while Nexus still runs, or something uses the image.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    let Some(here) = surveyed(ctx, HERE) else {
+    let Some(here) = ctx.noted_by(Step::Survey, HERE)? else {
         return Ok(StepDone::with_detail(format!("{} has no data that the other site lacks", ctx.standby_site())));
     };
     let bundle = ctx.bundle()?;
@@ -61,9 +61,9 @@ async fn refuse_if_in_use(ctx: &Context, bundle: &Bundle, surveyed: &ImageName) 
 }
 
 async fn stop(ctx: &Context) -> Result<(), StepError> {
-    match workload::stop(&ctx.with_sites_swapped(), Instant::now() + WITHIN).await? {
+    match ctx.local().stop(ctx, Stop::Forcibly, WITHIN).await? {
         Verdict::Confirmed(_) => Ok(()),
-        Verdict::Said(why) | Verdict::Shown(why) | Verdict::Unconfirmed(why) | Verdict::Incomplete(why) => {
+        Verdict::Reported(why) | Verdict::Shown(why) | Verdict::Unconfirmed(why) | Verdict::Incomplete(why) => {
             Err(StepError::transient(format!("Nexus at {} is not proven to be stopped: {why}", ctx.standby_site())))
         }
     }

@@ -2,10 +2,12 @@
 //!
 //! Start reading at [`run`].
 
+use crate::rbd::claims::image_at;
 use understudy_clients::rbd::Cli;
-use understudy_core::{ImageName, SET_ASIDE};
+use understudy_core::ImageName;
+use understudy_core::note::SET_ASIDE;
 
-use super::{HERE, THERE, active, image_at, storage};
+use super::{HERE, THERE, active, storage};
 use crate::rbd::images::exists;
 use crate::{Context, StepDone, StepError};
 
@@ -40,7 +42,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         _ if exists(&local, &there).await? => Some(there.clone()),
         _ => None,
     };
-    ctx.gate.note(THERE, there.to_string()).await?;
+    ctx.note(THERE, &there).await?;
     let Some(here) = here else {
         return Ok(StepDone::with_detail(format!("{elsewhere} uses {there}; {site} has no volume of Nexus")));
     };
@@ -48,14 +50,14 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     if is_copy && here == there {
         return follows(ctx, &local, &here).await;
     }
-    if ctx.input.notes.get(SET_ASIDE).map(String::as_str) != Some(here.as_str()) {
+    if ctx.noted(SET_ASIDE)?.as_ref() != Some(&here) {
         return Err(StepError::permanent(format!(
             "{site} has data of its own on {here}, which would no longer be used; the image is kept. If it is not needed: \
              `understudy reprotect {} --set-aside {here}`",
             ctx.pair.name
         )));
     }
-    ctx.gate.note(HERE, here.to_string()).await?;
+    ctx.note(HERE, &here).await?;
     Ok(StepDone::with_detail(format!("{elsewhere} uses {there}; {here} at {site} is set aside")))
 }
 

@@ -2,7 +2,7 @@ use std::sync::Arc;
 
 use serde_json::json;
 use understudy_config::Storage;
-use understudy_core::{RunKind, SET_ASIDE, Step, StepInput};
+use understudy_core::{RunKind, Step, StepInput};
 
 use super::{clear, copy, survey};
 use crate::rbd::images_in_use;
@@ -61,7 +61,7 @@ impl Sites {
         settings.storage = Storage::Rbd(self.here.settings(""));
         settings.clone.rbd = Some(self.there.settings("").rbd);
         let notes = self.here.gate.notes().into_iter().map(|(key, value)| (format!("survey/{key}"), value));
-        let said = set_aside.map(|image| (SET_ASIDE.to_owned(), image.to_owned()));
+        let said = set_aside.map(|image| ("survey/set-aside".to_owned(), image.to_owned()));
         let base = context(settings, step, &self.here.gate);
         let input = StepInput {
             kind: RunKind::Reprotect,

@@ -1,38 +1,69 @@
 //! The interface that each kind of `switch` implements, and the results of reading and testing any route target.
 
+use crate::context::json_note;
+use crate::{Gatekeeper, Move, TemplateVars};
 use std::time::Duration;
+use understudy_core::Note;
 
 use futures::future::BoxFuture;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use understudy_config::Switch;
-use understudy_core::{Site, StepInput};
+use understudy_core::StepInput;
 
 use crate::manifests::manifest::Fault;
-use crate::{Context, Permit, ReadContext, StepError};
+use crate::{Permit, ReadContext, StepError};
 
-/// The key of the note that has [`RouteValue::details`] from before the first write.
-pub(crate) const BEFORE: &str = "before";
+/// The note that has [`RouteValue::details`] from before the first write.
+pub(crate) const BEFORE: Note<Value> = json_note("before");
+
+/// The site of a [`Move`] that a target points to.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum End {
+    From,
+    To,
+}
+
+/// On whose behalf a target is read or set.
+#[derive(Clone, Copy)]
+pub struct Caller<'a> {
+    pub(crate) direction: &'a Move<'a>,
+    /// That of the running step, if there is one.
+    pub(crate) input: Option<&'a StepInput>,
+    /// What that step has read before its first write.
+    pub(crate) before: Option<&'a Value>,
+}
+
+impl<'a> Caller<'a> {
+    /// A reading outside a run.
+    pub(crate) fn outside_a_run(direction: &'a Move<'a>) -> Self {
+        Self { direction, input: None, before: None }
+    }
+
+    /// The variables for a hook of the route. Its `site` is the destination, also in a return.
+    pub(crate) fn variables(&self) -> TemplateVars {
+        let Move { to, .. } = self.direction;
+        let message = format!("route of {} to {}", to.ctx.pair.name, to.name());
+        let variables = TemplateVars::of(to.ctx, self.input, message);
+        if to.is_local { variables } else { TemplateVars { site: to.name().into(), ..variables } }
+    }
+}
 
 /// Something that routes traffic to a site, and can be read and set.
 pub trait Route: Send + Sync {
     /// Its name in messages.
     fn name(&self) -> String;
 
-    /// Reads its current value. `input` is that of the running step, if there is one.
-    fn read<'a>(
-        &'a self,
-        ctx: &'a ReadContext,
-        input: Option<&'a StepInput>,
-    ) -> BoxFuture<'a, Result<RouteValue, StepError>>;
+    /// Reads its current value.
+    fn read<'a>(&'a self, caller: Caller<'a>) -> BoxFuture<'a, Result<RouteValue, StepError>>;
 
-    /// Routes traffic to the standby site. If the backend supports compare-and-set, only while it still has the value
-    /// in `seen`.
+    /// Routes traffic to the destination. If the backend supports compare-and-set, only while it still has the value in `seen`.
     fn set<'a>(
         &'a self,
-        ctx: &'a Context,
+        caller: Caller<'a>,
         seen: &'a RouteValue,
         permit: Permit,
+        gate: &'a dyn Gatekeeper,
     ) -> BoxFuture<'a, Result<(), StepError>>;
 
     /// Tests [`Route::set`] without changing anything, as far as possible. Returns what the test has shown.
@@ -61,7 +92,7 @@ pub struct RouteValue {
 /// The current state of a target of any kind.
 #[derive(Debug, Default, Clone)]
 pub(crate) struct Reading {
-    pub(crate) site: Option<Site>,
+    pub(crate) site: Option<End>,
     /// The host names that it moves, in lower case; empty = unknown.
     pub(crate) names: Vec<String>,
     /// How long resolvers may keep the old answer, if that is known.
@@ -78,8 +109,8 @@ pub(crate) struct DryRunResult {
 }
 
 /// The site whose value in the settings satisfies `is_there`.
-pub(crate) fn site_of(switch: &Switch, is_there: impl Fn(&str) -> bool) -> Option<Site> {
-    [(&switch.to, Site::Local), (&switch.from, Site::Remote)]
+pub(crate) fn site_of(switch: &Switch, is_there: impl Fn(&str) -> bool) -> Option<End> {
+    [(&switch.to, End::To), (&switch.from, End::From)]
         .into_iter()
         .find_map(|(value, site)| is_there(value).then_some(site))
 }

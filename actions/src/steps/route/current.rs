@@ -8,9 +8,9 @@ use futures::stream::FuturesUnordered;
 use tokio::time::{Instant, timeout, timeout_at};
 use understudy_clients::http::shown_call;
 use understudy_config::{Pair, RouteTarget};
-use understudy_core::{Routed, Site, StepInput};
+use understudy_core::{Routed, Site};
 
-use crate::steps::route::backend::Reading;
+use crate::steps::route::backend::{BEFORE, Caller, End, Reading};
 use crate::steps::route::{dns_update, switch, webhook};
 use crate::{Context, ReadContext, StepError};
 
@@ -40,8 +40,8 @@ fn can_be_read(target: &RouteTarget) -> bool {
 
 /// Reads every target that can be read.
 pub async fn now(ctx: &ReadContext) -> RouteState {
-    let all = readings(ctx, None).await;
-    let leads = all.iter().map(|one| one.site).reduce(|one, other| one.filter(|_| one == other)).flatten();
+    let all = readings(Caller::outside_a_run(&ctx.takeover())).await;
+    let leads = all.iter().map(|one| one.site.map(site_of)).reduce(|one, other| one.filter(|_| one == other)).flatten();
     let routed =
         if all.is_empty() { Routed::Unreadable } else { routed(all.iter().filter_map(|one| one.site).collect()) };
     RouteState { leads, routed, ttl: all.iter().filter_map(|one| one.ttl).max() }
@@ -53,7 +53,9 @@ pub(crate) async fn by_those_that_answer(ctx: &ReadContext) -> Routed {
         return Routed::Unreadable;
     }
     let deadline = Instant::now() + ACCOUNT_WITHIN;
-    let mut readings: FuturesUnordered<_> = ctx.pair.route.iter().map(|target| of(ctx, None, target)).collect();
+    let direction = ctx.takeover();
+    let caller = Caller::outside_a_run(&direction);
+    let mut readings: FuturesUnordered<_> = ctx.pair.route.iter().map(|target| of(caller, target)).collect();
     let mut sites = Vec::new();
     // No fence is applied without an answer, so the first one is waited for.
     while let Some(reading) = match sites.is_empty() {
@@ -65,8 +67,13 @@ pub(crate) async fn by_those_that_answer(ctx: &ReadContext) -> Routed {
     routed(sites)
 }
 
-fn routed(sites: Vec<Site>) -> Routed {
-    match [Site::Local, Site::Remote].map(|site| sites.contains(&site)) {
+/// The settings describe the route of a takeover, which leads to this site.
+fn site_of(end: End) -> Site {
+    if end == End::To { Site::Local } else { Site::Remote }
+}
+
+fn routed(sites: Vec<End>) -> Routed {
+    match [End::To, End::From].map(|site| sites.contains(&site)) {
         [true, false] => Routed::Here,
         [false, true] => Routed::There,
         _ => Routed::Unknown,
@@ -82,23 +89,27 @@ pub(crate) fn unknown() -> StepError {
 
 /// The site that each readable target points to.
 pub(crate) async fn each(ctx: &Context) -> Vec<Option<Site>> {
-    readings(ctx, Some(&ctx.input)).await.into_iter().map(|one| one.site).collect()
+    let caller = Caller { direction: &ctx.takeover(), input: Some(&ctx.input), before: None };
+    readings(caller).await.into_iter().map(|one| one.site.map(site_of)).collect()
 }
 
-/// Describes which name points where, unless all targets point to the active site.
-pub(crate) async fn account(ctx: &Context) -> Option<String> {
-    let read =
-        |target| async move { timeout(ACCOUNT_WITHIN, of(ctx, Some(&ctx.input), target)).await.unwrap_or_default() };
-    let all = join_all(ctx.pair.route.iter().map(read)).await;
-    let said = ctx.pair.route.iter().zip(&all).map(|(target, reading)| {
+/// Describes which name of `route` points where, unless all still point to the site that the service leaves.
+pub(crate) async fn account(ctx: &Context, route: &[RouteTarget]) -> Option<String> {
+    let direction = ctx.direction();
+    // A DNS update has another kind of note, which no other target needs.
+    let before = ctx.noted(BEFORE).ok().flatten();
+    let caller = Caller { direction: &direction, input: Some(&ctx.input), before: before.as_ref() };
+    let read = |target| async move { timeout(ACCOUNT_WITHIN, of(caller, target)).await.unwrap_or_default() };
+    let all = join_all(route.iter().map(read)).await;
+    let states = route.iter().zip(&all).map(|(target, reading)| {
         let name = if reading.names.is_empty() { name(target) } else { reading.names.join(", ") };
         match reading.site {
-            Some(Site::Local) => format!("{name} points to {}", ctx.standby_site()),
-            Some(Site::Remote) => format!("{name} points to {}", ctx.active_site()),
+            Some(End::To) => format!("{name} points to {}", direction.to.name()),
+            Some(End::From) => format!("{name} points to {}", direction.from.name()),
             None => format!("{name} points to neither site, or cannot be read"),
         }
     });
-    all.iter().any(|one| one.site != Some(Site::Remote)).then(|| said.collect::<Vec<_>>().join("; "))
+    all.iter().any(|one| one.site != Some(End::From)).then(|| states.collect::<Vec<_>>().join("; "))
 }
 
 fn name(target: &RouteTarget) -> String {
@@ -109,17 +120,20 @@ fn name(target: &RouteTarget) -> String {
     }
 }
 
-async fn readings(ctx: &ReadContext, input: Option<&StepInput>) -> Vec<Reading> {
-    join_all(ctx.pair.route.iter().filter(|target| can_be_read(target)).map(|target| of(ctx, input, target))).await
+async fn readings(caller: Caller<'_>) -> Vec<Reading> {
+    let route = &caller.direction.ctx().pair.route;
+    join_all(route.iter().filter(|target| can_be_read(target)).map(|target| of(caller, target))).await
 }
 
-async fn of(ctx: &ReadContext, input: Option<&StepInput>, target: &RouteTarget) -> Reading {
+async fn of(caller: Caller<'_>, target: &RouteTarget) -> Reading {
     let read = match target {
-        RouteTarget::DnsUpdate(update) => dns_update::read(ctx, update).await,
-        RouteTarget::Switch(switch) => switch::read(ctx, input, switch).await,
+        RouteTarget::DnsUpdate(update) => dns_update::read(caller.direction, update).await,
+        RouteTarget::Switch(switch) => switch::read(caller, switch).await,
         RouteTarget::Webhook(route) => {
             let Some(read) = &route.read else { return Reading::default() };
-            webhook::points_to(ctx, &route.call, read).await.map(|site| Reading { site, ..Reading::default() })
+            webhook::points_to(caller.direction, &route.call, read)
+                .await
+                .map(|site| Reading { site, ..Reading::default() })
         }
     };
     read.unwrap_or_default()

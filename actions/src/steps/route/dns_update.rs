@@ -8,16 +8,18 @@
 mod message;
 mod server;
 
+use crate::Move;
+use crate::steps::route::backend::End;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::Duration;
+use understudy_core::Note;
 
 use hickory_proto::op::ResponseCode;
 use hickory_proto::rr::Name;
 use understudy_clients::dns::{DnsError, Resolution};
 use understudy_clients::text::cause;
 use understudy_config::{Destination, DnsUpdate, RouteTarget};
-use understudy_core::Site;
 
 use self::message::{Change, Records};
 use self::server::Refused;
@@ -25,6 +27,26 @@ pub(crate) use self::server::{Server, absolute, parse_for_fuzzing};
 use crate::context::poller::Poller;
 use crate::steps::route::backend::{DryRunResult, Reading};
 use crate::{Context, Failed, ReadContext, StepDone, StepError};
+
+/// The note of the records before the switch.
+pub(crate) const BEFORE: Note<OldRecords> = Note::new(
+    "before",
+    |OldRecords { name, ttl_s, values }| format!("{name} {ttl_s} {values}"),
+    |text| {
+        let mut words = text.splitn(3, ' ');
+        Some(OldRecords {
+            name: words.next()?.into(),
+            ttl_s: words.next()?.parse().ok()?,
+            values: words.next()?.into(),
+        })
+    },
+);
+
+pub(crate) struct OldRecords {
+    name: String,
+    pub(crate) ttl_s: u64,
+    values: String,
+}
 
 /// The parts of an update.
 struct Plan<'a> {
@@ -43,13 +65,13 @@ struct Plan<'a> {
 /// [`StepError::Permanent`] if the name points to neither site, or the server refuses the key.
 pub async fn run(ctx: &Context, update: &DnsUpdate) -> Result<StepDone, StepError> {
     let plan = plan(update)?;
-    let (Site::Remote, before) = plan.check(ctx).await? else {
+    let (End::From, before) = plan.check(&ctx.direction()).await? else {
         return Ok(StepDone::with_detail(format!("{} points to {} already", plan.name, plan.to)));
     };
     let change = plan.change(&before).await?;
     let (old_ttl, ttl) = (before.own_ttls.last().map_or(0, Duration::as_secs), plan.new_ttl(&before));
     // The values for switching back by hand.
-    ctx.gate.note("before", format!("{} {old_ttl} {before}", plan.name)).await?;
+    ctx.note(BEFORE, &OldRecords { name: plan.name.to_string(), ttl_s: old_ttl, values: before.to_string() }).await?;
     let left =
         ctx.gate.permit().await?.time_or("no time is left for the update: the lease ends, or verify is too old")?;
     let sent = plan.server.send(change.switch(ttl), left, &format!("failed to update {}", plan.name)).await;
@@ -67,7 +89,7 @@ pub async fn run(ctx: &Context, update: &DnsUpdate) -> Result<StepDone, StepErro
 pub(crate) async fn dry_run_check(ctx: &ReadContext, update: &DnsUpdate) -> Result<DryRunResult, StepError> {
     let plan = plan(update)?;
     let (name, standby, active) = (&plan.name, ctx.standby_site(), ctx.active_site());
-    let (Site::Remote, before) = plan.check(ctx).await? else {
+    let (End::From, before) = plan.check(&ctx.takeover()).await? else {
         return Err(StepError::permanent(format!("{name} points to {standby} already, and not to {active}")));
     };
     let change = plan.change(&before).await?;
@@ -88,13 +110,13 @@ pub(crate) async fn dry_run_check(ctx: &ReadContext, update: &DnsUpdate) -> Resu
         ),
     });
     let detail = format!("{name} points to {before}{by}, and the key may change it");
-    Ok(DryRunResult { detail, warning, reading: plan.reading(Site::Remote, &before) })
+    Ok(DryRunResult { detail, warning, reading: plan.reading(End::From, &before) })
 }
 
 /// The site that the name points to.
-pub(crate) async fn read(ctx: &ReadContext, update: &DnsUpdate) -> Result<Reading, StepError> {
+pub(crate) async fn read(direction: &Move<'_>, update: &DnsUpdate) -> Result<Reading, StepError> {
     let plan = plan(update)?;
-    let (site, found) = plan.check(ctx).await?;
+    let (site, found) = plan.check(direction).await?;
     Ok(plan.reading(site, &found))
 }
 
@@ -114,12 +136,12 @@ fn plan(update: &DnsUpdate) -> Result<Plan<'_>, StepError> {
 
 impl Plan<'_> {
     /// Asks the zone's server where the name points to.
-    async fn check(&self, ctx: &ReadContext) -> Result<(Site, Resolution), StepError> {
+    async fn check(&self, direction: &Move<'_>) -> Result<(End, Resolution), StepError> {
         let found = self.found().await?;
         if let Some(site) = self.site_of(&found) {
             return Ok((site, found));
         }
-        let (name, active, standby) = (&self.name, ctx.active_site(), ctx.standby_site());
+        let (name, active, standby) = (&self.name, direction.from.name(), direction.to.name());
         let fix = match &found.alias {
             _ if self.server.rejects_key(name).await => self.key_rejected("the answer may be that of another view"),
             Some(alias) => format!(
@@ -156,25 +178,25 @@ impl Plan<'_> {
     }
 
     /// The site that an answer means, if any.
-    fn site_of(&self, found: &Resolution) -> Option<Site> {
+    fn site_of(&self, found: &Resolution) -> Option<End> {
         let own = Records::of(found);
         let has = |site: &Records| matches!(site, Records::Addresses(addresses) if *addresses == found.addresses);
         // An alias that the settings do not name counts by the addresses that it points to.
         if own == self.to || has(&self.to) {
-            return Some(Site::Local);
+            return Some(End::To);
         }
         if own == self.from {
-            return Some(Site::Remote);
+            return Some(End::From);
         }
         let Records::Addresses(from) = &self.from else { return None };
         // The settings may list only one address family of a dual-stack name. The other one must not keep pointing to
         // the old site.
         let is_known = |address: &IpAddr| from.iter().any(|known| known.is_ipv4() == address.is_ipv4());
         let of_known_families: BTreeSet<IpAddr> = found.addresses.iter().copied().filter(is_known).collect();
-        (!from.is_empty() && of_known_families == *from).then_some(Site::Remote)
+        (!from.is_empty() && of_known_families == *from).then_some(End::From)
     }
 
-    fn reading(&self, site: Site, found: &Resolution) -> Reading {
+    fn reading(&self, site: End, found: &Resolution) -> Reading {
         let name = self.name.to_lowercase().to_ascii().trim_end_matches('.').to_owned();
         Reading { site: Some(site), names: vec![name], ttl: found.own_ttls.last().copied() }
     }
@@ -236,7 +258,7 @@ impl Plan<'_> {
     async fn await_done(&self, ctx: &Context) -> Result<(), StepError> {
         let mut poller = Poller::within(self.update.timeout.0);
         loop {
-            let (Site::Remote, found) = self.check(ctx).await? else { return Ok(()) };
+            let (End::From, found) = self.check(&ctx.direction()).await? else { return Ok(()) };
             ctx.gate.progress(format!("{} still points to {found}", self.name));
             if !poller.next().await {
                 return Err(StepError::unknown(format!(

@@ -1,30 +1,31 @@
-//! Step `route-check`: checks from outside that the public name resolves to the standby site.
+//! Step `route-check`: checks from outside that the public name resolves to the destination.
 //!
 //! In: authoritative servers, resolvers, the public address, and the nonce artifact that `verify` has uploaded at the
 //! standby site. Out: the step is done when every authoritative server answers with exactly the addresses of the
 //! standby site, and the nonce comes back through the public address: in everything else a copy of Nexus equals its
-//! original. If Nexus took no nonce, that is said instead.
+//! original. If Nexus took no nonce, that is results instead.
 //!
 //! Then caching resolvers are checked until the old answer's time to live is over. One that still returns the
 //! old address by then is named, and fails the step only if it has kept the answer for longer than allowed. Start
 //! reading at [`run`].
 
+use crate::nexus::App;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
+use understudy_core::Step;
 
 use futures::future::{join_all, try_join_all};
 use hickory_proto::rr::Name;
 use tokio::time::{Instant, timeout_at};
 use understudy_clients::dns::{self, DnsError, Resolution, Transport};
-use understudy_clients::nexus::{NexusApi, NexusError, OpenError};
 use understudy_clients::text::chain;
-use understudy_config::{ConnectTo, Destination, DnsUpdate, Nexus, Place, RouteCheck, RouteTarget, Span};
+use understudy_config::{ConnectTo, Destination, DnsUpdate, Place, RouteCheck, RouteTarget, Span};
 
 use crate::context::poller::Poller;
-use crate::nexus::nonce::{self, Nonce};
+use crate::nexus::nonce::{self, NONCE, Nonce};
 use crate::steps::route::dns_update;
-use crate::{Context, Failed, ReadContext, StepDone, StepError};
+use crate::{Context, ReadContext, StepDone, StepError};
 
 /// Limit of one query.
 const ASK_WITHIN: Duration = Duration::from_secs(3);
@@ -106,6 +107,8 @@ pub(crate) async fn look_up(ctx: &ReadContext, server: SocketAddr, name: &Name) 
 /// What is checked, and the last results.
 struct View<'a> {
     ctx: &'a Context,
+    /// The name of the site that traffic is routed to.
+    destination: &'a str,
     name: Option<Name>,
     expected: Destination,
     authoritative: Vec<Server>,
@@ -125,11 +128,11 @@ struct Server {
 
 /// The nonce artifact, through the public address.
 struct NonceSearch<'a> {
-    nexus: &'a Nexus,
+    public: &'a Place,
     /// One for each way to reach it.
-    ways: Vec<NexusApi>,
+    ways: Vec<App<'a>>,
     nonce: Nonce,
-    seen: Option<Result<bool, NexusError>>,
+    seen: Option<Result<bool, String>>,
 }
 
 impl<'a> View<'a> {
@@ -140,7 +143,8 @@ impl<'a> View<'a> {
         };
         let (authoritative, resolvers): (Vec<Server>, Vec<Server>) =
             (servers(&check.authoritative), servers(&check.resolvers));
-        let refused = nonce::was_refused(&ctx.input);
+        let destination = ctx.direction().to.name();
+        let refused = nonce::was_refused(ctx);
         let nexus = ctx.pair.nexus.as_ref().filter(|_| check.nonce_through_public && !refused);
         if authoritative.is_empty() && nexus.is_none() && !refused {
             return Err(StepError::permanent(
@@ -149,24 +153,31 @@ impl<'a> View<'a> {
         }
         let by_name = !authoritative.is_empty() || !resolvers.is_empty();
         let name = if by_name { Some(name(ctx, check)?) } else { None };
-        let expected = name.as_ref().map(|name| expected(ctx, check, name)).unwrap_or_default();
+        let expected = name.as_ref().map(|name| expected(ctx, check, name)).transpose()?.unwrap_or_default();
         if by_name && expected.is_empty() {
-            return Err(StepError::permanent(format!(
-                "`expect` is empty: write the addresses of {}",
-                ctx.standby_site()
-            )));
+            return Err(StepError::permanent(format!("`expect` is empty: write the addresses of {}", destination)));
         }
         let nonce = match nexus {
             Some(nexus) => {
                 let proven = name.as_ref().filter(|_| !authoritative.is_empty());
-                Some(NonceSearch::of(ctx, nexus, ways(&nexus.public, proven, &expected.addresses)).await?)
+                Some(NonceSearch::of(ctx, &nexus.public, ways(&nexus.public, proven, &expected.addresses)).await?)
             }
             None => None,
         };
-        Ok(Self { ctx, name, expected, authoritative, resolvers, nonce, began: Instant::now(), old_ttl: old_ttl(ctx) })
+        Ok(Self {
+            ctx,
+            destination,
+            name,
+            expected,
+            authoritative,
+            resolvers,
+            nonce,
+            began: Instant::now(),
+            old_ttl: old_ttl(ctx)?,
+        })
     }
 
-    /// Checks everything that does not point to the standby site yet.
+    /// Checks everything that does not point to the destination yet.
     async fn observe(&mut self) {
         let expected = &self.expected;
         let asking = async {
@@ -189,7 +200,7 @@ impl<'a> View<'a> {
             .authoritative
             .iter()
             .filter(|server| !server.shows(&self.expected, true))
-            .map(|server| format!("authoritative server {} {}", server.address, server.says()))
+            .map(|server| format!("authoritative server {} {}", server.address, server.describe()))
             .collect();
         missing.extend(self.nonce.as_ref().and_then(NonceSearch::complaint));
         missing
@@ -198,7 +209,7 @@ impl<'a> View<'a> {
     /// The caches that may still hold the old answer, as text. One that does not answer is not waited for.
     fn waited_for(&self) -> Vec<String> {
         let followed = self.resolvers.iter().filter(|server| self.lags(server));
-        followed.map(|server| format!("resolver {} {}", server.address, server.says())).collect()
+        followed.map(|server| format!("resolver {} {}", server.address, server.describe())).collect()
     }
 
     /// Whether it answers with other addresses than expected. A server without any address has no old answer.
@@ -215,36 +226,36 @@ impl<'a> View<'a> {
         Some(format!(
             "resolver {} {}, although that answer expires after {} s: another server still returns it",
             late.address,
-            late.says(),
+            late.describe(),
             late.ttl.max(self.old_ttl).as_secs()
         ))
     }
 
     /// The results for the report.
     fn account(&self) -> String {
-        let mut said = vec![];
+        let mut results = vec![];
         if !self.authoritative.is_empty() {
             let all: Vec<String> = self.authoritative.iter().map(|server| server.address.to_string()).collect();
-            said.push(format!("{} answered with the address of {}", all.join(", "), self.ctx.standby_site()));
+            results.push(format!("{} answered with the address of {}", all.join(", "), self.destination));
         }
         if let Some(sought) = &self.nonce {
-            said.push(format!("the nonce came back through {}", sought.nexus.public.url));
+            results.push(format!("the nonce came back through {}", sought.public.url));
         }
-        if nonce::was_refused(&self.ctx.input) {
-            let site = self.ctx.standby_site();
-            said.push(format!(
+        if nonce::was_refused(self.ctx) {
+            let site = self.destination;
+            results.push(format!(
                 "Nexus took no artifact that shows which site answers: see for yourself that users reach {site}"
             ));
         }
         for server in &self.resolvers {
-            let said_now = if server.shows(&self.expected, false) {
-                format!("answers with the address of {}", self.ctx.standby_site())
+            let state = if server.shows(&self.expected, false) {
+                format!("answers with the address of {}", self.destination)
             } else {
-                server.says()
+                server.describe()
             };
-            said.push(format!("resolver {} {said_now}", server.address));
+            results.push(format!("resolver {} {state}", server.address));
         }
-        said.join("; ")
+        results.join("; ")
     }
 }
 
@@ -266,7 +277,7 @@ impl Server {
         is_expected && (found.authoritative || !with_authority)
     }
 
-    fn says(&self) -> String {
+    fn describe(&self) -> String {
         match &self.seen {
             Some(Ok(found)) => {
                 let ttl = found.ttl.map_or(String::new(), |ttl| format!(" for {} s more", ttl.as_secs()));
@@ -280,34 +291,31 @@ impl Server {
 }
 
 impl<'a> NonceSearch<'a> {
-    async fn of(ctx: &Context, nexus: &'a Nexus, ways: Vec<Place>) -> Result<Self, StepError> {
-        let what = || "failed to prepare calls of the public address".to_owned();
-        let nonce = Nonce::noted(&ctx.input)?
+    async fn of(ctx: &'a Context, public: &'a Place, ways: Vec<Place>) -> Result<Self, StepError> {
+        let nonce = ctx
+            .noted_by(Step::Verify, NONCE)?
             .filter(|nonce| ctx.input.nonce.as_ref().is_none_or(|path| *path == nonce.path))
             .ok_or_else(|| StepError::permanent("verify left no nonce artifact in this run: retry it"))?;
-        let opening = ways.iter().map(|way| NexusApi::open(way, nexus.credentials.as_ref()));
-        let ways = try_join_all(opening).await.map_err(|error| match error {
-            OpenError::Http(error) => error.of_read(what()),
-            OpenError::Secret(error) => StepError::permanent(what()).because(error),
-        })?;
-        Ok(Self { nexus, ways, nonce, seen: None })
+        let destination = ctx.direction().to;
+        let ways = try_join_all(ways.iter().map(|way| destination.app_at(way))).await?;
+        Ok(Self { public, ways, nonce, seen: None })
     }
 
     /// Tries each address on a new connection, until the artifact is found.
     async fn fetch(&mut self) {
         for way in &self.ways {
             if !matches!(self.seen, Some(Ok(true))) {
-                self.seen = Some(way.content(&self.nonce.path).await.map(|content| content == self.nonce.content));
+                self.seen = Some(way.serves(&self.nonce).await);
             }
         }
     }
 
     fn complaint(&self) -> Option<String> {
-        let public = &self.nexus.public.url;
+        let public = &self.public.url;
         match &self.seen {
             Some(Ok(true)) => None,
             Some(Ok(false)) => Some(format!("the nonce that came back through {public} has different content")),
-            Some(Err(error)) => Some(format!("the nonce did not come back through {public}: {}", chain(error))),
+            Some(Err(error)) => Some(format!("the nonce did not come back through {public}: {}", error)),
             None => Some("the nonce was not asked for".into()),
         }
     }
@@ -334,12 +342,15 @@ pub(crate) fn name(ctx: &ReadContext, check: &RouteCheck) -> Result<Name, StepEr
     dns_update::absolute(text)
 }
 
-/// The records of the standby site: if none are configured, those that the route gives to this name. An alias of a
+/// The records of the destination: if none are configured, those that the route gives to this name. An alias of a
 /// switched name has the addresses of that name.
-fn expected(ctx: &Context, check: &RouteCheck, name: &Name) -> Destination {
-    if !check.expect.is_empty() {
-        return Destination { addresses: check.expect.iter().copied().collect(), alias: None };
+fn expected(ctx: &Context, check: &RouteCheck, name: &Name) -> Result<Destination, StepError> {
+    let direction = ctx.direction();
+    // `expect` has the addresses of this site.
+    if !check.expect.is_empty() && !direction.is_return() {
+        return Ok(Destination { addresses: check.expect.iter().copied().collect(), alias: None });
     }
+    let targets = direction.route()?;
     let is_of_name = |target: &&RouteTarget| match target {
         RouteTarget::DnsUpdate(update) => dns_update::leads(update, name),
         RouteTarget::Switch(switch) => {
@@ -347,32 +358,38 @@ fn expected(ctx: &Context, check: &RouteCheck, name: &Name) -> Destination {
         }
         RouteTarget::Webhook(_) => false,
     };
-    let route = || ctx.pair.route.iter();
+    let route = || targets.iter();
     let joined = |one: Destination, other: Destination| Destination {
         addresses: &one.addresses | &other.addresses,
         alias: one.alias.or(other.alias),
     };
     let of_name = route().filter(is_of_name).filter_map(RouteTarget::destination).reduce(joined);
-    let of_updates = || dns_update::all(ctx).map(DnsUpdate::standby).reduce(joined);
-    let of_any = || route().filter_map(RouteTarget::destination).reduce(joined);
-    // On the way back `expect` is empty, and the value of a program may be just the name of a site.
-    let of_site = || {
-        let of_nexus = ctx.pair.nexus.as_ref().and_then(|nexus| nexus.standby.connect_to);
-        let to = of_nexus.or(ctx.pair.verify.http.as_ref().and_then(|http| http.connect_to))?;
-        ctx.input.kind.is_return().then(|| Destination { addresses: [to.ip].into(), alias: None })
+    let of_updates = || {
+        route()
+            .filter(|target| matches!(target, RouteTarget::DnsUpdate(_)))
+            .filter_map(RouteTarget::destination)
+            .reduce(joined)
     };
-    of_name.or_else(of_updates).or_else(of_any).or_else(of_site).unwrap_or_default()
+    let of_any = || route().filter_map(RouteTarget::destination).reduce(joined);
+    // On the way back the value of a program may be just the name of a site.
+    let of_site = || {
+        let of_nexus = ctx.pair.nexus.as_ref().and_then(|nexus| direction.to.address(nexus).connect_to);
+        let to = of_nexus.or(direction.request_to_destination(ctx.input.kind).and_then(|http| http.connect_to))?;
+        direction.is_return().then(|| Destination { addresses: [to.ip].into(), alias: None })
+    };
+    Ok(of_name.or_else(of_updates).or_else(of_any).or_else(of_site).unwrap_or_default())
 }
 
 /// The time to live that the name had before the switch, as noted by `dns_update`: a cache that was filled right before
 /// the switch keeps the old answer for this long.
-fn old_ttl(ctx: &Context) -> Duration {
-    let notes = ctx.pair.route.iter().enumerate().filter_map(|(number, target)| match target {
-        RouteTarget::DnsUpdate(_) => ctx.input.notes.get(&format!("route-{number}/before")),
-        RouteTarget::Webhook(_) | RouteTarget::Switch(_) => None,
-    });
-    let seconds = notes.filter_map(|note| note.split_whitespace().nth(1)?.parse().ok()).max();
-    Duration::from_secs(seconds.unwrap_or(0))
+fn old_ttl(ctx: &Context) -> Result<Duration, StepError> {
+    let mut seconds = 0;
+    for (number, _) in
+        (0..=u8::MAX).zip(&ctx.pair.route).filter(|(_, target)| matches!(target, RouteTarget::DnsUpdate(_)))
+    {
+        seconds = seconds.max(ctx.noted_by(Step::Route(number), dns_update::BEFORE)?.map_or(0, |old| old.ttl_s));
+    }
+    Ok(Duration::from_secs(seconds))
 }
 
 #[cfg(test)]

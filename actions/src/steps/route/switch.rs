@@ -7,14 +7,14 @@ pub(crate) mod external_dns;
 pub(crate) mod kubernetes;
 mod program;
 
+use crate::steps::route::backend::End;
 use understudy_clients::text::brief;
 use understudy_config::Switch;
-use understudy_core::{Site, StepInput};
 
 use crate::context::poller::Poller;
 use crate::manifests::manifest::Fault;
-use crate::steps::route::backend::{BEFORE, DryRunResult, Reading, Route, RouteValue};
-use crate::{Context, ReadContext, StepDone, StepError};
+use crate::steps::route::backend::{BEFORE, Caller, DryRunResult, Reading, Route, RouteValue};
+use crate::{Context, Move, ReadContext, StepDone, StepError};
 
 /// The route that `switch` describes.
 ///
@@ -32,48 +32,57 @@ pub fn make(switch: &Switch) -> Result<Box<dyn Route>, Fault> {
     }
 }
 
-/// Routes traffic to the standby site. Safe to repeat.
+/// Routes traffic to the destination. Safe to repeat.
 ///
 /// # Errors
 /// [`StepError::Permanent`] if the settings are wrong or the value means neither site.
 pub(crate) async fn run(ctx: &Context, switch: &Switch) -> Result<StepDone, StepError> {
-    let (route, Switch { from, to, .. }) = (made(switch)?, switch);
-    let (name, seen) = (route.name(), route.read(ctx, Some(&ctx.input)).await?);
-    let has_begun = ctx.noted(BEFORE).is_some();
+    let Switch { from, to, .. } = switch;
+    let route = made(switch)?;
+    let name = route.name();
+    let direction = ctx.direction();
+    let before = ctx.noted(BEFORE)?;
+    let has_begun = before.is_some();
+    let caller = Caller { direction: &direction, input: Some(&ctx.input), before: before.as_ref() };
+    let seen = route.read(caller).await?;
     match seen.reading.site {
-        Some(Site::Local) => return Ok(StepDone::with_detail(format!("{name} points to {to} already"))),
-        Some(Site::Remote) => {}
+        Some(End::To) => return Ok(StepDone::with_detail(format!("{name} points to {to} already"))),
+        Some(End::From) => {}
         None if seen.is_partial && has_begun => {}
-        None => return Err(neither(ctx, &*route, switch, &seen)),
+        None => return Err(neither(&direction, &*route, switch, &seen)),
     }
     if !has_begun && !seen.details.is_null() {
-        ctx.gate.note(BEFORE, seen.details.to_string()).await?;
+        ctx.note(BEFORE, &seen.details).await?;
     }
-    route.set(ctx, &seen, ctx.gate.permit().await?).await?;
-    await_done(ctx, &*route, switch, &seen).await?;
+    route.set(caller, &seen, ctx.gate.permit().await?, &*ctx.gate).await?;
+    // The backend compares with the original value, as it does in a later attempt.
+    await_done(ctx, Caller { before: caller.before.or(Some(&seen.details)), ..caller }, &*route, switch).await?;
     Ok(StepDone::with_detail(format!("{name} pointed to {from} and points to {to} now")))
 }
 
 /// The site to which it points.
-pub(crate) async fn read(ctx: &ReadContext, input: Option<&StepInput>, switch: &Switch) -> Result<Reading, StepError> {
-    Ok(made(switch)?.read(ctx, input).await?.reading)
+pub(crate) async fn read(caller: Caller<'_>, switch: &Switch) -> Result<Reading, StepError> {
+    Ok(made(switch)?.read(caller).await?.reading)
 }
 
 /// The name and the metadata of the Kubernetes object that is switched; none for another kind of route, or if it cannot be read.
 pub(crate) async fn metadata(ctx: &ReadContext, switch: &Switch) -> Option<(String, serde_json::Value)> {
     let route = made(switch).ok().filter(|_| switch.kind == Switch::KUBERNETES)?;
-    let seen = route.read(ctx, None).await.ok()?;
+    let seen = route.read(Caller::outside_a_run(&ctx.takeover())).await.ok()?;
     Some((route.name(), kubernetes::metadata(ctx, switch, &seen).await?))
 }
 
 /// Where it points now, and whether it can be switched.
 pub(crate) async fn dry_run_check(ctx: &ReadContext, switch: &Switch) -> Result<DryRunResult, StepError> {
-    let (route, Switch { from, to, .. }) = (made(switch)?, switch);
-    let (name, seen) = (route.name(), route.read(ctx, None).await?);
+    let Switch { from, to, .. } = switch;
+    let route = made(switch)?;
+    let name = route.name();
+    let direction = ctx.takeover();
+    let seen = route.read(Caller::outside_a_run(&direction)).await?;
     match seen.reading.site {
-        Some(Site::Remote) => {}
-        Some(Site::Local) => return Err(StepError::permanent(format!("{name} points to {to} already"))),
-        None => return Err(neither(ctx, &*route, switch, &seen)),
+        Some(End::From) => {}
+        Some(End::To) => return Err(StepError::permanent(format!("{name} points to {to} already"))),
+        None => return Err(neither(&direction, &*route, switch, &seen)),
     }
     let proven = route.dry_run_check(ctx, &seen).await?.map_or_else(String::new, |proven| format!(", and {proven}"));
     Ok(DryRunResult { detail: format!("{name} points to {from}{proven}"), warning: None, reading: seen.reading })
@@ -89,7 +98,7 @@ fn made(switch: &Switch) -> Result<Box<dyn Route>, StepError> {
         .map_err(|fault| StepError::permanent(format!("route by {}: {}; {}", switch.kind, fault.message, fault.remedy)))
 }
 
-fn neither(ctx: &ReadContext, route: &dyn Route, switch: &Switch, seen: &RouteValue) -> StepError {
+fn neither(direction: &Move<'_>, route: &dyn Route, switch: &Switch, seen: &RouteValue) -> StepError {
     let fix = match seen.value.is_empty() {
         true => "check that it exists, and that its provider may read it",
         false => "correct `from` and `to`, or the route",
@@ -98,9 +107,9 @@ fn neither(ctx: &ReadContext, route: &dyn Route, switch: &Switch, seen: &RouteVa
         "{} points to {}, which is neither {} ({:?}) nor {} ({:?}): {fix}",
         route.name(),
         shown(seen),
-        ctx.active_site(),
+        direction.from.name(),
         switch.from,
-        ctx.standby_site(),
+        direction.to.name(),
         switch.to
     ))
 }
@@ -109,18 +118,15 @@ fn shown(seen: &RouteValue) -> String {
     if seen.value.is_empty() { "nothing".into() } else { brief(&seen.value) }
 }
 
-/// Reads until the value means the standby site, for as long as a call may take.
-async fn await_done(ctx: &Context, route: &dyn Route, switch: &Switch, before: &RouteValue) -> Result<(), StepError> {
-    // Let the backend compare with the original value, as it does in a later attempt.
-    let mut input = (*ctx.input).clone();
-    input.notes.entry(format!("{}/{BEFORE}", input.step)).or_insert_with(|| before.details.to_string());
+/// Reads until the value means the destination, for as long as a call may take.
+async fn await_done(ctx: &Context, caller: Caller<'_>, route: &dyn Route, switch: &Switch) -> Result<(), StepError> {
     let mut poller = Poller::within(switch.timeout.0);
     loop {
-        let seen = route.read(ctx, Some(&input)).await?;
+        let seen = route.read(caller).await?;
         match seen.reading.site {
-            Some(Site::Local) => return Ok(()),
-            None if !seen.is_partial => return Err(neither(ctx, route, switch, &seen)),
-            Some(Site::Remote) | None => {}
+            Some(End::To) => return Ok(()),
+            None if !seen.is_partial => return Err(neither(caller.direction, route, switch, &seen)),
+            Some(End::From) | None => {}
         }
         let (name, value) = (route.name(), shown(&seen));
         let state = if seen.is_partial { "is only partly switched: it points" } else { "still points" };

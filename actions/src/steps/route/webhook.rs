@@ -6,12 +6,16 @@
 //! the receiver can compare between read and write: the standard event contains the value that was read (`before`) and
 //! the new one (`to`), and the receiver answers 409 or 412 if `before` is no longer current. Start reading at [`run`].
 
+use crate::Move;
+use crate::steps::route::backend::Caller;
+use crate::steps::route::backend::End;
 use http::{Method, StatusCode};
 use serde_json::{Value, json};
 use understudy_clients::http::{Answer, Endpoint, LONGEST_ANSWER, Reach, shown, shown_call};
 use understudy_clients::text::brief;
 use understudy_config::{ReadBack, RouteWebhook, Webhook};
-use understudy_core::{SentUnread, Site};
+use understudy_core::SentUnread;
+use understudy_core::note::SENT;
 
 use crate::context::poller::Poller;
 use crate::hook::webhook::{self, WebhookError};
@@ -19,9 +23,9 @@ use crate::{Context, Failed, ReadContext, StepDone, StepError, TemplateVars};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum RoutedTo {
-    Standby,
-    /// To the active site, with the value that was read: it may be switched.
-    Active(String),
+    Destination,
+    /// To the site that the service leaves, with the value that was read: it may be switched.
+    Source(String),
 }
 
 /// Switches `route` and reads it back. Safe to repeat: a route that already points to the standby site is not changed,
@@ -32,11 +36,11 @@ enum RoutedTo {
 /// not be read.
 pub async fn run(ctx: &Context, route: &RouteWebhook) -> Result<StepDone, StepError> {
     let Some(read) = &route.read else { return run_unread(ctx, &route.call).await };
-    let before = match check(ctx, &route.call, read).await? {
-        RoutedTo::Standby => {
+    let before = match check(&ctx.direction(), &route.call, read).await? {
+        RoutedTo::Destination => {
             return Ok(StepDone::with_detail(format!("{} points to {} already", name(&route.call), read.expect)));
         }
-        RoutedTo::Active(before) => before,
+        RoutedTo::Source(before) => before,
     };
     apply(ctx, &route.call, Some((&before, &read.expect))).await?;
     await_done(ctx, &route.call, read).await?;
@@ -49,19 +53,19 @@ pub async fn run(ctx: &Context, route: &RouteWebhook) -> Result<StepDone, StepEr
 }
 
 /// The site to which it points; `None` means the settings do not say which value means the active one.
-pub(crate) async fn points_to(ctx: &ReadContext, call: &Webhook, read: &ReadBack) -> Result<Option<Site>, StepError> {
-    Ok(match check(ctx, call, read).await? {
-        RoutedTo::Standby => Some(Site::Local),
-        RoutedTo::Active(_) => read.before.as_ref().map(|_| Site::Remote),
+pub(crate) async fn points_to(direction: &Move<'_>, call: &Webhook, read: &ReadBack) -> Result<Option<End>, StepError> {
+    Ok(match check(direction, call, read).await? {
+        RoutedTo::Destination => Some(End::To),
+        RoutedTo::Source(_) => read.before.as_ref().map(|_| End::From),
     })
 }
 
 /// Where it points now; `None` if nothing reads it.
 pub(crate) async fn dry_run_check(ctx: &ReadContext, route: &RouteWebhook) -> Result<Option<String>, StepError> {
     let Some(read) = &route.read else { return Ok(None) };
-    match check(ctx, &route.call, read).await? {
-        RoutedTo::Active(value) => Ok(Some(format!("{} points to {}", name(&route.call), brief(&value)))),
-        RoutedTo::Standby => Err(StepError::permanent(format!(
+    match check(&ctx.takeover(), &route.call, read).await? {
+        RoutedTo::Source(value) => Ok(Some(format!("{} points to {}", name(&route.call), brief(&value)))),
+        RoutedTo::Destination => Err(StepError::permanent(format!(
             "{} points to {} already, and not to {}",
             name(&route.call),
             ctx.standby_site(),
@@ -74,14 +78,14 @@ pub(crate) async fn dry_run_check(ctx: &ReadContext, route: &RouteWebhook) -> Re
 /// followed by a second switch: only an operator can check the result of the first one (S10).
 async fn run_unread(ctx: &Context, call: &Webhook) -> Result<StepDone, StepError> {
     let attempt = ctx.input.attempt;
-    let note = |what: SentUnread| ctx.gate.note(SentUnread::KEY, what.to_string());
-    if ctx.noted(SentUnread::KEY).is_some_and(|known| SentUnread::needs_operator(known, attempt)) {
+    let note = |what: SentUnread| async move { ctx.note(SENT, &what).await };
+    if ctx.noted(SENT)?.is_some_and(|sent| sent.needs_operator(attempt)) {
         note(SentUnread::Notified { attempt }).await?;
         return Err(unread(ctx, call, "the daemon ended before it had the answer".into()));
     }
     note(SentUnread::UnderWay).await?;
     match apply(ctx, call, None).await {
-        Ok(said) => Ok(StepDone::with_detail(format!("switched by {}, which answered {said}", name(call)))),
+        Ok(answer) => Ok(StepDone::with_detail(format!("switched by {}, which answered {answer}", name(call)))),
         Err(error @ StepError::Unknown { .. }) => {
             note(SentUnread::Notified { attempt }).await?;
             Err(unread(ctx, call, Box::new(error)))
@@ -98,33 +102,33 @@ fn unread(ctx: &Context, call: &Webhook, why: Box<dyn std::error::Error + Send +
         "it is unknown whether {} has switched the route, because no `read` is configured: check where it points, then `skip` this \
          step if that is {}, else `retry` it",
         name(call),
-        ctx.standby_site()
+        ctx.direction().to.name()
     );
     StepError::permanent(what).because(why)
 }
 
-async fn check(ctx: &ReadContext, call: &Webhook, read: &ReadBack) -> Result<RoutedTo, StepError> {
+async fn check(direction: &Move<'_>, call: &Webhook, read: &ReadBack) -> Result<RoutedTo, StepError> {
     let value = value_of(call, read).await?;
     if same(&value, &read.expect) {
-        return Ok(RoutedTo::Standby);
+        return Ok(RoutedTo::Destination);
     }
     match &read.before {
         Some(before) if !same(&value, before) => Err(StepError::permanent(format!(
             "{} points to {:?}, which is neither {} ({before:?}) nor {} ({:?}): correct `before` and `expect`, or the route",
             name(call),
             brief(&value),
-            ctx.active_site(),
-            ctx.standby_site(),
+            direction.from.name(),
+            direction.to.name(),
             read.expect
         ))),
-        _ => Ok(RoutedTo::Active(value)),
+        _ => Ok(RoutedTo::Source(value)),
     }
 }
 
 /// Whether `value` equals the configured one; lists and objects are compared as JSON.
-fn same(value: &str, meant: &str) -> bool {
-    let whole = |text| serde_json::from_str(text).ok().filter(|value: &Value| value.is_array() || value.is_object());
-    value == meant || whole(value).is_some_and(|value| whole(meant) == Some(value))
+fn same(value: &str, wanted: &str) -> bool {
+    let as_json = |text| serde_json::from_str(text).ok().filter(|value: &Value| value.is_array() || value.is_object());
+    value == wanted || as_json(value).is_some_and(|value| as_json(wanted) == Some(value))
 }
 
 /// Sends the switch, and returns the answer.
@@ -133,8 +137,9 @@ fn same(value: &str, meant: &str) -> bool {
 async fn apply(ctx: &Context, call: &Webhook, change: Option<(&str, &str)>) -> Result<String, StepError> {
     let (before, to) = change.unzip();
     let value = |value: Option<&str>| value.unwrap_or_default().to_owned();
-    let message = format!("route of {} to {}", ctx.pair.name, ctx.standby_site());
-    let words = TemplateVars { before: value(before), to: value(to), ..TemplateVars::of_step(ctx, message) };
+    let direction = ctx.direction();
+    let caller = Caller { direction: &direction, input: Some(&ctx.input), before: None };
+    let words = TemplateVars { before: value(before), to: value(to), ..caller.variables() };
     let data = json!({
         "run": words.run, "step": words.step, "epoch": ctx.input.epoch, "message": words.message, "before": before, "to": to,
     });
@@ -150,7 +155,7 @@ async fn apply(ctx: &Context, call: &Webhook, change: Option<(&str, &str)>) -> R
     })?;
     Ok(match webhook::excerpt(call, &String::from_utf8_lossy(&answer)) {
         empty if empty.is_empty() => "yes".into(),
-        said => said,
+        answer => answer,
     })
 }
 
@@ -158,7 +163,7 @@ async fn apply(ctx: &Context, call: &Webhook, change: Option<(&str, &str)>) -> R
 async fn await_done(ctx: &Context, call: &Webhook, read: &ReadBack) -> Result<(), StepError> {
     let mut poller = Poller::within(call.timeout.0);
     loop {
-        let RoutedTo::Active(value) = check(ctx, call, read).await? else { return Ok(()) };
+        let RoutedTo::Source(value) = check(&ctx.direction(), call, read).await? else { return Ok(()) };
         ctx.gate.progress(format!("{} still points to {value}", name(call)));
         if !poller.next().await {
             return Err(StepError::unknown(format!(

@@ -12,6 +12,7 @@
 //! [`promote`].
 
 use std::time::Duration;
+use understudy_core::Note;
 
 use understudy_config::{Hook, StorageHooks, Webhook};
 use understudy_core::{COPY, Failure, Finding, ImageFacts, MirrorFacts};
@@ -20,10 +21,12 @@ use crate::context::poller::Poller;
 use crate::steps::storage::promote_attempt::{Promote, Subject, classify_by_progress, in_time};
 use crate::{Context, StepDone, StepError, TemplateVars, hook};
 
-/// The note that holds the attempt in which the promote webhook was called, or was about to be.
-const ASKED: &str = "asked";
-
-/// The value of that note if no call has had an effect.
+/// The attempt in which the promote webhook was called, or was about to be; none if no call has had an effect.
+const ASKED: Note<Option<u32>> = Note::new(
+    "asked",
+    |attempt| attempt.map_or(NO_EFFECT.into(), |attempt| attempt.to_string()),
+    |text| if text == NO_EFFECT { Some(None) } else { text.parse().ok().map(Some) },
+);
 const NO_EFFECT: &str = "in vain";
 
 /// An age hook that reports no age is retried for this long.
@@ -70,24 +73,24 @@ async fn by_webhook(
     promote: &Webhook,
     words: &TemplateVars,
 ) -> Result<StepDone, StepError> {
-    let asked = ctx.noted(ASKED).filter(|known| *known != NO_EFFECT);
+    let asked = ctx.noted(ASKED)?.flatten();
     let begun = |error| classify_by_progress(asked.is_some(), error);
     if is_primary(&hooks.status, words).await.map_err(begun)? {
         return Ok(StepDone::with_detail("the status hook says primary"));
     }
-    let attempt = ctx.input.attempt.to_string();
+    let attempt = Some(ctx.input.attempt);
     // The daemon stopped during this attempt. Only an operator's retry calls the webhook again.
-    if asked == Some(attempt.as_str()) {
+    if asked == attempt {
         return was_asked(hooks, words).await;
     }
     in_time(ctx).map_err(begun)?;
-    ctx.gate.note(ASKED, attempt).await.map_err(begun)?;
+    ctx.note(ASKED, &attempt).await.map_err(begun)?;
     let failure = match call(ctx, promote, words).await {
         Ok(()) => StepError::unknown("the promote hook succeeded, yet the status hook does not say primary"),
         Err(NotDone::Unclear(error)) => error,
         Err(NotDone::NotCalled(error)) => {
             // If this cannot be noted, the webhook counts as called, and the status hook is asked first.
-            if let Err(unnoted) = ctx.gate.note(ASKED, asked.unwrap_or(NO_EFFECT).to_owned()).await {
+            if let Err(unnoted) = ctx.note(ASKED, &asked).await {
                 tracing::warn!(%unnoted, "the promote webhook was not called, which could not be noted");
             }
             return Err(begun(error));
@@ -112,7 +115,7 @@ enum NotDone {
 async fn call(ctx: &Context, promote: &Webhook, words: &TemplateVars) -> Result<(), NotDone> {
     let permit = ctx.gate.permit().await.map_err(NotDone::NotCalled)?;
     in_time(ctx).map_err(NotDone::NotCalled)?;
-    let left = permit.time_or(hook::NO_TIME).map_err(NotDone::NotCalled)?;
+    let left = permit.time_or(hook::NO_TIME).map_err(|expired| NotDone::NotCalled(expired.into()))?;
     hook::webhook(promote, words, left).await.map(drop).map_err(|error| match error.nothing_was_sent() {
         true => NotDone::NotCalled(error.of_write(words.message.as_str())),
         false => NotDone::Unclear(error.of_write(words.message.as_str())),

@@ -5,14 +5,14 @@
 //! addresses removed from the blocklist, rbd-mirror started again, Rook's operator enabled again, and a schedule of
 //! mirror snapshots on a promoted image. Each part reads first, so it is safe to repeat. Start reading at [`run`].
 
+use crate::rbd::snapshots::schedule;
 use futures::future::try_join_all;
 use understudy_clients::rbd::Cli;
 use understudy_config::Rbd;
-use understudy_core::ImageName;
 
+use crate::rbd::blocklist;
 use crate::rbd::interrupted::note_late_interruptions;
 use crate::rbd::quiesce_notes::has_begun;
-use crate::rbd::{blocklist, change};
 use crate::steps::storage::promote_attempt::refuse_if_any_runs;
 use crate::steps::storage::quiesce;
 use crate::{Context, StepDone, StepError};
@@ -40,24 +40,6 @@ pub(crate) async fn run(ctx: &Context, settings: &Rbd) -> Result<StepDone, StepE
         }
     }
     Ok(StepDone::with_detail(detail))
-}
-
-/// Adds the schedule to an image that is primary at this site. If the run was cancelled before the promotion, no image
-/// is, and nothing is added.
-pub(crate) async fn schedule(
-    ctx: &Context,
-    cli: &Cli<'_>,
-    image: &ImageName,
-    interval: &str,
-) -> Result<Option<String>, StepError> {
-    let primary = cli.info(image).await?.mirroring.is_some_and(|mirroring| mirroring.primary);
-    if !primary {
-        return Ok(None);
-    }
-    if !cli.schedule(image).await?.iter().any(|known| known == interval) {
-        change(cli.add_schedule(image, interval), ctx.gate.permit().await?).await?;
-    }
-    Ok(Some(image.to_string()))
 }
 
 #[cfg(test)]

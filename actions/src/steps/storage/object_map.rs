@@ -13,6 +13,7 @@
 use futures::future::join_all;
 use understudy_clients::rbd::Cli;
 use understudy_config::Rbd;
+use understudy_core::Note;
 use understudy_core::{ImageName, ImagePoint};
 
 use crate::rbd::change_again;
@@ -48,12 +49,12 @@ pub(crate) async fn reset_after(mut promoted: StepDone, ctx: &Context, settings:
 
 /// Returns whether the image has an object map.
 async fn reset(ctx: &Context, cli: &Cli<'_>, image: &ImageName) -> Result<bool, StepError> {
-    let key = format!("object map of {image}");
+    let note = Note::<String>::text("").with_key(format!("object map of {image}"));
     if with_retries(|| cli.info(image)).await?.has_object_map {
         // An attempt that ends between the two calls leaves the feature disabled.
-        ctx.gate.note(&key, "reset".into()).await?;
+        ctx.note(note, &"reset".into()).await?;
         change_again(cli.disable_object_map(image), ctx.gate.permit().await?).await?;
-    } else if ctx.noted(&key).is_none() {
+    } else if !ctx.has_noted(ctx.input.step, note) {
         return Ok(false);
     }
     change_again(cli.enable_object_map(image), ctx.gate.permit().await?).await?;

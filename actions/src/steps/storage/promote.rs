@@ -9,18 +9,17 @@
 //! In: the images, and their consistency points. Out: every image primary, or which one is not. Start reading at
 //! [`run`].
 
+use crate::steps::storage::promote_image::{Image, ImageState};
 use futures::future::{join_all, try_join_all};
 use understudy_clients::rbd::Cli;
 use understudy_clients::rbd_output::is_left_by_a_demotion;
 use understudy_config::Rbd;
-use understudy_core::{ImageFacts, ImageName, ImagePoint};
+use understudy_core::{ImageFacts, ImagePoint};
 
 use crate::rbd::blocklist::{self, ImageClient};
-use crate::rbd::images::{self, all, with_retries};
+use crate::rbd::images::{all, with_retries};
 use crate::rbd::promotable;
-use crate::steps::storage::promote_attempt::{
-    Promote, Ready, Started, Subject, begin_together, classify_by_progress, in_time,
-};
+use crate::steps::storage::promote_attempt::{Promote, Ready, Started, begin_together, classify_by_progress, in_time};
 use crate::{Context, StepDone, StepError};
 
 /// Promotes every image that is not primary.
@@ -63,47 +62,6 @@ async fn finish(started: Result<Started<'_, Image<'_>>, StepError>) -> Result<St
     started?.finish().await
 }
 
-/// An image of the pair.
-pub(crate) struct Image<'a> {
-    /// The programs of the standby site.
-    pub(crate) cli: Cli<'a>,
-    pub(crate) image: &'a ImageName,
-}
-
-/// The state of an image.
-pub(crate) enum ImageState {
-    /// It is primary, and its promotion is complete.
-    Primary,
-    /// It is a copy, and no promotion has touched it.
-    Copy(ImageFacts),
-    /// Neither of the two, with the reason.
-    Unclean(String),
-}
-
-impl Subject for Image<'_> {
-    fn name(&self) -> &str {
-        self.image.as_str()
-    }
-
-    fn words(&self) -> Vec<String> {
-        self.cli.promote_words(self.image)
-    }
-
-    /// The other conditions of an image that is not primary are checked by [`Image::check`] before its promotion.
-    async fn is_primary(&self) -> Result<bool, StepError> {
-        let info = with_retries(|| self.cli.info(self.image)).await?;
-        if info.mirroring.is_some_and(|mirroring| mirroring.primary) { self.becomes_primary().await } else { Ok(false) }
-    }
-
-    async fn becomes_primary(&self) -> Result<bool, StepError> {
-        match self.read_with_retries().await? {
-            ImageState::Primary => Ok(true),
-            ImageState::Copy(_) => Ok(false),
-            ImageState::Unclean(why) => Err(StepError::permanent(why)),
-        }
-    }
-}
-
 impl Image<'_> {
     /// Checks whether the image may be promoted, right before the promotion.
     pub(crate) async fn check(&self, ctx: &Context) -> Result<(), StepError> {
@@ -122,9 +80,12 @@ impl Image<'_> {
             return Err(still_open(&open));
         }
         promotable::check(ctx, &self.cli, &facts).await?;
-        let point = ctx.input.points.iter().find(|point| point.image == *self.image).ok_or_else(|| {
-            StepError::permanent(format!("nothing was promoted: no consistency point of {} was read", self.image))
-        })?;
+        let point = ctx
+            .input
+            .points
+            .iter()
+            .find(|point| point.image == *self.image)
+            .ok_or_else(|| StepError::permanent(format!("no consistency point of {} was read", self.image)))?;
         match same_copy(point, &facts) {
             // If we have demoted the active site, its last snapshot may arrive after the consistency point was read. If
             // only some images are demoted, the others are older, and the loss that was approved does not cover that.
@@ -144,42 +105,12 @@ impl Image<'_> {
         });
         Ok(try_join_all(images).await?.into_iter().all(|demoted| demoted))
     }
-
-    /// Reads the image, again if a read failed temporarily.
-    pub(crate) async fn read_with_retries(&self) -> Result<ImageState, StepError> {
-        with_retries(|| self.observe()).await
-    }
-
-    async fn observe(&self) -> Result<ImageState, StepError> {
-        let (info, facts) = images::read(&self.cli, self.image, None).await?;
-        if facts.orphan {
-            return Ok(ImageState::Unclean(images::orphan(self.image)));
-        }
-        if !facts.primary {
-            return Ok(ImageState::Copy(facts));
-        }
-        let image = self.image;
-        match () {
-            // Half of a demotion remains below an image that an operator has repaired and promoted by hand: this loss
-            // was accepted explicitly.
-            () if facts.syncing.is_some() && !facts.half_demoted => Ok(ImageState::Unclean(format!(
-                "{image} is reported as primary, but a sync is still running: check `rbd snap ls --all {image}`"
-            ))),
-            // Seen on Ceph 16: a promotion that was killed in its last second leaves an image that is reported as primary
-            // but refuses every write; a second `promote --force` reports that it is primary already.
-            () if info.non_primary => Ok(ImageState::Unclean(format!(
-                "{image} is reported as primary, but is read-only because its promote did not finish: an operator may run \
-                 `rbd mirror image demote {image}` and promote it by force again"
-            ))),
-            () => Ok(ImageState::Primary),
-        }
-    }
 }
 
 /// A forced promotion hangs while another client has the image open.
 pub(crate) fn still_open(open: &[ImageClient]) -> StepError {
     StepError::permanent(format!(
-        "nothing was promoted: still open: {}; a forced promote would hang: stop it, then retry \
+        "still open: {}; a forced promote would hang: stop it, then retry \
          (Ceph forgets a killed client after about 30 s)",
         blocklist::list(open)
     ))
@@ -196,7 +127,7 @@ fn same_copy(point: &ImagePoint, facts: &ImageFacts) -> Result<(), StepError> {
         format!("newest complete snapshot {newest}, {}", if mid_sync { "in the middle of a sync" } else { "in step" })
     };
     Err(StepError::permanent(format!(
-        "nothing was promoted: the copy of {} changed since it was read: then {}, now {}; abandon this run and start a new one",
+        "the copy of {} changed since it was read: then {}, now {}; abandon this run and start a new one",
         facts.image,
         say(then),
         say(now)

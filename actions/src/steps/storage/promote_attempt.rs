@@ -15,17 +15,20 @@
 //!
 //! Start reading at [`Promote::settle`], [`Promote::prepare`] and [`Ready::send`].
 
+use crate::context::json_note;
+use crate::context::state_file::as_file_name;
 use std::ffi::OsStr;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
+use understudy_core::note::PROMOTED_ELSEWHERE;
 
 use tokio::process::{Child, Command};
 use tokio::time::{self, Instant};
 use understudy_clients::clock::boot_ms;
-use understudy_core::{Failure, PROMOTED_ELSEWHERE, Step};
+use understudy_core::{Failure, Step};
 
 use crate::steps::storage::promote_supervisor::{Ended, Ending, Folder, Process, SUPERVISOR_COMMAND, State};
 use crate::{Context, StepError};
@@ -124,8 +127,10 @@ fn pid_of(process: Option<Process>) -> String {
 /// An attempt without a promotion allows the run to be cancelled only if no attempt of the run has started one. Then the
 /// core probes the active site again, or an operator first checks what prevents the promotion (S2, S7).
 pub(crate) fn classify_by_progress(begun: bool, error: StepError) -> StepError {
-    let whole = error.with_causes();
-    let why = whole.strip_prefix("nothing was promoted: ").unwrap_or(&whole).to_owned();
+    let why = match &error {
+        StepError::NotBegun(why) | StepError::Refused(why) => why.clone(),
+        error => error.with_causes(),
+    };
     match (error.failure(), begun) {
         (Failure::NotBegun | Failure::Refused, true) => StepError::permanent(
             "nothing more was promoted: the checks before the promotion failed or expired; a retry probes the active site first",
@@ -161,7 +166,7 @@ impl<'a, S: Subject> Ready<'a, S> {
     /// Starts the supervisor.
     pub(crate) fn send(self) -> Result<Started<'a, S>, StepError> {
         let (ctx, subject) = (self.promote.ctx, &self.promote.subject);
-        let said =
+        let stderr =
             fs::File::create(self.folder.path().join("keeper.stderr")).map_or_else(|_| Stdio::null(), Stdio::from);
         let supervisor = Command::from(understudy_config::program(&ctx.program))
             .args([OsStr::new(SUPERVISOR_COMMAND), OsStr::new("--dir"), self.folder.path().as_os_str()])
@@ -170,11 +175,10 @@ impl<'a, S: Subject> Ready<'a, S> {
             .envs(subject.env())
             .stdin(Stdio::null())
             .stdout(Stdio::null())
-            .stderr(said)
+            .stderr(stderr)
             .spawn()
             .map_err(|source| {
-                StepError::permanent(format!("nothing was promoted: failed to start {}", ctx.program.display()))
-                    .because(source)
+                StepError::permanent(format!("failed to start {}", ctx.program.display())).because(source)
             })?;
         Ok(Started { promote: self.promote, folder: self.folder, supervisor })
     }
@@ -206,7 +210,7 @@ impl<'a, S: Subject> Promote<'a, S> {
         if self.subject.is_primary().await? {
             return Ok(Some(format!("{} is primary", self.name())));
         }
-        if self.elsewhere() == Some(self.ctx.input.attempt) {
+        if self.elsewhere()? == Some(self.ctx.input.attempt) {
             return Err(StepError::permanent(format!(
                 "{} is not primary, and the previous leader may have started its promotion: make sure that none runs on that machine, \
                  and check `rbd snap ls --all` before `retry`",
@@ -218,8 +222,8 @@ impl<'a, S: Subject> Promote<'a, S> {
     }
 
     /// The attempt that was under way at another replica when this one was elected.
-    fn elsewhere(&self) -> Option<u32> {
-        self.ctx.noted_by(Step::Promote, PROMOTED_ELSEWHERE)?.parse().ok()
+    fn elsewhere(&self) -> Result<Option<u32>, StepError> {
+        self.ctx.noted_by(Step::Promote, PROMOTED_ELSEWHERE)
     }
 
     /// Waits until no attempt of this run is running and none can still start, whatever their results are.
@@ -242,7 +246,7 @@ impl<'a, S: Subject> Promote<'a, S> {
                 let State::Running(process) = self.state(&folder)? else { continue };
                 let (pid, at) = (pid_of(process), folder.path().display());
                 return Err(StepError::permanent(format!(
-                    "nothing was promoted: a promote of {} still runs{pid}, see {at}; it is not killed, and no second one is started",
+                    "a promote of {} still runs{pid}, see {at}; it is not killed, and no second one is started",
                     self.name()
                 )));
             }
@@ -260,7 +264,7 @@ impl<'a, S: Subject> Promote<'a, S> {
                 State::Running(_) | State::Ended(_) | State::Died(_) => return Ok(true),
             }
         }
-        Ok(self.elsewhere().is_some())
+        Ok(self.elsewhere()?.is_some())
     }
 
     async fn settle_one(&self, folder: &Folder) -> Result<Option<String>, StepError> {
@@ -284,14 +288,13 @@ impl<'a, S: Subject> Promote<'a, S> {
     pub(crate) async fn prepare(&'a self) -> Result<Ready<'a, S>, StepError> {
         let folder = self.folder(self.folders()?.len() + 1);
         folder.create().map_err(|source| {
-            StepError::transient(format!("nothing was promoted: failed to make {}", folder.path().display()))
-                .because(source)
+            StepError::transient(format!("failed to make {}", folder.path().display())).because(source)
         })?;
         let left = self.ctx.gate.permit().await?.to_begin();
-        let leave_ends = boot_ms() + u64::try_from(left.as_millis()).unwrap_or(u64::MAX / 2);
+        let permit_ends = boot_ms() + u64::try_from(left.as_millis()).unwrap_or(u64::MAX / 2);
         // However long the daemon or the supervisor is delayed from now on, the promotion must not start after the
         // lease or its preconditions have expired (S1, S2).
-        let start_before_ms = self.ctx.input.start_before_ms.unwrap_or(u64::MAX).min(leave_ends);
+        let start_before_ms = self.ctx.input.start_before_ms.unwrap_or(u64::MAX).min(permit_ends);
         Ok(Ready { promote: self, folder, start_before_ms })
     }
 
@@ -325,10 +328,10 @@ impl<'a, S: Subject> Promote<'a, S> {
                 State::Died(_) => return Ok(None),
                 State::Running(Some(process)) if !noted => {
                     noted = true;
-                    let note = serde_json::json!({ "folder": folder.path(), "process": process }).to_string();
+                    let note = serde_json::json!({ "folder": folder.path(), "process": process });
                     // The folder has the same information, synced. The promotion runs, and is waited for even if this can
                     // not be journaled.
-                    if let Err(error) = self.ctx.gate.note(self.name(), note).await {
+                    if let Err(error) = self.ctx.note(json_note("").with_key(self.name()), &note).await {
                         tracing::warn!(subject = self.name(), %error, "the running promote could not be journaled");
                     }
                 }
@@ -352,8 +355,8 @@ impl<'a, S: Subject> Promote<'a, S> {
     }
 
     fn kept_out(&self, folder: &Folder) -> String {
-        let said = fs::read(folder.path().join("keeper.stderr")).unwrap_or_default();
-        format!("the promote of {} was not started: {}", self.name(), understudy_clients::process::last_words(&said))
+        let stderr = fs::read(folder.path().join("keeper.stderr")).unwrap_or_default();
+        format!("the promote of {} was not started: {}", self.name(), understudy_clients::process::last_words(&stderr))
     }
 
     fn name(&self) -> &str {
@@ -409,10 +412,4 @@ impl<'a, S: Subject> Promote<'a, S> {
 
 fn text(ended: Option<&Ended>) -> String {
     ended.map_or_else(|| "ended together with its supervisor, and its result is unknown".into(), Ended::to_string)
-}
-
-/// Escapes a name for use as one component of a path.
-pub(crate) fn as_file_name(name: &str) -> String {
-    let safe = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
-    name.bytes().map(|byte| if safe(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") }).collect()
 }

@@ -25,10 +25,10 @@ use understudy_config::{Quiesce, Rbd};
 use understudy_core::{Finding, MirrorFacts, Step};
 
 pub(crate) use self::deployment::remove_skip_label;
-use self::deployment::{full_name, no_other_is_down, scale_back, scaled, stop_deployment};
+use self::deployment::{full_name, no_other_is_down, scale_back, stop_deployment};
 use crate::context::under_lease;
 use crate::rbd::interrupted::{Copies, note_late_interruptions};
-use crate::rbd::quiesce_notes::{COMMAND, has_begun};
+use crate::rbd::quiesce_notes::{COMMAND, REPLICAS, StopCommand, has_begun};
 use crate::rbd::{blocklist, copying, images, promotable};
 use crate::{Context, StepDone, StepError};
 
@@ -47,17 +47,10 @@ struct Timeouts {
     open: blocklist::Timeouts,
 }
 
-/// The command was about to run. If an earlier daemon started it, it may still run, because it does not end with the
-/// daemon.
-fn stopping() -> String {
+/// The note that this daemon runs the stop command.
+fn stopping() -> StopCommand {
     static SINCE_MS: LazyLock<u64> = LazyLock::new(boot_ms);
-    format!("stopping, by the daemon that runs since {} ms", *SINCE_MS)
-}
-
-/// The command reported to this run that rbd-mirror is stopped. After an earlier run an operator may have started it
-/// again.
-fn stopped(ctx: &Context) -> String {
-    format!("stopped for {}", ctx.input.run)
+    StopCommand::Running { daemon_since_ms: Some(*SINCE_MS) }
 }
 
 /// Stops rbd-mirror and waits until there is no watcher.
@@ -127,9 +120,9 @@ async fn stop(ctx: &Context, settings: &Rbd) -> Result<String, StepError> {
         Quiesce::Deployment(deployment) => stop_deployment(ctx, settings, deployment).await,
         Quiesce::Command(command) => {
             // Even if an earlier attempt stopped it: another pair may have started the daemon since.
-            ctx.gate.note(COMMAND, stopping()).await?;
+            ctx.note(COMMAND, &stopping()).await?;
             run_command(ctx, "the stop command of rbd-mirror", &command.stop).await?;
-            ctx.gate.note(COMMAND, stopped(ctx)).await?;
+            ctx.note(COMMAND, &StopCommand::Ended { run: ctx.input.run.to_string() }).await?;
             Ok("rbd-mirror stopped by command".into())
         }
     }
@@ -145,16 +138,16 @@ pub(crate) async fn start_again(ctx: &Context, settings: &Rbd) -> Result<String,
     no_other_is_down(ctx, settings).await?;
     match &settings.quiesce {
         Quiesce::None => Ok("rbd-mirror was left running".into()),
-        Quiesce::Deployment(deployment) => match scaled(ctx) {
+        Quiesce::Deployment(deployment) => match ctx.noted_by(Step::Quiesce, REPLICAS)? {
             Some(before) if before.replicas > 0 && before.is_of(&full_name(deployment)) => {
                 scale_back(ctx, settings, deployment, before.replicas).await
             }
             Some(_) | None => Ok("its Deployment was not touched".into()),
         },
-        Quiesce::Command(command) => match ctx.noted_by(Step::Quiesce, COMMAND) {
+        Quiesce::Command(command) => match ctx.noted_by(Step::Quiesce, COMMAND)? {
             None => Ok("rbd-mirror was not stopped".into()),
             Some(note) => {
-                if note.starts_with("stopping") && note != stopping() {
+                if matches!(note, StopCommand::Running { .. }) && note != stopping() {
                     ctx.gate.progress("waiting until the stop command of an earlier daemon must have ended".into());
                     time::sleep(COMMAND_WITHIN).await;
                     note_late_interruptions(ctx, &Cli::of(settings)).await?;
@@ -168,7 +161,7 @@ pub(crate) async fn start_again(ctx: &Context, settings: &Rbd) -> Result<String,
 
 /// The settings may have changed since the stop command ran. It is unknown whether rbd-mirror was started since (S6).
 fn no_command_is_forgotten(ctx: &Context, settings: &Rbd) -> Result<(), StepError> {
-    if ctx.noted_by(Step::Quiesce, COMMAND).is_none() || matches!(settings.quiesce, Quiesce::Command(_)) {
+    if !ctx.has_noted(Step::Quiesce, COMMAND) || matches!(settings.quiesce, Quiesce::Command(_)) {
         return Ok(());
     }
     Err(StepError::permanent(format!(

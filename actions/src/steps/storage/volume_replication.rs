@@ -16,8 +16,10 @@
 //! In: the claims and their objects. Out: every image primary, according to both `rbd` and csi-addons: if both sites
 //! are primary, both objects look healthy. Start reading at [`run`].
 
+use self::existing::primary;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
+use understudy_core::Note;
 
 use futures::future::join_all;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
@@ -39,8 +41,9 @@ use crate::manifests::bundle::AUTO_RESYNC;
 use crate::manifests::ceph_csi::image_of;
 use crate::rbd::images::{all, with_retries};
 use crate::rbd::{blocklist, promotable};
-use crate::steps::storage::promote::{Image, ImageState, still_open};
+use crate::steps::storage::promote::still_open;
 use crate::steps::storage::promote_attempt::{classify_by_progress, in_time};
+use crate::steps::storage::promote_image::{Image, ImageState};
 use crate::{Context, StepDone, StepError};
 
 pub(crate) mod existing;
@@ -85,7 +88,7 @@ pub(crate) async fn run(ctx: &Context, settings: &VolumeReplication) -> Result<S
 }
 
 async fn run_with(ctx: &Context, settings: &VolumeReplication, timeouts: Timeouts) -> Result<StepDone, StepError> {
-    let noted = ctx.input.images.iter().any(|image| ctx.noted(image.as_str()).is_some());
+    let noted = ctx.input.images.iter().any(|image| ctx.has_noted(ctx.input.step, asked(image)));
     let promoter = Promoter::at(ctx, settings, timeouts).map_err(|error| classify_by_progress(noted, error))?;
     match promoter.promote().await {
         Ok(done) => Ok(done),
@@ -186,10 +189,10 @@ impl<'a> Promoter<'a> {
         for (volume, chosen) in volumes.iter().zip(&moves) {
             // Nothing was sent before this note; after it this is uncertain. The core counts the note as the promotion of
             // this run.
-            if !chosen.writes() && self.asked(volume).is_some() {
+            if !chosen.writes() && self.ctx.noted(asked(volume.image))?.is_some() {
                 continue;
             }
-            match self.ctx.gate.note(volume.image.as_str(), self.ctx.input.attempt.to_string()).await {
+            match self.ctx.note(asked(volume.image), &self.ctx.input.attempt).await {
                 // A volume that is already primary needs no permission.
                 Err(error) if !chosen.writes() => {
                     tracing::warn!(%error, image = %volume.image, "not journaled as promoted")
@@ -198,11 +201,6 @@ impl<'a> Promoter<'a> {
             }
         }
         Ok((volumes, moves))
-    }
-
-    /// The attempt of this run that last requested the promotion of a volume, or was about to.
-    fn asked(&self, volume: &Volume<'_>) -> Option<&str> {
-        self.ctx.noted(volume.image.as_str())
     }
 
     /// Every claim with its image, and every image with its claim.
@@ -326,7 +324,7 @@ impl<'a> Promoter<'a> {
     async fn choose(&self, volume: &Volume<'_>) -> Result<Action, StepError> {
         let Some(object) = self.object(volume).await? else { return Ok(Action::Create) };
         let seen = self.image(volume).read_with_retries().await?;
-        let asked_now = self.asked(volume) == Some(&self.ctx.input.attempt.to_string());
+        let asked_now = self.ctx.noted(asked(volume.image))? == Some(self.ctx.input.attempt);
         Ok(match (object.word(), seen) {
             _ if !object.asks_for_primary() => Action::Turn,
             // An interrupted trigger. If it stayed like this, the next planned move would destroy the healthy copy.
@@ -342,7 +340,7 @@ impl<'a> Promoter<'a> {
     async fn may_write(&self, volumes: &[Volume<'_>], moves: &[Action]) -> Result<(), StepError> {
         match liveness_of(self.client, &self.settings.leases, self.ctx.standby_site()).await {
             Liveness::Alive => {}
-            Liveness::Silent(why) => return Err(StepError::permanent(format!("nothing was promoted: {why}"))),
+            Liveness::Silent(why) => return Err(StepError::permanent(why)),
             // A missing right must not prevent a failover.
             Liveness::Unknown(why) => self.ctx.gate.progress(format!("it is unknown whether csi-addons runs: {why}")),
         }
@@ -593,19 +591,9 @@ impl Wait {
     }
 }
 
-/// A new object that asks for the volume of `claim` to be primary.
-pub(crate) fn primary(ctx: &Context, settings: &VolumeReplication, claim: &str, name: &str) -> DynamicObject {
-    let mut object = DynamicObject::new(name, &resource());
-    object.metadata.namespace.clone_from(&ctx.pair.namespace);
-    object.metadata.annotations = Some(marks(ctx));
-    object.data(json!({
-        "spec": {
-            "volumeReplicationClass": settings.class,
-            "replicationState": "primary",
-            "autoResync": false,
-            "dataSource": { "apiGroup": "", "kind": "PersistentVolumeClaim", "name": claim },
-        },
-    }))
+/// The note of the attempt that last requested the promotion of `image`, or was about to.
+fn asked(image: &ImageName) -> Note<u32> {
+    Note::text("").with_key(image.as_str())
 }
 
 /// Why csi-addons would ignore our object: the claim belongs to another one.

@@ -1,16 +1,15 @@
 //! Step `demote`: demotes the images at the source site, and waits until the destination has all of their data.
 
-use super::side::Side;
-use super::{BEGUN, roles, service};
-use crate::{Context, StepDone, StepError};
+use super::{BEGUN, roles};
+use crate::{Context, Move, StepDone, StepError};
 
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    let (from, to) = Side::both(ctx)?;
+    let Move { from, to } = ctx.direction().planned()?;
     // Something may have started it again while the daemon was down.
-    service::stop(&from).await?;
-    ctx.gate.note(BEGUN, from.name().into()).await?;
-    roles::demote(&from).await?;
-    roles::until_complete(&from, &to).await?;
+    from.stop_for_move(ctx).await?;
+    ctx.note(BEGUN, &from.name().into()).await?;
+    roles::demote(ctx, &from).await?;
+    roles::until_complete(ctx, &from, &to).await?;
     Ok(StepDone::with_detail(format!(
         "the images at {} are demoted, and {} has all of their data",
         from.name(),

@@ -1,15 +1,15 @@
 //! Step `roll-back`: undoes a cancelled move, so that Nexus runs at the source site again.
 
+use crate::steps::switchover::service::{Saved, Until};
 use understudy_core::{Site, Step};
 
-use super::side::Side;
-use super::{has_begun, roles, service};
+use super::{BEGUN, roles};
 use crate::steps::route::current;
-use crate::{Context, StepDone, StepError};
+use crate::{Context, Move, StepDone, StepError};
 
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    let (from, to) = Side::both(ctx)?;
-    if !has_begun(ctx, Step::Stop) {
+    let Move { from, to } = ctx.direction().planned()?;
+    if !ctx.has_noted(Step::Stop, BEGUN) {
         return Ok(StepDone::with_detail(format!("Nexus at {} was not stopped by this run", from.name())));
     }
     // An operator, or the daemon of the other site, has completed the move meanwhile (X6).
@@ -20,16 +20,16 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
              or switch the route back to {from}, then retry"
         )));
     }
-    if has_begun(ctx, Step::CleanPromote) {
-        roles::until_followed(&to, &from).await?;
-        service::stop(&to).await?;
-        roles::demote(&to).await?;
-        roles::until_complete(&to, &from).await?;
-    } else if has_begun(ctx, Step::Demote) {
-        roles::is_untouched(&to, &from).await?;
+    if ctx.has_noted(Step::CleanPromote, BEGUN) {
+        roles::until_followed(ctx, &to, &from).await?;
+        to.stop_for_move(ctx).await?;
+        roles::demote(ctx, &to).await?;
+        roles::until_complete(ctx, &to, &from).await?;
+    } else if ctx.has_noted(Step::Demote, BEGUN) {
+        roles::is_untouched(ctx, &to, &from).await?;
     }
-    if has_begun(ctx, Step::Demote) {
-        roles::promote(&from).await?;
+    if ctx.has_noted(Step::Demote, BEGUN) {
+        roles::promote(ctx, &from).await?;
     }
-    service::start(&from).await.map(StepDone::with_detail)
+    from.start(ctx, Saved::ByMove, Until::Ready).await.map(StepDone::with_detail)
 }

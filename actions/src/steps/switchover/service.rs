@@ -1,164 +1,179 @@
-//! Stops Nexus at either site by deleting its resource, and starts it again from the copy that was kept. Start reading at [`keep`].
+//! Saves the resource of Nexus before it is deleted, and starts Nexus again from that copy. Start reading at [`Site::start`].
 
-use std::borrow::Borrow;
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::path::PathBuf;
 use std::time::Duration;
 
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::api::DeleteParams;
+use kube::{Api, ResourceExt};
 use serde_json::{Value, json};
-use tokio::time::Instant;
-use understudy_config::Span;
 use understudy_core::VolumeState;
 
-use super::side::Side;
-use crate::context::state_file::{load, save};
-use crate::k8s::call::send_once;
-use crate::k8s::object::{Object, written};
+use crate::context::poller::Poller;
+use crate::context::state_file::{as_file_name, load, save};
+use crate::k8s::call::{get, send_once};
+use crate::k8s::object::written;
 use crate::manifests::custom_resource::CustomResource;
-use crate::rbd::verdict::Verdict;
 use crate::rbd::{claims, marks};
-use crate::steps::fence::workload;
-use crate::steps::fence::workload::site::Site;
-use crate::steps::storage::promote_attempt::as_file_name;
+use crate::steps::fence::workload::copy_path;
 use crate::steps::workload::deploy;
-use crate::{ReadContext, StepError};
+use crate::{Context, Site, StepError};
 
-/// Saves the resource, once the API server has shown that we may apply it again.
-pub(crate) async fn keep(side: &Side) -> Result<(), StepError> {
-    let (_, nexus) = resource(side).await?;
-    let current = nexus.get().await?.filter(|current| current.metadata.deletion_timestamp.is_none());
-    let Some(current) = current else {
-        let site = side.name();
-        return Err(StepError::permanent(format!(
-            "{nexus} at {site} was deleted by something else, such as a move by the other daemon"
-        )));
-    };
-    let object = written(json!(current));
-    nexus.try_apply(&side.ctx, &object).await?;
-    save(&path(side), &object.to_string())
+/// The copy of the resource that Nexus is started from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Saved<'a> {
+    /// The one that the fence of this run has deleted.
+    ByFence,
+    /// The one that a planned move has saved at this site.
+    ByMove,
+    /// The same, for Nexus on a clone. It keeps the mark of the run that made the clone, or no `discard` would remove it.
+    OfClone { made_by: &'a str },
 }
 
-/// Like [`keep`], for a Nexus that may already be stopped. It then uses the resource that a fence saved in `fenced`,
-/// that of an earlier stop, or the exported one.
-pub(crate) async fn remember(side: &Side, fenced: &Path) -> Result<(), StepError> {
-    if exists(side).await? {
-        return keep(side).await;
-    }
-    let exported = || {
-        let mut ctx = side.ctx.clone();
-        // Both are meant for the standby site.
-        if let Some(deploy) = &mut Arc::make_mut(&mut ctx.pair).deploy {
-            deploy.patch.clear();
-            deploy.image_registry.clear();
-        }
-        deploy::load(&ctx, None).map(|resource| resource.object)
-    };
-    let object = written(load(fenced).or_else(|_| kept(side)).or_else(|_| exported())?);
-    resource(side).await?.1.try_apply(&side.ctx, &object).await?;
-    save(&path(side), &object.to_string())
+/// What a start waits for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Until {
+    /// Until the resource exists. An earlier one may take this long to be deleted.
+    Created(Duration),
+    /// Until Nexus is ready.
+    Ready,
 }
 
-/// Whether the resource exists, and is not being deleted.
-pub(crate) async fn exists(side: &Side) -> Result<bool, StepError> {
-    Ok(resource(side).await?.1.get().await?.is_some_and(|found| found.metadata.deletion_timestamp.is_none()))
-}
-
-/// Creates the resource once an earlier one is gone, and does not wait for Nexus.
-pub(crate) async fn create(side: &Side) -> Result<(), StepError> {
-    refuse_overwritten(side).await?;
-    let ((_, nexus), kept) = (resource(side).await?, kept(side)?);
-    let left =
-        || async { Ok(nexus.get().await?.map(|_| format!("{nexus} at {} is still being deleted", side.name()))) };
-    side.until_within(within(side), left).await?;
-    nexus.apply(&side.ctx, &kept).await.map(drop)
-}
-
-/// The resource as it was when Nexus was last stopped at this site.
-pub(super) fn kept(side: &Side) -> Result<Value, StepError> {
-    let path = path(side);
-    load(&path).map_err(|error| {
-        let (site, path) = (side.name(), path.display());
-        StepError::permanent(format!("the resource of Nexus at {site} cannot be read from {path}: {error}"))
-    })
-}
-
-/// Refuses if Nexus exists at this site: a failed move must be able to stop it again, and must only stop its own.
-pub(super) async fn is_absent(side: &Side) -> Result<(), StepError> {
-    let ((resource, nexus), at) = (resource(side).await?, side.name());
-    let delete = format!("kubectl -n {} delete {nexus}", resource.namespace);
-    let site = Site::new(side.ctx.standby()?.clone(), resource, &side.ctx.bundle()?).await?;
-    if let Some(left) = site.observe().await?.left(&site) {
-        return Err(StepError::permanent(format!(
-            "{at} has a Nexus already: {left}. If it is unused, run `{delete}` there"
-        )));
-    }
-    may_stop(side).await
-}
-
-/// Refuses unless the account may delete the resource.
-pub(crate) async fn may_stop(side: &Side<impl Borrow<ReadContext>>) -> Result<(), StepError> {
-    let ((_, nexus), at) = (resource(side).await?, side.name());
-    match send_once(nexus.api.delete(&nexus.name, &DeleteParams::default().dry_run())).await {
-        Err(fault) if fault.code() != Some(404) => {
-            Err(fault.of_read(format!("the way back needs the right to delete {nexus} at {at}")))
-        }
-        _ => Ok(()),
-    }
-}
-
-/// Stops Nexus, and waits until its volumes are released.
-pub(crate) async fn stop(side: &Side) -> Result<String, StepError> {
-    let (mut ctx, within) = (side.ctx.with_sites_swapped(), within(side));
-    // No pod is deleted by force: its last uploads may not be on the disk yet.
-    Arc::make_mut(&mut ctx.pair).fence.polite = Some(Span(2 * within));
-    match workload::stop(&ctx, Instant::now() + within).await? {
-        Verdict::Confirmed(how) => Ok(how),
-        Verdict::Shown(why) => Err(StepError::permanent(format!("Nexus did not stop within {within:?}: {why}"))),
-        Verdict::Said(why) | Verdict::Unconfirmed(why) | Verdict::Incomplete(why) => Err(StepError::transient(why)),
-    }
-}
-
-/// Starts Nexus, and waits until it is ready. The account at the other site may read the resource, but not watch it.
-pub(crate) async fn start(side: &Side) -> Result<String, StepError> {
-    refuse_overwritten(side).await?;
-    let ((resource, nexus), kept) = (resource(side).await?, kept(side)?);
-    let left = || async {
-        let why = match nexus.get().await? {
-            None => nexus.apply(&side.ctx, &kept).await.map(|_| Some("it was applied".into()))?,
-            Some(going) if going.metadata.deletion_timestamp.is_some() => Some("it is still being deleted".into()),
-            Some(current) => deploy::not_ready(&side.ctx, &resource, &json!(current)),
+impl Site<'_> {
+    /// Creates the resource, unless it exists. Safe to repeat.
+    pub(crate) async fn start(&self, ctx: &Context, saved: Saved<'_>, until: Until) -> Result<String, StepError> {
+        let object = match saved {
+            Saved::ByFence => self.load_resource(&copy_path(ctx, ctx.input.run.as_str()))?,
+            Saved::ByMove | Saved::OfClone { .. } => {
+                self.refuse_overwritten().await.and_then(|()| self.saved_resource())?
+            }
         };
-        Ok(why.map(|why| format!("{nexus} at {} is not ready: {why}", side.name())))
-    };
-    side.until_within(within(side), left).await?;
-    Ok(format!("{nexus} at {} is ready", side.name()))
-}
-
-/// Nothing starts on an image that a return has not finished (X8).
-async fn refuse_overwritten(side: &Side) -> Result<(), StepError> {
-    if !side.ctx.uses_clone() {
-        return Ok(());
+        let owner = if let Saved::OfClone { made_by } = saved { made_by } else { ctx.input.run.as_str() };
+        let workload = self.workload().await?;
+        let (nexus, site) = (&workload.nexus, self.name());
+        // The account at the other site may read the resource, but not watch it.
+        let missing = || async {
+            let why = match nexus.get().await? {
+                Some(old) if old.metadata.deletion_timestamp.is_some() => Some("it is still being deleted".into()),
+                Some(current) if until == Until::Ready => deploy::not_ready(ctx, &workload.resource, &json!(current)),
+                Some(_) => None,
+                None => {
+                    nexus.apply_for(ctx, owner, &object).await?;
+                    (until == Until::Ready).then(|| "it was applied".into())
+                }
+            };
+            Ok(why.map(|why| format!("{nexus} at {site} is not ready: {why}")))
+        };
+        match until {
+            Until::Ready => ctx.until(self.start_limit(), missing).await?,
+            Until::Created(within) => {
+                let mut poller = Poller::within(within);
+                while let Some(why) = missing().await? {
+                    ctx.gate.progress(why.clone());
+                    ctx.gate.check_cancelled().await?;
+                    if !poller.next().await {
+                        return Err(StepError::transient(why));
+                    }
+                }
+            }
+        }
+        Ok(format!("{nexus} at {site} is ready"))
     }
-    match claims::volume_state(&side.ctx, &side.ctx.bundle()?, side.ctx.standby()?, Some(side.cli())).await? {
-        VolumeState::Overwritten { image } => Err(marks::overwritten(&image, side.name())),
-        _ => Ok(()),
+
+    /// Whether the resource exists, and is not being deleted.
+    pub(crate) async fn has_resource(&self) -> Result<bool, StepError> {
+        Ok(self.workload().await?.current().await?.is_some())
     }
-}
 
-async fn resource(side: &Side<impl Borrow<ReadContext>>) -> Result<(CustomResource, Object), StepError> {
-    let resource = deploy::load(side.read(), Some(&side.read().bundle()?))?;
-    let at = resource.at(side.read().standby()?).await?;
-    Ok((resource, at))
-}
+    /// Saves the resource, once the API server has shown that we may apply it again.
+    pub(crate) async fn save_resource(&self) -> Result<(), StepError> {
+        let workload = self.workload().await?;
+        let (nexus, site) = (&workload.nexus, self.name());
+        let current = workload.current().await?.ok_or_else(|| {
+            StepError::permanent(format!(
+                "{nexus} at {site} was deleted by something else, such as a move by the other daemon"
+            ))
+        })?;
+        self.save(json!(current)).await
+    }
 
-/// How long Nexus may take to start or to stop.
-pub(crate) fn within(side: &Side) -> Duration {
-    side.ctx.pair.deploy.as_ref().map_or(side.ctx.limits().step_overdue, |deploy| deploy.ready_within).0
-}
+    /// Like [`Site::save_resource`], for a Nexus that may already be stopped. It then uses the resource that the fence of the run
+    /// `fenced_by` has saved, that of an earlier stop, or the exported one.
+    pub(crate) async fn save_last_resource(&self, ctx: &Context, fenced_by: &str) -> Result<(), StepError> {
+        if self.has_resource().await? {
+            return self.save_resource().await;
+        }
+        let exported = || CustomResource::as_exported(&ctx.pair).map_err(|fault| fault.of_setting("deploy.manifest"));
+        let saved = self.load_resource(&copy_path(ctx, fenced_by)).or_else(|_| self.saved_resource());
+        self.save(saved.or_else(|_| exported().map(|resource| resource.object))?).await
+    }
 
-/// Not in the folder of the run: a return needs it weeks later.
-fn path(side: &Side) -> PathBuf {
-    let site = if side.is_local { "local" } else { "remote" };
-    side.ctx.state.join("stopped").join(format!("{}.{site}.json", as_file_name(&side.ctx.pair.name)))
+    /// The resource as it was when a planned move last stopped Nexus at this site.
+    pub(crate) fn saved_resource(&self) -> Result<Value, StepError> {
+        self.load_resource(&self.resource_path())
+    }
+
+    /// Refuses unless the account may delete the resource.
+    pub(crate) async fn may_stop(&self) -> Result<(), StepError> {
+        let nexus = self.workload().await?.nexus;
+        let at = self.name();
+        match send_once(nexus.api.delete(&nexus.name, &DeleteParams::default().dry_run())).await {
+            Err(fault) if fault.code() != Some(404) => {
+                Err(fault.of_read(format!("the way back needs the right to delete {nexus} at {at}")))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Refuses claims that would be deleted with Nexus. A claim from a template outlives its StatefulSet; one that has an
+    /// owner or belongs to a Helm release does not.
+    pub(crate) async fn refuse_owned_claims(&self) -> Result<(), StepError> {
+        let bundle = self.ctx.bundle()?;
+        let api: Api<PersistentVolumeClaim> = Api::namespaced(self.kube()?.clone(), &bundle.namespace);
+        for name in bundle.claims.iter().map(|one| &one.claim.name) {
+            let Some(claim) = get(&api, "PersistentVolumeClaim", name).await? else { continue };
+            let annotation = |key: &str| claim.annotations().get(key).map(String::as_str);
+            let fix = match annotation("meta.helm.sh/release-name") {
+                _ if !claim.owner_references().is_empty() => {
+                    "remove its owner (persistentVolumeClaimRetentionPolicy: Retain)"
+                }
+                Some(_) if annotation("helm.sh/resource-policy") != Some("keep") => {
+                    "have the chart annotate it with helm.sh/resource-policy: keep"
+                }
+                _ => continue,
+            };
+            return Err(StepError::permanent(format!("claim {name} would be deleted together with Nexus: {fix}")));
+        }
+        Ok(())
+    }
+
+    /// Nothing starts on an image that a return has not finished (X8).
+    async fn refuse_overwritten(&self) -> Result<(), StepError> {
+        if !self.ctx.uses_clone() {
+            return Ok(());
+        }
+        match claims::volume_state(self).await? {
+            VolumeState::Overwritten { image } => Err(marks::overwritten(&image, self.name())),
+            _ => Ok(()),
+        }
+    }
+
+    async fn save(&self, object: Value) -> Result<(), StepError> {
+        let object = written(object);
+        self.workload().await?.nexus.try_apply(self.name(), &object).await?;
+        save(&self.resource_path(), &object.to_string())
+    }
+
+    fn load_resource(&self, path: &std::path::Path) -> Result<Value, StepError> {
+        load(path).map(written).map_err(|error| {
+            let (site, path) = (self.name(), path.display());
+            StepError::permanent(format!("the resource of Nexus at {site} cannot be read from {path}: {error}"))
+        })
+    }
+
+    /// Not in the folder of the run: a return needs it weeks later.
+    fn resource_path(&self) -> PathBuf {
+        let site = if self.is_local { "local" } else { "remote" };
+        self.ctx.state.join("stopped").join(format!("{}.{site}.json", as_file_name(&self.ctx.pair.name)))
+    }
 }

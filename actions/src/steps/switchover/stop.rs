@@ -2,23 +2,19 @@
 
 use understudy_core::Step;
 
-use super::side::Side;
-use super::{BEGUN, has_begun, service};
-use crate::nexus::{api_of, last_write};
+use super::BEGUN;
 use crate::rbd::claims;
-use crate::{Context, StepDone, StepError};
+use crate::{Context, Move, StepDone, StepError};
 
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    let (from, _) = Side::both(ctx)?;
-    if !has_begun(ctx, Step::Stop) {
-        let state = claims::volume_state(ctx, &ctx.bundle()?, from.ctx.standby()?, Some(from.cli())).await?;
-        claims::refuse_unprotected(from.name(), &state)?;
-        service::keep(&from).await?;
-        if let Some(nexus) = &ctx.pair.nexus {
-            let place = if from.is_local { &nexus.standby } else { &nexus.primary };
-            last_write::upload(ctx, &api_of(place, nexus).await?, from.name()).await?;
+    let Move { from, .. } = ctx.direction().planned()?;
+    if !ctx.has_noted(Step::Stop, BEGUN) {
+        claims::refuse_unprotected(from.name(), &claims::volume_state(&from).await?)?;
+        from.save_resource().await?;
+        if ctx.pair.nexus.is_some() {
+            from.app().await?.upload_last(ctx).await?;
         }
-        ctx.gate.note(BEGUN, from.name().into()).await?;
+        ctx.note(BEGUN, &from.name().into()).await?;
     }
-    service::stop(&from).await.map(StepDone::with_detail)
+    from.stop_for_move(ctx).await.map(StepDone::with_detail)
 }

@@ -1,7 +1,7 @@
-//! Step `bound`: waits until every claim of the bundle is Bound to its own volume.
+//! Waits until every claim of the bundle is Bound to its own volume.
 //!
 //! In: the pair's bundle. Out: every claim Bound, read back together with its volume. The binder misses events and then
-//! sleeps up to 15 s (measured); a harmless annotation on the claim triggers it. Start reading at [`run`].
+//! sleeps up to 15 s (measured); a harmless annotation on the claim triggers it. Start reading at [`wait`].
 
 use std::time::Duration;
 
@@ -23,17 +23,6 @@ const FIRST_NUDGE: Duration = Duration::from_millis(300);
 
 /// Between two nudges after the first.
 const NUDGE: Duration = Duration::from_secs(1);
-
-/// Runs the step.
-///
-/// # Errors
-/// [`StepError::Permanent`] with the binder's message if a claim stays unbound or is bound to something else.
-pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    if ctx.pair.restore.is_none() {
-        return Ok(StepDone::with_detail("the pair has no restore.bundle: nothing to wait for"));
-    }
-    wait(ctx, &ctx.bundle()?).await
-}
 
 /// Waits for the claims of `bundle`.
 pub(crate) async fn wait(ctx: &Context, bundle: &Bundle) -> Result<StepDone, StepError> {

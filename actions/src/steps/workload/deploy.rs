@@ -1,7 +1,7 @@
-//! Step `deploy`: applies the custom resource at the standby site, and waits until Nexus is ready.
+//! Applies the custom resource at the standby site, and waits until Nexus is ready.
 //!
 //! In: the pair's manifest, with its patches. Out: every condition true, and a ready pod that mounts each claim of the
-//! bundle: a chart that is not configured for the claim starts an empty, healthy Nexus. Start reading at [`run`].
+//! bundle: a chart that is not configured for the claim starts an empty, healthy Nexus. Start reading at [`until_ready`].
 
 mod startup;
 
@@ -38,18 +38,6 @@ pub(crate) enum Ready {
     Serving,
     /// The pod alone, if it has a probe: an operator that asks Nexus over the network never gets an answer.
     Isolated,
-}
-
-/// Runs the step.
-///
-/// # Errors
-/// [`StepError::Permanent`] if it does not become ready in time, or if no pod mounts the restored volume.
-pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    if ctx.pair.deploy.is_none() {
-        return Ok(StepDone::with_detail("the pair has no deploy.manifest: nothing to deploy"));
-    }
-    let bundle = ctx.pair.restore.as_ref().map(|_| ctx.bundle()).transpose()?;
-    until_ready(ctx, &load(ctx, bundle.as_ref())?, bundle.as_ref(), Ready::Serving).await
 }
 
 /// Applies `resource`, and waits until it is ready and mounts the claims of `bundle`.
@@ -140,7 +128,7 @@ impl Wait<'_> {
                 let allowed = startup.deadline(pod, within).unwrap_or(began + within);
                 if allowed > noted {
                     // The core adds this to its limit for the step.
-                    self.ctx.gate.note("waits-startup", (allowed - began).as_secs().to_string()).await?;
+                    self.ctx.may_wait("startup", allowed - began).await?;
                     noted = allowed;
                 }
                 deadline = allowed;
@@ -182,10 +170,10 @@ impl Wait<'_> {
         // With a damaged database or a full disk Nexus exits after each restart: waiting does not help.
         if !matches!(state, State::Ready(_))
             && pods.iter().any(log::has_ended)
-            && let Some(why) =
-                log::trouble(self.ctx.standby_site(), self.client, namespace, &pods, log::Nexus::Fails).await
+            && let Some(fault) =
+                log::fault(self.ctx.standby_site(), self.client, namespace, &pods, log::Nexus::Fails).await
         {
-            return Err(StepError::permanent(why));
+            return Err(fault);
         }
         Ok(Reading { state, pods, versions })
     }

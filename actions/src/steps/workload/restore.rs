@@ -1,8 +1,8 @@
-//! Step `restore`: namespace, Secrets, volumes and claims at the standby site.
+//! Creates namespace, Secrets, volumes and claims at the standby site.
 //!
 //! In: the pair's bundle. Out: every object of it at the standby site, or a list of the existing objects that differ.
 //! Existing objects are compared and never overwritten: a volume with the same name may hold other data. All objects
-//! are tried, even if one differs. Start reading at [`run`].
+//! are tried, even if one differs. Start reading at [`put`].
 
 use futures::future::BoxFuture;
 use futures::{StreamExt, stream};
@@ -15,17 +15,6 @@ use crate::{Context, StepDone, StepError};
 
 /// Objects written at the same time.
 const AT_ONCE: usize = 4;
-
-/// Runs the step.
-///
-/// # Errors
-/// [`StepError::Permanent`] names each object that differs, and how.
-pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    if ctx.pair.restore.is_none() {
-        return Ok(StepDone::with_detail("the pair has no restore.bundle: nothing to restore"));
-    }
-    put(ctx, &ctx.bundle()?).await
-}
 
 /// Puts every object of `bundle` at the standby site.
 pub(crate) async fn put(ctx: &Context, bundle: &Bundle) -> Result<StepDone, StepError> {

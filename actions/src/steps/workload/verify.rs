@@ -1,51 +1,45 @@
-//! Step `verify`: checks that the right Nexus runs with the right data. No traffic is routed to the standby site before
-//! it succeeds.
+//! Checks that a Nexus is the right one, and has the right data.
 //!
-//! In: the standby site's own address and what must be there. Out: the step is done when Nexus takes writes, is the
-//! configured node, accepts the login, has the repositories, returns known artifacts byte for byte, and has taken a
-//! random artifact that later proves which site answers. A status code proves nothing: a Nexus whose blobs are lost
-//! serves 200 with a length and no body. Start reading at [`run`].
+//! It must be the configured node, accept the login, have the repositories, and return known artifacts byte for byte. A status code
+//! proves nothing: a Nexus whose blobs are lost serves 200 with a length and no body. Start reading at [`App::verify`].
 
 mod canary;
 mod published;
-mod service;
 
+use crate::ReadContext;
+use crate::nexus::nonce::{NONCE, Nonce, REFUSED};
+use crate::nexus::{App, last_write};
 use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, timeout};
 use understudy_clients::nexus::{
     AT_LIMIT, Again, Downloaded, NamedChecks, NexusApi, NexusError, ReadOnly, SystemCheck, Writable, paths,
 };
 use understudy_clients::text::{brief, chain};
-use understudy_config::Nexus;
+use understudy_config::{Nexus, Place};
 use understudy_core::Finding;
 
-use self::service::answer;
 use crate::context::poller::Poller;
-use crate::k8s::pods;
-use crate::k8s::watch::LAST_READ;
-use crate::nexus::nonce::{self, Nonce};
-use crate::nexus::{api_of, last_write, log};
-use crate::{Context, Failed, Gatekeeper, ReadContext, StepDone, StepError};
+use crate::{Context, Failed, Gatekeeper, StepError};
 
 /// How often a missing artifact or answer is requested.
-const FEW_TIMES: u32 = 4;
+const MAX_REQUESTS: u32 = 4;
 
 /// The limit of a known artifact's length.
-const LONGEST_ARTIFACT: u64 = 64 * 1024 * 1024 * 1024;
+const MAX_ARTIFACT_BYTES: u64 = 64 * 1024 * 1024 * 1024;
 
 /// A file that a proxy repository has in its cache is found within this.
 const CACHED_WITHIN: Duration = Duration::from_secs(2);
 
 /// The results so far.
 #[derive(Debug, Default)]
-struct Summary {
+pub(crate) struct Summary {
     /// As text, for the report.
-    said: Vec<String>,
+    pub(crate) results: Vec<String>,
     /// How many parts of the replicated data were checked and found correct.
-    items: usize,
+    pub(crate) items: usize,
     /// How many of them identify this Nexus: known artifacts and canaries.
     own: usize,
     /// The node's id is to be compared, and the login may not see it.
@@ -56,135 +50,114 @@ struct Summary {
 
 impl Summary {
     /// Takes the results that were added since the last call.
-    fn take_new(&mut self) -> String {
-        std::mem::take(&mut self.said).join("; ")
+    pub(crate) fn take_new(&mut self) -> String {
+        std::mem::take(&mut self.results).join("; ")
     }
 }
 
 /// The checks of one Nexus. Each request is repeated while that makes sense and there is time.
 struct Checks<'a> {
     ctx: &'a ReadContext,
+    /// The name of its site, and that of the site whose data it must have.
+    site: &'a str,
+    source: &'a str,
     /// Shows progress; none outside a run.
     gate: Option<&'a dyn Gatekeeper>,
     nexus: &'a Nexus,
+    address: &'a Place,
     api: &'a NexusApi,
     deadline: Instant,
 }
 
-/// Checks Nexus at the standby site until all checks pass or the time is over. Safe to repeat: it uploads one artifact
-/// for each run.
-///
-/// # Errors
-/// [`StepError::Permanent`] if something is wrong that waiting does not fix, or if there was nothing to check.
-pub async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    let within = ctx.pair.verify.within.0;
-    let deadline = Instant::now() + within;
-    let error = match timeout_at(deadline, whole(ctx, deadline)).await {
-        Ok(Ok(done)) => {
-            // With a partly damaged database most requests still succeed, perhaps all of these.
-            let damage = timeout(LAST_READ, trouble(ctx, log::Nexus::Serves)).await.ok().flatten();
-            return damage.map_or(Ok(done), |what| Err(StepError::permanent(what)));
-        }
-        Ok(Err(error @ (StepError::NoLease(_) | StepError::NotNoted(_)))) => return Err(error),
-        Ok(Err(error)) => error,
-        Err(_elapsed) => StepError::transient(format!("verify did not end within {within:?}")),
-    };
-    match timeout_at(deadline + LAST_READ, trouble(ctx, log::Nexus::Fails)).await.ok().flatten() {
-        Some(what) => Err(StepError::permanent(what).because(error)),
-        None => Err(error),
-    }
-}
-
-/// The fault in Nexus' log, if it runs in a pod.
-async fn trouble(ctx: &Context, nexus: log::Nexus) -> Option<String> {
-    let (client, namespace) = (ctx.standby.as_ref()?, ctx.pair.namespace.as_deref()?);
-    log::trouble(ctx.standby_site(), client, namespace, &pods::list(client, namespace).await.ok()?, nexus).await
-}
-
-async fn whole(ctx: &Context, deadline: Instant) -> Result<StepDone, StepError> {
-    let mut summary = Summary::default();
-    // If no data moves, none is compared and no login is needed.
-    let api = match ctx.pair.nexus.as_ref().filter(|_| ctx.pair.purpose().is_failover()) {
-        Some(nexus) => Some((nexus, open(nexus, deadline).await?)),
-        None => None,
-    };
-    let checks = api.as_ref().map(|(nexus, api)| Checks { ctx, gate: Some(&*ctx.gate), nexus, api, deadline });
-    if let Some(checks) = &checks {
+impl App<'_> {
+    /// Checks a Nexus that is about to serve users: it must also take writes and be healthy. Adds the results to `summary`.
+    ///
+    /// # Errors
+    /// [`StepError::Permanent`] if something is wrong that waiting does not fix.
+    pub(crate) async fn verify(
+        &self,
+        ctx: &Context,
+        summary: &mut Summary,
+        deadline: Instant,
+    ) -> Result<(), StepError> {
         if ctx.input.kind.serves_from_clone() {
-            published::wait(ctx, checks.api, deadline).await?;
+            published::wait(ctx, &self.api, deadline).await?;
         }
-        checks.identity(&mut summary).await?;
-        checks.data(ctx, &mut summary).await?;
+        let checks = self.checks(Some(&*ctx.gate), deadline);
+        checks.identity(summary).await?;
+        checks.data(ctx, summary).await
     }
-    if let Some(http) = &ctx.pair.verify.http {
-        summary.said.push(answer(ctx, http, deadline).await?);
-        summary.items += 1;
-    }
-    if summary.items == 0 {
-        return Err(StepError::permanent(
-            "no data was checked: name `repositories` or `artifacts` (or `http`) under verify, or let a canary be written",
-        ));
-    }
-    // Last, so that it is uploaded only to a Nexus that passed all checks.
-    let finding = match &checks {
-        Some(checks) => checks.plant(ctx, &mut summary).await?,
-        None => Finding::Nothing,
-    };
-    Ok(StepDone::finding(summary.take_new(), finding))
-}
 
-/// Checks a Nexus that takes no writes yet: everything but what would change it.
-///
-/// # Errors
-/// [`StepError::Permanent`] if it is another one, or lacks data.
-pub(crate) async fn observe(
-    ctx: &Context,
-    nexus: &Nexus,
-    api: &NexusApi,
-    deadline: Instant,
-) -> Result<String, StepError> {
-    let (checks, mut summary) = (Checks { ctx, gate: Some(&*ctx.gate), nexus, api, deadline }, Summary::default());
-    checks.version(&mut summary).await?;
-    checks.login(&mut summary).await?;
-    if !ctx.pair.verify.artifacts.is_empty() {
-        // A Nexus that is read-only or isolated fails for whatever a proxy repository would have to fetch or refresh.
-        let repositories = checks.ask(|| api.repositories().boxed()).await?;
-        summary.unreachable = repositories.into_iter().filter(|one| one.is_fetching()).map(|one| one.name).collect();
+    /// Uploads the random artifact that later proves which site answers.
+    pub(crate) async fn plant_nonce(
+        &self,
+        ctx: &Context,
+        summary: &mut Summary,
+        deadline: Instant,
+    ) -> Result<Finding, StepError> {
+        self.checks(Some(&*ctx.gate), deadline).plant(ctx, summary).await
     }
-    checks.data(ctx, &mut summary).await?;
-    Ok(summary.take_new())
-}
 
-/// Compares the active Nexus with the settings, part by part. Changes nothing.
-pub(crate) async fn settings(
-    ctx: &ReadContext,
-    nexus: &Nexus,
-    api: &NexusApi,
-    deadline: Instant,
-) -> Vec<(&'static str, Result<String, StepError>)> {
-    let (checks, mut summary) = (Checks { ctx, gate: None, nexus, api, deadline }, Summary::default());
-    let known = async {
+    /// Checks a Nexus that takes no writes yet: everything but what would change it.
+    ///
+    /// # Errors
+    /// [`StepError::Permanent`] if it is another one, or lacks data.
+    pub(crate) async fn check_prepared(&self, ctx: &Context, deadline: Instant) -> Result<String, StepError> {
+        let checks = self.checks(Some(&*ctx.gate), deadline);
+        let mut summary = Summary::default();
         checks.version(&mut summary).await?;
-        checks.login(&mut summary).await
-    };
-    if let Err(error) = known.await {
-        return vec![("nexus login", Err(error))];
+        checks.login(&mut summary).await?;
+        if !ctx.pair.verify.artifacts.is_empty() {
+            // A Nexus that is read-only or isolated fails for whatever a proxy repository would have to fetch or refresh.
+            let repositories = checks.ask(|| self.api.repositories().boxed()).await?;
+            summary.unreachable =
+                repositories.into_iter().filter(|one| one.is_fetching()).map(|one| one.name).collect();
+        }
+        checks.data(ctx, &mut summary).await?;
+        Ok(summary.take_new())
     }
-    let mut parts = vec![("nexus login", checks.may_freeze().await.and(Ok(summary.take_new())))];
-    let mut expected = ctx.pair.verify.repositories.clone();
-    if api.has_login() && !expected.contains(&nexus.canary_repository) {
-        expected.push(nexus.canary_repository.clone());
-    }
-    parts.push(("nexus repositories", checks.repositories(&expected, &mut summary).await.and(Ok(summary.take_new()))));
-    if !ctx.pair.verify.artifacts.is_empty() {
-        parts.push(("nexus artifacts", checks.artifacts(&mut summary).await.and(Ok(summary.take_new()))));
-    }
-    parts
-}
 
-async fn open(nexus: &Nexus, deadline: Instant) -> Result<NexusApi, StepError> {
-    let api = api_of(&nexus.standby, nexus).await?;
-    Ok(api.with_downloads_within(deadline.saturating_duration_since(Instant::now())))
+    /// Compares the active Nexus with the settings, part by part. Changes nothing.
+    pub(crate) async fn check_settings(&self, deadline: Instant) -> Vec<(&'static str, Result<String, StepError>)> {
+        let checks = self.checks(None, deadline);
+        let Checks { ctx, nexus, api, .. } = checks;
+        let mut summary = Summary::default();
+        let known = async {
+            checks.version(&mut summary).await?;
+            checks.login(&mut summary).await
+        };
+        if let Err(error) = known.await {
+            return vec![("nexus login", Err(error))];
+        }
+        let mut parts = vec![("nexus login", checks.may_freeze().await.and(Ok(summary.take_new())))];
+        let mut expected = ctx.pair.verify.repositories.clone();
+        if api.has_login() && !expected.contains(&nexus.canary_repository) {
+            expected.push(nexus.canary_repository.clone());
+        }
+        parts.push((
+            "nexus repositories",
+            checks.repositories(&expected, &mut summary).await.and(Ok(summary.take_new())),
+        ));
+        if !ctx.pair.verify.artifacts.is_empty() {
+            parts.push(("nexus artifacts", checks.artifacts(&mut summary).await.and(Ok(summary.take_new()))));
+        }
+        parts
+    }
+
+    fn checks<'a>(&'a self, gate: Option<&'a dyn Gatekeeper>, deadline: Instant) -> Checks<'a> {
+        let ctx = self.site.ctx;
+        let source = if self.site.is_local { ctx.active_site() } else { ctx.standby_site() };
+        Checks {
+            ctx,
+            site: self.site.name(),
+            source,
+            gate,
+            nexus: self.settings,
+            address: self.site.address(self.settings),
+            api: &self.api,
+            deadline,
+        }
+    }
 }
 
 /// The folder of the pair's canaries and nonces in the canary repository.
@@ -209,7 +182,7 @@ impl Checks<'_> {
 
     async fn version(&self, summary: &mut Summary) -> Result<(), StepError> {
         let version = self.ask(|| self.api.version().boxed()).await?;
-        summary.said.push(version.map_or("Nexus behind a proxy".into(), |version| format!("Nexus {version}")));
+        summary.results.push(version.map_or("Nexus behind a proxy".into(), |version| format!("Nexus {version}")));
         Ok(())
     }
 
@@ -218,16 +191,16 @@ impl Checks<'_> {
             if self.nexus.node_id.is_some() {
                 return Err(StepError::permanent("`node_id` cannot be compared without `credentials`"));
             }
-            summary.said.push("no credentials, so login, node id and system checks were not verified".into());
+            summary.results.push("no credentials, so login, node id and system checks were not verified".into());
             return Ok(());
         }
         let node = self.ask(|| self.api.node().boxed()).await?;
-        summary.said.push(match (&self.nexus.node_id, node) {
+        summary.results.push(match (&self.nexus.node_id, node) {
             (Some(expected), Some(found)) if !expected.includes(&found) => {
                 return Err(StepError::permanent(format!(
                     "the Nexus at {} is node {found}, not {expected}: it does not run on the data of {}; check its volume",
-                    self.ctx.standby_site(),
-                    self.ctx.active_site()
+                    self.site,
+                    self.source
                 )));
             }
             (Some(_), None) => {
@@ -265,12 +238,12 @@ impl Checks<'_> {
         if !missing.is_empty() {
             return Err(StepError::permanent(format!(
                 "the Nexus at {} has no repository {}",
-                self.ctx.standby_site(),
+                self.site,
                 list(&missing)
             )));
         }
         summary.items += expected.len();
-        summary.said.push(format!("{} repositories", expected.len()));
+        summary.results.push(format!("{} repositories", expected.len()));
         Ok(())
     }
 
@@ -282,7 +255,7 @@ impl Checks<'_> {
             if may_be_fetched
                 && !matches!(timeout(CACHED_WITHIN, self.api.known(&artifact.path)).await, Ok(Ok(Some(_))))
             {
-                summary.said.push(format!("{} is left to `verify`: Nexus would have to fetch it", artifact.path));
+                summary.results.push(format!("{} is left to `verify`: Nexus would have to fetch it", artifact.path));
             } else {
                 expected.push(artifact);
             }
@@ -301,16 +274,16 @@ impl Checks<'_> {
         if !expected.is_empty() {
             summary.items += expected.len();
             summary.own += expected.len();
-            summary.said.push(format!("{} artifacts intact ({bytes} bytes)", expected.len()));
+            summary.results.push(format!("{} artifacts intact ({bytes} bytes)", expected.len()));
         }
         Ok(())
     }
 
     /// The settings may name a file as Nexus lists it, or as its URL does.
     async fn download(&self, path: &str) -> Result<Downloaded, NexusError> {
-        match (self.api.download(path, LONGEST_ARTIFACT).await, paths::decoded(path)) {
+        match (self.api.download(path, MAX_ARTIFACT_BYTES).await, paths::decoded(path)) {
             (Err(NexusError::Said { status, .. }), Some(name)) if status.is_client_error() => {
-                self.api.download(&name, LONGEST_ARTIFACT).await
+                self.api.download(&name, MAX_ARTIFACT_BYTES).await
             }
             (found, _) => found,
         }
@@ -323,7 +296,7 @@ impl Checks<'_> {
             Ok(listed) => listed,
             // Without the repository, or the right to list it, there are no canaries to check.
             Err(error @ (NexusError::Said { .. } | NexusError::WantsLogin { .. })) => {
-                summary.said.push(format!("no canaries: {error}"));
+                summary.results.push(format!("no canaries: {error}"));
                 return Ok(());
             }
             Err(_passing) => self.ask(|| self.api.assets(&self.nexus.canary_repository, &folder).boxed()).await?,
@@ -332,19 +305,17 @@ impl Checks<'_> {
         canary::refuse_old_data(&survivor, ctx)?;
         summary.items += usize::from(survivor.newest.is_some());
         summary.own += usize::from(survivor.newest.is_some());
-        summary.said.push(canary::describe(&survivor, ctx));
+        summary.results.push(canary::describe(&survivor, ctx));
         Ok(())
     }
 
     /// After a planned move, the file that was uploaded just before the fence.
     async fn last_write(&self, ctx: &Context, summary: &mut Summary) -> Result<(), StepError> {
-        let Some(nonce) = last_write::noted(&ctx.input)? else { return Ok(()) };
+        let Some(nonce) = last_write::noted(ctx)? else { return Ok(()) };
         let missing = || {
             StepError::permanent(format!(
                 "Nexus at {} lacks {}, which was uploaded to {} just before its fence, so it lacks other uploads too",
-                self.ctx.standby_site(),
-                nonce.path,
-                self.ctx.active_site()
+                self.site, nonce.path, self.source
             ))
         };
         match self.ask(|| self.api.content(&nonce.path).boxed()).await {
@@ -355,7 +326,7 @@ impl Checks<'_> {
         }
         summary.items += 1;
         summary.own += 1;
-        summary.said.push("the last upload before the fence is intact".into());
+        summary.results.push("the last upload before the fence is intact".into());
         Ok(())
     }
 
@@ -376,19 +347,19 @@ impl Checks<'_> {
     /// Uploads the nonce artifact of this run and reads it back. The path is noted first, so that there is only one for
     /// each run. A Nexus at the limit of its licence takes none, which is no reason to leave users without it.
     async fn plant(&self, ctx: &Context, summary: &mut Summary) -> Result<Finding, StepError> {
-        let nonce = match Nonce::noted(&ctx.input)? {
+        let nonce = match ctx.noted(NONCE)? {
             Some(nonce) => nonce,
             None => {
                 let nonce = Nonce::new(&format!("{}/{}", self.nexus.canary_repository, folder(self.ctx)));
-                ctx.gate.note(nonce::NOTE, nonce.note()?).await?;
+                ctx.note(NONCE, &nonce).await?;
                 nonce
             }
         };
         // An earlier attempt may have uploaded it. In doubt it is uploaded again, which is harmless.
         if !matches!(self.api.content(&nonce.path).await, Ok(content) if content == nonce.content) {
             if !self.upload(ctx, &nonce).await? {
-                ctx.gate.note(nonce::REFUSED, AT_LIMIT.into()).await?;
-                summary.said.push(AT_LIMIT.into());
+                ctx.note(REFUSED, &AT_LIMIT.into()).await?;
+                summary.results.push(AT_LIMIT.into());
                 return Ok(Finding::Nothing);
             }
             let content = self.ask(|| self.api.content(&nonce.path).boxed()).await?;
@@ -396,23 +367,22 @@ impl Checks<'_> {
                 return Err(StepError::permanent(format!("{} came back with different content", nonce.path)));
             }
         }
-        summary.said.push(format!("nonce {}", nonce.path));
+        summary.results.push(format!("nonce {}", nonce.path));
         Ok(Finding::Nonce(nonce.path))
     }
 
     /// Returns whether the licence of Nexus allowed it.
     async fn upload(&self, ctx: &Context, nonce: &Nonce) -> Result<bool, StepError> {
-        let left = ctx.gate.permit().await?.time_or("the lease leaves no time for the upload")?;
+        let permit = ctx.gate.permit().await?;
         let what = format!("failed to upload {}", nonce.path);
-        let Err(error) = self.api.upload(&nonce.path, nonce.content.clone(), left).await else { return Ok(true) };
+        let Err(error) = self.api.upload(&nonce.path, nonce.content.clone(), permit).await else { return Ok(true) };
         Err(match error {
+            NexusError::NoPermit(expired) => expired.into(),
             NexusError::AtLimit { .. } => return Ok(false),
             NexusError::Http(error) => error.of_write(what),
             NexusError::Said { status: http::StatusCode::NOT_FOUND, .. } => StepError::permanent(format!(
                 "{what}: there is no repository {0} at {1}; create a raw hosted repository {0} (at {2} too, so that it is copied)",
-                self.nexus.canary_repository,
-                self.ctx.standby_site(),
-                self.ctx.active_site()
+                self.nexus.canary_repository, self.site, self.source
             )),
             error if error.again() == Again::Never => StepError::permanent(what).because(error),
             error => StepError::unknown(what).because(error),
@@ -421,14 +391,14 @@ impl Checks<'_> {
 
     async fn ask<'a, T>(&self, question: impl Fn() -> BoxFuture<'a, Result<T, NexusError>>) -> Result<T, StepError> {
         let mut poller = Poller::until(self.deadline);
-        let mut few = FEW_TIMES;
+        let mut few = MAX_REQUESTS;
         loop {
             let error = match question().await {
                 Ok(found) => return Ok(found),
                 Err(error) => error,
             };
             few -= u32::from(error.again() == Again::FewTimes);
-            let what = format!("the check of Nexus at {} failed", self.ctx.standby_site());
+            let what = format!("the check of Nexus at {} failed", self.site);
             if error.again() == Again::Never || few == 0 {
                 return Err(StepError::permanent(what).because(error));
             }
@@ -444,13 +414,13 @@ impl Checks<'_> {
         loop {
             match self.ask(|| self.api.writable().boxed()).await? {
                 Writable::Yes => return Ok(()),
-                Writable::Frozen { reason } => return Err(frozen(self.ctx, self.nexus, &reason)),
+                Writable::Frozen { reason } => return Err(frozen(self, &reason)),
                 Writable::NotNow => self.progress("Nexus takes no writes yet".into()),
             }
             if !poller.next().await {
                 return Err(StepError::transient(format!(
                     "Nexus at {} takes no writes, and no freeze is set",
-                    self.ctx.standby_site()
+                    self.site
                 )));
             }
         }
@@ -461,20 +431,21 @@ impl Checks<'_> {
         let mut poller = Poller::until(self.deadline);
         loop {
             let Some(checks) = self.ask(|| self.api.checks().boxed()).await? else {
-                summary.said.push("the login may not see the checks (nexus:metrics:read)".into());
+                summary.results.push("the login may not see the checks (nexus:metrics:read)".into());
                 return Ok(());
             };
             let named = NamedChecks::of(self.nexus);
-            let ill: Vec<String> = named.among(&checks).filter_map(|(name, check)| complaint(name, check)).collect();
-            if ill.is_empty() {
-                summary.said.push(format!("{} checks healthy", named.among(&checks).count()));
-                summary.said.extend(named.missing(&checks));
+            let unhealthy: Vec<String> =
+                named.among(&checks).filter_map(|(name, check)| complaint(name, check)).collect();
+            if unhealthy.is_empty() {
+                summary.results.push(format!("{} checks healthy", named.among(&checks).count()));
+                summary.results.extend(named.missing(&checks));
                 return Ok(());
             }
-            let trouble = format!("Nexus at {} is unhealthy: {}", self.ctx.standby_site(), ill.join(", "));
-            self.progress(trouble.clone());
+            let problem = format!("Nexus at {} is unhealthy: {}", self.site, unhealthy.join(", "));
+            self.progress(problem.clone());
             if !poller.next().await {
-                return Err(StepError::transient(trouble));
+                return Err(StepError::transient(problem));
             }
         }
     }
@@ -489,15 +460,14 @@ fn list(names: &[&String]) -> String {
     names.iter().map(|name| name.as_str()).collect::<Vec<_>>().join(", ")
 }
 
-fn frozen(ctx: &ReadContext, nexus: &Nexus, reason: &str) -> StepError {
+fn frozen(Checks { nexus, site, source, address, .. }: &Checks<'_>, reason: &str) -> StepError {
     let user = nexus.credentials.as_ref().map_or("ADMIN", |credentials| credentials.user.as_str());
-    let url = nexus.standby.url.as_str().trim_end_matches('/');
+    let url = address.url.as_str().trim_end_matches('/');
     let reason = if reason.is_empty() { String::new() } else { format!(" ({reason})") };
     StepError::permanent(format!(
         "the read-only state of {} was replicated: Nexus at {} is read-only{reason}; release it with \
          `curl -u {user} -X POST {url}/service/rest/v1/read-only/release` (not force-release, which leaves the marker), then retry",
-        ctx.active_site(),
-        ctx.standby_site()
+        source, site
     ))
 }
 

@@ -13,6 +13,7 @@ use http_body_util::BodyExt;
 
 use super::{Downloaded, NexusApi, NexusError};
 use crate::http::LONGEST_ANSWER;
+use crate::permit::Permit;
 
 /// How a file gets into a hosted repository.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -54,13 +55,16 @@ impl NexusApi {
     /// Streams `REPOSITORY/PATH` from this Nexus to `other`, within `within`.
     ///
     /// - `content`: its size and digest, from an earlier download.
+    /// - `permit`: covers the start. The caller must cancel the copy when it loses the lease.
     pub async fn copy_to(
         &self,
         other: &NexusApi,
         artifact: &str,
         (upload, content): (Upload, &Downloaded),
         within: Duration,
+        permit: Permit,
     ) -> Result<(), NexusError> {
+        permit.time_or("the lease leaves no time for the upload")?;
         let source = self.downloads.clone().within(within);
         let (status, headers, body) = source.pass_on(self.of_artifact(Method::GET, artifact)).await?;
         self.check_status(artifact, status, &headers, &[]).await?;

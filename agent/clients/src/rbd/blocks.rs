@@ -6,6 +6,7 @@ use tokio::time::timeout;
 use understudy_core::ImageName;
 
 use super::{Cli, RbdError, answer};
+use crate::permit::Change;
 use crate::process::stream::Stream;
 use crate::process::{Call, CallError, Exit};
 use crate::rbd_diff::{Block, Diff, Extent, Reader};
@@ -53,11 +54,10 @@ impl Cli<'_> {
     }
 
     /// Writes `diff` into `image`. Safe to repeat.
-    #[must_use]
-    pub fn write(&self, image: &ImageName, diff: Diff) -> Call {
+    pub fn write(&self, image: &ImageName, diff: Diff) -> Change {
         let call =
             self.patient().rbd_call(&["import-diff", "--no-progress", "--sparse-size", "0", "-", image.as_str()]);
-        Call { stdin: diff.finish(), within: IMPORT_WITHIN, ..call }
+        Change(Call { stdin: diff.finish(), within: IMPORT_WITHIN, ..call })
     }
 
     pub(super) fn patient(&self) -> Self {

@@ -11,6 +11,7 @@ use understudy_core::{ImageName, ObjectSet};
 
 use super::blocks::SCAN_WITHIN;
 use super::{Cli, RbdError, answer, owned, pool_of, position_of_rbd};
+use crate::permit::Change;
 use crate::process::{Call, CallError};
 use crate::rbd_diff::Extent;
 use crate::rbd_output::{Info, parse};
@@ -103,9 +104,8 @@ impl Cli<'_> {
     }
 
     /// Writes the first of the byte `ranges` again, each piece only if it still has the bytes that were read. Safe to repeat.
-    #[must_use]
-    pub fn rewrite(&self, image: Image<'_>, ranges: &[(u64, u64)], pace: Pace) -> Call {
-        self.python_call("rewrite", image, None, ranges, pace)
+    pub fn rewrite(&self, image: Image<'_>, ranges: &[(u64, u64)], pace: Pace) -> Change {
+        Change(self.python_call("rewrite", image, None, ranges, pace))
     }
 
     /// The objects that were written or discarded between two snapshots.

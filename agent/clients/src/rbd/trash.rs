@@ -7,7 +7,7 @@ use serde::Deserialize;
 use understudy_core::ImageName;
 
 use super::{Cli, RbdError, answer, pool_of};
-use crate::process::Call;
+use crate::permit::Change;
 use crate::rbd_output::{Unreadable, parse};
 
 /// An image in the trash.
@@ -53,24 +53,21 @@ impl Cli<'_> {
     }
 
     /// Moves an image to the trash. Ceph refuses to remove it from there before `protected_until`.
-    #[must_use]
-    pub fn move_to_trash(&self, image: &ImageName, protected_until: Option<Timestamp>) -> Call {
-        match protected_until.map(|time| time.strftime("%Y-%m-%d %H:%M:%S").to_string()) {
+    pub fn move_to_trash(&self, image: &ImageName, protected_until: Option<Timestamp>) -> Change {
+        Change(match protected_until.map(|time| time.strftime("%Y-%m-%d %H:%M:%S").to_string()) {
             Some(utc) => self.rbd_call(&["trash", "mv", "--expires-at", &utc, image.as_str()]),
             None => self.rbd_call(&["trash", "mv", image.as_str()]),
-        }
+        })
     }
 
     /// Has a manager remove an image from the trash, in the background. Safe to repeat.
-    #[must_use]
-    pub fn queue_removal(&self, pool: &str, entry: &TrashEntry) -> Call {
-        self.ceph_call(&["rbd", "task", "add", "trash", "remove", &format!("{pool}/{}", entry.id)])
+    pub fn queue_removal(&self, pool: &str, entry: &TrashEntry) -> Change {
+        Change(self.ceph_call(&["rbd", "task", "add", "trash", "remove", &format!("{pool}/{}", entry.id)]))
     }
 
     /// Removes an image from the trash now. That visits every object, so a large image exceeds the time limit.
-    #[must_use]
-    pub fn remove_from_trash(&self, pool: &str, entry: &TrashEntry) -> Call {
-        self.rbd_call(&["trash", "rm", "--no-progress", &format!("{pool}/{}", entry.id)])
+    pub fn remove_from_trash(&self, pool: &str, entry: &TrashEntry) -> Change {
+        Change(self.rbd_call(&["trash", "rm", "--no-progress", &format!("{pool}/{}", entry.id)]))
     }
 }
 
@@ -102,7 +99,7 @@ mod tests {
         let rbd = ["rbd".to_owned()];
         let until = "2027-01-03T03:00:00+08:00".parse().ok();
 
-        let call = Cli::of_rbd(&rbd, Duration::from_secs(5)).move_to_trash(&"rbd/x".into(), until);
+        let call = Cli::of_rbd(&rbd, Duration::from_secs(5)).move_to_trash(&"rbd/x".into(), until).0;
 
         assert_eq!(call.words[1..6], ["trash", "mv", "--expires-at", "2027-01-02 19:00:00", "rbd/x"]);
     }

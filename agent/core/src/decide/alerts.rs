@@ -99,7 +99,8 @@ impl PairContext<'_> {
         let paged = self.watch.inputs.last_page(PageKind::Stuck);
         let alert = |run: &Run, state: String, cause: String| {
             // The page has the advice for this step.
-            let cause = paged.filter(|text| text.starts_with(&format!("run {}", run.id))).map_or(cause, str::to_owned);
+            let cause =
+                paged.filter(|_| self.watch.inputs.stuck_run.as_ref() == Some(&run.id)).map_or(cause, str::to_owned);
             let harmless = run.kind.is_isolated() && !self.is_in_outage();
             let severity = if harmless { AlertSeverity::Warning } else { AlertSeverity::Critical };
             Alert { severity, state, ..self.draft(AlertKind::Stuck, Site::Local, cause, "status") }.into()

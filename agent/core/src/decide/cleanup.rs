@@ -1,6 +1,6 @@
 //! An outage takes priority over the rest of a run: no cleanup or undo step may block an approval request (L4).
 //!
-//! A leftover clone is removed by the next run that needs its names: see [`LEFTOVER`](crate::model::LEFTOVER). Start
+//! A leftover clone is removed by the next run that needs its names: see [`LEFTOVER`](crate::model::note::LEFTOVER). Start
 //! reading at [`PairContext::yield_to_outage`].
 
 use crate::detect::PairContext;

@@ -12,7 +12,7 @@ use crate::detect::PairContext;
 use crate::model::{
     ANY_LOSS, Answer, Authority, Command, Consent, Ending, ImageName, LossBound, Notice, OperatorCommand, PageKind,
     PairPolicy, Pause, Phase, PlannedSwitchover, Purpose, Record, Refusal, Request, RequestId, RequestKind, Role,
-    Routed, Run, RunId, RunKind, SET_ASIDE, Site, Step, StepStatus, Ticket, millis, signed,
+    Routed, Run, RunId, RunKind, Site, Step, StepStatus, Ticket, millis, note, signed,
 };
 use crate::run::RunState;
 
@@ -148,7 +148,7 @@ impl PairContext<'_> {
             }
             OperatorCommand::Stay { reason } => planned::start_kind(pair, RunKind::Stay, by, reason, Vec::new()),
             OperatorCommand::Reprotect { reason, set_aside } => {
-                let notes = set_aside.iter().map(|image| (SET_ASIDE.to_owned(), image.to_string())).collect();
+                let notes = set_aside.iter().map(|image| note::SET_ASIDE.entry(Step::Survey, image)).collect();
                 planned::start_kind(pair, RunKind::Reprotect, by, reason, notes)
             }
             OperatorCommand::Declare { site, reason } => declare(run, pair, &site, Consent { by: by.into(), reason }),

@@ -9,7 +9,7 @@ use super::start::{begin, last_run};
 use crate::detect::PairContext;
 use crate::model::{
     Authority, GateState, KeptSnapshot, PageKind, PlannedSwitchover, Purpose, Record, Refusal, Role, Routed, RunKind,
-    SNAPSHOT, Site, Step, Verdict, WAITS, millis, signed,
+    Site, Step, Verdict, millis, note, signed,
 };
 
 /// How long a scheduled switchover waits for an obstacle to clear.
@@ -147,8 +147,8 @@ pub(super) fn inspect(
     if for_ms > millis(LONGEST_INSPECTION) {
         return Err(Refusal::new("a snapshot stays open for 24 hours at most"));
     }
-    let waits = (format!("{}/{WAITS}", Step::Hold), for_ms.div_ceil(1000).to_string());
-    start_kind(pair, RunKind::Inspect, by, reason, vec![(SNAPSHOT.into(), snapshot.into()), waits])
+    let waits = note::WAITS.entry(Step::Hold, &for_ms.div_ceil(1000));
+    start_kind(pair, RunKind::Inspect, by, reason, vec![note::SNAPSHOT.entry(Step::Clone, &snapshot.into()), waits])
 }
 
 /// The kind of run to use. A pair without clones moves by promotion, and a return uses the method of the last move.

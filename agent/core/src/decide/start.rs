@@ -4,9 +4,8 @@ use super::gates::Initiator;
 use super::state::DecisionState;
 use crate::detect::PairContext;
 use crate::model::{
-    Authority, Command, Consent, DB_FLUSH_MS, Gate, GateState, LossBound, Mode, Notice, OLDER_THAN, PREFERRED_POINT,
-    PageKind, Phase, ROUTE_IGNORED, Record, RequestKind, Role, Run, RunId, RunKind, Site, Step, StepEntry, Verdict,
-    millis,
+    Authority, Command, Consent, DB_FLUSH_MS, Gate, GateState, LossBound, Mode, Notice, PageKind, Phase, Record,
+    RequestKind, Role, Run, RunId, RunKind, Site, Step, StepEntry, Verdict, millis, note,
 };
 
 impl DecisionState {
@@ -147,16 +146,16 @@ pub(super) fn new_run(pair: &PairContext<'_>, kind: RunKind, authority: Authorit
     let epoch = next + u64::from(is_taken);
     let mut notes = pair.durable.inherited_notes(kind);
     if kind.is_takeover() {
-        notes.extend(pair.damaged_point().map(|point| (OLDER_THAN.to_owned(), point.clone())));
+        notes.extend(pair.damaged_point().map(|point| note::OLDER_THAN.entry(Step::Clone, &point)));
     }
     // A switchover clones the point that it takes itself.
     let preference = pair.preference().filter(|_| kind.is_takeover() || kind.is_drill());
-    notes.extend(preference.map(|preference| (PREFERRED_POINT.to_owned(), preference.note())));
+    notes.extend(preference.map(|preference| note::PREFERRED.entry(Step::Clone, &preference)));
     if let Some(newest) = pair.durable.point.filter(|_| kind.serves_from_clone() || kind.is_drill()) {
         notes.extend(pair.written_until(preference.map_or(newest, |preference| preference.choose(newest))));
     }
     if kind.is_return() && pair.durable.is_declared_against_route(Site::Local) {
-        notes.insert(ROUTE_IGNORED.into(), "true".into());
+        notes.extend([note::ROUTE_IGNORED.entry(Step::Survey, &true)]);
     }
     Run {
         id: id_of(epoch),

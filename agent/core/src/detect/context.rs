@@ -113,6 +113,9 @@ impl PairContext<'_> {
             inputs.pages.retain(|(other, _)| *other != kind);
             inputs.pages.push((kind, message.clone()));
         }
+        if kind == PageKind::Stuck {
+            inputs.stuck_run = self.durable.run.as_ref().map(|run| run.id.clone());
+        }
         self.page_without_new_alert(kind, message);
     }
 

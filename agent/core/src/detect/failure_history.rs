@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::{AlertKind, Now, PageKind, ProbeFault, ProbePolicy, Site, millis};
+use crate::model::{AlertKind, Now, PageKind, ProbeFault, ProbePolicy, RunId, Site, millis};
 
 /// The recent failures of one probe.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
@@ -108,6 +108,8 @@ pub(crate) struct AlertInputs {
     pub reviewed_ms: u64,
     pub copy_reviewed_ms: u64,
     pub outage_reviewed_ms: u64,
+    /// The run that the last page about a stuck run was for.
+    pub stuck_run: Option<RunId>,
 }
 
 impl AlertInputs {

@@ -6,16 +6,16 @@ use std::time::Duration;
 
 use super::context::PairContext;
 use crate::model::{
-    DAMAGED_POINT, ImageFacts, ImagePoint, MirrorFacts, Mode, OLDER_THAN, Purpose, Record, RecoveryPoint, Run, RunKind,
-    Step, WRITTEN_UNTIL, consistency_point, millis, signed,
+    ImageFacts, ImagePoint, MirrorFacts, Mode, Purpose, Record, RecoveryPoint, Run, RunKind, Step, consistency_point,
+    millis, note, signed,
 };
 
 impl PairContext<'_> {
-    /// The note [`WRITTEN_UNTIL`] for a run that clones `cloned` or a newer recovery point.
+    /// The note [`note::WRITTEN_UNTIL`] for a run that clones `cloned` or a newer recovery point.
     pub(crate) fn written_until(&self, cloned: RecoveryPoint) -> Option<(String, String)> {
         let healthy = self.watch.points.taken_while_up.iter().rfind(|point| **point <= cloned)?;
         let by_their_clock = healthy.taken_ms.saturating_sub(signed(self.durable.clock_error_ms?));
-        Some((WRITTEN_UNTIL.into(), by_their_clock.to_string()))
+        Some(note::WRITTEN_UNTIL.entry(Step::Check, &by_their_clock))
     }
 
     /// The kind of run that an approval would start now. If a clone has failed during this outage, a promotion needs a
@@ -84,8 +84,8 @@ impl PairContext<'_> {
     }
 
     /// The recovery point that the last takeover found damaged. The next clone must use an older one.
-    pub(crate) fn damaged_point(&self) -> Option<&String> {
-        self.tried(RunKind::Takeover)?.notes.get(DAMAGED_POINT)
+    pub(crate) fn damaged_point(&self) -> Option<RecoveryPoint> {
+        self.tried(RunKind::Takeover)?.noted(Step::Start, &note::DAMAGED)
     }
 
     /// The contents of the prepared clone, or of a clone that would be made now.
@@ -114,7 +114,7 @@ impl PairContext<'_> {
 
     /// Records a point that was cloned before any probe had seen it.
     pub(crate) fn learn_cloned(&mut self, points: &[ImagePoint]) {
-        if self.durable.open_run().is_some_and(|run| run.notes.contains_key(OLDER_THAN)) {
+        if self.durable.open_run().is_some_and(|run| run.noted(Step::Clone, &note::OLDER_THAN).is_some()) {
             return;
         }
         let taken_ms = points.iter().filter_map(|point| point.source_time_ms).min();

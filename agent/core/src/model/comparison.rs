@@ -302,9 +302,6 @@ pub struct CopyStatus {
     pub repair_problem: Option<String>,
 }
 
-/// The note with the [`Preference`] of a run.
-pub const PREFERRED_POINT: &str = "clone/preferred";
-
 /// Which recovery point a clone is made of, if not the newest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Preference {
@@ -323,14 +320,11 @@ impl Preference {
     }
 
     /// Its form in a note.
-    #[must_use]
-    pub fn note(self) -> String {
+    pub(super) fn encode(&self) -> String {
         self.within_ms.map_or_else(|| self.proven.to_string(), |within| format!("{} {within}", self.proven))
     }
 
-    /// Reads [`Self::note`].
-    #[must_use]
-    pub fn noted(note: &str) -> Option<Self> {
+    pub(super) fn decode(note: &str) -> Option<Self> {
         let mut words = note.split(' ');
         let proven = RecoveryPoint::named(words.next()?)?;
         Some(Self { proven, within_ms: words.next().map(str::parse).transpose().ok()? })

@@ -106,7 +106,7 @@ pub struct DurablePair {
     /// A switchover that is to begin later.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub planned: Option<PlannedSwitchover>,
-    /// The notes of a run that has ended without removing its clone: see [`LEFTOVER`](super::run::LEFTOVER).
+    /// The notes of a run that has ended without removing its clone: see [`LEFTOVER`](super::note::LEFTOVER).
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub leftover: BTreeMap<String, String>,
     /// What is known of the site that the service has left.

@@ -15,16 +15,13 @@ use super::kind::RunKind;
 use super::loss::{LossBound, LossTerms, loss_bound, skew_ms};
 use super::mirror::{ImageFacts, consistency_point};
 use super::names::{ImageName, PairId, RunId};
+use super::note::{self, KEEP_IMAGE, LEFT_BY, LEFTOVER};
 use super::plan::DataEffect;
 use super::reading::Site;
 use super::record::{Record, SharedRecord};
-use super::replica::PROMOTED_ELSEWHERE;
 use super::result::{Failure, FenceOutcome, Finding, StepResult};
 use super::role::{Leadership, Role};
-use super::run::{
-    Authority, BY_OUTAGE, Ending, KEEP_IMAGE, LEFT_BY, LEFTOVER, MADE_BY, Phase, ROUTE_IGNORED, Run, StepEntry,
-    StepStatus,
-};
+use super::run::{Authority, BY_OUTAGE, Ending, Phase, Run, StepEntry, StepStatus};
 use super::sites::{FoundClone, VolumeState};
 use super::step::Step;
 use super::time::{Now, signed};
@@ -81,8 +78,8 @@ impl DurablePair {
         self.invalidate_witness();
         let Some(run) = self.run.as_mut().filter(|run| !run.has_ended()) else { return };
         if let Some(entry) = run.entry(Step::Promote).filter(|_| from_other && run.may_be_promoting()) {
-            let attempt = entry.status.attempt().to_string();
-            run.notes.insert(format!("{}/{PROMOTED_ELSEWHERE}", Step::Promote), attempt);
+            let attempt = entry.status.attempt();
+            run.notes.extend([note::PROMOTED_ELSEWHERE.entry(Step::Promote, &attempt)]);
         }
         run.rebase(now);
         // This replica has seen the site alive before the outage. That must not cancel the run.
@@ -303,13 +300,13 @@ impl DurablePair {
         self.declared = true;
         self.route_skipped = true;
         if let Some(run) = unused_clone {
-            let notes = [(LEFT_BY, run.as_str()), (MADE_BY, run.as_str()), (KEEP_IMAGE, "true")];
-            self.leftover = notes.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
+            let made_by = note::MADE_BY.entry(Step::Clone, &run.to_string());
+            self.leftover = [(LEFT_BY.into(), run.to_string()), made_by, (KEEP_IMAGE.into(), "true".into())].into();
         } else if *role == Role::AtLocal {
             self.leftover.clear();
         }
         if let Some(run) = self.run.as_mut().filter(|run| !run.has_ended()) {
-            run.notes.insert(ROUTE_IGNORED.into(), "true".into());
+            run.notes.extend([note::ROUTE_IGNORED.entry(Step::Survey, &true)]);
         }
     }
 
@@ -325,8 +322,7 @@ impl DurablePair {
         if !is_left {
             return;
         }
-        let of_clone =
-            run.notes.iter().filter(|(key, _)| ["clone/", "survey/", "discard/"].iter().any(|of| key.starts_with(of)));
+        let of_clone = run.notes.iter().filter(|(key, _)| is_of(key, &[Step::Clone, Step::Survey, Step::Discard]));
         self.leftover = of_clone.map(|(key, value)| (key.clone(), value.clone())).collect();
         self.leftover.insert(LEFT_BY.into(), run.id.to_string());
         if run.kind.is_return() && !run.is_done(Step::Replicate) {
@@ -381,8 +377,8 @@ impl DurablePair {
     pub(crate) fn inherited_notes(&self, kind: RunKind) -> BTreeMap<String, String> {
         // If the service runs on a clone, the notes of the run that made it say what to undo or keep.
         if let Some(run) = self.run.as_ref().filter(|_| kind.continues_on_clone()) {
-            let of_either = |key: &str| ["clone/", "fence/", "hand-over/frozen"].iter().any(|one| key.starts_with(one));
-            let notes = run.notes.iter().filter(|(key, _)| of_either(key));
+            let frozen = note::FROZEN.key_of(Step::HandOver);
+            let notes = run.notes.iter().filter(|(key, _)| is_of(key, &[Step::Clone, Step::Fence]) || **key == frozen);
             return notes.map(|(key, value)| (key.clone(), value.clone())).collect();
         }
         let left = self.leftover.iter().map(|(key, value)| (format!("{LEFTOVER}{key}"), value.clone()));
@@ -583,9 +579,9 @@ impl DurablePair {
     pub fn stray_clone(&self) -> Option<&FoundClone> {
         let clone = self.volumes.local.as_clone().filter(|_| self.role == Role::AtRemote)?;
         let is_of_open_run = self.open_run().is_some_and(|run| run.id == clone.run || run.kind.continues_on_clone());
-        let names = |key: &str| self.leftover.get(key).is_some_and(|run| run == clone.run.as_str());
-        let is_left_over = names("survey/run")
-            || names(MADE_BY) && (!clone.may_have_served() || self.leftover.contains_key(KEEP_IMAGE));
+        let names = |step| self.leftover.get(&note::MADE_BY.key_of(step)).is_some_and(|run| run == clone.run.as_str());
+        let is_left_over = names(Step::Survey)
+            || names(Step::Clone) && (!clone.may_have_served() || self.leftover.contains_key(KEEP_IMAGE));
         (!is_of_open_run && !is_left_over).then_some(clone)
     }
 
@@ -594,6 +590,11 @@ impl DurablePair {
     pub fn moving_run(&self) -> Option<&Run> {
         self.open_run().filter(|run| run.is_moving())
     }
+}
+
+/// Whether the note `key` is of one of `steps`.
+fn is_of(key: &str, steps: &[Step]) -> bool {
+    key.split_once('/').is_some_and(|(name, _)| steps.iter().any(|step| step.spec().name == name))
 }
 
 impl Drills {

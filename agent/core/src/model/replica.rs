@@ -6,9 +6,6 @@ use super::durable::DurablePair;
 use super::record::Record;
 use super::role::Leadership;
 
-/// The note of `promote` with the attempt that was under way at another replica, whose processes cannot be seen here.
-pub const PROMOTED_ELSEWHERE: &str = "at-other-replica";
-
 impl Record {
     /// Whether it reports what this daemon's own probes show. A follower writes no other records about a pair by itself.
     #[must_use]

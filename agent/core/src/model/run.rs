@@ -6,66 +6,21 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::approval::Consent;
-use super::comparison::{CopyStatus, PREFERRED_POINT, Preference};
+use super::comparison::{CopyStatus, Preference};
 use super::evidence::Evidence;
 use super::kind::RunKind;
 use super::loss::LossBound;
 use super::mirror::ImagePoint;
 use super::names::{ImageName, RequestId, RunId};
+use super::note::{self, Note, Notes};
 use super::plan::Plan;
 use super::reading::Domain;
 use super::result::FenceOutcome;
 use super::step::Step;
 use super::time::Now;
 
-/// The note that names the local image that an operator allows the run to take out of use.
-pub const SET_ASIDE: &str = "survey/set-aside";
-
-/// The note that marks the run's recovery point as unusable, because its database is damaged.
-pub const DAMAGED_POINT: &str = "start/damaged";
-
-/// The note that makes the run clone a recovery point older than the named one.
-pub const OLDER_THAN: &str = "clone/older-than";
-
-/// The note that names the snapshot to clone instead of a recovery point.
-pub const SNAPSHOT: &str = "clone/snapshot";
-
-/// The prefix of notes from an earlier run whose clone still exists. That clone uses the names that this run needs, so
-/// the first step that creates anything removes it.
-pub const LEFTOVER: &str = "leftover/";
-
-/// A leftover note: the name of the earlier run.
-pub const LEFT_BY: &str = "run";
-
-/// A leftover note: the clone's image may hold the only copy of some data, and must be kept (X8).
-pub const KEEP_IMAGE: &str = "keep-image";
-
-/// A leftover note: the run that has made the clone.
-pub const MADE_BY: &str = "clone/run";
-
-/// The note that an operator has declared this site active, whatever the route says. A return may then fence the other
-/// site.
-pub const ROUTE_IGNORED: &str = "survey/route-ignored";
-
-/// The note with a time until which Nexus took canaries, by its own clock, in milliseconds since the Unix epoch. A
-/// clone of a later recovery point must have them.
-pub const WRITTEN_UNTIL: &str = "check/written-until";
-
-/// The note with the milliseconds that a drill has spent on its sample.
-const READ_MS: &str = "check/read-ms";
-
 /// The value of `by` when the daemon skips a step or ends a run that blocks a failover.
 pub const BY_OUTAGE: &str = "understudy";
-
-/// A note whose key begins with this holds a number of seconds for which its step may wait, such as the grace period of
-/// a pod. They are added to the step's time limit.
-pub const WAITS: &str = "waits";
-
-/// A note whose key begins with this holds a warning for operators, of a step that did not fail.
-pub const WARNING: &str = "warning";
-
-/// The note of `verify` with the milliseconds for which it waited until the cluster had published Nexus.
-pub const PUBLISHED_AFTER: &str = "published-after-ms";
 
 /// The value of `by` for drills that start automatically.
 pub const SCHEDULE: &str = "the schedule";
@@ -147,10 +102,16 @@ fn any_skew() -> u64 {
 }
 
 impl Run {
+    /// What `step` has noted. A note that cannot be read counts as missing here: it fails the step that depends on it.
+    #[must_use]
+    pub fn noted<T>(&self, step: Step, note: &Note<T>) -> Option<T> {
+        Notes::of(&self.notes).get(step, note).ok().flatten()
+    }
+
     /// Which recovery point it clones, if not the newest.
     #[must_use]
     pub fn preference(&self) -> Option<Preference> {
-        Preference::noted(self.notes.get(PREFERRED_POINT)?)
+        self.noted(Step::Clone, &note::PREFERRED)
     }
 
     /// The plan of its kind.
@@ -240,7 +201,7 @@ impl Run {
     /// How long it took until Nexus was ready, without what only a drill reads.
     #[must_use]
     pub fn ready_after_ms(&self) -> Option<u64> {
-        let read_ms = self.notes.get(READ_MS).and_then(|note| note.parse().ok()).unwrap_or(0);
+        let read_ms = self.noted(Step::Check, &note::READ_MS).unwrap_or(0);
         let ready = self.ready_at()?;
         let passed_ms = match ready.boot_id == self.started.boot_id {
             true => ready.boot_ms.saturating_sub(self.started.boot_ms),
@@ -279,20 +240,15 @@ impl Run {
         matches!(&self.authority, Authority::Commanded { by, .. } if by == SCHEDULE)
     }
 
-    /// What its steps have noted as [`WARNING`].
+    /// What its steps have noted as [`note::WARNING`].
     pub fn warnings(&self) -> impl Iterator<Item = &str> {
-        self.steps.iter().flat_map(|entry| self.noted(entry.step, WARNING))
+        self.steps.iter().flat_map(|entry| Notes::of(&self.notes).texts(entry.step, &note::WARNING))
     }
 
-    /// The sum of what `step` has noted as [`WAITS`].
+    /// The sum of what `step` has noted as [`note::WAITS`].
     pub(crate) fn waits(&self, step: Step) -> Duration {
-        let seconds = self.noted(step, WAITS).filter_map(|seconds| seconds.parse().ok());
+        let seconds = Notes::of(&self.notes).texts(step, &note::WAITS).filter_map(|seconds| seconds.parse().ok());
         Duration::from_secs(seconds.fold(0, u64::saturating_add))
-    }
-
-    fn noted(&self, step: Step, kind: &str) -> impl Iterator<Item = &str> {
-        let prefix = format!("{step}/{kind}");
-        self.notes.iter().filter(move |(key, _)| key.starts_with(&prefix)).map(|(_, value)| value.as_str())
     }
 
     /// Whether the run has ended.

@@ -5,7 +5,7 @@
 
 use super::state::RunState;
 use crate::detect::PairContext;
-use crate::model::{Failure, Phase, Record, Run, SentUnread, Site, Step, StepResult, StepStatus};
+use crate::model::{Failure, Notes, Phase, Record, Run, SentUnread, Site, Step, StepResult, StepStatus, note};
 
 impl RunState {
     /// After a restart, sends the interrupted steps again; each reads the actual state first. Like every step, they
@@ -85,8 +85,8 @@ impl RunState {
 fn send_once_more(pair: &mut PairContext<'_>, step: Step, attempt: u32) {
     let Some(run) = pair.durable.open_run() else { return };
     if matches!(step, Step::Route(_) | Step::RouteCheck) && !pair.is_verified_freshly(run) {
-        let note = run.notes.get(&format!("{step}/{}", SentUnread::KEY));
-        if note.is_some_and(|note| SentUnread::needs_operator(note, attempt)) {
+        let sent = Notes::of(&run.notes).get(step, &note::SENT);
+        if sent.map_or(true, |sent| sent.is_some_and(|sent| sent.needs_operator(attempt))) {
             return hand_over_unread(pair, step, attempt);
         }
         let message = "it was under way when the daemon ended, and verify is too old";
@@ -103,8 +103,8 @@ fn send_once_more(pair: &mut PairContext<'_>, step: Step, attempt: u32) {
 /// that the operator's retry is the attempt that sends the switch (S10).
 fn hand_over_unread(pair: &mut PairContext<'_>, step: Step, attempt: u32) {
     let Some(run) = pair.durable.open_run().map(|run| run.id.clone()) else { return };
-    let (key, value) = (SentUnread::KEY.into(), SentUnread::Notified { attempt }.to_string());
-    pair.journal(Record::Noted { pair: pair.name(), run, step, key, value });
+    let value = note::SENT.encode(&SentUnread::Notified { attempt });
+    pair.journal(Record::Noted { pair: pair.name(), run, step, key: note::SENT.key().into(), value });
     let message = format!(
         "it was under way when the daemon ended, and nothing reads it back. Check where the route points: `skip` this step if that is \
          {}, else `retry` it",

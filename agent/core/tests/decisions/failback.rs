@@ -158,7 +158,7 @@ fn only_a_kept_snapshot_is_opened_and_that_is_no_drill() {
     assert!(is_running(&world, Step::Hold), "its time limit is the time that was asked for");
     world.play_until(None);
 
-    assert_eq!(world.run_state().notes[SNAPSHOT], "understudy-kept-5-1MiB");
+    assert_eq!(world.run_state().notes["clone/snapshot"], "understudy-kept-5-1MiB");
     assert_eq!((ending(&world), world.durable().drill), (Some(Ending::Succeeded), None));
 }
 

@@ -309,7 +309,7 @@ fn reprotect_needs_another_active_site_and_consent_to_touch_the_image() {
     assert!(matches!(ending(&world), Some(Ending::Stopped { .. })));
 
     world.command(command(Some("p/old"))).expect("A is active");
-    assert_eq!(world.inputs().last().map(|input| input.notes[SET_ASIDE].clone()), Some("p/old".into()));
+    assert_eq!(world.inputs().last().map(|input| input.notes["survey/set-aside"].clone()), Some("p/old".into()));
     world.play_until(None);
 
     let steps = begun(&world);
@@ -333,7 +333,7 @@ fn a_recovery_point_with_a_damaged_database_gives_way_to_an_older_one() {
     world.run(12);
 
     let again = world.inputs().into_iter().rfind(|input| input.step == Step::Clone).expect("it is tried again");
-    assert_eq!((again.notes.get(OLDER_THAN).map(String::as_str), again.attempt), (Some(point), 1));
+    assert_eq!((again.notes.get("clone/older-than").map(String::as_str), again.attempt), (Some(point), 1));
     assert_eq!(world.request().map(|request| request.kind), Some(RunKind::Takeover));
     prepare(&mut world);
     world.approve().expect("the request is good");

@@ -122,7 +122,7 @@ fn a_promotion_that_was_under_way_at_the_predecessor_is_only_read() {
 
     let sent = world.inputs().into_iter().find(|input| input.step == Step::Promote).unwrap();
     assert_eq!(sent.start_before_ms, Some(0));
-    assert_eq!(sent.notes[&format!("promote/{PROMOTED_ELSEWHERE}")], sent.attempt.to_string());
+    assert_eq!(sent.notes["promote/at-other-replica"], sent.attempt.to_string());
 }
 
 #[test]

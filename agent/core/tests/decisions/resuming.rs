@@ -574,7 +574,7 @@ fn restarted_in_an_unread_switch(what: SentUnread) -> World {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Route(0)));
     let (run, step) = (world.run_state().id, Step::Route(0));
-    let (key, value) = (SentUnread::KEY.into(), what.to_string());
+    let (key, value) = ("sent".into(), what.to_string());
     world.event(Event::StepNoted { pair: PAIR, run, step, key, value, ticket: Ticket(99) });
 
     restart_after(&mut world, 120, DEAD);
@@ -596,8 +596,8 @@ fn a_switch_that_cannot_be_read_back_is_not_resent_without_an_operator() {
     world.play_until(Some(step));
 
     let input = world.inputs().pop().expect("the human ordered it");
-    let note = &input.notes[&format!("{step}/{}", SentUnread::KEY)];
-    assert!(!SentUnread::needs_operator(note, input.attempt), "one retry is enough: {note:?} in try {}", input.attempt);
+    let sent = understudy_core::Notes::of(&input.notes).get(step, &understudy_core::note::SENT).unwrap().unwrap();
+    assert!(!sent.needs_operator(input.attempt), "one retry is enough: {sent:?} in try {}", input.attempt);
 }
 
 #[test]
@@ -607,17 +607,6 @@ fn a_refused_switch_resumes_automatically_after_a_restart() {
     assert!(!is_stuck(&world, Step::Route(0)), "nobody has to look where it leads");
     world.play_until(Some(Step::Route(0)));
     assert_eq!(steps_sent(&world).last(), Some(&Step::Route(0)));
-}
-
-#[test]
-fn only_a_retry_after_the_notification_resends_an_unread_switch() {
-    let reported = SentUnread::Notified { attempt: 2 }.to_string();
-
-    assert!(SentUnread::needs_operator(&reported, 2));
-    assert!(!SentUnread::needs_operator(&reported, 3));
-    assert!(SentUnread::needs_operator(&SentUnread::UnderWay.to_string(), 1));
-    assert!(!SentUnread::needs_operator(&SentUnread::Refused.to_string(), 1));
-    assert!(SentUnread::needs_operator("a text of another version", 7));
 }
 
 #[test]

@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 
 use understudy_core::{
-    AlertKind, Authority, CopyStatus, Drill, DurablePair, Ending, Evidence, Mode, Now, PUBLISHED_AFTER, PairName,
-    PairPolicy, Phase, Record, RequestId, Run, RunId, SiteNames, Step, StepEntry, StepStatus, Verdict,
+    AlertKind, Authority, CopyStatus, Drill, DurablePair, Ending, Evidence, Mode, Now, PairName, PairPolicy, Phase,
+    Record, RequestId, Run, RunId, SiteNames, Step, StepEntry, StepStatus, Verdict,
 };
 use understudy_words::records::{sentence, step_word};
 use understudy_words::text::{between, ended_at};
@@ -16,7 +16,6 @@ use super::content::{Answered, Loss, Moment, Outcome, Report, Stages, StepReport
 use super::lost::LostArtifacts;
 use super::old_site::OldSiteAccount;
 use super::results::{Results, approver, outage_start};
-use crate::i18n::chinese_sentence;
 use crate::store::evidence::evidence_digest;
 use crate::store::expected::step_ms;
 use crate::store::journal::Entry;
@@ -206,8 +205,7 @@ impl Account {
         let is_of_auto = matches!(entry.record, Record::Shadow { .. } | Record::Blocked { .. });
         if let Some(what) = sentence(&entry.record, &self.range.sites).filter(|_| is_automatic || !is_of_auto) {
             let after_ms = between(began, entry.at);
-            let chinese = chinese_sentence(&entry.record, &self.range.sites).map(|(text, quote)| (text, quote.into()));
-            self.timeline.push(Moment { seq: entry.seq, at_wall_ms: entry.at.wall_ms, after_ms, what, chinese });
+            self.timeline.push(Moment { seq: entry.seq, at_wall_ms: entry.at.wall_ms, after_ms, what });
         }
     }
 
@@ -249,10 +247,7 @@ impl Account {
             loss: Loss { accepted: state.accepted, bound: state.bound, points: state.points.clone() },
             fence: state.fence.clone(),
             old_site: self.old_site.report(),
-            published_after_ms: state
-                .notes
-                .get(&format!("{}/{PUBLISHED_AFTER}", Step::Verify))
-                .and_then(|ms| ms.parse().ok()),
+            published_after_ms: state.noted(Step::Verify, &understudy_core::note::PUBLISHED_AFTER_MS),
             evidence_sha256: evidence_digest(approved.unwrap_or(&state.evidence)),
             answers: self.answers,
             timeline: self.timeline,

@@ -1,8 +1,9 @@
 //! Recovery points, and the steps of a Nexus on a clone.
 
+use understudy_core::note::LEFTOVER;
 use understudy_core::{
-    Domain, Event, Failure, FenceOutcome, Finding, ImagePoint, LEFTOVER, RecoveryPoint, Retention, Step, millis,
-    retention, signed,
+    Domain, Event, Failure, FenceOutcome, Finding, ImagePoint, RecoveryPoint, Retention, Step, millis, retention,
+    signed,
 };
 
 use super::{Next, Task, Wakeup, Write, done, failed, found};

@@ -225,5 +225,5 @@ impl Sim<'_> {
 
 /// The attempt that was under way at another replica.
 fn elsewhere(task: &Task) -> Option<u32> {
-    task.input.notes.get(&format!("promote/{}", understudy_core::PROMOTED_ELSEWHERE))?.parse().ok()
+    task.input.notes.get("promote/at-other-replica")?.parse().ok()
 }

@@ -1,8 +1,7 @@
-//! What the API server of the active site reports about the workload.
-//!
-//! In: the resource and the claims of the pair. Out: what is left of them at the active site, read now. Start reading
-//! at [`Site::observe`].
+//! The workload at one site, and what its API server reports about it. Start reading at [`Workload::observe`].
 
+use crate::Site;
+use crate::steps::workload::deploy;
 use std::collections::BTreeSet;
 
 use k8s_openapi::api::core::v1::{Node, PersistentVolumeClaim, Pod};
@@ -15,17 +14,16 @@ use crate::k8s::call::get;
 use crate::k8s::object::Object;
 use crate::k8s::pods;
 use crate::k8s::watch::Watched;
-use crate::manifests::bundle::Bundle;
 use crate::manifests::custom_resource::CustomResource;
 
-/// Where the workload runs at the active site.
-pub(crate) struct Site {
+/// The custom resource of a pair at one site, with its pods and volumes.
+pub(crate) struct Workload {
     pub(crate) nexus: Object,
     pub(crate) pods: Api<Pod>,
     client: kube::Client,
-    resource: CustomResource,
+    pub(crate) resource: CustomResource,
     claims: BTreeSet<String>,
-    /// From the bundle; the claims at the active site may use other volumes by now.
+    /// From the bundle; the claims at the site may use other volumes by now.
     volumes: BTreeSet<String>,
 }
 
@@ -39,11 +37,11 @@ pub(crate) struct WorkloadState {
 
 impl WorkloadState {
     /// What is left, as text; `None` if nothing is.
-    pub(crate) fn left(&self, site: &Site) -> Option<String> {
+    pub(crate) fn left(&self, workload: &Workload) -> Option<String> {
         let mut left = Vec::new();
         if let Some(resource) = &self.resource {
             let state = if resource.metadata.deletion_timestamp.is_some() { "is being deleted" } else { "exists" };
-            left.push(format!("{} {state}", site.title()));
+            left.push(format!("{} {state}", workload.title()));
         }
         if !self.pods.is_empty() {
             left.push(pods::summary(&self.pods));
@@ -56,17 +54,30 @@ impl WorkloadState {
     }
 }
 
-impl Site {
-    pub(crate) async fn new(
-        client: kube::Client,
-        resource: CustomResource,
-        bundle: &Bundle,
-    ) -> Result<Self, StepError> {
+impl Site<'_> {
+    /// Where its workload is, whether that exists or not.
+    pub(crate) async fn workload(&self) -> Result<Workload, StepError> {
+        let client = self.kube()?.clone();
+        let bundle = self.ctx.bundle()?;
+        let resource = deploy::load(self.ctx, Some(&bundle))?;
         let nexus = resource.at(&client).await?;
         let pods = Api::namespaced(client.clone(), &resource.namespace);
         let claims = bundle.claims.iter().map(|pair| pair.claim.name.clone()).collect();
         let volumes = bundle.claims.iter().map(|pair| pair.volume.name.clone()).collect();
-        Ok(Self { nexus, pods, client, resource, claims, volumes })
+        Ok(Workload { nexus, pods, client, resource, claims, volumes })
+    }
+
+    /// What is left of its workload; `None` if nothing there can write to the volumes.
+    pub(crate) async fn remaining_workload(&self) -> Result<Option<String>, StepError> {
+        let workload = self.workload().await?;
+        Ok(workload.observe().await?.left(&workload))
+    }
+}
+
+impl Workload {
+    /// The resource, unless it is missing or being deleted.
+    pub(crate) async fn current(&self) -> Result<Option<DynamicObject>, StepError> {
+        Ok(self.nexus.get().await?.filter(|found| found.metadata.deletion_timestamp.is_none()))
     }
 
     /// `KIND NAMESPACE/NAME`.
@@ -78,13 +89,19 @@ impl Site {
     pub(crate) async fn observe(&self) -> Result<WorkloadState, StepError> {
         let resource = self.nexus.get().await?;
         let volumes = self.all_volumes().await?;
-        let mut pods = pods::list(&self.client, &self.resource.namespace).await?;
-        pods.retain(|pod| self.claims.iter().any(|claim| pods::mounts(pod, claim)));
+        let pods = self.mounting_pods().await?;
         let attachments = Watched::<VolumeAttachment>::all(Api::all(self.client.clone()), "volume attachments");
         let attached = attachments.list().await?.items.into_iter().map(|one| one.spec);
         let ours = |volume: &Option<String>| volume.as_ref().is_some_and(|volume| volumes.contains(volume));
         let attached = attached.filter(|spec| ours(&spec.source.persistent_volume_name));
         Ok(WorkloadState { resource, pods, attached_to: attached.map(|spec| spec.node_name).collect() })
+    }
+
+    /// The pods that mount a claim of the pair.
+    pub(crate) async fn mounting_pods(&self) -> Result<Vec<Pod>, StepError> {
+        let mut pods = pods::list(&self.client, &self.resource.namespace).await?;
+        pods.retain(|pod| self.claims.iter().any(|claim| pods::mounts(pod, claim)));
+        Ok(pods)
     }
 
     async fn all_volumes(&self) -> Result<BTreeSet<String>, StepError> {

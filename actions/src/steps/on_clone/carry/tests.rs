@@ -34,7 +34,14 @@ impl Sites {
         );
         let ctx = context(pair(&settings), Step::Carry, &Arc::<Gate>::default())
             .with(|read| read.state = self.state.path().into());
-        let done = copy_new_files(&ctx, Timestamp::from_second(PARTED).unwrap()).await.unwrap();
+        let done = ctx
+            .local()
+            .app()
+            .await
+            .unwrap()
+            .copy_late_uploads(&ctx, &ctx.remote(), Timestamp::from_second(PARTED).unwrap())
+            .await
+            .unwrap();
         (done.detail, std::fs::read_to_string(ctx.folder_of(ctx.input.run.as_str()).join(LIST)).unwrap())
     }
 

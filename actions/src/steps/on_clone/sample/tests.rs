@@ -19,7 +19,7 @@ fn the_walk_counts_everything_and_samples_from_all_folders() {
 
     let (some, all) = (walked(volume.path(), 10), walked(volume.path(), 100));
 
-    assert_eq!((some.blobs, some.sample.len(), some.is_whole, &some.damage), (40, 10, true, &None));
+    assert_eq!((some.blobs, some.sample.len(), some.is_complete, &some.damage), (40, 10, true, &None));
     assert!(all.entries > 80, "{}", all.entries);
     let mut paths: Vec<String> = all.sample.into_iter().map(|blob| blob.path).collect();
     paths.sort();
@@ -57,7 +57,8 @@ async fn only_intact_downloads_are_counted_and_what_nexus_no_longer_serves_is_no
     nexus.inside().tags.insert("maven-releases/recent".into(), ABC);
     let sample = vec![blob("intact", 1), blob("replaced", 1), blob("deleted", 1), blob("recent", POINT_MS - 1)];
 
-    let said = judged(&nexus, Walk { entries: 30, blobs: 8, is_whole: true, sample, ..Walk::default() }).await.unwrap();
+    let said =
+        judged(&nexus, Walk { entries: 30, blobs: 8, is_complete: true, sample, ..Walk::default() }).await.unwrap();
 
     assert!(said.starts_with("all 30 files and directories can be read; 1 of 8 blobs"), "{said}");
 }

@@ -7,6 +7,10 @@
 //! # Source
 //! `provider/webhook/api` of external-dns v0.22.
 
+use crate::Gatekeeper;
+use crate::ReadContext;
+use crate::steps::route::backend::Caller;
+use crate::steps::route::backend::End;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -18,12 +22,11 @@ use serde_json::{Map, Value, json};
 use understudy_clients::http::{Answer, Endpoint, HttpError, LONGEST_ANSWER, Reach, shown};
 use understudy_clients::text::brief;
 use understudy_config::{Destination, RecordValue, Switch};
-use understudy_core::{Site, StepInput};
 use url::Url;
 
 use crate::manifests::manifest::Fault;
-use crate::steps::route::backend::{self, BEFORE, Reading, Route, RouteValue};
-use crate::{Context, Failed, Permit, ReadContext, StepError};
+use crate::steps::route::backend::{self, Reading, Route, RouteValue};
+use crate::{Failed, Permit, StepError};
 
 const MEDIA_TYPE: &str = "application/external.dns.webhook+json;version=1";
 
@@ -190,16 +193,15 @@ impl Provider {
     }
 
     /// The records before the first write of this step. The step may be that of another target.
-    fn first_read(&self, input: Option<&StepInput>) -> Vec<RecordSet> {
-        let note = input.and_then(|input| input.notes.get(&format!("{}/{BEFORE}", input.step)));
-        note.and_then(|note| self.sets_in(note.as_bytes()).ok()).unwrap_or_default()
+    fn first_read(&self, caller: Caller<'_>) -> Vec<RecordSet> {
+        caller.before.and_then(|before| self.sets_in(before.to_string().as_bytes()).ok()).unwrap_or_default()
     }
 
     fn seen(&self, sets: &[RecordSet]) -> RouteValue {
         let [from, to] = [&self.from, &self.to]
             .map(|site| site.values().iter().map(RecordValue::to_string).collect::<BTreeSet<String>>());
         let values: BTreeSet<String> = sets.iter().flat_map(RecordSet::values).collect();
-        let site = [(&to, Site::Local), (&from, Site::Remote)].into_iter().find(|(meant, _)| **meant == values);
+        let site = [(&to, End::To), (&from, End::From)].into_iter().find(|(meant, _)| **meant == values);
         let site = site.map(|(_, site)| site);
         let ttl =
             sets.iter().filter_map(|set| set.rest.get("recordTTL")?.as_u64()).filter(|seconds| *seconds > 0).max();
@@ -257,11 +259,7 @@ impl Route for Provider {
         self.with.name.clone()
     }
 
-    fn read<'a>(
-        &'a self,
-        _: &'a ReadContext,
-        input: Option<&'a StepInput>,
-    ) -> BoxFuture<'a, Result<RouteValue, StepError>> {
+    fn read<'a>(&'a self, caller: Caller<'a>) -> BoxFuture<'a, Result<RouteValue, StepError>> {
         Box::pin(async move {
             let what = format!("failed to read {}", self.with.name);
             let answer =
@@ -272,7 +270,7 @@ impl Route for Provider {
             let sets = self.sets_in(&answer.body)?;
             let mut seen = self.seen(&sets);
             // An identifier that an interrupted attempt has deleted leaves no trace, so compare with the first read.
-            if self.first_read(input).iter().any(|first| sets.iter().all(|set| set.identifier() != first.identifier()))
+            if self.first_read(caller).iter().any(|first| sets.iter().all(|set| set.identifier() != first.identifier()))
             {
                 seen.is_partial |= seen.reading.site.take().is_some();
             }
@@ -282,14 +280,15 @@ impl Route for Provider {
 
     fn set<'a>(
         &'a self,
-        ctx: &'a Context,
+        caller: Caller<'a>,
         seen: &'a RouteValue,
         permit: Permit,
+        _: &'a dyn Gatekeeper,
     ) -> BoxFuture<'a, Result<(), StepError>> {
         Box::pin(async move {
             let what = format!("failed to switch {}", self.with.name);
             let now = Vec::<RecordSet>::deserialize(&seen.details).unwrap_or_default();
-            let changes = json!(self.changes(&now, &self.first_read(Some(&ctx.input))));
+            let changes = json!(self.changes(&now, &self.first_read(caller)));
             let within = permit.time_or("the lease leaves no time for the switch")?.min(self.timeout);
             let answer = self.call("records", Some(changes), within, LONGEST_ANSWER).await;
             match answer.map_err(|error| error.of_write(&what))? {

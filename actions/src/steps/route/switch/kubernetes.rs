@@ -6,6 +6,8 @@
 //! # Source
 //! RFC 6902 (JSON Patch), RFC 6901 (JSON Pointer).
 
+use crate::Gatekeeper;
+use crate::steps::route::backend::Caller;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -19,12 +21,11 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use understudy_clients::text::brief;
 use understudy_config::{Destination, Switch};
-use understudy_core::StepInput;
 
 use crate::k8s::call::{self, CallFault, FIELD_MANAGER};
 use crate::manifests::manifest::Fault;
 use crate::steps::route::backend::{self, Reading, Route, RouteValue};
-use crate::{Context, Permit, ReadContext, StepError};
+use crate::{Permit, ReadContext, StepError};
 
 const REMEDY: &str = "write with: { kind: KIND, object: NAMESPACE/NAME, pointer: /PATH/OF/THE/FIELD }";
 
@@ -257,22 +258,21 @@ impl Route for Object {
         format!("{} {}", self.with.kind, self.with.object)
     }
 
-    fn read<'a>(
-        &'a self,
-        ctx: &'a ReadContext,
-        _: Option<&'a StepInput>,
-    ) -> BoxFuture<'a, Result<RouteValue, StepError>> {
-        Box::pin(self.seen(ctx))
+    fn read<'a>(&'a self, caller: Caller<'a>) -> BoxFuture<'a, Result<RouteValue, StepError>> {
+        Box::pin(self.seen(caller.direction.ctx()))
     }
 
     fn set<'a>(
         &'a self,
-        ctx: &'a Context,
+        caller: Caller<'a>,
         seen: &'a RouteValue,
         permit: Permit,
+        _: &'a dyn Gatekeeper,
     ) -> BoxFuture<'a, Result<(), StepError>> {
         Box::pin(async move {
-            let ((client, site), patch) = (self.cluster(ctx)?, self.patch(seen, false)?);
+            let ctx = caller.direction.ctx();
+            let (client, site) = self.cluster(ctx)?;
+            let patch = self.patch(seen, false)?;
             let Err(fault) = call::send(permit, client.request::<Value>(patch)).await? else { return Ok(()) };
             Err(self.explained(ctx, seen, fault, format!("failed to patch {} at {site}", self.name())).await)
         })

@@ -2,17 +2,18 @@
 //!
 //! `set` finds what `get` has printed in `UNDERSTUDY_BEFORE`, so that it can compare. `deploy/routes` has such programs.
 
+use crate::Gatekeeper;
+use crate::steps::route::backend::Caller;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
 use serde::Deserialize;
 use understudy_clients::text::brief;
 use understudy_config::{CommandHook, Hook, Switch};
-use understudy_core::StepInput;
 
 use crate::manifests::manifest::Fault;
 use crate::steps::route::backend::{self, Reading, Route, RouteValue};
-use crate::{Context, Permit, ReadContext, StepError, TemplateVars, hook};
+use crate::{Permit, StepError, TemplateVars, hook};
 
 const REMEDY: &str = "write with: { command: [PROGRAM, ARGUMENT, …] }";
 
@@ -47,10 +48,6 @@ impl Program {
     }
 }
 
-fn words(ctx: &ReadContext, input: Option<&StepInput>) -> TemplateVars {
-    TemplateVars::of(ctx, input, format!("route of {} to {}", ctx.pair.name, ctx.standby_site()))
-}
-
 /// A program that switches a DNS record may print `ttl SECONDS` in a second line.
 fn value_and_ttl(printed: &str) -> (&str, Option<Duration>) {
     let both = printed.split_once("\nttl ").and_then(|(value, ttl)| Some((value.trim(), ttl.parse::<u32>().ok()?)));
@@ -62,13 +59,9 @@ impl Route for Program {
         "the route by program".into()
     }
 
-    fn read<'a>(
-        &'a self,
-        ctx: &'a ReadContext,
-        input: Option<&'a StepInput>,
-    ) -> BoxFuture<'a, Result<RouteValue, StepError>> {
+    fn read<'a>(&'a self, caller: Caller<'a>) -> BoxFuture<'a, Result<RouteValue, StepError>> {
         Box::pin(async move {
-            let printed = hook::read(&self.hook(&["get"]), &words(ctx, input)).await?;
+            let printed = hook::read(&self.hook(&["get"]), &caller.variables()).await?;
             let (value, ttl) = value_and_ttl(printed.trim());
             let reading = Reading {
                 site: backend::site_of(&self.switch, |meant| meant == value),
@@ -83,13 +76,14 @@ impl Route for Program {
 
     fn set<'a>(
         &'a self,
-        ctx: &'a Context,
+        caller: Caller<'a>,
         seen: &'a RouteValue,
         permit: Permit,
+        gate: &'a dyn Gatekeeper,
     ) -> BoxFuture<'a, Result<(), StepError>> {
         Box::pin(async move {
-            let words = TemplateVars { before: seen.value.clone(), ..words(ctx, Some(&ctx.input)) };
-            hook::write(&self.hook(&["set", &self.switch.to]), &words, permit, &*ctx.gate).await.map(drop)
+            let words = TemplateVars { before: seen.value.clone(), ..caller.variables() };
+            hook::write(&self.hook(&["set", &self.switch.to]), &words, permit, gate).await.map(drop)
         })
     }
 }

@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
+use understudy_core::ImageName;
 
 use rustix::process::{Pid, Signal, kill_process};
 use understudy_clients::clock::boot_ms;

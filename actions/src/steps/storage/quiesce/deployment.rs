@@ -11,14 +11,14 @@ use kube::api::{Patch, PatchParams};
 use serde_json::json;
 use tokio::time;
 use understudy_config::{DeploymentRef, Quiesce, Rbd};
-use understudy_core::Step;
+use understudy_core::{Note, Step};
 
 use crate::k8s::call::try_write;
-use crate::rbd::quiesce_notes::REPLICAS;
+use crate::rbd::quiesce_notes::{REPLICAS, Scaled};
 use crate::{Context, StepError};
 
 /// The note of the Deployment that has our [`SKIP_LABEL`]: `NAMESPACE/NAME`.
-const KEPT: &str = "kept";
+const KEPT: Note<String> = Note::text("kept");
 
 /// While the Deployment has this label, with any value, Rook's operator does not change rbd-mirror. Without it each
 /// reconciliation of the CephRBDMirror, such as after a restart of the operator, restores the replicas.
@@ -49,10 +49,13 @@ pub(super) async fn stop_deployment(
     };
     // The first note counts: a later attempt finds the 0 that an earlier one has set. A note of 0 means that another
     // pair had stopped it, which has started it again since.
-    if scaled(ctx).is_none_or(|scaled| !scaled.is_of(&name) || scaled.replicas == 0 && now > 0) {
+    if ctx
+        .noted_by(Step::Quiesce, REPLICAS)?
+        .is_none_or(|scaled| !scaled.is_of(&name) || scaled.replicas == 0 && now > 0)
+    {
         // There is only one note: the one about another Deployment would be lost.
         no_other_is_down(ctx, settings).await?;
-        ctx.gate.note(REPLICAS, format!("{now} of {name}")).await?;
+        ctx.note(REPLICAS, &Scaled { replicas: now, name: Some(name.clone()) }).await?;
     }
     let operator = keep_operator_out(ctx, settings, deployment).await?;
     if now == 0 {
@@ -62,29 +65,12 @@ pub(super) async fn stop_deployment(
     Ok(format!("Deployment {name} scaled from {now} to 0{operator}"))
 }
 
-/// A Deployment as it was before it was scaled to 0.
-pub(super) struct Scaled<'a> {
-    pub(super) replicas: i32,
-    /// `NAMESPACE/NAME`. Older notes have none, and are about the Deployment in the settings.
-    name: Option<&'a str>,
-}
-
-impl Scaled<'_> {
-    pub(super) fn is_of(&self, name: &str) -> bool {
-        self.name.is_none_or(|of| of == name)
-    }
-}
-
-pub(super) fn scaled(ctx: &Context) -> Option<Scaled<'_>> {
-    let note = ctx.noted_by(Step::Quiesce, REPLICAS)?;
-    let (replicas, name) = note.split_once(" of ").map_or((note, None), |(replicas, name)| (replicas, Some(name)));
-    Some(Scaled { replicas: replicas.parse().ok()?, name })
-}
-
 /// The settings may have changed since a Deployment was stopped. One that was scaled or deleted since is not restored
 /// by us.
 pub(super) async fn no_other_is_down(ctx: &Context, settings: &Rbd) -> Result<(), StepError> {
-    let Some(Scaled { replicas: before @ 1.., name: Some(name) }) = scaled(ctx) else { return Ok(()) };
+    let Some(Scaled { replicas: before @ 1.., name: Some(name) }) = ctx.noted_by(Step::Quiesce, REPLICAS)? else {
+        return Ok(());
+    };
     let is_named = matches!(&settings.quiesce, Quiesce::Deployment(deployment) if full_name(deployment) == name);
     let Some((namespace, short)) = name.split_once('/').filter(|_| !is_named) else { return Ok(()) };
     let deployment = DeploymentRef { namespace: namespace.into(), name: short.into() };
@@ -181,11 +167,11 @@ async fn keep_operator_out(
         return Ok("");
     }
     let name = full_name(deployment);
-    if ctx.noted_by(Step::Quiesce, KEPT).is_some_and(|kept| kept != name) {
+    if ctx.noted_by(Step::Quiesce, KEPT)?.is_some_and(|kept| kept != name) {
         // There is only one note: the other Deployment's label would be forgotten.
         remove_skip_label(ctx, settings).await?;
     }
-    ctx.gate.note(KEPT, name).await?;
+    ctx.note(KEPT, &name).await?;
     Ok(if label(ctx, deployment, Some(OURS)).await? { "" } else { NO_RIGHT })
 }
 
@@ -194,7 +180,8 @@ async fn keep_operator_out(
 /// # Errors
 /// [`StepError::Permanent`] with the command, if we lack the right.
 pub(crate) async fn remove_skip_label(ctx: &Context, settings: &Rbd) -> Result<(), StepError> {
-    let Some((namespace, name)) = ctx.noted_by(Step::Quiesce, KEPT).and_then(|name| name.split_once('/')) else {
+    let labelled = ctx.noted_by(Step::Quiesce, KEPT)?;
+    let Some((namespace, name)) = labelled.as_ref().and_then(|name| name.split_once('/')) else {
         return Ok(());
     };
     let deployment = DeploymentRef { namespace: namespace.into(), name: name.into() };

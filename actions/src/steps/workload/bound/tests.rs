@@ -3,6 +3,7 @@ use std::sync::Arc;
 use understudy_core::{Failure, Step};
 
 use super::*;
+use crate::steps::workload::bound as run;
 use crate::testing::kube::{Asked, Ledger, Reply, Shelf, bundle as files, server};
 use crate::testing::{Gate, context, pair};
 

@@ -4,6 +4,7 @@ use serde_json::json;
 use understudy_core::{Failure, Step};
 
 use super::*;
+use crate::steps::workload::deploy as run;
 use crate::testing::kube::{Asked, Ledger, Reply, Shelf, bundle as files, manifest, server};
 use crate::testing::{Gate, context, pair};
 
@@ -165,7 +166,7 @@ async fn a_pending_pod_shows_its_warning_and_fails_early_only_on_repeated_damage
         let error = run(&site.ctx).await.unwrap_err().to_string();
 
         assert!(error.contains(message), "{error}");
-        assert_eq!(error.starts_with(events::DAMAGED_VOLUME), is_damaged, "{error}");
+        assert_eq!(error.starts_with("the file system of the volume is damaged"), is_damaged, "{error}");
         assert_eq!(began.elapsed() < Duration::from_secs(60), is_damaged, "{error}");
         let is_shown = site.gate.shown.lock().unwrap().iter().any(|text| text.contains(message));
         assert_eq!(is_shown, uid == "u-pod" && !is_damaged, "{uid}: {message}");

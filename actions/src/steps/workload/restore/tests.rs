@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use understudy_core::{Failure, Step};
 
 use super::*;
+use crate::steps::workload::restore as run;
 use crate::testing::kube::{Ledger, Reply, Shelf, bundle, server};
 use crate::testing::{Gate, context, pair};
 

@@ -1,17 +1,18 @@
 //! Finds the newest canary that was replicated completely, and measures the loss with it.
 
 use std::time::Duration;
+use understudy_core::note::WRITTEN_UNTIL;
 
 use understudy_clients::nexus::{Asset, NexusApi};
 use understudy_config::{NexusAspect, Probe, ProbeKind};
-use understudy_core::{LossBound, Step, WRITTEN_UNTIL, bound_after, millis, signed};
+use understudy_core::{LossBound, Step, bound_after, millis, signed};
 
 use crate::nexus::nonce::Nonce;
 use crate::{Context, StepError};
 
 /// This many of the newest canaries are downloaded. Those of the last half minute are expected to be empty, and each
 /// further one is older by one period of the canary probe.
-const MOST_DOWNLOADS: usize = 40;
+const MAX_DOWNLOADS: usize = 40;
 
 /// The period to assume if the canary probe runs in another daemon.
 const USUAL_PERIOD: Duration = Duration::from_secs(30);
@@ -20,7 +21,7 @@ const USUAL_PERIOD: Duration = Duration::from_secs(30);
 const SLACK: Duration = Duration::from_secs(60);
 
 /// A canary is a few hundred bytes.
-const LONGEST_CANARY: u64 = 1024 * 1024;
+const MAX_CANARY_BYTES: u64 = 1024 * 1024;
 
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct ReplicatedCanaries {
@@ -36,8 +37,8 @@ pub(super) async fn newest_intact(api: &NexusApi, repository: &str, mut listed: 
     listed.retain(|asset| !Nonce::is_one(&asset.path));
     listed.sort_by_key(|asset| std::cmp::Reverse(asset.last_modified));
     let mut survivors = ReplicatedCanaries { listed: listed.len(), ..ReplicatedCanaries::default() };
-    for asset in listed.into_iter().take(MOST_DOWNLOADS) {
-        let found = api.download(&format!("{repository}/{}", asset.path), LONGEST_CANARY).await;
+    for asset in listed.into_iter().take(MAX_DOWNLOADS) {
+        let found = api.download(&format!("{repository}/{}", asset.path), MAX_CANARY_BYTES).await;
         if found.is_ok_and(|found| asset.checksum.sha256.as_ref().is_none_or(|listed| *listed == found.sha256)) {
             survivors.newest = asset.last_modified;
             return survivors;
@@ -50,7 +51,7 @@ pub(super) async fn newest_intact(api: &NexusApi, repository: &str, mut listed: 
 /// Fails the check of a clone that lacks canaries which were written before its recovery point. Its data is older than
 /// the loss that was named (X9).
 pub(super) fn refuse_old_data(survivors: &ReplicatedCanaries, ctx: &Context) -> Result<(), StepError> {
-    let written_until = ctx.input.notes.get(WRITTEN_UNTIL).and_then(|note| note.parse::<i64>().ok());
+    let written_until = ctx.noted_by(Step::Check, WRITTEN_UNTIL)?;
     let is_in_clone = |until: &i64| ctx.input.points.iter().all(|point| point.source_time_ms >= Some(*until));
     let written_until = written_until.filter(is_in_clone).filter(|_| ctx.input.step == Step::Check);
     let (Some(newest), Some(until_ms), Some(probe)) = (survivors.newest, written_until, probe(ctx)) else {
@@ -170,7 +171,7 @@ mod tests {
             vec![yaml("{ name: disk, nexus: canary, period: 30s, timeout: 10s, fall: 2 }")];
         let input = Arc::make_mut(&mut ctx.input);
         input.step = Step::Check;
-        input.notes.insert(WRITTEN_UNTIL.into(), "900000".into());
+        input.notes.insert("check/written-until".into(), "900000".into());
         let passes = |written| {
             let newest = jiff::Timestamp::from_millisecond(written).ok();
             refuse_old_data(&ReplicatedCanaries { newest, broken: 0, listed: 1 }, &ctx).is_ok()

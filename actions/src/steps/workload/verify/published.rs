@@ -6,7 +6,8 @@ use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout, timeout_at};
 use understudy_clients::nexus::{Again, NexusApi};
-use understudy_core::PUBLISHED_AFTER;
+use understudy_core::millis;
+use understudy_core::note::PUBLISHED_AFTER_MS;
 
 use crate::{Context, StepError};
 
@@ -29,7 +30,7 @@ pub(super) async fn wait(ctx: &Context, api: &NexusApi, deadline: Instant) -> Re
     let began = Instant::now();
     let end = began + AT_MOST.min(deadline.saturating_duration_since(began) / 2);
     match timeout_at(end, first_answer(api)).await {
-        Ok(Some(sent)) => ctx.gate.note(PUBLISHED_AFTER, (sent - began).as_millis().to_string()).await,
+        Ok(Some(sent)) => ctx.note(PUBLISHED_AFTER_MS, &millis(sent - began)).await,
         Ok(None) | Err(_) => Ok(()),
     }
 }

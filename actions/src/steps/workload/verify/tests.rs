@@ -4,6 +4,8 @@ use serde_json::json;
 use understudy_core::{Failure, Step, StepResult};
 
 use super::*;
+use crate::StepDone;
+use crate::steps::verify::run;
 use crate::testing::kube::{Reply, server};
 use crate::testing::nexus::{FakeNexus, sha256};
 use crate::testing::{Gate, context, nobody, pair, scripted, secret_file, serve};
@@ -260,7 +262,7 @@ async fn a_nexus_at_the_limit_of_its_licence_passes_without_a_nonce() {
     let done = tried.result.unwrap();
     assert_eq!(done.finding, Finding::Nothing);
     assert!(done.detail.ends_with(AT_LIMIT), "{}", done.detail);
-    assert_eq!(tried.gate.notes().last().unwrap().0, nonce::REFUSED);
+    assert_eq!(tried.gate.notes().last().unwrap().0, "nonce-refused");
 }
 
 #[tokio::test]

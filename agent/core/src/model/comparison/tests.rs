@@ -106,9 +106,9 @@ fn a_preference_reads_back_as_it_was_noted() {
     for within_ms in [None, Some(180_000)] {
         let preference = Preference { proven: point(5), within_ms };
 
-        assert_eq!(Preference::noted(&preference.note()), Some(preference));
+        assert_eq!(Preference::decode(&preference.encode()), Some(preference));
     }
-    assert_eq!(Preference::noted("understudy-point-5 soon"), None);
+    assert_eq!(Preference::decode("understudy-point-5 soon"), None);
 }
 
 fn round(known: Option<&Comparison>, number: i64, changed: Option<&[u64]>, now_wall_ms: i64) -> Round {

@@ -248,7 +248,7 @@ impl Simulation {
         assert_eq!(self.sites.destroyed(), [0; 0], "{} has destroyed uploads", input.step);
         // A move stops uploads on purpose, and a declaration outranks the route.
         let may_interrupt = matches!(input.step, Step::Fence | Step::HandOver | Step::Route(_))
-            || served == Some(Site::Remote) && input.notes.contains_key(ROUTE_IGNORED);
+            || served == Some(Site::Remote) && input.notes.contains_key("survey/route-ignored");
         assert!(
             may_interrupt || served.is_none() || self.sites.serving() == served,
             "{} has stopped {served:?}",

@@ -2,6 +2,7 @@
 //! the real step asks them.
 
 use understudy_core::Failure::{Permanent, Transient};
+use understudy_core::note::{KEEP_IMAGE, LEFTOVER};
 use understudy_core::*;
 
 use super::sites::{CloneState, Nexus, Sites};
@@ -80,7 +81,7 @@ impl Sites {
     }
 
     fn perform_in_return(&mut self, input: &StepInput) -> Outcome {
-        let routed = if input.notes.contains_key(ROUTE_IGNORED) { Routed::Here } else { self.routed() };
+        let routed = if input.notes.contains_key("survey/route-ignored") { Routed::Here } else { self.routed() };
         let surveyed = RunId::from(input.notes.get(&format!("survey/{MAKER}")).cloned().unwrap_or_default());
         if matches!(input.step, Step::Survey | Step::Carry | Step::Preserve | Step::CopyBack | Step::HandOver) {
             require(routed.spares_the_other_site() && self.is_reachable && self.moved.is_none(), Permanent)?;
@@ -146,7 +147,7 @@ impl Sites {
 
     fn remove_leftover(&mut self, input: &StepInput) -> Outcome {
         let note = |key: &str| input.notes.get(&format!("{LEFTOVER}{key}")).map(|value| RunId::from(value.as_str()));
-        match (note(&format!("survey/{MAKER}")), note(MADE_BY)) {
+        match (note(&format!("survey/{MAKER}")), note("clone/run")) {
             (Some(run), _) => self.retire(&run),
             (None, Some(run)) if note(KEEP_IMAGE).is_some() => self.retire(&run),
             (None, Some(run)) => self.remove_preparation(&run),

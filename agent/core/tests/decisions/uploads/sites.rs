@@ -1,6 +1,7 @@
 //! Which uploads each image, clone and snapshot holds, and what each step does to them.
 
 use std::collections::BTreeSet;
+use understudy_core::note::{LEFT_BY, LEFTOVER};
 
 use crate::common::*;
 use understudy_core::*;

@@ -5,7 +5,7 @@ pub enum Verdict {
     /// Read back: it cannot write any more.
     Confirmed(String),
     /// A hook reported success, and nothing was read back.
-    Said(String),
+    Reported(String),
     /// The active site itself shows something that may still write. A hook cannot override this.
     Shown(String),
     /// Unknown.

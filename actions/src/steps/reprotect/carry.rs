@@ -1,22 +1,39 @@
-//! Finds since when this site may have uploads that the active site lacks. Only reads.
-//!
-//! Start reading at [`since`].
+//! Step `carry` of a reprotect: copies the uploads that only this site has to the active one. Start reading at [`run`].
 
 use jiff::Timestamp;
 use understudy_clients::rbd::Cli;
-use understudy_core::RecoveryPoint;
+use understudy_core::{RecoveryPoint, Step};
 
-use super::{HERE, storage, surveyed};
+use super::{HERE, storage};
 use crate::k8s::pods;
-use crate::{Context, StepError};
+use crate::{Context, StepDone, StepError};
+
+/// Runs the step.
+///
+/// # Errors
+/// [`StepError`] if the Nexus of either site does not answer.
+pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
+    let diverged = match diverged_at(ctx).await? {
+        Ok(diverged) => diverged,
+        Err(nothing) => return Ok(StepDone::with_detail(nothing)),
+    };
+    let app = ctx.local().app().await?;
+    app.until_it_answers(ctx).await?.map_err(|error| {
+        let site = ctx.standby_site();
+        let what =
+            format!("Nexus at {site} does not answer. To do without the uploads that only it has, stop it, then retry");
+        StepError::permanent(what).because(error)
+    })?;
+    app.copy_late_uploads(ctx, &ctx.remote(), diverged).await
+}
 
 /// The time of the oldest recovery point on this site's image. The active site started from that one or a later one.
 ///
 /// # Errors
 /// [`StepError`] if that cannot be read. The inner error says why there is nothing to compare.
-pub(crate) async fn since(ctx: &Context) -> Result<Result<Timestamp, String>, StepError> {
+async fn diverged_at(ctx: &Context) -> Result<Result<Timestamp, String>, StepError> {
     let (site, bundle) = (ctx.standby_site(), ctx.bundle()?);
-    let Some(here) = surveyed(ctx, HERE) else {
+    let Some(here) = ctx.noted_by(Step::Survey, HERE)? else {
         return Ok(Err(format!("{site} has no data that the other site lacks")));
     };
     let all = pods::list(ctx.standby()?, &bundle.namespace).await?;

@@ -1,0 +1,110 @@
+//! The permission for one write. Each write of the Ceph and Nexus clients demands one. Start reading at [`Permit`].
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+use understudy_core::millis;
+
+use crate::clock::boot_ms;
+use crate::process::Call;
+
+/// A permit left no time for its write, so nothing was sent.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct Expired(pub String);
+
+/// A program that changes something. It becomes a [`Call`] only in exchange for a [`Permit`].
+#[derive(Debug)]
+#[must_use]
+pub struct Change(pub(crate) Call);
+
+impl Change {
+    /// The same with another time limit.
+    pub fn within(self, within: Duration) -> Self {
+        Self(Call { within, ..self.0 })
+    }
+
+    /// The call, which ends with the permit.
+    ///
+    /// # Errors
+    /// [`Expired`].
+    pub fn permitted(self, permit: Permit) -> Result<Call, Expired> {
+        let left = permit.time_or(format!("the lease leaves no time for {}", self.0.name))?;
+        Ok(Call { within: self.0.within.min(left), ..self.0 })
+    }
+
+    /// The call with its own time limit, and the time that the permit covers. The caller must kill the program unless it gets
+    /// another permit by then.
+    ///
+    /// # Errors
+    /// [`Expired`].
+    pub fn supervised(self, permit: Permit) -> Result<(Call, Duration), Expired> {
+        let left = permit.time_or(format!("the lease leaves no time for {}", self.0.name))?;
+        Ok((self.0, left))
+    }
+}
+
+impl From<Call> for Change {
+    fn from(call: Call) -> Self {
+        Self(call)
+    }
+}
+
+/// Proof that the lease at the standby site was just read, is ours, and lasts long enough for one write (S1).
+///
+/// Every function that sends a write takes one by value: a permit is valid for a single write.
+#[derive(Debug)]
+pub struct Permit {
+    /// No write may be in progress after this.
+    deadline: Instant,
+    /// A write that was delayed beyond this reads the lease again first.
+    begin_by: Instant,
+    /// `begin_by` in milliseconds since boot. That clock keeps running while the machine is suspended.
+    begin_by_boot_ms: u64,
+}
+
+impl Permit {
+    /// Only the holder of the lease makes permits.
+    #[must_use]
+    pub fn until(deadline: Instant) -> Self {
+        Self { deadline, begin_by: deadline, begin_by_boot_ms: u64::MAX }
+    }
+
+    /// The same permit, for a write that starts within `margin`.
+    #[must_use]
+    pub fn begun_within(self, margin: Duration) -> Self {
+        let begin_by_boot_ms = self.begin_by_boot_ms.min(boot_ms().saturating_add(millis(margin)));
+        Self { begin_by: self.begin_by.min(Instant::now() + margin), begin_by_boot_ms, ..self }
+    }
+
+    /// A permit for a write that both allow.
+    #[must_use]
+    pub fn and(self, other: &Self) -> Self {
+        Self {
+            deadline: self.deadline.min(other.deadline),
+            begin_by: self.begin_by.min(other.begin_by),
+            begin_by_boot_ms: self.begin_by_boot_ms.min(other.begin_by_boot_ms),
+        }
+    }
+
+    /// The time left for the write; zero if it did not start in time.
+    #[must_use]
+    pub fn remaining(&self) -> Duration {
+        if self.to_begin().is_zero() { Duration::ZERO } else { self.deadline.saturating_duration_since(Instant::now()) }
+    }
+
+    /// Consumes the permit, and returns the time left for the write.
+    ///
+    /// # Errors
+    /// [`Expired`] with `why`, if no time is left.
+    pub fn time_or(self, why: impl Into<String>) -> Result<Duration, Expired> {
+        Some(self.remaining()).filter(|left| !left.is_zero()).ok_or_else(|| Expired(why.into()))
+    }
+
+    /// The time left to start the write.
+    #[must_use]
+    pub fn to_begin(&self) -> Duration {
+        let by_boot = Duration::from_millis(self.begin_by_boot_ms.saturating_sub(boot_ms()));
+        self.begin_by.saturating_duration_since(Instant::now()).min(by_boot)
+    }
+}

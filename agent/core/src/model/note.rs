@@ -1,0 +1,288 @@
+//! Notes: what a step stores in the journal for later attempts, later steps and the core.
+//!
+//! The journal has each note as text, under `STEP/KEY`. Keys and encodings are a stored format. This file has the notes that the
+//! core reads or writes; a step declares its other notes itself. Start reading at [`Note`].
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::str::FromStr;
+
+use super::comparison::Preference;
+use super::names::ImageName;
+use super::recovery::RecoveryPoint;
+use super::step::Step;
+
+/// Of any step: seconds for which it may wait, such as the grace period of a pod. They are added to its time limit.
+pub const WAITS: Note<u64> = Note::text("waits");
+/// Of any step: a warning for operators, although the step did not fail.
+pub const WARNING: Note<String> = Note::text("warning");
+/// Of `clone`, `survey` and `flatten`: the run that has made the clone.
+pub const MADE_BY: Note<String> = Note::text("run");
+/// Of `clone`: it must clone a recovery point that is older than this one.
+pub const OLDER_THAN: Note<RecoveryPoint> = Note::point("older-than");
+/// Of `clone`: which recovery point it clones, if not the newest.
+pub const PREFERRED: Note<Preference> = Note::new("preferred", Preference::encode, Preference::decode);
+/// Of `clone`: the snapshot to clone instead of a recovery point.
+pub const SNAPSHOT: Note<String> = Note::text("snapshot");
+/// Of `start`: Nexus cannot start on this recovery point, because its database or file system is damaged.
+pub const DAMAGED: Note<RecoveryPoint> = Note::point("damaged");
+/// Of `check`: Nexus took canaries until this time, in milliseconds since the Unix epoch by its own clock. A clone of a later
+/// recovery point must have them.
+pub const WRITTEN_UNTIL: Note<i64> = Note::text("written-until");
+/// Of `check`: the milliseconds that a drill has spent on its sample.
+pub const READ_MS: Note<u64> = Note::text("read-ms");
+/// Of `verify`: the milliseconds for which it waited until the cluster had published Nexus.
+pub const PUBLISHED_AFTER_MS: Note<u64> = Note::text("published-after-ms");
+/// Of `fence` and `hand-over`: the step has made this Nexus read-only.
+pub const FROZEN: Note<String> = Note::text("frozen");
+/// Of `promote`: the attempt that was under way at another replica, whose processes cannot be seen here.
+pub const PROMOTED_ELSEWHERE: Note<u32> = Note::text("at-other-replica");
+/// Of `survey`: the local image that an operator allows the run to take out of use.
+pub const SET_ASIDE: Note<ImageName> = Note::image("set-aside");
+/// Of `survey`: an operator has declared this site active, whatever the route says. A return may then fence the other site.
+pub const ROUTE_IGNORED: Note<bool> = Note::text("route-ignored");
+/// Of `route-N`, if its switch cannot be read back.
+pub const SENT: Note<SentUnread> = Note::new("sent", ToString::to_string, SentUnread::decode);
+
+/// The prefix of notes from an earlier run whose clone still exists. That clone uses the names that this run needs, so the first
+/// step that creates anything removes it.
+pub const LEFTOVER: &str = "leftover/";
+/// Among those notes, without a step: the name of the earlier run.
+pub const LEFT_BY: &str = "run";
+/// Among those notes, without a step: the clone's image may hold the only copy of some data, and must be kept (X8).
+pub const KEEP_IMAGE: &str = "keep-image";
+
+/// The key of a note, and how its value is encoded.
+#[derive(Debug, Clone)]
+pub struct Note<T> {
+    key: Cow<'static, str>,
+    encode: fn(&T) -> String,
+    decode: fn(&str) -> Option<T>,
+}
+
+impl<T> Note<T> {
+    /// A note with an encoding of its own.
+    #[must_use]
+    pub const fn new(key: &'static str, encode: fn(&T) -> String, decode: fn(&str) -> Option<T>) -> Self {
+        Self { key: Cow::Borrowed(key), encode, decode }
+    }
+
+    /// The same encoding under a key that is only known at run time.
+    #[must_use]
+    pub fn with_key(self, key: impl Into<String>) -> Self {
+        Self { key: Cow::Owned(key.into()), ..self }
+    }
+
+    /// One of several notes of this kind in one step: `KEY-SUBJECT`.
+    #[must_use]
+    pub fn about(self, subject: impl fmt::Display) -> Self {
+        let key = format!("{}-{subject}", self.key);
+        self.with_key(key)
+    }
+
+    /// Its key, without a step.
+    #[must_use]
+    pub fn key(&self) -> &str {
+        &self.key
+    }
+
+    /// Its key among the notes of a run.
+    #[must_use]
+    pub fn key_of(&self, step: Step) -> String {
+        format!("{step}/{}", self.key)
+    }
+
+    /// `value` as the journal stores it.
+    #[must_use]
+    pub fn encode(&self, value: &T) -> String {
+        (self.encode)(value)
+    }
+
+    /// Key and text among the notes of a run.
+    #[must_use]
+    pub fn entry(&self, step: Step, value: &T) -> (String, String) {
+        (self.key_of(step), self.encode(value))
+    }
+}
+
+impl<T: fmt::Display + FromStr> Note<T> {
+    /// A note that is stored as it is displayed.
+    #[must_use]
+    pub const fn text(key: &'static str) -> Self {
+        Self::new(key, ToString::to_string, |text| text.parse().ok())
+    }
+}
+
+impl Note<ImageName> {
+    /// A note with the name of an image.
+    #[must_use]
+    pub const fn image(key: &'static str) -> Self {
+        Self::new(key, ToString::to_string, |text| Some(text.into()))
+    }
+}
+
+impl Note<RecoveryPoint> {
+    /// A note with a recovery point.
+    #[must_use]
+    pub const fn point(key: &'static str) -> Self {
+        Self::new(key, ToString::to_string, RecoveryPoint::named)
+    }
+}
+
+/// A note whose text is not a value of its type.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "the note {key} in the journal cannot be read. If a later release has written it, run that release; otherwise abandon this run"
+)]
+pub struct UnreadableNote {
+    /// `STEP/KEY`.
+    pub key: String,
+}
+
+/// Reads the notes of a run.
+#[derive(Debug, Clone, Copy)]
+pub struct Notes<'a> {
+    all: &'a BTreeMap<String, String>,
+    prefix: &'static str,
+}
+
+impl<'a> Notes<'a> {
+    /// The notes of a run or of a step's input.
+    #[must_use]
+    pub fn of(all: &'a BTreeMap<String, String>) -> Self {
+        Self { all, prefix: "" }
+    }
+
+    /// The notes of the earlier run whose clone is left over.
+    #[must_use]
+    pub fn leftover(self) -> Self {
+        Self { prefix: LEFTOVER, ..self }
+    }
+
+    /// Whether the image of that clone must be kept.
+    #[must_use]
+    pub fn keeps_image(self) -> bool {
+        self.text(KEEP_IMAGE).is_some()
+    }
+
+    /// Whether `step` has written `note`.
+    #[must_use]
+    pub fn has<T>(self, step: Step, note: &Note<T>) -> bool {
+        self.text(&note.key_of(step)).is_some()
+    }
+
+    /// What `step` has noted.
+    ///
+    /// # Errors
+    /// [`UnreadableNote`].
+    pub fn get<T>(self, step: Step, note: &Note<T>) -> Result<Option<T>, UnreadableNote> {
+        let key = note.key_of(step);
+        self.text(&key).map(|text| (note.decode)(text).ok_or(UnreadableNote { key })).transpose()
+    }
+
+    /// What any step has noted.
+    ///
+    /// # Errors
+    /// [`UnreadableNote`].
+    pub fn of_any_step<T>(self, note: &Note<T>) -> Result<Option<T>, UnreadableNote> {
+        Step::ALL.iter().find(|step| self.has(**step, note)).map_or(Ok(None), |step| self.get(*step, note))
+    }
+
+    /// The texts of `note` and of each that is [`Note::about`] something.
+    pub(crate) fn texts<T>(self, step: Step, note: &Note<T>) -> impl Iterator<Item = &'a str> + use<'a, T> {
+        let start = format!("{}{}", self.prefix, note.key_of(step));
+        self.all.iter().filter(move |(key, _)| key.starts_with(&start)).map(|(_, value)| value.as_str())
+    }
+
+    fn text(self, key: &str) -> Option<&'a str> {
+        self.all.get(&format!("{}{key}", self.prefix)).map(String::as_str)
+    }
+}
+
+/// The state of a switch that cannot be read back.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SentUnread {
+    /// The switch was sent, or was about to be. Its effect is unknown.
+    UnderWay,
+    /// It switched nothing.
+    Refused,
+    /// Its effect is unknown, and an operator was notified when this attempt ended. Only a later attempt is a retry by the operator.
+    Notified {
+        /// The attempt.
+        attempt: u32,
+    },
+}
+
+impl SentUnread {
+    const UNDER_WAY: &str = "under way";
+    const REFUSED: &str = "refused";
+    const NOTIFIED: &str = "a human was told in try ";
+
+    /// Whether the step must send nothing in `attempt`, because an operator has to check first (S10).
+    #[must_use]
+    pub fn needs_operator(self, attempt: u32) -> bool {
+        match self {
+            Self::UnderWay => true,
+            Self::Refused => false,
+            Self::Notified { attempt: notified_in } => notified_in >= attempt,
+        }
+    }
+
+    fn decode(text: &str) -> Option<Self> {
+        match text {
+            Self::UNDER_WAY => Some(Self::UnderWay),
+            Self::REFUSED => Some(Self::Refused),
+            _ => Some(Self::Notified { attempt: text.strip_prefix(Self::NOTIFIED)?.parse().ok()? }),
+        }
+    }
+}
+
+impl fmt::Display for SentUnread {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::UnderWay => f.write_str(Self::UNDER_WAY),
+            Self::Refused => f.write_str(Self::REFUSED),
+            Self::Notified { attempt } => write!(f, "{}{attempt}", Self::NOTIFIED),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_note_that_cannot_be_read_is_an_error() {
+        let all = [("check/read-ms", "soon"), ("route-0/sent", "a text of another version")];
+        let all = all.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
+        let notes = Notes::of(&all);
+
+        assert_eq!(notes.get(Step::Check, &READ_MS), Err(UnreadableNote { key: "check/read-ms".into() }));
+        assert!(notes.get(Step::Route(0), &SENT).is_err());
+        assert_eq!(notes.get(Step::Start, &READ_MS), Ok(None));
+    }
+
+    #[test]
+    fn the_notes_of_a_leftover_clone_are_apart_from_those_of_the_run() {
+        let all = [("clone/run", "new"), ("leftover/clone/run", "old"), ("leftover/keep-image", "true")];
+        let all = all.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
+        let read = |notes: Notes<'_>| (notes.get(Step::Clone, &MADE_BY).unwrap().unwrap(), notes.keeps_image());
+
+        assert_eq!(read(Notes::of(&all)), ("new".into(), false));
+        assert_eq!(read(Notes::of(&all).leftover()), ("old".into(), true));
+    }
+
+    #[test]
+    fn the_state_of_a_switch_is_stored_as_earlier_releases_stored_it() {
+        let table = [
+            (SentUnread::UnderWay, "under way", [true, true]),
+            (SentUnread::Refused, "refused", [false, false]),
+            (SentUnread::Notified { attempt: 2 }, "a human was told in try 2", [true, false]),
+        ];
+        for (state, text, needs_operator) in table {
+            assert_eq!((SENT.encode(&state).as_str(), SentUnread::decode(text)), (text, Some(state)));
+            assert_eq!([2, 3].map(|attempt| state.needs_operator(attempt)), needs_operator);
+        }
+    }
+}
