@@ -18,17 +18,16 @@ use understudy_config::{DnsUpdate, Pair, Restore, RouteTarget, RouteWebhook};
 
 use crate::hook;
 use crate::k8s::call::CallFault;
+use crate::k8s::replication::{Replication, ReportedState, hangs};
 use crate::k8s::{lease, pods};
 use crate::manifests::bundle::Bundle;
 use crate::manifests::ceph_csi::handle_for_standby;
 use crate::manifests::compare::differences;
 use crate::manifests::custom_resource::CustomResource;
 use crate::manifests::manifest;
-use crate::steps::fence::workload::site;
-use crate::steps::route::{dns_update, switch, webhook};
+use crate::route::{dns_update, switch, webhook};
 use crate::steps::storage::hooks;
-use crate::steps::storage::volume_replication::object::{Replication, ReportedState, hangs};
-use crate::steps::workload::{bound, deploy};
+use crate::workload::{bound, deploy, state};
 
 pub const ALL: &[Boundary] = &[
     Boundary::new("kubernetes", "pods", of_pods),
@@ -36,7 +35,7 @@ pub const ALL: &[Boundary] = &[
     Boundary::new("kubernetes", "volume", of_volume),
     Boundary::new("kubernetes", "attachments", kind::<ObjectList<VolumeAttachment>>),
     Boundary::new("kubernetes", "events", kind::<ObjectList<Event>>),
-    Boundary::new("kubernetes", "node", |json| said(object::<Node>(json).map(|node| site::is_ready(&node)))),
+    Boundary::new("kubernetes", "node", |json| said(object::<Node>(json).map(|node| state::is_ready(&node)))),
     Boundary::new("kubernetes", "custom resource", of_resource),
     Boundary::new("kubernetes", "lease", |json| {
         said(object::<Lease>(json).and_then(|lease| lease::parse_for_fuzzing(&lease)))

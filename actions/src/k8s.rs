@@ -8,4 +8,5 @@ pub(crate) mod object;
 pub(crate) mod pod_shell;
 pub(crate) mod pod_template;
 pub(crate) mod pods;
+pub(crate) mod replication;
 pub(crate) mod watch;

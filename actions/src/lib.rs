@@ -4,6 +4,7 @@
 //! [`StepResult`](understudy_core::StepResult). A step reads and changes the sites; the core decides which step runs
 //! when, and whether it is retried. Start reading at [`run()`].
 
+mod clones;
 mod context;
 pub mod exports;
 pub mod fuzzing;
@@ -13,14 +14,19 @@ mod manifests;
 mod nexus;
 pub mod notify;
 pub mod preflight;
+mod promotion;
 mod rbd;
 pub mod replicas;
+pub mod route;
+pub mod sites;
 mod steps;
+mod workload;
 
 pub use context::done::StepDone;
 pub use context::error::{Failed, StepError};
 pub use context::read::ReadContext;
 use context::site::{Move, Site};
+
 pub use context::{Context, Gatekeeper};
 pub use hook::template::{Secrets, TemplateVars, UnknownVariable, VARIABLES, fill};
 pub use steps::fence::parts::describe as describe_fence;
@@ -33,9 +39,11 @@ pub use self::{
     exports::capture,
     k8s::{external_dns, lease},
     manifests::{bundle, ceph_csi, custom_resource, manifest, references},
+    promotion::supervisor as promote_supervisor,
     rbd::{compare, demote, images_in_use, recovery_point, repair},
-    steps::storage::promote_supervisor,
-    steps::{failback, route, sites, standing_fence, storage},
+    steps::fence::standing as standing_fence,
+    steps::route::route_check,
+    steps::{failback, storage},
 };
 
 #[cfg(test)]

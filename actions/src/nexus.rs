@@ -1,10 +1,15 @@
 //! All that is special about Nexus. Steps reach it through [`App`]; each file here adds the methods of one subject.
 
+pub(crate) mod blobs;
+pub(crate) mod inside;
 pub(crate) mod last_write;
+mod late_uploads;
 pub(crate) mod log;
 pub(crate) mod nonce;
 pub(crate) mod read_only;
+mod sample;
 pub(crate) mod second_instance;
+pub(crate) mod verify;
 
 use std::time::Duration;
 
@@ -22,11 +27,11 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 
 /// The Nexus of one site.
 pub(crate) struct App<'a> {
-    pub(crate) site: Site<'a>,
-    pub(crate) settings: &'a Nexus,
-    pub(crate) api: NexusApi,
+    site: Site<'a>,
+    settings: &'a Nexus,
+    api: NexusApi,
     /// The port forward of an isolated Nexus. It ends when this is dropped.
-    pub(crate) forward: JoinSet<()>,
+    forward: JoinSet<()>,
 }
 
 impl<'a> Site<'a> {

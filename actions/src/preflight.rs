@@ -29,11 +29,10 @@ use understudy_config::{CheckResult, Storage};
 use understudy_core::Purpose;
 
 use crate::ReadContext;
+use crate::context::check::at_standby;
 use crate::exports::dry_run;
 use crate::k8s::lease;
 use crate::steps::storage::{self, volume_replication};
-
-use crate::context::check::at_standby;
 
 /// A group of checks that takes longer is skipped.
 const WITHIN: Duration = Duration::from_secs(60);
@@ -98,7 +97,7 @@ async fn images(ctx: &ReadContext) -> Vec<CheckResult> {
 /// Finds a VolumeReplication that would make csi-addons undo a promotion by `rbd`. A switchover leaves one at the site
 /// that had one.
 async fn rival(ctx: &ReadContext) -> Option<CheckResult> {
-    let objects = volume_replication::existing::of_claims(&ctx.local()).await.ok()?;
+    let objects = crate::rbd::replications::of_claims(&ctx.local()).await.ok()?;
     let (name, site) = (objects.iter().find(|object| !object.asks_for_primary())?.name(), ctx.standby_site());
     let fault = format!(
         "VolumeReplication {name} at {site} asks for a copy, so csi-addons may demote the image after `rbd` has promoted it: write \

@@ -17,6 +17,7 @@ pub(crate) mod promotable;
 pub(crate) mod quiesce_notes;
 pub mod recovery_point;
 pub mod repair;
+pub(crate) mod replications;
 pub(crate) mod snapshots;
 pub(crate) mod trash;
 

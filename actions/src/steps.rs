@@ -5,21 +5,20 @@ pub(crate) mod fence;
 pub(crate) mod on_clone;
 pub(crate) mod reprotect;
 pub mod route;
-pub mod sites;
-pub mod standing_fence;
 pub mod storage;
 pub(crate) mod switchover;
 pub(crate) mod verify;
 pub(crate) mod workload;
 
-use crate::nexus::last_write;
 use std::future::ready;
 
 use futures::future::BoxFuture;
 use understudy_core::{RunKind, Step, StepResult};
 
 use self::route::route_check;
-use self::workload::deploy;
+use crate::clones::{POINT, removal, serving};
+use crate::nexus::last_write;
+use crate::workload::deploy;
 use crate::{Context, StepDone, StepError};
 
 /// Runs one attempt of a step. Each step reads before it writes, so a completed step is not repeated.
@@ -40,7 +39,7 @@ fn dispatch(ctx: &Context) -> BoxFuture<'_, Result<StepDone, StepError>> {
         }
         Step::Fence => Box::pin(fence::run(ctx)),
         Step::Restore => Box::pin(async {
-            on_clone::discard::leftover(ctx).await?;
+            removal::leftover(ctx).await?;
             workload::restore(ctx).await
         }),
         Step::Bound => Box::pin(workload::bound(ctx)),
@@ -51,7 +50,7 @@ fn dispatch(ctx: &Context) -> BoxFuture<'_, Result<StepDone, StepError>> {
         Step::MirrorBack => Box::pin(storage::mirror_back(ctx)),
         Step::Deploy => Box::pin(workload::deploy(ctx)),
         // The step `release` has asked the operator to publish Nexus, and has not waited for it.
-        Step::Verify if ctx.has_noted(Step::Clone, on_clone::POINT) && !is_return => Box::pin(async {
+        Step::Verify if ctx.has_noted(Step::Clone, POINT) && !is_return => Box::pin(async {
             tokio::select! {
                 verified = verify::run(ctx) => verified,
                 failed = deploy::until_failed(ctx) => Err(failed),
@@ -98,8 +97,8 @@ fn dispatch(ctx: &Context) -> BoxFuture<'_, Result<StepDone, StepError>> {
         Step::Copy => Box::pin(reprotect::copy::run(ctx)),
         Step::Unfence => Box::pin(async {
             // A fault at this site must not keep the active one read-only, so only what was read counts.
-            if let Ok(Some(clone)) = on_clone::serving::served(ctx).await {
-                return Err(on_clone::serving::has_served(ctx, &clone));
+            if let Ok(Some(clone)) = serving::served(ctx).await {
+                return Err(serving::has_served(ctx, &clone));
             }
             fence::unfence::run(ctx).await
         }),

@@ -12,7 +12,7 @@ use std::time::Duration;
 use understudy_config::Rbd;
 use understudy_core::{ImageName, ImagePoint, Step, StepInput};
 
-use crate::steps::storage::promote_supervisor::tests::{program, script};
+use crate::promotion::supervisor::tests::{program, script};
 use crate::testing::{Gate, context, pair, yaml};
 use crate::{Context, StepError, support};
 

@@ -26,7 +26,10 @@ const STOREYS: [&str; 7] = ["model", "detect", "run", "decide", "pair", "step", 
 /// The top-level modules of the other layered crates, lowest first. `docs/architecture.md` shows the same order.
 const LAYERS: [(&str, &str); 4] = [
     ("agent", "i18n store replica resources process telemetry monitor notices daemon http cli boundary main"),
-    ("actions", "context hook k8s manifests nexus rbd notify steps exports replicas preflight fuzzing"),
+    (
+        "actions",
+        "context hook k8s manifests nexus rbd promotion route workload clones sites notify steps exports replicas preflight fuzzing",
+    ),
     ("config", "yaml host settings credentials load schema reload policy check effective fuzzing"),
     ("probes", "error measurement schedule result net context kinds probe witness fuzzing"),
 ];
@@ -69,6 +72,29 @@ fn top_level_modules_import_downwards_only() {
     });
 
     assert_eq!(upward.collect::<Vec<_>>(), [""; 0]);
+}
+
+#[test]
+fn no_step_folder_imports_another() {
+    let arrows = Crate::read("actions").arrows();
+    let folder = |module: &Module| module.get(1).filter(|_| module[0] == "steps").cloned();
+    let imports = arrows.iter().flat_map(|(from, all)| all.iter().map(move |to| (from, to)));
+
+    let across: Vec<_> =
+        imports.filter(|(from, to)| folder(from).zip(folder(to)).is_some_and(|(a, b)| a != b)).collect();
+
+    assert!(arrows.keys().filter_map(folder).collect::<BTreeSet<_>>().len() > 5, "the steps were not read");
+    assert_eq!(across, []);
+}
+
+#[test]
+fn steps_reach_nexus_only_through_its_own_type() {
+    let actions = Crate::read("actions");
+    let steps = actions.files.iter().filter(|(module, _)| module.first().is_some_and(|first| first == "steps"));
+
+    let direct: Vec<_> = steps.filter(|(_, code)| code.contains("clients::nexus")).collect();
+
+    assert_eq!(direct.iter().map(|(module, _)| module.join("/")).collect::<Vec<_>>(), [""; 0]);
 }
 
 #[test]

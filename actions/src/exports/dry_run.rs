@@ -10,14 +10,13 @@ use crate::k8s::object::Object;
 use crate::manifests::bundle::{Bundle, Item};
 use crate::manifests::compare::differences;
 use crate::manifests::custom_resource::CustomResource;
-use crate::steps::on_clone;
-use crate::steps::workload::deploy;
-use crate::{ReadContext, StepError};
+use crate::workload::deploy;
+use crate::{ReadContext, StepError, clones};
 
 /// What a failover would restore. The files themselves are checked by `understudy check` and the pair's readiness.
 pub(crate) fn bundle(ctx: &ReadContext) -> Option<Bundle> {
     ctx.pair.restore.as_ref()?;
-    if ctx.uses_clone() { on_clone::bundle_to_try(ctx) } else { ctx.bundle() }.ok()
+    if ctx.uses_clone() { clones::bundle_to_try(ctx) } else { ctx.bundle() }.ok()
 }
 
 pub(crate) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {

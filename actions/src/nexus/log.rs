@@ -9,7 +9,6 @@
 //! Nexus 3.71 on a damaged `nexus.mv.db`: H2 2.2 reports `[90030-224]` (`FILE_CORRUPTED_1`), and Nexus exits. The
 //! storage layer below reports `[2.2.224/6]`, `ERROR_FILE_CORRUPT` of H2's `DataUtils`.
 
-use crate::StepError;
 use std::time::Duration;
 
 use futures::AsyncReadExt;
@@ -18,6 +17,7 @@ use kube::Api;
 use kube::api::LogParams;
 use tokio::time::timeout;
 
+use crate::StepError;
 use crate::k8s::call::shortened;
 use crate::k8s::pods;
 

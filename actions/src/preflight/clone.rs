@@ -4,11 +4,11 @@
 
 use understudy_config::CheckResult;
 
+use crate::clones::{self, provision};
 use crate::k8s::object::Object;
 use crate::manifests::bundle::{Bundle, Claim};
 use crate::manifests::ceph_csi::{image_of, is_encrypted, is_static};
 use crate::steps::on_clone::clone::{cloneable, static_because};
-use crate::steps::on_clone::{self, provision};
 use crate::{ReadContext, StepError};
 
 pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
@@ -31,7 +31,7 @@ async fn of_clone(ctx: &ReadContext, bundle: &Bundle) -> Result<CheckResult, Ste
     let claim = cloneable(bundle)?;
     let source = ctx.pair.storage.rbd().and_then(|rbd| rbd.images.first());
     let source = &source.ok_or_else(|| StepError::permanent("there is no image to clone"))?.as_str().into();
-    Ok(match provision::obstacle(ctx, &on_clone::cli(ctx)?, claim, source).await? {
+    Ok(match provision::obstacle(ctx, &clones::cli(ctx)?, claim, source).await? {
         None => {
             CheckResult::ok("its volume comes from the provisioner; only a drill proves that the driver works".into())
         }

@@ -10,8 +10,8 @@ use understudy_config::{CheckResult, Quiesce, RouteTarget};
 
 use crate::ReadContext;
 use crate::k8s::object::Object;
-use crate::steps::route::switch;
-use crate::steps::workload::deploy;
+use crate::route::switch;
+use crate::workload::deploy;
 
 /// What a run does to an object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

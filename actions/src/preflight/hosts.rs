@@ -11,9 +11,10 @@ use understudy_config::{CheckResult, RouteTarget};
 use crate::ReadContext;
 use crate::k8s::watch::Watched;
 use crate::manifests::references::is_part_of;
-use crate::steps::route::backend::{Reading, host};
-use crate::steps::route::{dns_update, route_check};
-use crate::steps::workload::deploy;
+use crate::route::backend::{Reading, host};
+use crate::route::dns_update;
+use crate::steps::route::route_check;
+use crate::workload::deploy;
 
 /// - `readings`: of each target of the route.
 pub(super) async fn all(ctx: &ReadContext, readings: &[Reading]) -> Option<CheckResult> {

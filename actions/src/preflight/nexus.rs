@@ -10,6 +10,7 @@ use understudy_config::{CheckResult, Nexus, NexusAspect, ProbeKind};
 
 use crate::context::check::at_active;
 use crate::k8s::call::is_silence;
+use crate::nexus::api_of;
 use crate::nexus::second_instance::{self, Layout, Suitability, Survey, shared};
 use crate::steps::fence::stop;
 use crate::{ReadContext, StepError};
@@ -23,7 +24,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let Ok(app) = ctx.remote().app().await else { return Vec::new() };
     let app = app.with_downloads_within(WITHIN);
     let tried = app.check_settings(Instant::now() + WITHIN).await;
-    let api = &app.api;
+    let Ok(api) = &api_of(&nexus.primary, nexus).await else { return Vec::new() };
     if let Some((_, Err(error))) = tried.iter().find(|(_, tried)| matches!(tried, Err(StepError::Transient { .. }))) {
         // Report an unreachable Nexus once, not for every check.
         return vec![at_active("nexus", Err(StepError::transient(error.with_causes())))];

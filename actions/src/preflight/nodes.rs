@@ -16,7 +16,7 @@ use crate::k8s::call::read;
 use crate::k8s::pods;
 use crate::manifests::bundle::{Bundle, Claim};
 use crate::manifests::custom_resource::{CustomResource, replace_registries};
-use crate::steps::workload::deploy;
+use crate::workload::deploy;
 
 pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let (Some(client), Some(bundle)) = (&ctx.standby, dry_run::bundle(ctx)) else { return Vec::new() };

@@ -7,6 +7,7 @@ use k8s_openapi::api::core::v1::Pod;
 use serde_json::{Value, json};
 use understudy_config::CheckResult;
 
+use crate::clones::isolation;
 use crate::context::read::NO_RUN;
 use crate::exports::dry_run;
 use crate::k8s::call::{is_forbidden, is_silence};
@@ -17,8 +18,7 @@ use crate::k8s::pods;
 use crate::manifests::bundle::Bundle;
 use crate::manifests::custom_resource::{CustomResource, replace_registries};
 use crate::steps::on_clone::init_pod::{self, accepted, remove_fields};
-use crate::steps::on_clone::isolation;
-use crate::steps::workload::deploy;
+use crate::workload::deploy;
 use crate::{ReadContext, StepError};
 
 const NAME: &str = "understudy-preflight";

@@ -14,7 +14,7 @@ use understudy_config::CheckResult;
 use crate::k8s::watch::Watched;
 use crate::manifests::custom_resource::CustomResource;
 use crate::manifests::references::is_part_of;
-use crate::steps::workload::deploy;
+use crate::workload::deploy;
 use crate::{ReadContext, StepError};
 
 pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {

@@ -13,8 +13,9 @@ use understudy_config::{CheckResult, DnsUpdate, RouteTarget, Span};
 
 use super::{hosts, write_back};
 use crate::context::check::at_standby;
-use crate::steps::route::backend::{DryRunResult, Reading};
-use crate::steps::route::{dns_update, route_check, switch, webhook};
+use crate::route::backend::{DryRunResult, Reading};
+use crate::route::{dns_update, switch, webhook};
+use crate::steps::route::route_check;
 use crate::{ReadContext, StepError};
 
 /// A TTL up to this never causes a warning: few DNS services offer less.

@@ -15,8 +15,8 @@ use understudy_config::{CheckResult, RouteTarget, Switch};
 use crate::ReadContext;
 use crate::k8s::external_dns::Instance;
 use crate::k8s::watch::Watched;
-use crate::steps::route::backend::Reading;
-use crate::steps::route::dns_update;
+use crate::route::backend::Reading;
+use crate::route::dns_update;
 
 const NAME: &str = "external-dns";
 

@@ -6,17 +6,16 @@
 //!
 //! In: the images. Out: no watcher on any of them. Start reading at [`clear`].
 
-use crate::context::json_note;
 use std::collections::BTreeSet;
 use std::time::Duration;
-use understudy_core::Note;
 
 use futures::future::try_join_all;
 use tokio::time::{self, Instant};
 use understudy_clients::rbd::{Cli, pool_of};
 use understudy_clients::rbd_output::Watcher;
-use understudy_core::{ImageName, Step};
+use understudy_core::{ImageName, Note, Step};
 
+use crate::context::json_note;
 use crate::rbd::change_again;
 use crate::{Context, StepError};
 

@@ -1,6 +1,5 @@
 //! Follows the claims of Nexus at a site to their volumes and images (X9). Only reads. Start reading at [`volume_state`].
 
-use crate::Site;
 use kube::api::DynamicObject;
 use serde_json::{Value, json};
 use understudy_clients::rbd::pool_of;
@@ -11,7 +10,7 @@ use crate::k8s::pods;
 use crate::manifests::bundle::{Bundle, Claim};
 use crate::manifests::ceph_csi::image_of;
 use crate::rbd::marks;
-use crate::{ReadContext, StepError};
+use crate::{ReadContext, Site, StepError};
 
 /// An object that exists, as it was read.
 pub(crate) type ExistingObject = Option<(Object, DynamicObject)>;

@@ -8,11 +8,10 @@
 
 use std::collections::BTreeMap;
 use std::time::Duration;
-use understudy_core::Note;
 
 use tokio::time::{self, Instant};
 use understudy_clients::rbd::Cli;
-use understudy_core::{ImageFacts, ImageName, InterruptedCopy, Step};
+use understudy_core::{ImageFacts, ImageName, InterruptedCopy, Note, Step};
 
 use crate::rbd::{images, interrupted};
 use crate::{Context, StepError};

@@ -7,10 +7,9 @@
 //! In: the state of the images. Out: notes by [`CopyNote::key`]. Start reading at [`Copies::note`].
 
 use std::collections::BTreeMap;
-use understudy_core::Note;
 
 use understudy_clients::rbd::Cli;
-use understudy_core::{CopyNote, ImageFacts, ImageName, InterruptedCopy, Step};
+use understudy_core::{CopyNote, ImageFacts, ImageName, InterruptedCopy, Note, Step};
 
 use crate::rbd::{blocklist, images};
 use crate::{Context, StepError};

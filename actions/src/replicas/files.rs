@@ -14,8 +14,7 @@ use serde::{Deserialize, Serialize};
 use understudy_config::Pair;
 use understudy_core::Run;
 
-use crate::context::state_file::as_file_name;
-use crate::context::state_file::{PRIVATE, make_folder, replace};
+use crate::context::state_file::{PRIVATE, as_file_name, make_folder, replace};
 use crate::exports::{Validation, noted_versions, versions};
 use crate::rbd::images_in_use::{self, Replacement};
 

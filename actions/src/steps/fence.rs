@@ -6,23 +6,23 @@
 
 pub(crate) mod parts;
 mod replication;
+pub mod standing;
 pub(crate) mod stop;
 pub(crate) mod unfence;
-pub(crate) mod workload;
 
 use std::time::Duration;
 
 use futures::future::join_all;
 use tokio::time::{Instant, timeout};
+use understudy_clients::clock::wall_ms;
 use understudy_config::Hook;
 use understudy_core::{FenceMethod, FenceOutcome, Finding};
 
 use self::parts::Part;
 use crate::context::verdict::Verdict;
 use crate::rbd::demote::demote_primary;
-use crate::steps::fence::workload::{GIVE_UP, Stop, is_gone, is_stopped_by_fence};
+use crate::workload::stop::{GIVE_UP, Stop, is_gone, is_stopped_by_fence};
 use crate::{Context, StepDone, StepError, TemplateVars, hook};
-use understudy_clients::clock::wall_ms;
 
 /// The limit for the whole fence, if none is configured: during an outage a longer wait for the active site only delays
 /// the failover.

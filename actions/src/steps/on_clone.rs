@@ -10,162 +10,18 @@
 //! last-point  takes a recovery point with every upload, for a planned move
 //! hold        keeps a Nexus on a kept snapshot up for an operator
 //! ```
-//!
-//! Every object is annotated with the run that created it, and nothing else is ever deleted (X3). The journal names the
-//! clone, but only the site shows whether it has served (X9). Start reading at [`CloneRef::of`].
 
-mod blobs;
-pub(crate) mod carry;
 pub(crate) mod check;
 pub(crate) mod clone;
 pub(crate) mod discard;
 pub(crate) mod flatten;
 pub(crate) mod hold;
 pub(crate) mod init_pod;
-pub(crate) mod inside;
-pub(crate) mod isolation;
 pub(crate) mod last_point;
-mod objects;
 mod ownership;
 mod private;
-pub(crate) mod provision;
 pub(crate) mod release;
-mod sample;
-pub(crate) mod serving;
 pub(crate) mod start;
-
-use crate::context::json_note;
-use understudy_clients::rbd::{Cli, pool_of};
-use understudy_core::note::MADE_BY;
-use understudy_core::{ImageName, Note, Notes, RecoveryPoint, Step};
-
-use self::provision::Provisioned;
-use crate::context::read::NO_RUN;
-use crate::manifests::bundle::Bundle;
-use crate::{Context, ReadContext, StepError};
-
-/// The prefix of the names of our objects. The name of the run follows.
-const PREFIX: &str = "understudy-";
-
-/// Notes of the step `clone`, after [`MADE_BY`]: the name of the clone's objects, and then either its provisioned volume or the image of
-/// a static one.
-pub(crate) const NAME: Note<String> = Note::text("name");
-pub(crate) const VOLUME: Note<Provisioned> = json_note("volume");
-pub(crate) const IMAGE: Note<ImageName> = Note::image("image");
-
-/// The note of the snapshot that the clone holds: a recovery point, or a kept snapshot.
-pub(crate) const POINT: Note<String> = Note::text("point");
-
-/// A clone, and the run that created it.
-pub(crate) struct CloneRef {
-    /// The run that its objects are annotated with.
-    pub(crate) run: String,
-    /// The name of the init pod, of the NetworkPolicy, and of a static volume and its image.
-    name: String,
-    /// `None` until there is a volume.
-    image: Option<ImageName>,
-    /// `None` if the volume is static.
-    provisioned: Option<Provisioned>,
-}
-
-impl CloneRef {
-    /// The clone that the step works on: this run's own, or that of the preceding takeover.
-    ///
-    /// # Errors
-    /// [`StepError::Permanent`] if no step has noted one.
-    pub(crate) fn of(ctx: &Context) -> Result<Self, StepError> {
-        Self::noted(ctx.notes())?.ok_or_else(not_noted)
-    }
-
-    /// What a step has found by the claim is newer than what the step `clone` has noted.
-    pub(crate) fn noted(notes: Notes<'_>) -> Result<Option<Self>, StepError> {
-        let mut found = [Step::Survey, Step::Flatten, Step::Clone].into_iter().map(|step| Self::noted_by(notes, step));
-        found.find_map(Result::transpose).transpose()
-    }
-
-    /// The recovery point that the journal names for the clone, unless the claim is on another one by now.
-    pub(crate) fn noted_point(ctx: &Context) -> Result<Option<RecoveryPoint>, StepError> {
-        let made = Self::noted_by(ctx.notes(), Step::Clone)?;
-        let is_same = made.zip(Self::noted(ctx.notes())?).is_some_and(|(made, current)| made.image == current.image);
-        Ok(ctx.noted_by(Step::Clone, POINT)?.filter(|_| is_same).as_deref().and_then(RecoveryPoint::named))
-    }
-
-    /// Notes the clone for the later steps of this run. The name is written last, and makes the other notes valid.
-    pub(crate) async fn note(&self, ctx: &Context) -> Result<(), StepError> {
-        ctx.note(MADE_BY, &self.run).await?;
-        match &self.provisioned {
-            Some(volume) => ctx.note(VOLUME, volume).await?,
-            None => ctx.note(IMAGE, self.image()?).await?,
-        }
-        ctx.note(NAME, &self.name).await
-    }
-
-    pub(crate) fn noted_by(notes: Notes<'_>, step: Step) -> Result<Option<Self>, StepError> {
-        let image = notes.get(step, &IMAGE)?;
-        // Earlier releases noted the image and the run, or the image alone.
-        let of_image = || Some(image.as_ref()?.as_str().rsplit('/').next()?.to_owned());
-        let Some(name) = notes.get(step, &NAME)?.or_else(of_image) else { return Ok(None) };
-        let of_name = || name.strip_prefix(PREFIX).map(str::to_owned);
-        let Some(run) = notes.get(step, &MADE_BY)?.or_else(of_name) else { return Ok(None) };
-        let provisioned = notes.get(step, &VOLUME)?;
-        let image = provisioned.as_ref().map(|volume| volume.image.clone()).or(image);
-        Ok(Some(Self { run, name, image, provisioned }))
-    }
-
-    /// The clone that this run creates. Its name includes the site: the other site's daemon numbers its runs the same
-    /// way, and its clone may be mirrored here.
-    fn new(ctx: &Context) -> Self {
-        Self::named(ctx, ctx.input.run.as_str())
-    }
-
-    fn named(ctx: &ReadContext, run: &str) -> Self {
-        let run = run.to_owned();
-        let site = ctx.sites.local.iter().map(|site| format!("-{}", as_label(site)));
-        Self { name: format!("{PREFIX}{run}{}", site.collect::<String>()), run, image: None, provisioned: None }
-    }
-
-    pub(crate) fn image(&self) -> Result<&ImageName, StepError> {
-        self.image.as_ref().ok_or_else(not_noted)
-    }
-
-    /// The image behind a static volume, in the pool of `source`.
-    fn static_image(&self, source: &ImageName) -> ImageName {
-        format!("{}/{}", pool_of(source), self.name).into()
-    }
-
-    /// The objects of the pair, with the clone instead of the mirrored image.
-    fn bundle(&self, ctx: &ReadContext) -> Result<Bundle, StepError> {
-        let mut bundle = ctx.bundle()?;
-        for claim in &mut bundle.claims {
-            match &self.provisioned {
-                Some(volume) => volume.bind(claim),
-                None => claim.make_static(&self.name).map_err(|fault| fault.of_setting("restore.bundle"))?,
-            }
-        }
-        Ok(bundle)
-    }
-}
-
-fn not_noted() -> StepError {
-    StepError::permanent("the journal names no clone of this run: skip the step")
-}
-
-/// `name` as a part of the names of objects.
-fn as_label(name: &str) -> String {
-    let letter = |letter: char| if letter.is_ascii_alphanumeric() { letter.to_ascii_lowercase() } else { '-' };
-    name.chars().take(30).map(letter).collect::<String>().trim_matches('-').to_owned()
-}
-
-/// The objects that the step `clone` would create, for a dry run.
-pub(crate) fn bundle_to_try(ctx: &ReadContext) -> Result<Bundle, StepError> {
-    CloneRef::named(ctx, NO_RUN).bundle(ctx)
-}
-
-/// The `rbd` of the images.
-pub(crate) fn cli(ctx: &ReadContext) -> Result<Cli<'_>, StepError> {
-    let settings = ctx.pair.storage.rbd().map(Cli::of);
-    settings.ok_or_else(|| StepError::permanent("a clone needs storage: { rbd: … }, and the settings have none"))
-}
 
 #[cfg(test)]
 mod tests;

@@ -1,15 +1,11 @@
 //! Step `route-N`: switches one target of the route. If it fails while traffic is split between the sites, its message
 //! says which name points where.
 
-pub(crate) mod backend;
-pub mod current;
-pub mod dns_update;
 pub mod route_check;
-pub mod switch;
-pub mod webhook;
 
 use understudy_config::RouteTarget;
 
+use crate::route::{current, dns_update, switch, webhook};
 use crate::{Context, StepDone, StepError};
 
 pub(crate) async fn run(ctx: &Context, number: u8) -> Result<StepDone, StepError> {

@@ -11,7 +11,6 @@ pub(crate) mod home;
 mod newest;
 mod roles;
 pub(crate) mod roll_back;
-pub(crate) mod service;
 pub(crate) mod stop;
 
 use understudy_core::Note;

@@ -10,7 +10,7 @@ use understudy_core::Finding;
 use crate::k8s::pods;
 use crate::k8s::watch::LAST_READ;
 use crate::nexus::log;
-use crate::steps::workload::verify::Summary;
+use crate::nexus::verify::Summary;
 use crate::{Context, Move, Site, StepDone, StepError};
 
 /// Repeats the checks until all pass or the time is over. Safe to repeat: it uploads one artifact for each run.

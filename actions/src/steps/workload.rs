@@ -1,11 +1,7 @@
 //! The steps that bring Nexus up at the standby site, in their order: `restore`, `bound`, `deploy`.
 
-pub(crate) mod bound;
-pub(crate) mod deploy;
-pub(crate) mod restore;
-pub(crate) mod verify;
-
-use self::deploy::Ready;
+use crate::workload::deploy::{self, Ready};
+use crate::workload::{bound, restore};
 use crate::{Context, StepDone, StepError};
 
 /// Step `restore`.

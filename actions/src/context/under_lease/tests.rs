@@ -1,5 +1,4 @@
-use understudy_clients::process::Call;
-use understudy_clients::process::Exit;
+use understudy_clients::process::{Call, Exit};
 
 use super::*;
 use crate::testing::Gate;

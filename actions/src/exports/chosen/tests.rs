@@ -1,10 +1,8 @@
 use std::collections::BTreeMap;
-use understudy_core::StepInput;
 
-use understudy_core::{RunKind, StepResult};
+use understudy_core::{RunKind, StepInput, StepResult};
 
 use super::super::testing::{SECRET, Sites, password};
-
 use super::*;
 use crate::run;
 

@@ -6,7 +6,7 @@
 use k8s_openapi::api::core::v1::{Node, NodeSelectorRequirement, NodeSelectorTerm, PodSpec, Taint, Toleration};
 use kube::ResourceExt;
 
-use crate::steps::fence::workload::site::is_ready;
+use crate::workload::state::is_ready;
 
 /// Why it can run no pod now.
 pub(super) fn unusable(node: &Node) -> Option<String> {

@@ -4,17 +4,16 @@
 //! The step `preserve` keeps a snapshot of everything, so a Nexus that does not start there is only a warning. Start
 //! reading at [`run`].
 
-use crate::steps::fence::workload::is_stopped_by_fence;
-use crate::steps::switchover::service::{Saved, Until};
 use jiff::Timestamp;
 use understudy_core::Step;
-use understudy_core::note::WAITS;
+use understudy_core::note::{FROZEN, WAITS};
 
 use super::sites::ReturnSites;
 use super::users;
 use crate::rbd::snapshots;
+use crate::workload::start::{Saved, Until};
+use crate::workload::stop::is_stopped_by_fence;
 use crate::{Context, StepDone, StepError};
-use understudy_core::note::FROZEN;
 
 /// Runs the step.
 ///

@@ -5,8 +5,8 @@ use understudy_core::{Note, Step};
 
 use super::hand_over;
 use super::replicate::REPLICATED;
-use crate::steps::on_clone::CloneRef;
-use crate::steps::on_clone::discard::{self, Fate};
+use crate::clones::CloneRef;
+use crate::clones::removal::{self, Fate};
 use crate::{Context, StepDone, StepError};
 
 /// The note with whether the hand-over still held when Nexus on the clone was deleted.
@@ -18,7 +18,7 @@ const HELD: Note<bool> = Note::text("hand-over-held");
 /// [`StepError`] if users may still work on the clone, or something of it is left.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let Some(clone) = CloneRef::noted(ctx.notes())? else { return Ok(StepDone::with_detail("nothing was made")) };
-    let clone = discard::as_retired(ctx, clone).await?;
+    let clone = removal::as_retired(ctx, clone).await?;
     let fate = if !ctx.has_noted(Step::Replicate, REPLICATED) {
         Fate::Kept("an earlier release has copied only some of its files to the other site")
     } else if has_held(ctx).await? {
@@ -26,7 +26,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     } else {
         Fate::Kept("nothing proves that it took no writes after the last copy")
     };
-    discard::remove(ctx, &clone, fate, discard::WITHIN).await.map(StepDone::with_detail)
+    removal::remove(ctx, &clone, fate, removal::WITHIN).await.map(StepDone::with_detail)
 }
 
 /// The result is noted, because a later attempt finds no Nexus to ask.

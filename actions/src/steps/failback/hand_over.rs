@@ -1,20 +1,20 @@
 //! Step `hand-over`: Nexus on the clone stops accepting writes, and the last changes are copied. The old site's image
 //! then equals the clone, and gets a recovery point. Start reading at [`run`].
 
-use crate::nexus::App;
 use std::time::Duration;
 
 use tokio::time::sleep;
 use understudy_clients::clock::wall_ms;
 use understudy_clients::rbd::blocks::SCAN_WITHIN;
+use understudy_core::note::FROZEN;
 use understudy_core::{DB_FLUSH_MS, Note, RecoveryPoint, Site, Step};
 
 use super::pass::Passes;
 use super::sites::{ReturnSites, size};
 use super::{preserve, users};
+use crate::nexus::App;
 use crate::rbd::recovery_point;
 use crate::{Context, StepDone, StepError};
-use understudy_core::note::FROZEN;
 
 /// The note that Nexus on the clone is stopped, because it cannot be made read-only.
 pub(super) const STOPPED: Note<String> = Note::text("stopped");

@@ -1,9 +1,9 @@
 //! Step `home`: Nexus starts at the old site, on its own claim, and takes writes. Users are still routed to the clone. Start reading at
 //! [`run`].
 
-use crate::steps::switchover::service::{Saved, Until};
 use tokio::time::{Instant, timeout_at};
 
+use crate::workload::start::{Saved, Until};
 use crate::{Context, StepDone, StepError};
 
 /// Runs the step.

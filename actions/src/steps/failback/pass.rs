@@ -5,10 +5,10 @@
 //! [`Passes::run`].
 
 use std::path::{Path, PathBuf};
-use understudy_clients::rbd::RbdError;
 
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
+use understudy_clients::rbd::RbdError;
 use understudy_clients::rbd::blocks::Blocks;
 use understudy_clients::rbd_diff::{Diff, total, union};
 use understudy_core::{Note, Step};

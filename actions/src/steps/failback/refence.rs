@@ -5,9 +5,9 @@ use std::time::Duration;
 use understudy_core::Step;
 
 use super::users;
+use crate::clones::CloneRef;
 use crate::context::verdict::Verdict;
-use crate::steps::fence::workload::Stop;
-use crate::steps::on_clone::CloneRef;
+use crate::workload::stop::Stop;
 use crate::{Context, StepDone, StepError};
 
 /// Users may be waiting for `unfence`, which comes next. A pod that is still terminating after this time gets no

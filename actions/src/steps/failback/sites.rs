@@ -1,17 +1,15 @@
 //! The two ends of a return, and what differs between their images. Start reading at [`ReturnSites::of`].
 
-use crate::rbd::mirror::{Mirror, Room};
-use crate::{Move, Site};
 use std::time::Duration;
-use understudy_core::Step;
 
 use understudy_clients::rbd_diff::{Extent, total, union};
 use understudy_clients::rbd_output::{Snapshot, complete};
-use understudy_core::{ImageName, RecoveryPoint};
+use understudy_core::{ImageName, RecoveryPoint, Step};
 
+use crate::clones::CloneRef;
+use crate::rbd::mirror::{Mirror, Room};
 use crate::rbd::snapshots;
-use crate::steps::on_clone::CloneRef;
-use crate::{Context, StepError};
+use crate::{Context, Move, Site, StepError};
 
 /// How long a return waits for a broken link or a stalled mirror while users are served.
 pub(super) const STALLED_WHILE_SERVING: Duration = Duration::from_secs(1800);

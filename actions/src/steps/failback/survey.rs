@@ -1,8 +1,6 @@
 //! Step `survey` of a return, and `return --dry-run`: finds the clone, and checks all that can be checked before Nexus at the old site is
 //! stopped. It changes nothing at either site. Start reading at [`run`].
 
-use crate::Site;
-use crate::rbd::change_again;
 use k8s_openapi::api::core::v1::Pod;
 use understudy_clients::rbd::blocks::SCAN_WITHIN;
 use understudy_clients::rbd_diff::{Diff, total};
@@ -11,11 +9,12 @@ use understudy_core::note::WAITS;
 
 use super::sites::{Difference, ReturnSites, size};
 use super::users;
+use crate::clones::serving;
 use crate::k8s::pods;
+use crate::rbd::change_again;
 use crate::rbd::claims::{image_at, images_of};
-use crate::steps::on_clone::serving;
-use crate::steps::route::current;
-use crate::{Context, ReadContext, StepDone, StepError};
+use crate::route::current;
+use crate::{Context, ReadContext, Site, StepDone, StepError};
 
 /// What the last pass, `verify` and the route add to the start of Nexus, in seconds.
 const BESIDE_START: i64 = 20;

@@ -1,13 +1,13 @@
 //! Step `unfence` of a cancelled return: Nexus on the clone accepts writes again.
 
-use crate::steps::switchover::service::{Saved, Until};
+use understudy_core::note::FROZEN;
 use understudy_core::{Routed, Step};
 
 use super::hand_over::STOPPED;
 use super::users;
-use crate::steps::on_clone::CloneRef;
+use crate::clones::CloneRef;
+use crate::workload::start::{Saved, Until};
 use crate::{Context, StepDone, StepError};
-use understudy_core::note::FROZEN;
 
 /// # Errors
 /// [`StepError::Transient`] while Nexus on the clone does not answer.

@@ -5,8 +5,8 @@
 use understudy_core::note::ROUTE_IGNORED;
 use understudy_core::{Routed, Step};
 
-use crate::steps::on_clone::{CloneRef, serving};
-use crate::steps::route::current;
+use crate::clones::{CloneRef, serving};
+use crate::route::current;
 use crate::{Context, ReadContext, StepError};
 
 /// Where the route points. An operator who has declared this site active outranks it.

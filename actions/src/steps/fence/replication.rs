@@ -21,9 +21,9 @@ use understudy_config::VolumeReplication;
 use crate::context::verdict::Verdict;
 use crate::k8s::call::{merge_patch, try_write};
 use crate::k8s::object::{collection, marks};
+use crate::k8s::replication::{Demotion, Replication, resource};
 use crate::k8s::watch::Watched;
-use crate::steps::fence::workload::{GIVE_UP, Unreachability};
-use crate::steps::storage::volume_replication::object::{Demotion, Replication, resource};
+use crate::workload::stop::{GIVE_UP, Unreachability};
 use crate::{Context, StepError};
 
 /// The limit of attempts, in case something else keeps reverting an object.

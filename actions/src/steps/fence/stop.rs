@@ -13,7 +13,7 @@ use crate::context::verdict::Verdict;
 use crate::k8s::call::send_once;
 use crate::k8s::object::written;
 use crate::nexus::second_instance;
-use crate::steps::fence::workload::{GRACE, Stop};
+use crate::workload::stop::{GRACE, Stop};
 use crate::{Context, ReadContext, StepError};
 
 /// Time in addition to the pod's grace period, for the operator to uninstall Nexus and for the volume to be detached.

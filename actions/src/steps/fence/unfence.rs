@@ -7,8 +7,8 @@ use understudy_core::Step;
 use understudy_core::note::FROZEN;
 
 use super::stop::BEYOND_GRACE;
-use crate::steps::fence::workload::{DELETED, is_stopped_by_fence};
-use crate::steps::switchover::service::{Saved, Until};
+use crate::workload::start::{Saved, Until};
+use crate::workload::stop::{DELETED, is_stopped_by_fence};
 use crate::{Context, StepDone, StepError};
 
 /// How long the step waits for a Nexus that it has started. After that, the probes report it.

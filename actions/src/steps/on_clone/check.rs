@@ -6,7 +6,7 @@
 
 use tokio::time::{Instant, timeout_at};
 
-use super::CloneRef;
+use crate::clones::CloneRef;
 use crate::nexus::second_instance::Layout;
 use crate::nexus::{App, last_write};
 use crate::{Context, StepDone, StepError};

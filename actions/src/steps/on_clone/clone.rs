@@ -4,15 +4,15 @@
 //! ends when the claim is Bound to the clone. Start reading at [`run`].
 
 use std::time::Duration;
-use understudy_core::note::{MADE_BY, OLDER_THAN, PREFERRED, SNAPSHOT};
 
 use tokio::time::Instant;
 use understudy_clients::rbd::Cli;
 use understudy_clients::rbd_output::{Snapshot, complete, recovery_points};
+use understudy_core::note::{MADE_BY, OLDER_THAN, PREFERRED, SNAPSHOT};
 use understudy_core::{Finding, ImageMark, ImageName, ImagePoint, Preference, RecoveryPoint};
 
-use super::provision::{self, Provisioned, exists_already};
-use super::{CloneRef, IMAGE, NAME, POINT, VOLUME, cli, discard, isolation, objects, serving};
+use crate::clones::provision::{self, Provisioned, exists_already};
+use crate::clones::{CloneRef, IMAGE, NAME, POINT, VOLUME, cli, isolation, objects, removal, serving};
 use crate::context::poller::Poller;
 use crate::k8s::events;
 use crate::k8s::object::{Object, run_of};
@@ -20,7 +20,7 @@ use crate::manifests::bundle::{Bundle, Claim};
 use crate::manifests::ceph_csi::is_encrypted;
 use crate::rbd::images::exists;
 use crate::rbd::{change, change_again, marks, snapshots};
-use crate::steps::workload::{bound, restore};
+use crate::workload::{bound, restore};
 use crate::{Context, ReadContext, StepDone, StepError};
 
 /// In an outage the provisioner is waited for no longer than this. It needs about a second.
@@ -42,7 +42,7 @@ const STALLED: Duration = Duration::from_secs(3);
 /// # Errors
 /// [`StepError::Permanent`] if there is no recovery point, or an object of another kind has the name of one of ours.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    discard::leftover(ctx).await?;
+    removal::leftover(ctx).await?;
     let cli = cli(ctx)?;
     let [source] = &ctx.input.images[..] else {
         return Err(StepError::permanent("only a pair with one image can be cloned: set takeover: promote"));

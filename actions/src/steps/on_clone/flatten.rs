@@ -9,15 +9,15 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1::Pod;
 use tokio::time::timeout;
 use understudy_core::Step;
+use understudy_core::note::FROZEN;
 
-use super::{CloneRef, cli, serving};
+use crate::clones::{CloneRef, cli, serving};
 use crate::context::under_lease;
 use crate::k8s::pods;
 use crate::k8s::watch::Watched;
 use crate::manifests::bundle::Bundle;
 use crate::rbd::snapshots;
 use crate::{Context, StepDone, StepError};
-use understudy_core::note::FROZEN;
 
 /// A terabyte takes two hours (measured: 6 s for each GiB).
 const WITHIN: Duration = Duration::from_secs(24 * 3600);

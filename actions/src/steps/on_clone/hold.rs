@@ -8,10 +8,10 @@ use understudy_clients::clock::wall_ms;
 use understudy_core::note::WAITS;
 use understudy_core::{Note, signed};
 
-use super::CloneRef;
-use super::inside::port_of;
+use crate::clones::CloneRef;
 use crate::k8s::pod_shell::Shell;
 use crate::k8s::pods;
+use crate::nexus::inside::port_of;
 use crate::{Context, StepDone, StepError};
 
 /// The note with the end time, in milliseconds since the Unix epoch.

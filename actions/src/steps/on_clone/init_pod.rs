@@ -6,7 +6,6 @@
 //! In: the [`PodTemplate`] of the active site, so that this pod runs wherever Nexus can, and under the same policies. Out: the marker is
 //! written, and the pod is gone. Start reading at [`run`].
 
-use crate::nexus::App;
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod};
@@ -14,8 +13,8 @@ use kube::Api;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::isolation::{self, CONNECTS, TEST_LABEL};
-use super::{CloneRef, objects};
+use crate::clones::isolation::{self, CONNECTS, TEST_LABEL};
+use crate::clones::{CloneRef, objects};
 use crate::context::poller::Poller;
 use crate::k8s::call::shortened;
 use crate::k8s::object::Object;
@@ -24,6 +23,7 @@ use crate::k8s::watch::{Watched, read_until};
 use crate::k8s::{events, pods};
 use crate::manifests::bundle::Bundle;
 use crate::manifests::custom_resource::{CustomResource, replace_registries};
+use crate::nexus::App;
 use crate::{Context, ReadContext, StepError};
 
 /// The image may have to be pulled first.

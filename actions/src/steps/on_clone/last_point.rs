@@ -6,13 +6,13 @@
 use std::time::Duration;
 
 use tokio::time::sleep;
+use understudy_clients::clock::wall_ms;
 use understudy_core::{DB_FLUSH_MS, PointState, RecoveryPoint};
 
 use crate::context::poller::Poller;
 use crate::rbd::{claims, recovery_point};
-use crate::steps::fence::workload::is_stopped_by_fence;
+use crate::workload::stop::is_stopped_by_fence;
 use crate::{Context, StepDone, StepError};
-use understudy_clients::clock::wall_ms;
 
 /// One minute of uploads is copied within this time, even over a slow link.
 const WITHIN: Duration = Duration::from_secs(900);

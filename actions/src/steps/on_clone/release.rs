@@ -5,11 +5,11 @@
 
 use understudy_core::ImageMark;
 
-use super::{CloneRef, cli, isolation, objects};
+use crate::clones::{CloneRef, cli, isolation, objects};
 use crate::k8s::object::Object;
 use crate::nexus::last_write;
 use crate::rbd::marks;
-use crate::steps::workload::deploy;
+use crate::workload::deploy;
 use crate::{Context, StepDone, StepError};
 
 /// Runs the step.

@@ -10,13 +10,14 @@ use understudy_core::note::DAMAGED;
 use understudy_core::{RecoveryPoint, Step};
 
 use super::private::{published, unpublished};
-use super::{CloneRef, POINT, init_pod, isolation, ownership, serving};
+use super::{init_pod, ownership};
+use crate::clones::{CloneRef, POINT, isolation, serving};
 use crate::k8s::object::run_of;
 use crate::k8s::pod_shell::Shell;
 use crate::k8s::pod_template::{PodTemplate, layout};
 use crate::k8s::pods;
 use crate::manifests::bundle::Bundle;
-use crate::steps::workload::deploy::{self, Ready};
+use crate::workload::deploy::{self, Ready};
 use crate::{Context, StepDone, StepError};
 
 /// The annotation with the JSON patch that publishes the prepared Nexus. An operator applies it if the daemon is gone.

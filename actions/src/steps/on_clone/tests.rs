@@ -4,6 +4,9 @@ use serde_json::json;
 use understudy_core::{Failure, RunKind, Step, StepInput};
 
 use super::*;
+use crate::Context;
+use crate::clones::removal;
+use crate::clones::*;
 use crate::testing::kube::{Ledger, Shelf, bundle, manifest, server};
 use crate::testing::{context, pair};
 use crate::testing_rbd::{Site as Ceph, goes_on, until};
@@ -174,7 +177,7 @@ async fn an_image_stays_until_its_volume_is_detached() {
     let ctx = site.context(Step::Discard);
 
     let removed =
-        discard::remove(&ctx, &CloneRef::of(&ctx).unwrap(), discard::Fate::Unused, std::time::Duration::ZERO).await;
+        removal::remove(&ctx, &CloneRef::of(&ctx).unwrap(), removal::Fate::Unused, std::time::Duration::ZERO).await;
 
     assert_eq!(removed.unwrap_err().to_string(), "volume pvc-u-b is still attached to node n1");
     assert!(site.ceph.path(NEW_IMAGE).is_dir());
@@ -491,7 +494,7 @@ async fn what_an_earlier_run_has_left_goes_unless_its_image_is_needed() {
         notes.extend(keeps.then(|| ("keep-image".to_owned(), "true".to_owned())));
         *notes = notes.iter().map(|(key, value)| (format!("leftover/{key}"), value.clone())).collect();
 
-        discard::leftover(&ctx).await.unwrap();
+        removal::leftover(&ctx).await.unwrap();
 
         assert_eq!((site.shelf.at(CLAIM), site.ceph.path(CLONE).exists()), (None, keeps));
     }
@@ -564,7 +567,7 @@ async fn the_volume_of_a_clone_that_was_set_aside_stays_after_it_has_become_the_
     Arc::make_mut(&mut ctx.input).notes = notes.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
     assert!(serving::at_claim(&ctx).await.unwrap().is_none());
 
-    discard::leftover(&ctx).await.unwrap();
+    removal::leftover(&ctx).await.unwrap();
 
     assert_eq!(site.shelf.at(CLAIM), None);
     assert_eq!(site.shelf.at(NEW_VOLUME).unwrap()["spec"]["persistentVolumeReclaimPolicy"], "Retain");

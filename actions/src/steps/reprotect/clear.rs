@@ -17,13 +17,13 @@ use crate::context::poller::Poller;
 use crate::context::state_file::save;
 use crate::context::verdict::Verdict;
 use crate::k8s::object::Object;
+use crate::k8s::replication::{OWNER, resource};
 use crate::manifests::bundle::Bundle;
 use crate::rbd::change;
 use crate::rbd::claims::{ExistingObject, claim_and_volume, find, image_at};
 use crate::rbd::images::exists;
-use crate::steps::fence::workload::Stop;
-use crate::steps::route::current;
-use crate::steps::storage::volume_replication::object::{OWNER, resource};
+use crate::route::current;
+use crate::workload::stop::Stop;
 use crate::{Context, StepDone, StepError};
 
 /// Nexus is given time to stop, and its node time to release the volume.

@@ -2,12 +2,12 @@
 //!
 //! Start reading at [`run`].
 
-use crate::rbd::claims::image_at;
 use understudy_clients::rbd::Cli;
 use understudy_core::ImageName;
 use understudy_core::note::SET_ASIDE;
 
 use super::{HERE, THERE, active, storage};
+use crate::rbd::claims::image_at;
 use crate::rbd::images::exists;
 use crate::{Context, StepDone, StepError};
 

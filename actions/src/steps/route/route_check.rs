@@ -9,11 +9,9 @@
 //! old address by then is named, and fails the step only if it has kept the answer for longer than allowed. Start
 //! reading at [`run`].
 
-use crate::nexus::App;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
-use understudy_core::Step;
 
 use futures::future::{join_all, try_join_all};
 use hickory_proto::rr::Name;
@@ -21,10 +19,12 @@ use tokio::time::{Instant, timeout_at};
 use understudy_clients::dns::{self, DnsError, Resolution, Transport};
 use understudy_clients::text::chain;
 use understudy_config::{ConnectTo, Destination, DnsUpdate, Place, RouteCheck, RouteTarget, Span};
+use understudy_core::Step;
 
 use crate::context::poller::Poller;
+use crate::nexus::App;
 use crate::nexus::nonce::{self, NONCE, Nonce};
-use crate::steps::route::dns_update;
+use crate::route::dns_update;
 use crate::{Context, ReadContext, StepDone, StepError};
 
 /// Limit of one query.

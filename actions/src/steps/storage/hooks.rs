@@ -12,13 +12,12 @@
 //! [`promote`].
 
 use std::time::Duration;
-use understudy_core::Note;
 
 use understudy_config::{Hook, StorageHooks, Webhook};
-use understudy_core::{COPY, Failure, Finding, ImageFacts, MirrorFacts};
+use understudy_core::{COPY, Failure, Finding, ImageFacts, MirrorFacts, Note};
 
 use crate::context::poller::Poller;
-use crate::steps::storage::promote_attempt::{Promote, Subject, classify_by_progress, in_time};
+use crate::promotion::attempt::{Promote, Subject, classify_by_progress, in_time};
 use crate::{Context, StepDone, StepError, TemplateVars, hook};
 
 /// The attempt in which the promote webhook was called, or was about to be; none if no call has had an effect.

@@ -5,15 +5,15 @@
 //! addresses removed from the blocklist, rbd-mirror started again, Rook's operator enabled again, and a schedule of
 //! mirror snapshots on a promoted image. Each part reads first, so it is safe to repeat. Start reading at [`run`].
 
-use crate::rbd::snapshots::schedule;
 use futures::future::try_join_all;
 use understudy_clients::rbd::Cli;
 use understudy_config::Rbd;
 
+use crate::promotion::attempt::refuse_if_any_runs;
 use crate::rbd::blocklist;
 use crate::rbd::interrupted::note_late_interruptions;
 use crate::rbd::quiesce_notes::has_begun;
-use crate::steps::storage::promote_attempt::refuse_if_any_runs;
+use crate::rbd::snapshots::schedule;
 use crate::steps::storage::quiesce;
 use crate::{Context, StepDone, StepError};
 

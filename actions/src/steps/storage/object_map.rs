@@ -13,8 +13,7 @@
 use futures::future::join_all;
 use understudy_clients::rbd::Cli;
 use understudy_config::Rbd;
-use understudy_core::Note;
-use understudy_core::{ImageName, ImagePoint};
+use understudy_core::{ImageName, ImagePoint, Note};
 
 use crate::rbd::change_again;
 use crate::rbd::images::{all, with_retries};

@@ -1,7 +1,7 @@
 //! Step `promote`: promotes all images of the pair at the standby site, by force.
 //!
 //! This is the point of no return. First the promotions of earlier attempts are waited for and checked
-//! ([`promote_attempt`](crate::steps::storage::promote_attempt)). Then *all* remaining images are checked: no client
+//! ([`promote_attempt`](crate::promotion::attempt)). Then *all* remaining images are checked: no client
 //! has them open, no unfinished promotion has touched them, their snapshots are those of the consistency point, and the
 //! preconditions of the step are recent. Only then all of them are promoted at the same time: each needs four commits
 //! of Ceph's monitor, which they share.
@@ -9,17 +9,17 @@
 //! In: the images, and their consistency points. Out: every image primary, or which one is not. Start reading at
 //! [`run`].
 
-use crate::steps::storage::promote_image::{Image, ImageState};
 use futures::future::{join_all, try_join_all};
 use understudy_clients::rbd::Cli;
 use understudy_clients::rbd_output::is_left_by_a_demotion;
 use understudy_config::Rbd;
 use understudy_core::{ImageFacts, ImagePoint};
 
+use crate::promotion::attempt::{Promote, Ready, Started, begin_together, classify_by_progress, in_time};
+use crate::promotion::image::{Image, ImageState};
 use crate::rbd::blocklist::{self, ImageClient};
 use crate::rbd::images::{all, with_retries};
 use crate::rbd::promotable;
-use crate::steps::storage::promote_attempt::{Promote, Ready, Started, begin_together, classify_by_progress, in_time};
 use crate::{Context, StepDone, StepError};
 
 /// Promotes every image that is not primary.

@@ -16,10 +16,8 @@
 //! In: the claims and their objects. Out: every image primary, according to both `rbd` and csi-addons: if both sites
 //! are primary, both objects look healthy. Start reading at [`run`].
 
-use self::existing::primary;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use understudy_core::Note;
 
 use futures::future::join_all;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
@@ -29,26 +27,25 @@ use serde_json::{Value, json};
 use tokio::time::{self, Instant};
 use understudy_clients::rbd::Cli;
 use understudy_config::{ReplicatedVolume, VolumeReplication};
-use understudy_core::ImageName;
+use understudy_core::{ImageName, Note};
 
 use self::liveness::{Liveness, liveness_of};
-use self::object::{OWNER, Replication, ReportedState, classes, hangs, resource};
 use crate::context::poller::Poller;
 use crate::k8s::call::{CallFault, get, merge_patch, send};
 use crate::k8s::object::{Object, collection, marks};
+use crate::k8s::replication::{OWNER, Replication, ReportedState, classes, hangs, resource};
 use crate::k8s::watch::Watched;
 use crate::manifests::bundle::AUTO_RESYNC;
 use crate::manifests::ceph_csi::image_of;
+use crate::promotion::attempt::{classify_by_progress, in_time};
+use crate::promotion::image::{Image, ImageState};
 use crate::rbd::images::{all, with_retries};
+use crate::rbd::replications::primary;
 use crate::rbd::{blocklist, promotable};
 use crate::steps::storage::promote::still_open;
-use crate::steps::storage::promote_attempt::{classify_by_progress, in_time};
-use crate::steps::storage::promote_image::{Image, ImageState};
 use crate::{Context, StepDone, StepError};
 
-pub(crate) mod existing;
 mod liveness;
-pub(crate) mod object;
 pub(crate) mod readiness;
 
 /// How often a conflicting write is retried: csi-addons rewrites the object of a copy every 30 s.

@@ -7,8 +7,8 @@ use understudy_config::Storage;
 
 use crate::k8s::call::write;
 use crate::k8s::object::{Object, marks};
-use crate::steps::storage::volume_replication::existing::{api, of_claims, primary};
-use crate::steps::storage::volume_replication::object::{ReportedState, resource};
+use crate::k8s::replication::{ReportedState, resource};
+use crate::rbd::replications::{api, of_claims, primary};
 use crate::{Context, Site, StepError};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

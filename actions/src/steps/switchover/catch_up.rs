@@ -1,7 +1,7 @@
 //! Step `catch-up`: finds what would block the move while users are still served, and leaves little to copy afterwards.
 
 use super::roles;
-use crate::steps::storage::volume_replication::existing::of_claims;
+use crate::rbd::replications::of_claims;
 use crate::{Context, Move, Site, StepDone, StepError};
 
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {

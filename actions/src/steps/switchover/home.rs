@@ -1,6 +1,6 @@
 //! Step `home` of a return by promote: starts Nexus from the resource that the switchover saved.
 
-use crate::steps::switchover::service::{Saved, Until};
+use crate::workload::start::{Saved, Until};
 use crate::{Context, Move, StepDone, StepError};
 
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {

@@ -3,7 +3,6 @@
 //! Where the claims have VolumeReplications, csi-addons changes the roles: it would undo what `rbd` did. The snapshots at both sites
 //! decide in any case. Start reading at [`until_complete`].
 
-use crate::rbd::mirror::Mirror;
 use std::time::Duration;
 
 use futures::future::try_join_all;
@@ -13,11 +12,12 @@ use understudy_core::{Failure, ImageName, Step};
 use super::addons::{self, Role};
 use super::newest::Newest;
 use crate::context::poller::Poller;
+use crate::promotion::attempt::{Promote, Subject};
+use crate::promotion::image::Image;
 use crate::rbd::demote;
 use crate::rbd::images::with_retries;
-use crate::steps::storage::promote_attempt::{Promote, Subject};
-use crate::steps::storage::promote_image::Image;
-use crate::steps::storage::volume_replication::existing::of_claims;
+use crate::rbd::mirror::Mirror;
+use crate::rbd::replications::of_claims;
 use crate::{Context, Site, StepError};
 
 /// rbd-mirror keeps an image locked for a second or two after it has copied a demotion, and Ceph refuses a promotion meanwhile.

@@ -1,10 +1,10 @@
 //! Step `roll-back`: undoes a cancelled move, so that Nexus runs at the source site again.
 
-use crate::steps::switchover::service::{Saved, Until};
 use understudy_core::{Site, Step};
 
 use super::{BEGUN, roles};
-use crate::steps::route::current;
+use crate::route::current;
+use crate::workload::start::{Saved, Until};
 use crate::{Context, Move, StepDone, StepError};
 
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {

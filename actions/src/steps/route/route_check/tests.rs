@@ -339,7 +339,7 @@ impl Try {
         if self.nonce {
             let nonce = Nonce { path: NONCE.into(), content: "random".into() };
             input.nonce = Some(nonce.path.clone());
-            input.notes.insert("verify/nonce".into(), NONCE.encode(&nonce));
+            input.notes.insert("verify/nonce".into(), crate::nexus::nonce::NONCE.encode(&nonce));
         }
         if self.refused {
             input.notes.insert("verify/nonce-refused".into(), String::new());

@@ -3,15 +3,14 @@
 use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
-use understudy_core::ImageName;
 
 use rustix::process::{Pid, Signal, kill_process};
 use understudy_clients::clock::boot_ms;
-use understudy_core::{Failure, Step};
+use understudy_core::{Failure, ImageName, Step};
 
 use super::*;
-use crate::steps::storage::promote_supervisor::tests::script;
-use crate::steps::storage::promote_supervisor::{Folder, State};
+use crate::promotion::supervisor::tests::script;
+use crate::promotion::supervisor::{Folder, State};
 use crate::testing_rbd::{
     IN_SYNC, MID_SYNC, MIRROR, ORPHANED, Site, half_demoted, info, permanent, refused, until,
     with_a_user_snapshot_in_the_way,

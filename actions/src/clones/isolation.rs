@@ -1,0 +1,174 @@
+//! Keeps the prepared Nexus off the network, and proves it.
+//!
+//! One NetworkPolicy without rules selects every pod of the namespace. Policies add up, so no other one may allow anything for Nexus.
+//! The proof is a connection to the Service `kubernetes`, which every pod has: it works while a second policy allows it for the init pod,
+//! and fails once that policy is deleted. Start reading at [`apply`].
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use k8s_openapi::api::networking::v1::NetworkPolicy;
+use kube::ResourceExt;
+use kube::api::ApiResource;
+use kube::core::{Selector, SelectorExt};
+use serde_json::{Value, json};
+use tokio::time::timeout;
+
+use super::{CloneRef, objects};
+use crate::k8s::call::is_forbidden;
+use crate::k8s::object::Object;
+use crate::k8s::pod_shell::Shell;
+use crate::k8s::watch::Watched;
+use crate::manifests::bundle::Bundle;
+use crate::{Context, ReadContext, StepError};
+
+/// Only the init pod has this label.
+pub(crate) const TEST_LABEL: &str = "understudy/isolation-test";
+
+/// Shell functions. `connects` says whether a TCP connection to the API server is made; `curl` is the one tool that all known images
+/// of Nexus have.
+pub(crate) const CONNECTS: &str = r#"host=$KUBERNETES_SERVICE_HOST port=$KUBERNETES_SERVICE_PORT
+pause() { sleep 0.2 2>/dev/null || sleep 1; }
+if command -v curl >/dev/null; then
+  case $host in *:*) host="[$host]";; esac
+  connects() {
+    case $(curl -q -gs -o /dev/null --noproxy '*' --connect-timeout 2 -m 3 -w '%{time_connect}' "http://$host:$port/") in
+      *[1-9]*) ;;
+      *) return 1;;
+    esac
+  }
+elif command -v bash >/dev/null; then connects() { timeout 2 bash -c ": <>/dev/tcp/$host/$port" 2>/dev/null; }
+elif command -v nc >/dev/null; then connects() { nc -z -w 2 "$host" "$port" 2>/dev/null; }
+else exit 67; fi"#;
+
+/// The longest time that the test in the pod of Nexus may delay a run.
+const REPEAT_WITHIN: Duration = Duration::from_secs(10);
+
+/// Isolates every pod of the namespace: a second Nexus sends no mail and calls no webhook.
+pub(crate) async fn apply(ctx: &Context, clone: &CloneRef, bundle: &Bundle) -> Result<(), StepError> {
+    let [isolation, _] = policies(ctx.standby()?, bundle, clone);
+    put(ctx, &isolation, json!({ "podSelector": {}, "policyTypes": ["Ingress", "Egress"] })).await
+}
+
+/// Lets the init pod connect to anything.
+pub(crate) async fn allow_test(ctx: &Context, clone: &CloneRef, bundle: &Bundle) -> Result<(), StepError> {
+    let [_, exception] = policies(ctx.standby()?, bundle, clone);
+    let selector = json!({ "matchLabels": { TEST_LABEL: "true" } });
+    put(ctx, &exception, json!({ "podSelector": selector, "policyTypes": ["Egress"], "egress": [{}] })).await
+}
+
+/// Isolates the init pod like any other.
+pub(crate) async fn end_test(ctx: &Context, clone: &CloneRef, bundle: &Bundle) -> Result<(), StepError> {
+    let [_, exception] = policies(ctx.standby()?, bundle, clone);
+    objects::delete(ctx, &exception, clone).await.map(drop)
+}
+
+/// The policy that isolates, and the exception for the test.
+pub(crate) fn policies(client: &kube::Client, bundle: &Bundle, clone: &CloneRef) -> [Object; 2] {
+    let resource = ApiResource::erase::<NetworkPolicy>(&());
+    [clone.name.clone(), format!("{}-test", clone.name)]
+        .map(|name| Object::new(client, &resource, Some(&bundle.namespace), &name))
+}
+
+async fn put(ctx: &Context, at: &Object, spec: Value) -> Result<(), StepError> {
+    let metadata = json!({ "name": at.name });
+    let policy = json!({ "apiVersion": "networking.k8s.io/v1", "kind": at.kind, "metadata": metadata, "spec": spec });
+    at.apply(ctx, &policy).await.map(drop)
+}
+
+pub(crate) fn not_enforced(site: &str) -> String {
+    format!(
+        "the network of {site} does not isolate the pod of Nexus: it still connects to the API server under a NetworkPolicy that denies \
+         everything. Use a network plugin that enforces policies, remove any policy that allows this, or set takeover: promote"
+    )
+}
+
+/// Refuses what would defeat the isolation of a pod with `labels`. Returns a warning if the policies may not be listed: accounts
+/// of earlier releases lack that right.
+///
+/// # Errors
+/// [`StepError::Permanent`] that names the policies.
+pub(crate) async fn check_others(
+    ctx: &ReadContext,
+    namespace: &str,
+    labels: &BTreeMap<String, String>,
+    is_on_host_network: bool,
+) -> Result<Option<String>, StepError> {
+    let site = ctx.standby_site();
+    if is_on_host_network {
+        return Err(StepError::permanent(
+            "the pod of Nexus uses hostNetwork, which no NetworkPolicy isolates: set takeover: promote",
+        ));
+    }
+    let all = match Watched::of_namespace(ctx.standby()?, "network policies", namespace).list().await {
+        Err(error) if is_forbidden(&error) => {
+            return Ok(Some(format!(
+                "the NetworkPolicies at {site} cannot be listed, so one that lets traffic in would go unnoticed: apply \
+                 deploy/kubernetes/standby-account.yaml again, or upgrade the chart"
+            )));
+        }
+        all => all?.items,
+    };
+    let names: Vec<String> = all.iter().filter(|policy| allows(policy, labels)).map(ResourceExt::name_any).collect();
+    if names.is_empty() {
+        return Ok(None);
+    }
+    Err(StepError::permanent(format!(
+        "NetworkPolicy {} in namespace {namespace} at {site} allows traffic of Nexus, so a prepared Nexus would not be isolated: \
+         delete it there, or set takeover: promote",
+        names.join(", ")
+    )))
+}
+
+/// Whether `policy` has a rule for a pod with `labels`.
+fn allows(policy: &NetworkPolicy, labels: &BTreeMap<String, String>) -> bool {
+    let spec = json!(policy.spec);
+    let has_rule = |direction: &str, rules: &str| {
+        let applies = spec["policyTypes"].as_array().is_none_or(|types| types.contains(&json!(direction)));
+        applies && spec[rules].as_array().is_some_and(|rules| !rules.is_empty())
+    };
+    let selector = policy.spec.as_ref().and_then(|spec| spec.pod_selector.clone()).unwrap_or_default();
+    // A selector that cannot be read counts as one that selects.
+    let selects = Selector::try_from(selector).ok().is_none_or(|selector| selector.matches(labels));
+    selects && (has_rule("Ingress", "ingress") || has_rule("Egress", "egress"))
+}
+
+/// Repeats the test in the pod of Nexus itself, if a script can be run there: it may be on another node than the init pod was.
+///
+/// # Errors
+/// [`StepError::Permanent`] if it connects.
+pub(crate) async fn repeat_test(ctx: &Context, shell: &Shell<'_>) -> Result<(), StepError> {
+    // Only with curl: the `timeout` of BusyBox would leave a process behind.
+    let script = format!("command -v curl >/dev/null || exit 0\n{CONNECTS}\n! connects || echo connected");
+    match timeout(REPEAT_WITHIN, shell.run(ctx.standby()?, &script, "")).await {
+        Ok(Ok(output)) if !output.is_empty() => Err(StepError::permanent(not_enforced(ctx.standby_site()))),
+        _ => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_policy_counts_if_it_selects_nexus_and_has_a_rule() {
+        let labels = BTreeMap::from([("app".to_owned(), "nexus".to_owned())]);
+        let not_in = json!({ "matchExpressions": [{ "key": "app", "operator": "NotIn", "values": ["other"] }] });
+        let table = [
+            (json!({ "podSelector": {}, "policyTypes": ["Ingress", "Egress"] }), false),
+            (json!({ "podSelector": {}, "policyTypes": ["Ingress"], "ingress": [{}] }), true),
+            (json!({ "podSelector": {}, "policyTypes": ["Ingress"], "egress": [{}] }), false),
+            (
+                json!({ "podSelector": { "matchLabels": { "app": "nexus" } }, "egress": [{ "ports": [{ "port": 53 }] }] }),
+                true,
+            ),
+            (json!({ "podSelector": { "matchLabels": { "app": "other" } }, "ingress": [{}] }), false),
+            (json!({ "podSelector": not_in, "ingress": [{}] }), true),
+        ];
+        for (spec, expected) in table {
+            let policy = serde_json::from_value(json!({ "metadata": {}, "spec": spec })).unwrap();
+
+            assert_eq!(allows(&policy, &labels), expected, "{spec}");
+        }
+    }
+}

@@ -1,0 +1,74 @@
+//! Deletes the objects that were created for a clone. An object that is not annotated with the clone's run is never
+//! deleted (X3).
+
+use kube::api::DynamicObject;
+use serde_json::json;
+
+use super::{CloneRef, provision};
+use crate::context::poller::Poller;
+use crate::k8s::object::{Object, run_of};
+use crate::k8s::pods;
+use crate::manifests::bundle::{Bundle, Claim};
+use crate::{Context, StepError};
+
+/// Deletes an object if it is annotated with the clone's run. Returns whether there was one.
+pub(crate) async fn delete(ctx: &Context, object: &Object, clone: &CloneRef) -> Result<bool, StepError> {
+    let Some(found) = object.get().await?.filter(|found| run_of(found) == Some(&clone.run)) else { return Ok(false) };
+    object.delete(ctx, &found).await.map(|()| true)
+}
+
+/// Like [`delete`], and waits until it is gone. Returns the number of deleted objects.
+pub(crate) async fn delete_and_wait(
+    ctx: &Context,
+    object: &Object,
+    clone: &CloneRef,
+    poller: &mut Poller,
+) -> Result<usize, StepError> {
+    let mut gone = 0;
+    while delete(ctx, object, clone).await? {
+        gone = 1;
+        if !poller.next().await {
+            return Err(StepError::transient(format!("{object} was deleted and is still there: check its finalizers")));
+        }
+    }
+    Ok(gone)
+}
+
+/// Deletes the claim if it is ours, once no pod mounts it. Returns the number of deleted objects.
+///
+/// - `is_empty`: whether its volume never got the clone.
+pub(crate) async fn delete_claim(
+    ctx: &Context,
+    clone: &CloneRef,
+    bundle: &Bundle,
+    Claim { claim, .. }: &Claim,
+    is_empty: bool,
+    poller: &mut Poller,
+) -> Result<usize, StepError> {
+    let client = ctx.standby()?;
+    let at = Object::core(client, &bundle.namespace, &claim.kind, &claim.name);
+    let Some(found) = at.get().await?.filter(|found| run_of(found) == Some(&clone.run)) else { return Ok(0) };
+    while let Some(pod) = pods::list(client, &bundle.namespace).await?.iter().find(|pod| pods::mounts(pod, &claim.name))
+    {
+        if !poller.next().await {
+            return Err(StepError::transient(format!("pod {} still has {at}", pods::name(pod))));
+        }
+    }
+    settle_volume(ctx, &found, is_empty).await?;
+    delete_and_wait(ctx, &at, clone, poller).await
+}
+
+/// Decides whether the volume of `claim` goes with it. Only one that was provisioned for it and never got the clone is
+/// empty. Any other may hold data, so it must outlive the claim whatever its reclaim policy was.
+async fn settle_volume(ctx: &Context, claim: &DynamicObject, is_empty: bool) -> Result<(), StepError> {
+    let Some(name) = claim.data["spec"]["volumeName"].as_str() else { return Ok(()) };
+    let at = Object::volume(ctx.standby()?, name);
+    let Some(volume) = at.get().await? else { return Ok(()) };
+    if is_empty && claim.metadata.uid.as_deref().is_some_and(|uid| name.ends_with(uid)) {
+        provision::give_back(ctx, &at, &json!(volume)).await
+    } else if volume.data["spec"]["persistentVolumeReclaimPolicy"] == "Retain" {
+        Ok(())
+    } else {
+        at.retain(ctx, &json!(volume)).await.map(drop)
+    }
+}

@@ -1,0 +1,237 @@
+//! Deletes Nexus on the clone, the clone, and everything that was created for it.
+//!
+//! Only objects that are annotated with the clone's run are deleted. Other objects and the namespace stay. Whether users
+//! have had the clone is read from the site, and never taken from the journal (X9). Start reading at [`remove`].
+
+use std::time::Duration;
+
+use k8s_openapi::api::storage::v1::VolumeAttachment;
+use kube::Api;
+use serde_json::json;
+use understudy_clients::rbd::pool_of;
+use understudy_core::note::MADE_BY;
+use understudy_core::{CloneUsage, ImageMark, ImageName, Step};
+
+use super::objects::{delete_and_wait, delete_claim};
+use super::{CloneRef, cli, isolation, provision, serving};
+use crate::context::poller::Poller;
+use crate::context::verdict::Verdict;
+use crate::k8s::call::is_forbidden;
+use crate::k8s::object::Object;
+use crate::k8s::watch::Watched;
+use crate::rbd::images::exists;
+use crate::rbd::marks;
+use crate::rbd::trash::{self, KEPT_DAYS, Keep};
+use crate::route::current;
+use crate::workload::stop::Stop;
+use crate::{Context, StepError};
+
+/// The pod is stopped within seconds, and its volume is released half a minute after that at the latest.
+pub(crate) const WITHIN: Duration = Duration::from_secs(150);
+
+/// A volume is detached seconds after its pod is gone. An outage may be waiting for this step.
+const DETACHED_WITHIN: Duration = Duration::from_secs(30);
+
+/// The provisioner deletes a volume within a second. If it is down, it does so later: the next run needs no name of that volume.
+const PROVISIONER_WITHIN: Duration = Duration::from_secs(10);
+
+/// What becomes of the image of a clone.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Fate {
+    /// It has never served, as far as the site shows. It is removed if that is proven, and otherwise goes to the trash.
+    Unused,
+    /// It has served, and the other site has all of its data. It goes to the trash.
+    Copied,
+    /// It may hold the only copy of something, for this reason (X8).
+    Kept(&'static str),
+}
+
+/// Removes what an earlier run has left, if the core has named one. Only its objects are in the way, so an image that
+/// cannot be deleted stays.
+///
+/// # Errors
+/// [`StepError`] if an object is left.
+pub(crate) async fn leftover(ctx: &Context) -> Result<(), StepError> {
+    let notes = ctx.notes().leftover();
+    // After `declare` only the run is known.
+    let declared = notes.get(Step::Clone, &MADE_BY)?.map(|run| CloneRef::named(ctx, &run));
+    let Some(clone) = CloneRef::noted(notes)?.or(declared) else { return Ok(()) };
+    ctx.may_wait("leftover", WITHIN).await?;
+    ctx.gate.progress(format!("removing what run {} has left", clone.run));
+    let (clone, fate) = if notes.keeps_image() || CloneRef::noted_by(notes, Step::Survey)?.is_some() {
+        (as_retired(ctx, clone).await?, Fate::Kept("it may hold uploads that the other site lacks"))
+    } else {
+        as_preparation(ctx, clone).await?
+    };
+    let Err(error) = remove(ctx, &clone, fate, PROVISIONER_WITHIN).await else { return Ok(()) };
+    // This fails again if it was an object that could not be deleted.
+    remove_workload(ctx, &clone, fate).await?;
+    remove_rest(ctx, &clone).await?;
+    let Some(image) = &clone.image else { return Ok(()) };
+    keep(ctx, image, &error.with_causes()).await.map(drop)
+}
+
+/// Reads the clone that the journal takes for a preparation, and refuses one that may have served.
+pub(crate) async fn as_preparation(ctx: &Context, noted: CloneRef) -> Result<(CloneRef, Fate), StepError> {
+    let cli = cli(ctx)?;
+    let Some(found) = serving::at_claim(ctx).await?.filter(|found| found.run == noted.run) else {
+        // Without a claim nothing serves from the image, but something may have.
+        let has_served = match &noted.image {
+            Some(image) if exists(&cli, image).await? => serving::usage(ctx, &noted).await? != CloneUsage::Prepared,
+            Some(_) | None => false,
+        };
+        return Ok((noted, if has_served { Fate::Kept("it may have served users") } else { Fate::Unused }));
+    };
+    if serving::usage(ctx, &found).await? != CloneUsage::Prepared {
+        return Err(serving::has_served(ctx, &found));
+    }
+    // The journal may be older than the clone. An image without our mark may be somebody else's.
+    let is_ours = noted.image.is_none() && marks::read(&cli, found.image()?).await? == Some(ImageMark::Prepared);
+    Ok((if is_ours { found } else { noted }, Fate::Unused))
+}
+
+/// Reads a clone that has served, and refuses while users may still work on it.
+pub(crate) async fn as_retired(ctx: &Context, noted: CloneRef) -> Result<CloneRef, StepError> {
+    let Some(found) = serving::at_claim(ctx).await?.filter(|found| found.run == noted.run) else { return Ok(noted) };
+    let local = ctx.local();
+    let (route, nexus) = tokio::join!(current::now(ctx), local.writes());
+    let has_left = route.routed.has_left_the_clone(serving::has_nexus(ctx).await?.then_some(nexus));
+    if !has_left && serving::usage(ctx, &found).await? != CloneUsage::Prepared {
+        return Err(StepError::transient(format!(
+            "users may still work on the clone at {}: nothing shows that the route points to {}, or that Nexus on the clone takes no \
+             writes",
+            ctx.standby_site(),
+            ctx.active_site()
+        )));
+    }
+    Ok(if noted.image.is_some() { noted } else { found })
+}
+
+/// Deletes the objects of `clone`, and deals with its image. Returns the step's message.
+///
+/// - `in_use_for`: how long to wait for an image that a client still has open.
+pub(crate) async fn remove(
+    ctx: &Context,
+    clone: &CloneRef,
+    fate: Fate,
+    in_use_for: Duration,
+) -> Result<String, StepError> {
+    let mut gone = remove_workload(ctx, clone, fate).await?;
+    let Some(image) = &clone.image else {
+        return Ok(format!("{} objects are gone", gone + remove_rest(ctx, clone).await?));
+    };
+    let keep_in_trash = match fate {
+        Fate::Kept(why) => {
+            gone += remove_rest(ctx, clone).await?;
+            return Ok(format!("{gone} objects are gone; {}", keep(ctx, image, why).await?));
+        }
+        Fate::Unused if is_proven_unused(ctx, clone, image).await? => Keep::No,
+        Fate::Unused | Fate::Copied => Keep::ForDays,
+    };
+    let cli = cli(ctx)?;
+    let is_there = exists(&cli, image).await?;
+    until_detached(ctx, clone, &mut Poller::within(in_use_for.min(DETACHED_WITHIN))).await?;
+    trash::put(&cli, image, keep_in_trash, &mut Poller::within(in_use_for), &*ctx.gate).await?;
+    // The step `clone` may have ended right after it has renamed the provisioner's image.
+    trash::put_renamed(&cli, &trash::name_of_empty(image), Keep::No, &*ctx.gate).await?;
+    gone += remove_rest(ctx, clone).await?;
+    if let Err(error) = trash::purge(&cli, pool_of(image), &*ctx.gate).await {
+        let warning = format!("expired clones stay in Ceph's trash at {}: {}", ctx.standby_site(), error.with_causes());
+        ctx.warn(Some("trash"), warning).await?;
+    }
+    let left = delete_volume(ctx, clone).await?;
+    Ok(match keep_in_trash {
+        Keep::ForDays if is_there => {
+            let name = trash::name_of(image);
+            format!("{gone} objects are gone; {image} is in Ceph's trash for {KEPT_DAYS} days, as {name}{left}")
+        }
+        Keep::ForDays | Keep::No => format!("{image} and {gone} objects are gone{left}"),
+    })
+}
+
+/// ceph-csi opens an image to detach its volume, and fails for ever if the image is gone.
+///
+/// # Source
+/// ceph-csi pull request 6271.
+async fn until_detached(ctx: &Context, clone: &CloneRef, poller: &mut Poller) -> Result<(), StepError> {
+    let volume = clone.provisioned.as_ref().map_or(&clone.name, |volume| &volume.name);
+    let attachments = Watched::<VolumeAttachment>::all(Api::all(ctx.standby()?.clone()), "volume attachments");
+    loop {
+        let all = match attachments.list().await {
+            // An account of an earlier release may lack the right.
+            Err(error) if is_forbidden(&error) => return Ok(()),
+            listed => listed?.items,
+        };
+        let Some(left) = all.iter().find(|one| one.spec.source.persistent_volume_name.as_ref() == Some(volume)) else {
+            return Ok(());
+        };
+        if !poller.next().await {
+            return Err(StepError::transient(format!(
+                "volume {volume} is still attached to node {}",
+                left.spec.node_name
+            )));
+        }
+    }
+}
+
+/// Reads again, now that nothing can write to the image any more: somebody may have published it meanwhile. In an outage
+/// people also reach a clone in ways that leave no evidence, so only the clone of a drill or an inspection is proven unused.
+async fn is_proven_unused(ctx: &Context, clone: &CloneRef, image: &ImageName) -> Result<bool, StepError> {
+    Ok(ctx.input.kind.is_isolated()
+        && clone.run == ctx.input.run.as_str()
+        && marks::read(&cli(ctx)?, image).await? == Some(ImageMark::Prepared)
+        && serving::usage(ctx, clone).await? == CloneUsage::Prepared)
+}
+
+async fn keep(ctx: &Context, image: &ImageName, why: &str) -> Result<String, StepError> {
+    let warning =
+        format!("the clone {image} at {} is kept: {why}. Delete it when nothing on it is needed", ctx.standby_site());
+    ctx.warn(Some("kept"), warning).await
+}
+
+/// Deletes Nexus and its claim. Returns the number of deleted objects.
+async fn remove_workload(ctx: &Context, clone: &CloneRef, fate: Fate) -> Result<usize, StepError> {
+    let bundle = clone.bundle(ctx)?;
+    let stopped = ctx.local().stop(ctx, Stop::Discarding { made_by: &clone.run }, WITHIN).await?;
+    let mut gone = usize::from(matches!(stopped, Verdict::Confirmed(_)));
+    let mut poller = Poller::within(WITHIN);
+    let init_pod = Object::core(ctx.standby()?, &bundle.namespace, "Pod", &clone.name);
+    gone += delete_and_wait(ctx, &init_pod, clone, &mut poller).await?;
+    // The image of a clone that has served is unknown, too, once it has become the pair's own.
+    let is_empty = fate == Fate::Unused && clone.image.is_none();
+    for claim in &bundle.claims {
+        gone += delete_claim(ctx, clone, &bundle, claim, is_empty, &mut poller).await?;
+    }
+    Ok(gone)
+}
+
+/// Deletes the other objects. The NetworkPolicy must outlast the image, because it proves that the image has never served.
+async fn remove_rest(ctx: &Context, clone: &CloneRef) -> Result<usize, StepError> {
+    let (client, bundle) = (ctx.standby()?, clone.bundle(ctx)?);
+    let others = bundle.before.iter().filter(|item| item.kind != "Namespace");
+    let mut objects: Vec<_> =
+        others.map(|item| Object::core(client, &bundle.namespace, &item.kind, &item.name)).collect();
+    objects.push(Object::volume(client, &clone.name));
+    objects.extend(isolation::policies(client, &bundle, clone));
+    let mut poller = Poller::within(WITHIN);
+    let mut gone = 0;
+    for object in objects {
+        gone += delete_and_wait(ctx, &object, clone, &mut poller).await?;
+    }
+    Ok(gone)
+}
+
+/// Leaves a provisioned volume, whose image is gone, to the provisioner. Returns the end of the step's message.
+async fn delete_volume(ctx: &Context, clone: &CloneRef) -> Result<String, StepError> {
+    let Some(volume) = &clone.provisioned else { return Ok(String::new()) };
+    let (at, mut poller) = (Object::volume(ctx.standby()?, &volume.name), Poller::within(PROVISIONER_WITHIN));
+    while let Some(found) = at.get().await? {
+        if found.data["spec"]["persistentVolumeReclaimPolicy"] != "Delete" {
+            provision::give_back(ctx, &at, &json!(found)).await?;
+        }
+        if !poller.next().await {
+            return Ok(format!("; the provisioner has yet to delete {at}"));
+        }
+    }
+    Ok(String::new())
+}

@@ -1,0 +1,151 @@
+//! Finds the clone behind the claim of Nexus at this site, and whether users have had it (X9).
+//!
+//! The journal may not know: it may be new or old, and an operator may have published the clone by hand. Start reading at
+//! [`read`].
+
+use serde_json::json;
+use understudy_core::note::FROZEN;
+use understudy_core::{CloneEvidence, CloneUsage, FoundClone, Routed, Step, Writes};
+
+use super::provision::Provisioned;
+use super::{CloneRef, cli, isolation};
+use crate::k8s::object::run_of;
+use crate::rbd::images::exists;
+use crate::rbd::{claims, marks, snapshots};
+use crate::route::current;
+use crate::{Context, ReadContext, StepError};
+
+/// The clone behind the claim, for the regular reading of the sites. `None` if it leads to an ordinary image.
+pub(crate) async fn read(ctx: &ReadContext) -> Result<Option<FoundClone>, StepError> {
+    let Some(clone) = at_claim(ctx).await? else { return Ok(None) };
+    let (cli, image) = (cli(ctx)?, clone.image()?);
+    if !cli.info(image).await?.is_clone {
+        return Ok(None);
+    }
+    let usage = usage(ctx, &clone).await?;
+    let point = snapshots::names(&cli, image).await?.iter().find_map(|name| snapshots::point_of_base(name));
+    // A `discard` deletes the claim long before the NetworkPolicy. Without the claim, a missing policy shows nothing.
+    if at_claim(ctx).await?.is_none_or(|again| again.image != clone.image) {
+        return Err(StepError::transient("the claim has changed while it was read"));
+    }
+    Ok(Some(FoundClone { image: image.clone(), run: clone.run.as_str().into(), usage, point }))
+}
+
+/// The volume behind the claim, if one of our runs has made that claim for an image of its own.
+pub(crate) async fn at_claim(ctx: &ReadContext) -> Result<Option<CloneRef>, StepError> {
+    let (bundle, images) = (ctx.bundle()?, claims::images_of(ctx));
+    let [exported] = &bundle.claims[..] else { return Ok(None) };
+    let (Some((_, claim)), Some((at, volume))) =
+        claims::with_volume(ctx.standby()?, &bundle.namespace, &exported.claim.name).await?
+    else {
+        return Ok(None);
+    };
+    let volume = json!(volume);
+    let image = claims::image_behind(&volume, &images).filter(|image| !images.contains(image));
+    let (Some(run), Some(image)) = (run_of(&claim), image) else { return Ok(None) };
+    let mut clone = CloneRef::named(ctx, run);
+    let csi = volume["spec"]["csi"].clone();
+    if csi["volumeAttributes"]["staticVolume"] == "true" {
+        clone.name = at.name;
+    } else {
+        // The size matters only while the clone is made.
+        clone.provisioned = Some(Provisioned { name: at.name, csi, image: image.clone(), size: 0 });
+    }
+    clone.image = Some(image);
+    Ok(Some(clone))
+}
+
+/// Reads whether users have had `clone`.
+pub(crate) async fn usage(ctx: &ReadContext, clone: &CloneRef) -> Result<CloneUsage, StepError> {
+    let (client, bundle) = (ctx.standby()?, ctx.bundle()?);
+    let [policy, _] = isolation::policies(client, &bundle, clone);
+    let cli = cli(ctx)?;
+    let (mark, policy, has_nexus) = tokio::try_join!(marks::read(&cli, clone.image()?), policy.get(), has_nexus(ctx))?;
+    let is_open = policy.is_some() && has_nexus && is_open(ctx).await;
+    Ok(CloneEvidence { mark, is_isolated: policy.is_some(), has_nexus, is_open }.usage())
+}
+
+/// Whether the custom resource exists at this site.
+pub(crate) async fn has_nexus(ctx: &ReadContext) -> Result<bool, StepError> {
+    let nexus = ctx.local().workload().await?.nexus;
+    Ok(nexus.get().await?.is_some())
+}
+
+/// Whether Nexus takes writes at this site's own address, after its read-only mode was ended or with users routed to it.
+async fn is_open(ctx: &ReadContext) -> bool {
+    if ctx.local().writes().await != Writes::Accepted {
+        return false;
+    }
+    let Ok(app) = ctx.local().app().await else { return false };
+    app.is_released().await || current::now(ctx).await.routed == Routed::Here
+}
+
+/// The clone behind the claim, if this run has made it and it has served. The run then takes it for a preparation.
+pub(crate) async fn served(ctx: &Context) -> Result<Option<CloneRef>, StepError> {
+    let Some(clone) = at_claim(ctx).await?.filter(|clone| clone.run == ctx.input.run.as_str()) else { return Ok(None) };
+    Ok((usage(ctx, &clone).await? == CloneUsage::Served).then_some(clone))
+}
+
+/// Refuses to isolate or replace a clone that has served.
+pub(crate) async fn refuse_served(ctx: &Context) -> Result<(), StepError> {
+    served(ctx).await?.map_or(Ok(()), |clone| Err(has_served(ctx, &clone)))
+}
+
+/// It is transient, because the next reading of the sites ends the run.
+pub(crate) fn has_served(ctx: &ReadContext, clone: &CloneRef) -> StepError {
+    StepError::transient(format!(
+        "the clone of run {} at {} may have served users, so it is left as it is. `understudy declare {}` shows both sites, and \
+         ends this run",
+        clone.run,
+        ctx.standby_site(),
+        ctx.pair.name
+    ))
+}
+
+/// The clone that the claim of Nexus at this site is bound to.
+///
+/// # Errors
+/// [`StepError::Permanent`] if there is none, or nothing shows that it is the one that serves users.
+pub(crate) async fn find(ctx: &Context) -> Result<CloneRef, StepError> {
+    let clone = by_claim(ctx).await?;
+    let is_known = CloneRef::noted(ctx.notes())?.is_some_and(|noted| noted.image == clone.image)
+        || ctx.has_noted(Step::HandOver, FROZEN);
+    if !is_known {
+        confirm_writable(ctx).await?;
+    }
+    Ok(clone)
+}
+
+/// Like [`find`], without evidence that the clone's data is current.
+pub(crate) async fn by_claim(ctx: &ReadContext) -> Result<CloneRef, StepError> {
+    let (cli, here) = (cli(ctx)?, ctx.standby_site());
+    let refusal = |why: &str| StepError::permanent(format!("the service does not run on a clone at {here}: {why}"));
+    let clone = at_claim(ctx).await?.ok_or_else(|| refusal("no run has made a claim and a volume for one"))?;
+    let image = clone.image()?;
+    if !exists(&cli, image).await? {
+        return Err(refusal(&format!("{image} does not exist")));
+    }
+    let info = cli.info(image).await?;
+    if !info.is_clone || info.mirroring.is_some() {
+        return Err(refusal(&format!("{image} is an ordinary image")));
+    }
+    if usage(ctx, &clone).await? == CloneUsage::Prepared {
+        return Err(refusal(&format!(
+            "run {} has prepared one, which is still isolated and has never served",
+            clone.run
+        )));
+    }
+    Ok(clone)
+}
+
+/// The clone of a return that has succeeded is left read-only or stopped, and its data is old.
+pub(crate) async fn confirm_writable(ctx: &ReadContext) -> Result<(), StepError> {
+    let here = ctx.standby_site();
+    if !ctx.local().app().await?.is_writable().await {
+        return Err(StepError::permanent(format!(
+            "Nexus on the clone at {here} takes no writes, so the service may have returned already. If it has not, start that Nexus or end \
+             its read-only mode"
+        )));
+    }
+    Ok(())
+}

@@ -1,0 +1,242 @@
+//! Copies the files that were uploaded to one site after the sites diverged to the site that serves users.
+//!
+//! Each copied file is downloaded again, and its SHA-256 is compared. Files that cannot be copied are listed in a file
+//! of the run, and remain in the image or snapshot that the run keeps. Safe to repeat. Start reading at
+//! [`App::copy_late_uploads`].
+
+use std::time::Duration;
+
+use futures::{StreamExt, stream};
+use jiff::{SignedDuration, Timestamp};
+use understudy_clients::nexus::copy::Upload;
+use understudy_clients::nexus::{Asset, Downloaded, FileInfo, NexusApi, NexusError, Repository};
+
+use super::blobs;
+use crate::context::poller::Poller;
+use crate::context::state_file::save;
+use crate::context::under_lease;
+use crate::nexus::App;
+use crate::{Context, Site, StepDone, StepError};
+
+/// A blob is created shortly before the database lists it, and Nexus' clock is read in whole seconds. A file from this
+/// margin that the other site lacks is copied, although it may have been deleted there.
+const SLACK: SignedDuration = SignedDuration::from_secs(5);
+
+/// The timeout for one file, which may be several gigabytes over a slow link.
+const FILE_WITHIN: Duration = Duration::from_secs(3600);
+
+/// This many files are copied concurrently.
+const AT_ONCE: usize = 8;
+
+/// The file of the run that lists what was not copied.
+const LIST: &str = "only-at-the-old-site.txt";
+
+impl App<'_> {
+    /// Waits until it lists its repositories: it may still be starting. The inner error says why it did not in time.
+    pub(crate) async fn until_it_answers(&self, ctx: &Context) -> Result<Result<(), NexusError>, StepError> {
+        let site = self.site.name();
+        let within = ctx.pair.deploy.as_ref().map_or(ctx.pair.verify.within, |deploy| deploy.ready_within).0;
+        let mut poller = Poller::within(within);
+        while let Err(error) = self.api.repositories().await {
+            ctx.gate.progress(format!("waiting for Nexus at {site}, which may have uploads that the other site lacks"));
+            ctx.gate.check_cancelled().await?;
+            if !poller.next().await {
+                return Ok(Err(error));
+            }
+        }
+        Ok(Ok(()))
+    }
+
+    /// Copies what it has taken since `diverged` to the Nexus at `target`, for as long as we hold the lease.
+    ///
+    /// # Errors
+    /// [`StepError::Transient`] if one of the two does not answer.
+    pub(crate) async fn copy_late_uploads(
+        self,
+        ctx: &Context,
+        target: &Site<'_>,
+        diverged: Timestamp,
+    ) -> Result<StepDone, StepError> {
+        let source = self.site.clone();
+        let to = target.app().await?.with_downloads_within(FILE_WITHIN).api;
+        let copier = Copier { ctx, source: &source, from: self.with_downloads_within(FILE_WITHIN).api, to, diverged };
+        let Totals { copied, there, mut left } = under_lease::hold(&*ctx.gate, "the files", copier.copy_all()).await?;
+        left.sort_unstable();
+        let path = ctx.folder_of(ctx.input.run.as_str()).join(LIST);
+        save(&path, &left.iter().map(|line| format!("{line}\n")).collect::<String>())?;
+        let mut detail = format!("files copied to {}: {copied}, there already: {there}", target.name());
+        if !left.is_empty() {
+            let warning = format!(
+                "files of {} that were not copied: {}, listed in {}",
+                source.name(),
+                left.len(),
+                path.display()
+            );
+            detail = format!("{detail}; {warning}");
+            ctx.warn(None, warning).await?;
+        }
+        Ok(StepDone::with_detail(detail))
+    }
+}
+
+#[derive(Default)]
+struct Totals {
+    copied: usize,
+    /// Those that the other site had already.
+    there: usize,
+    /// Those that were not copied, each with the reason.
+    left: Vec<String>,
+}
+
+/// The result for one file.
+enum Outcome {
+    Copied,
+    IsThere,
+    /// Nexus generates it, or it was deleted.
+    NotNeeded,
+    /// Not copied, and why.
+    Left(String),
+}
+
+struct Copier<'a> {
+    ctx: &'a Context,
+    source: &'a Site<'a>,
+    from: NexusApi,
+    to: NexusApi,
+    /// When the sites diverged, by our own clock.
+    diverged: Timestamp,
+}
+
+impl Copier<'_> {
+    async fn copy_all(&self) -> Result<Totals, StepError> {
+        let all = self.from.repositories().await.map_err(failed("list repositories"))?;
+        let (canaries, mut sum) = (&self.ctx.nexus()?.canary_repository, Totals::default());
+        let (diverged_there, diverged_here) = (self.diverged_by(&self.from).await?, self.diverged_by(&self.to).await?);
+        let mut blobs = blobs::since(self.source, self.diverged).await;
+        if let Err(why) = &blobs {
+            tracing::warn!(cause = %why, "Nexus lists its files itself, which takes long if there are many");
+        }
+        for repository in all.iter().filter(|repository| repository.sort == "hosted") {
+            let mut new = match &mut blobs {
+                Ok(blobs) => blobs.remove(&repository.name).unwrap_or_default(),
+                Err(_) => self.listed(repository, diverged_there).await?,
+            };
+            // A download touches the files of a blob, so their age says nothing.
+            new.retain(|asset| {
+                is_new(asset, diverged_there) && (repository.name != *canaries || !blobs::is_canary(asset))
+            });
+            let take = |asset: Asset| async move {
+                let path = format!("{}/{}", repository.name, asset.path);
+                self.take(&path, Upload::of(&repository.format, &asset.path), &asset, diverged_here)
+                    .await
+                    .map(|end| (path, end))
+            };
+            let mut files = stream::iter(new).map(take).buffer_unordered(AT_ONCE);
+            while let Some(taken) = files.next().await {
+                match taken? {
+                    (_, Outcome::Copied) => sum.copied += 1,
+                    (_, Outcome::IsThere) => sum.there += 1,
+                    (_, Outcome::NotNeeded) => {}
+                    (path, Outcome::Left(why)) => sum.left.push(format!("{}: {why}", on_one_line(&path))),
+                }
+                let Totals { copied, there, left } = &sum;
+                self.ctx.gate.progress(format!("{copied} files copied, {there} were there, {} are left", left.len()));
+            }
+        }
+        Ok(sum)
+    }
+
+    /// When the sites diverged, by the clock of `api`.
+    async fn diverged_by(&self, api: &NexusApi) -> Result<Timestamp, StepError> {
+        let theirs = api.date().await.map_err(failed("read the time of Nexus"))?;
+        let ahead = theirs.map(|theirs| theirs.duration_since(Timestamp::now())).unwrap_or_default();
+        Ok(self.diverged.saturating_add(ahead).unwrap_or(self.diverged))
+    }
+
+    /// The new files of `repository`, from Nexus' own list.
+    async fn listed(&self, repository: &Repository, diverged: Timestamp) -> Result<Vec<Asset>, StepError> {
+        let (mut found, mut next, mut seen) = (Vec::new(), None, 0);
+        loop {
+            let page = self.from.page_of_assets(&repository.name, next.as_deref()).await;
+            let (assets, token) = page.map_err(failed("list files"))?;
+            seen += assets.len();
+            found.extend(assets.into_iter().filter(|asset| is_new(asset, diverged)));
+            self.ctx.gate.progress(format!("{}: {seen} files read, {} are new", repository.name, found.len()));
+            if token.is_none() {
+                return Ok(found);
+            }
+            next = token;
+        }
+    }
+
+    /// - `diverged`: by the clock of the destination.
+    async fn take(&self, path: &str, upload: Upload, asset: &Asset, diverged: Timestamp) -> Result<Outcome, StepError> {
+        if upload == Upload::Generated {
+            return Ok(Outcome::NotNeeded);
+        }
+        match self.to.known(path).await.map_err(failed("look for a file"))? {
+            // After a crash Nexus may report the right checksum of a file whose content is lost.
+            Some(FileInfo { sha1: Some(sha1), .. }) if Some(&sha1) == asset.checksum.sha1.as_ref() => {
+                if content(&self.to, path).await?.is_ok() {
+                    return Ok(Outcome::IsThere);
+                }
+            }
+            Some(FileInfo { last_modified, .. }) if last_modified.is_none_or(|at| at >= diverged) => {
+                return Ok(Outcome::Left("it was changed at both sites".into()));
+            }
+            Some(_) | None => {}
+        }
+        let original = match content(&self.from, path).await? {
+            Ok(original) => original,
+            Err(outcome) => return Ok(outcome),
+        };
+        if upload == Upload::Unsupported {
+            return Ok(Outcome::Left("only the client of its format can upload it".into()));
+        }
+        let permit = self.ctx.gate.permit().await?;
+        match self.from.copy_to(&self.to, path, (upload, &original), FILE_WITHIN, permit).await {
+            Ok(()) if content(&self.to, path).await?.is_ok_and(|copy| copy == original) => Ok(Outcome::Copied),
+            Ok(()) => Ok(Outcome::Left("it was uploaded, but a download of this path differs".into())),
+            // Nexus answers 500 to a package that it cannot parse.
+            Err(NexusError::Said { status, said, .. }) if status.as_u16() <= 500 => {
+                Ok(Outcome::Left(format!("it was refused with {status}{said}")))
+            }
+            Err(error) => Err(failed("copy a file")(error)),
+        }
+    }
+}
+
+fn is_new(asset: &Asset, diverged: Timestamp) -> bool {
+    asset.blob_created.or(asset.last_modified).is_none_or(|at| diverged.duration_since(at) <= SLACK)
+}
+
+/// Downloads a file. The inner error is the outcome if that is not possible.
+async fn content(api: &NexusApi, path: &str) -> Result<Result<Downloaded, Outcome>, StepError> {
+    // A connection that closes early looks like lost content, so it is tried twice.
+    let downloaded = match api.download(path, u64::MAX).await {
+        Err(NexusError::Broken { .. }) => api.download(path, u64::MAX).await,
+        downloaded => downloaded,
+    };
+    Ok(match downloaded {
+        Ok(content) => Ok(content),
+        Err(NexusError::Said { status: http::StatusCode::NOT_FOUND, .. }) => Err(Outcome::NotNeeded),
+        Err(NexusError::Broken { .. }) => Err(Outcome::Left("its content was lost in the outage".into())),
+        Err(NexusError::Said { status, .. }) if status.as_u16() <= 500 => {
+            Err(Outcome::Left(format!("its download fails with {status}")))
+        }
+        Err(error) => return Err(failed("download a file")(error)),
+    })
+}
+
+fn on_one_line(path: &str) -> String {
+    path.chars()
+        .map(|letter| if letter.is_control() { letter.escape_default().to_string() } else { letter.to_string() })
+        .collect()
+}
+
+fn failed(what: &'static str) -> impl Fn(NexusError) -> StepError {
+    move |error| StepError::transient(format!("failed to {what}")).because(error)
+}
+
+#[cfg(test)]
+mod tests;

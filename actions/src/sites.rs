@@ -1,0 +1,54 @@
+//! One reading of both sites and the route (X9). Only reads; the core decides what follows. Start reading at [`read`].
+
+use std::time::Duration;
+
+use tokio::time::timeout;
+use understudy_core::{SiteReading, SitesReading, VolumeState};
+
+use super::route::current;
+use crate::clones::{cli, serving};
+use crate::rbd::claims;
+use crate::{Move, ReadContext, StepError};
+
+/// A site that is down must not hold up the reading of the other one for long.
+const WITHIN: Duration = Duration::from_secs(10);
+
+/// Reads both sites. Returns the longest TTL of the route, too.
+pub async fn read(ctx: &ReadContext) -> (SitesReading, Option<Duration>) {
+    let Move { from: remote, to: local } = ctx.takeover();
+    let (route, local_volume, local_nexus, remote_volume, remote_nexus) = tokio::join!(
+        current::now(ctx),
+        or_unknown(ctx, local_volume(ctx)),
+        local.writes(),
+        or_unknown(ctx, claims::at_active_site(ctx)),
+        remote.writes(),
+    );
+    let sites = SitesReading {
+        local: SiteReading { volume: local_volume, nexus: local_nexus },
+        remote: SiteReading { volume: remote_volume, nexus: remote_nexus },
+        route: route.routed,
+        is_route_unanimous: route.leads.is_some(),
+    };
+    (sites, route.ttl)
+}
+
+async fn local_volume(ctx: &ReadContext) -> Result<VolumeState, StepError> {
+    // Without images nothing says whether the claim leads to the right one.
+    cli(ctx)?;
+    let state = claims::volume_state(&ctx.local()).await?;
+    match state {
+        VolumeState::Other { image: Some(_) } => Ok(serving::read(ctx).await?.map_or(state, VolumeState::Clone)),
+        _ => Ok(state),
+    }
+}
+
+async fn or_unknown(ctx: &ReadContext, read: impl Future<Output = Result<VolumeState, StepError>>) -> VolumeState {
+    match timeout(WITHIN, read).await {
+        Ok(Ok(state)) => state,
+        Ok(Err(error)) => {
+            tracing::debug!(pair = ctx.pair.name, "a claim was not read: {}", error.with_causes());
+            VolumeState::Unknown
+        }
+        Err(_late) => VolumeState::Unknown,
+    }
+}

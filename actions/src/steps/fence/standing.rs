@@ -1,0 +1,34 @@
+//! The standing fence: reads who takes writes after a move, and fences the old site again (X7). The core decides when.
+//!
+//! Start reading at [`read`].
+
+use understudy_core::{FenceMethod, FenceOutcome, Writers, Writes};
+
+use crate::route::current;
+use crate::steps::fence;
+use crate::steps::fence::parts::{self, Part};
+use crate::{Context, ReadContext};
+
+/// Asks the old site whether it takes writes. If it may, asks this site and the route, too.
+///
+/// - `answers`: whether a probe gets answers from the old site.
+pub async fn read(ctx: &ReadContext, answers: bool) -> Writers {
+    let remote = ctx.remote().writes().await;
+    if remote == Writes::Refused || remote != Writes::Accepted && !answers {
+        return Writers { remote, ..Writers::default() };
+    }
+    let site = ctx.local();
+    let (local, route) = tokio::join!(site.writes(), current::by_those_that_answer(ctx));
+    Writers { remote, local, route }
+}
+
+/// Fences the old site in the mildest way that works. Its images are demoted only after a forced promotion, as the last way before
+/// the hooks.
+pub async fn apply(ctx: &Context) -> FenceOutcome {
+    let mut parts = parts::of(&ctx.pair, FenceMethod::Mildest);
+    if let Some(rbd) = ctx.pair.fence.demote.as_deref().filter(|_| ctx.input.kind.is_failover()) {
+        parts.insert(parts.len() - ctx.pair.fence.hooks.len(), Part::Demote(rbd));
+    }
+    let applied = fence::apply(ctx, &parts, FenceMethod::Mildest).await;
+    applied.unwrap_or_else(|error| FenceOutcome::Unconfirmed { why: error.with_causes() })
+}

@@ -1,0 +1,179 @@
+//! Saves the resource of Nexus before it is deleted, and starts Nexus again from that copy. Start reading at [`Site::start`].
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+use kube::api::DeleteParams;
+use kube::{Api, ResourceExt};
+use serde_json::{Value, json};
+use understudy_core::VolumeState;
+
+use crate::context::poller::Poller;
+use crate::context::state_file::{as_file_name, load, save};
+use crate::k8s::call::{get, send_once};
+use crate::k8s::object::written;
+use crate::manifests::custom_resource::CustomResource;
+use crate::rbd::{claims, marks};
+use crate::workload::deploy;
+use crate::workload::stop::copy_path;
+use crate::{Context, Site, StepError};
+
+/// The copy of the resource that Nexus is started from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Saved<'a> {
+    /// The one that the fence of this run has deleted.
+    ByFence,
+    /// The one that a planned move has saved at this site.
+    ByMove,
+    /// The same, for Nexus on a clone. It keeps the mark of the run that made the clone, or no `discard` would remove it.
+    OfClone { made_by: &'a str },
+}
+
+/// What a start waits for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Until {
+    /// Until the resource exists. An earlier one may take this long to be deleted.
+    Created(Duration),
+    /// Until Nexus is ready.
+    Ready,
+}
+
+impl Site<'_> {
+    /// Creates the resource, unless it exists. Safe to repeat.
+    pub(crate) async fn start(&self, ctx: &Context, saved: Saved<'_>, until: Until) -> Result<String, StepError> {
+        let object = match saved {
+            Saved::ByFence => self.load_resource(&copy_path(ctx, ctx.input.run.as_str()))?,
+            Saved::ByMove | Saved::OfClone { .. } => {
+                self.refuse_overwritten().await.and_then(|()| self.saved_resource())?
+            }
+        };
+        let owner = if let Saved::OfClone { made_by } = saved { made_by } else { ctx.input.run.as_str() };
+        let workload = self.workload().await?;
+        let (nexus, site) = (&workload.nexus, self.name());
+        // The account at the other site may read the resource, but not watch it.
+        let missing = || async {
+            let why = match nexus.get().await? {
+                Some(old) if old.metadata.deletion_timestamp.is_some() => Some("it is still being deleted".into()),
+                Some(current) if until == Until::Ready => deploy::not_ready(ctx, &workload.resource, &json!(current)),
+                Some(_) => None,
+                None => {
+                    nexus.apply_for(ctx, owner, &object).await?;
+                    (until == Until::Ready).then(|| "it was applied".into())
+                }
+            };
+            Ok(why.map(|why| format!("{nexus} at {site} is not ready: {why}")))
+        };
+        match until {
+            Until::Ready => ctx.until(self.start_limit(), missing).await?,
+            Until::Created(within) => {
+                let mut poller = Poller::within(within);
+                while let Some(why) = missing().await? {
+                    ctx.gate.progress(why.clone());
+                    ctx.gate.check_cancelled().await?;
+                    if !poller.next().await {
+                        return Err(StepError::transient(why));
+                    }
+                }
+            }
+        }
+        Ok(format!("{nexus} at {site} is ready"))
+    }
+
+    /// Whether the resource exists, and is not being deleted.
+    pub(crate) async fn has_resource(&self) -> Result<bool, StepError> {
+        Ok(self.workload().await?.current().await?.is_some())
+    }
+
+    /// Saves the resource, once the API server has shown that we may apply it again.
+    pub(crate) async fn save_resource(&self) -> Result<(), StepError> {
+        let workload = self.workload().await?;
+        let (nexus, site) = (&workload.nexus, self.name());
+        let current = workload.current().await?.ok_or_else(|| {
+            StepError::permanent(format!(
+                "{nexus} at {site} was deleted by something else, such as a move by the other daemon"
+            ))
+        })?;
+        self.save(json!(current)).await
+    }
+
+    /// Like [`Site::save_resource`], for a Nexus that may already be stopped. It then uses the resource that the fence of the run
+    /// `fenced_by` has saved, that of an earlier stop, or the exported one.
+    pub(crate) async fn save_last_resource(&self, ctx: &Context, fenced_by: &str) -> Result<(), StepError> {
+        if self.has_resource().await? {
+            return self.save_resource().await;
+        }
+        let exported = || CustomResource::as_exported(&ctx.pair).map_err(|fault| fault.of_setting("deploy.manifest"));
+        let saved = self.load_resource(&copy_path(ctx, fenced_by)).or_else(|_| self.saved_resource());
+        self.save(saved.or_else(|_| exported().map(|resource| resource.object))?).await
+    }
+
+    /// The resource as it was when a planned move last stopped Nexus at this site.
+    pub(crate) fn saved_resource(&self) -> Result<Value, StepError> {
+        self.load_resource(&self.resource_path())
+    }
+
+    /// Refuses unless the account may delete the resource.
+    pub(crate) async fn may_stop(&self) -> Result<(), StepError> {
+        let nexus = self.workload().await?.nexus;
+        let at = self.name();
+        match send_once(nexus.api.delete(&nexus.name, &DeleteParams::default().dry_run())).await {
+            Err(fault) if fault.code() != Some(404) => {
+                Err(fault.of_read(format!("the way back needs the right to delete {nexus} at {at}")))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Refuses claims that would be deleted with Nexus. A claim from a template outlives its StatefulSet; one that has an
+    /// owner or belongs to a Helm release does not.
+    pub(crate) async fn refuse_owned_claims(&self) -> Result<(), StepError> {
+        let bundle = self.ctx.bundle()?;
+        let api: Api<PersistentVolumeClaim> = Api::namespaced(self.kube()?.clone(), &bundle.namespace);
+        for name in bundle.claims.iter().map(|one| &one.claim.name) {
+            let Some(claim) = get(&api, "PersistentVolumeClaim", name).await? else { continue };
+            let annotation = |key: &str| claim.annotations().get(key).map(String::as_str);
+            let fix = match annotation("meta.helm.sh/release-name") {
+                _ if !claim.owner_references().is_empty() => {
+                    "remove its owner (persistentVolumeClaimRetentionPolicy: Retain)"
+                }
+                Some(_) if annotation("helm.sh/resource-policy") != Some("keep") => {
+                    "have the chart annotate it with helm.sh/resource-policy: keep"
+                }
+                _ => continue,
+            };
+            return Err(StepError::permanent(format!("claim {name} would be deleted together with Nexus: {fix}")));
+        }
+        Ok(())
+    }
+
+    /// Nothing starts on an image that a return has not finished (X8).
+    async fn refuse_overwritten(&self) -> Result<(), StepError> {
+        if !self.ctx.uses_clone() {
+            return Ok(());
+        }
+        match claims::volume_state(self).await? {
+            VolumeState::Overwritten { image } => Err(marks::overwritten(&image, self.name())),
+            _ => Ok(()),
+        }
+    }
+
+    async fn save(&self, object: Value) -> Result<(), StepError> {
+        let object = written(object);
+        self.workload().await?.nexus.try_apply(self.name(), &object).await?;
+        save(&self.resource_path(), &object.to_string())
+    }
+
+    fn load_resource(&self, path: &std::path::Path) -> Result<Value, StepError> {
+        load(path).map(written).map_err(|error| {
+            let (site, path) = (self.name(), path.display());
+            StepError::permanent(format!("the resource of Nexus at {site} cannot be read from {path}: {error}"))
+        })
+    }
+
+    /// Not in the folder of the run: a return needs it weeks later.
+    fn resource_path(&self) -> PathBuf {
+        let site = if self.is_local { "local" } else { "remote" };
+        self.ctx.state.join("stopped").join(format!("{}.{site}.json", as_file_name(&self.ctx.pair.name)))
+    }
+}

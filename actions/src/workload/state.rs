@@ -1,0 +1,138 @@
+//! The workload at one site, and what its API server reports about it. Start reading at [`Workload::observe`].
+
+use std::collections::BTreeSet;
+
+use k8s_openapi::api::core::v1::{Node, PersistentVolumeClaim, Pod};
+use k8s_openapi::api::storage::v1::VolumeAttachment;
+use kube::api::DynamicObject;
+use kube::{Api, ResourceExt};
+
+use crate::k8s::call::get;
+use crate::k8s::object::Object;
+use crate::k8s::pods;
+use crate::k8s::watch::Watched;
+use crate::manifests::custom_resource::CustomResource;
+use crate::workload::deploy;
+use crate::{Site, StepError};
+
+/// The custom resource of a pair at one site, with its pods and volumes.
+pub(crate) struct Workload {
+    pub(crate) nexus: Object,
+    pub(crate) pods: Api<Pod>,
+    client: kube::Client,
+    pub(crate) resource: CustomResource,
+    claims: BTreeSet<String>,
+    /// From the bundle; the claims at the site may use other volumes by now.
+    volumes: BTreeSet<String>,
+}
+
+pub(crate) struct WorkloadState {
+    pub(crate) resource: Option<DynamicObject>,
+    /// Only those that mount a claim of the pair.
+    pub(crate) pods: Vec<Pod>,
+    /// The nodes that a volume of the pair is attached to, or is being attached to.
+    pub(crate) attached_to: BTreeSet<String>,
+}
+
+impl WorkloadState {
+    /// What is left, as text; `None` if nothing is.
+    pub(crate) fn left(&self, workload: &Workload) -> Option<String> {
+        let mut left = Vec::new();
+        if let Some(resource) = &self.resource {
+            let state = if resource.metadata.deletion_timestamp.is_some() { "is being deleted" } else { "exists" };
+            left.push(format!("{} {state}", workload.title()));
+        }
+        if !self.pods.is_empty() {
+            left.push(pods::summary(&self.pods));
+        }
+        if !self.attached_to.is_empty() {
+            let nodes: Vec<_> = self.attached_to.iter().map(String::as_str).collect();
+            left.push(format!("a volume is attached to {}", nodes.join(", ")));
+        }
+        (!left.is_empty()).then(|| left.join("; "))
+    }
+}
+
+impl Site<'_> {
+    /// Where its workload is, whether that exists or not.
+    pub(crate) async fn workload(&self) -> Result<Workload, StepError> {
+        let client = self.kube()?.clone();
+        let bundle = self.ctx.bundle()?;
+        let resource = deploy::load(self.ctx, Some(&bundle))?;
+        let nexus = resource.at(&client).await?;
+        let pods = Api::namespaced(client.clone(), &resource.namespace);
+        let claims = bundle.claims.iter().map(|pair| pair.claim.name.clone()).collect();
+        let volumes = bundle.claims.iter().map(|pair| pair.volume.name.clone()).collect();
+        Ok(Workload { nexus, pods, client, resource, claims, volumes })
+    }
+
+    /// What is left of its workload; `None` if nothing there can write to the volumes.
+    pub(crate) async fn remaining_workload(&self) -> Result<Option<String>, StepError> {
+        let workload = self.workload().await?;
+        Ok(workload.observe().await?.left(&workload))
+    }
+}
+
+impl Workload {
+    /// The resource, unless it is missing or being deleted.
+    pub(crate) async fn current(&self) -> Result<Option<DynamicObject>, StepError> {
+        Ok(self.nexus.get().await?.filter(|found| found.metadata.deletion_timestamp.is_none()))
+    }
+
+    /// `KIND NAMESPACE/NAME`.
+    pub(crate) fn title(&self) -> String {
+        format!("{} {}/{}", self.resource.kind, self.resource.namespace, self.resource.name)
+    }
+
+    /// The resource is read first: while it exists, pods are recreated, so only this order proves anything.
+    pub(crate) async fn observe(&self) -> Result<WorkloadState, StepError> {
+        let resource = self.nexus.get().await?;
+        let volumes = self.all_volumes().await?;
+        let pods = self.mounting_pods().await?;
+        let attachments = Watched::<VolumeAttachment>::all(Api::all(self.client.clone()), "volume attachments");
+        let attached = attachments.list().await?.items.into_iter().map(|one| one.spec);
+        let ours = |volume: &Option<String>| volume.as_ref().is_some_and(|volume| volumes.contains(volume));
+        let attached = attached.filter(|spec| ours(&spec.source.persistent_volume_name));
+        Ok(WorkloadState { resource, pods, attached_to: attached.map(|spec| spec.node_name).collect() })
+    }
+
+    /// The pods that mount a claim of the pair.
+    pub(crate) async fn mounting_pods(&self) -> Result<Vec<Pod>, StepError> {
+        let mut pods = pods::list(&self.client, &self.resource.namespace).await?;
+        pods.retain(|pod| self.claims.iter().any(|claim| pods::mounts(pod, claim)));
+        Ok(pods)
+    }
+
+    async fn all_volumes(&self) -> Result<BTreeSet<String>, StepError> {
+        let api: Api<PersistentVolumeClaim> = Api::namespaced(self.client.clone(), &self.resource.namespace);
+        let seen = Watched::all(api, "claims").list().await?;
+        let ours = seen.items.into_iter().filter(|claim| self.claims.contains(&claim.name_any()));
+        let named = ours.filter_map(|claim| claim.spec?.volume_name);
+        Ok(self.volumes.iter().cloned().chain(named).collect())
+    }
+
+    /// Why these nodes prove nothing; `None` if all are Ready.
+    pub(crate) async fn not_ready(&self, nodes: &BTreeSet<String>) -> Option<String> {
+        let api: Api<Node> = Api::all(self.client.clone());
+        for name in nodes {
+            let node = match get(&api, "Node", name).await {
+                Ok(Some(node)) => node,
+                Ok(None) => {
+                    return Some(format!("node {name}, on which a pod was deleted by force, is gone from the API"));
+                }
+                Err(error) => return Some(error.with_causes()),
+            };
+            if !is_ready(&node) {
+                return Some(format!(
+                    "node {name}, on which a pod was deleted by force, is not Ready: it may still run"
+                ));
+            }
+        }
+        None
+    }
+}
+
+pub(crate) fn is_ready(node: &Node) -> bool {
+    let conditions = node.status.as_ref().and_then(|status| status.conditions.as_ref());
+    conditions.into_iter().flatten().any(|condition| condition.type_ == "Ready" && condition.status == "True")
+}

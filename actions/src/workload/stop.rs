@@ -1,0 +1,387 @@
+//! Stops Nexus at a site by deleting its custom resource: the operator restores anything else that is deleted.
+//!
+//! In: the API server of that site. Out: [`Verdict::Confirmed`] once that server reports that the resource does
+//! not exist, that no pod mounts a claim of the pair, and that no volume of the pair is attached to a node. A request
+//! that was sent proves nothing.
+//!
+//! With a full disk Nexus does not stop gracefully, and its pod is deleted by force. Then a missing pod proves nothing:
+//! the object is deleted at once, but the process may still run. The proof is then a volume that was attached before
+//! and is now detached from a node that is Ready: the kubelet releases a volume only when the process has ended. Start
+//! reading at [`Site::stop`].
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use k8s_openapi::api::core::v1::Pod;
+use kube::ResourceExt;
+use kube::api::{DeleteParams, PropagationPolicy};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use tokio::time::{Instant, sleep_until, timeout_at};
+use understudy_core::{Note, Step};
+
+use crate::context::poller::Poller;
+use crate::context::verdict::Verdict;
+use crate::context::{json_note, state_file};
+use crate::k8s::call::{is_refused, is_silence, only, try_write};
+use crate::k8s::object::run_of;
+use crate::k8s::pods;
+use crate::manifests::references::is_part_of;
+use crate::workload::state::{Workload, WorkloadState};
+use crate::{Context, Site, StepError};
+
+/// A site that gives no answer for this long is not asked any more.
+pub(crate) const GIVE_UP: Duration = Duration::from_secs(4);
+
+/// A site that refuses connections is given up after this time, if none is configured: it is down or
+/// restarting. A restart takes an API server seconds, and the probes will notice it; a longer wait here would only
+/// delay the failover.
+const REFUSED_FOR: Duration = Duration::from_secs(1);
+
+/// Between two reads: the shortest first, then doubled each time. A graceful stop takes seconds.
+const PAUSES: [Duration; 2] = [Duration::from_millis(50), Duration::from_millis(300)];
+
+/// A resource that is restored this often is restored by something else.
+const MAX_DELETES: u32 = 5;
+
+/// The note that the resource was deleted, and a copy kept.
+pub(crate) const DELETED: Note<String> = Note::text("deleted");
+
+/// The note with the grace period of the pod in seconds, which the core adds to the time limit of the step.
+pub(crate) const GRACE: Note<u64> = Note::text("waits-grace");
+
+/// The note that pods were deleted by force. It survives a crash, because the fence then needs another proof.
+const FORCED: Note<Forced> = json_note("forced");
+
+/// The state when pods were deleted by force.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+struct Forced {
+    /// Whether a volume of these pods was attached to a node: only then does its detachment prove anything.
+    attached: bool,
+    /// The nodes of these pods.
+    nodes: BTreeSet<String>,
+}
+
+/// How the pods of a workload end.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Stop<'a> {
+    /// None is deleted by force: its last uploads may not be on the disk yet.
+    Gracefully,
+    /// Those that still run after `fence.polite`, or half of the time, are deleted by force.
+    Forcibly,
+    /// At once, because the data is discarded. Only a resource that this run has made is deleted, and confirmed.
+    Discarding { made_by: &'a str },
+}
+
+/// Whether the fence of this run has begun to stop Nexus gracefully.
+pub(crate) fn is_stopped_by_fence(ctx: &Context) -> bool {
+    ctx.has_noted(Step::Fence, GRACE)
+}
+
+impl Site<'_> {
+    /// Stops the workload, and confirms `within` this time that it has stopped.
+    ///
+    /// # Errors
+    /// If the lease is lost or the journal is not writable. While discarding, also if the workload does not stop.
+    pub(crate) async fn stop(&self, ctx: &Context, how: Stop<'_>, within: Duration) -> Result<Verdict, StepError> {
+        let force_after = match how {
+            Stop::Gracefully => None,
+            Stop::Forcibly => Some(ctx.pair.fence.polite.map_or(within / 2, |polite| polite.0)),
+            Stop::Discarding { made_by } => return discard(ctx, self, made_by, within).await,
+        };
+        let deadline = Instant::now() + within;
+        let unconfirmed = |why: &str| Ok(Verdict::Unconfirmed(format!("workload of {}: {why}", self.name())));
+        let workload = match timeout_at(deadline.min(Instant::now() + GIVE_UP), self.workload()).await {
+            Ok(Ok(workload)) => workload,
+            Ok(Err(error)) => return unconfirmed(&error.with_causes()),
+            Err(_late) => return unconfirmed("its API server did not answer in time"),
+        };
+        let force_at = force_after.map(|after| Instant::now() + after);
+        let forced = ctx.noted(FORCED)?;
+        let stopping =
+            Stopping { ctx, site: self.name(), workload, forced, force_at, deletes: 0, deleted_pods: BTreeSet::new() };
+        stopping.until(deadline).await
+    }
+
+    /// Stops the workload of a planned move, and waits until its volumes are released.
+    pub(crate) async fn stop_for_move(&self, ctx: &Context) -> Result<String, StepError> {
+        let within = self.start_limit();
+        match self.stop(ctx, Stop::Gracefully, within).await? {
+            Verdict::Confirmed(how) => Ok(how),
+            Verdict::Shown(why) => Err(StepError::permanent(format!("Nexus did not stop within {within:?}: {why}"))),
+            Verdict::Reported(why) | Verdict::Unconfirmed(why) | Verdict::Incomplete(why) => {
+                Err(StepError::transient(why))
+            }
+        }
+    }
+
+    /// How long Nexus may take to start or to stop.
+    pub(crate) fn start_limit(&self) -> Duration {
+        self.ctx.pair.deploy.as_ref().map_or(self.ctx.limits().step_overdue, |deploy| deploy.ready_within).0
+    }
+}
+
+/// Deletes the pods first, without a grace period: a sidecar that ignores SIGTERM would use all of it and prolong an outage.
+async fn discard(ctx: &Context, site: &Site<'_>, made_by: &str, within: Duration) -> Result<Verdict, StepError> {
+    let workload = site.workload().await?;
+    let nexus = &workload.nexus;
+    let found = nexus.get().await?;
+    let is_ours = |found: &_| run_of(found) == Some(made_by);
+    if !found.as_ref().is_none_or(is_ours) {
+        return Ok(Verdict::Shown(nexus.to_string()));
+    }
+    let own_pods = || async {
+        let mut pods: Vec<Pod> = workload.mounting_pods().await?;
+        // If there is no resource of ours, a pod that is not terminating belongs to someone else.
+        pods.retain(|pod| {
+            is_part_of(&json!(pod), &nexus.name) && (found.is_some() || pod.metadata.deletion_timestamp.is_some())
+        });
+        Ok::<_, StepError>(pods)
+    };
+    let mut left = own_pods().await?;
+    let grace = left.iter().filter_map(|pod| pod.spec.as_ref()?.termination_grace_period_seconds).max();
+    let grace = grace.unwrap_or_default().unsigned_abs();
+    if grace > 0 {
+        // The operator may be the first to delete a pod.
+        ctx.note(GRACE, &grace).await?;
+    }
+    let within = within + Duration::from_secs(grace);
+    let mut poller = Poller::within(within);
+    loop {
+        for pod in &left {
+            pods::kill(ctx, site.kube()?, &workload.resource.namespace, pod).await?;
+        }
+        let current = nexus.get().await?.filter(is_ours);
+        match &current {
+            Some(current) => nexus.delete(ctx, current).await?,
+            None if left.is_empty() && found.is_some() => return Ok(Verdict::Confirmed(nexus.to_string())),
+            None if left.is_empty() => return Ok(Verdict::Unconfirmed(nexus.to_string())),
+            None => {}
+        }
+        if !poller.next().await {
+            let what = if current.is_some() {
+                format!("{nexus} is still there: check its operator")
+            } else {
+                pods::summary(&left)
+            };
+            return Err(StepError::transient(format!("Nexus has not stopped within {within:?}: {what}")));
+        }
+        left = own_pods().await?;
+    }
+}
+
+/// Whether the workload that was seen is gone: the site reports so, or it has not answered at all for as long as
+/// the settings allow. An unclear answer or a fault of ours does not count.
+pub(crate) async fn is_gone(ctx: &Context, site: &Site<'_>, deadline: Instant) -> bool {
+    let mut silence = Unreachability::from_now(ctx);
+    let [_, pause] = PAUSES;
+    loop {
+        match timeout_at(deadline.min(silence.answered + GIVE_UP), site.remaining_workload()).await {
+            Ok(Ok(None)) => return true,
+            Ok(Err(error)) if is_silence(&error) => drop(silence.count_failure(&error)),
+            Ok(Ok(Some(_)) | Err(_)) => silence.reset(),
+            Err(_late) => {}
+        }
+        let now = Instant::now();
+        if now >= deadline.min(silence.ends()) {
+            return now >= silence.ends();
+        }
+        sleep_until(deadline.min(silence.ends()).min(now + pause)).await;
+    }
+}
+
+/// How long the site has not answered, and when it is given up. This never proves the fence.
+pub(crate) struct Unreachability {
+    pub(crate) answered: Instant,
+    /// Since when, and how many times in a row, the connection was refused.
+    refused: Option<(Instant, u32)>,
+    refused_for: Duration,
+}
+
+impl Unreachability {
+    pub(crate) fn from_now(ctx: &Context) -> Self {
+        let refused_for = ctx.pair.fence.refused_for.map_or(REFUSED_FOR, |span| span.0);
+        Self { answered: Instant::now(), refused: None, refused_for }
+    }
+
+    pub(crate) fn reset(&mut self) {
+        (self.answered, self.refused) = (Instant::now(), None);
+    }
+
+    /// Counts a failed read, and returns its message.
+    pub(crate) fn count_failure(&mut self, error: &StepError) -> String {
+        if !is_refused(error) {
+            self.refused = None;
+            return error.with_causes();
+        }
+        let (_, times) = self.refused.get_or_insert_with(|| (Instant::now(), 0));
+        *times += 1;
+        format!("its API server refused the connection {times} times in a row, which proves nothing")
+    }
+
+    /// When the site is given up if nothing changes.
+    pub(crate) fn ends(&self) -> Instant {
+        let silent = self.answered + GIVE_UP;
+        self.refused.map_or(silent, |(since, _)| silent.min(since + self.refused_for))
+    }
+}
+
+/// Why the workload is not proven to be gone.
+#[derive(Debug, Clone)]
+struct Remaining {
+    what: String,
+    /// Whether the site shows a part of it; otherwise only the proof is missing.
+    shown: bool,
+}
+
+struct Stopping<'a> {
+    ctx: &'a Context,
+    site: &'a str,
+    workload: Workload,
+    forced: Option<Forced>,
+    /// When pods are deleted by force, if ever.
+    force_at: Option<Instant>,
+    deletes: u32,
+    /// The uids of pods that were deleted by force.
+    deleted_pods: BTreeSet<String>,
+}
+
+impl Stopping<'_> {
+    async fn until(mut self, deadline: Instant) -> Result<Verdict, StepError> {
+        let mut silence = Unreachability::from_now(self.ctx);
+        let mut last = None;
+        let mut reported = String::new();
+        let [mut pause, longest] = PAUSES;
+        loop {
+            let limit = deadline.min(silence.answered + GIVE_UP);
+            let (left, shown) = match timeout_at(limit, self.attempt()).await {
+                Ok(Ok(None)) => return Ok(Verdict::Confirmed(self.how())),
+                Ok(Ok(Some(left))) => {
+                    silence.reset();
+                    last = Some(left.clone());
+                    (left.what, left.shown)
+                }
+                // Our own fault, not the site's: the step itself fails.
+                Ok(Err(error @ (StepError::NoLease(_) | StepError::NotNoted(_)))) => return Err(error),
+                Ok(Err(error)) => (silence.count_failure(&error), false),
+                // The deadline interrupts a read: the previous result is still the best answer.
+                Err(_late) => match last.clone().filter(|_| Instant::now() >= deadline) {
+                    Some(left) => (left.what, left.shown),
+                    None => ("its API server does not answer".into(), false),
+                },
+            };
+            if left != reported {
+                self.ctx.gate.progress(format!("workload of {}: {left}", self.site));
+                reported.clone_from(&left);
+            }
+            let now = Instant::now();
+            let end = deadline.min(silence.ends());
+            if now >= end {
+                let left = format!("workload of {}: {left}", self.site);
+                return Ok(if shown { Verdict::Shown(left) } else { Verdict::Unconfirmed(left) });
+            }
+            sleep_until(end.min(now + pause)).await;
+            pause = longest.min(2 * pause);
+        }
+    }
+
+    /// One read, and one attempt to stop what is left; `None` if the workload is proven to be gone.
+    async fn attempt(&mut self) -> Result<Option<Remaining>, StepError> {
+        let observed = self.workload.observe().await?;
+        let left = self.left(&observed).await;
+        if left.is_some() {
+            self.push(&observed).await?;
+        }
+        Ok(left)
+    }
+
+    /// What is left of the workload; `None` if it is proven to be gone.
+    async fn left(&self, observed: &WorkloadState) -> Option<Remaining> {
+        if let Some(what) = observed.left(&self.workload) {
+            return Some(Remaining { what, shown: true });
+        }
+        let forced = self.forced.as_ref()?;
+        if !forced.attached {
+            let why =
+                "pods were deleted by force and none of their volumes was attached: nothing proves that they ended";
+            return Some(Remaining { what: why.into(), shown: false });
+        }
+        self.workload.not_ready(&forced.nodes).await.map(|what| Remaining { what, shown: false })
+    }
+
+    fn how(&self) -> String {
+        let how = format!(
+            "the API server of {} reports no {}, no pod with its volumes, no volume attached",
+            self.site,
+            self.workload.title()
+        );
+        if self.forced.is_some() { format!("{how} (its pods were deleted by force)") } else { how }
+    }
+
+    /// One more attempt: deletes the resource, and by force the pods that do not terminate.
+    async fn push(&mut self, observed: &WorkloadState) -> Result<(), StepError> {
+        if let Some(resource) = &observed.resource
+            && resource.metadata.deletion_timestamp.is_none()
+        {
+            return self.delete_resource(resource).await;
+        }
+        if self.force_at.is_some_and(|at| Instant::now() >= at) {
+            self.force(observed).await?;
+        }
+        Ok(())
+    }
+
+    async fn delete_resource(&mut self, resource: &kube::api::DynamicObject) -> Result<(), StepError> {
+        if self.deletes >= MAX_DELETES {
+            return Ok(());
+        }
+        self.deletes += 1;
+        // The original resource is needed to bring the site back.
+        state_file::save(&copy_path(self.ctx, self.ctx.input.run.as_str()), &json!(resource).to_string())?;
+        let uid = resource.uid().unwrap_or_default();
+        self.ctx.note(DELETED, &format!("{} with uid {uid}", self.workload.title())).await?;
+        self.ctx.gate.progress(format!("deleting {} at {}", self.workload.title(), self.site));
+        let params = DeleteParams { propagation_policy: Some(PropagationPolicy::Background), ..only(&uid) };
+        let deleted = try_write(&*self.ctx.gate, self.workload.nexus.api.delete(&resource.name_any(), &params)).await?;
+        if let Err(fault) = deleted {
+            // The next read shows the result.
+            tracing::debug!(resource = self.workload.title(), cause = %fault, "failed to delete the resource");
+        }
+        Ok(())
+    }
+
+    /// Deletes by force the pods that are terminating or have no controller; a pod with a controller would only be
+    /// replaced.
+    async fn force(&mut self, observed: &WorkloadState) -> Result<(), StepError> {
+        let stuck =
+            observed.pods.iter().filter(|pod| observed.resource.is_none() || pod.metadata.deletion_timestamp.is_some());
+        let stuck: Vec<_> = stuck.filter(|pod| !self.deleted_pods.contains(&pod.uid().unwrap_or_default())).collect();
+        if stuck.is_empty() {
+            return Ok(());
+        }
+        let nodes = stuck.iter().filter_map(|pod| pod.spec.as_ref()?.node_name.clone());
+        let before = self.forced.get_or_insert_with(|| Forced { attached: true, ..Forced::default() });
+        before.attached &= !observed.attached_to.is_empty();
+        before.nodes.extend(nodes);
+        self.ctx.note(FORCED, before).await?;
+        for pod in stuck {
+            let uid = pod.uid().unwrap_or_default();
+            self.ctx.gate.progress(format!("deleting pod {} at {} by force", pods::name(pod), self.site));
+            let params = DeleteParams { grace_period_seconds: Some(0), ..only(&uid) };
+            let deleted = try_write(&*self.ctx.gate, self.workload.pods.delete(pods::name(pod), &params)).await?;
+            match deleted {
+                Ok(_) => drop(self.deleted_pods.insert(uid)),
+                Err(fault) => {
+                    tracing::debug!(pod = pods::name(pod), cause = %fault, "failed to delete the pod")
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Where the copy of the resource that `run` has deleted is kept.
+pub(crate) fn copy_path(ctx: &Context, run: &str) -> PathBuf {
+    ctx.folder_of(run).join("fenced-resource.json")
+}
