@@ -26,7 +26,7 @@ fn supervisor_process() {
 /// A program that behaves like `understudy` when called with [`SUPERVISOR_COMMAND`].
 pub(crate) fn program(dir: &Path) -> PathBuf {
     let me = std::env::current_exe().unwrap();
-    let test = "steps::storage::promote_supervisor::tests::supervisor_process";
+    let test = "promotion::supervisor::tests::supervisor_process";
     let text = format!(
         "#!/bin/sh\nexport {ARGS}=\"$(printf '%s\\n' \"$@\")\"\nexec '{}' --exact {test} --ignored --nocapture\n",
         me.display()

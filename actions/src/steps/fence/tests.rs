@@ -265,7 +265,7 @@ async fn a_successful_hook_confirms_even_if_the_active_site_does_not_answer() {
     let FenceOutcome::Confirmed { how, at_wall_ms } = outcome else { panic!("{outcome:?}") };
     assert_eq!(
         how,
-        "hook true reported that gz is fenced (but: workload of gz: there is no clusters.primary in the settings)"
+        "hook true reported that gz is fenced (but: workload of gz: there is no API server of gz in the settings: add clusters.primary)"
     );
     assert!(at_wall_ms > 1_700_000_000_000);
     assert_eq!(permits, 1);
