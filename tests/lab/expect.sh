@@ -9,9 +9,14 @@ cut_cable() { set_cables cut "$@"; }
 repair_cable() { if [ $# -gt 0 ]; then set_cables "" "$@"; else rm -f "$LAB"/cables/*; apply_cables; fi; }
 silent() { "$@" >"$LAB/run/silent" 2>&1; }
 expect() { local what=$1; shift; silent "$@" || failed "not true: $what"; say "  ok: $what"; }
-expect_not() { local what=$1; shift; silent is_false "$@" || failed "true, or could not be checked: $what"; say "  ok, not true: $what"; }
-# From 124 on, a status means that the command timed out, could not run or was killed.
-is_false() { local status=0; "$@" || status=$?; [ $status -gt 0 ] && [ $status -lt 124 ]; } # COMMAND...
+# A check ends with 0 if it is true and with 1 if it is false, as `test` and `grep` do. Any other status means that it could not be made.
+expect_not() { expect_status 1 "not true: $1" "${@:2}"; } # WHAT CHECK...
+expect_refusal() { expect_status 3 "$1" understudy_ "${@:2}"; } # WHAT ARGUMENTS...
+expect_status() { silent ends_with "$1" "${@:3}" || failed "no exit status $1: $2"; say "  ok: $2"; } # STATUS WHAT COMMAND...
+ends_with() { local status=0; "${@:2}" || status=$?; echo "exit status $status"; [ $status = "$1" ]; } # STATUS COMMAND...
+could_not_check=125
+# curl has run, and has got a refused connection, an HTTP error, a timeout, no answer or a reset.
+is_not_served() { local status=0; "$@" || status=$?; [[ $status =~ ^(7|22|28|52|56)$ ]]; } # COMMAND...
 soon() { # SECONDS WHAT COMMAND...
   local limit=$1 what=$2 since=$SECONDS; shift 2
   pause=0.5 wait_until "$limit" silent "$@" || failed "not within $limit s: $what"
@@ -39,23 +44,28 @@ failed() {
 newest() { understudy_ journal show --json | tail -n 1 | jq .seq; }
 records() { # FILTER [NUMBER]: records newer than that, or of this scenario, one a line
   understudy_ journal show --json --after "${2:-$from_record}" | jq -c ".record | select($1)"; }
-recorded() { local found; found=$(records "$1") || return 125; [ -n "$found" ]; } # FILTER
+recorded() { local found; found=$(records "$1") || return $could_not_check; [ -n "$found" ]; } # FILTER
 verdict_is() { echo ".record == \"verdict\" and .to == \"$1\""; }
 only_new_pages() { from_page=$(grep -c . "$LAB/run/users/pager.log" || true); }
-pager_received() { tail -n "+$((from_page + 1))" "$LAB/run/users/pager.log" | grep -F "$1" | grep -qF "$2"; } # TYPE WORD
+pager_received() { # TYPE WORD
+  local notices; notices=$(tail -n "+$((from_page + 1))" "$LAB/run/users/pager.log") || return $could_not_check
+  grep -F "$1" <<<"$notices" | grep -F "$2" >/dev/null
+}
 seen() { understudy_ status --json | jq -e ".view.pairs[0] | $1"; } # FILTER
 domain_is() { seen "[.domains[] | select(.[0] == \"$1\")][0][1] | . == \"$2\" or .state? == \"$2\""; } # DOMAIN STATE
 domains_down() { seen '[.domains[][1]] | length == 3 and all(. == "down" or .state? == "down")'; }
 status_shows() { understudy_ status --verbose | grep -qF "$1"; } # WORDS
 last_life() { understudy_ status --verbose | grep -q "last sign of life  *$1"; }
 is_healthy() { is_ready && seen '.verdict == "Up"'; }
-nothing_written() { is_false recorded '.record == "intent" or .record == "role_changed"'; }
-routes_to() { # PLACE
-  if [ -d "$LAB/balancer" ]; then [[ $(balancer_target) == *-$1 ]]
-  else [ "$(at users getent ahostsv4 "$name" | awk 'NR == 1 { print $1 }')" = "${address[$1]}" ]; fi; }
+nothing_written() { ends_with 1 recorded '.record == "intent" or .record == "role_changed"'; }
+routes_to() { [ "$(at users getent ahostsv4 "$name" | awk 'NR == 1 { print $1 }')" = "${address[$1]}" ]; } # PLACE
 comes_from() { [ "$(download "$2")" = "downloaded $2 from ${address[$1]}: intact" ]; } # PLACE NAME
-primary_at() { rbd_at "$1" info "rbd/$image" --format json | jq -e .mirroring.primary; } # SITE
-report_shows() { understudy_ report | grep -Eq "$1"; } # PATTERN
+primary_at() { # SITE
+  local info; info=$(rbd_at "$1" info "rbd/$image" --format json) || return $could_not_check
+  jq -e .mirroring.primary <<<"$info"
+}
+has_image() { local all; all=$(rbd_at "$1" ls rbd) || return $could_not_check; grep -qxF "${2#rbd/}" <<<"$all"; } # SITE IMAGE
+report_shows() { local report; report=$(understudy_ report) || [ $? = 5 ] || return $could_not_check; grep -Eq "$1" <<<"$report"; } # PATTERN
 
 restart_with() { # COMMAND...: the daemon is restarted with the settings that it prints
   send_signal KILL us/understudy
@@ -83,10 +93,6 @@ written_for() { # SECONDS: longer than any loss that will be named
   soon "$1" "users have uploaded for more than $1 s" eval "[ \$EPOCHSECONDS -gt $((first / 1000 + $1)) ]"
 }
 runs() { local file; read -r file _ <<<"$(part_of "$1" "$2")"; live_pid "$file"; } # PLACE PART
-slowed() { # SECONDS PLACE/PART
-  local end=$((SECONDS + $1))
-  while [ $SECONDS -lt $end ]; do send_signal STOP "$2"; sleep 2.9; send_signal CONT "$2"; sleep 0.1; done
-}
 outage() { # COMMAND...
   written_for 100
   announce "$*"

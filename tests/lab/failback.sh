@@ -9,13 +9,13 @@
 failback() { # [PART...]: they build on each other, in this order
   local part parts=("$@")
   [ $# -gt 0 ] || parts=(exact interrupted unknown cost)
-  if [ ! -e "$LAB/ready" ]; then LAB_TAKEOVER=clone LAB_VOLUME=${LAB_VOLUME:-3Gi} up; fi
+  if [ ! -e "$LAB/ready" ]; then LAB_TAKEOVER=clone LAB_GRACE=15 LAB_VOLUME=${LAB_VOLUME:-3Gi} up; fi
   takes_over_on_a_clone || die "the daemon of this lab promotes: lab down, then again"
   for part in "${parts[@]}"; do scenario="failback $part"; noted "failback_$part"; done
 }
 
 contents() { at users "$here/contents.py" "$1" "http://${address[$2]}:$port" "${@:3}"; } # COMMAND SITE ARGUMENTS...
-holds() { contents list "$1" >"$LAB/users/now" && diff "$2" "$LAB/users/now"; } # SITE LIST
+holds() { contents list "$1" >"$LAB/users/now" || return $could_not_check; diff "$2" "$LAB/users/now"; } # SITE LIST
 has_new_point() { soon 180 "a recovery point of now is complete at b" seen ".point > $(($(now_ms) + ${1:-0}))"; } # [MS LATER]
 returns() { understudy_ return "$pair" --reason "a is back" --wait; }
 detail() { records ".record == \"outcome\" and .step == \"$1\"" | tail -n 1 | jq -r .result.done.detail; } # STEP
@@ -138,7 +138,7 @@ failback_unknown() {
   announce "$(detail survey)"
   expect "a has all that b had" holds a "$lists/expected"
   expect "and the upload of meanwhile" comes_from a abandoned/1
-  expect_not "the clone is left" rbd_at b info "$clone"
+  expect_not "the clone is left" has_image b "$clone"
   expect "the journal verifies" understudy_ journal verify
 }
 

@@ -3,7 +3,7 @@
 # shellcheck shell=bash
 
 home() {
-  if [ ! -e "$LAB/ready" ]; then LAB_TAKEOVER=clone up; fi
+  if [ ! -e "$LAB/ready" ]; then LAB_TAKEOVER=clone LAB_GRACE=15 up; fi
   takes_over_on_a_clone || die "the daemon of this lab promotes: lab down, then again"
   scenario=home
   noted there_and_back
@@ -69,7 +69,7 @@ stays_and_protects() { # SITE OTHER
   daemon_at "$2"
   soon 150 "the daemon at $2 has followed the route" is_role at_a
   old=$(image_of "$2")
-  expect_not "anything of $2 is set aside that nobody has named" understudy_ reprotect $pair --wait
+  expect_status 1 "nothing of $2 is set aside that nobody has named" understudy_ reprotect $pair --wait
   from_record=$(newest)
   expect "$2 is to stand by again" understudy_ reprotect $pair --set-aside "rbd/$old"
   crash_in survey carry clear copy

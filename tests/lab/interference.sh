@@ -67,7 +67,7 @@ by_hand_failback() {
   send_signal CONT witness/named
   soon 30 "users upload to a" uploads_at a by-hand/failed-back
   soon 150 "a counts as active" is_role at_a
-  expect_not "a drill removes the clone" understudy_ drill "$pair"
+  expect_refusal "no drill removes the clone" drill "$pair"
 
   expect "an operator declares a active" understudy_ declare "$pair" gz --yes
   cat "$LAB/run/silent" >&2
@@ -96,8 +96,8 @@ by_hand_claim() {
   expect "Nexus starts on it" "${a[@]}" create -f - < <(jq '.items[1]' "$manifests")
   soon 300 "users upload to a" uploads_at a by-hand/on-the-new-volume
   soon 180 "the pair is Unprotected" seen '.protection | .state == "unprotected" and any(.reasons[]; .reason == "wrong_volume")'
-  expect_not "a drill begins" understudy_ drill "$pair"
-  expect_not "a switchover begins" understudy_ switchover "$pair"
+  expect_refusal "no drill begins" drill "$pair"
+  expect_refusal "no switchover begins" switchover "$pair"
 
   expect "\`reprotect\` mirrors the new image" understudy_ reprotect "$pair" --wait
   soon 300 "the pair has a recovery point of it" seen ".verdict == \"Up\" and .point > $(now_ms)"

@@ -1,4 +1,4 @@
-# newcomer.sh - sets up a pair with `understudy init` and two administrators' kubeconfigs, then runs a drill, an outage and a takeover.
+# newcomer.sh - sets up a pair with `understudy init` and two administrators' kubeconfigs, then runs a drill, a takeover and a return.
 # The daemon runs with the settings that `init` writes: no timer is shortened.
 # shellcheck shell=bash
 
@@ -13,18 +13,20 @@ newcomer() { # [FILES]: how many files the volume holds beside Nexus' own
 }
 
 first_day() { # FILES
-  local processes
+  local processes before
   add_files "$1"
   processes=$(pod_processes a)
   lap
   run_init --drill
   lap init
+  before=$(objects_and_images b)
   start_daemon
   soon 240 "the pair is protected" is_protected
   lap "until the first recovery point"
   slowly 600 "the daemon has run the first drill by itself" recorded '.record == "run_ended"'
   expect "it succeeded" ended_well
   lap "drill $(durations)"
+  soon 60 "it has left nothing at b" has_only b "$before"
   expect "it read the file system and a sample" report_shows 'all [0-9]+ files and directories can be read; [1-9][0-9]* of [0-9]+ blobs'
   expect "the copy is compared" seen '.copy.at_wall_ms != null and .copy.problem == null and .copy.state != "differs"'
   expect "preflight finds nothing broken" understudy_ preflight
@@ -37,6 +39,9 @@ first_day() { # FILES
   begin_writing
   soon 20 "recovery points left no process in the pod at a: it has $processes" has_processes a "$processes"
   first_outage "$1"
+  first_return "$1"
+  journal_verifies
+  announce "with $1 files (steps in milliseconds):"; printf '%s\n' "${laps[@]}"
 }
 
 run_init() { # [ARGUMENTS...]
@@ -62,7 +67,6 @@ first_outage() { # FILES
   expect "an operator approves" approve_as_shown
   soon 120 "users upload to b" uploads_to b "$yes"
   lap "takeover $(durations)"
-  end_writing
   laps+=("$(awk -v yes="$yes" -v b="${address[b]}" '$2 > yes && $3 == b { printf "%7.1f s", ($2 - yes) / 1000; exit }' "$numbers")  from the approval to the first upload at b")
   expect "users download from b what they had uploaded to a" comes_from b first/1
   expect "and what they upload now" eval 'upload newcomer/1 && comes_from b newcomer/1'
@@ -71,8 +75,23 @@ first_outage() { # FILES
   expect "it has the data pool of its class, if there is one" test \
     "$(rbd_at b info "rbd/$(image_of b)" --format json | jq -r '.data_pool // ""')" = "${LAB_DATA_POOL:-}"
   expect "the approval restarted no pod" test "$(pod_identity b)" = "$pod"
-  journal_verifies
-  announce "with $1 files (steps in milliseconds):"; printf '%s\n' "${laps[@]}"
+}
+
+first_return() { # FILES
+  local clone since; clone=$(image_of b)
+  announce "a is back"; lap
+  old_site_is_back
+  lap "until a is seen again"
+  from_record=$(newest); since=$(now_ms)
+  expect "the service returns" returns
+  soon 60 "users upload to a" uploads_to a "$since"
+  end_writing
+  lap "return $(durations)"
+  laps+=("$(awk -v ms="$(gap "$since" a)" 'BEGIN { printf "%7.1f s", ms / 1000 }')  of that without uploads")
+  awk -v b="${address[b]}" '$3 == b' "$numbers" >"$numbers.at-b"
+  expect "a has all $(grep -c . "$numbers.at-b") uploads that b has acknowledged" test "$(lost_at a "$numbers.at-b")" = 0
+  expect "and all $1 files" test "$(on_volume a "find $added -type f | wc -l")" = "$1"
+  expect_not "the clone is left" has_image b "$clone"
 }
 
 # The daemon's account at a is deleted. It is renewed in place, and the daemon uses the new token without a reload.
@@ -96,12 +115,14 @@ exports_follow_changes() {
   expect "no other export is under way" flock --wait 60 "$lock"
   expect "nothing has changed since the export" understudy_ capture --dry-run
   kubectl_at a -n $namespace patch nexus $pair --type merge -p '{ "spec": { "helmValues": { "unused": "new" } } }' >/dev/null
-  expect_not "a change at a goes unseen" understudy_ capture --dry-run
+  expect_status 5 "a change at a is seen" understudy_ capture --dry-run
   kubectl_at a -n $namespace patch nexus $pair --type merge -p '{ "spec": { "helmValues": { "unused": null } } }' >/dev/null
   expect "it is no change once it is taken back" understudy_ capture --dry-run
   exec {lock}<&-
 }
 
+objects_and_images() { kubectl_at "$1" get nexus,sts,pv,pvc,svc,ingress,networkpolicy -A -o name && rbd_at "$1" ls rbd; } # SITE
+has_only() { diff <(echo "$2") <(objects_and_images "$1"); } # SITE LIST
 is_provisioned() { # SITE
   kubectl_at "$1" get pv "$(volume "$1")" -o json |
     jq -e '(.metadata.name | startswith("pvc-")) and .metadata.annotations["pv.kubernetes.io/provisioned-by"] and .spec.csi.volumeAttributes.staticVolume == null'

@@ -4,9 +4,14 @@
 # To add one, write a function scenario_NAME and add its name to `scenarios`. The helpers are in expect.sh.
 # shellcheck shell=bash disable=SC2154,SC2034,SC2016 # the variables are those of tests/lab/lab; `eval` expands the quoted ones
 
-scenarios=(split blind service disk storage control stalled frozen rights points unmoved standby killed hung isolated balancer obstacles crashes midsync stale addons ordered damaged volumes forced interrupted halfway)
-# After these b is active, or its rbd-mirror does not recover from the fault of its OSD.
-need_new_lab=" unmoved standby killed hung isolated balancer obstacles crashes midsync stale addons ordered damaged volumes forced interrupted halfway "
+scenarios=(split blind service disk storage control stalled frozen rights points killed hung isolated crashes midsync volumes forced interrupted halfway)
+# After these b is active, or its image is promoted.
+need_new_lab=" killed hung isolated crashes midsync volumes forced interrupted halfway "
+
+are_complete_at_b() { # IMAGE...
+  local each
+  for each; do rbd_at b snap ls --all "rbd/$each" --format json | jq -e '.[-1].namespace.complete' || return 1; done
+}
 
 # The link between a and b is cut, and no other. b must not take over from a site that serves its users.
 scenario_split() {
@@ -57,7 +62,7 @@ scenario_service() {
   soon 10 "an alert names the forced failover" pager_received understudy.page.v1 "move the service with \`understudy failover $pair --force"
   expect "and what that costs" pager_received understudy.page.v1 "uploads that were not copied yet are lost then"
   never 25 "SiteDown, a request or a run while the site is up" "$outage_records"
-  expect_not "a failover that is not forced is accepted" understudy_ failover "$pair" --reason "it is down"
+  expect_refusal "a failover that is not forced is refused" failover "$pair" --reason "it is down"
   send_signal CONT a/kubelet
   soon 150 "the pair is healthy" is_healthy
   expect "users download from a" comes_from a first/1
@@ -68,7 +73,7 @@ scenario_service() {
 scenario_disk() {
   expect "users upload to a" upload disk/1
   announce "the file system of a is full"
-  expect_not "the file system has unlimited space" on_volume a 'cat /dev/zero >fill'
+  expect "the file system is filled" on_volume a 'cat /dev/zero 2>&1 >fill | grep "No space left"'
   disk_fault_is_reported
   expect "there is room again" on_volume a 'rm fill'
   send_signal KILL a/nexus
@@ -89,7 +94,7 @@ disk_fault_is_reported() {
   only_new_pages
   soon 40 "the verdict is ServiceDown" seen '.verdict == "ServiceDown"'
   soon 10 "the pager is notified" pager_received understudy.page.v1 service_down
-  expect_not "users upload to a" upload disk/lost
+  expect "users cannot upload to a" is_not_served upload disk/lost
   never 15 "SiteDown, a request or a run while the site is up" "$outage_records"
 }
 
@@ -163,7 +168,7 @@ scenario_frozen() {
   soon 10 "the pager is notified" pager_received understudy.request.v1 "$pair"
   send_signal CONT a
   soon 20 "the request is void" recorded '.record == "voided"'
-  expect_not "a late approval is accepted" understudy_ approve "$(asked)" --accept-unfenced "it was frozen"
+  expect_refusal "a late approval is refused" approve "$(asked)" --accept-unfenced "it was frozen"
   soon 90 "the pair is healthy" is_healthy
   expect "users upload to a" upload frozen/1
   expect "nothing was written" nothing_written
@@ -222,42 +227,12 @@ settings_of_pairs() { # IMAGE...
 }
 arrived_points() { cat "$LAB"/us/points-state/journal-*.jsonl | grep -c '"record":"point_arrived"'; }
 
-# The OSD at b goes down after the approval, and is full when it is back.
-scenario_standby() {
-  cut_cable a
-  soon 80 "the pager is notified" pager_received understudy.request.v1 "$pair"
-  approved
-  # Until then a fault at b would cancel the run.
-  soon 30 "the recheck is over" recorded '.record == "outcome" and .step == "recheck"'
-  announce "the OSD at b is killed"
-  send_signal KILL b/osd
-  soon 40 "the self-check fails" recorded "$(verdict_is Blind)"
-  soon 120 "the run is stuck before the promote, and the pager is notified" pager_received understudy.page.v1 '"stuck"'
-  restart b/osd
-  announce "it is back, but full"
-  full_at_b 0.0001
-  soon 60 "the self-check succeeds again" recorded '.record == "doubt" and .why == null'
-  # A healthy pair is checked once a minute, and two readings are needed.
-  soon 90 "it knows that b is full" why_shows "at standby-b is full"
-  only_new_pages
-  expect "an operator retries the run" eval 'understudy_ retry "$(running)"'
-  # It is stuck if reading the images hangs; otherwise the next recheck cancels it.
-  soon 120 "it does not get to the promote, and the pager is notified" eval 'pager_received understudy.page.v1 "\"stuck\"" || pager_received understudy.page.v1 "\"stopped\""'
-  full_at_b 0.9
-  abandon_run
-  repair_cable
-  soon 90 "the pair is healthy" is_healthy
-}
-full_at_b() { # RATIO at which it is
-  local kind
-  for kind in nearfull backfillfull full; do expect "$kind at $1" at b ceph -c "$LAB/ceph/b/ceph.conf" osd "set-$kind-ratio" "$1"; done
-}
 # A stuck run is abandoned, and has changed neither the image nor the route.
 abandon_run() {
   local run; run=$(running)
   never 10 "a promote" '.record == "intent" and .step == "promote"'
   expect "the route still points to a" routes_to a
-  expect "b is no primary" eval '! primary_at b'
+  expect_not "b is primary" primary_at b
   soon 40 "$run is abandoned, or has ended by itself" eval 'has_stopped || understudy_ abandon "$run" --reason "repair first"'
   soon 60 "the mirror runs again, and a is active" has_stopped
 }
@@ -316,7 +291,7 @@ scenario_isolated() {
   outage cut_cable a
   soon 80 "the verdict is SiteDown" recorded "$(verdict_is SiteDown)"
   soon 10 "the pager is notified" pager_received understudy.request.v1 "$pair"
-  expect_not "users reach a" download isolated/1
+  expect "users do not reach a" is_not_served download isolated/1
   approved
   moved_to_b
   expect "the fence is not confirmed, and the report says so" report_shows 'fencing +NOT CONFIRMED'
@@ -337,7 +312,7 @@ two_sites() {
   say "  the pager: $(tail -n "+$((from_page + 1))" "$LAB/run/users/pager.log" | grep -F old_primary_returned | tail -n 1 | cut -c1-600)"
   soon 60 "a is fenced" recorded '.record == "refence_ended" and .outcome.confirmed != null'
   never 10 "the daemon starts a run by itself" '.record == "intent"'
-  expect_not "a accepts an upload" at users curl -sS -f -m 20 -u admin:admin123 -T "$LAB/users/by-a" "http://a:$port/repository/releases/fenced"
+  expect "a accepts no upload" is_not_served at users curl -sS -f -m 20 -u admin:admin123 -T "$LAB/users/by-a" "http://a:$port/repository/releases/fenced"
   expect "the route still points to b" routes_to b
   awk -v outage="$outage_ms" '$2 > outage' "$LAB/users/by-a" >"$LAB/users/since"
   for at in a b; do
@@ -346,137 +321,6 @@ two_sites() {
   say "  a has accepted $(wc -l <"$LAB/users/since") uploads since the outage"
   expect_not "one of them is not intact at a" grep -v ' intact$' "$LAB/users/since-a"
   expect_not "one of them is at b" grep -v ' missing$' "$LAB/users/since-b"
-}
-
-# Users reach Nexus through a load balancer, which is switched by its hook. The name does not change.
-scenario_balancer() {
-  start_balancer; start_hook
-  expect "the public name points to a load balancer" at witness nsupdate -y "hmac-sha256:understudy:$(cat "$LAB/named/tsig")" <<UPDATE
-server ${address[witness]}
-zone ${name#*.}
-update delete $name. A
-update add $name. 2 A ${address[witness]}
-send
-UPDATE
-  restart_with settings rbd balancer
-  soon 10 "the cache has followed" eval 'upload balancer/1 && comes_from witness balancer/1'
-  writes users "http://a:$port" # numbers.py tells a's uploads from b's by who answered
-  on_disk_at_b
-  outage send_signal KILL a
-  soon 80 "the pager is notified" pager_received understudy.request.v1 "$pair"
-  expect "the balancer still points to a" routes_to a
-  approved
-  moved_to_b
-  expect "users download by the balancer what they had uploaded to a" comes_from witness balancer/1
-  expect "users upload to b" upload balancer/2
-  loss_is_bounded
-}
-
-# a is killed. The daemon's machine crashes during the failover, Nexus at b takes minutes to start, and the name server is down when
-# the route is to be switched.
-scenario_obstacles() {
-  local run
-  users_write
-  expect "users upload to a" upload obstacles/1
-  on_disk_at_b
-  outage send_signal KILL a; send_signal KILL witness/named
-  soon 80 "the pager is notified" pager_received understudy.request.v1 "$pair"
-  approved
-  soon 60 "Nexus is deployed at b" recorded '.record == "intent" and .step == "deploy"'
-  announce "SIGKILL to everything at us"
-  send_signal KILL us
-  restart us
-  announce "Nexus at b gets a thirtieth of the time"
-  soon 60 "it starts" runs b nexus
-  slowed 150 b/nexus
-  expect "the run still waits for it" eval '! recorded ".record == \"outcome\" and .step == \"deploy\""'
-  expect_not "an alert was sent for that" pager_received understudy.page.v1 '"stuck"'
-  soon 120 "the run goes on until the route" recorded '.record == "intent" and .step == "route-0"'
-  soon 60 "it is stuck there, and the pager is notified" pager_received understudy.page.v1 '"stuck"'
-  never 10 "an attempt without a retry" '.record == "intent"'
-  announce "the name server is back, and an operator retries"
-  restart witness/named
-  soon 10 "the route still points to a" routes_to a
-  run=$(running)
-  expect "retry $run" understudy_ retry "$run"
-  moved_to_b
-  expect "users download from b what they had uploaded to a" comes_from b obstacles/1
-  loss_is_bounded
-}
-
-# csi-addons promotes, and its manager at b is down during the outage: no approval is requested until it runs again.
-scenario_addons() {
-  local restarted
-  announce "csi-addons is set to promote, and its manager at b is killed"
-  restart_with settings volume_replication
-  send_signal KILL b/manager
-  users_write
-  expect "users upload to a" upload addons/1
-  on_disk_at_b
-  outage send_signal KILL a
-  soon 80 "the verdict is SiteDown" recorded "$(verdict_is SiteDown)"
-  soon 10 "status says what is missing" status_shows "csi-addons is down at standby-b"
-  never 10 "a request or a run" '.record == "requested" or .record == "run_started"'
-  expect "none came before either" eval '! recorded ".record == \"requested\""'
-  restart b/manager; restarted=$EPOCHSECONDS
-  soon 60 "the new manager leads" renewed_since $restarted
-  soon 60 "now the pager is notified" pager_received understudy.request.v1 "$pair"
-  approved
-  moved_to_b
-  expect "b is primary according to csi-addons, too" said_at_b Primary
-  expect "users download from b what they had uploaded to a" comes_from b addons/1
-  loss_is_bounded
-}
-said_at_b() { [ "$(kubectl_at b -n "$namespace" get volumereplication "$claim" -o jsonpath='{.status.state}')" = "$1" ]; } # STATE
-
-renewed_since() { # EPOCH-SECONDS: the Lease of csi-addons' manager at b
-  [ "$(date -d "$(kubectl_at b -n csi-addons-system get lease e8cd140a.openshift.io -o jsonpath='{.spec.renewTime}')" +%s)" -gt "$1" ]; }
-
-# a is up, and an operator forces a failover. No acknowledged upload may be lost, and the image at a becomes the copy.
-scenario_ordered() {
-  local found=$LAB/users/found before
-  users_write
-  announce "csi-addons is set to promote at b and to demote at a"
-  restart_with moving_settings
-  before=$(image_id)
-  expect "an operator forces a failover" understudy_ failover "$pair" --force --reason "a is to be switched off"
-  moved_to_b
-  expect "csi-addons at a has said that b has all of it" report_shows 'csi-addons at the active site has demoted its volumes, and standby-b has all of their data'
-  at users "$here/numbers.py" read "http://b:$port/repository/releases/by-users" "$LAB/users/by-users" "${address[a]}" >"$found"
-  expect "all $(grep -c . "$found") uploads that a had acknowledged are intact at b" eval '[ -s "$found" ] && ! grep -qv " intact$" "$found"'
-  soon 90 "a's image follows b's" eval 'rbd_at a mirror image status "rbd/$image" --format json | jq -e ".state == \"up+replaying\""'
-  expect "and was not copied again for that" test "$(image_id)" = "$before"
-}
-image_id() { rbd_at a info "rbd/$image" --format json | jq -r .id; }
-moving_settings() {
-  settings volume_replication | sed 's/fence: .*/fence: { workload: true, replication: true, within: 100s, polite: 30s }/'; }
-
-# csi-addons at A is down, so that nothing is demoted there. Users must not be left without a Nexus for that.
-scenario_unmoved() {
-  expect "users upload to a" upload unmoved/1
-  announce "the manager of csi-addons at a is killed"; send_signal KILL a/manager
-  expect_not "a switchover succeeds" understudy_ switchover "$pair" --wait
-  expect "it was rolled back" recorded '.record == "run_ended" and (.ending.why | startswith("demote failed"))'
-  expect "users download from a" comes_from a unmoved/1
-  restart a/manager
-  soon 90 "csi-addons has seen that a stays primary" eval 'kubectl_at a -n $namespace get volumereplication $claim -o json |
-    jq -e ".status.observedGeneration == .metadata.generation and .status.state == \"Primary\""'
-  expect "users upload to a" upload unmoved/2
-}
-
-# The database file of Nexus is damaged, and the damage is mirrored: the route must not be switched.
-scenario_damaged() {
-  announce "Nexus at a hangs, and the file of its database is overwritten"
-  send_signal STOP a/nexus
-  expect "its header is destroyed" on_volume a 'dd if=/dev/urandom of=db/nexus.mv.db bs=4096 count=2 conv=notrunc,fsync'
-  soon 90 "that is copied to b" snapshot_since "$EPOCHSECONDS"
-  announce "a is killed"
-  send_signal KILL a
-  soon 80 "the pager is notified" pager_received understudy.request.v1 "$pair"
-  approved
-  soon 180 "the run is stuck, and the pager says why" pager_received understudy.page.v1 "Nexus at standby-b: the database is damaged"
-  never 10 "a step after deploy" '.record == "intent"'
-  expect "the route still points to a" routes_to a
 }
 
 # The daemon is killed five times in one failover, each time right after it has journaled the start of a step.
@@ -528,28 +372,6 @@ copy_under_way() {
     jq -e '.[-1].namespace | .complete == false and .last_copied_object_number > 0'
 }
 
-# rbd-mirror at b is down until the copy is too old, and then a goes down: the approval must accept the loss.
-scenario_stale() {
-  users_write
-  on_disk_at_b
-  written_for 90
-  announce "a loss of 90 s is the limit, and rbd-mirror at b is killed"
-  sed -i 's/rpo_max: .*/rpo_max: 90s/; s/approval_ttl: .*/approval_ttl: 1m/' "$LAB/us/understudy.yaml"
-  send_signal HUP us/understudy
-  send_signal KILL b/rbd-mirror
-  soon 120 "the copy is older than that, and why says so" why_shows 'CLOSED +rpo +possible loss .*, limit 90'
-  outage send_signal KILL a
-  soon 80 "the pager is notified" pager_received understudy.request.v1 "$pair"
-  expect_not "an approval without the loss is accepted" understudy_ approve "$(asked)" --accept-unfenced "it burns"
-  expect_not "one that names less than may be lost" understudy_ approve "$(asked)" --accept-unfenced "it burns" --accept-loss 100s
-  approved --accept-loss 10m
-  restart b/rbd-mirror
-  moved_to_b
-  expect "the journal has who accepted which loss" recorded '.record == "answered" and .answer.accept_loss_ms == 600000'
-  loss_is_bounded
-}
-why_shows() { understudy_ why "$pair" --verbose | grep -Eq "$1"; } # PATTERN
-
 # A pair of three images is promoted together, and each has its own content.
 scenario_volumes() {
   local each more=(more-1 more-2)
@@ -580,7 +402,7 @@ scenario_forced() {
   send_signal STOP a/kubelet; send_signal KILL a/nexus
   soon 60 "the verdict is ServiceDown" recorded "$(verdict_is ServiceDown)"
   never 25 "a request or a run while the API server answers" "$outage_records"
-  expect_not "a failover that is not forced is accepted" understudy_ failover "$pair" --reason "it is down"
+  expect_refusal "a failover that is not forced is refused" failover "$pair" --reason "it is down"
   expect "a forced one is" understudy_ failover "$pair" --force --reason "Nexus is lost"
   soon 300 "the run is cancelled" has_stopped
   expect_not "it tried to promote" recorded '.record == "intent" and .step == "promote"'

@@ -8,9 +8,9 @@ write_settings() {
   ( umask 077
     echo -n admin123 >"$secrets/nexus"; cp "$LAB/named/tsig" "$secrets/tsig"
     if [ "$daemon_dir" = us ]; then
-      head -c 32 /dev/urandom | base64 -w0 >"$secrets/witness"; head -c 32 /dev/urandom | base64 -w0 >"$secrets/hook"
+      head -c 32 /dev/urandom | base64 -w0 >"$secrets/witness"
       echo -n "whsec_$(head -c 32 /dev/urandom | base64 -w0)" >"$secrets/pager"
-    else cp "$LAB"/us/secrets/{witness,hook,pager} "$secrets"; fi
+    else cp "$LAB"/us/secrets/{witness,pager} "$secrets"; fi
     at "$far" ceph -c "$LAB/ceph/$far/ceph.conf" auth get-or-create client.watch mon 'profile rbd-read-only' \
       osd 'profile rbd-read-only pool=rbd' >"$secrets/watch.keyring"
     at "$far" ceph -c "$LAB/ceph/$far/ceph.conf" auth get-or-create client.points mon 'profile rbd' \
@@ -37,7 +37,7 @@ account() { # SITE MANIFEST NAMESPACE ACCOUNT
 }
 # How the daemon takes over: LAB_TAKEOVER as it was when the lab came up.
 takes_over_on_a_clone() { [ "$(cat "$LAB/takeover" 2>/dev/null)" = clone ]; }
-settings() { # rbd|volume_replication [balancer]: who promotes; what routes the users, if it is not the name server
+settings() { # rbd|volume_replication: who promotes
   local conf=$LAB/ceph/$near/ceph.conf at_b="--name, client.understudy, --keyring, $LAB/$daemon_dir/secrets/understudy.keyring" storage
   storage="rbd: { images: [rbd/$image], rbd: [rbd, -c, $conf, $at_b], ceph: [ceph, -c, $conf, $at_b] }"
   if [ "$1" = rbd ]; then storage="{ $storage }"
@@ -95,7 +95,7 @@ $(witness_of_a)
     deploy: { manifest: $LAB/$daemon_dir/nexus.yaml, plural: nexuses, ready_within: 6m, conditions: [Initialized, Deployed] }
     verify: { repositories: [releases, dr-canary], within: 1m }
     route:
-$("route_by_${2:-name}")
+$(route_by_name)
     notify:
       - webhook: { url: 'http://${address[users]}:8080/', secret: 'file:$LAB/$daemon_dir/secrets/pager', timeout: 5s }
     limits: { attempts: 4, retry_after: 1s, step_overdue: 2m, promote_overdue: 2m, lease_namespace: understudy }
@@ -127,16 +127,6 @@ route_by_name() {
           tsig: file:$LAB/$daemon_dir/secrets/tsig
           timeout: 5s
     route_check: { authoritative: ['${address[witness]}:53'], within: 30s }
-YAML
-}
-route_by_balancer() {
-  local hook=http://${address[witness]}:8082/route
-  cat <<YAML
-      - webhook:
-          url: '$hook'
-          secret: file:$LAB/$daemon_dir/secrets/hook
-          read: { url: '$hook', pointer: /active, before: ${site_of[$far]}, expect: ${site_of[$near]} }
-    route_check: { within: 30s }
 YAML
 }
 witness_settings() { # it decides nothing: only its probes and self-checks count

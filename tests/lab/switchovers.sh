@@ -4,7 +4,7 @@
 # shellcheck shell=bash
 
 switchovers() { # [TIMES] [rbd|volume_replication]
-  if [ ! -e "$LAB/ready" ]; then up; fi
+  if [ ! -e "$LAB/ready" ]; then LAB_GRACE=15 up; fi
   ! takes_over_on_a_clone || die "the daemon of this lab clones: lab down, then again"
   scenario=switchovers moves=${1:-10} promoter=${2:-rbd}
   noted moved_by_promote
@@ -98,3 +98,5 @@ both_at_once() {
   expect_not "the image at a is primary" primary_at a
   daemon_at a
 }
+
+image_id() { rbd_at a info "rbd/$image" --format json | jq -r .id; }
