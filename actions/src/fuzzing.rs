@@ -13,7 +13,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use understudy_clients::http::Answer;
 use understudy_clients::text::brief;
-use understudy_config::fuzzing::{Boundary, Read, example, said};
+use understudy_config::fuzzing::{Boundary, Read, example, outcome};
 use understudy_config::{DnsUpdate, Pair, Restore, RouteTarget, RouteWebhook};
 
 use crate::hook;
@@ -35,10 +35,10 @@ pub const ALL: &[Boundary] = &[
     Boundary::new("kubernetes", "volume", of_volume),
     Boundary::new("kubernetes", "attachments", kind::<ObjectList<VolumeAttachment>>),
     Boundary::new("kubernetes", "events", kind::<ObjectList<Event>>),
-    Boundary::new("kubernetes", "node", |json| said(object::<Node>(json).map(|node| state::is_ready(&node)))),
+    Boundary::new("kubernetes", "node", |json| outcome(object::<Node>(json).map(|node| state::is_ready(&node)))),
     Boundary::new("kubernetes", "custom resource", of_resource),
     Boundary::new("kubernetes", "lease", |json| {
-        said(object::<Lease>(json).and_then(|lease| lease::parse_for_fuzzing(&lease)))
+        outcome(object::<Lease>(json).and_then(|lease| lease::parse_for_fuzzing(&lease)))
     }),
     Boundary::new("kubernetes", "volume replication", of_replication),
     Boundary::new("kubernetes", "refusal", of_refusal),
@@ -90,7 +90,7 @@ fn object<T: DeserializeOwned>(json: &[u8]) -> Result<T, String> {
 }
 
 fn kind<T: DeserializeOwned + std::fmt::Debug>(json: &[u8]) -> Read {
-    said(object::<T>(json))
+    outcome(object::<T>(json))
 }
 
 fn of_pods(json: &[u8]) -> Read {
@@ -125,7 +125,8 @@ fn of_refusal(json: &[u8]) -> Read {
 /// Everything that the promotion by csi-addons depends on.
 fn of_replication(json: &[u8]) -> Read {
     let object = Replication::from(object::<DynamicObject>(json)?);
-    let (word, generation) = (object.word(), object.generation());
+    let word = object.word();
+    let generation = object.generation();
     let hangs = matches!(&word, ReportedState::Failed(why) if hangs(why));
     let asked = (object.asks_for_primary(), object.is_auto_resync(), object.is_deleted());
     let claim = object.claim().map(brief);
@@ -147,8 +148,8 @@ fn of_read_back(body: &[u8]) -> Read {
 }
 
 fn of_hook(stdout: &[u8]) -> Read {
-    let said = hooks::said_primary(&String::from_utf8_lossy(stdout));
-    said.map(|primary| primary.to_string()).map_err(|error| error.with_causes())
+    let message = hooks::reports_primary(&String::from_utf8_lossy(stdout));
+    message.map(|primary| primary.to_string()).map_err(|error| error.with_causes())
 }
 
 fn of_update(bytes: &[u8]) -> Read {
@@ -201,11 +202,11 @@ mod tests {
             let text = std::fs::read_to_string(&path).unwrap();
             let object: Value = serde_saphyr::from_str(&text).unwrap();
 
-            let said = (boundary.read)(object.to_string().as_bytes());
+            let message = (boundary.read)(object.to_string().as_bytes());
 
-            let said = said.unwrap_or_else(|why| panic!("{}: {why}", path.display()));
+            let message = message.unwrap_or_else(|why| panic!("{}: {why}", path.display()));
             read += 1;
-            promoted += usize::from(said.contains("Promoted"));
+            promoted += usize::from(message.contains("Promoted"));
         }
         assert!(read >= 40 && promoted >= 7, "{read} {promoted}");
     }

@@ -15,12 +15,13 @@ mod text;
 use std::time::Duration;
 
 use http::Method;
-use understudy_clients::http::{Endpoint, HttpError, LONGEST_ANSWER, Reach, shown, shown_call};
+use understudy_clients::http::{Endpoint, HttpError, MAX_ANSWER, Reach, shown, shown_call};
 use understudy_clients::text::brief;
 use understudy_config::{ChatRoom, Heartbeat, Notify, Program, proxy_of_environment};
 use url::Url;
 
 use self::calls::Call;
+
 pub use self::message::{AlertState, Message};
 pub use self::pager::api::incident;
 use crate::hook::webhook::WebhookError;
@@ -45,9 +46,9 @@ impl DeliveryError {
     #[must_use]
     pub fn may_be_caused_by_message(&self) -> bool {
         match &self.source {
-            // `said` begins with the status, unless that was 2xx and the body reported the failure.
-            DeliveryFailure::Call(WebhookError::Refused { said, .. }) => {
-                ["400", "413", "422", "{"].iter().any(|start| said.starts_with(start))
+            // `reply` begins with the status, unless that was 2xx and the body reported the failure.
+            DeliveryFailure::Call(WebhookError::Refused { reply, .. }) => {
+                ["400", "413", "422", "{"].iter().any(|start| reply.starts_with(start))
             }
             DeliveryFailure::Call(error) => {
                 matches!(error, WebhookError::Unexpected { .. } | WebhookError::Conflict { .. })
@@ -131,15 +132,16 @@ pub fn address(room: &ChatRoom) -> Result<Url, WebhookError> {
 /// tried.
 async fn deliver(to: &Notify, words: &Message, proxy: impl Fn(&Url) -> Option<Url>) -> Result<String, DeliveryFailure> {
     if let Notify::Command(Program(hook)) = to {
-        let (variables, input) = (mail::variables(words), mail::input(&hook.command, words));
-        let said = hook::deliver(hook, words, variables, input).await?;
-        return Ok(brief(&said));
+        let variables = mail::variables(words);
+        let input = mail::input(&hook.command, words);
+        let reply = hook::deliver(hook, words, variables, input).await?;
+        return Ok(brief(&reply));
     }
-    let mut said = String::new();
+    let mut reply = String::new();
     for call in Call::all(to, words)? {
-        said = call.make(words, &proxy).await?;
+        reply = call.make(words, &proxy).await?;
     }
-    Ok(said)
+    Ok(reply)
 }
 
 /// Why a heartbeat failed.
@@ -173,7 +175,7 @@ async fn heartbeat_via(url: &Url, proxy: Option<&Url>) -> Result<(), HeartbeatEr
     let reach = Reach { url, connect_to: None, ca: None, proxy };
     let endpoint = Endpoint::open(reach, HEARTBEAT_WITHIN)?;
     // Only the status matters.
-    let status = endpoint.call(endpoint.request(Method::GET), LONGEST_ANSWER).await?.status;
+    let status = endpoint.call(endpoint.request(Method::GET), MAX_ANSWER).await?.status;
     if status.is_success() { Ok(()) } else { Err(HeartbeatError::Said { target: endpoint.target().into(), status }) }
 }
 

@@ -74,7 +74,8 @@ pub async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
 }
 
 async fn images(ctx: &ReadContext) -> Vec<CheckResult> {
-    let (pair, site) = (&ctx.pair, ctx.standby_site());
+    let pair = &ctx.pair;
+    let site = ctx.standby_site();
     let found = match storage::images(pair, site).await {
         Ok(faults) if faults.is_empty() => CheckResult::ok("every image is there, and its pool has room".into()),
         Ok(faults) => CheckResult::error(faults.join("; ")),
@@ -98,7 +99,8 @@ async fn images(ctx: &ReadContext) -> Vec<CheckResult> {
 /// that had one.
 async fn rival(ctx: &ReadContext) -> Option<CheckResult> {
     let objects = crate::rbd::replications::of_claims(&ctx.local()).await.ok()?;
-    let (name, site) = (objects.iter().find(|object| !object.asks_for_primary())?.name(), ctx.standby_site());
+    let name = objects.iter().find(|object| !object.asks_for_primary())?.name();
+    let site = ctx.standby_site();
     let fault = format!(
         "VolumeReplication {name} at {site} asks for a copy, so csi-addons may demote the image after `rbd` has promoted it: write \
          storage.volume_replication instead of storage.rbd (docs/storage.md)"
@@ -108,7 +110,8 @@ async fn rival(ctx: &ReadContext) -> Option<CheckResult> {
 
 async fn of_lease(ctx: &ReadContext) -> Vec<CheckResult> {
     let Some(client) = &ctx.standby else { return Vec::new() };
-    let (namespace, name) = (&ctx.pair.limits.lease_namespace, lease::name(&ctx.pair.name));
+    let namespace = &ctx.pair.limits.lease_namespace;
+    let name = lease::name(&ctx.pair.name);
     vec![at_standby("lease", lease::dry_run_check(client, namespace, &name).await)]
 }
 

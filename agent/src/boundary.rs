@@ -8,7 +8,7 @@ use axum::http::header::AUTHORIZATION;
 use axum::http::{HeaderMap, HeaderValue};
 use understudy_checker::{JournalEntry, check};
 use understudy_config::Document;
-use understudy_config::fuzzing::{Boundary, Read, example, parts, said};
+use understudy_config::fuzzing::{Boundary, Read, example, outcome, parts};
 use understudy_core::{Command, Event, Now, PairId, Policy, Record, State, Ticket, resume, step};
 use understudy_scenario::{Scenario, file};
 
@@ -24,7 +24,7 @@ use crate::store::report::report;
 
 /// All of this crate.
 pub const ALL: &[Boundary] = &[
-    Boundary::new("journal", "segment", |bytes| said(entries(bytes).map(|entries| entries.len()))),
+    Boundary::new("journal", "segment", |bytes| outcome(entries(bytes).map(|entries| entries.len()))),
     Boundary::new("journal", "recording", of_recording),
     Boundary::new("config", "scenario", of_scenario),
     Boundary::new("records", "records", of_records),
@@ -43,7 +43,7 @@ fn entries(content: &[u8]) -> Result<Vec<Entry>, JournalError> {
 
 fn of_recording(bytes: &[u8]) -> Read {
     let text = std::str::from_utf8(bytes).map_err(|error| error.to_string())?;
-    said(recording::read_text(Path::new("recording-000001.jsonl"), text).map(|recorded| recorded.events.len()))
+    outcome(recording::read_text(Path::new("recording-000001.jsonl"), text).map(|recorded| recorded.events.len()))
 }
 
 /// Not played: a story may be as long as its writer likes. One that names a configuration would open a file.
@@ -53,7 +53,7 @@ fn of_scenario(bytes: &[u8]) -> Read {
     if read.content.config.is_some() {
         return Err("names a configuration".into());
     }
-    said(Scenario::of(Path::new("s.yaml"), &read, crate::cli::typed::parse_commands).map(|story| story.name))
+    outcome(Scenario::of(Path::new("s.yaml"), &read, crate::cli::typed::parse_commands).map(|story| story.name))
 }
 
 /// Lines of records, each of which is sealed here: what a digest keeps out otherwise.

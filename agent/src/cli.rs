@@ -104,7 +104,8 @@ fn man_pages(directory: &Path, json: bool) -> Outcome {
 }
 
 fn dispatch(arguments: Arguments, watcher: Watcher) -> Outcome {
-    let (global, json) = (&arguments.global, arguments.global.json);
+    let global = &arguments.global;
+    let json = arguments.global.json;
     global.here.iter().for_each(|site| understudy_config::run_at(site));
     let serve = |role| {
         let mut loaded = load(&global.config)?;
@@ -280,7 +281,8 @@ fn expected_times(loaded: &Loaded) -> Page {
     let policy = loaded.policy();
     let mut page = Page::default();
     for (n, rules) in policy.pairs.iter().enumerate().take(PAIRS) {
-        let (name, site) = (&rules.name, sites::from(&rules.sites));
+        let name = &rules.name;
+        let site = sites::from(&rules.sites);
         page.line(match forecast(&policy, n).map(|time| time.map(millis).map(duration)) {
             [Some(refuses), Some(silent)] => {
                 let hold_down = duration(millis(rules.hold_down));

@@ -119,7 +119,8 @@ impl Daemon {
         descriptors::allow_enough();
         let (inbox, messages) = Inbox::new();
         let (core, damage) = EventLoop::open(&start, &inbox).await?;
-        let (heart, ticked) = (HeartbeatTask::new(), Arc::default());
+        let heart = HeartbeatTask::new();
+        let ticked = Arc::default();
         Ok(Self {
             start,
             inbox,
@@ -150,7 +151,8 @@ impl Daemon {
         let mut replicating = self.core.replica.clone().map(|replica| {
             AbortOnDropHandle::new(tokio::spawn(self.inbox.supervised("replica", replica::run(replica))))
         });
-        let (directory, alerts) = (self.core.loaded.config.state.file.clone(), self.core.notices.local.clone());
+        let directory = self.core.loaded.config.state.file.clone();
+        let alerts = self.core.notices.local.clone();
         let testing = disk::watch(directory.clone(), self.ticked.clone(), alerts, self.core.replica.clone());
         let _testing = AbortOnDropHandle::new(tokio::spawn(self.inbox.supervised("disk", testing)));
         let ended = if self.core.is_halted() { Ended::JournalBroken } else { self.work().await };
@@ -190,7 +192,8 @@ impl Daemon {
     }
 
     async fn work(&mut self) -> Ended {
-        let (mut asked, was_halted) = (Vec::new(), self.core.is_halted());
+        let mut asked = Vec::new();
+        let was_halted = self.core.is_halted();
         let mut ticks = tokio::time::interval(TICK);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
         loop {
@@ -292,7 +295,9 @@ impl EventLoop {
         let halted = Arc::new(AtomicBool::new(false));
         let program = start.program.clone();
         let recorder = Recorder::new(&directory, loaded.config.state.segment_bytes, &policy);
-        let (mut replica, mut changes, mut unshared) = (None, mpsc::channel(1).1, None);
+        let mut replica = None;
+        let mut changes = mpsc::channel(1).1;
+        let mut unshared = None;
         let standby = match loaded.config.high_availability {
             Some(_) => Clients::of(&loaded.config.clusters).await?.standby,
             None => None,
@@ -361,8 +366,8 @@ impl EventLoop {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             config_digest: self.policy.config_digest.clone(),
         };
-        let (mut state, mut records) =
-            (self.state.take().expect("the state is put back after each step"), vec![started]);
+        let mut state = self.state.take().expect("the state is put back after each step");
+        let mut records = vec![started];
         if self.replica.is_some() {
             records.extend(state.start_as_follower(&self.policy, now));
         }
@@ -528,7 +533,8 @@ impl EventLoop {
     fn write_down(&mut self, now: Now, records: &[Record], sync: bool) -> anyhow::Result<()> {
         let last = records.len() - 1;
         for (n, record) in records.iter().enumerate() {
-            let (one, flush) = (std::slice::from_ref(record), sync && n == last);
+            let one = std::slice::from_ref(record);
+            let flush = sync && n == last;
             // The flush blocks this thread; probes and steps go on on the others.
             let flushed = tokio::task::block_in_place(|| self.journal.append(now, one, flush))?;
             if let Some(took) = flushed {
@@ -631,7 +637,8 @@ impl EventLoop {
 
     /// The part of a reload that goes on beside the loop.
     fn reload_of(&self, path: &Path) -> impl FnOnce() -> anyhow::Result<Reloaded> + use<> {
-        let (path, before) = (path.to_owned(), self.loaded.clone());
+        let path = path.to_owned();
+        let before = self.loaded.clone();
         let leases = self.monitor.leases();
         move || reload::read(&path, &before, &leases)
     }

@@ -2,8 +2,8 @@
 //!
 //! The binaries `understudy` and `rehearse` both run it. Start reading at [`main`].
 //!
-//! Each folder imports only those before it: `i18n`, `store`, `resources`, `process`, `telemetry`, `monitor`, `notices`, `daemon`,
-//! `http`, `cli`.
+//! Each folder imports only those before it: `i18n`, `store`, `replica`, `resources`, `process`, `telemetry`, `monitor`, `notices`,
+//! `daemon`, `http`, `cli`.
 
 pub mod boundary;
 mod cli;

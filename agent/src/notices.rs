@@ -26,6 +26,7 @@ use understudy_words::sites::Sites;
 use understudy_words::text::duration;
 
 use self::event::{Event, body_of};
+
 pub use self::local::LocalAlerts;
 use self::local::{DAEMON, is_local};
 use self::sender::Sender;
@@ -229,8 +230,9 @@ impl Notices {
 
     /// Sends `notice` of `now` to the receivers of the pair; without a pair to all.
     pub fn send(&self, now: Now, pair: Option<&PairName>, notice: Notice) {
-        let (scope, loaded, sites) =
-            (pair.map_or(DAEMON, PairName::as_str), self.shared.settings(), self.sites.of_pair(pair));
+        let scope = pair.map_or(DAEMON, PairName::as_str);
+        let loaded = self.shared.settings();
+        let sites = self.sites.of_pair(pair);
         let known = self.pairs.get(scope).map(|(n, _)| &loaded.config.pairs[*n]);
         let (name, body) = body_of(&notice, known, sites, now);
         let mut event = self.event(name, scope, body);
@@ -246,14 +248,14 @@ impl Notices {
     pub fn see(&self, record: &Record) {
         let Record::Answered { pair, request, by, answer } = record else { return };
         let for_ms = if let Answer::Denied { for_ms, .. } = answer { *for_ms } else { None };
-        let (answer, said, reason) = match answer {
+        let (answer, reported, reason) = match answer {
             Answer::Approved { .. } => ("approved", format!("approved by {by}"), None),
             Answer::Denied { reason, for_ms: None } => ("denied", format!("rejected by {by}: {reason}"), Some(reason)),
             Answer::Denied { reason, for_ms: Some(ms) } => {
                 ("denied", format!("put off for {} by {by}: {reason}", duration(*ms)), Some(reason))
             }
         };
-        let message = format!("{pair}: approval request {request} was {said}");
+        let message = format!("{pair}: approval request {request} was {reported}");
         let body = json!({ "request": request, "answer": answer, "by": by, "reason": reason, "for_ms": for_ms, "message": message });
         self.post(pair.as_str(), &self.event(EventName::RequestAnswered, pair.as_str(), body));
     }
@@ -280,9 +282,9 @@ impl Notices {
         for receiver_task in
             self.tasks_of(scope).into_iter().filter(|receiver_task| filter::wants_event(&receiver_task.receiver, event))
         {
-            let news = if is_urgent { Payload::Urgent(event.clone()) } else { Payload::Progress(event.clone()) };
+            let payload = if is_urgent { Payload::Urgent(event.clone()) } else { Payload::Progress(event.clone()) };
             receiver_task.store.change(|outbox| {
-                outbox.enqueue(scope, news, clock::now().wall_ms);
+                outbox.enqueue(scope, payload, clock::now().wall_ms);
                 true
             });
         }

@@ -350,12 +350,12 @@ fn a_broken_rule_is_told_with_the_last_records_of_its_pair() {
     let output = understudy(&["journal", "verify", path(dir.path())]);
 
     assert_eq!(code(&output), FAILED);
-    let said = text(&output);
-    let lines: Vec<&str> = said.lines().collect();
-    assert!(lines[0].starts_with("NOT SOUND: record 14 breaks "), "{said}");
-    assert_eq!(lines.len(), 11, "{said}");
-    assert!(lines[1].ends_with("nexus  resume by uid 2 was refused: not paused"), "{said}");
-    assert!(lines[10].starts_with("    14  ") && !said.contains("other"), "{said}");
+    let printed = text(&output);
+    let lines: Vec<&str> = printed.lines().collect();
+    assert!(lines[0].starts_with("NOT SOUND: record 14 breaks "), "{printed}");
+    assert_eq!(lines.len(), 11, "{printed}");
+    assert!(lines[1].ends_with("nexus  resume by uid 2 was refused: not paused"), "{printed}");
+    assert!(lines[10].starts_with("    14  ") && !printed.contains("other"), "{printed}");
 }
 
 #[test]

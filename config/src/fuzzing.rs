@@ -58,7 +58,7 @@ pub fn parts<const N: usize>(bytes: &[u8]) -> [&[u8]; N] {
 ///
 /// # Errors
 /// The parser's error, as text.
-pub fn said(result: Result<impl Debug, impl Display>) -> Read {
+pub fn outcome(result: Result<impl Debug, impl Display>) -> Read {
     result.map(|value| format!("{value:?}")).map_err(|error| error.to_string())
 }
 
@@ -88,11 +88,11 @@ fn variables(bytes: &[u8]) -> Read {
     let lines = utf8(bytes)?.lines().filter_map(|line| line.split_once('='));
     let variables = lines.map(|(name, value)| (name.into(), value.into()));
     let loaded = Config::from_text("example.yaml", include_str!("../example.yaml"), variables);
-    said(loaded.map(|loaded| (loaded.digest, loaded.sources)))
+    outcome(loaded.map(|loaded| (loaded.digest, loaded.sources)))
 }
 
 fn kubeconfig(bytes: &[u8]) -> Read {
-    said(Kubeconfig::of_text(Path::new("/nonexistent/kubeconfig"), utf8(bytes)?))
+    outcome(Kubeconfig::of_text(Path::new("/nonexistent/kubeconfig"), utf8(bytes)?))
 }
 
 fn utf8(bytes: &[u8]) -> Result<&str, String> {

@@ -122,7 +122,8 @@ impl crate::DnsUpdate {
     /// The name with its zone, without a dot at its end.
     #[must_use]
     pub fn absolute_name(&self) -> String {
-        let (name, zone) = (self.name.trim_end_matches('.'), self.zone.trim_end_matches('.'));
+        let name = self.name.trim_end_matches('.');
+        let zone = self.zone.trim_end_matches('.');
         if name == "@" || name == zone {
             return zone.to_owned();
         }

@@ -13,7 +13,7 @@ use understudy_clients::nexus::NamedChecks;
 use understudy_clients::process;
 use understudy_clients::rbd::RbdError;
 use understudy_config::NodeId;
-use understudy_config::fuzzing::{Boundary, Read, example, parts, said};
+use understudy_config::fuzzing::{Boundary, Read, example, outcome, parts};
 use understudy_core::{Reading, Reason};
 
 use crate::kinds::nexus::canary::{interpret_get, interpret_put};
@@ -74,7 +74,7 @@ fn exit_of_rbd(bytes: &[u8]) -> Read {
 fn answer(bytes: &[u8]) -> Read {
     let heard = hear(bytes, Keep::Whole);
     let date = heard.as_ref().map(|answer| clock_error(answer.header("date"), 1_700_000_000_000, Duration::ZERO));
-    said(heard.as_ref().map(|answer| (answer.status, answer.body.len(), date.ok().flatten())).map_err(shown))
+    outcome(heard.as_ref().map(|answer| (answer.status, answer.body.len(), date.ok().flatten())).map_err(shown))
 }
 
 fn nexus(bytes: &[u8], interpret: impl Fn(&Answer) -> Result<(), Measurement>) -> Read {
@@ -95,7 +95,7 @@ fn canary_get(bytes: &[u8]) -> Read {
 fn witness_over_http(bytes: &[u8]) -> Read {
     let answer = whole(bytes)?;
     let (secret, nonce) = WITNESS;
-    said(signed_testimony(&SecretString::from(secret), nonce, &answer.body, answer.header(SIGNATURE)))
+    outcome(signed_testimony(&SecretString::from(secret), nonce, &answer.body, answer.header(SIGNATURE)))
 }
 
 /// The signature, and the signed text.
@@ -103,7 +103,7 @@ fn witness(bytes: &[u8]) -> Read {
     let [signature, body] = parts(bytes);
     let signature = std::str::from_utf8(signature).map_err(|error| error.to_string())?;
     let (secret, nonce) = WITNESS;
-    said(signed_testimony(&SecretString::from(secret), nonce, body, signature))
+    outcome(signed_testimony(&SecretString::from(secret), nonce, body, signature))
 }
 
 fn whole(bytes: &[u8]) -> Result<Answer, String> {

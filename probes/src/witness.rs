@@ -44,9 +44,9 @@ pub const SIGNATURE: &str = "x-understudy-signature";
 const SCHEME: &str = "v1,";
 
 /// No witness reports more domains than this.
-const MOST_DOMAINS: usize = Domain::ALL.len();
+const MAX_DOMAINS: usize = Domain::ALL.len();
 /// An id is 36 characters long, and no site has a longer name than this.
-const LONGEST_NAME: usize = 1000;
+const MAX_NAME: usize = 1000;
 
 /// The beginning of each nonce of this process.
 static OURS: LazyLock<String> = LazyLock::new(|| Uuid::new_v4().simple().to_string());
@@ -203,9 +203,9 @@ impl Witness {
         if testimony.nonce != nonce {
             return Err("it answers another request: its nonce is not ours".into());
         }
-        let is_long = |speaker: &Speaker| speaker.id.len().max(speaker.site.len()) > LONGEST_NAME;
+        let is_long = |speaker: &Speaker| speaker.id.len().max(speaker.site.len()) > MAX_NAME;
         if testimony.speaker.as_ref().is_some_and(is_long) {
-            return Err(format!("its id or the name of its site is longer than {LONGEST_NAME} bytes"));
+            return Err(format!("its id or the name of its site is longer than {MAX_NAME} bytes"));
         }
         Ok(testimony)
     }
@@ -222,8 +222,8 @@ impl Witness {
                 word(self.kind)
             ));
         }
-        if domains.len() > MOST_DOMAINS {
-            return Err(format!("it reports {} domains, but there are {MOST_DOMAINS}", domains.len()));
+        if domains.len() > MAX_DOMAINS {
+            return Err(format!("it reports {} domains, but there are {MAX_DOMAINS}", domains.len()));
         }
         Ok(match blind {
             true => WitnessReport::Blind,

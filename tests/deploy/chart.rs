@@ -40,8 +40,8 @@ fn a_wrong_value_is_refused_and_the_message_names_it() {
     ] {
         let made = helm(&["template", "understudy", "--set", value]).output().unwrap();
 
-        assert_eq!(made.status.success(), named.is_none(), "{value}: {}", said(&made));
-        assert!(said(&made).contains(named.unwrap_or_default()), "{value}: {}", said(&made));
+        assert_eq!(made.status.success(), named.is_none(), "{value}: {}", printed(&made));
+        assert!(printed(&made).contains(named.unwrap_or_default()), "{value}: {}", printed(&made));
     }
 }
 
@@ -213,14 +213,14 @@ async fn an_upgrade_from_the_first_chart_keeps_one_replica_and_its_volume_until_
     let kubeconfig = sandbox.dir().join("k8s/site-b/admin.kubeconfig");
     let kubectl = |words: &str| {
         let mut kubectl = Command::new(sandbox.parts.kubernetes.join("kubectl"));
-        said(&successful(kubectl.args(["-n", "understudy"]).args(words.split(' ')).env("KUBECONFIG", &kubeconfig)))
+        printed(&successful(kubectl.args(["-n", "understudy"]).args(words.split(' ')).env("KUBECONFIG", &kubeconfig)))
     };
     let upgrade = |words: &[&str]| {
         helm(&[&["upgrade", "understudy"], words].concat()).env("KUBECONFIG", &kubeconfig).output().unwrap()
     };
     let replicas_after = |words: &[&str]| {
         let output = upgrade(words);
-        assert!(output.status.success(), "{words:?}: {}", said(&output));
+        assert!(output.status.success(), "{words:?}: {}", printed(&output));
         kubectl("get statefulset understudy -o jsonpath={.spec.replicas}")
     };
     let claim = || kubectl("get pvc state-understudy-0 -o jsonpath={.metadata.uid}");
@@ -250,7 +250,7 @@ async fn an_upgrade_from_the_first_chart_keeps_one_replica_and_its_volume_until_
     assert_eq!(replicas_after(&["--values", platform.to_str().unwrap(), "--set", unmonitored]), "2");
 
     kubectl("get poddisruptionbudget/understudy ingress/understudy");
-    let refused = said(&upgrade(&["--reuse-values", "--set", "state.emptyDir=true"]));
+    let refused = printed(&upgrade(&["--reuse-values", "--set", "state.emptyDir=true"]));
     assert!(refused.contains("state.emptyDir cannot be changed"), "{refused}");
     assert_eq!(claim(), journal);
 }
@@ -263,12 +263,12 @@ async fn an_upgrade_changes_the_settings_and_an_uninstall_keeps_the_namespace_of
     let kubeconfig = sandbox.dir().join("k8s/site-b/admin.kubeconfig");
     let kubectl = |words: &str| {
         let mut kubectl = Command::new(sandbox.parts.kubernetes.join("kubectl"));
-        said(&successful(kubectl.args(words.split(' ')).env("KUBECONFIG", &kubeconfig)))
+        printed(&successful(kubectl.args(words.split(' ')).env("KUBECONFIG", &kubeconfig)))
     };
     let install = |settings: &str| {
         let settings = format!("settings.mode={settings}");
         let words = ["upgrade", "understudy", "--install", "--create-namespace", "--set", &settings];
-        said(&successful(helm(&words).env("KUBECONFIG", &kubeconfig)))
+        printed(&successful(helm(&words).env("KUBECONFIG", &kubeconfig)))
     };
 
     let notes = install("observe");
@@ -318,11 +318,11 @@ fn program(variable: &str) -> String {
 
 fn successful(command: &mut Command) -> Output {
     let output = command.output().unwrap();
-    assert!(output.status.success(), "{command:?}: {}", said(&output));
+    assert!(output.status.success(), "{command:?}: {}", printed(&output));
     output
 }
 
-fn said(output: &Output) -> String {
+fn printed(output: &Output) -> String {
     String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr)
 }
 

@@ -9,7 +9,7 @@ const PROGRAM: &str = "/usr/bin/understudy";
 
 /// In tenths, like the tool's threshold. The remaining exposure is network access, and group-readable files, which let
 /// an operator query the daemon without root.
-const MOST_EXPOSURE: u32 = 20;
+const MAX_EXPOSURE: u32 = 20;
 
 #[test]
 fn the_unit_promises_what_the_code_relies_on() {
@@ -46,7 +46,7 @@ fn the_unit_leaves_an_attacker_little() {
     assert!(!accepted, "a unit without hardening is accepted: {reported}");
 
     let (accepted, reported) = exposure(UNIT);
-    assert!(accepted, "more than {MOST_EXPOSURE} tenths: {reported}");
+    assert!(accepted, "more than {MAX_EXPOSURE} tenths: {reported}");
 }
 
 /// The warnings of `systemd-analyze verify` about a unit.
@@ -62,7 +62,7 @@ fn complaints(unit: &str) -> String {
 
 /// Whether `systemd-analyze security` accepts a unit, and its last line.
 fn exposure(unit: &str) -> (bool, String) {
-    let threshold = format!("--threshold={MOST_EXPOSURE}");
+    let threshold = format!("--threshold={MAX_EXPOSURE}");
     let output = analyze(unit, &["security", "--no-pager", "--offline=true", &threshold]);
     let said = String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr);
     let last = said.lines().rfind(|line| !line.trim().is_empty()).unwrap_or_default().to_owned();

@@ -18,7 +18,7 @@ const FIXED: usize = 100;
 /// How long the fresh seed runs, all worlds together, unless `UNDERSTUDY_FUZZ_SECONDS` says otherwise.
 const FRESH: Duration = Duration::from_secs(6);
 /// A generous memory limit for the run: an answer of 64 KiB must not grow to gigabytes.
-const MOST_MEMORY_KIB: u64 = 1024 * 1024;
+const MAX_MEMORY_KIB: u64 = 1024 * 1024;
 
 #[test]
 fn every_real_answer_is_parsed_and_every_past_failure_stays_fixed() {
@@ -49,7 +49,7 @@ fn mutations_from_a_fixed_seed_violate_no_property() {
         }
     }
     assert!(broken.is_empty(), "broken in {broken:?}, see above");
-    assert!(most_memory_kib() < MOST_MEMORY_KIB, "{} KiB", most_memory_kib());
+    assert!(most_memory_kib() < MAX_MEMORY_KIB, "{} KiB", most_memory_kib());
 }
 
 #[test]

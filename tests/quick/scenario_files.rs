@@ -141,7 +141,7 @@ fn the_same_scenario_gives_the_same_result() {
 
     let (one, two) = (play(&scenario), play(&scenario));
 
-    assert_eq!((one.failures.clone(), one.said.clone(), one.events), (two.failures, two.said, two.events));
+    assert_eq!((one.failures.clone(), one.transcript.clone(), one.events), (two.failures, two.transcript, two.events));
     assert_eq!(render_report(&scenario, &one), render_report(&scenario, &play(&scenario)));
 }
 
@@ -171,7 +171,7 @@ fn rounds_and_gates_are_in_the_messages_and_not_in_the_picture() {
 
     let shown = render_report(&scenario, &played);
     for part in ["hold-down: round", "gates checked at"] {
-        assert!(played.said.iter().any(|(_, line)| line.contains(part)), "{part}");
+        assert!(played.transcript.iter().any(|(_, line)| line.contains(part)), "{part}");
         assert!(!shown.contains(part), "{shown}");
     }
 }

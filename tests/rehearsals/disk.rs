@@ -57,7 +57,7 @@ async fn during_an_open_request(fault: Fault) {
     let before = done_to_the_world(&rehearsal).len();
 
     disk.break_by(fault);
-    let said = rehearsal.command(&["approve", &request, "--accept-unfenced", YES]).await.unwrap();
+    let printed = rehearsal.command(&["approve", &request, "--accept-unfenced", YES]).await.unwrap();
     notified(&rehearsal, "cannot write its journal").await;
     // It goes on watching. If it has found space by removing recordings, it may have ended already.
     drop(rehearsal.signal_daemon(rustix::process::Signal::TERM));
@@ -66,16 +66,16 @@ async fn during_an_open_request(fault: Fault) {
     let after = done_to_the_world(&rehearsal);
     match fault {
         // A few records may still fit into the last block, but not enough to reach the promote.
-        Fault::Full => assert_eq!(decisive(&after), [] as [&Effect; 0], "{said:?}"),
-        Fault::ReadOnly | Fault::Dead => assert_eq!(after[before..], [], "{said:?}"),
+        Fault::Full => assert_eq!(decisive(&after), [] as [&Effect; 0], "{printed:?}"),
+        Fault::ReadOnly | Fault::Dead => assert_eq!(after[before..], [], "{printed:?}"),
     }
     let log = fs::read_to_string(place.path().join("understudy.log")).unwrap();
     assert!(log.contains("no step is started any more"), "{log}");
     assert!(rehearsal.pages().contains(&"halted".to_owned()), "{:?}", rehearsal.pages());
     if fault != Fault::Full {
-        let (code, said) = rehearsal.command(&["run"]).await.unwrap();
-        assert_eq!(code, 1, "{said}");
-        assert!(said.contains("state"), "it names the file: {said}");
+        let (code, printed) = rehearsal.command(&["run"]).await.unwrap();
+        assert_eq!(code, 1, "{printed}");
+        assert!(printed.contains("state"), "it names the file: {printed}");
         assert_eq!(done_to_the_world(&rehearsal)[before..], []);
     }
 
@@ -93,8 +93,8 @@ async fn a_disk_that_is_short_of_space_is_an_alert_and_an_outage_is_reported_whe
     let mut rehearsal = begin(place.path()).await;
     notified(&rehearsal, "MiB of free space").await;
     for command in ["status", "preflight"] {
-        let (_, said) = rehearsal.command(&[command]).await.unwrap();
-        assert!(said.contains("MiB of free space"), "{command}: {said}");
+        let (_, printed) = rehearsal.command(&[command]).await.unwrap();
+        assert!(printed.contains("MiB of free space"), "{command}: {printed}");
     }
     let before = done_to_the_world(&rehearsal).len();
 
@@ -144,10 +144,10 @@ async fn a_journal_that_is_damaged_anywhere_starts_nothing_and_touches_nothing()
         fs::write(&segment, &damaged).unwrap();
         let line = 1 + sound[..at].iter().filter(|byte| **byte == b'\n').count();
 
-        let (code, said) = rehearsal.command(&["run"]).await.unwrap();
+        let (code, printed) = rehearsal.command(&["run"]).await.unwrap();
 
-        assert_eq!(code, 1, "byte {at}: {said}");
-        assert!(said.contains(&format!("journal-000001.jsonl:{line}")), "byte {at} in line {line}: {said}");
+        assert_eq!(code, 1, "byte {at}: {printed}");
+        assert!(printed.contains(&format!("journal-000001.jsonl:{line}")), "byte {at} in line {line}: {printed}");
         assert_eq!(fs::read(&segment).unwrap(), damaged, "byte {at}: a damaged journal is left as it is");
     }
     assert_eq!(done_to_the_world(&rehearsal), before);

@@ -15,30 +15,30 @@ fn passes(arguments: &[&str]) -> String {
         .arg(directory.path())
         .output()
         .expect("the program runs");
-    let said = String::from_utf8_lossy(&output.stdout);
-    assert!(output.status.success(), "{said}");
-    assert!(said.contains("== passed"), "{said}");
-    said.into_owned()
+    let printed = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success(), "{printed}");
+    assert!(printed.contains("== passed"), "{printed}");
+    printed.into_owned()
 }
 
 #[test]
 fn the_default_scenario_tells_a_takeover_on_one_screen() {
-    let said = passes(&[]);
+    let printed = passes(&[]);
 
-    let mut rest = said.as_str();
+    let mut rest = printed.as_str();
     for milestone in
         ["power goes off", "hold-down", "requests approval", "understudy approve", "takes uploads", "came back intact"]
     {
-        rest = rest.split_once(milestone).unwrap_or_else(|| panic!("no {milestone:?} in its place:\n{said}")).1;
+        rest = rest.split_once(milestone).unwrap_or_else(|| panic!("no {milestone:?} in its place:\n{printed}")).1;
     }
-    assert!(said.lines().count() <= 40 && !said.contains("self-check own-api:"), "{said}");
+    assert!(printed.lines().count() <= 40 && !printed.contains("self-check own-api:"), "{printed}");
 }
 
 #[test]
 fn a_third_site_witness_needs_no_operator_and_verbose_shows_the_journal() {
-    let said = passes(&["site-down-auto", "--verbose"]);
+    let printed = passes(&["site-down-auto", "--verbose"]);
 
-    assert!(said.contains("> self-check own-api:") && said.contains("total, from the outage"), "{said}");
+    assert!(printed.contains("> self-check own-api:") && printed.contains("total, from the outage"), "{printed}");
 }
 
 #[test]
@@ -55,8 +55,8 @@ fn a_scenario_that_does_not_go_as_stated_fails_loudly() {
         .output()
         .expect("the program runs");
 
-    let said = String::from_utf8_lossy(&output.stdout);
-    assert!(!output.status.success() && said.contains("FAILED"), "{said}");
+    let printed = String::from_utf8_lossy(&output.stdout);
+    assert!(!output.status.success() && printed.contains("FAILED"), "{printed}");
 }
 
 macro_rules! scenarios {

@@ -19,7 +19,7 @@ pub const LONGEST: usize = 64 * 1024;
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The longest error message, in characters. It goes into logs, alerts and the journal.
-const LONGEST_REFUSAL: usize = 4000;
+const MAX_REFUSAL: usize = 4000;
 
 /// Every parser of the product.
 pub fn all() -> impl Iterator<Item = &'static Boundary> {
@@ -88,7 +88,7 @@ pub fn one(boundary: &Boundary, bytes: &[u8]) -> Counts {
             Counts { taken: 1, refused: 0 }
         }
         Err(why) => {
-            if why.chars().count() > LONGEST_REFUSAL {
+            if why.chars().count() > MAX_REFUSAL {
                 broken(&format!("its refusal has {} characters: {why:.500}", why.chars().count()));
             }
             Counts { taken: 0, refused: 1 }

@@ -104,7 +104,8 @@ pub(crate) async fn claim(
     source: &ImageName,
     within: Duration,
 ) -> Result<Option<Provisioned>, StepError> {
-    let (client, name) = (ctx.standby()?, &claim.claim.name);
+    let client = ctx.standby()?;
+    let name = &claim.claim.name;
     let at = Object::core(client, &bundle.namespace, &claim.claim.kind, name);
     match at.get().await? {
         Some(found) if run_of(&found) == Some(ctx.input.run.as_str()) => {}
@@ -113,7 +114,8 @@ pub(crate) async fn claim(
     }
     ctx.gate.progress(format!("waiting until the provisioner has made a volume for claim {name}"));
     let claims: Api<PersistentVolumeClaim> = Api::namespaced(client.clone(), &bundle.namespace);
-    let (watched, deadline) = (Watched::one(claims, at.to_string(), name), Instant::now() + within);
+    let watched = Watched::one(claims, at.to_string(), name);
+    let deadline = Instant::now() + within;
     while Instant::now() < deadline {
         let Ok(seen) = read_until(ctx, deadline, watched.list()).await? else {
             watched.changed("").await;
@@ -163,7 +165,8 @@ async fn read(ctx: &Context, cli: &Cli<'_>, name: &str, source: &ImageName) -> R
 /// Makes room for the clone: the volume outlives its claim, its empty image goes to the trash, and ceph-csi forgets the id of that image.
 /// Safe to repeat until the clone exists.
 pub(crate) async fn vacate(ctx: &Context, cli: &Cli<'_>, volume: &Provisioned) -> Result<(), StepError> {
-    let (at, image) = (Object::volume(ctx.standby()?, &volume.name), &volume.image);
+    let at = Object::volume(ctx.standby()?, &volume.name);
+    let image = &volume.image;
     let current = at.get().await?.ok_or_else(|| StepError::permanent(format!("{at} was deleted by something else")))?;
     let retained = json!({
         "metadata": { "annotations": marks(ctx) }, "spec": { "persistentVolumeReclaimPolicy": "Retain" },

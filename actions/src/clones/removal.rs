@@ -207,7 +207,8 @@ async fn remove_workload(ctx: &Context, clone: &CloneRef, fate: Fate) -> Result<
 
 /// Deletes the other objects. The NetworkPolicy must outlast the image, because it proves that the image has never served.
 async fn remove_rest(ctx: &Context, clone: &CloneRef) -> Result<usize, StepError> {
-    let (client, bundle) = (ctx.standby()?, clone.bundle(ctx)?);
+    let client = ctx.standby()?;
+    let bundle = clone.bundle(ctx)?;
     let others = bundle.before.iter().filter(|item| item.kind != "Namespace");
     let mut objects: Vec<_> =
         others.map(|item| Object::core(client, &bundle.namespace, &item.kind, &item.name)).collect();
@@ -224,7 +225,8 @@ async fn remove_rest(ctx: &Context, clone: &CloneRef) -> Result<usize, StepError
 /// Leaves a provisioned volume, whose image is gone, to the provisioner. Returns the end of the step's message.
 async fn delete_volume(ctx: &Context, clone: &CloneRef) -> Result<String, StepError> {
     let Some(volume) = &clone.provisioned else { return Ok(String::new()) };
-    let (at, mut poller) = (Object::volume(ctx.standby()?, &volume.name), Poller::within(PROVISIONER_WITHIN));
+    let at = Object::volume(ctx.standby()?, &volume.name);
+    let mut poller = Poller::within(PROVISIONER_WITHIN);
     while let Some(found) = at.get().await? {
         if found.data["spec"]["persistentVolumeReclaimPolicy"] != "Delete" {
             provision::give_back(ctx, &at, &json!(found)).await?;

@@ -18,7 +18,8 @@ use crate::{Context, ReadContext, StepError};
 /// The clone behind the claim, for the regular reading of the sites. `None` if it leads to an ordinary image.
 pub(crate) async fn read(ctx: &ReadContext) -> Result<Option<FoundClone>, StepError> {
     let Some(clone) = at_claim(ctx).await? else { return Ok(None) };
-    let (cli, image) = (cli(ctx)?, clone.image()?);
+    let cli = cli(ctx)?;
+    let image = clone.image()?;
     if !cli.info(image).await?.is_clone {
         return Ok(None);
     }
@@ -33,7 +34,8 @@ pub(crate) async fn read(ctx: &ReadContext) -> Result<Option<FoundClone>, StepEr
 
 /// The volume behind the claim, if one of our runs has made that claim for an image of its own.
 pub(crate) async fn at_claim(ctx: &ReadContext) -> Result<Option<CloneRef>, StepError> {
-    let (bundle, images) = (ctx.bundle()?, claims::images_of(ctx));
+    let bundle = ctx.bundle()?;
+    let images = claims::images_of(ctx);
     let [exported] = &bundle.claims[..] else { return Ok(None) };
     let (Some((_, claim)), Some((at, volume))) =
         claims::with_volume(ctx.standby()?, &bundle.namespace, &exported.claim.name).await?
@@ -57,7 +59,8 @@ pub(crate) async fn at_claim(ctx: &ReadContext) -> Result<Option<CloneRef>, Step
 
 /// Reads whether users have had `clone`.
 pub(crate) async fn usage(ctx: &ReadContext, clone: &CloneRef) -> Result<CloneUsage, StepError> {
-    let (client, bundle) = (ctx.standby()?, ctx.bundle()?);
+    let client = ctx.standby()?;
+    let bundle = ctx.bundle()?;
     let [policy, _] = isolation::policies(client, &bundle, clone);
     let cli = cli(ctx)?;
     let (mark, policy, has_nexus) = tokio::try_join!(marks::read(&cli, clone.image()?), policy.get(), has_nexus(ctx))?;
@@ -118,7 +121,8 @@ pub(crate) async fn find(ctx: &Context) -> Result<CloneRef, StepError> {
 
 /// Like [`find`], without evidence that the clone's data is current.
 pub(crate) async fn by_claim(ctx: &ReadContext) -> Result<CloneRef, StepError> {
-    let (cli, here) = (cli(ctx)?, ctx.standby_site());
+    let cli = cli(ctx)?;
+    let here = ctx.standby_site();
     let refusal = |why: &str| StepError::permanent(format!("the service does not run on a clone at {here}: {why}"));
     let clone = at_claim(ctx).await?.ok_or_else(|| refusal("no run has made a claim and a volume for one"))?;
     let image = clone.image()?;

@@ -46,7 +46,8 @@ pub fn in_use(pair: &Arc<Pair>, state: &Path) -> InUse {
 
 /// The newest version that was validated by that time, and that can be read with the current settings.
 fn proven_by(pair: &Arc<Pair>, state: &Path, end: Timestamp) -> InUse {
-    let (mut unusable, now) = (Vec::new(), Timestamp::now());
+    let mut unusable = Vec::new();
+    let now = Timestamp::now();
     if pair.restore.as_ref().is_some_and(|restore| restore.capture.is_some()) {
         // A validation time in the future means that the clock was set back since.
         let was_proven =

@@ -34,7 +34,8 @@ pub(crate) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
 }
 
 async fn of_bundle(ctx: &ReadContext, client: &kube::Client, bundle: &Bundle) -> Vec<CheckResult> {
-    let (namespace, site) = (&bundle.namespace, ctx.standby_site());
+    let namespace = &bundle.namespace;
+    let site = ctx.standby_site();
     let exists = match Object::core(client, namespace, "Namespace", namespace).get().await {
         Ok(found) => found.is_some(),
         Err(error) => return vec![at_standby(format!("Namespace {namespace}"), Err(error))],

@@ -19,7 +19,7 @@ use secrecy::{ExposeSecret, SecretString};
 use serde_json::{Value, json};
 use sha2::Sha256;
 use understudy_clients::clock::since_1970;
-use understudy_clients::http::{Answer, Endpoint, HttpError, LONGEST_ANSWER, Reach, shown_call};
+use understudy_clients::http::{Answer, Endpoint, HttpError, MAX_ANSWER, Reach, shown_call};
 use understudy_clients::text::brief;
 use understudy_config::{ExpectJson, SecretError, Webhook};
 use url::Url;
@@ -36,26 +36,26 @@ pub enum WebhookError {
     #[error(transparent)]
     Http(#[from] HttpError),
     /// The receiver refused: a retry will not help.
-    #[error("{target} refused: {said}")]
-    Refused { target: String, said: String },
+    #[error("{target} refused: {reply}")]
+    Refused { target: String, reply: String },
     /// The value to be changed is no longer current (409, 412): nothing was changed.
-    #[error("{target} refused, because it was changed in the meantime: {said}")]
-    Conflict { target: String, said: String },
+    #[error("{target} refused, because it was changed in the meantime: {reply}")]
+    Conflict { target: String, reply: String },
     /// The receiver reports that it cannot accept it now (429, 503): it is safe to retry.
-    #[error("{target} did not take it now: {said}")]
+    #[error("{target} did not take it now: {reply}")]
     NotNow {
         target: String,
-        said: String,
+        reply: String,
         /// How long the receiver asks us to wait.
         after: Option<Duration>,
     },
     /// The receiver accepted it, but its answer is not the configured one: it may have taken effect, and the next
     /// answer will be the same.
-    #[error("{target} took it, but did not answer as expected: {said}")]
-    Unexpected { target: String, said: String },
+    #[error("{target} took it, but did not answer as expected: {reply}")]
+    Unexpected { target: String, reply: String },
     /// The answer does not show whether it took effect: an error of the receiver or a gateway, or an unexpected answer.
-    #[error("{target} answered, but not whether it was done: {said}")]
-    Unclear { target: String, said: String },
+    #[error("{target} answered, but not whether it was done: {reply}")]
+    Unclear { target: String, reply: String },
 }
 
 impl WebhookError {
@@ -176,13 +176,13 @@ async fn take(endpoint: &Endpoint, request: reqwest::RequestBuilder, body_counts
     let mut body = Vec::new();
     let head = endpoint.stream(request, |chunk| {
         body.extend_from_slice(chunk);
-        body.len() <= LONGEST_ANSWER
+        body.len() <= MAX_ANSWER
     });
     let head = head.await?;
     if !head.whole && body_counts {
-        return Err(HttpError::TooLong { target: endpoint.target().into(), limit: LONGEST_ANSWER });
+        return Err(HttpError::TooLong { target: endpoint.target().into(), limit: MAX_ANSWER });
     }
-    body.truncate(LONGEST_ANSWER);
+    body.truncate(MAX_ANSWER);
     Ok(head.with(body.into()))
 }
 
@@ -301,24 +301,25 @@ pub(crate) fn signature(key: impl AsRef<[u8]>, text: &str) -> String {
 
 pub(crate) fn interpret(hook: &Webhook, target: &str, answer: Answer) -> Result<Bytes, WebhookError> {
     let Answer { status, headers, body, .. } = answer;
-    let (target, said) = (target.to_owned(), said(hook, status, &body));
+    let target = target.to_owned();
+    let reply = reply(hook, status, &body);
     let expected = if hook.expect.is_empty() { status.is_success() } else { hook.expect.contains(&status.as_u16()) };
     if !expected {
         return Err(match status {
             StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE => {
-                WebhookError::NotNow { target, said, after: retry_after(&headers) }
+                WebhookError::NotNow { target, reply, after: retry_after(&headers) }
             }
-            StatusCode::CONFLICT | StatusCode::PRECONDITION_FAILED => WebhookError::Conflict { target, said },
-            status if status.is_success() => WebhookError::Unexpected { target, said },
+            StatusCode::CONFLICT | StatusCode::PRECONDITION_FAILED => WebhookError::Conflict { target, reply },
+            status if status.is_success() => WebhookError::Unexpected { target, reply },
             // The receiver, or a gateway in front of it, may have failed after making the change.
             status if status.is_server_error() || status == StatusCode::REQUEST_TIMEOUT => {
-                WebhookError::Unclear { target, said }
+                WebhookError::Unclear { target, reply }
             }
-            _ => WebhookError::Refused { target, said },
+            _ => WebhookError::Refused { target, reply },
         });
     }
     if let Some(expected) = &hook.expect_json {
-        interpret_json(hook, expected, target, said, &body)?;
+        interpret_json(hook, expected, target, reply, &body)?;
     }
     Ok(body)
 }
@@ -332,25 +333,25 @@ fn interpret_json(
     hook: &Webhook,
     expected: &ExpectJson,
     target: String,
-    said: String,
+    reply: String,
     body: &[u8],
 ) -> Result<(), WebhookError> {
     let Ok(answer) = serde_json::from_slice::<Value>(body) else {
-        return Err(WebhookError::Unclear { target, said: format!("{said}, which is not JSON") });
+        return Err(WebhookError::Unclear { target, reply: format!("{reply}, which is not JSON") });
     };
     let ExpectJson { pointer, equals } = expected;
     match answer.pointer(pointer) {
         Some(found) if found == equals => Ok(()),
         Some(found) => {
             let found = excerpt(hook, &found.to_string());
-            Err(WebhookError::Unexpected { target, said: format!("{pointer} of its answer is {found}, not {equals}") })
+            Err(WebhookError::Unexpected { target, reply: format!("{pointer} of its answer is {found}, not {equals}") })
         }
-        None => Err(WebhookError::Unclear { target, said: format!("its answer has no {pointer}, expected {equals}") }),
+        None => Err(WebhookError::Unclear { target, reply: format!("its answer has no {pointer}, expected {equals}") }),
     }
 }
 
 /// The status, and the beginning of the body if it is text.
-fn said(hook: &Webhook, status: StatusCode, body: &[u8]) -> String {
+fn reply(hook: &Webhook, status: StatusCode, body: &[u8]) -> String {
     let hint = if status.is_redirection() { ", and redirects are not followed: write the last address" } else { "" };
     match std::str::from_utf8(body) {
         Ok(text) if !text.trim().is_empty() => format!("{status}{hint}: {}", excerpt(hook, text)),

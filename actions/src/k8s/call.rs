@@ -33,7 +33,7 @@ const READ_WITHIN: Duration = Duration::from_secs(10);
 const WRITE_WITHIN: Duration = Duration::from_secs(10);
 
 /// A server's message is cut here: it may repeat an object's text.
-const LONGEST_MESSAGE: usize = 400;
+const MAX_MESSAGE: usize = 400;
 
 /// Why a call failed, without `kube`'s repetition of the whole answer.
 #[derive(Debug, thiserror::Error)]
@@ -226,7 +226,7 @@ pub(crate) fn is_refused(error: &(dyn StdError + 'static)) -> bool {
 
 /// The beginning of a text from another program.
 pub(crate) fn shortened(text: &str) -> String {
-    let mut short: String = text.chars().take(LONGEST_MESSAGE).collect();
+    let mut short: String = text.chars().take(MAX_MESSAGE).collect();
     if short.len() < text.len() {
         short.push('…');
     }

@@ -45,7 +45,8 @@ pub(crate) async fn about_claim(client: &kube::Client, namespace: &str, claim: &
 /// The last warning about any object, as the end of a message; empty if there is none.
 pub(crate) async fn last_warning(client: &kube::Client, namespace: &str) -> String {
     let Some(event) = newest(client, namespace, "type=Warning").await else { return String::new() };
-    let (kind, name) = (event.involved_object.kind.unwrap_or_default(), event.involved_object.name.unwrap_or_default());
+    let kind = event.involved_object.kind.unwrap_or_default();
+    let name = event.involved_object.name.unwrap_or_default();
     format!("; the last warning is about {kind} {name}: {}", shortened(&event.message.unwrap_or_default()))
 }
 

@@ -110,7 +110,8 @@ impl LeaseHolder {
     #[must_use]
     pub fn new(client: &kube::Client, namespace: &str, name: String, holder: String, lasts: Duration) -> Self {
         let leases = Mutex::new(Api::namespaced(client.clone(), namespace));
-        let (state, writing) = (Mutex::default(), tokio::sync::Mutex::default());
+        let state = Mutex::default();
+        let writing = tokio::sync::Mutex::default();
         Self { leases, name, holder, lasts, boot: since_boot, pairs: Default::default(), state, writing }
     }
 
@@ -170,7 +171,8 @@ impl LeaseHolder {
         // A renewal needs no read: the write fails if anybody has changed the lease since our last one.
         let written = self.lock().written.take();
         if let Some(lease) = written {
-            let (epoch, began) = (epoch_of(&lease)?, Instant::now());
+            let epoch = epoch_of(&lease)?;
+            let began = Instant::now();
             match self.write(Some(&lease), epoch).await {
                 Ok(until) => return Ok(LeaseState::Ours { until, epoch }),
                 Err(timed_out) if began.elapsed() >= CALL => return Err(timed_out),
@@ -204,8 +206,10 @@ impl LeaseHolder {
     /// Writes the lease as ours, by compare-and-swap on `found`. Returns until when it is ours.
     async fn write(&self, found: Option<&Lease>, epoch: u64) -> Result<Instant, String> {
         // The lease counts from before the write is sent, so we never assume that it lasts longer than others do.
-        let (began, boot) = (Instant::now(), (self.boot)());
-        let (params, taken) = (PostParams::default(), self.taken(found, epoch));
+        let began = Instant::now();
+        let boot = (self.boot)();
+        let params = PostParams::default();
+        let taken = self.taken(found, epoch);
         let written = match found {
             None => call(self.leases().create(&params, &taken)).await?,
             Some(_) => call(self.leases().replace(&self.name, &params, &taken)).await?,

@@ -88,7 +88,8 @@ impl CustomResource {
         replace_registries(&mut object, registries);
         check_texts(manifest, &object, false)?;
         let Manifest { api_version, kind, name, .. } = manifest.clone();
-        let (namespace, plural) = (namespace.to_owned(), deploy.plural.clone());
+        let namespace = namespace.to_owned();
+        let plural = deploy.plural.clone();
         let resource = Self { kind, name, namespace, object, api_version, plural, shown: manifest.to_string() };
         if resource.is_workload() && resource.object.pointer("/spec/replicas") == Some(&json!(0)) {
             let message = format!("{manifest} has 0 replicas, so Nexus would not start");

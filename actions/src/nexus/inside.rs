@@ -56,7 +56,8 @@ pub(crate) fn port_of(container: &Container) -> u16 {
 /// Each connection gets a stream of its own into the pod.
 async fn forward(listener: TcpListener, pods: Api<Pod>, pod: String, port: u16) {
     while let Ok((connection, _)) = listener.accept().await {
-        let (pods, pod) = (pods.clone(), pod.clone());
+        let pods = pods.clone();
+        let pod = pod.clone();
         tokio::spawn(async move {
             if let Err(error) = pass_on(connection, &pods, &pod, port).await {
                 tracing::debug!(pod, cause = %error, "a connection into the pod ended");

@@ -110,7 +110,8 @@ struct Copier<'a> {
 impl Copier<'_> {
     async fn copy_all(&self) -> Result<Totals, StepError> {
         let all = self.from.repositories().await.map_err(failed("list repositories"))?;
-        let (canaries, mut sum) = (&self.ctx.nexus()?.canary_repository, Totals::default());
+        let canaries = &self.ctx.nexus()?.canary_repository;
+        let mut sum = Totals::default();
         let (diverged_there, diverged_here) = (self.diverged_by(&self.from).await?, self.diverged_by(&self.to).await?);
         let mut blobs = blobs::since(self.source, self.diverged).await;
         if let Err(why) = &blobs {
@@ -155,7 +156,9 @@ impl Copier<'_> {
 
     /// The new files of `repository`, from Nexus' own list.
     async fn listed(&self, repository: &Repository, diverged: Timestamp) -> Result<Vec<Asset>, StepError> {
-        let (mut found, mut next, mut seen) = (Vec::new(), None, 0);
+        let mut found = Vec::new();
+        let mut next = None;
+        let mut seen = 0;
         loop {
             let page = self.from.page_of_assets(&repository.name, next.as_deref()).await;
             let (assets, token) = page.map_err(failed("list files"))?;
@@ -198,8 +201,8 @@ impl Copier<'_> {
             Ok(()) if content(&self.to, path).await?.is_ok_and(|copy| copy == original) => Ok(Outcome::Copied),
             Ok(()) => Ok(Outcome::Left("it was uploaded, but a download of this path differs".into())),
             // Nexus answers 500 to a package that it cannot parse.
-            Err(NexusError::Said { status, said, .. }) if status.as_u16() <= 500 => {
-                Ok(Outcome::Left(format!("it was refused with {status}{said}")))
+            Err(NexusError::Status { status, reply, .. }) if status.as_u16() <= 500 => {
+                Ok(Outcome::Left(format!("it was refused with {status}{reply}")))
             }
             Err(error) => Err(failed("copy a file")(error)),
         }
@@ -219,9 +222,9 @@ async fn content(api: &NexusApi, path: &str) -> Result<Result<Downloaded, Outcom
     };
     Ok(match downloaded {
         Ok(content) => Ok(content),
-        Err(NexusError::Said { status: http::StatusCode::NOT_FOUND, .. }) => Err(Outcome::NotNeeded),
+        Err(NexusError::Status { status: http::StatusCode::NOT_FOUND, .. }) => Err(Outcome::NotNeeded),
         Err(NexusError::Broken { .. }) => Err(Outcome::Left("its content was lost in the outage".into())),
-        Err(NexusError::Said { status, .. }) if status.as_u16() <= 500 => {
+        Err(NexusError::Status { status, .. }) if status.as_u16() <= 500 => {
             Err(Outcome::Left(format!("its download fails with {status}")))
         }
         Err(error) => return Err(failed("download a file")(error)),

@@ -94,7 +94,8 @@ impl App<'_> {
     /// # Errors
     /// [`StepError::Permanent`] if the file system or an artifact is damaged.
     pub(crate) async fn read_sample(&self, ctx: &Context, bundle: &Bundle) -> Result<String, StepError> {
-        let (began, budget) = (Instant::now(), ctx.pair.clone.drill_reads_for.0);
+        let began = Instant::now();
+        let budget = ctx.pair.clone.drill_reads_for.0;
         if budget.is_zero() {
             return Ok("no sample was read: clone.drill_reads_for is 0".into());
         }
@@ -223,8 +224,8 @@ async fn download_one(api: &NexusApi, blob: Blob, synced_ms: i64) -> Download {
             Ok(found) if Some(&found.sha1) == blob.sha1.as_ref() => return Download::Intact(found.bytes),
             Ok(_) => "its content is not the one that was uploaded".to_owned(),
             Err(NexusError::Broken { .. }) => "its content is lost".to_owned(),
-            Err(NexusError::Said { status, .. }) if status.is_server_error() => status.to_string(),
-            Err(NexusError::Said { status: StatusCode::NOT_FOUND, .. }) => return Download::LeftOut,
+            Err(NexusError::Status { status, .. }) if status.is_server_error() => status.to_string(),
+            Err(NexusError::Status { status: StatusCode::NOT_FOUND, .. }) => return Download::LeftOut,
             Err(error) => return Download::Failed(shortened(&error.to_string())),
         };
     }

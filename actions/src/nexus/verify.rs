@@ -247,7 +247,8 @@ impl Checks<'_> {
     }
 
     async fn artifacts(&self, summary: &mut Summary) -> Result<(), StepError> {
-        let (mut expected, mut bytes) = (Vec::new(), 0);
+        let mut expected = Vec::new();
+        let mut bytes = 0;
         for artifact in &self.ctx.pair.verify.artifacts {
             let repository = artifact.path.split('/').next().unwrap_or_default();
             let may_be_fetched = summary.unreachable.iter().any(|name| name == repository);
@@ -281,7 +282,7 @@ impl Checks<'_> {
     /// The settings may name a file as Nexus lists it, or as its URL does.
     async fn download(&self, path: &str) -> Result<Downloaded, NexusError> {
         match (self.api.download(path, MAX_ARTIFACT_BYTES).await, paths::decoded(path)) {
-            (Err(NexusError::Said { status, .. }), Some(name)) if status.is_client_error() => {
+            (Err(NexusError::Status { status, .. }), Some(name)) if status.is_client_error() => {
                 self.api.download(&name, MAX_ARTIFACT_BYTES).await
             }
             (found, _) => found,
@@ -294,7 +295,7 @@ impl Checks<'_> {
         let listed = match self.api.assets(&self.nexus.canary_repository, &folder).await {
             Ok(listed) => listed,
             // Without the repository, or the right to list it, there are no canaries to check.
-            Err(error @ (NexusError::Said { .. } | NexusError::WantsLogin { .. })) => {
+            Err(error @ (NexusError::Status { .. } | NexusError::WantsLogin { .. })) => {
                 summary.results.push(format!("no canaries: {error}"));
                 return Ok(());
             }
@@ -379,7 +380,7 @@ impl Checks<'_> {
             NexusError::NoPermit(expired) => expired.into(),
             NexusError::AtLimit { .. } => return Ok(false),
             NexusError::Http(error) => error.of_write(what),
-            NexusError::Said { status: http::StatusCode::NOT_FOUND, .. } => StepError::permanent(format!(
+            NexusError::Status { status: http::StatusCode::NOT_FOUND, .. } => StepError::permanent(format!(
                 "{what}: there is no repository {0} at {1}; create a raw hosted repository {0} (at {2} too, so that it is copied)",
                 self.nexus.canary_repository, self.site, self.source
             )),

@@ -76,29 +76,31 @@ impl Call {
             None => webhook::call(&self.hook, words, words.data.clone(), TRY_WITHIN).await,
         };
         let answer = answer.map_err(|error| match error {
-            WebhookError::Refused { target, said } if asks_for_fewer(&said) => {
-                WebhookError::NotNow { target, said, after: None }
+            WebhookError::Refused { target, reply } if asks_for_fewer(&reply) => {
+                WebhookError::NotNow { target, reply, after: None }
             }
             error => error,
         })?;
         let answer = String::from_utf8_lossy(&answer);
-        let (target, said) = (shown_call(&self.hook.url), webhook::excerpt(&self.hook, &answer));
+        let target = shown_call(&self.hook.url);
+        let reply = webhook::excerpt(&self.hook, &answer);
         match self.response_format.interpret(&answer) {
-            Ok(()) => Ok(said),
-            Err(Rejection::TooMany) => Err(WebhookError::NotNow { target, said, after: None }),
-            Err(Rejection::Failure) => Err(WebhookError::Refused { target, said }),
-            Err(Rejection::Foreign) => Err(WebhookError::Unexpected { target, said }),
+            Ok(()) => Ok(reply),
+            Err(Rejection::TooMany) => Err(WebhookError::NotNow { target, reply, after: None }),
+            Err(Rejection::Failure) => Err(WebhookError::Refused { target, reply }),
+            Err(Rejection::Foreign) => Err(WebhookError::Unexpected { target, reply }),
             Err(Rejection::WebPage) => {
                 let or = if self.body.is_none() { ", or set `expect: [200]` if that is its answer" } else { "" };
-                let said = format!("it answers with a web page: check the address{or}: {said}");
-                Err(WebhookError::Refused { target, said })
+                let reply = format!("it answers with a web page: check the address{or}: {reply}");
+                Err(WebhookError::Refused { target, reply })
             }
         }
     }
 }
 
 fn to_alertmanager(to: &Alertmanager, words: &Message) -> Result<Call, WebhookError> {
-    let (keys, mut url) = (&to.0, to.url().clone());
+    let keys = &to.0;
+    let mut url = to.url().clone();
     // Users may also write the full API URL, as they do for `curl`.
     url.set_path(&format!("{}{ALERTS}", url.path().trim_end_matches('/').trim_end_matches(ALERTS)));
     let mut hook = Webhook {
@@ -156,7 +158,8 @@ fn post_to(url: Url) -> Webhook {
 }
 
 fn to_room(service: ChatService, room: &ChatRoom, words: &Message) -> Result<Call, WebhookError> {
-    let (api, mut url) = (chat::api(service), address(service.key(), room)?);
+    let api = chat::api(service);
+    let mut url = address(service.key(), room)?;
     let mut body = (api.body)(words);
     if let (Some(sign), Some(secret)) = (api.sign, &room.secret) {
         let secret = secret.read().map_err(|source| unusable(service.key(), source))?;

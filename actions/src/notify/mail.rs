@@ -36,7 +36,8 @@ pub fn input(command: &[String], words: &Message) -> Vec<u8> {
     // Without one, the mailer adds its own sender.
     let from = from.map(|from| format!("From: {from}\n")).unwrap_or_default();
     let to = if to.is_empty() { "undisclosed-recipients:;".to_owned() } else { to.join(",\n ") };
-    let (date, subject) = (jiff::Timestamp::now().strftime("%a, %d %b %Y %H:%M:%S +0000"), header(&heading(words)));
+    let date = jiff::Timestamp::now().strftime("%a, %d %b %Y %H:%M:%S +0000");
+    let subject = header(&heading(words));
     let (encoding, body) = body(text);
     let headers = [
         format!("{from}To: {to}"),
@@ -59,7 +60,9 @@ fn as_text(line: &str) -> String {
 /// The sender and the recipients among the arguments of a mailer.
 fn addresses(arguments: &[String]) -> (Option<&str>, Vec<&str>) {
     let is_address = |text: &&str| text.contains('@') && !text.contains(char::is_control);
-    let (mut from, mut to, mut arguments) = (None, Vec::new(), arguments.iter().map(String::as_str));
+    let mut from = None;
+    let mut to = Vec::new();
+    let mut arguments = arguments.iter().map(String::as_str);
     while let Some(argument) = arguments.next() {
         if SENDER_OPTIONS.contains(&argument) {
             from = arguments.next();
@@ -102,7 +105,8 @@ fn header(text: &str) -> String {
     if line.is_ascii() && !line.contains("=?") {
         return line;
     }
-    let (mut words, mut rest) = (Vec::new(), line.as_str());
+    let mut words = Vec::new();
+    let mut rest = line.as_str();
     while !rest.is_empty() {
         let (word, behind) = rest.split_at(rest.floor_char_boundary(WORD));
         words.push(format!("=?utf-8?B?{}?=", STANDARD.encode(word)));

@@ -171,9 +171,9 @@ mod tests {
     async fn a_key_that_the_client_cannot_read_is_named_and_not_shown() {
         let site = Site::with(&["rbd/data"]);
         // As Ceph 18.2.7 answers to a key of the type aes256k.
-        let said =
+        let message =
             "auth: error parsing file k: error setting modifier for [client.x] type=key val=AgSECRET: Malformed input";
-        site.break_call("version", &format!("echo '{said}' >&2; exit 1"));
+        site.break_call("version", &format!("echo '{message}' >&2; exit 1"));
         site.break_call("rm", "echo \"rbd: couldn't connect to the cluster!\" >&2; exit 5");
 
         let results = tried(&site).await;

@@ -47,7 +47,8 @@ fn encrypted(ctx: &ReadContext, Claim { volume, .. }: &Claim) -> Option<CheckRes
     if !is_encrypted(&volume.object) {
         return None;
     }
-    let (name, site) = (&volume.name, ctx.standby_site());
+    let name = &volume.name;
+    let site = ctx.standby_site();
     let has_own_passphrase = volume.object.pointer("/spec/csi/volumeAttributes/encryptionKMSID").is_some();
     let has_new_handle = ctx.pair.restore.as_ref().is_some_and(|to| to.cluster_id.is_some() || to.pool_id.is_some());
     let found = if has_own_passphrase && has_new_handle {

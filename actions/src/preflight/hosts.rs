@@ -24,7 +24,8 @@ pub(super) async fn all(ctx: &ReadContext, readings: &[Reading]) -> Option<Check
     if hosts.len() < 2 || ctx.pair.route.is_empty() {
         return None;
     }
-    let (mut moved, mut unknown) = (BTreeSet::new(), Vec::new());
+    let mut moved = BTreeSet::new();
+    let mut unknown = Vec::new();
     for (n, (target, reading)) in ctx.pair.route.iter().zip(readings).enumerate() {
         // A target that cannot be read now is reported separately.
         let written = match target {
@@ -45,7 +46,8 @@ pub(super) async fn all(ctx: &ReadContext, readings: &[Reading]) -> Option<Check
             behind.push(name.as_str());
         }
     }
-    let (names, site) = (behind.join(", "), ctx.active_site());
+    let names = behind.join(", ");
+    let site = ctx.active_site();
     let found = if behind.is_empty() {
         CheckResult::ok(format!("the route moves {}", hosts.iter().cloned().collect::<Vec<_>>().join(", ")))
     } else if unknown.is_empty() {

@@ -65,7 +65,8 @@ fn taken<K: ResourceExt + serde::Serialize>(
     shared: impl Fn(Published) -> Option<String>,
 ) -> Option<(String, String)> {
     all.iter().find_map(|one| {
-        let (object, namespace) = (json!(one), one.namespace().unwrap_or_default());
+        let object = json!(one);
+        let namespace = one.namespace().unwrap_or_default();
         let is_own = namespace == nexus.namespace && is_part_of(&object, &nexus.name);
         let shared = shared(Published::of(&object["spec"])).filter(|_| !is_own)?;
         Some((shared, format!("{namespace}/{}", one.name_any())))

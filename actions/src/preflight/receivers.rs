@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use http::Method;
-use understudy_clients::http::{Endpoint, HttpError, LONGEST_ANSWER, Reach};
+use understudy_clients::http::{Endpoint, HttpError, MAX_ANSWER, Reach};
 use understudy_clients::text::chain;
 use understudy_config::{CheckResult, Notify, Receiver, proxy_of_environment};
 use url::Url;
@@ -65,7 +65,7 @@ async fn ask(reach: Reach<'_>) -> Result<(), HttpError> {
     root.set_path("/");
     root.set_query(None);
     let endpoint = Endpoint::open(Reach { url: &root, ..reach }, WITHIN)?;
-    endpoint.call(endpoint.request(Method::HEAD), LONGEST_ANSWER).await.map(|_| ())
+    endpoint.call(endpoint.request(Method::HEAD), MAX_ANSWER).await.map(|_| ())
 }
 
 #[cfg(test)]

@@ -113,7 +113,8 @@ async fn hidden_primary(ctx: &ReadContext) -> Option<CheckResult> {
 
 /// The addresses of the servers that the zone names.
 async fn name_servers(update: &DnsUpdate) -> Option<BTreeSet<IpAddr>> {
-    let (server, zone) = (dns_update::Server::of(update).ok()?, dns_update::absolute(&update.zone).ok()?);
+    let server = dns_update::Server::of(update).ok()?;
+    let zone = dns_update::absolute(&update.zone).ok()?;
     let mut addresses = BTreeSet::new();
     for record in server.records(&zone, RecordType::NS).await.ok()? {
         let RData::NS(name) = record else { continue };

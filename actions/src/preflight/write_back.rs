@@ -49,7 +49,8 @@ pub(super) async fn all(ctx: &ReadContext, readings: &[Reading]) -> Option<Check
     let mut warnings = Vec::new();
     for instance in &instances {
         for host in hosts.iter().filter(|host| instance.manages(host)) {
-            let (name, owner) = (&instance.name, instance.owner());
+            let name = &instance.name;
+            let owner = instance.owner();
             let does = match owns(ctx, instance, host).await {
                 Some(false) => continue,
                 Some(true) => "owns",

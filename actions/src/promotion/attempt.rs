@@ -164,7 +164,8 @@ pub(crate) fn begin_together<S>(ready: &mut [Ready<'_, S>]) -> Result<(), StepEr
 impl<'a, S: Subject> Ready<'a, S> {
     /// Starts the supervisor.
     pub(crate) fn send(self) -> Result<Started<'a, S>, StepError> {
-        let (ctx, subject) = (self.promote.ctx, &self.promote.subject);
+        let ctx = self.promote.ctx;
+        let subject = &self.promote.subject;
         let stderr =
             fs::File::create(self.folder.path().join("keeper.stderr")).map_or_else(|_| Stdio::null(), Stdio::from);
         let supervisor = Command::from(understudy_config::program(&ctx.program))
@@ -243,7 +244,8 @@ impl<'a, S: Subject> Promote<'a, S> {
         for run in run_folders(self.ctx).map_err(|source| self.unreadable(&self.ctx.state, source))? {
             for folder in self.folders_of(&run)? {
                 let State::Running(process) = self.state(&folder)? else { continue };
-                let (pid, at) = (pid_of(process), folder.path().display());
+                let pid = pid_of(process);
+                let at = folder.path().display();
                 return Err(StepError::permanent(format!(
                     "a promote of {} still runs{pid}, see {at}; it is not killed, and no second one is started",
                     self.name()

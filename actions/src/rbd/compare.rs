@@ -173,7 +173,8 @@ impl Sides<'_> {
         at_least: u64,
         deadline: Instant,
     ) -> Result<Option<(ObjectSet, ObjectSet)>, StepError> {
-        let (mut found, mut batch) = (None, Vec::new());
+        let mut found = None;
+        let mut batch = Vec::new();
         loop {
             batch.extend(queue.by_ref().take(MAX_OBJECTS - batch.len()));
             let (count, new) = self.compare_first(&batch).await?;

@@ -50,7 +50,8 @@ pub(crate) async fn wait(ctx: &Context, cli: &Cli<'_>, timeouts: Timeouts) -> Re
     }
     let left = interrupted::noted(ctx)?;
     let began = Instant::now();
-    let (mut last, mut last_progress) = (String::new(), began);
+    let mut last = String::new();
+    let mut last_progress = began;
     loop {
         let copies = under_way(cli, &ctx.input.images, &left).await?;
         if copies.is_empty() {

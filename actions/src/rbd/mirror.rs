@@ -62,7 +62,9 @@ impl<'a> Mirror<'a> {
     }
 
     async fn wait(self, stall_limit: Duration, max_copies: usize) -> Result<Room<'a>, StepError> {
-        let (image, site, oldest_seen) = (self.image, self.copy_site, Mutex::new(BTreeSet::new()));
+        let image = self.image;
+        let site = self.copy_site;
+        let oldest_seen = Mutex::new(BTreeSet::new());
         let attempt = || async {
             let held = match self.read().await? {
                 Ok(room) => return Ok(Ok(room)),

@@ -10,6 +10,7 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
 use tokio::time::timeout;
+use understudy_clients::clock::wall_ms;
 use understudy_clients::rbd::Cli;
 use understudy_clients::rbd_output::{Snapshot, recovery_points};
 use understudy_config::Pair;
@@ -23,7 +24,6 @@ use crate::nexus::second_instance;
 use crate::rbd::mirror::{Mirror, Room};
 use crate::rbd::{change_again, claims, snapshots};
 use crate::{Gatekeeper, ReadContext, StepError};
-use understudy_clients::clock::wall_ms;
 
 /// After large uploads a sync takes long. The next point waits for it, Nexus does not.
 const SYNC_WITHIN: Duration = Duration::from_secs(120);
@@ -57,7 +57,8 @@ pub async fn take(
     protected: &[RecoveryPoint],
     gate: &dyn Gatekeeper,
 ) -> Result<Taken, StepError> {
-    let (pair, site) = (&*ctx.pair, ctx.active_site());
+    let pair = &*ctx.pair;
+    let site = ctx.active_site();
     let (cli, image) = at_active_site(pair, site)?;
     // While the API server is down, no claim can be changed.
     claims::refuse_unprotected(site, &claims::at_active_site(ctx).await.unwrap_or_default())?;
@@ -184,7 +185,9 @@ fn at_standby(pair: &Pair) -> Result<Cli<'_>, StepError> {
 
 /// Syncs the file system in the pod of Nexus.
 async fn sync(ctx: &ReadContext) -> Result<(), StepError> {
-    let (pair, site, active) = (&*ctx.pair, ctx.active_site(), ctx.primary()?);
+    let pair = &*ctx.pair;
+    let site = ctx.active_site();
+    let active = ctx.primary()?;
     let bundle = Bundle::of(pair).map_err(|fault| StepError::permanent(fault.to_string()))?;
     let all = pods::list(active, &bundle.namespace).await?;
     let shell = shell(&all, &bundle, site)?;

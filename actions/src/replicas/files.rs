@@ -100,7 +100,8 @@ impl Files {
             if !is_plain || !FOLDERS.iter().any(|folder| path.starts_with(folder)) {
                 return Err(io::Error::other(format!("{} is not a file of a pair", path.display())));
             }
-            let (path, content) = (state.join(path), STANDARD.decode(content).map_err(io::Error::other)?);
+            let path = state.join(path);
+            let content = STANDARD.decode(content).map_err(io::Error::other)?;
             if unless_missing(std::fs::read(&path))?.as_ref() != Some(&content) {
                 path.parent().map_or(Ok(()), make_folder)?;
                 replace(&path, &content, PRIVATE)?;

@@ -100,7 +100,8 @@ impl SecretStore {
     /// # Errors
     /// [`StoreError`].
     pub async fn list(&self) -> Result<Vec<Stored>, StoreError> {
-        let (mut params, mut all) = (ListParams::default().labels(LABEL).limit(PAGE), Vec::<Stored>::new());
+        let mut params = ListParams::default().labels(LABEL).limit(PAGE);
+        let mut all = Vec::<Stored>::new();
         loop {
             let page = self.call(self.api().list(&params)).await?;
             all.extend(page.items.into_iter().map(Stored::from));
@@ -186,7 +187,8 @@ impl SecretStore {
 
     /// Tries each verb on a Secret that is never created.
     pub(super) async fn dry_run(&self) -> Result<(), StoreError> {
-        let (name, params) = ("understudy.preflight", PostParams { dry_run: true, ..PostParams::default() });
+        let name = "understudy.preflight";
+        let params = PostParams { dry_run: true, ..PostParams::default() };
         self.get(name).await?;
         self.call(self.api().list(&ListParams::default().labels(LABEL).limit(1))).await?;
         let watch = WatchParams::default().fields(&format!("metadata.name={name}")).timeout(1);

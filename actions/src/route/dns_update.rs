@@ -71,7 +71,8 @@ pub async fn run(ctx: &Context, update: &DnsUpdate) -> Result<StepDone, StepErro
         return Ok(StepDone::with_detail(format!("{} points to {} already", plan.name, plan.to)));
     };
     let change = plan.change(&before).await?;
-    let (old_ttl, ttl) = (before.own_ttls.last().map_or(0, Duration::as_secs), plan.new_ttl(&before));
+    let old_ttl = before.own_ttls.last().map_or(0, Duration::as_secs);
+    let ttl = plan.new_ttl(&before);
     // The values for switching back by hand.
     ctx.note(BEFORE, &OldRecords { name: plan.name.to_string(), ttl_s: old_ttl, values: before.to_string() }).await?;
     let left =
@@ -90,7 +91,9 @@ pub async fn run(ctx: &Context, update: &DnsUpdate) -> Result<StepDone, StepErro
 /// changes nothing.
 pub(crate) async fn dry_run_check(ctx: &ReadContext, update: &DnsUpdate) -> Result<DryRunResult, StepError> {
     let plan = plan(update)?;
-    let (name, standby, active) = (&plan.name, ctx.standby_site(), ctx.active_site());
+    let name = &plan.name;
+    let standby = ctx.standby_site();
+    let active = ctx.active_site();
     let (End::From, before) = plan.check(&ctx.takeover()).await? else {
         return Err(StepError::permanent(format!("{name} points to {standby} already, and not to {active}")));
     };
@@ -143,7 +146,9 @@ impl Plan<'_> {
         if let Some(site) = self.site_of(&found) {
             return Ok((site, found));
         }
-        let (name, active, standby) = (&self.name, direction.from.name(), direction.to.name());
+        let name = &self.name;
+        let active = direction.from.name();
+        let standby = direction.to.name();
         let fix = match &found.alias {
             _ if self.server.rejects_key(name).await => self.key_rejected("the answer may be that of another view"),
             Some(alias) => format!(
@@ -159,7 +164,8 @@ impl Plan<'_> {
     }
 
     async fn found(&self) -> Result<Resolution, StepError> {
-        let (server, name) = (self.update.server, &self.name);
+        let server = self.update.server;
+        let name = &self.name;
         match self.server.look_up(name).await {
             Ok(found) if found.authoritative => return Ok(found),
             Ok(_) | Err(DnsError::Said { code: ResponseCode::Refused | ResponseCode::NotAuth, .. }) => {}

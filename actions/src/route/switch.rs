@@ -127,7 +127,8 @@ async fn await_done(ctx: &Context, caller: Caller<'_>, route: &dyn Route, switch
             None if !seen.is_partial => return Err(neither(caller.direction, route, switch, &seen)),
             Some(End::From) | None => {}
         }
-        let (name, value) = (route.name(), shown(&seen));
+        let name = route.name();
+        let value = shown(&seen);
         let state = if seen.is_partial { "is only partly switched: it points" } else { "still points" };
         ctx.gate.progress(format!("{name} {state} to {value}"));
         if !poller.next().await {

@@ -8,7 +8,7 @@
 
 use http::{Method, StatusCode};
 use serde_json::{Value, json};
-use understudy_clients::http::{Answer, Endpoint, LONGEST_ANSWER, Reach, shown, shown_call};
+use understudy_clients::http::{Answer, Endpoint, MAX_ANSWER, Reach, shown, shown_call};
 use understudy_clients::text::brief;
 use understudy_config::{ReadBack, RouteWebhook, Webhook};
 use understudy_core::SentUnread;
@@ -184,7 +184,7 @@ async fn value_of(call: &Webhook, read: &ReadBack) -> Result<String, StepError> 
         request = request.headers(webhook::own_headers(call).map_err(|error| error.of_read(what()))?);
     }
     let Answer { status, body, .. } =
-        endpoint.call(request, LONGEST_ANSWER).await.map_err(|error| error.of_read(what()))?;
+        endpoint.call(request, MAX_ANSWER).await.map_err(|error| error.of_read(what()))?;
     match status {
         StatusCode::OK => {}
         StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => {

@@ -98,7 +98,9 @@ fn in_other_pools(pair: &Pair, settings: &Rbd, site: &str, pools: &[Pool]) -> Ve
         let image = settings.images.iter().find(|image| image.ends_with(handle.uuid))?;
         let pool = pools.iter().find(|pool| lies_in(image, pool))?;
         let id = pool.id.filter(|id| *id != handle.pool_id)?;
-        let (volume, pool, wrong) = (&volume.name, &pool.name, handle.pool_id);
+        let volume = &volume.name;
+        let pool = &pool.name;
+        let wrong = handle.pool_id;
         Some(format!(
             "PersistentVolume {volume} names pool {wrong}, and pool {pool} at {site} has number {id}: set restore.pool_id, unless ceph-csi at {site} maps it"
         ))

@@ -30,7 +30,8 @@ pub(crate) async fn wait(ctx: &Context, bundle: &Bundle) -> Result<StepDone, Ste
     let within = ctx.pair.restore.as_ref().map_or(Duration::ZERO, |restore| restore.bound_within.0);
     let deadline = Instant::now() + within;
     let claims = Watched::of_namespace(client, "claims", &bundle.namespace);
-    let (mut next_nudge, mut nudges) = (Instant::now() + FIRST_NUDGE, 0);
+    let mut next_nudge = Instant::now() + FIRST_NUDGE;
+    let mut nudges = 0;
     loop {
         let (waiting, version) = match read_until(ctx, deadline, observe(client, &claims, bundle)).await? {
             Ok((waiting, _)) if waiting.is_empty() => return Ok(done(bundle, nudges)),

@@ -117,7 +117,9 @@ impl Wait<'_> {
     async fn until_ready(&self) -> Result<StepDone, StepError> {
         let within = self.ctx.pair.deploy.as_ref().map_or(Duration::ZERO, |deploy| deploy.ready_within.0);
         let began = Instant::now();
-        let (mut deadline, mut startup, mut wrong_since) = (began + within, Startup::default(), None);
+        let mut deadline = began + within;
+        let mut startup = Startup::default();
+        let mut wrong_since = None;
         let mut noted = deadline;
         loop {
             let unread = |why| Reading { state: State::NotYet(why), pods: Vec::new(), versions: Default::default() };
@@ -161,8 +163,10 @@ impl Wait<'_> {
 
     async fn read(&self) -> Result<Reading, StepError> {
         let CustomResource { kind, name, namespace, .. } = self.resource;
-        let (seen, pods) = (self.watched.list().await?, self.pods.list().await?);
-        let (versions, pods) = ([seen.version, pods.version], pods.items);
+        let seen = self.watched.list().await?;
+        let pods = self.pods.list().await?;
+        let versions = [seen.version, pods.version];
+        let pods = pods.items;
         let state = match seen.items.first() {
             Some(current) => self.state(&json!(current), &pods),
             None => State::NotYet(format!("{kind} {name} does not exist yet")),

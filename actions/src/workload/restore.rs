@@ -91,7 +91,8 @@ impl Restorer<'_> {
     /// Corrects an existing volume so that it can be claimed: it is retained when its claim is deleted, and no longer
     /// bound to a deleted claim.
     async fn correct(&self, volume: &Item, mut current: Value, claim: &Item) -> Result<Outcome, StepError> {
-        let (at, mut outcome) = (self.at(volume), Outcome::Kept);
+        let at = self.at(volume);
+        let mut outcome = Outcome::Kept;
         if current["spec"]["persistentVolumeReclaimPolicy"] != "Retain" {
             current = at.retain(self.ctx, &current).await?;
             outcome = Outcome::Corrected;

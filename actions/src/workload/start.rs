@@ -50,7 +50,8 @@ impl Site<'_> {
         };
         let owner = if let Saved::OfClone { made_by } = saved { made_by } else { ctx.input.run.as_str() };
         let workload = self.workload().await?;
-        let (nexus, site) = (&workload.nexus, self.name());
+        let nexus = &workload.nexus;
+        let site = self.name();
         // The account at the other site may read the resource, but not watch it.
         let missing = || async {
             let why = match nexus.get().await? {
@@ -88,7 +89,8 @@ impl Site<'_> {
     /// Saves the resource, once the API server has shown that we may apply it again.
     pub(crate) async fn save_resource(&self) -> Result<(), StepError> {
         let workload = self.workload().await?;
-        let (nexus, site) = (&workload.nexus, self.name());
+        let nexus = &workload.nexus;
+        let site = self.name();
         let current = workload.current().await?.ok_or_else(|| {
             StepError::permanent(format!(
                 "{nexus} at {site} was deleted by something else, such as a move by the other daemon"
@@ -166,7 +168,8 @@ impl Site<'_> {
 
     fn load_resource(&self, path: &std::path::Path) -> Result<Value, StepError> {
         load(path).map(written).map_err(|error| {
-            let (site, path) = (self.name(), path.display());
+            let site = self.name();
+            let path = path.display();
             StepError::permanent(format!("the resource of Nexus at {site} cannot be read from {path}: {error}"))
         })
     }

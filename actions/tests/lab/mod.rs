@@ -300,8 +300,8 @@ impl Trial<'_> {
 
     /// Takes a mirror snapshot at site A; its number.
     pub fn mirror_snapshot(&self, image: usize) -> u64 {
-        let said = self.lab.run("a", &["mirror", "image", "snapshot", &self.images[image]]);
-        said.trim().rsplit(' ').next().unwrap().parse().unwrap()
+        let message = self.lab.run("a", &["mirror", "image", "snapshot", &self.images[image]]);
+        message.trim().rsplit(' ').next().unwrap().parse().unwrap()
     }
 
     /// The letter of each object at site B; `?` for one that is mixed.

@@ -15,10 +15,9 @@ impl Pair {
                 // Only the other site's daemon could legitimately make it writable, and that daemon has no copy of a
                 // clone.
                 let on_clone = self.run.as_ref().is_some_and(|run| run.is_on_clone() && run.is_done(Step::Release));
-                let is_news =
-                    *writes == Writes::Accepted && on_clone && !self.lacks_clone && self.role == Role::AtLocal;
+                let is_new = *writes == Writes::Accepted && on_clone && !self.lacks_clone && self.role == Role::AtLocal;
                 self.observed.return_reported &= *writes == Writes::Accepted;
-                self.observed.writable = (is_news && !self.observed.return_reported).then_some(context.at);
+                self.observed.writable = (is_new && !self.observed.return_reported).then_some(context.at);
                 Ok(())
             }
             Record::RefenceBegun { writers, epoch, lease_until_ms, .. } => {

@@ -42,10 +42,10 @@ mod tally;
 
 use std::collections::BTreeMap;
 
-use understudy_core::{Now, PairName, Record, Step};
-
 use context::Context;
 use daemon::DaemonState;
+use understudy_core::{Now, PairName, Record, Step};
+
 pub use invariant::{Counts, Invariant};
 use pair::Pair;
 use run::TrackedRun;
@@ -58,7 +58,7 @@ pub struct JournalEntry {
     pub seq: u64,
     /// When it was written.
     pub at: Now,
-    /// What happened.
+    /// The record of this line.
     pub record: Record,
 }
 

@@ -176,7 +176,8 @@ impl Pair {
             (self.role, self.incomplete_run) = (reached, None);
         }
         self.at_home &= *role == Role::AtLocal;
-        let (ours, known) = (self.epoch, &self.role);
+        let ours = self.epoch;
+        let known = &self.role;
         context
             .rule(Invariant::S1, epoch == ours, || format!("the role is recorded at epoch {epoch}, it is {ours}"))?;
         context.rule(Invariant::S12, role == known, || {
@@ -210,7 +211,8 @@ impl Pair {
             let limit = ms(limit(step, &rules.plan)).saturating_add(run.waits_ms(step));
             let Some(lasted) = between(since, context.at) else { continue };
             context.rule(Invariant::L2, lasted <= limit.saturating_add(slack), || {
-                let (lasted, limit) = (lasted / 1000, limit / 1000);
+                let lasted = lasted / 1000;
+                let limit = limit / 1000;
                 format!("{step} is under way for {lasted} s, its limit is {limit} s, and this was not reported")
             })?;
         }

@@ -203,7 +203,8 @@ impl Pair {
         let storage = &mut self.storage;
         let primary = |name: &ImageName| facts.images.iter().any(|image| image.primary && image.image == *name);
         storage.promoted.retain(|name, _| primary(name));
-        let (left, error) = (storage.times.left(facts, &storage.promoted, &storage.copies), storage.clock_error_ms());
+        let left = storage.times.left(facts, &storage.promoted, &storage.copies);
+        let error = storage.clock_error_ms();
         let run = self.open_mut(id)?;
         run.half_demoted = facts.images.iter().find(|image| image.half_demoted).map(|image| image.image.clone());
         run.left = left;
@@ -284,7 +285,8 @@ impl Pair {
 
     /// Checks a retry: an operator may retry a stuck step, and the core a step whose result is too old (S10, S11).
     fn check_retry(&mut self, context: &mut Context<'_>, id: &RunId, step: Step, by: &str) -> Checked {
-        let (epoch, run) = (self.epoch, self.open_mut(id)?);
+        let epoch = self.epoch;
+        let run = self.open_mut(id)?;
         let state = run.state(step);
         let is_automatic = by.starts_with(AUTOMATIC_PREFIX);
         let fits = match is_automatic {
@@ -364,8 +366,8 @@ impl Pair {
         self.epoch += 1;
         let run = self.open_mut(id)?;
         run.ended = true;
-        let (moves, returned) =
-            (run.moves_pair() && !run.is_preparing(), run.returns() && *ending == Ending::Succeeded);
+        let moves = run.moves_pair() && !run.is_preparing();
+        let returned = run.returns() && *ending == Ending::Succeeded;
         let stayed = run.steps.contains_key(&Step::Flatten) && *ending == Ending::Succeeded;
         // From now on, the standby site mirrors another image.
         if run.steps.contains_key(&Step::Copy) && *ending == Ending::Succeeded {

@@ -17,7 +17,8 @@ use crate::tally::{Checked, ms};
 
 impl Pair {
     pub fn start(&mut self, context: &mut Context<'_>, run: &Run) -> Checked {
-        let (id, epoch) = (&run.id, self.epoch);
+        let id = &run.id;
+        let epoch = self.epoch;
         // A prepared run continues now that it is approved.
         let prepared = self.open_run().is_some_and(|open| open.is_preparing() && !open.stopping && open.id == *id);
         let beside = !prepared && self.open_run().is_some();
@@ -54,7 +55,8 @@ impl Pair {
 
     /// Checks a preparation. It needs a suspected outage and no authority, at the standby site with no open run (X3).
     pub fn prepare(&mut self, context: &mut Context<'_>, run: &Run) -> Checked {
-        let (id, epoch) = (&run.id, self.epoch);
+        let id = &run.id;
+        let epoch = self.epoch;
         let free = self.open_run().is_none() && self.permission.pause.is_none() && self.role == Role::AtRemote;
         context.rule(Invariant::X3, free, || format!("run {id} prepares where nothing may be prepared"))?;
         context.rule(Invariant::S1, run.epoch > epoch, || format!("run {id} does not raise the epoch"))?;
@@ -83,13 +85,15 @@ impl Pair {
         let from_elsewhere = run.entry(Step::Clone).or(run.entry(Step::Survey)).is_some()
             || TrackedRun::of(run, run.epoch, context.at).moves_pair();
         let role = if from_elsewhere { Role::AtRemote } else { Role::AtLocal };
-        let (is, fits) = (role_name(&self.role), self.role == role);
+        let is = role_name(&self.role);
+        let fits = self.role == role;
         context.rule(Invariant::S12, fits, || format!("run {id} was started from {is}"))
     }
 
     /// A run that changes the service needs the right role, the notes of earlier runs, and authority.
     fn check_change(&mut self, context: &mut Context<'_>, run: &Run) -> Checked {
-        let (id, role) = (&run.id, &self.role);
+        let id = &run.id;
+        let role = &self.role;
         let moves = TrackedRun::of(run, run.epoch, context.at).moves_pair();
         context.rule(Invariant::S9, moves, || format!("the plan of run {id} changes the service and moves no pair"))?;
         let from_here = match role {
@@ -121,7 +125,8 @@ impl Pair {
             context.rule(Invariant::S2, named, || "a forced run names neither who nor why".into())?;
             return check_unfenced(context, unfenced, by, unfenced.map(|consent| consent.reason.as_str()));
         }
-        let (id, verdict) = (&run.id, self.observed.verdict);
+        let id = &run.id;
+        let verdict = self.observed.verdict;
         context.rule(Invariant::S2, verdict == Some(Verdict::SiteDown), || {
             format!("run {id} was started at verdict {verdict:?}")
         })?;

@@ -18,7 +18,7 @@ use tokio::time::{Instant, timeout_at};
 const AGAIN_AFTER: Duration = Duration::from_secs(1);
 
 /// Without EDNS the largest answer in a datagram has 512 bytes; some servers send more.
-const LONGEST_DATAGRAM: usize = 4096;
+const MAX_DATAGRAM: usize = 4096;
 
 /// Why a query failed.
 #[derive(Debug, thiserror::Error)]
@@ -219,7 +219,7 @@ async fn by_datagram(server: SocketAddr, query: &Message, deadline: Instant) -> 
     let any: IpAddr = if server.is_ipv4() { [0, 0, 0, 0].into() } else { [0u16; 8].into() };
     let socket = UdpSocket::bind((any, 0)).await.map_err(not_sent)?;
     socket.connect(server).await.map_err(not_sent)?;
-    let mut datagram = vec![0; LONGEST_DATAGRAM];
+    let mut datagram = vec![0; MAX_DATAGRAM];
     loop {
         socket.send(&bytes).await.map_err(not_sent)?;
         let again = deadline.min(Instant::now() + AGAIN_AFTER);

@@ -16,7 +16,7 @@ const WARN_BEFORE_S: i64 = 14 * 24 * 3600;
 pub struct Validity {
     /// Its start, if it names one.
     pub from_s: Option<i64>,
-    /// Its end.
+    /// The end of the validity, in seconds since the Unix epoch.
     pub until_s: i64,
 }
 

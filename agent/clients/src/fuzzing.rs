@@ -3,28 +3,28 @@
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 
-use understudy_config::fuzzing::{Boundary, Read, parts, said};
+use understudy_config::fuzzing::{Boundary, Read, outcome, parts};
 
 use crate::process::last_words;
 use crate::rbd_diff::Reader;
 use crate::{dns, nexus, rbd_output as rbd};
 
 pub const ALL: &[Boundary] = &[
-    Boundary::new("ceph", "rbd ls", |json| said(rbd::images(json))),
-    Boundary::new("ceph", "rbd info", |json| said(rbd::info(json))),
-    Boundary::new("ceph", "rbd snap ls", |json| said(rbd::snapshots(json))),
-    Boundary::new("ceph", "rbd mirror image status", |json| said(rbd::image_status(json))),
-    Boundary::new("ceph", "rbd mirror pool status", |json| said(rbd::pool_status(json))),
-    Boundary::new("ceph", "rbd status", |json| said(rbd::watchers(json))),
-    Boundary::new("ceph", "rbd mirror snapshot schedule ls", |json| said(rbd::schedule(json))),
-    Boundary::new("ceph", "ceph osd blocklist ls", |json| said(rbd::blocklist(json))),
-    Boundary::new("ceph", "ceph osd pool ls", |json| said(rbd::pools(json))),
-    Boundary::new("ceph", "ceph df", |json| said(rbd::room(json, "rbd"))),
-    Boundary::new("ceph", "rbd du", |json| said(rbd::used(json))),
-    Boundary::new("ceph", "rbd --version", |text| said(rbd::release(text))),
+    Boundary::new("ceph", "rbd ls", |json| outcome(rbd::images(json))),
+    Boundary::new("ceph", "rbd info", |json| outcome(rbd::info(json))),
+    Boundary::new("ceph", "rbd snap ls", |json| outcome(rbd::snapshots(json))),
+    Boundary::new("ceph", "rbd mirror image status", |json| outcome(rbd::image_status(json))),
+    Boundary::new("ceph", "rbd mirror pool status", |json| outcome(rbd::pool_status(json))),
+    Boundary::new("ceph", "rbd status", |json| outcome(rbd::watchers(json))),
+    Boundary::new("ceph", "rbd mirror snapshot schedule ls", |json| outcome(rbd::schedule(json))),
+    Boundary::new("ceph", "ceph osd blocklist ls", |json| outcome(rbd::blocklist(json))),
+    Boundary::new("ceph", "ceph osd pool ls", |json| outcome(rbd::pools(json))),
+    Boundary::new("ceph", "ceph df", |json| outcome(rbd::room(json, "rbd"))),
+    Boundary::new("ceph", "rbd du", |json| outcome(rbd::used(json))),
+    Boundary::new("ceph", "rbd --version", |text| outcome(rbd::release(text))),
     Boundary::new("ceph", "facts", facts),
     Boundary::new("ceph", "rbd export-diff", of_diff),
-    Boundary::new("nexus", "lists", |body| said(nexus::parse_any_for_fuzzing(body))),
+    Boundary::new("nexus", "lists", |body| outcome(nexus::parse_any_for_fuzzing(body))),
     Boundary::new("dns", "answer", of_dns),
     Boundary::new("webhook", "complaint of a program", |stderr| Ok(last_words(stderr))),
 ];
@@ -36,7 +36,7 @@ fn facts(bytes: &[u8]) -> Read {
         let (status, info) = (rbd::image_status(status)?, rbd::info(info)?);
         rbd::facts(&"rbd/image".into(), Some(&status), &info, &rbd::snapshots(snapshots)?)
     };
-    said(read())
+    outcome(read())
 }
 
 /// The first blocks only: a short record of zeros may stand for terabytes.
@@ -57,5 +57,5 @@ fn of_dns(bytes: &[u8]) -> Read {
     let number = bytes.first_chunk().map_or(0, |number| u16::from_be_bytes(*number));
     let name = hickory_proto::rr::Name::from_ascii("nexus.example.net.").map_err(|error| error.to_string())?;
     let found = dns::parse_for_fuzzing(([192, 0, 2, 53], 53).into(), &name, number, bytes);
-    said(found)
+    outcome(found)
 }

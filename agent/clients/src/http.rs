@@ -32,7 +32,7 @@ pub fn time_in(headers: &HeaderMap, name: HeaderName) -> Option<jiff::Timestamp>
 const CONNECT_WITHIN: Duration = Duration::from_secs(4);
 
 /// The longest answer that is accepted from a webhook, a status page or the like.
-pub const LONGEST_ANSWER: usize = 64 * 1024;
+pub const MAX_ANSWER: usize = 64 * 1024;
 
 /// Why a call has no answer.
 #[derive(Debug, thiserror::Error)]
@@ -232,7 +232,8 @@ impl Endpoint {
         let request = request.build().map_err(|source| self.unusable(source))?;
         let secrets = Secrets::of(&request);
         let mut answer = self.head(request, deadline).await?;
-        let (status, headers) = (answer.status(), std::mem::take(answer.headers_mut()));
+        let status = answer.status();
+        let headers = std::mem::take(answer.headers_mut());
         let mut received = 0;
         let whole = loop {
             let cut = |source| HttpError::Cut { target: self.target.clone(), received, source };
@@ -317,7 +318,7 @@ fn bare(error: reqwest::Error) -> Box<dyn std::error::Error + Send + Sync> {
 }
 
 /// More redirects than this are treated as a loop.
-pub const MOST_REDIRECTS: usize = 10;
+pub const MAX_REDIRECTS: usize = 10;
 
 /// The target of a redirect from `from`; `None` if the response is no redirect or its status is in `expected`.
 #[must_use]

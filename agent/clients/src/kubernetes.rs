@@ -22,7 +22,7 @@ use crate::tls;
 
 /// The longest answer that is accepted. The longest that we request is a page of 500 objects, each of at most 1.5 MiB
 /// by etcd's own limit and of a few KiB in practice.
-const LONGEST_ANSWER: usize = 32 * 1024 * 1024;
+const MAX_ANSWER: usize = 32 * 1024 * 1024;
 
 /// Time limits for an API server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -108,7 +108,7 @@ fn build(mut config: kube::Config, patience: Timeouts) -> Result<kube::Client, K
     let url = config.cluster_url.to_string();
     let builder =
         ClientBuilder::try_from(config).map_err(|source| KubeClientError::Build { url, source: Box::new(source) })?;
-    let bounded = MapResponseLayer::new(|answer: Response<_>| answer.map(|body| Limited::new(body, LONGEST_ANSWER)));
+    let bounded = MapResponseLayer::new(|answer: Response<_>| answer.map(|body| Limited::new(body, MAX_ANSWER)));
     Ok(builder.with_layer(&bounded).build())
 }
 

@@ -27,7 +27,7 @@ use sha1::Sha1;
 use sha2::{Digest, Sha256};
 use understudy_config::{Credentials, Place, SecretError};
 
-use crate::http::{Answer, Endpoint, HttpError, LONGEST_ANSWER, Reach, time_in};
+use crate::http::{Answer, Endpoint, HttpError, MAX_ANSWER, Reach, time_in};
 use crate::permit::{Expired, Permit};
 use crate::text::brief;
 
@@ -38,13 +38,13 @@ pub use self::refusal::{AT_LIMIT, NO_EULA, causes_of_refused_upload, is_at_limit
 const CALL_WITHIN: Duration = Duration::from_secs(10);
 
 /// Enough for a list of some thousand repositories or assets, each of less than 2 KiB.
-const LONGEST_LIST: usize = 8 * 1024 * 1024;
+const MAX_LIST: usize = 8 * 1024 * 1024;
 
 /// This many bytes of a download are kept, in case it is an error message.
-const LONGEST_REFUSAL: usize = 4096;
+const MAX_REFUSAL: usize = 4096;
 
 /// At most this many pages of a list are read. A page has 10 entries in Nexus 3.71, and 100 since 3.76.
-const MOST_PAGES: usize = 100;
+const MAX_PAGES: usize = 100;
 
 /// Every Nexus answers it, without a login. It does not check the disk.
 pub const STATUS: &str = "service/rest/v1/status";
@@ -91,8 +91,8 @@ pub enum NexusError {
     #[error("{what}: {status} from {server}, which does not call itself a Nexus")]
     NotNexus { what: String, status: StatusCode, server: String },
     /// Nexus answers with an error.
-    #[error("{what}: {status}{said}")]
-    Said { what: String, status: StatusCode, said: String },
+    #[error("{what}: {status}{reply}")]
+    Status { what: String, status: StatusCode, reply: String },
     /// The licence allows no more components.
     #[error("{what}: {AT_LIMIT}")]
     AtLimit { what: String },
@@ -126,11 +126,11 @@ impl NexusError {
         match self {
             NexusError::Http(HttpError::Unusable { .. } | HttpError::TooLong { .. }) => Again::Never,
             NexusError::Http(_) | NexusError::NotNexus { .. } | NexusError::NoPermit(_) => Again::WhileStarting,
-            NexusError::Said { status, .. } if status.is_server_error() => Again::WhileStarting,
-            NexusError::Said { status: StatusCode::NOT_FOUND, .. }
+            NexusError::Status { status, .. } if status.is_server_error() => Again::WhileStarting,
+            NexusError::Status { status: StatusCode::NOT_FOUND, .. }
             | NexusError::Garbled { .. }
             | NexusError::Broken { .. } => Again::FewTimes,
-            NexusError::Said { .. }
+            NexusError::Status { .. }
             | NexusError::AtLimit { .. }
             | NexusError::WrongPassword { .. }
             | NexusError::WantsLogin { .. } => Again::Never,
@@ -271,7 +271,7 @@ pub struct FileInfo {
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Node {
-    /// Its id.
+    /// The id of the Nexus node.
     pub node_id: String,
 }
 
@@ -354,7 +354,7 @@ impl NexusApi {
     /// Whether the login may write to the raw `repository`. This is tested by deleting a file that does not exist.
     pub async fn may_write(&self, repository: &str) -> Result<bool, NexusError> {
         let request = self.of_artifact(Method::DELETE, &format!("{repository}/understudy/no-such-file"));
-        let deleted = unless(StatusCode::NOT_FOUND, self.call("a deletion", request, LONGEST_ANSWER).await);
+        let deleted = unless(StatusCode::NOT_FOUND, self.call("a deletion", request, MAX_ANSWER).await);
         Ok(unless(StatusCode::FORBIDDEN, deleted)?.is_some())
     }
 
@@ -374,8 +374,9 @@ impl NexusApi {
 
     /// The files of `repository` whose path begins with `prefix`.
     pub async fn assets(&self, repository: &str, prefix: &str) -> Result<Vec<Asset>, NexusError> {
-        let (mut found, mut next) = (Vec::new(), None);
-        for _ in 0..MOST_PAGES {
+        let mut found = Vec::new();
+        let mut next = None;
+        for _ in 0..MAX_PAGES {
             let (assets, token) = self.page_of_assets(repository, next.as_deref()).await?;
             found.extend(assets.into_iter().filter(|asset| asset.path.starts_with(prefix)));
             if token.is_none() {
@@ -384,7 +385,7 @@ impl NexusApi {
             next = token;
         }
         let what = format!("files of {repository}");
-        Err(NexusError::Garbled { what, why: format!("the list has more than {MOST_PAGES} pages") })
+        Err(NexusError::Garbled { what, why: format!("the list has more than {MAX_PAGES} pages") })
     }
 
     /// One page of the files of `repository`, and the continuation token.
@@ -403,7 +404,7 @@ impl NexusApi {
 
     /// Metadata of the file at `REPOSITORY/PATH`, if it exists.
     pub async fn known(&self, artifact: &str) -> Result<Option<FileInfo>, NexusError> {
-        let answer = self.call(artifact, self.of_artifact(Method::HEAD, artifact), LONGEST_ANSWER).await;
+        let answer = self.call(artifact, self.of_artifact(Method::HEAD, artifact), MAX_ANSWER).await;
         let Some(answer) = unless(StatusCode::NOT_FOUND, answer)? else { return Ok(None) };
         let tag = answer.headers.get(ETAG).and_then(|value| value.to_str().ok());
         let sha1 = tag.map(|tag| tag.trim_matches('"').to_owned()).filter(|tag| is_sha1(tag));
@@ -412,12 +413,15 @@ impl NexusApi {
 
     /// Downloads `REPOSITORY/PATH` completely, at most `limit` bytes, and computes its digests.
     pub async fn download(&self, artifact: &str, limit: u64) -> Result<Downloaded, NexusError> {
-        let (mut sha256, mut sha1, mut bytes, mut beginning) = (Sha256::new(), Sha1::new(), 0, Vec::new());
+        let mut sha256 = Sha256::new();
+        let mut sha1 = Sha1::new();
+        let mut bytes = 0;
+        let mut beginning = Vec::new();
         let request = self.of_artifact(Method::GET, artifact);
         let take = |chunk: &[u8]| {
             sha256.update(chunk);
             sha1.update(chunk);
-            beginning.extend(chunk.iter().take(LONGEST_REFUSAL - beginning.len()));
+            beginning.extend(chunk.iter().take(MAX_REFUSAL - beginning.len()));
             bytes += chunk.len() as u64;
             bytes <= limit
         };
@@ -433,7 +437,7 @@ impl NexusApi {
     /// The content of the small file `REPOSITORY/PATH`.
     pub async fn content(&self, artifact: &str) -> Result<Bytes, NexusError> {
         let request = self.of_artifact(Method::GET, artifact);
-        let answer = self.endpoint.call(request, LONGEST_ANSWER).await.map_err(|error| broken(error, artifact))?;
+        let answer = self.endpoint.call(request, MAX_ANSWER).await.map_err(|error| broken(error, artifact))?;
         Ok(self.checked(artifact, answer).await?.body)
     }
 
@@ -451,10 +455,10 @@ impl NexusApi {
     async fn put(&self, endpoint: Endpoint, artifact: &str, body: reqwest::Body) -> Result<(), NexusError> {
         // Sent as a form, anything over 200,000 bytes fails with status 500.
         let request = self.of_artifact(Method::PUT, artifact).header(CONTENT_TYPE, "application/octet-stream");
-        match self.checked(artifact, endpoint.call(request.body(body), LONGEST_ANSWER).await?).await {
-            Err(NexusError::Said { what, status, said }) if said.is_empty() => {
-                let said = causes_of_refused_upload(status).map_or(said, |causes| format!(" ({causes})"));
-                Err(NexusError::Said { what, status, said })
+        match self.checked(artifact, endpoint.call(request.body(body), MAX_ANSWER).await?).await {
+            Err(NexusError::Status { what, status, reply }) if reply.is_empty() => {
+                let reply = causes_of_refused_upload(status).map_or(reply, |causes| format!(" ({causes})"));
+                Err(NexusError::Status { what, status, reply })
             }
             answer => answer.map(drop),
         }
@@ -475,14 +479,14 @@ impl NexusApi {
     async fn post_command(&self, what: &str, permit: Permit) -> Result<(), NexusError> {
         let left = permit.time_or("the lease leaves no time for a write")?;
         let request = self.request(Method::POST, &format!("service/rest/v1/{what}"), &[]);
-        let answer = self.endpoint.clone().at_most(left).call(request, LONGEST_ANSWER).await?;
+        let answer = self.endpoint.clone().at_most(left).call(request, MAX_ANSWER).await?;
         unless(StatusCode::NOT_FOUND, self.checked(what, answer).await).map(drop)
     }
 
     /// A request that Nexus answers with a status and no body. A response with a body comes from another service.
     async fn bodiless(&self, what: &str, path: &str) -> Result<Answer, NexusError> {
         // Without the login: a wrong password is refused even here, and must not look like an outage of Nexus.
-        let answer = match self.call(what, self.endpoint.request_below(Method::GET, path, &[]), LONGEST_ANSWER).await {
+        let answer = match self.call(what, self.endpoint.request_below(Method::GET, path, &[]), MAX_ANSWER).await {
             Err(NexusError::WrongPassword { what, .. }) => return Err(NexusError::WantsLogin { what }),
             answer => answer?,
         };
@@ -493,7 +497,7 @@ impl NexusApi {
     }
 
     async fn list<T: DeserializeOwned>(&self, what: &str, path: &str, query: &[(&str, &str)]) -> Result<T, NexusError> {
-        let answer = self.call(what, self.request(Method::GET, path, query), LONGEST_LIST).await?;
+        let answer = self.call(what, self.request(Method::GET, path, query), MAX_LIST).await?;
         understood(what, &answer.body).map_err(|error| match names_nexus(&answer.headers) {
             true => error,
             false => self.not_nexus(what, answer.status, &answer.headers),
@@ -540,7 +544,7 @@ impl NexusApi {
             (StatusCode::UNAUTHORIZED, Some((user, _))) => NexusError::WrongPassword { what, user: user.clone() },
             (StatusCode::UNAUTHORIZED, None) => NexusError::WantsLogin { what },
             (status, _) if is_at_limit(status, body) => NexusError::AtLimit { what },
-            (status, _) => NexusError::Said { what, status, said: refusal::in_words(status, body) },
+            (status, _) => NexusError::Status { what, status, reply: refusal::in_words(status, body) },
         })
     }
 
@@ -550,7 +554,7 @@ impl NexusApi {
         if matches!(status, StatusCode::BAD_GATEWAY | StatusCode::GATEWAY_TIMEOUT) {
             return false;
         }
-        let now = self.endpoint.call(self.endpoint.request_below(Method::GET, STATUS, &[]), LONGEST_ANSWER).await;
+        let now = self.endpoint.call(self.endpoint.request_below(Method::GET, STATUS, &[]), MAX_ANSWER).await;
         let is_up =
             |now: Answer| now.status.is_success() && now.body.is_empty() && server(&now.headers) == server(headers);
         if !now.is_ok_and(is_up) {
@@ -558,7 +562,7 @@ impl NexusApi {
         }
         // Many other services also return an empty 200.
         if !self.recognized.load(Ordering::Relaxed) {
-            let listed = self.endpoint.call(self.request(Method::GET, REPOSITORIES, &[]), LONGEST_LIST).await;
+            let listed = self.endpoint.call(self.request(Method::GET, REPOSITORIES, &[]), MAX_LIST).await;
             let is_list =
                 |list: &Answer| list.status.is_success() && understood::<Vec<Repository>>("", &list.body).is_ok();
             let is_nexus = listed.is_ok_and(|list| is_list(&list) || asks_for_nexus_login(&list.headers));
@@ -583,7 +587,7 @@ impl NexusApi {
 /// `None` if Nexus itself answered with `expected`, which is no error then.
 fn unless<T>(expected: StatusCode, result: Result<T, NexusError>) -> Result<Option<T>, NexusError> {
     match result {
-        Err(NexusError::Said { status, .. }) if status == expected => Ok(None),
+        Err(NexusError::Status { status, .. }) if status == expected => Ok(None),
         result => result.map(Some),
     }
 }

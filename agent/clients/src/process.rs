@@ -42,7 +42,7 @@ pub struct Call {
     /// It is killed if it runs longer.
     pub within: Duration,
     /// It is killed if it prints more to one of its pipes.
-    pub most_bytes: usize,
+    pub max_bytes: usize,
     /// Whether a process that it leaves behind may continue. If not, the call ends only when all have closed the pipes.
     pub may_start_daemons: bool,
 }
@@ -52,7 +52,7 @@ impl Call {
     #[must_use]
     pub fn new(name: impl Into<String>, words: Vec<String>, within: Duration) -> Self {
         let (name, env, stdin) = (name.into(), Vec::new(), Vec::new());
-        Self { name, words, env, stdin, within, most_bytes: MAX_ANSWER_BYTES, may_start_daemons: false }
+        Self { name, words, env, stdin, within, max_bytes: MAX_ANSWER_BYTES, may_start_daemons: false }
     }
 }
 
@@ -108,8 +108,8 @@ pub enum CallError {
     #[error("{name} was killed: {why}")]
     Stopped { name: String, why: String },
     /// It printed too much and was killed. What it did until then is unknown.
-    #[error("{name} printed more than {most_bytes} bytes and was killed")]
-    TooMuch { name: String, most_bytes: usize },
+    #[error("{name} printed more than {max_bytes} bytes and was killed")]
+    TooMuch { name: String, max_bytes: usize },
     /// Its output could not be read. What it did is unknown.
     #[error("failed to read the answer of {name}")]
     Lost { name: String, source: io::Error },
@@ -199,11 +199,11 @@ async fn write_stdin(input: &[u8], stdin: Option<ChildStdin>) -> Result<(), Call
 }
 
 async fn read(call: &Call, mut pipe: impl AsyncRead + Unpin, into: &mut Vec<u8>) -> Result<(), CallError> {
-    let Call { name, most_bytes, .. } = call;
+    let Call { name, max_bytes, .. } = call;
     let lost = |source| CallError::Lost { name: name.clone(), source };
     while pipe.read_buf(into).await.map_err(lost)? > 0 {
-        if into.len() > *most_bytes {
-            return Err(CallError::TooMuch { name: name.clone(), most_bytes: *most_bytes });
+        if into.len() > *max_bytes {
+            return Err(CallError::TooMuch { name: name.clone(), max_bytes: *max_bytes });
         }
     }
     Ok(())
@@ -297,9 +297,9 @@ mod tests {
     #[tokio::test]
     async fn a_program_that_never_stops_printing_is_killed() {
         for script in ["cat /dev/zero", "cat /dev/zero >&2"] {
-            let error = run(Call { most_bytes: 1024, ..shell(script, LIMIT) }).await.unwrap_err();
+            let error = run(Call { max_bytes: 1024, ..shell(script, LIMIT) }).await.unwrap_err();
 
-            assert!(matches!(error, CallError::TooMuch { most_bytes: 1024, .. }), "{script}: {error}");
+            assert!(matches!(error, CallError::TooMuch { max_bytes: 1024, .. }), "{script}: {error}");
         }
     }
 

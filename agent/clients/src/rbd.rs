@@ -83,7 +83,8 @@ impl RbdError {
     /// The error for the program `name`, which did not exit with 0.
     #[must_use]
     pub fn of(name: String, answer: &Answer) -> Self {
-        let (complaint, last_words) = (String::from_utf8_lossy(&answer.stderr), last_words(&answer.stderr));
+        let complaint = String::from_utf8_lossy(&answer.stderr);
+        let last_words = last_words(&answer.stderr);
         let complains = |words: &str| answer.exit == Exit::Code(1) && complaint.contains(words);
         if complains("unrecognised option") || complains("error: unknown option") {
             return RbdError::TooOld { name, last_words };

@@ -12,7 +12,7 @@ use serde::Deserialize;
 use tokio::io::{AsyncRead, AsyncReadExt, copy, sink};
 
 /// No block is longer, in bytes.
-pub const LONGEST_BLOCK: u64 = 1 << 20;
+pub const MAX_BLOCK: u64 = 1 << 20;
 
 const HEADER: &[u8] = b"rbd diff v1\n";
 
@@ -134,7 +134,7 @@ impl Reader {
             let next = match &mut self.wanted {
                 Some(wanted) => match wanted.last() {
                     Some(next) if next.offset > position => {
-                        self.rest.offset += skip(input, (next.offset - position).min(LONGEST_BLOCK)).await?;
+                        self.rest.offset += skip(input, (next.offset - position).min(MAX_BLOCK)).await?;
                         return Ok(Some(Block { offset: self.rest.offset, bytes: Vec::new() }));
                     }
                     _ => wanted.pop(),
@@ -148,7 +148,7 @@ impl Reader {
             self.rest = next;
         }
         let Extent { offset, length } = self.rest;
-        let taken = length.min(LONGEST_BLOCK);
+        let taken = length.min(MAX_BLOCK);
         let mut bytes = vec![0; usize::try_from(taken).map_err(io::Error::other)?];
         if !self.is_zeros {
             input.read_exact(&mut bytes).await?;

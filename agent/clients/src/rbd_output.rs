@@ -6,13 +6,14 @@
 
 use std::collections::BTreeSet;
 
-use crate::text::brief;
 use jiff::SignedDuration;
 use jiff::civil::DateTime;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use understudy_core::{ImageFacts, ImageName, KeptSnapshot, RecoveryPoint};
+
+use crate::text::brief;
 
 /// Unexpected output: from another version of Ceph, or from another program.
 #[derive(Debug, thiserror::Error)]
@@ -113,7 +114,8 @@ pub fn info(json: &[u8]) -> Result<Info, Unreadable> {
     let raw: Raw = parse_object("rbd info", json)?;
     let [non_primary, has_object_map, is_striped] =
         ["non-primary", "object-map", "striping"].map(|name| raw.features.iter().any(|has| has == name));
-    let (is_clone, created) = (raw.parent.is_some(), local_time(raw.create_timestamp.as_deref()));
+    let is_clone = raw.parent.is_some();
+    let created = local_time(raw.create_timestamp.as_deref());
     let Raw {
         id,
         objects,

@@ -16,7 +16,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 /// A longer file is not read; that of Mozilla has 220 KiB.
-const LONGEST_FILE: u64 = 4 * 1024 * 1024;
+const MAX_FILE: u64 = 4 * 1024 * 1024;
 
 /// Why there are no trusted roots.
 #[derive(Debug, thiserror::Error)]
@@ -93,8 +93,8 @@ struct PinnedRoots {
 impl PinnedRoots {
     fn of(path: &Path) -> Result<Self, Box<dyn std::error::Error>> {
         let mut pem = Vec::new();
-        if std::fs::File::open(path)?.take(LONGEST_FILE + 1).read_to_end(&mut pem)? as u64 > LONGEST_FILE {
-            return Err(format!("it is longer than {LONGEST_FILE} bytes").into());
+        if std::fs::File::open(path)?.take(MAX_FILE + 1).read_to_end(&mut pem)? as u64 > MAX_FILE {
+            return Err(format!("it is longer than {MAX_FILE} bytes").into());
         }
         let (mut roots, mut themselves) = (RootCertStore::empty(), Vec::new());
         for certificate in CertificateDer::pem_slice_iter(&pem) {

@@ -200,8 +200,8 @@ impl Check {
                 (state.open != *open).then(|| gate_words(state.open, &state.value))
             }
             Check::Why(wanted) => {
-                let said = why_words(pair);
-                (!said.contains(wanted.as_str())).then_some(said)
+                let reported = why_words(pair);
+                (!reported.contains(wanted.as_str())).then_some(reported)
             }
             Check::Run(wanted) => {
                 let is = run_is(pair);
@@ -229,8 +229,8 @@ impl Check {
                 if names.is_empty() { "no page".into() } else { names.join(", ") }
             }),
             Check::Message(wanted) => {
-                let said = seen.told.iter().any(|(_, line)| says(line, wanted));
-                (!said).then(|| "nothing like it".into())
+                let reported = seen.told.iter().any(|(_, line)| says(line, wanted));
+                (!reported).then(|| "nothing like it".into())
             }
             Check::Writes(wanted) => (seen.wrote != *wanted)
                 .then(|| if seen.wrote { "a step has written" } else { "nothing was written" }.into()),

@@ -32,7 +32,7 @@ pub fn forecast(policy: &Policy, place: usize) -> [Option<Duration>; 2] {
         let down = || vec![WitnessAnswer::Down(rules.of.clone())];
         let witnesses = (0..rules.witnesses.len()).map(|witness| Change::Witness { pair: 0, witness, says: down() });
         let loss =
-            Moment { at: Duration::ZERO, changes: probes.chain(witnesses).collect(), said: vec![], expect: None };
+            Moment { at: Duration::ZERO, changes: probes.chain(witnesses).collect(), commands: vec![], expect: None };
         let played = play(&Scenario {
             name: String::new(),
             file: String::new(),

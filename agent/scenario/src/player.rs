@@ -54,7 +54,7 @@ pub struct VerdictChange {
     pub pair: String,
     /// The new verdict.
     pub verdict: Verdict,
-    /// Why.
+    /// The cause of the change.
     pub cause: String,
 }
 
@@ -68,7 +68,7 @@ pub struct Played {
     /// What was seen.
     pub chart: Chart,
     /// Messages of records and notices, with their time from 0s.
-    pub said: Vec<(i64, String)>,
+    pub transcript: Vec<(i64, String)>,
     /// How many events the core took.
     pub events: u64,
 }
@@ -164,7 +164,13 @@ impl<'a> Player<'a> {
             answers: BTreeMap::new(),
             tickets: 0,
             met: vec![false; scenario.never.len()],
-            out: Played { failures: vec![], verdicts: vec![], chart: Chart::new(scenario), said: vec![], events: 0 },
+            out: Played {
+                failures: vec![],
+                verdicts: vec![],
+                chart: Chart::new(scenario),
+                transcript: vec![],
+                events: 0,
+            },
             policy,
         }
     }
@@ -293,8 +299,8 @@ impl<'a> Player<'a> {
                 _ => {}
             }
         }
-        for said in &moment.said {
-            self.send_command(said);
+        for entry in &moment.commands {
+            self.send_command(entry);
         }
     }
 
@@ -310,16 +316,21 @@ impl<'a> Player<'a> {
         }
     }
 
-    fn send_command(&mut self, said: &CommandEntry) {
+    fn send_command(&mut self, entry: &CommandEntry) {
         let answer = if self.runs() {
             self.tickets += 1;
             let ticket = Ticket(self.tickets);
-            self.take(Event::Commanded { pair: said.pair, by: said.by.clone(), command: said.command.clone(), ticket });
+            self.take(Event::Commanded {
+                pair: entry.pair,
+                by: entry.by.clone(),
+                command: entry.command.clone(),
+                ticket,
+            });
             self.answers.remove(&ticket).unwrap_or_else(|| Err(Refusal::new("no answer")))
         } else {
             Err(Refusal::new("the daemon is not running"))
         };
-        let (expected, found) = match (&said.refused, answer) {
+        let (expected, found) = match (&entry.refused, answer) {
             (None, Ok(_)) => return,
             (Some(part), Err(refusal)) if crate::expect::says(&refusal.why, part) => return,
             (None, Err(refusal)) => ("the command is accepted".to_owned(), format!("refused: {}", refusal.why)),
@@ -327,7 +338,7 @@ impl<'a> Player<'a> {
             (Some(part), Ok(answer)) => (format!("refused: {part:?}"), format!("accepted: {answer}")),
         };
         let at_ms = self.at_ms();
-        self.out.failures.push(Failure { line: said.line, at_ms, expected, found });
+        self.out.failures.push(Failure { line: entry.line, at_ms, expected, found });
     }
 
     /// One periodic reading. There is none while the daemon is down, and one during a stall is late.
@@ -351,7 +362,8 @@ impl<'a> Player<'a> {
     }
 
     fn read(&mut self, poll: Poll) -> Option<(Event, Duration)> {
-        let (now, started_ms) = (self.now(), self.boot_ms);
+        let now = self.now();
+        let started_ms = self.boot_ms;
         let seen = |reading, after: Duration| Observation {
             reading,
             started_ms,
@@ -367,7 +379,8 @@ impl<'a> Player<'a> {
                 let rules = &self.policy.pairs[pair];
                 let rule = &rules.probes[probe];
                 let (reading, after) = self.world.read_probe(pair, probe, rule.timeout)?;
-                let (id, number) = (pair_id(pair), number(probe));
+                let id = pair_id(pair);
+                let number = number(probe);
                 let event = if rule.votes {
                     Event::Read { pair: id, probe: number, observation: seen(reading, after) }
                 } else {
@@ -462,12 +475,13 @@ impl<'a> Player<'a> {
         self.sites.learn(&record);
         if let Some(line) = sentence(&record, self.sites.of_pair(record.pair())) {
             let named = record.pair().filter(|_| self.policy.pairs.len() > 1);
-            self.out.said.push((at_ms, named.map_or(line.clone(), |pair| format!("{pair}: {line}"))));
+            self.out.transcript.push((at_ms, named.map_or(line.clone(), |pair| format!("{pair}: {line}"))));
         }
         if let Record::Verdict { pair, to, cause, .. } = &record
             && at_ms >= 0
         {
-            let (pair, cause) = (pair.to_string(), cause.clone());
+            let pair = pair.to_string();
+            let cause = cause.clone();
             self.out.verdicts.push(VerdictChange { at_ms, pair, verdict: *to, cause });
         }
         self.journal.push((self.now(), record));
@@ -506,7 +520,9 @@ impl<'a> Player<'a> {
         let now = self.now();
         let ended = self.world.run(pair, &self.policy.pairs[pair], input.step, now);
         if let Some((result, after)) = ended {
-            let (run, step, attempt) = (input.run.clone(), input.step, input.attempt);
+            let run = input.run.clone();
+            let step = input.step;
+            let attempt = input.attempt;
             let event = Event::StepEnded { pair: pair_id(pair), run, step, attempt, result };
             self.push(self.boot_ms + millis(after), Action::Arrive { event, generation: self.generation });
         }
@@ -526,7 +542,7 @@ impl<'a> Player<'a> {
                     self.paged[n].push(kind);
                 }
             }
-            self.out.said.push((at_ms, format!("PAGE: {message}")));
+            self.out.transcript.push((at_ms, format!("PAGE: {message}")));
         }
     }
 
@@ -560,7 +576,7 @@ impl<'a> Player<'a> {
             pair: view,
             at_ms: self.at_ms(),
             paged: &self.paged[pair],
-            told: &self.out.said,
+            told: &self.out.transcript,
             wrote: self.wrote[pair],
         }
     }

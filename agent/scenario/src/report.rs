@@ -22,7 +22,7 @@ pub fn render_report(scenario: &Scenario, played: &Played) -> String {
     }
     let marks: Vec<i64> = played.failures.iter().map(|failure| failure.at_ms).collect();
     let _ = writeln!(out, "\n{}", played.chart.drawn(&marks));
-    let shown: Vec<&(i64, String)> = played.said.iter().filter(|(at, line)| *at >= 0 && is_shown(line)).collect();
+    let shown: Vec<&(i64, String)> = played.transcript.iter().filter(|(at, line)| *at >= 0 && is_shown(line)).collect();
     for (at_ms, line) in shown.iter().take(LINES) {
         let _ = writeln!(out, "  {:>11}  {line}", at(*at_ms));
     }

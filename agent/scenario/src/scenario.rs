@@ -48,7 +48,7 @@ pub struct Moment {
     /// What happens.
     pub changes: Vec<Change>,
     /// The operator commands at this time.
-    pub said: Vec<CommandEntry>,
+    pub commands: Vec<CommandEntry>,
     /// What must hold after that.
     pub expect: Option<Expectation>,
 }
@@ -273,13 +273,13 @@ impl Reader<'_> {
         if let Some(fault) = &entry.daemon {
             changes.push(Change::Daemon(values::parse_daemon_fault(fault).map_err(|m| problem("daemon", m))?));
         }
-        let said = self.said(at, entry)?;
+        let commands = self.commands(at, entry)?;
         let expect =
             entry.expect.as_ref().map(|expect| self.wanted(&at.key("expect"), pairs[0], expect)).transpose()?;
-        if changes.is_empty() && said.is_empty() && expect.is_none() {
+        if changes.is_empty() && commands.is_empty() && expect.is_none() {
             return Err(problem("at", "this entry is empty: write a change, an `order` or an expectation".into()));
         }
-        self.moments.push(Moment { at: time, changes, said, expect });
+        self.moments.push(Moment { at: time, changes, commands, expect });
         Ok(())
     }
 
@@ -409,7 +409,7 @@ impl Reader<'_> {
         format!("write one of {}", names.join(", "))
     }
 
-    fn said(&self, at: &Key, entry: &Entry) -> Result<Vec<CommandEntry>, Problem> {
+    fn commands(&self, at: &Key, entry: &Entry) -> Result<Vec<CommandEntry>, Problem> {
         let Some(text) = &entry.order else {
             return match (&entry.by, &entry.refused) {
                 (None, None) => Ok(vec![]),
@@ -421,12 +421,12 @@ impl Reader<'_> {
         let commands = (self.parse_command)(text, &all).map_err(|message| self.read.problem(&at, message))?;
         let line = self.read.place(&at).line;
         let by = entry.by.clone().unwrap_or_else(|| "somebody".into());
-        let said = commands.into_iter().map(|(pair, command)| {
+        let entries = commands.into_iter().map(|(pair, command)| {
             let number = self.pair_named(&at, pair.as_str())?;
             let pair = PairId(u32::try_from(number).unwrap_or(u32::MAX));
             Ok(CommandEntry { line, pair, by: by.clone(), command, refused: entry.refused.clone() })
         });
-        said.collect()
+        entries.collect()
     }
 
     fn wanted(&self, at: &Key, pair: usize, expect: &Expect) -> Result<Expectation, Problem> {

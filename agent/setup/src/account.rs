@@ -8,7 +8,7 @@ use anyhow::{Context as _, Result, bail};
 use http::{Method, StatusCode};
 use secrecy::{ExposeSecret as _, SecretString};
 use serde_json::{Value, json};
-use understudy_clients::http::{Endpoint, LONGEST_ANSWER, Reach};
+use understudy_clients::http::{Endpoint, MAX_ANSWER, Reach};
 use understudy_clients::nexus::NODE;
 use understudy_config::Place;
 
@@ -22,7 +22,7 @@ pub const USER: &str = "understudy";
 const CANARIES: &str = "dr-canary";
 
 /// Nexus may lock a user out after too many wrong passwords.
-const MOST_TRIES: usize = 4;
+const MAX_TRIES: usize = 4;
 
 /// The login of a Nexus administrator.
 #[derive(Clone)]
@@ -41,7 +41,7 @@ pub async fn find_login(place: &Place, given: Option<Login>, secrets: &[Value]) 
     let is_given = given.is_some();
     let candidates = match given {
         Some(login) => vec![login],
-        None => secrets.iter().flat_map(logins_in).take(MOST_TRIES).collect(),
+        None => secrets.iter().flat_map(logins_in).take(MAX_TRIES).collect(),
     };
     for login in candidates {
         match call(place, &login, Method::GET, NODE, None).await?.0 {
@@ -136,9 +136,9 @@ pub async fn takes(place: &Place, password: &SecretString) -> Result<bool> {
 }
 
 async fn post_command(place: &Place, admin: &Login, path: &str, body: Value) -> Result<()> {
-    let (status, said) = call(place, admin, Method::POST, path, Some(body)).await?;
+    let (status, message) = call(place, admin, Method::POST, path, Some(body)).await?;
     if !status.is_success() {
-        bail!("Nexus refuses {path} with {status}: {said}");
+        bail!("Nexus refuses {path} with {status}: {message}");
     }
     Ok(())
 }
@@ -160,10 +160,10 @@ async fn call(
         None => {}
     }
     let request = request.basic_auth(&login.user, Some(login.password.expose_secret()));
-    let answer = endpoint.call(request, LONGEST_ANSWER).await?;
+    let answer = endpoint.call(request, MAX_ANSWER).await?;
     let text = || String::from_utf8_lossy(&answer.body).chars().take(200).collect::<String>();
-    let said = serde_json::from_slice(&answer.body).unwrap_or_else(|_| text().into());
-    Ok((answer.status, said))
+    let message = serde_json::from_slice(&answer.body).unwrap_or_else(|_| text().into());
+    Ok((answer.status, message))
 }
 
 #[cfg(test)]

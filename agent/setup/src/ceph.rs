@@ -102,13 +102,13 @@ impl Ceph {
             }
         }
         let mut call = Call::new("ceph auth get", self.with(&["auth", "get", CLIENT]), WITHIN);
-        call.most_bytes = 64 * 1024;
+        call.max_bytes = 64 * 1024;
         let answer = process::run(call).await?;
         // No such user.
         if answer.exit == Exit::Code(2) && !make {
             return Ok(None);
         }
-        said("auth get", &answer).map(Some)
+        output_of("auth get", &answer).map(Some)
     }
 
     /// The id of a pool.
@@ -132,11 +132,11 @@ impl Ceph {
     async fn call(&self, words: &[&str]) -> Result<String> {
         let name = format!("ceph {}", words[..2.min(words.len())].join(" "));
         let answer = process::run(Call::new(name.clone(), self.with(words), WITHIN)).await?;
-        said(&name, &answer)
+        output_of(&name, &answer)
     }
 }
 
-fn said(name: &str, answer: &process::Answer) -> Result<String> {
+fn output_of(name: &str, answer: &process::Answer) -> Result<String> {
     if answer.exit != Exit::Code(0) {
         if let error @ RbdError::BadKey { .. } = RbdError::of(name.into(), answer) {
             return Err(error.into());

@@ -144,7 +144,8 @@ async fn renew_keyring(site: &Site, folder: &Folder) -> Result<Option<String>> {
     };
     let fsid =
         |conf: &str| conf.lines().find_map(|line| Some(line.trim().strip_prefix("fsid")?.replace(['=', ' '], "")));
-    let (conf, fresh) = (format!("{name}.conf"), ceph.short_conf().await?);
+    let conf = format!("{name}.conf");
+    let fresh = ceph.short_conf().await?;
     match std::fs::read_to_string(folder.path.join(&conf)) {
         Ok(old) if fsid(&old).is_some_and(|old| Some(old) != fsid(&fresh)) => {
             bail!("{} is another Ceph cluster than that of {conf}: name the one of {name}", ceph.from)

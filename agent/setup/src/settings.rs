@@ -132,7 +132,8 @@ impl Settings {
                 return format!("{{ dns_update: {} }}", update.unwrap_or_default());
             }
             Method::DnsEndpoint { object } => {
-                let (kind, object) = (("kind", Some("DNSEndpoint".into())), ("object", Some(quoted(object))));
+                let kind = ("kind", Some("DNSEndpoint".into()));
+                let object = ("object", Some(quoted(object)));
                 ("kubernetes", map(&[kind, object, ("cluster", Some(quoted(standby))), name]))
             }
             Method::ExternalDns { url } => ("external_dns", map(&[("url", Some(quoted(url))), name])),

@@ -31,7 +31,8 @@ impl<'s> Accounts<'s> {
     /// If the shipped manifests cannot be read.
     pub fn of(sites: &[&'s Site], workload: &Workload) -> Result<Self> {
         let of_site = |site: &&'s Site| {
-            let (own, other) = (rbac::own(workload, &site.namespaces)?, rbac::other(workload, &site.namespaces)?);
+            let own = rbac::own(workload, &site.namespaces)?;
+            let other = rbac::other(workload, &site.namespaces)?;
             Ok(SiteAccounts { site, own, other })
         };
         Ok(Self(sites.iter().map(of_site).collect::<Result<_>>()?))
@@ -86,7 +87,8 @@ impl<'s> Accounts<'s> {
     pub async fn write(&self, site: &Site, here: &str, folder: &Folder, wait: bool) -> Result<Vec<String>> {
         let Some(found) = self.0.iter().find(|one| one.site.name == site.name) else { return Ok(Vec::new()) };
         let account = if site.name == here { &found.own } else { &found.other };
-        let (name, mut missing) = (&site.name, Vec::new());
+        let name = &site.name;
+        let mut missing = Vec::new();
         match site.cluster.kubeconfig_of(&account.namespace, &account.secret, wait).await? {
             Some(kubeconfig) => folder.renew(&format!("{name}.kubeconfig"), &kubeconfig)?,
             None => {

@@ -105,7 +105,7 @@ async fn request(daemon: &Endpoint, method: Method, path: &str, body: Vec<u8>) -
     if (200..300).contains(&status) {
         return Ok(body);
     }
-    let said = match serde_json::from_slice::<ErrorBody>(&body) {
+    let reported = match serde_json::from_slice::<ErrorBody>(&body) {
         Ok(ErrorBody { error }) => one_line(&error).into_owned(),
         Err(_) => format!("the daemon answered with HTTP status {status}"),
     };
@@ -115,7 +115,7 @@ async fn request(daemon: &Endpoint, method: Method, path: &str, body: Vec<u8>) -
         503 => Exit::Unreachable,
         _ => Exit::Failed,
     };
-    Err(Failure::new(exit, anyhow!(said)))
+    Err(Failure::new(exit, anyhow!(reported)))
 }
 
 async fn send_remote(request: reqwest::RequestBuilder) -> anyhow::Result<(u16, Bytes)> {

@@ -26,8 +26,9 @@ pub async fn init(mut wanted: Init, config: &Path, json: bool) -> Outcome {
         wanted.directory = config.parent().map(Path::to_owned);
     }
     let wanted = options_of(wanted, &person)?;
-    let (active, standby, directory) =
-        (wanted.active.name.clone(), wanted.standby.name.clone(), wanted.directory.clone());
+    let active = wanted.active.name.clone();
+    let standby = wanted.standby.name.clone();
+    let directory = wanted.directory.clone();
     let made = if is_renewal { renew(wanted, &line).await? } else { set_up(wanted, &person, &line).await? };
     line(&match is_renewal {
         true => {

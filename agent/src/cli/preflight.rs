@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use understudy_actions::exports::{in_use, may_read};
-use understudy_actions::images_in_use;
-use understudy_actions::preflight;
+use understudy_actions::{images_in_use, preflight};
 use understudy_clients::text::chain;
 use understudy_config::{CheckResult, Config, Key, Loaded, Pair, Severity};
 use understudy_core::{ProbeFault, Purpose, Reading, Reason, Site, SiteNames};
@@ -61,7 +60,8 @@ pub(super) async fn check_pairs(
     pair: Option<&str>,
     json: bool,
 ) -> Result<(Exit, Vec<serde_json::Value>), Failure> {
-    let (config, policy) = (&loaded.config, loaded.policy());
+    let config = &loaded.config;
+    let policy = loaded.policy();
     may_read(&config.state.file).map_err(|fault| Failure::new(Exit::Failed, fault))?;
     let pairs = chosen(config, pair)?;
     let (clients, unusable) = match Clients::of(&config.clusters).await {
@@ -136,7 +136,8 @@ async fn serves(config: &Config, pair: &Pair, sites: &SiteNames) -> Vec<CheckRes
         Purpose::Watch => (&pair.probes, Site::Remote, "the daemon would report an outage".to_owned()),
         Purpose::Failover => return Vec::new(),
     };
-    let (mut shared, mut results) = (Shared::new(), Vec::new());
+    let mut shared = Shared::new();
+    let mut results = Vec::new();
     for setting in settings {
         let seen = match Probe::of_pair(setting, pair, site, config, &mut shared).await {
             Ok(probe) => Ok(Box::pin(probe.measure()).await.observation),

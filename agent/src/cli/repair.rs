@@ -22,7 +22,8 @@ const COMPARED_WITHIN: Duration = Duration::from_secs(600);
 /// If the repair fails, or the difference stays although the mirror had time to copy it.
 pub async fn until_equal(daemon: &Endpoint, pair: &PairName, json: bool) -> Result<(), Failure> {
     let failed = |why: String| Err(Failure::new(Exit::Failed, anyhow!(why)));
-    let (mut shown, mut since) = (String::new(), Instant::now());
+    let mut shown = String::new();
+    let mut since = Instant::now();
     loop {
         let pairs = client::status(daemon).await?.view.pairs;
         let seen = pairs.into_iter().find(|known| known.name == pair.as_str());

@@ -24,7 +24,7 @@ const BACK_WITHIN: Duration = Duration::from_secs(300);
 /// Prints what changes in the pair's run until it is over or needs an operator.
 pub async fn until_run_ends(daemon: &Endpoint, pair: &PairName, json: bool) -> Result<(Exit, Run), Failure> {
     let show = |text: &str| progress(json, text);
-    let mut told = Printed::default();
+    let mut shown = Printed::default();
     loop {
         match client::status(daemon).await {
             Ok(Status { view, .. }) => {
@@ -32,15 +32,15 @@ pub async fn until_run_ends(daemon: &Endpoint, pair: &PairName, json: bool) -> R
                 let Some((seen, run)) = seen.and_then(|pair| Some((pair, pair.run.as_ref()?))) else {
                     return Err(Failure::new(Exit::Failed, anyhow::anyhow!("pair {pair} has no run to wait for")));
                 };
-                told.silent_since = None;
-                show(&news(run, &mut told.steps));
+                shown.silent_since = None;
+                show(&changes(run, &mut shown.steps));
                 if let Some((exit, text)) = verdict(run, &seen.sites) {
                     show(&text);
                     return Ok((exit, run.clone()));
                 }
-                show(&told.request_page(seen, view.now));
+                show(&shown.request_page(seen, view.now));
             }
-            Err(failure) => show(&told.silence(failure)?),
+            Err(failure) => show(&shown.silence(failure)?),
         }
         tokio::time::sleep(LOOK).await;
     }
@@ -85,7 +85,7 @@ impl Printed {
 }
 
 /// A line for each step that has changed.
-fn news(run: &Run, told: &mut BTreeMap<Step, String>) -> Page {
+fn changes(run: &Run, shown: &mut BTreeMap<Step, String>) -> Page {
     let mut page = Page::default();
     for entry in &run.steps {
         let line = match &entry.status {
@@ -100,9 +100,9 @@ fn news(run: &Run, told: &mut BTreeMap<Step, String>) -> Page {
             StepStatus::Stuck { message, .. } => format!("STUCK: {message}"),
             StepStatus::Skipped { by, reason } => format!("skipped by {by}: {reason}"),
         };
-        if told.get(&entry.step) != Some(&line) {
+        if shown.get(&entry.step) != Some(&line) {
             page.line(format!("{:<18} {line}", entry.step.to_string()));
-            told.insert(entry.step, line);
+            shown.insert(entry.step, line);
         }
     }
     page
@@ -148,14 +148,14 @@ mod tests {
     #[test]
     fn each_change_of_a_step_is_told_once() {
         let mut pair = DurablePair::default();
-        let mut told = BTreeMap::new();
+        let mut shown = BTreeMap::new();
         pair.apply(&run_started(), at(0));
         pair.apply(&intent(Step::Recheck, 1), at(100));
 
-        let first = news(pair.run.as_ref().unwrap(), &mut told);
-        let second = news(pair.run.as_ref().unwrap(), &mut told);
+        let first = changes(pair.run.as_ref().unwrap(), &mut shown);
+        let second = changes(pair.run.as_ref().unwrap(), &mut shown);
         pair.apply(&done(Step::Recheck, 1, Finding::Nothing), at(1600));
-        let third = news(pair.run.as_ref().unwrap(), &mut told);
+        let third = changes(pair.run.as_ref().unwrap(), &mut shown);
 
         assert_eq!(&*first, "recheck            started\n");
         assert_eq!(&*second, "");
@@ -165,14 +165,14 @@ mod tests {
     #[test]
     fn a_question_that_the_run_waits_for_is_told_once_with_the_commands_that_answer_it() {
         let mut pair = view().pairs.remove(0);
-        let mut told = Printed::default();
-        assert_eq!(&*told.request_page(&pair, at(0)), "");
+        let mut shown = Printed::default();
+        assert_eq!(&*shown.request_page(&pair, at(0)), "");
         crate::samples::ask(&mut pair, Request { request_kind: RequestKind::Unfenced, ..request() });
 
-        let first = told.request_page(&pair, at(200));
-        let second = told.request_page(&pair, at(500));
+        let first = shown.request_page(&pair, at(200));
+        let second = shown.request_page(&pair, at(500));
         pair.request = Some(Request { id: "nexus-2".into(), ..request() });
-        let next = told.request_page(&pair, at(800));
+        let next = shown.request_page(&pair, at(800));
 
         for part in ["understudy approve nexus-1 --accept-unfenced no-fence-was-confirmed", "understudy deny nexus-1"] {
             assert!(first.contains(part), "{part} is not in\n{}", &*first);
@@ -216,8 +216,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_daemon_that_does_not_answer_is_told_once_and_not_waited_for_without_end() {
-        let mut told = Printed::default();
-        let mut fails = |exit| told.silence(Failure::new(exit, anyhow::anyhow!("no daemon answers")));
+        let mut shown = Printed::default();
+        let mut fails = |exit| shown.silence(Failure::new(exit, anyhow::anyhow!("no daemon answers")));
 
         assert!(fails(Exit::Unreachable).unwrap().ends_with("once it is started again: no daemon answers\n"));
         assert_eq!(&*fails(Exit::Unreachable).unwrap(), "");

@@ -81,7 +81,8 @@ impl Background {
     /// Fences the old site again, and reports by [`Event::Refenced`].
     pub fn refence(self, order: StepInput) {
         self.spawn("standing fence", async move |this| {
-            let (pair, read) = (this.pair, this.resources.with_exports().await.context());
+            let pair = this.pair;
+            let read = this.resources.with_exports().await.context();
             // Only a promotion starts this program again.
             let ctx = Context { read, input: Arc::new(order), program: PathBuf::new(), gate: this };
             Event::Refenced { pair, outcome: standing_fence::apply(&ctx).await }
@@ -93,7 +94,8 @@ impl Background {
         F: Future<Output = Event> + Send + 'static,
     {
         let inbox = self.access.inbox.clone();
-        let (work, supervisor) = (work(Arc::new(self)), inbox.clone());
+        let work = work(Arc::new(self));
+        let supervisor = inbox.clone();
         tokio::spawn(supervisor.supervised(name, async move { inbox.event(work.await).await }));
     }
 }

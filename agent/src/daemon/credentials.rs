@@ -31,7 +31,8 @@ const RENEW_ACCOUNTS: &str = "understudy init --renew";
 pub async fn watch(loaded: Arc<Loaded>, probes: ProbeRenewal, alerts: Arc<LocalAlerts>, mut versions: FileVersions) {
     let files = Arc::new(loaded.config.credential_files());
     let addresses: Vec<_> = files.kubeconfigs.iter().map(|path| credentials::address(path)).collect();
-    let (mut rotation, mut unusable) = (Rotation::default(), None);
+    let mut rotation = Rotation::default();
+    let mut unusable = None;
     let mut checks = tokio::time::interval(EVERY);
     for n in (0..CHECKS_BETWEEN_READINGS).cycle() {
         checks.tick().await;
@@ -113,7 +114,8 @@ struct Expiring {
 
 impl Expiring {
     fn cause(&self) -> String {
-        let (what, time) = (&self.what, date_time(self.validity.until_s.saturating_mul(1000)));
+        let what = &self.what;
+        let time = date_time(self.validity.until_s.saturating_mul(1000));
         if self.has_expired() { format!("{what} has expired at {time}") } else { format!("{what} expires at {time}") }
     }
 

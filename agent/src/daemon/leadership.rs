@@ -180,8 +180,10 @@ impl EventLoop {
         open_run::still_fits(self.state(), &self.loaded.config.state.file, &self.policy)?;
         from.resize(self.policy.pairs.len(), None);
         for (pair, resume) in self.pairs().zip(from) {
-            let (name, now) = (self.policy.pairs[pair.at()].name.clone(), clock::now());
-            let (mut predecessor, mut clock_apart_ms) = (None, 0);
+            let name = self.policy.pairs[pair.at()].name.clone();
+            let now = clock::now();
+            let mut predecessor = None;
+            let mut clock_apart_ms = 0;
             if let Some(replica) = &self.replica {
                 replica.continue_from(pair, resume.as_ref().map(|resume| &*resume.checkpoint));
                 if let Some(Resume { checkpoint, is_ours: false }) = resume {

@@ -24,7 +24,7 @@ use crate::store::report::{self, file};
 /// Between two checks for work.
 const PAUSE: Duration = Duration::from_secs(5);
 /// After a failure the pause is ten times as long as the attempt, up to this.
-const LONGEST_PAUSE: Duration = Duration::from_secs(600);
+const MAX_PAUSE: Duration = Duration::from_secs(600);
 /// The download of one artifact.
 const DOWNLOAD_WITHIN: Duration = Duration::from_secs(3600);
 /// The clocks of Nexus, Ceph and this machine may differ by this much. More only means more checks.
@@ -69,7 +69,7 @@ pub async fn watch(pair: PairId, resources: PairResources, inbox: Inbox) {
                 if !std::mem::replace(&mut has_failed, true) {
                     tracing::info!(run = %last.run, "the lost artifacts cannot be listed yet: {error:#}");
                 }
-                pause = (began.elapsed() * 10).clamp(PAUSE, LONGEST_PAUSE);
+                pause = (began.elapsed() * 10).clamp(PAUSE, MAX_PAUSE);
             }
         }
     }
@@ -210,7 +210,7 @@ async fn is_intact(api: &NexusApi, artifact: &str, asset: &Asset) -> Result<Opti
         Ok(content) => Ok(asset.checksum.sha256.as_ref().map(|listed| listed.eq_ignore_ascii_case(&content.sha256))),
         Err(NexusError::Broken { .. }) => Ok(Some(false)),
         // Nexus answers so for an artifact whose blob is missing.
-        Err(NexusError::Said { status, .. }) if matches!(status.as_u16(), 404 | 500) => Ok(Some(false)),
+        Err(NexusError::Status { status, .. }) if matches!(status.as_u16(), 404 | 500) => Ok(Some(false)),
         Err(error) => Err(error),
     }
 }

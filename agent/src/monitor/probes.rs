@@ -102,7 +102,8 @@ impl Monitor {
     /// A guard without tasks.
     #[must_use]
     pub fn new(inbox: &Inbox, metrics: &Arc<Metrics>) -> Self {
-        let (stop, tasks) = (CancellationToken::new(), TaskTracker::new());
+        let stop = CancellationToken::new();
+        let tasks = TaskTracker::new();
         tasks.close();
         Self {
             self_checks: ProbeSet::new(&stop),
@@ -224,7 +225,8 @@ impl Monitor {
     fn watch_ourselves(&self, probes: Vec<Arc<Probe>>) -> ProbeSet {
         let mut watch = ProbeSet::new(&self.stop);
         for (n, probe) in probes.into_iter().enumerate() {
-            let (check, grid) = (position(n), Grid::scattered(probe.period(), n));
+            let check = position(n);
+            let grid = Grid::scattered(probe.period(), n);
             let events = move |look: ProbeResult, _| {
                 [Some(Event::SelfRead { check, observation: look.observation }), None, None]
             };
@@ -235,7 +237,8 @@ impl Monitor {
 
     fn watch_pair(&self, id: PairId, pair: PreparedPair, policy: &Policy) -> ProbeSet {
         let PreparedPair { probes, witnesses, age, .. } = pair;
-        let (rules, first_witness) = (&policy.pairs[id.at()], probes.len());
+        let rules = &policy.pairs[id.at()];
+        let first_witness = probes.len();
         let mut watch = ProbeSet::new(&self.stop);
         for (n, probe) in probes.into_iter().enumerate() {
             let grid = Grid::scattered(probe.period(), place_of(id, n));
@@ -281,9 +284,12 @@ impl Monitor {
         cancel: &CancellationToken,
         events: impl Fn(L::Seen, u64) -> [Option<Event>; 3] + Send + Sync + 'static,
     ) -> Arc<ProbeSlot<L>> {
-        let (slot, inbox) = (ProbeSlot::of(who), self.inbox.of_monitor(cancel.clone()));
+        let slot = ProbeSlot::of(who);
+        let inbox = self.inbox.of_monitor(cancel.clone());
         let report = Arc::new(move |look, missed| send_events(&inbox, events(look, missed)));
-        let (on_grid, asked, report_round) = (slot.clone(), slot.clone(), report.clone());
+        let on_grid = slot.clone();
+        let asked = slot.clone();
+        let report_round = report.clone();
         self.spawn("probe", cancel, async move {
             watch_grid(&*on_grid, grid, &BootClock, move |round: Round<L::Seen>| {
                 report_round(round.result, round.missed);
@@ -375,7 +381,8 @@ fn counted(
     site: Site,
 ) -> impl Fn(ProbeResult, u64) -> [Option<Event>; 3] + use<> {
     let (pair, probe): (Arc<str>, Arc<str>) = (rules.name.as_str().into(), rules.probes[n].name.as_str().into());
-    let (metrics, series) = (metrics.clone(), ProbeSeries::default());
+    let metrics = metrics.clone();
+    let series = ProbeSeries::default();
     move |look, missed| {
         let seen = &look.observation;
         // A mirror probe that has read everything has its answer; what follows from it is judged by the core.

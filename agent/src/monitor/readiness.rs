@@ -118,9 +118,9 @@ fn refused(error: kube::Error) -> StepError {
     match error {
         // kube repeats the whole answer. That of a proxy is a page, with another number in it each time.
         kube::Error::Api(status) => {
-            let said = status.message.lines().next().unwrap_or_default();
+            let text = status.message.lines().next().unwrap_or_default();
             StepError::transient(format!(
-                "the API server of the standby site answers {} {}: {said}",
+                "the API server of the standby site answers {} {}: {text}",
                 status.code, status.reason
             ))
         }

@@ -18,7 +18,7 @@ pub struct Event {
     pub name: EventName,
     /// The same for each receiver and each attempt.
     pub key: String,
-    /// Its fields.
+    /// The fields of the event.
     pub body: Value,
     /// The request that it is about, and what its sites are called: people get it in their own language.
     #[serde(default, skip_serializing_if = "Option::is_none")]

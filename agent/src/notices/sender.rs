@@ -23,7 +23,7 @@ use crate::notices::links::without_code;
 /// The time between two attempts begins with this, and doubles up to the second.
 const PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
 /// A `Retry-After` beyond this is not believed.
-const LONGEST_WAIT: Duration = Duration::from_secs(600);
+const MAX_WAIT: Duration = Duration::from_secs(600);
 /// After so long, an urgent letter that still fails also goes to the receivers of other pairs.
 const DIVERT_AFTER_MS: i64 = 120_000;
 /// Alerts in one call, as Prometheus has it.
@@ -107,7 +107,7 @@ impl Sender {
             if let Err(untold) = self.call(&message).await {
                 return self.fail(letter, &untold).await;
             }
-            if self.repeat_at.is_some() && matches!(letter.news, Payload::Resolved(_)) {
+            if self.repeat_at.is_some() && matches!(letter.payload, Payload::Resolved(_)) {
                 self.resolved.extend(message.alerts);
             }
         }
@@ -122,7 +122,7 @@ impl Sender {
 
     /// An incident at PagerDuty stays open while any of its alerts is.
     fn is_needless(&self, letter: &Delivery<Event>) -> bool {
-        let Payload::Resolved(over) = &letter.news else { return false };
+        let Payload::Resolved(over) = &letter.payload else { return false };
         let shares = |(scope, open): (&str, &Alert)| {
             scope == letter.scope && open.kind != over.kind && notify::incident(open) == notify::incident(over)
         };
@@ -159,14 +159,16 @@ impl Sender {
         self.divert(!untold.is_transient()).await;
         self.store.settle(true);
         let pause = backoff(PAUSES.0, self.failures).min(PAUSES.1);
-        sleep(pause.max(untold.retry_after().unwrap_or_default().min(LONGEST_WAIT))).await;
+        sleep(pause.max(untold.retry_after().unwrap_or_default().min(MAX_WAIT))).await;
     }
 
     /// Offers each urgent letter once to the receivers of other pairs, if its own pair has no other.
     async fn divert(&mut self, at_once: bool) {
         let is_due = |letter: &&Delivery<Event>| {
             let is_late = at_once || clock::now().wall_ms.saturating_sub(letter.wall_ms) >= DIVERT_AFTER_MS;
-            letter.number > self.diverted && is_late && matches!(letter.news, Payload::Firing(_) | Payload::Urgent(_))
+            letter.number > self.diverted
+                && is_late
+                && matches!(letter.payload, Payload::Firing(_) | Payload::Urgent(_))
         };
         let due: Vec<Delivery<Event>> = self.store.outbox().pending_deliveries().filter(is_due).cloned().collect();
         for letter in due {

@@ -48,7 +48,7 @@ impl<'a> Wording<'a> {
     pub fn message(&self, letter: &Delivery<Event>) -> Message {
         let flat = (self.reader == Audience::People).then(|| on_one_line(letter)).flatten();
         let letter = flat.as_ref().unwrap_or(letter);
-        match &letter.news {
+        match &letter.payload {
             Payload::Firing(alert) => self.of_alert(&letter.scope, alert, false, None),
             Payload::Changed(alert) => self.of_alert(&letter.scope, alert, true, None),
             Payload::Resolved(alert) => self.of_alert(&letter.scope, alert, false, Some(letter.wall_ms)),
@@ -77,7 +77,8 @@ impl<'a> Wording<'a> {
 
     /// An alert as a pager gets it. That of a request has the request's own text and link.
     pub fn state(&self, scope: &str, alert: &Alert, ended_wall_ms: Option<i64>) -> AlertState {
-        let (mut alert, pair) = (alert.clone(), scope.to_owned());
+        let mut alert = alert.clone();
+        let pair = scope.to_owned();
         let (text, link) = match self.request_of(scope, &alert) {
             Some(event) => {
                 event.text("approve").clone_into(&mut alert.command);
@@ -148,7 +149,8 @@ impl<'a> Wording<'a> {
             EventName::RunStarted => language.notice_run_started(),
             EventName::RunEnded => language.notice_run_ended(),
         };
-        let (key, link) = (event.key.clone(), event.text("link").to_owned());
+        let key = event.key.clone();
+        let link = event.text("link").to_owned();
         let words = TemplateVars { key, message: text, link, ..self.words(scope, event.name) };
         Message { data: event.body.clone(), ..titled(words, what, language) }
     }
@@ -217,7 +219,9 @@ pub fn test_message(to: &Receiver, site: &str, pair: &str, link: String) -> Mess
     let language = language_of(to);
     let message = language.test_text(pair, site);
     let data = json!({ "site": site, "pair": pair, "message": message });
-    let (pair, site, event) = (pair.to_owned(), site.to_owned(), "test".to_owned());
+    let pair = pair.to_owned();
+    let site = site.to_owned();
+    let event = "test".to_owned();
     let words = TemplateVars { pair, site, key: new_key(), event, message, link, ..TemplateVars::default() };
     Message { data, ..titled(words, language.notice_test(), language) }
 }

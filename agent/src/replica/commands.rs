@@ -71,7 +71,8 @@ pub async fn forward(
 
 async fn exchange(replica: &Replica, forwarded: &Forwarded) -> Result<Result<String, Refusal>, StoreError> {
     let _alone = replica.forwarding.lock().await;
-    let (name, mut answers) = (secret_name(replica), replica.answers.subscribe());
+    let name = secret_name(replica);
+    let mut answers = replica.answers.subscribe();
     let version = replica.secrets.get(&name).await?.map(|stored| stored.version);
     replica.secrets.put(&name, &encode(forwarded), version.as_deref()).await?;
     let answer = answers.wait_for(|last| last.as_ref().is_some_and(|(id, _)| *id == forwarded.id)).await;
@@ -106,7 +107,9 @@ impl Commands {
         let replica = replica.clone();
         tokio::spawn(async move {
             let (reply, answer) = oneshot::channel();
-            let (pair, by, command) = (forwarded.pair.clone(), forwarded.by.clone(), forwarded.command.clone());
+            let pair = forwarded.pair.clone();
+            let by = forwarded.by.clone();
+            let command = forwarded.command.clone();
             replica.send(Change::Command { pair, by, command, reply }).await;
             let Ok(answer) = answer.await else { return };
             forwarded.answer = Some(answer);

@@ -134,7 +134,8 @@ impl Coordinator {
 
     /// Returns when the event loop leads, so that nothing of an earlier term is stored.
     async fn lead(&mut self, role: ReplicaRole) {
-        let (replica, from) = (self.replica.clone(), self.checkpoints.iter_mut().map(Option::take).collect());
+        let replica = self.replica.clone();
+        let from = self.checkpoints.iter_mut().map(Option::take).collect();
         self.set_role(role, (role == ReplicaRole::Leader).then(|| replica.author.replica.clone()));
         carry_out(&replica, |done| Change::Lead { from, is_elected: role == ReplicaRole::Leader, done }).await;
     }
@@ -258,7 +259,8 @@ impl Coordinator {
         let checkpoint = Arc::new(Checkpoint::parse(&replica.secrets.open(&stored)?)?);
         self.note_group(pair, &stored);
         replica.pairs[pair.at()].written.lock().await.state_version = Some(stored.version);
-        let (position, known) = (checkpoint.position(), replica.known.get(&stored.name));
+        let position = checkpoint.position();
+        let known = replica.known.get(&stored.name);
         let succession = position.compare(known.position);
         if succession == Succession::Restored {
             tracing::warn!(secret = stored.name, "the stored state is older than this replica's, and is ignored");

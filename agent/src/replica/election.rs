@@ -78,7 +78,9 @@ impl Election {
     /// - `holder`: begins with the replica's name and a slash.
     pub fn new(secrets: &SecretStore, holder: String, config: &Config) -> Self {
         let lasts = config.pairs.iter().map(|pair| pair.limits.lease_margin.0).fold(LASTS, Duration::max);
-        let (client, namespace, group) = (secrets.client(), secrets.namespace.clone(), config.pairs[0].name.clone());
+        let client = secrets.client();
+        let namespace = secrets.namespace.clone();
+        let group = config.pairs[0].name.clone();
         let mut pairs: Vec<String> = config.pairs.iter().map(|pair| pair.name.clone()).collect();
         pairs.sort();
         let lease = LeaseHolder::new(&client, &namespace, leader_lease(&group), holder.clone(), lasts);
@@ -110,7 +112,8 @@ impl Election {
         let groups = &mut *self.groups();
         for group in &needed {
             groups.leases.entry(group.clone()).or_insert_with(|| {
-                let (name, holder) = (leader_lease(group), self.holder.clone());
+                let name = leader_lease(group);
+                let holder = self.holder.clone();
                 let lease = LeaseHolder::new(&groups.client, &self.namespace, name, holder, self.lasts);
                 Arc::new(lease.for_pairs(&self.pairs))
             });
@@ -169,7 +172,9 @@ impl Election {
 
     /// Takes the Leases of the `needed` groups up to the first that another replica holds, and releases all others.
     async fn turn(&self, needed: &BTreeSet<String>) -> Result<Standing, String> {
-        let (leases, mut term, mut leader) = (self.groups().leases.clone(), 0, None);
+        let leases = self.groups().leases.clone();
+        let mut term = 0;
+        let mut leader = None;
         for (group, lease) in leases {
             let holder = if !needed.contains(&group) {
                 lease.release().await;

@@ -142,7 +142,8 @@ pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 /// The Secrets of the replicas that `config` describes; none without `high_availability`. Their namespace does not depend on the
 /// order of the pairs.
 pub async fn secret_store(config: &Config, standby: Option<&kube::Client>) -> Option<SecretStore> {
-    let (key, first) = (config.high_availability.as_ref()?.encryption_key.clone(), config.pairs.first()?);
+    let key = config.high_availability.as_ref()?.encryption_key.clone();
+    let first = config.pairs.first()?;
     // A pair that is only watched cannot name a namespace.
     let home = config.pairs.iter().min_by_key(|pair| (pair.purpose() == Purpose::Watch, &pair.name))?;
     let secrets = SecretStore::new(standby?.clone(), home.limits.lease_namespace.clone(), first.name.clone(), key);
@@ -183,7 +184,9 @@ impl Replica {
         directory: String,
         last_seq: u64,
     ) -> (Arc<Self>, mpsc::Receiver<Change>) {
-        let (config, now, name) = (&loaded.config, clock::now(), understudy_config::replica_name());
+        let config = &loaded.config;
+        let now = clock::now();
+        let name = understudy_config::replica_name();
         let election = Election::new(&secrets, format!("{name}/{:016x}/{directory}", now.boot_id), config);
         let (changes, receiver) = mpsc::channel(16);
         let replica = Self {
@@ -352,7 +355,9 @@ impl Replica {
     }
 
     async fn store_files(&self, pair: PairId, term: u64, written: &mut Written) -> Result<(), StoreError> {
-        let (loaded, known, author) = (self.loaded.clone(), written.files.clone(), self.author.clone());
+        let loaded = self.loaded.clone();
+        let known = written.files.clone();
+        let author = self.author.clone();
         let (run, seq, author) = {
             let (checkpoint, _) = &mut *lock(&self.pairs[pair.at()].pending);
             self.stamp(checkpoint);
@@ -449,7 +454,8 @@ impl Replica {
     ///
     /// Returns whether `seen` is our last write.
     pub(super) async fn keep_stored(&self, pair: PairId, seen: &Stored) -> bool {
-        let (written, is_state) = (&mut *self.pairs[pair.at()].written.lock().await, seen.name.starts_with(STATE));
+        let written = &mut *self.pairs[pair.at()].written.lock().await;
+        let is_state = seen.name.starts_with(STATE);
         let version = if is_state { &mut written.state_version } else { &mut written.files_version };
         if version.as_ref() == Some(&seen.version) {
             return true;

@@ -101,7 +101,8 @@ impl Positions {
         if self.lock().insert(secret.to_owned(), known) == Some(known) {
             return;
         }
-        let (folder, secret) = (self.folder.clone(), secret.to_owned());
+        let folder = self.folder.clone();
+        let secret = secret.to_owned();
         let written = tokio::task::spawn_blocking(move || {
             std::fs::create_dir_all(&folder)?;
             std::fs::write(folder.join(secret), serde_json::to_vec(&known)?)

@@ -37,7 +37,7 @@ pub enum LoopRequest {
         pair: PairName,
         /// Who: the peer's uid or the token's subject.
         by: String,
-        /// What.
+        /// The operator's command.
         command: OperatorCommand,
         /// Who waits for the answer.
         reply: oneshot::Sender<Result<String, Refusal>>,

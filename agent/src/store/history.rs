@@ -177,10 +177,12 @@ pub fn to_text(events: &[HistoryItem]) -> String {
     let mut rows = vec![["when", "what", "name", "pair", "outcome", "took", "by", ""].map(String::from).to_vec()];
     rows.extend(events.iter().map(|event| {
         let took = event.took_ms.map_or("-".into(), duration);
-        let (kind, outcome) = (event.kind.to_owned(), event.outcome.to_owned());
+        let kind = event.kind.to_owned();
+        let outcome = event.outcome.to_owned();
         let why =
             event.why.as_deref().or(event.unfenced.then_some("FENCING NOT CONFIRMED")).unwrap_or_default().to_owned();
-        let (id, pair) = (event.id.clone(), event.pair.to_string());
+        let id = event.id.clone();
+        let pair = event.pair.to_string();
         vec![
             date_time(event.at_wall_ms),
             kind,

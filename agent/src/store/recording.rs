@@ -52,7 +52,7 @@ pub enum Line {
     Event {
         /// When it was judged.
         at: Now,
-        /// What.
+        /// The input of the core.
         event: Event,
     },
     /// Time went by.
@@ -264,21 +264,21 @@ pub enum RecordingError {
     /// The file or directory cannot be read.
     #[error("failed to read {}", path.display())]
     Io {
-        /// Which.
+        /// The file or directory.
         path: PathBuf,
-        /// Why.
+        /// The error of the operating system.
         source: io::Error,
     },
     /// Not one whole line.
     #[error("{} is empty: the daemon ended before it could write", .path.display())]
     Unwritten {
-        /// Which.
+        /// The file of the recording.
         path: PathBuf,
     },
     /// It is none, or not of this version.
     #[error("{} cannot be read by this version of understudy (line {line}: {why})", path.display())]
     Foreign {
-        /// Which file.
+        /// The file of the recording.
         path: PathBuf,
         /// Which line, from 1.
         line: usize,
@@ -396,7 +396,7 @@ fn remove_oldest(segments: Vec<(u64, PathBuf, u64)>, mut total: u64, limit: u64)
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{} was changed: it does not match the digest in record {seq} of the journal", path.display())]
 pub struct Altered {
-    /// Which file.
+    /// The file of the recording.
     pub path: PathBuf,
     /// Number of the journal's record.
     pub seq: u64,

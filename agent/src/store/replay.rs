@@ -44,7 +44,7 @@ pub struct Difference {
 pub struct Replayed {
     /// How many recordings were played.
     pub recordings: usize,
-    /// How many events.
+    /// The number of replayed events.
     pub events: u64,
     /// How many decisions stand in the journal of that time.
     pub decisions: u64,
@@ -375,11 +375,11 @@ mod tests {
 
         let replayed = replay(dir.path(), Some(&patient)).unwrap();
 
-        let said = |side| {
+        let message = |side| {
             let told = replayed.differences.iter().filter(move |d| d.side == side);
             told.map(|d| (d.wall_ms - at(0).wall_ms, d.decision.as_str())).find(|(_, d)| d.contains("SiteDown"))
         };
-        let (then, now) = (said(Side::Then).unwrap(), said(Side::Now).unwrap());
+        let (then, now) = (message(Side::Then).unwrap(), message(Side::Now).unwrap());
         assert_eq!((then.0 / 1000, now.0 / 1000), (22, 32));
     }
 

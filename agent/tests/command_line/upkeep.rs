@@ -138,8 +138,8 @@ fn check_fails_on_a_file_that_the_daemons_user_cannot_read() {
     }
 
     let checked = place.understudy(&["check"]);
-    let said = text(&checked) + &errors(&checked);
-    assert!(code(&checked) == USAGE && said.contains("password cannot be read"), "{said}");
+    let output = text(&checked) + &errors(&checked);
+    assert!(code(&checked) == USAGE && output.contains("password cannot be read"), "{output}");
 }
 
 #[test]

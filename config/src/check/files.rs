@@ -61,10 +61,10 @@ pub(super) fn check(lint: &mut Lint<'_>) {
 
 /// Reports a missing file once, at the first setting that names it.
 fn report_once(lint: &mut Lint<'_>) {
-    let mut said = BTreeSet::new();
+    let mut reported = BTreeSet::new();
     lint.found.retain(|(_, finding)| {
         let of_a_file = finding.message.starts_with(SECRET) || finding.message.starts_with(FILE);
-        !of_a_file || said.insert(finding.message.clone())
+        !of_a_file || reported.insert(finding.message.clone())
     });
 }
 
@@ -129,7 +129,8 @@ fn receiver(files: &mut Files, notify: &Notify, at: &Key) {
     match notify {
         Notify::Webhook(call) => webhook(files, call, &at.key("webhook")),
         Notify::Alertmanager(alertmanager) => {
-            let (keys, at) = (&alertmanager.0, at.key("alertmanager"));
+            let keys = &alertmanager.0;
+            let at = at.key("alertmanager");
             keys.password.iter().for_each(|password| secret(files, password, &at.key("password")));
             for (name, value) in &keys.secret_headers {
                 secret(files, value, &at.key("secret_headers").key(name));

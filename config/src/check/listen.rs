@@ -184,10 +184,11 @@ mod tests {
             ))
         };
 
-        for (from, said) in [("0.0.0.0/0", "anybody could claim any name"), ("proxy.example.net", "is not an address")]
+        for (from, reported) in
+            [("0.0.0.0/0", "anybody could claim any name"), ("proxy.example.net", "is not an address")]
         {
             let error = with(&format!("from: ['{from}'], user_header: X-User")).unwrap_err().to_string();
-            assert!(error.contains(said), "{error}");
+            assert!(error.contains(reported), "{error}");
         }
         let found = check_settings(&with("from: [], user_header: 'X-User:', approver_groups: [sre]").unwrap());
         let mut keys: Vec<_> =

@@ -7,7 +7,7 @@ use super::{url, webhook};
 use crate::{Alertmanager, ChatRoom, ChatService, EventName, Key, Notify, Pair, Program, Receiver, Span};
 
 /// An alert that is not repeated ends after 15 minutes: two repetitions in a row may fail.
-const LONGEST_REPEAT: Span = Span::secs(300);
+const MAX_REPEAT: Span = Span::secs(300);
 
 pub(super) fn check(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
     let list = at.key("notify");
@@ -64,9 +64,9 @@ fn check_alertmanager(lint: &mut Lint<'_>, alertmanager: &Alertmanager, at: &Key
             lint.error(&at, format!("{name:?} cannot be the name of a label"), "write letters, digits and _");
         }
     }
-    if !(Span::secs(1)..=LONGEST_REPEAT).contains(&alertmanager.repeat()) {
+    if !(Span::secs(1)..=MAX_REPEAT).contains(&alertmanager.repeat()) {
         let message = "an alert must be repeated well before it ends by itself, and not all the time";
-        lint.error(&at.key("repeat"), message, format!("write between 1s and {LONGEST_REPEAT}"));
+        lint.error(&at.key("repeat"), message, format!("write between 1s and {MAX_REPEAT}"));
     }
 }
 

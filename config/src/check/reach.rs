@@ -84,9 +84,9 @@ fn fails_with_it(
     key: &Key,
     what: &str,
 ) {
-    if let Some((address, said_by)) = address.and_then(|address| of_active.find(&address)) {
+    if let Some((address, source)) = address.and_then(|address| of_active.find(&address)) {
         let active = lint.active();
-        let message = format!("{what} is at {active} ({address}, see {said_by}) and fails together with it");
+        let message = format!("{what} is at {active} ({address}, see {source}) and fails together with it");
         lint.add(severity, key, message, format!("write an address that works without {active}"));
     }
 }
@@ -106,7 +106,7 @@ fn self_check_at_active(
         ProbeKind::Kubernetes(WhichCluster::Standby) => lint.api_server(WhichCluster::Standby),
         kind => Address::of_probe_kind(kind),
     };
-    of_active.find(&address?).map(|(_, said_by)| said_by.to_string())
+    of_active.find(&address?).map(|(_, source)| source.to_string())
 }
 
 fn check_self_checks(lint: &mut Lint<'_>, of_active: &Machines) {
@@ -123,7 +123,8 @@ fn check_self_checks(lint: &mut Lint<'_>, of_active: &Machines) {
             independent += 1;
             continue;
         };
-        let (name, active) = (&check.name, lint.active());
+        let name = &check.name;
+        let active = lint.active();
         let message =
             format!("{name:?} checks {active} ({place}), so that an outage there would suspend every failover");
         lint.error(&list.item(n), message, format!("check something that works without {active}"));
@@ -272,8 +273,8 @@ fn check_proof(lint: &mut Lint<'_>, of_active: &Machines, pair: &Pair, at: &Key)
     }
     for (addresses, key) in of_standby {
         for address in addresses.iter().filter(|address| !address.is_loopback()) {
-            if let Some((_, said_by)) = of_active.find(&SocketAddr::new(*address, 0).into()) {
-                let message = format!("{address} is an address of {} (see {said_by})", lint.active());
+            if let Some((_, source)) = of_active.find(&SocketAddr::new(*address, 0).into()) {
+                let message = format!("{address} is an address of {} (see {source})", lint.active());
                 lint.error(&key, message, format!("write the addresses of {}", lint.standby()));
             }
         }

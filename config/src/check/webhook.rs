@@ -181,12 +181,13 @@ mod tests {
         let hook = |body: &str| {
             format!("'https://lb.example.org/switch', body: {{ text: '{body}' }}, secrets: {{ key: 'env:KEY' }} }}")
         };
-        let said = |text: &str| {
+        let reported = |text: &str| {
             let found = check_settings(&load(text).unwrap());
             found.into_iter().filter(|finding| finding.key.ends_with(".body")).map(|f| f.message).collect::<Vec<_>>()
         };
-        let in_route = |body: &str| said(&changed("'https://lb.example.org/switch' }", &hook(body)));
-        let in_notify = |body: &str| said(&format!("{LEAST}    notify:\n      - webhook: {{ url: {}\n", hook(body)));
+        let in_route = |body: &str| reported(&changed("'https://lb.example.org/switch' }", &hook(body)));
+        let in_notify =
+            |body: &str| reported(&format!("{LEAST}    notify:\n      - webhook: {{ url: {}\n", hook(body)));
 
         assert_eq!(in_route("{{secret:key}}"), Vec::<String>::new());
         assert_eq!(in_route("{{secret:other}}"), ["{{secret:other}} is not a variable of a body"]);

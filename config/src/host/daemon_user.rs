@@ -15,7 +15,7 @@ const PACKAGED_SETTINGS: &str = "/etc/understudy";
 /// A user other than root.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DaemonUser {
-    /// Its number.
+    /// The id of the user.
     pub uid: u32,
     /// Its groups, the primary one first.
     groups: Vec<u32>,
@@ -46,7 +46,8 @@ impl DaemonUser {
     pub fn run<T: Send>(&self, work: impl FnOnce() -> T + Send) -> std::io::Result<T> {
         let groups: Vec<Gid> = self.groups.iter().map(|gid| Gid::from_raw(*gid)).collect();
         let as_user = || {
-            let (uid, gid) = (Uid::from_raw(self.uid), groups.first().copied().unwrap_or(Gid::from_raw(self.uid)));
+            let uid = Uid::from_raw(self.uid);
+            let gid = groups.first().copied().unwrap_or(Gid::from_raw(self.uid));
             set_thread_groups(&groups)?;
             set_thread_res_gid(gid, gid, gid)?;
             set_thread_res_uid(uid, uid, uid)?;

@@ -12,7 +12,7 @@ use std::path::{Component, Path, PathBuf};
 use rustix::fs::{StatVfsMountFlags, statvfs};
 
 /// The most symbolic links that Linux follows.
-const MOST_LINKS: usize = 40;
+const MAX_LINKS: usize = 40;
 
 const USERS: &str = "/etc/passwd";
 const GROUPS: &str = "/etc/group";
@@ -33,7 +33,7 @@ pub struct Writer {
 /// A user, a group or everybody.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Principal {
-    /// This user.
+    /// The user with this id.
     User(u32),
     /// The members of this group.
     Group(u32),
@@ -79,7 +79,7 @@ pub fn writers_of(path: &Path, trusted: &[u32]) -> io::Result<Vec<Writer>> {
             None => return Ok(hands),
             Some(entry) if entry.is_symlink() => {
                 links += 1;
-                if links > MOST_LINKS {
+                if links > MAX_LINKS {
                     return Err(io::Error::other("too many symbolic links"));
                 }
                 let target = fs::read_link(at.join(&name))?;
@@ -173,7 +173,9 @@ impl Table {
     fn of(text: &str) -> Self {
         let row = |line: &str| {
             let mut fields = line.split(':');
-            let (name, id, next) = (fields.next()?, fields.nth(1)?, fields.next()?);
+            let name = fields.next()?;
+            let id = fields.nth(1)?;
+            let next = fields.next()?;
             Some(Row { name: name.into(), id: id.parse().ok()?, next: next.into() })
         };
         Self(text.lines().filter_map(row).collect())

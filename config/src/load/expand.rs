@@ -143,7 +143,8 @@ fn two_sites(written: &MergedSettings, here: &Key, list: &Key) -> Result<(Site, 
         other => return Err(written.wrong(here, format!("{other:?} is not one of the sites: write {one} or {two}"))),
     };
     let site = |name: &str, called| {
-        let (key, parts) = (list.key(name), sites[name].clone());
+        let key = list.key(name);
+        let parts = sites[name].clone();
         let Some(nexus) = parts.nexus else {
             let message = format!("{key} has no address: add nexus: IP, the address of Nexus at {name} itself");
             return Err(written.wrong(&key, message));

@@ -15,7 +15,7 @@ use crate::{ConnectTo, SecretRef, Span};
 settings! {
     /// A protected Nexus.
     pub struct Pair {
-        /// Its name.
+        /// The name of the pair.
         pub name: String,
         /// Allows less than the global `mode`.
         #[serde(default)]
@@ -277,12 +277,12 @@ settings! {
 settings! {
     /// Another `understudy witness`.
     pub struct Witness {
-        /// Its name.
+        /// The name of the witness.
         pub name: String,
         /// Where it runs.
         #[schemars(with = "names::WitnessKindName")]
         pub kind: WitnessKind,
-        /// Its address.
+        /// The address of the witness.
         pub url: url::Url,
         /// The shared secret that signs its answers.
         pub secret: SecretRef,

@@ -16,9 +16,9 @@ use crate::{ConnectTo, SecretRef, Span};
 #[serde(try_from = "WrittenSelfCheck")]
 #[schemars(with = "WrittenSelfCheck")]
 pub struct SelfCheck {
-    /// Its name.
+    /// The name of the self-check.
     pub name: String,
-    /// Its kind.
+    /// The kind of the self-check.
     #[serde(flatten)]
     pub kind: ProbeKind,
     /// Checks of one group are alternatives: one that works is enough.
@@ -34,11 +34,11 @@ pub struct SelfCheck {
 #[serde(try_from = "WrittenProbe")]
 #[schemars(with = "WrittenProbe")]
 pub struct Probe {
-    /// Its name.
+    /// The name of the probe.
     pub name: String,
     /// What it reports on; each kind has its own default.
     pub domain: Option<Domain>,
-    /// Its kind.
+    /// The kind of the probe.
     #[serde(flatten)]
     pub kind: ProbeKind,
     /// The time from one start to the next.
@@ -188,7 +188,8 @@ const KINDS: [&str; 10] = ["nexus", "kubernetes", "rbd_mirror", "rook", "ceph", 
 /// A probe has exactly one kind.
 fn only_kind(name: &str, mut found: Vec<ProbeKind>) -> Result<ProbeKind, String> {
     if found.len() > 1 {
-        let (count, kinds) = (found.len(), found.iter().map(ProbeKind::key).collect::<Vec<_>>().join(", "));
+        let count = found.len();
+        let kinds = found.iter().map(ProbeKind::key).collect::<Vec<_>>().join(", ");
         return Err(format!(
             "{name:?} has {count} kinds ({kinds}): keep one, and write a probe of its own for each other"
         ));
@@ -199,7 +200,7 @@ fn only_kind(name: &str, mut found: Vec<ProbeKind>) -> Result<ProbeKind, String>
 with_kind! {
     /// What must work before the daemon trusts its probes of the active site.
     struct WrittenSelfCheck {
-        /// Its name.
+        /// The name of the self-check.
         name: String,
         /// Checks of one group are alternatives: one that works is enough. `http`, `tcp` and `dns` are in the group
         /// `neutral` by default. Any other kind has no group, and must work.
@@ -227,7 +228,7 @@ impl TryFrom<WrittenSelfCheck> for SelfCheck {
 with_kind! {
     /// A probe, with its period.
     struct WrittenProbe {
-        /// Its name.
+        /// The name of the probe.
         name: String,
         /// What it reports on: `service`, `control_plane` or `storage`; each kind has its own default.
         #[serde(default)]
@@ -308,7 +309,7 @@ settings! {
     pub struct RookProbe {
         /// The `CephBlockPool`.
         pub pool: String,
-        /// Its namespace.
+        /// The namespace of Rook's objects.
         #[serde(default = "defaults::rook_namespace")]
         pub namespace: String,
     }

@@ -13,7 +13,7 @@ use super::{Alertmanager, AlertmanagerKeys, ChatRoom, ChatService, Notify, Pager
 #[serde(try_from = "WrittenReceiver")]
 #[schemars(with = "WrittenReceiver")]
 pub struct Receiver {
-    /// Its service.
+    /// The service that gets the notices.
     #[serde(flatten)]
     pub to: Notify,
     /// What it is sent, and how.

@@ -35,7 +35,7 @@ pub enum SecretError {
     WorldReadable {
         /// The path of the file.
         path: String,
-        /// Its mode.
+        /// The mode of the file.
         mode: u32,
     },
     /// The variable is not set.

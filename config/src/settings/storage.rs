@@ -135,9 +135,9 @@ pub enum Quiesce {
 settings! {
     /// A Deployment of the standby site.
     pub struct DeploymentRef {
-        /// Its namespace.
+        /// The namespace of the Deployment.
         pub namespace: String,
-        /// Its name.
+        /// The name of the Deployment.
         pub name: String,
     }
 }
@@ -196,7 +196,7 @@ settings! {
     pub struct CommandHook {
         /// Program and arguments.
         pub command: Vec<String>,
-        /// Its timeout.
+        /// How long the program may run.
         #[serde(default = "defaults::hook")]
         pub timeout: Span,
     }

@@ -25,7 +25,7 @@ use crate::measurement::Measurement;
 use crate::measurement::program::not_run;
 
 /// A program that reports Up or Down needs no more.
-const MOST_BYTES: usize = 64 * 1024;
+const MAX_BYTES: usize = 64 * 1024;
 
 /// A user-supplied program.
 pub(crate) struct Exec {
@@ -43,7 +43,7 @@ impl Exec {
     pub(crate) async fn measure(&self, within: Duration) -> Measurement {
         let name = self.words.first().map_or("", String::as_str);
         let env = vec![("LC_ALL".to_owned(), "C".to_owned())];
-        match run(Call { env, most_bytes: MOST_BYTES, ..Call::new(name, self.words.clone(), within) }).await {
+        match run(Call { env, max_bytes: MAX_BYTES, ..Call::new(name, self.words.clone(), within) }).await {
             Ok(answer) => interpret(&answer),
             Err(error) => Measurement::unknown(not_run(&error), error.to_string()),
         }

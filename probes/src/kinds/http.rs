@@ -19,7 +19,7 @@ use std::time::Duration;
 
 use http::header::{ACCEPT_ENCODING, AUTHORIZATION};
 use http::{HeaderValue, StatusCode};
-use understudy_clients::http::{MOST_REDIRECTS, Reach, redirect, shares_login};
+use understudy_clients::http::{MAX_REDIRECTS, Reach, redirect, shares_login};
 use understudy_config::HttpProbe;
 use understudy_core::{Reading, Reason};
 use url::Url;
@@ -102,7 +102,7 @@ impl Http {
     }
 
     async fn arrive(&self, mut to: Url) -> Measurement {
-        for _ in 0..MOST_REDIRECTS {
+        for _ in 0..MAX_REDIRECTS {
             // `connect_to` selects one site's server. Another name may resolve to the other site.
             if self.settings.connect_to.is_some() && to.host() != self.settings.url.host() {
                 return Measurement::unknown(

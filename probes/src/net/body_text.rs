@@ -6,7 +6,7 @@ use std::io::Read;
 use encoding_rs::Encoding;
 use flate2::read::{DeflateDecoder, MultiGzDecoder, ZlibDecoder};
 
-use crate::net::http1::{Answer, LONGEST_BODY};
+use crate::net::http1::{Answer, MAX_BODY};
 
 /// A page declares its character set within this many bytes.
 const PROLOGUE: usize = 1024;
@@ -22,7 +22,7 @@ pub(crate) enum Search {
     Unreadable,
 }
 
-/// Searches the first [`LONGEST_BODY`] bytes of the uncompressed body.
+/// Searches the first [`MAX_BODY`] bytes of the uncompressed body.
 pub(crate) fn search(answer: &Answer, text: &str) -> Search {
     let Some(body) = uncompressed(answer) else { return Search::Unreadable };
     // Servers often name a wrong character set, so each candidate counts.
@@ -30,7 +30,7 @@ pub(crate) fn search(answer: &Answer, text: &str) -> Search {
     let mut charsets = [encoding_rs::UTF_8].into_iter().chain(named.into_iter().flatten());
     if charsets.any(|charset| charset.decode(&body).0.contains(text)) {
         Search::Found
-    } else if answer.cut || body.len() > LONGEST_BODY {
+    } else if answer.cut || body.len() > MAX_BODY {
         Search::Cut
     } else {
         Search::Missing
@@ -41,7 +41,7 @@ fn uncompressed(answer: &Answer) -> Option<Cow<'_, [u8]>> {
     let body = &answer.body[..];
     let read = |decoder: &mut dyn Read| {
         let mut plain = Vec::new();
-        let is_whole = decoder.take(LONGEST_BODY as u64 + 1).read_to_end(&mut plain).is_ok();
+        let is_whole = decoder.take(MAX_BODY as u64 + 1).read_to_end(&mut plain).is_ok();
         (is_whole || answer.cut && !plain.is_empty()).then_some(Cow::Owned(plain))
     };
     match answer.header("content-encoding").trim().to_ascii_lowercase().as_str() {

@@ -15,7 +15,7 @@ use crate::net::fault::{Fault, Stage};
 use crate::net::resolve::Name;
 
 /// Further addresses of a name are not tried.
-const MOST_ADDRESSES: usize = 4;
+const MAX_ADDRESSES: usize = 4;
 
 /// Where to connect.
 #[derive(Clone)]
@@ -58,7 +58,7 @@ async fn connect_any(host: &str, found: &[IpAddr], port: u16, time_limit: Durati
     let nothing = format!("{host} has no address");
     let mut worst = Fault::new(Stage::Resolve, Reading::Unknown(Reason::LocalDns), nothing);
     let end = Instant::now() + time_limit;
-    let tried = &found[..found.len().min(MOST_ADDRESSES)];
+    let tried = &found[..found.len().min(MAX_ADDRESSES)];
     for (n, ip) in tried.iter().enumerate() {
         let left = end.saturating_duration_since(Instant::now());
         let share = left / u32::try_from(tried.len() - n).unwrap_or(1);

@@ -40,10 +40,10 @@ use crate::net::fault::{Fault, Stage};
 use crate::net::tunnel::ProxyRoute;
 
 /// The longest body that is read.
-pub(crate) const LONGEST_BODY: usize = 64 * 1024;
+pub(crate) const MAX_BODY: usize = 64 * 1024;
 
 /// The limit for the response headers, including all interim responses. hyper reads in steps of 8 KiB.
-const LONGEST_HEAD: usize = 16 * 1024;
+const MAX_HEAD: usize = 16 * 1024;
 
 /// An address of an HTTP service.
 pub(crate) struct Target {
@@ -79,9 +79,9 @@ pub(crate) struct Call {
 pub(crate) enum Keep {
     /// None: the head is enough.
     Nothing,
-    /// All of it; more than [`LONGEST_BODY`] is a fault.
+    /// All of it; more than [`MAX_BODY`] is a fault.
     Whole,
-    /// Its first [`LONGEST_BODY`] bytes.
+    /// Its first [`MAX_BODY`] bytes.
     Beginning,
 }
 
@@ -256,7 +256,7 @@ impl Call {
 pub(crate) async fn exchange<S: AsyncRead + AsyncWrite + Unpin>(stream: S, call: &Call) -> Result<Answer, Fault> {
     // By default hyper refuses more than 100 headers; setting a limit would move its table of them to the heap.
     let (mut sender, connection) = Builder::new()
-        .max_buf_size(LONGEST_HEAD)
+        .max_buf_size(MAX_HEAD)
         .handshake(TokioIo::new(stream))
         .await
         .map_err(|error| Fault::http(Stage::Head, &error))?;
@@ -300,8 +300,8 @@ impl Interim {
     async fn bounded<T>(&self, answer: impl Future<Output = T>) -> Result<T, Fault> {
         let mut answer = pin!(answer);
         poll_fn(|cx| {
-            if self.0.load(Ordering::Relaxed) > LONGEST_HEAD {
-                let detail = format!("the interim answers are longer than {LONGEST_HEAD} bytes");
+            if self.0.load(Ordering::Relaxed) > MAX_HEAD {
+                let detail = format!("the interim answers are longer than {MAX_HEAD} bytes");
                 return Poll::Ready(Err(Fault::new(Stage::Head, Reading::Unknown(Reason::TooLarge), detail)));
             }
             answer.as_mut().poll(cx).map(Ok)
@@ -339,13 +339,13 @@ async fn whole(body: Incoming) -> Result<Bytes, Fault> {
     match beginning(body).await? {
         (bytes, false) => Ok(bytes),
         (_, true) => {
-            let detail = format!("the body is longer than {LONGEST_BODY} bytes");
+            let detail = format!("the body is longer than {MAX_BODY} bytes");
             Err(Fault::new(Stage::Body, Reading::Unknown(Reason::TooLarge), detail))
         }
     }
 }
 
-/// Reads the first [`LONGEST_BODY`] bytes, and reports whether there are more.
+/// Reads the first [`MAX_BODY`] bytes, and reports whether there are more.
 async fn beginning(mut body: Incoming) -> Result<(Bytes, bool), Fault> {
     if body.is_end_stream() {
         return Ok((Bytes::new(), false));
@@ -354,7 +354,7 @@ async fn beginning(mut body: Incoming) -> Result<(Bytes, bool), Fault> {
     while let Some(frame) = body.frame().await {
         let frame = frame.map_err(|error| Fault::http(Stage::Body, &error))?;
         let Some(data) = frame.data_ref() else { continue };
-        let room = LONGEST_BODY - read.len();
+        let room = MAX_BODY - read.len();
         if data.len() > room {
             read.extend_from_slice(&data[..room]);
             return Ok((read.freeze(), true));

@@ -43,7 +43,8 @@ impl ProxyRoute {
             let proxy = self.proxy.clone();
             async move { proxy.connect(time_limit).await.map(TokioIo::new).map_err(|fault| fault.detail) }
         });
-        let (uri, server) = (self.access.uri().clone(), self.server.clone());
+        let uri = self.access.uri().clone();
+        let server = self.server.clone();
         let opened = async {
             if self.forwards {
                 return self

@@ -108,7 +108,7 @@ async fn a_witness_on_our_own_machine_is_local_whatever_it_says() {
 #[tokio::test]
 async fn a_witness_with_an_overlong_name_is_anonymous() {
     let server = Server::with(|asked| {
-        signed(asked, |t| t.speaker = Some(Speaker { site: "x".repeat(LONGEST_NAME + 1), ..somebody() }))
+        signed(asked, |t| t.speaker = Some(Speaker { site: "x".repeat(MAX_NAME + 1), ..somebody() }))
     })
     .await;
 

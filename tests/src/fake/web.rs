@@ -26,7 +26,7 @@ pub type Answer = Response<Body>;
 pub type Service = Arc<dyn Fn(Request<Incoming>) -> BoxFuture<'static, Answer> + Send + Sync>;
 
 /// The longest request body a fake takes: an artifact of a rehearsal is far smaller.
-const LONGEST_REQUEST: usize = 64 << 20;
+const MAX_REQUEST: usize = 64 << 20;
 
 /// A port handler that speaks plain HTTP/1.1 with `service`.
 pub fn handler(service: Service) -> Handler {
@@ -62,7 +62,7 @@ where
 
 /// The entire body of a request.
 pub async fn collect(body: Incoming) -> Result<Bytes, io::Error> {
-    Limited::new(body, LONGEST_REQUEST).collect().await.map(|collected| collected.to_bytes()).map_err(io::Error::other)
+    Limited::new(body, MAX_REQUEST).collect().await.map(|collected| collected.to_bytes()).map_err(io::Error::other)
 }
 
 /// A complete body.

@@ -139,7 +139,8 @@ impl Case {
     /// The case of a seed.
     #[must_use]
     pub fn of(seed: u64) -> Self {
-        let (mut case, mut rng) = (Self { narrow: false, ..Self::narrow(seed) }, Rng::new(seed, 3));
+        let mut case = Self { narrow: false, ..Self::narrow(seed) };
+        let mut rng = Rng::new(seed, 3);
         if rng.chance(20) {
             case.faults.extend(drifts(&mut rng));
         }
@@ -178,7 +179,8 @@ impl Case {
     /// The same with two replicas, whose leader is lost up to three times.
     #[must_use]
     pub fn with_replicas(mut self) -> Self {
-        let (mut rng, plan) = (Rng::new(self.seed, 44), &self.policy.pairs[0].plan);
+        let mut rng = Rng::new(self.seed, 44);
+        let plan = &self.policy.pairs[0].plan;
         if std::mem::replace(&mut self.environment.replicas, true) {
             return self;
         }

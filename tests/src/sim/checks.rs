@@ -293,7 +293,8 @@ impl Sim<'_> {
 
     /// A write is about to be sent.
     pub fn check_write(&mut self, input: &StepInput, write: Write) {
-        let (t, lease) = (self.world.t, self.lease);
+        let t = self.world.t;
+        let lease = self.lease;
         let within =
             lease.holder == WE && lease.epoch == input.epoch && t < lease.renewed + self.case.environment.lease;
         self.check_that("world S1: writes within the lease", within, || {
@@ -563,7 +564,8 @@ impl Sim<'_> {
         let Some(durable) = self.durable() else {
             return self.ended("the daemon refuses to start");
         };
-        let (role, open) = (durable.role.clone(), durable.open_run().is_some());
+        let role = durable.role.clone();
+        let open = durable.open_run().is_some();
         let stopped = durable.run.is_some();
         let planned = durable.run.as_ref().is_some_and(|run| run.kind == RunKind::Switchover);
         match role {
@@ -622,7 +624,8 @@ impl Sim<'_> {
 
     /// Whether the case has only a site outage and an operator who answers correctly.
     fn is_plain(&self) -> bool {
-        let (rules, environment) = (&self.case.policy.pairs[0], &self.case.environment);
+        let rules = &self.case.policy.pairs[0];
+        let environment = &self.case.environment;
         // If the operator answers just before the expiry, the fence alone may exceed the accepted loss, and approval is
         // requested again. A standby that is not prepared must start first.
         let starts = if rules.plan.clone.is_some() { environment.nexus_starts } else { 0 };
@@ -633,7 +636,8 @@ impl Sim<'_> {
 
     /// Whether the case has only a site outage that a witness confirms, with a loss that passes every gate.
     fn is_plain_in_auto(&self) -> bool {
-        let (rules, environment) = (&self.case.policy.pairs[0], &self.case.environment);
+        let rules = &self.case.policy.pairs[0];
+        let environment = &self.case.environment;
         let witnessed = rules.witnesses.iter().any(|w| w.kind == WitnessKind::ThirdSite);
         // A promote during a copy falls back to the generation before the newest complete one.
         let copies = 3 * (environment.snapshot_every + environment.sync_takes * self.world.images.len() as Ms);

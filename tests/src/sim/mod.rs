@@ -66,9 +66,9 @@ const SETTLED_FOR: Ms = 3_000;
 pub struct Violation {
     /// Which invariant or check.
     pub invariant: String,
-    /// When.
+    /// The simulated time of the violation.
     pub at: Ms,
-    /// What happened.
+    /// A description of the violation.
     pub what: String,
 }
 
@@ -251,9 +251,9 @@ impl<'p> Sim<'p> {
     /// Adds a line to the trace, if it is on.
     fn say(&mut self, what: impl FnOnce() -> String) {
         if let Some(trace) = &mut self.trace {
-            let said = what();
-            if !said.is_empty() {
-                trace.push(format!("{:>4}.{:03} {said}", self.world.t / 1000, self.world.t % 1000));
+            let output = what();
+            if !output.is_empty() {
+                trace.push(format!("{:>4}.{:03} {output}", self.world.t / 1000, self.world.t % 1000));
             }
         }
     }

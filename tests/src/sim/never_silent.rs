@@ -40,7 +40,7 @@ impl OnCall {
         while let Some(letter) = self.outbox.next_delivery().filter(|_| !self.is_away) {
             if let Some(alert) = letter.subject_alert() {
                 self.open.retain(|(kind, subject)| !alert.is_about(*kind, subject));
-                if !matches!(letter.news, Payload::Resolved(_)) {
+                if !matches!(letter.payload, Payload::Resolved(_)) {
                     self.open.push((alert.kind, alert.subject.clone()));
                 }
             }

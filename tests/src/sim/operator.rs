@@ -52,7 +52,8 @@ impl Sim<'_> {
 
     /// A notification reaches the operators.
     pub fn notify_operator(&mut self, notice: &Notice) {
-        let (t, after) = (self.world.t, self.case.environment.acts_after);
+        let t = self.world.t;
+        let after = self.case.environment.acts_after;
         match notice {
             Notice::Request { escalated: true, .. } => {}
             Notice::Request { request, .. } => {

@@ -86,11 +86,11 @@ pub struct Daemon {
     pub copy_time: CopyTime,
     /// The core.
     pub state: Option<State>,
-    /// Its journal.
+    /// The daemon's journal.
     pub journal: Journal,
     /// The steps that run.
     pub tasks: Vec<Task>,
-    /// Its lease.
+    /// The daemon's view of its lease.
     pub lease_holder: LeaseHolder,
     /// The core's answers to waiting callers, from the last event.
     pub acks: Vec<(Ticket, bool)>,
@@ -126,7 +126,7 @@ impl Daemon {
         }
     }
 
-    /// Its clocks.
+    /// The daemon's clocks.
     #[must_use]
     pub fn now(&self, t: Ms) -> Now {
         // A machine that is off counts nothing.
@@ -250,7 +250,8 @@ impl Sim<'_> {
 
     /// Whether every record is written, and flushed where it must be. The daemon may have ended meanwhile.
     fn persist(&mut self, now: Now, records: Vec<Record>, flush: bool) -> bool {
-        let (generation, last) = (self.daemon.generation, records.len() - 1);
+        let generation = self.daemon.generation;
+        let last = records.len() - 1;
         let has_boundary = flush && !records.iter().all(is_about_an_alert);
         let machine = self.daemon.machine;
         let mut records = records.into_iter().enumerate();
@@ -261,7 +262,7 @@ impl Sim<'_> {
             }
             self.say(|| {
                 understudy_words::records::sentence(&record, &SiteNames::default())
-                    .map_or_else(String::new, |said| format!("  {said}"))
+                    .map_or_else(String::new, |output| format!("  {output}"))
             });
             self.note_record(&record);
             self.share(now, &record);
@@ -518,7 +519,9 @@ impl Sim<'_> {
             return Err("the lease cannot be read".into());
         }
         self.store();
-        let (t, lasts, boot_ms) = (self.world.t, self.case.environment.lease, self.now().boot_ms);
+        let t = self.world.t;
+        let lasts = self.case.environment.lease;
+        let boot_ms = self.now().boot_ms;
         if self.lease.holder != WE {
             self.daemon.lease_holder.until_boot_ms = None;
             return Err("the lease is held by another".into());
@@ -537,7 +540,8 @@ impl Sim<'_> {
 
     /// The rival tries to take the lease. It follows every rule and makes no other writes.
     pub fn rival(&mut self) {
-        let (t, lasts) = (self.world.t, self.case.environment.lease);
+        let t = self.world.t;
+        let lasts = self.case.environment.lease;
         if !self.world.faults.on(Kind::Rival) {
             if self.lease.holder == THEY {
                 self.lease.holder = 0;

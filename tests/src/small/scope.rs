@@ -7,7 +7,7 @@ use crate::core_world::{self as sample, secs};
 /// A small world.
 #[derive(Debug, Clone)]
 pub struct Scope {
-    /// Its name.
+    /// The name of the scope.
     pub name: &'static str,
     /// The rules.
     pub policy: Policy,

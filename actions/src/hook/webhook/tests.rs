@@ -159,7 +159,7 @@ async fn a_lost_answer_is_unknown_and_a_refused_connection_is_not() {
 
 #[tokio::test]
 async fn a_long_answer_is_no_error_where_its_status_is_enough() {
-    let long: &'static str = "x".repeat(2 * LONGEST_ANSWER).leak();
+    let long: &'static str = "x".repeat(2 * MAX_ANSWER).leak();
     let receiver = Receiver::answering(200, long).await;
     let plain: Webhook = yaml(&format!("{{ url: '{}' }}", receiver.url));
     let by_field: Webhook =
@@ -168,7 +168,7 @@ async fn a_long_answer_is_no_error_where_its_status_is_enough() {
     let answer = call(&plain, &words(), json!({}), LONG).await.unwrap();
     let error = call(&by_field, &words(), json!({}), LONG).await.unwrap_err();
 
-    assert_eq!(answer.len(), LONGEST_ANSWER);
+    assert_eq!(answer.len(), MAX_ANSWER);
     assert_eq!(error.of_write("x").failure(), Failure::Unknown);
 }
 

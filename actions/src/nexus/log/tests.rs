@@ -31,11 +31,11 @@ async fn h2s_own_words_are_found_in_the_log_of_the_run_before() {
 async fn a_full_disk_counts_once_nexus_has_ended_of_it() {
     let full = "Writing to file failed; java.io.IOException: No space left on device [2.2.224/2]";
     let (client, _) = server(move |_| Reply::Text(200, full));
-    let said = async |pod| message("sh", &client, "nexus-dr", &[pod], Nexus::Fails).await;
+    let text = async |pod| message("sh", &client, "nexus-dr", &[pod], Nexus::Fails).await;
 
-    assert_eq!(said(pod(0, json!({ "running": {} }))).await, None);
+    assert_eq!(text(pod(0, json!({ "running": {} }))).await, None);
     for ended in [pod(1, json!({ "running": {} })), pod(0, json!({ "terminated": { "exitCode": 1 } }))] {
-        assert!(said(ended).await.unwrap().contains("takes no writes (No space left on device)"));
+        assert!(text(ended).await.unwrap().contains("takes no writes (No space left on device)"));
     }
 }
 

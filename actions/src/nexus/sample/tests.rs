@@ -57,10 +57,10 @@ async fn only_intact_downloads_are_counted_and_what_nexus_no_longer_serves_is_no
     nexus.inside().tags.insert("maven-releases/recent".into(), ABC);
     let sample = vec![blob("intact", 1), blob("replaced", 1), blob("deleted", 1), blob("recent", POINT_MS - 1)];
 
-    let said =
+    let message =
         judged(&nexus, Walk { entries: 30, blobs: 8, is_complete: true, sample, ..Walk::default() }).await.unwrap();
 
-    assert!(said.starts_with("all 30 files and directories can be read; 1 of 8 blobs"), "{said}");
+    assert!(message.starts_with("all 30 files and directories can be read; 1 of 8 blobs"), "{message}");
 }
 
 #[tokio::test]

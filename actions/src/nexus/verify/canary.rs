@@ -133,7 +133,7 @@ mod tests {
     #[test]
     fn the_loss_that_a_canary_shows_is_reported_with_the_expected_one() {
         // Snapshot at 100 s, end of the active site at 130 s: 30 s of age and 35 s of write-back are reported.
-        let words = |written: i64| said(written, LossBound::AtMost(65_000), Some(100_000));
+        let words = |written: i64| message(written, LossBound::AtMost(65_000), Some(100_000));
 
         assert_eq!(
             words(70_000),
@@ -149,7 +149,7 @@ mod tests {
     #[test]
     fn where_no_bound_was_known_nothing_is_measured() {
         for (bound, source) in [(LossBound::Infinite, Some(100_000)), (LossBound::AtMost(65_000), None)] {
-            let words = said(70_000, bound, source);
+            let words = message(70_000, bound, source);
 
             assert!(words.starts_with("newest canary of 1970-01-01T00:01:10Z; the reported loss is"), "{words}");
         }
@@ -180,7 +180,7 @@ mod tests {
         assert_eq!([passes(720_000), passes(719_999)], [true, false]);
     }
 
-    fn said(written: i64, bound: LossBound, source: Option<i64>) -> String {
+    fn message(written: i64, bound: LossBound, source: Option<i64>) -> String {
         let newest = Some(jiff::Timestamp::from_millisecond(written).unwrap());
         describe(&ReplicatedCanaries { newest, broken: 0, listed: 1 }, &ctx(bound, source))
     }

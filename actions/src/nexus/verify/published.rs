@@ -37,7 +37,8 @@ pub(super) async fn wait(ctx: &Context, api: &NexusApi, deadline: Instant) -> Re
 
 /// When the first request that Nexus has answered was sent; `None` means something answers that waiting does not change.
 async fn first_answer(api: &NexusApi) -> Option<Instant> {
-    let (mut turns, mut requests) = (interval(BETWEEN), FuturesUnordered::new());
+    let mut turns = interval(BETWEEN);
+    let mut requests = FuturesUnordered::new();
     turns.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tokio::select! {

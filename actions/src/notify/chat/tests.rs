@@ -30,7 +30,7 @@ fn words(message: &str, link: &str) -> Message {
 #[test]
 fn no_body_is_longer_than_its_service_takes_and_each_says_that_text_is_missing() {
     let long = words(&"故障 & \"<切换>\"\u{1} ".repeat(2000), LINK);
-    for (body, most_bytes) in [
+    for (body, max_bytes) in [
         // Mattermost takes 16383 characters, Slack more.
         (body_for(ChatService::Slack, &long), 40_000),
         (body_for(ChatService::Teams, &long), 28 * 1024),
@@ -39,7 +39,7 @@ fn no_body_is_longer_than_its_service_takes_and_each_says_that_text_is_missing()
         (body_for(ChatService::Wecom, &long), 4096),
     ] {
         let text = body.to_string();
-        assert!(text.len() <= most_bytes, "{} bytes: {text}", text.len());
+        assert!(text.len() <= max_bytes, "{} bytes: {text}", text.len());
         assert!(text.contains("… (cut)"), "{text}");
         assert!(text.contains(LINK), "the link is whole: {text}");
     }

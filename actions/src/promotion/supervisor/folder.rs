@@ -38,7 +38,7 @@ pub struct Process {
 }
 
 impl Process {
-    /// This process.
+    /// The process that calls this.
     pub(super) fn me() -> io::Result<Self> {
         Self::of(std::process::id())
     }

@@ -59,7 +59,8 @@ impl<'a> Server<'a> {
     /// Resolves `name` in the view that the key selects. A server that refuses signed queries, such as a secondary
     /// without the key, is queried unsigned.
     pub(crate) async fn look_up(&self, name: &Name) -> Result<Resolution, DnsError> {
-        let (server, within) = (self.update.server, self.update.timeout.0);
+        let server = self.update.server;
+        let within = self.update.timeout.0;
         match dns::look_up_signed(server, name, &self.signer, within).await {
             Err(DnsError::Said { .. }) => dns::look_up(server, name, Transport::ByTcp, within).await,
             signed => signed,
@@ -68,7 +69,8 @@ impl<'a> Server<'a> {
 
     /// The same for the records of another type.
     pub(crate) async fn records(&self, name: &Name, kind: RecordType) -> Result<Vec<RData>, DnsError> {
-        let (server, within) = (self.update.server, self.update.timeout.0);
+        let server = self.update.server;
+        let within = self.update.timeout.0;
         match dns::records(server, name, kind, Some(&self.signer), within).await {
             Err(DnsError::Said { .. }) => dns::records(server, name, kind, None, within).await,
             signed => signed,

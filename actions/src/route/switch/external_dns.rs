@@ -15,7 +15,7 @@ use futures::future::BoxFuture;
 use http::{Method, StatusCode, header};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
-use understudy_clients::http::{Answer, Endpoint, HttpError, LONGEST_ANSWER, Reach, shown};
+use understudy_clients::http::{Answer, Endpoint, HttpError, MAX_ANSWER, Reach, shown};
 use understudy_clients::text::brief;
 use understudy_config::{Destination, RecordValue, Switch};
 use url::Url;
@@ -27,7 +27,7 @@ use crate::{Failed, Gatekeeper, Permit, ReadContext, StepError};
 const MEDIA_TYPE: &str = "application/external.dns.webhook+json;version=1";
 
 /// A provider lists all records of all its zones at once; this is enough for about 200,000.
-const LONGEST_LIST: usize = 32 * 1024 * 1024;
+const MAX_LIST: usize = 32 * 1024 * 1024;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -164,13 +164,14 @@ impl Provider {
 
     /// The error for an unsuccessful response. `if_failed` builds the error for a failure of the provider itself.
     fn refusal(&self, what: &str, answer: &Answer, if_failed: fn(String) -> StepError) -> StepError {
-        let (status, text) = (answer.status, brief(&String::from_utf8_lossy(&answer.body)));
-        let said = format!("{what}: {} answered {status} {text}", self.address());
-        let said = said.trim_end();
+        let status = answer.status;
+        let text = brief(&String::from_utf8_lossy(&answer.body));
+        let message = format!("{what}: {} answered {status} {text}", self.address());
+        let message = message.trim_end();
         match status {
-            StatusCode::TOO_MANY_REQUESTS => StepError::transient(said),
-            _ if status.is_server_error() => if_failed(format!("{said}; its log has the cause")),
-            _ => StepError::permanent(format!("{said}; is `url` that of its webhook, usually port 8888?")),
+            StatusCode::TOO_MANY_REQUESTS => StepError::transient(message),
+            _ if status.is_server_error() => if_failed(format!("{message}; its log has the cause")),
+            _ => StepError::permanent(format!("{message}; is `url` that of its webhook, usually port 8888?")),
         }
     }
 
@@ -259,7 +260,7 @@ impl Route for Provider {
         Box::pin(async move {
             let what = format!("failed to read {}", self.with.name);
             let answer =
-                self.call("records", None, self.timeout, LONGEST_LIST).await.map_err(|error| error.of_read(&what))?;
+                self.call("records", None, self.timeout, MAX_LIST).await.map_err(|error| error.of_read(&what))?;
             if answer.status != StatusCode::OK {
                 return Err(self.refusal(&what, &answer, StepError::transient));
             }
@@ -286,7 +287,7 @@ impl Route for Provider {
             let now = Vec::<RecordSet>::deserialize(&seen.details).unwrap_or_default();
             let changes = json!(self.changes(&now, &self.first_read(caller)));
             let within = permit.time_or("the lease leaves no time for the switch")?.min(self.timeout);
-            let answer = self.call("records", Some(changes), within, LONGEST_ANSWER).await;
+            let answer = self.call("records", Some(changes), within, MAX_ANSWER).await;
             match answer.map_err(|error| error.of_write(&what))? {
                 answer if answer.status.is_success() => Ok(()),
                 answer => Err(self.refusal(&what, &answer, StepError::unknown)),
@@ -301,8 +302,7 @@ impl Route for Provider {
     ) -> BoxFuture<'a, Result<Option<&'static str>, StepError>> {
         Box::pin(async move {
             let what = format!("failed to negotiate with {}", self.address());
-            let answer =
-                self.call("", None, self.timeout, LONGEST_ANSWER).await.map_err(|error| error.of_read(&what))?;
+            let answer = self.call("", None, self.timeout, MAX_ANSWER).await.map_err(|error| error.of_read(&what))?;
             if !answer.status.is_success() {
                 return Err(self.refusal(&what, &answer, StepError::transient));
             }
@@ -314,7 +314,8 @@ impl Route for Provider {
                 )));
             }
             if !serde_json::from_slice::<DomainFilter>(&answer.body).unwrap_or_default().admits(&self.with.name) {
-                let (address, name) = (self.address(), &self.with.name);
+                let address = self.address();
+                let name = &self.with.name;
                 return Err(StepError::permanent(format!(
                     "the domain filter of {address} leaves out {name}: add its zone"
                 )));

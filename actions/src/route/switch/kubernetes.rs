@@ -172,7 +172,8 @@ impl Object {
         });
         // The tests of the patch. An index in the pointer must still mean the same host when the patch arrives.
         let mut tests = vec![json!({ "op": "test", "path": pointer, "value": field })];
-        let (mut names, mut ttl) = (Vec::new(), None);
+        let mut names = Vec::new();
+        let mut ttl = None;
         for (end, _) in pointer.rmatch_indices('/') {
             let around = &pointer[..end];
             for key in ["dnsName", "host", "hostnames"] {
@@ -220,7 +221,8 @@ impl Object {
 
     /// The request that sets the field to `to` if the object still has what was `seen`.
     fn patch(&self, seen: &RouteValue, is_dry_run: bool) -> Result<Request<Vec<u8>>, StepError> {
-        let (to, test) = (&self.switch.to, &seen.details["tests"][0]);
+        let to = &self.switch.to;
+        let test = &seen.details["tests"][0];
         let pointer = test["path"].as_str().unwrap_or_default();
         let value = value_like(&test["value"], to).ok_or_else(|| {
             StepError::permanent(format!("{to:?} does not have the type of {pointer} in {}: correct `to`", self.name()))
@@ -230,8 +232,8 @@ impl Object {
         if let (Some(_), Some(endpoint)) = (&self.with.name, pointer.strip_suffix("/targets")) {
             patch.push(json!({ "op": "replace", "path": format!("{endpoint}/recordType"), "value": record_type(to)? }));
         }
-        let (path, dry_run) =
-            (seen.details["path"].as_str().unwrap_or_default(), if is_dry_run { "&dryRun=All" } else { "" });
+        let path = seen.details["path"].as_str().unwrap_or_default();
+        let dry_run = if is_dry_run { "&dryRun=All" } else { "" };
         Request::patch(format!("{path}?fieldManager={FIELD_MANAGER}{dry_run}"))
             .header(header::CONTENT_TYPE, "application/json-patch+json")
             .body(Value::from(patch).to_string().into_bytes())

@@ -33,15 +33,19 @@ const INTERRUPTED: Note<String> = Note::text("interrupted");
 /// [`StepError`] if the old site stays unreachable, or its image differs from what was written.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     users::confirm_on_clone(ctx).await?;
-    let (sites, mut passes, mut failing_since) = (ReturnSites::of(ctx).await?, Passes::noted(ctx)?, None);
+    let sites = ReturnSites::of(ctx).await?;
+    let mut passes = Passes::noted(ctx)?;
+    let mut failing_since = None;
     loop {
         // The snapshot of a pass that is resumed may be old.
-        let (began, is_resumed) = (Instant::now(), passes.open.is_some());
+        let began = Instant::now();
+        let is_resumed = passes.open.is_some();
         match round(ctx, &sites, &mut passes).await {
             Ok(bytes) => {
                 let is_small = began.elapsed() <= QUICK || bytes <= LITTLE && passes.count > 1;
                 if !is_resumed && (is_small || passes.count >= MAX_PASSES) {
-                    let (bytes, count) = (size(passes.bytes), passes.count);
+                    let bytes = size(passes.bytes);
+                    let count = passes.count;
                     return Ok(StepDone::with_detail(format!("{bytes} copied and compared, passes: {count}")));
                 }
                 failing_since = None;
@@ -66,7 +70,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 /// Runs a pass and waits until rbd-mirror has copied it back. That shortens the wait later, while uploads are refused.
 async fn round(ctx: &Context, sites: &ReturnSites<'_>, passes: &mut Passes) -> Result<u64, StepError> {
     let bytes = passes.run(ctx, sites).await?;
-    let (local, remote, equal) = (sites.here.rbd()?, sites.there.rbd()?, passes.equal.clone().unwrap_or_default());
+    let local = sites.here.rbd()?;
+    let remote = sites.there.rbd()?;
+    let equal = passes.equal.clone().unwrap_or_default();
     sites.until_room(ctx).await?.mirror_snapshot().await?;
     sites.until_mirrored(ctx, &equal, STALL_LIMIT).await?;
     let is_older = |name: &str| snapshots::time_of_pass(name).is_some() && name != equal;

@@ -71,7 +71,9 @@ impl Passes {
     }
 
     async fn complete(&mut self, ctx: &Context, sites: &ReturnSites<'_>) -> Result<u64, StepError> {
-        let (local, remote, gate) = (sites.here.rbd()?, sites.there.rbd()?, &*ctx.gate);
+        let local = sites.here.rbd()?;
+        let remote = sites.there.rbd()?;
+        let gate = &*ctx.gate;
         sites.confirm_stopped().await?;
         preserve::confirm_marked(ctx, sites).await?;
         let pass = self.begin(ctx).await?;
@@ -89,7 +91,8 @@ impl Passes {
         } else if ledger.bytes == 0 {
             // Another replica may have made this pass. Its ledger follows from the snapshots.
             let (mut blocks, _) = self.source(ctx, sites, &pass, &ledger).await?;
-            let (mut entries, unnamed) = (Vec::new(), path.with_extension("new"));
+            let mut entries = Vec::new();
+            let unnamed = path.with_extension("new");
             drop(std::fs::remove_file(&unnamed));
             ledger = Ledger::open(&unnamed).map_err(unwritable(&unnamed))?;
             while let Some(block) = blocks.next().await? {
@@ -139,8 +142,9 @@ impl Passes {
         pass: &Pass,
         ledger: &Ledger,
     ) -> Result<(Blocks, Option<u64>), StepError> {
-        let (local, remote, snapshot) =
-            (sites.here.rbd()?, sites.there.rbd()?, format!("{}@{}", sites.clone, pass.name));
+        let local = sites.here.rbd()?;
+        let remote = sites.there.rbd()?;
+        let snapshot = format!("{}@{}", sites.clone, pass.name);
         let (clone, image) = tokio::try_join!(local.info(&sites.clone), remote.info(&sites.image))?;
         // The claim was expanded here.
         if image.size < clone.size {
@@ -164,7 +168,9 @@ async fn copy(
     (ledger, path): (&mut Ledger, &Path),
     progress: &Progress<'_>,
 ) -> Result<(), StepError> {
-    let (mut diff, mut entries, resumed_at) = (Diff::default(), Vec::new(), ledger.end);
+    let mut diff = Diff::default();
+    let mut entries = Vec::new();
+    let resumed_at = ledger.end;
     loop {
         let block = blocks.next().await?;
         if let Some(block) = block.as_ref().filter(|block| !block.bytes.is_empty() && block.extent().end() > resumed_at)
@@ -196,7 +202,8 @@ async fn compare(
     progress: &Progress<'_>,
 ) -> Result<Result<(), String>, StepError> {
     let mut blocks = sites.there.rbd()?.read_changes(&format!("{}@{}", sites.image, pass.name), &pass.since)?;
-    let (mut comparison, mut bytes) = (Comparison::open(path).map_err(unwritable(path))?, 0);
+    let mut comparison = Comparison::open(path).map_err(unwritable(path))?;
+    let mut bytes = 0;
     while let Some(block) = blocks.next().await? {
         if let Err(why) = comparison.take(&block) {
             return Ok(Err(why));

@@ -42,7 +42,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     ctx.note(MARKED, &true).await?;
     marks::set(&remote, &sites.image, ImageMark::Overwriting, &*ctx.gate).await?;
     room.snapshot(&kept).await?;
-    let (image, there, pair) = (&sites.image, sites.there.name(), &ctx.pair.name);
+    let image = &sites.image;
+    let there = sites.there.name();
+    let pair = &ctx.pair.name;
     Ok(StepDone::with_detail(format!(
         "{image}@{kept} keeps all that {there} had; after the return, `understudy inspect {pair} {kept}` opens it"
     )))

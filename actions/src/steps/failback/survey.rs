@@ -85,7 +85,8 @@ async fn survey(ctx: &ReadContext, sites: &ReturnSites<'_>) -> Result<Survey, St
     sites.there.refuse_owned_claims().await?;
     sites.there.may_stop().await?;
     let difference = sites.difference(None, None).await?;
-    let (image, bytes) = (&sites.image, total(&difference.extents));
+    let image = &sites.image;
+    let bytes = total(&difference.extents);
     let room = [room(&sites.there, image, bytes).await?, room(&sites.here, image, bytes).await?].join(", ");
     let interruption = interruption(ctx).await?;
     Ok(Survey { difference, room, interruption })
@@ -101,7 +102,8 @@ fn amount(difference: &Difference) -> String {
 
 /// Nexus at the old site must start on the image that is overwritten, and that image must be mirrored to this site.
 async fn refuse_other_image(ctx: &ReadContext, sites: &ReturnSites<'_>) -> Result<(), StepError> {
-    let (image, there) = (&sites.image, sites.there.name());
+    let image = &sites.image;
+    let there = sites.there.name();
     let why = match image_at(std::slice::from_ref(image), ctx.primary()?, &ctx.bundle()?).await? {
         None => format!("Nexus has no volume at {there}"),
         Some(used) if used != *image => format!("Nexus at {there} uses {used}, and no longer {image}"),
@@ -118,7 +120,8 @@ async fn refuse_other_image(ctx: &ReadContext, sites: &ReturnSites<'_>) -> Resul
             }
         }
     };
-    let (pair, here) = (&ctx.pair.name, sites.here.name());
+    let pair = &ctx.pair.name;
+    let here = sites.here.name();
     Err(StepError::permanent(format!(
         "{why}. To go back, run `understudy stay {pair}` at {here}, then `understudy reprotect {pair}` and `understudy switchover {pair}` \
          at {there}"

@@ -42,7 +42,8 @@ pub(crate) fn of(pair: &Pair, method: FenceMethod) -> Vec<Part<'_>> {
                 Storage::VolumeReplication(settings) if *replication => Some(Part::Replication(settings)),
                 _ => None,
             };
-            let (workload, demote) = (workload.then_some(Part::Workload), demote.as_deref().map(Part::Demote));
+            let workload = workload.then_some(Part::Workload);
+            let demote = demote.as_deref().map(Part::Demote);
             workload.into_iter().chain(replication).chain(demote).chain(hooks).collect()
         }
     }

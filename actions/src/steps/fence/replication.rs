@@ -48,7 +48,8 @@ pub(super) async fn demote(
     let watched = Watched::all(objects.clone(), format!("the VolumeReplications of {}", ctx.active_site()));
     let mut demoter = Demoter { ctx, settings, objects, attempts: 0, faults: Vec::new() };
     let mut silence = Unreachability::from_now(ctx);
-    let (mut left, mut version) = ("nobody has answered".to_owned(), String::new());
+    let mut left = "nobody has answered".to_owned();
+    let mut version = String::new();
     loop {
         let observed = async {
             let seen = watched.list().await?;

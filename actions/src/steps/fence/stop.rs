@@ -32,7 +32,8 @@ pub(super) async fn gracefully(ctx: &Context) -> Result<Verdict, StepError> {
                 None => seconds,
             },
             Err(error) => {
-                let (site, why) = (ctx.active_site(), error.with_causes());
+                let site = ctx.active_site();
+                let why = error.with_causes();
                 return Ok(Verdict::Unconfirmed(format!(
                     "Nexus at {site} has no read-only mode, and was not stopped: {why}"
                 )));

@@ -3,6 +3,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::sync::Arc;
 
 use serde_json::{Value, json};
+use understudy_clients::kubernetes::{Timeouts, client};
 use understudy_config::{Cluster, Span};
 use understudy_core::Step;
 
@@ -10,7 +11,6 @@ use super::replication::tests::{DEMOTED, OBJECT, PRIMARY, REPLICATED, SETTLED, o
 use super::*;
 use crate::testing::kube::{Asked, Ledger, Reply, Shelf, bundle, manifest, server};
 use crate::testing::{Gate, context, nobody, pair};
-use understudy_clients::kubernetes::{Timeouts, client};
 
 const NEXUS: &str = "/apis/operator.alaudadevops.io/v1alpha1/namespaces/nexus-dr/nexuses/nexus-ddrs";
 const POD: &str = "/api/v1/namespaces/nexus-dr/pods/nexus-0";

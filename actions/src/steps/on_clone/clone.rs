@@ -202,7 +202,8 @@ async fn chosen(ctx: &Context, cli: &Cli<'_>, source: &ImageName) -> Result<Stri
 fn newest_usable(ctx: &Context, source: &ImageName, points: &[RecoveryPoint]) -> Result<RecoveryPoint, StepError> {
     let damaged = ctx.noted(OLDER_THAN)?;
     let usable = damaged.and_then(|damaged| points.iter().position(|point| *point == damaged)).unwrap_or(points.len());
-    let (points, site) = (&points[..usable], ctx.standby_site());
+    let points = &points[..usable];
+    let site = ctx.standby_site();
     let newest = points.last().copied().ok_or_else(|| {
         let which = if damaged.is_some() { "older" } else { "complete" };
         StepError::permanent(format!("there is no {which} recovery point of {source} at {site}"))
@@ -231,7 +232,9 @@ async fn adjust(ctx: &Context, cli: &Cli<'_>, volume: &Provisioned) -> Result<()
 
 /// Waits for a recovery point that is still being copied: each one holds a minute of uploads.
 async fn arrived(ctx: &Context, cli: &Cli<'_>, source: &ImageName) -> Result<(), StepError> {
-    let (mut poller, mut seen, mut moved) = (Poller::within(ARRIVES_WITHIN), None, Instant::now());
+    let mut poller = Poller::within(ARRIVES_WITHIN);
+    let mut seen = None;
+    let mut moved = Instant::now();
     loop {
         let snapshots = cli.snapshots(source).await?;
         let copied = under_way(&snapshots);

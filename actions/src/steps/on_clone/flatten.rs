@@ -30,8 +30,10 @@ const MAX_PAUSE: Duration = Duration::from_secs(1800);
 /// # Errors
 /// [`StepError::Unknown`] if it was interrupted.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    let (cli, clone) = (cli(ctx)?, clone(ctx).await?);
-    let (image, bundle) = (clone.image()?, clone.bundle(ctx)?);
+    let cli = cli(ctx)?;
+    let clone = clone(ctx).await?;
+    let image = clone.image()?;
+    let bundle = clone.bundle(ctx)?;
     // An abandoned return has left Nexus read-only.
     if ctx.has_noted(Step::HandOver, FROZEN) {
         ctx.local().app().await?.release(ctx).await?;

@@ -30,7 +30,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let until_ms = ctx.noted(UNTIL)?.unwrap_or_else(|| wall_ms() + open_ms);
     ctx.note(UNTIL, &until_ms).await?;
     let left = Duration::from_millis(u64::try_from(until_ms - wall_ms()).unwrap_or(0));
-    let (namespace, pod, port) = (&bundle.namespace, shell.pod.name_any(), port_of(shell.container));
+    let namespace = &bundle.namespace;
+    let pod = shell.pod.name_any();
+    let port = port_of(shell.container);
     ctx.gate.progress(format!(
         "open for {} min: run `kubectl -n {namespace} port-forward pod/{pod} 8081:{port}` at {}, then use http://localhost:8081. \
          `understudy abandon {} --reason done` ends it",

@@ -121,9 +121,11 @@ enum Ended {
 
 /// Waits for the pod. When its first container has connected, its exception from the isolation is removed.
 async fn wait(ctx: &Context, clone: &CloneRef, bundle: &Bundle, is_placed: bool) -> Result<Ended, StepError> {
-    let (client, name) = (ctx.standby()?, &clone.name);
+    let client = ctx.standby()?;
+    let name = &clone.name;
     let watched = Watched::<Pod>::one(Api::namespaced(client.clone(), &bundle.namespace), format!("pod {name}"), name);
-    let (deadline, mut is_allowed) = (Instant::now() + WITHIN, true);
+    let deadline = Instant::now() + WITHIN;
+    let mut is_allowed = true;
     loop {
         let Ok(seen) = read_until(ctx, deadline, watched.list()).await? else {
             watched.changed("").await;
@@ -149,7 +151,8 @@ async fn wait(ctx: &Context, clone: &CloneRef, bundle: &Bundle, is_placed: bool)
             return Ok(Ended::Unschedulable);
         }
         if Instant::now() >= deadline {
-            let (state, warning) = (pods::summary(&seen.items), events::last_warning(client, &bundle.namespace).await);
+            let state = pods::summary(&seen.items);
+            let warning = events::last_warning(client, &bundle.namespace).await;
             return Err(StepError::permanent(format!(
                 "the clone was not made read-only within {WITHIN:?}: {state}{warning}"
             )));

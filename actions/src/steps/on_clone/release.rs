@@ -17,7 +17,8 @@ use crate::{Context, StepDone, StepError};
 /// # Errors
 /// [`StepError`] if one of the parts could not be done.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    let (client, clone) = (ctx.standby()?, CloneRef::of(ctx)?);
+    let client = ctx.standby()?;
+    let clone = CloneRef::of(ctx)?;
     let bundle = clone.bundle(ctx)?;
     let resource = deploy::load(ctx, Some(&bundle))?;
     last_write::confirm_fenced(ctx).await?;

@@ -28,8 +28,10 @@ const PUBLISH: &str = "understudy/publish";
 /// # Errors
 /// [`StepError::Permanent`] if Nexus does not become ready, is not isolated, or something would publish it.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    let (client, clone) = (ctx.standby()?, CloneRef::of(ctx)?);
-    let (bundle, template) = (clone.bundle(ctx)?, PodTemplate::read(&ctx.state, &ctx.pair)?);
+    let client = ctx.standby()?;
+    let clone = CloneRef::of(ctx)?;
+    let bundle = clone.bundle(ctx)?;
+    let template = PodTemplate::read(&ctx.state, &ctx.pair)?;
     let mut resource = deploy::load(ctx, Some(&bundle))?;
     let publish = json!([{ "op": "replace", "path": "/spec", "value": resource.object["spec"] }]);
     resource.object = unpublished(&resource.object, &ctx.pair.clone.private);
@@ -96,7 +98,8 @@ async fn inspect(ctx: &Context, bundle: &Bundle, template: &PodTemplate) -> Resu
 /// A warning if `clone.private` seems to change the pod: taking that back would restart Nexus after the approval.
 fn restart(ctx: &Context, pod: &Pod, template: &PodTemplate) -> Option<String> {
     let is_patched = ctx.pair.clone.private.as_object().is_some_and(|patch| !patch.is_empty());
-    let (here, there) = (layout(pod), &template.layout);
+    let here = layout(pod);
+    let there = &template.layout;
     (is_patched && !there.is_empty() && here != *there).then(|| {
         format!(
             "the prepared pod has other containers or ports ({here}) than the one at {} ({there}). If clone.private causes that, the \

@@ -249,10 +249,10 @@ async fn a_provisioner_that_hangs_fails_a_drill_and_does_not_stop_a_takeover() {
         let mut ctx = site.context(Step::Clone);
         Arc::make_mut(&mut ctx.input).kind = kind;
 
-        let said = clone::run(&ctx).await.map_or_else(|error| error.with_causes(), |done| done.detail);
+        let message = clone::run(&ctx).await.map_or_else(|error| error.with_causes(), |done| done.detail);
 
         let expected = if kind == RunKind::Drill { "the provisioner made no volume within 1s" } else { CLONE };
-        assert!(said.starts_with(expected), "{said}");
+        assert!(message.starts_with(expected), "{message}");
     }
 }
 

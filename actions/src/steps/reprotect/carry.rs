@@ -32,7 +32,8 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 /// # Errors
 /// [`StepError`] if that cannot be read. The inner error says why there is nothing to compare.
 async fn diverged_at(ctx: &Context) -> Result<Result<Timestamp, String>, StepError> {
-    let (site, bundle) = (ctx.standby_site(), ctx.bundle()?);
+    let site = ctx.standby_site();
+    let bundle = ctx.bundle()?;
     let Some(here) = ctx.noted_by(Step::Survey, HERE)? else {
         return Ok(Err(format!("{site} has no data that the other site lacks")));
     };

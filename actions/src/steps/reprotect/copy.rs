@@ -27,7 +27,9 @@ const GIB: f64 = 1_073_741_824.0;
 /// # Errors
 /// [`StepError::Permanent`] if there is no room, or no copy begins.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    let (there, local, remote) = (image_there(ctx)?, Cli::of(storage(ctx)?), active(ctx)?);
+    let there = image_there(ctx)?;
+    let local = Cli::of(storage(ctx)?);
+    let remote = active(ctx)?;
     let began = Instant::now();
     if !exists(&local, &there).await? {
         check_room(ctx, &local, &remote, &there).await?;
@@ -39,14 +41,16 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     until_complete(ctx, &local, &there, began).await?;
     let written = images_in_use::write(&ctx.state, &ctx.pair, std::slice::from_ref(&there));
     written.map_err(|error| StepError::NotNoted(format!("the image in use: {error}")))?;
-    let (site, took) = (ctx.standby_site(), began.elapsed().as_secs());
+    let site = ctx.standby_site();
+    let took = began.elapsed().as_secs();
     Ok(StepDone::with_detail(format!("{site} has a complete copy of {there} after {took} s")))
 }
 
 async fn until_complete(ctx: &Context, local: &Cli<'_>, image: &ImageName, began: Instant) -> Result<(), StepError> {
-    let (site, mut poller) = (ctx.standby_site(), Poller::within(WITHIN));
+    let site = ctx.standby_site();
+    let mut poller = Poller::within(WITHIN);
     loop {
-        let mut said = format!("waiting until rbd-mirror at {site} begins to copy {image}");
+        let mut message = format!("waiting until rbd-mirror at {site} begins to copy {image}");
         let mut is_there = false;
         if exists(local, image).await? {
             let info = local.info(image).await?;
@@ -61,7 +65,7 @@ async fn until_complete(ctx: &Context, local: &Cli<'_>, image: &ImageName, began
                 }
                 is_there = facts.syncing.is_some();
                 if let Some((copied, of)) = facts.progress.filter(|(copied, _)| *copied > 0) {
-                    said = format!("{copied} of {of} objects copied{}", left(began.elapsed(), copied, of));
+                    message = format!("{copied} of {of} objects copied{}", left(began.elapsed(), copied, of));
                 }
             }
         }
@@ -72,7 +76,7 @@ async fn until_complete(ctx: &Context, local: &Cli<'_>, image: &ImageName, began
                 ctx.active_site()
             )));
         }
-        ctx.gate.progress(said);
+        ctx.gate.progress(message);
         if !poller.next().await {
             return Err(StepError::transient(format!("{image} was not copied within {WITHIN:?}")));
         }

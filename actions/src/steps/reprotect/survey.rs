@@ -16,7 +16,8 @@ use crate::{Context, StepDone, StepError};
 /// # Errors
 /// [`StepError::Permanent`] with what an operator has to do or confirm first.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    let (bundle, local) = (ctx.bundle()?, Cli::of(storage(ctx)?));
+    let bundle = ctx.bundle()?;
+    let local = Cli::of(storage(ctx)?);
     let (site, elsewhere) = (ctx.standby_site(), ctx.active_site());
     let there = image_at(&ctx.input.images, ctx.primary()?, &bundle).await?.ok_or_else(|| {
         StepError::permanent(format!(

@@ -61,12 +61,12 @@ impl Sites {
         settings.storage = Storage::Rbd(self.here.settings(""));
         settings.clone.rbd = Some(self.there.settings("").rbd);
         let notes = self.here.gate.notes().into_iter().map(|(key, value)| (format!("survey/{key}"), value));
-        let said = set_aside.map(|image| ("survey/set-aside".to_owned(), image.to_owned()));
+        let note = set_aside.map(|image| ("survey/set-aside".to_owned(), image.to_owned()));
         let base = context(settings, step, &self.here.gate);
         let input = StepInput {
             kind: RunKind::Reprotect,
             images: vec!["rbd/data".into()],
-            notes: notes.chain(said).collect(),
+            notes: notes.chain(note).collect(),
             ..(*base.input).clone()
         };
         Context { input: Arc::new(input), ..base }.with(|read| {
@@ -90,8 +90,8 @@ impl Sites {
 async fn nothing_is_set_aside_that_an_operator_has_not_named() {
     let sites = Sites::with("rbd/data", "rbd/understudy-nexus-5");
 
-    for said in [None, Some("rbd/other")] {
-        let why = permanent(sites.survey(said).await);
+    for set_aside in [None, Some("rbd/other")] {
+        let why = permanent(sites.survey(set_aside).await);
         assert!(why.contains("`understudy reprotect nexus --set-aside rbd/data`"), "{why}");
     }
 

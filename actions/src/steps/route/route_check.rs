@@ -48,7 +48,8 @@ pub async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     loop {
         // Each result is kept separately, so a check that hangs does not affect the others.
         let _ = timeout_at(deadline, view.observe()).await;
-        let (missing, waited_for) = (view.missing(), view.waited_for());
+        let missing = view.missing();
+        let waited_for = view.waited_for();
         if let Some(outlived) = view.outlived() {
             return Err(StepError::transient(outlived));
         }

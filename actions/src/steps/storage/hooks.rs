@@ -162,12 +162,12 @@ pub async fn copy_age(age: &Hook, words: &TemplateVars) -> Result<MirrorFacts, S
 }
 
 /// The age in the output of an age hook.
-pub(crate) fn age_in(said: &str) -> Result<Duration, StepError> {
-    let text = said.trim().trim_matches('"');
+pub(crate) fn age_in(reported: &str) -> Result<Duration, StepError> {
+    let text = reported.trim().trim_matches('"');
     let seconds = text.bytes().all(|byte| byte.is_ascii_digit()).then(|| text.parse().ok()).flatten();
     seconds.map(Duration::from_secs).filter(|age| *age <= OLDEST).ok_or_else(|| {
-        let said: String = said.chars().take(40).collect();
-        StepError::permanent(format!("the age hook said {said:?}: it must say whole seconds, such as 75"))
+        let reported: String = reported.chars().take(40).collect();
+        StepError::permanent(format!("the age hook said {reported:?}: it must say whole seconds, such as 75"))
     })
 }
 
@@ -228,18 +228,18 @@ impl Subject for Volumes<'_> {
 }
 
 async fn is_primary(status: &Hook, words: &TemplateVars) -> Result<bool, StepError> {
-    said_primary(&hook::read(status, words).await?)
+    reports_primary(&hook::read(status, words).await?)
 }
 
 /// Whether the output of a status hook means that the standby site is primary.
-pub(crate) fn said_primary(said: &str) -> Result<bool, StepError> {
-    match said.trim().trim_matches('"') {
+pub(crate) fn reports_primary(reported: &str) -> Result<bool, StepError> {
+    match reported.trim().trim_matches('"') {
         "primary" => Ok(true),
         "secondary" | "unknown" => Ok(false),
         _ => {
-            let said: String = said.chars().take(40).collect();
+            let reported: String = reported.chars().take(40).collect();
             Err(StepError::permanent(format!(
-                "the status hook said {said:?}: it must say primary, secondary or unknown"
+                "the status hook said {reported:?}: it must say primary, secondary or unknown"
             )))
         }
     }

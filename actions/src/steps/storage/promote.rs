@@ -118,7 +118,8 @@ pub(crate) fn still_open(open: &[ImageClient]) -> StepError {
 
 /// Only the copy that was approved is promoted.
 fn same_copy(point: &ImagePoint, facts: &ImageFacts) -> Result<(), StepError> {
-    let (then, now) = ((point.newest_complete, point.mid_sync), (facts.newest_complete, facts.syncing.is_some()));
+    let then = (point.newest_complete, point.mid_sync);
+    let now = (facts.newest_complete, facts.syncing.is_some());
     if then == now {
         return Ok(());
     }

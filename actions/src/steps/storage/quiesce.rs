@@ -64,10 +64,12 @@ pub(crate) async fn run(ctx: &Context, settings: &Rbd) -> Result<StepDone, StepE
 
 async fn run_with(ctx: &Context, settings: &Rbd, timeouts: Timeouts) -> Result<StepDone, StepError> {
     let cli = Cli::of(settings);
-    let (noted, has_begun) = (blocklist::noted(ctx)?, has_begun(ctx));
+    let noted = blocklist::noted(ctx)?;
+    let has_begun = has_begun(ctx);
     let mirror_works = copying::wait(ctx, &cli, timeouts.copy).await?;
     let observe = || images::read_all(&cli, &ctx.input.images);
-    let (mut copies, images) = (Copies::noted(ctx)?, observe().await?);
+    let mut copies = Copies::noted(ctx)?;
+    let images = observe().await?;
     promotable::check_all(ctx, &cli, &images).await?;
     copies.note(&images, has_begun).await?;
     let refuse = async {

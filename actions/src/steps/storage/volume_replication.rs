@@ -58,7 +58,7 @@ const LANDS: Duration = Duration::from_secs(10);
 #[derive(Debug, Clone, Copy)]
 struct Timeouts {
     /// For a change of an object's status. ceph-csi kills a hanging promotion after 120 s.
-    news: Duration,
+    last_change: Duration,
     /// For a failure to clear: a restarted sidecar is reached again after 15 s, and csi-addons tries a dozen times in
     /// 30 s.
     failure: Duration,
@@ -69,7 +69,7 @@ struct Timeouts {
 }
 
 const TIMEOUTS: Timeouts = Timeouts {
-    news: Duration::from_secs(130),
+    last_change: Duration::from_secs(130),
     failure: Duration::from_secs(30),
     lag: Duration::from_secs(10),
     open: Duration::from_secs(10),
@@ -220,7 +220,9 @@ impl<'a> Promoter<'a> {
     }
 
     async fn volume(&self, volume: &'a ReplicatedVolume) -> Result<Volume<'_>, StepError> {
-        let (claim, object, site) = (volume.claim.as_str(), volume.object(), self.ctx.standby_site());
+        let claim = volume.claim.as_str();
+        let object = volume.object();
+        let site = self.ctx.standby_site();
         let claims: Api<PersistentVolumeClaim> = Api::namespaced(self.client.clone(), self.namespace);
         let found = with_retries(|| get(&claims, "PersistentVolumeClaim", claim)).await?;
         let found = found.ok_or_else(|| StepError::permanent(format!("claim {claim} does not exist at {site}")))?;
@@ -385,7 +387,8 @@ impl<'a> Promoter<'a> {
     }
 
     async fn create(&self, volume: &Volume<'_>) -> Result<(), StepError> {
-        let (name, what) = (volume.object, format!("failed to create VolumeReplication {}", volume.object));
+        let name = volume.object;
+        let what = format!("failed to create VolumeReplication {}", volume.object);
         let object = primary(self.ctx, self.settings, volume.claim, name);
         let fault = match self.send(self.objects.create(&PostParams::default(), &object)).await? {
             Ok(_) => return Ok(()),
@@ -400,7 +403,8 @@ impl<'a> Promoter<'a> {
 
     /// Changes the spec, if the object is unchanged since it was last read.
     async fn change(&self, volume: &Volume<'_>, spec: &Value) -> Result<(), StepError> {
-        let (name, what) = (volume.object, format!("failed to change VolumeReplication {}", volume.object));
+        let name = volume.object;
+        let what = format!("failed to change VolumeReplication {}", volume.object);
         for _ in 0..WRITES {
             let Some(current) = self.object(volume).await? else {
                 return Err(StepError::permanent(format!("VolumeReplication {name} was deleted")));
@@ -450,7 +454,7 @@ impl<'a> Promoter<'a> {
     /// Waits until csi-addons and `rbd` both report primary, or csi-addons reports a failure.
     async fn follow(&self, volume: &Volume<'_>) -> Result<String, StepError> {
         let watched = Watched::one(self.objects.clone(), format!("VolumeReplication {}", volume.object), volume.object);
-        let mut wait = Wait { began: Instant::now(), news: Instant::now(), version: String::new(), since: None };
+        let mut wait = Wait { began: Instant::now(), last_change: Instant::now(), version: String::new(), since: None };
         loop {
             let version = match watched.list().await {
                 Ok(seen) => {
@@ -471,7 +475,7 @@ impl<'a> Promoter<'a> {
                     String::new()
                 }
             };
-            if wait.news.elapsed() >= self.timeouts.news {
+            if wait.last_change.elapsed() >= self.timeouts.last_change {
                 self.report_hanging(volume, &wait).await;
             }
             watched.changed(&version).await;
@@ -489,12 +493,12 @@ impl<'a> Promoter<'a> {
         match object.word() {
             ReportedState::Promoted => match self.image(volume).read_with_retries().await? {
                 ImageState::Primary => {
-                    let mut said = self.is_primary(volume);
-                    said.push_str(&format!(" after {:.1} s", wait.began.elapsed().as_secs_f64()));
+                    let mut message = self.is_primary(volume);
+                    message.push_str(&format!(" after {:.1} s", wait.began.elapsed().as_secs_f64()));
                     if object.is_auto_resync() {
-                        said.push_str(&format!("; it has {AUTO_RESYNC}"));
+                        message.push_str(&format!("; it has {AUTO_RESYNC}"));
                     }
-                    return Ok(Some(said));
+                    return Ok(Some(message));
                 }
                 ImageState::Copy(_) if wait.lasts(ReportedState::Promoted) >= self.timeouts.lag => {
                     return Err(StepError::permanent(format!(
@@ -549,7 +553,7 @@ impl<'a> Promoter<'a> {
         let text = format!(
             "hanging: no news of VolumeReplication {} for {} s, {role} of {}; {who}; nothing is repeated",
             volume.object,
-            wait.news.elapsed().as_secs(),
+            wait.last_change.elapsed().as_secs(),
             volume.image
         );
         tracing::warn!(object = volume.object, image = %volume.image, "{text}");
@@ -561,7 +565,7 @@ impl<'a> Promoter<'a> {
 struct Wait {
     began: Instant,
     /// When the object changed last.
-    news: Instant,
+    last_change: Instant,
     version: String,
     /// What it reports, and since when without interruption.
     since: Option<(std::mem::Discriminant<ReportedState>, Instant)>,
@@ -571,7 +575,7 @@ impl Wait {
     fn hear(&mut self, object: &Replication) {
         if self.version != object.version() {
             self.version = object.version().to_owned();
-            self.news = Instant::now();
+            self.last_change = Instant::now();
         }
     }
 

@@ -103,7 +103,8 @@ pub(super) async fn is_untouched(ctx: &Context, site: &Site<'_>, origin: &Site<'
             Ok(other) => own.has_all_of(other),
             // A daemon at that site may have taken over on its complete copy: our lease only excludes those of our own site (S1).
             Err(unread) if !site.is_local && matches!(own, Newest::Demoted(_)) => {
-                let (there, here) = (site.name(), origin.name());
+                let there = site.name();
+                let here = origin.name();
                 let what = format!(
                     "{there} may have taken over, and its Ceph does not answer. Retry when it does; or make sure that no Nexus runs at \
                      {there}, run `rbd mirror image promote {image}` at {here}, then retry"

@@ -14,7 +14,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     }
     // An operator, or the daemon of the other site, has completed the move meanwhile (X6).
     if current::each(ctx).await.contains(&Some(if to.is_local { Site::Local } else { Site::Remote })) {
-        let (run, from, to) = (&ctx.input.run, from.name(), to.name());
+        let run = &ctx.input.run;
+        let from = from.name();
+        let to = to.name();
         return Err(StepError::permanent(format!(
             "traffic is already routed to {to}, so nothing is stopped there: `understudy skip {run} roll-back` leaves the service at {to}; \
              or switch the route back to {from}, then retry"

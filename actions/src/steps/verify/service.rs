@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use secrecy::{ExposeSecret, SecretString};
 use tokio::time::Instant;
-use understudy_clients::http::{Answer, Endpoint, LONGEST_ANSWER, MOST_REDIRECTS, Reach, redirect, shares_login};
+use understudy_clients::http::{Answer, Endpoint, MAX_ANSWER, MAX_REDIRECTS, Reach, redirect, shares_login};
 use understudy_clients::text::{brief, chain};
 use understudy_config::{HttpProbe, SecretRef};
 
@@ -39,16 +39,18 @@ pub(super) async fn answer(ctx: &Context, http: &HttpProbe, deadline: Instant) -
 
 /// Follows redirects within the host: another name may lead to the other site.
 async fn get(http: &HttpProbe, first: &Endpoint, password: Option<&SecretString>) -> Result<Answer, String> {
-    let (mut url, mut later, mut redirects) = (http.url.clone(), None, 0);
+    let mut url = http.url.clone();
+    let mut later = None;
+    let mut redirects = 0;
     loop {
         let endpoint = later.as_ref().unwrap_or(first);
         let mut request = endpoint.request(http::Method::GET);
         if let Some(user) = http.user.as_ref().filter(|_| shares_login(&http.url, &url)) {
             request = request.basic_auth(user, password.map(ExposeSecret::expose_secret));
         }
-        let answer = endpoint.call(request, LONGEST_ANSWER).await.map_err(|error| chain(&error))?;
+        let answer = endpoint.call(request, MAX_ANSWER).await.map_err(|error| chain(&error))?;
         match redirect(&url, answer.status, &answer.headers, &http.expect) {
-            Some(to) if to.host() == http.url.host() && redirects < MOST_REDIRECTS => url = to,
+            Some(to) if to.host() == http.url.host() && redirects < MAX_REDIRECTS => url = to,
             _ => return Ok(answer),
         }
         later =

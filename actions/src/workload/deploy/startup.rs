@@ -24,7 +24,8 @@ impl Startup {
     /// Until when `pod` is waited for. After its init containers it gets the time that its probes allow, and at least `within`. After a
     /// restart it gets only `within`. `None` if nothing in it has started.
     pub(super) fn deadline(&mut self, pod: &Pod, within: Duration) -> Option<Instant> {
-        let (spec, status) = (pod.spec.as_ref()?, pod.status.as_ref()?);
+        let spec = pod.spec.as_ref()?;
+        let status = pod.status.as_ref()?;
         let runs = |all: &Option<Vec<ContainerStatus>>| {
             all.iter().flatten().any(|one| one.state.as_ref().is_some_and(|state| state.running.is_some()))
         };

@@ -206,7 +206,7 @@ async fn an_answer_without_an_end_is_cut_off() {
 
     assert!(answer.is_err());
     // The kernel's buffers accept more than our limit.
-    assert!(pump.await.unwrap() < LONGEST_ANSWER + 16 * 1024 * 1024);
+    assert!(pump.await.unwrap() < MAX_ANSWER + 16 * 1024 * 1024);
 }
 
 async fn fail(cluster: &Cluster) -> String {

@@ -12,7 +12,7 @@ use http::header::CONTENT_TYPE;
 use http_body_util::BodyExt;
 
 use super::{Downloaded, NexusApi, NexusError};
-use crate::http::LONGEST_ANSWER;
+use crate::http::MAX_ANSWER;
 use crate::permit::Permit;
 
 /// How a file gets into a hosted repository.
@@ -77,7 +77,7 @@ impl NexusApi {
             .request(Method::POST, "service/rest/v1/components", &[("repository", repository)])
             .header(CONTENT_TYPE, format!("multipart/form-data; boundary={boundary}"))
             .body(form(body, content, field, &file_name(artifact, field)));
-        other.checked(artifact, target.call(request, LONGEST_ANSWER).await?).await.map(drop)
+        other.checked(artifact, target.call(request, MAX_ANSWER).await?).await.map(drop)
     }
 }
 
@@ -88,7 +88,8 @@ fn form(file: reqwest::Body, content: &Downloaded, field: &str, name: &str) -> r
         "--{boundary}\r\nContent-Disposition: form-data; name=\"{field}\"; filename=\"{name}\"\r\n\
          Content-Type: application/octet-stream\r\n\r\n"
     );
-    let (mut tail, mut left) = (format!("\r\n--{boundary}--\r\n"), content.bytes);
+    let mut tail = format!("\r\n--{boundary}--\r\n");
+    let mut left = content.bytes;
     reqwest::Body::wrap(file.map_frame(move |frame| {
         frame.map_data(|data| {
             left = left.saturating_sub(data.len() as u64);

@@ -21,7 +21,7 @@ pub const SCAN_WITHIN: Duration = Duration::from_secs(3600);
 const IMPORT_WITHIN: Duration = Duration::from_secs(600);
 
 /// Enough to list every object of an 8 TiB image.
-const LONGEST_LIST: usize = 128 << 20;
+const MAX_LIST: usize = 128 << 20;
 
 impl Cli<'_> {
     /// What has changed in `image`, which may name a snapshot, since the snapshot `since`. Without one: all that was ever written.
@@ -33,7 +33,7 @@ impl Cli<'_> {
         };
         let listed = match answer(call(&[])).await {
             Err(RbdError::Call(CallError::TooMuch { .. })) => {
-                answer(Call { most_bytes: LONGEST_LIST, ..call(&["--whole-object"]) }).await?
+                answer(Call { max_bytes: MAX_LIST, ..call(&["--whole-object"]) }).await?
             }
             listed => listed?,
         };

@@ -12,13 +12,13 @@ fn a_union_has_each_byte_once_in_order_and_within_its_bounds() {
 
 #[tokio::test]
 async fn a_discard_becomes_zeros_and_a_long_record_several_blocks() {
-    let head = [HEADER, b"f\x01\0\0\0a", b"t\x02\0\0\0bc", b"s", &(9 * LONGEST_BLOCK).to_le_bytes()].concat();
-    let diff = [&head[..], &record(b'w', 4, 3), b"abc", &record(b'z', 10, LONGEST_BLOCK + 2), b"e"].concat();
+    let head = [HEADER, b"f\x01\0\0\0a", b"t\x02\0\0\0bc", b"s", &(9 * MAX_BLOCK).to_le_bytes()].concat();
+    let diff = [&head[..], &record(b'w', 4, 3), b"abc", &record(b'z', 10, MAX_BLOCK + 2), b"e"].concat();
 
     let blocks = all(Reader::of_diff(), &diff).await.unwrap();
 
     let extents: Vec<Extent> = blocks.iter().map(Block::extent).collect();
-    assert_eq!(extents, [(4, 3), (10, LONGEST_BLOCK), (10 + LONGEST_BLOCK, 2)].map(extent));
+    assert_eq!(extents, [(4, 3), (10, MAX_BLOCK), (10 + MAX_BLOCK, 2)].map(extent));
     assert_eq!((&blocks[0].bytes[..], &blocks[2].bytes[..]), (&b"abc"[..], &[0, 0][..]));
 }
 

@@ -291,7 +291,8 @@ impl PairContext<'_> {
     /// The other site's daemon reports whether that site could take over. This daemon detects only two cases: the
     /// service runs on a clone, or the other site is down.
     fn no_standby(&mut self) -> Cause {
-        let (active, of_data) = (self.durable.role == Role::AtLocal, self.rules.plan.purpose.is_failover());
+        let active = self.durable.role == Role::AtLocal;
+        let of_data = self.rules.plan.purpose.is_failover();
         let on_clone = active && of_data && self.durable.runs_on_a_clone();
         // If the data is mirrored, Nexus does not run at the standby site.
         let is_down = active
@@ -299,7 +300,8 @@ impl PairContext<'_> {
                 .failure_histories(Site::Remote, |domain| (domain == Domain::Service) != of_data)
                 .any(|one| !one.healthy);
         self.delayed_cause(AlertKind::NoStandby, on_clone || is_down, |pair| {
-            let (here, there) = (pair.this_site(), pair.site(Site::Remote));
+            let here = pair.this_site();
+            let there = pair.site(Site::Remote);
             let (why, advice) = match on_clone {
                 true => (
                     format!("it runs on a clone that is not copied to {there}"),

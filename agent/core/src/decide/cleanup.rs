@@ -19,7 +19,8 @@ impl PairContext<'_> {
             Phase::RollingBack { .. } => self.skip_undo(why),
             Phase::Forward if !run.is_over(Step::LastPoint) => memory.stop(self, &why),
             Phase::Forward if run.kind.is_return() && self.durable.role == Role::AtRemote && is_held_up(run) => {
-                let (pair, id) = (self.name(), run.id.clone());
+                let pair = self.name();
+                let id = run.id.clone();
                 let message = format!("run {id} was ended after its route was switched, because {why}");
                 self.journal(Record::RunEnded {
                     pair,
@@ -35,7 +36,9 @@ impl PairContext<'_> {
     fn skip_undo(&mut self, why: String) {
         let Some(run) = self.durable.open_run() else { return };
         let Some((_, step)) = run.pending_undo().next().filter(|(_, step)| should_give_up(run, *step)) else { return };
-        let (id, here, there) = (run.id.clone(), self.site(Site::Local), self.site(Site::Remote));
+        let id = run.id.clone();
+        let here = self.site(Site::Local);
+        let there = self.site(Site::Remote);
         let left = match step {
             Step::Discard => format!("The next failover or drill removes its clone at {here} first"),
             Step::Unfence => {

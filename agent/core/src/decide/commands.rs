@@ -202,7 +202,8 @@ fn record_answer(pair: &mut PairContext<'_>, by: &str, request: &Request, answer
 
 fn approve(pair: &mut PairContext<'_>, by: &str, id: &RequestId, accepts: Accepts) -> Outcome {
     let request = open_request(pair, id)?;
-    let (consent, accept_loss_ms) = (accepts.consent(by), accepts.loss_ms);
+    let consent = accepts.consent(by);
+    let accept_loss_ms = accepts.loss_ms;
     match request.request_kind {
         RequestKind::Failover => {
             refuse_if_run_is_open(pair)?;

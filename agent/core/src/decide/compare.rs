@@ -22,7 +22,8 @@ impl PairContext<'_> {
     /// Called on every tick. A comparison only reads, so it needs no lease and continues during a pause.
     pub(crate) fn compare_copy(&mut self) {
         let Some(policy) = self.rules.plan.compare else { return };
-        let (point, state) = (self.durable.point.filter(|_| self.rules.plan.clone.is_some()), &self.watch.comparing);
+        let point = self.durable.point.filter(|_| self.rules.plan.clone.is_some());
+        let state = &self.watch.comparing;
         let has_new_point = point.is_some() && point != state.requested;
         if state.under_way || !has_new_point && self.now.boot_ms < state.due_ms {
             return;
@@ -71,7 +72,8 @@ impl PairContext<'_> {
     pub(crate) fn copy_compared(&mut self, results: Vec<(ImageName, RoundResult)>) {
         let policy = self.rules.plan.compare;
         let every = policy.map_or(AFTER_FAILURE, ComparePolicy::every);
-        let (mut wait, mut problem) = (every, None);
+        let mut wait = every;
+        let mut problem = None;
         for (image, result) in results {
             match result {
                 RoundResult::Done(comparison) => {

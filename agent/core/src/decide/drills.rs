@@ -139,7 +139,8 @@ impl PairContext<'_> {
     /// When the next drill is due, in milliseconds since the Unix epoch, and the setting that asks for it.
     fn next_drill(&self) -> Option<(i64, &'static str)> {
         let clone = self.rules.plan.clone.as_ref().filter(|_| self.durable.point.is_some())?;
-        let (policy, drills) = (clone.drills, &self.durable.drills);
+        let policy = clone.drills;
+        let drills = &self.durable.drills;
         let regular = clone.drill_every.and_then(|every| {
             let run = self.durable.run.as_ref().filter(|run| run.kind.is_drill());
             let last = [run.map(|run| run.started.wall_ms), self.durable.drill.map(|drill| drill.at_wall_ms)];
@@ -182,7 +183,10 @@ impl PairContext<'_> {
             None => retry.is_some_and(|retry| self.after(since.wall_ms, retry) <= self.now.wall_ms),
         };
         if is_due {
-            let (pair, run, step, by) = (self.name(), run.id.clone(), Step::Discard, SCHEDULE.to_owned());
+            let pair = self.name();
+            let run = run.id.clone();
+            let step = Step::Discard;
+            let by = SCHEDULE.to_owned();
             self.journal(Record::Retried { pair, run, step, by });
         }
     }
@@ -266,7 +270,8 @@ impl PairContext<'_> {
 
     /// The obstacle in a sentence, and what removes it.
     fn describe_obstacle(&self, obstacle: DrillObstacle) -> (String, String) {
-        let (name, local) = (&self.rules.name, self.site(Site::Local));
+        let name = &self.rules.name;
+        let local = self.site(Site::Local);
         match (obstacle, &self.watch.points.problem) {
             (DrillObstacle::Promote, _) => (
                 "the pair takes over by a promotion, which cannot be drilled".into(),

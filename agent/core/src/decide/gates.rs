@@ -26,7 +26,8 @@ pub(crate) enum Initiator {
 impl PairContext<'_> {
     /// Evaluates every gate that applies.
     pub(crate) fn gates<T: GateAnswer>(&self, asking: Initiator) -> Vec<T> {
-        let (automatic, forced) = (asking == Initiator::Automatic, matches!(asking, Initiator::Force { .. }));
+        let automatic = asking == Initiator::Automatic;
+        let forced = matches!(asking, Initiator::Force { .. });
         let mut gates = vec![
             self.verdict_gate(forced),
             self.mode_gate(automatic),
@@ -50,8 +51,8 @@ impl PairContext<'_> {
     /// The name and the value of one gate, as text.
     pub(super) fn describe_gate(&self, asking: Initiator, gate: Gate) -> String {
         let gates: Vec<GateState> = self.gates(asking);
-        let said = gates.iter().find(|one| one.gate == gate);
-        said.map_or_else(|| gate.to_string(), |one| format!("{gate}: {}", one.value))
+        let state = gates.iter().find(|one| one.gate == gate);
+        state.map_or_else(|| gate.to_string(), |one| format!("{gate}: {}", one.value))
     }
 
     fn verdict_gate<T: GateAnswer>(&self, forced: bool) -> T {
@@ -88,7 +89,8 @@ impl PairContext<'_> {
     }
 
     fn rpo_gate<T: GateAnswer>(&self, asking: Initiator) -> T {
-        let (bound, rpo_max) = (self.bound(), self.rules.rpo_max);
+        let bound = self.bound();
+        let rpo_max = self.rules.rpo_max;
         let accepted = match asking {
             Initiator::Automatic => None,
             Initiator::Operator { accept_loss_ms } | Initiator::Force { accept_loss_ms } => accept_loss_ms,
@@ -118,7 +120,8 @@ impl PairContext<'_> {
     }
 
     fn witness_gate<T: GateAnswer>(&self) -> T {
-        let (seen, rules) = (&self.watch.seen, self.rules);
+        let seen = &self.watch.seen;
+        let rules = self.rules;
         match seen.third_site_down(rules, millis(rules.hold_down), self.now) {
             Some(name) => T::of(Gate::Witness, true, || format!("{name} says Down")),
             None => T::of(Gate::Witness, false, || seen.why_no_third_site(self.policy, rules)),

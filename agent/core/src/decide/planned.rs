@@ -19,7 +19,7 @@ const OBSTACLE_WAIT: Duration = Duration::from_secs(60);
 const LATE: Duration = Duration::from_secs(600);
 
 /// The longest time that any step may wait.
-const LONGEST_INSPECTION: Duration = Duration::from_secs(24 * 3600);
+const MAX_INSPECTION: Duration = Duration::from_secs(24 * 3600);
 
 const CANNOT_DEMOTE: &str = "a planned move by promote needs RBD images, restore, deploy, clusters.primary, and the Ceph of the other \
                               site (`ceph` under sites, or fence.demote). Without them `failover --force` moves the service, and loses \
@@ -41,14 +41,16 @@ pub(super) fn start_kind(
     let rerouted = pair.rules.plan.purpose == Purpose::Route && pair.durable.role == Role::AtLocal;
     let is_routed_away = pair.durable.role == Role::AtRemote && pair.watch.alarms.routed_to == Some(Site::Remote);
     let may_be_cloned = pair.rules.plan.clone.is_some() && pair.durable.may_run_on_a_clone() && !is_routed_away;
-    let (local, cloned) = (pair.site(Site::Local).to_owned(), may_be_cloned || rerouted);
+    let local = pair.site(Site::Local).to_owned();
+    let cloned = may_be_cloned || rerouted;
     if kind.is_switchover() {
         refuse_switchover(pair, kind)?;
     }
     refuse_by_sites(pair, kind)?;
     match kind {
         RunKind::Switchover | RunKind::SwitchoverByPromote if pair.watch.verdict != Verdict::Up => {
-            let (remote, verdict) = (pair.site(Site::Remote), pair.watch.verdict);
+            let remote = pair.site(Site::Remote);
+            let verdict = pair.watch.verdict;
             return refuse(format!("{remote} must be up for it, and the verdict is {verdict}: see `understudy why`"));
         }
         RunKind::Inspect if pair.durable.role != Role::AtRemote || pair.rules.plan.clone.is_none() => {
@@ -144,7 +146,7 @@ pub(super) fn inspect(
             "{snapshot:?} is not a snapshot that a return has kept: `understudy status` lists them"
         )));
     }
-    if for_ms > millis(LONGEST_INSPECTION) {
+    if for_ms > millis(MAX_INSPECTION) {
         return Err(Refusal::new("a snapshot stays open for 24 hours at most"));
     }
     let waits = note::WAITS.entry(Step::Hold, &for_ms.div_ceil(1000));

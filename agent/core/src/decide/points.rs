@@ -26,7 +26,8 @@ impl PairContext<'_> {
             return;
         }
         (self.watch.points.requested_ms, self.watch.points.under_way) = (Some(self.now.boot_ms), true);
-        let (point, protected) = (RecoveryPoint { taken_ms: self.now.wall_ms }, self.protected_points());
+        let point = RecoveryPoint { taken_ms: self.now.wall_ms };
+        let protected = self.protected_points();
         self.note_health_at(point);
         self.journal(Record::PointBegun { pair: self.name(), point, protected: Some(protected.clone()) });
         self.out.push(Command::TakePoint { pair: self.id, point, protected, epoch: self.durable.epoch });

@@ -48,7 +48,9 @@ impl PairContext<'_> {
     fn why_route_is_ignored(&self, active: Site) -> Option<String> {
         if self.rules.plan.purpose.is_failover() && self.durable.runs_on_a_clone() {
             // Following the route would lose what users have uploaded here.
-            let (remote, local, pair) = (self.site(Site::Remote), self.this_site(), &self.rules.name);
+            let remote = self.site(Site::Remote);
+            let local = self.this_site();
+            let pair = &self.rules.name;
             return Some(format!(
                 "The route points to {remote}, and Nexus at {local} runs on a clone with what was uploaded there: `understudy return {pair}` \
                  copies it back, and stops Nexus at {remote} meanwhile"
@@ -89,7 +91,8 @@ impl PairContext<'_> {
         let moved = self.durable.seen_alive;
         self.change_role_by_route(role, moved);
         if moved {
-            let (pair, here) = (&self.rules.name, self.this_site());
+            let pair = &self.rules.name;
+            let here = self.this_site();
             let site = self.site(self.durable.role.active_site());
             let copies =
                 self.watch.seen.mirror.as_ref().is_some_and(|(_, of)| of.images.iter().all(|image| !image.primary));

@@ -13,7 +13,7 @@ use crate::model::{
 };
 
 /// The longest pause between two attempts that have no effect.
-const LONGEST_PAUSE: Duration = Duration::from_secs(60);
+const MAX_PAUSE: Duration = Duration::from_secs(60);
 
 /// An older reading allows no fence: the route may have changed since.
 const READING_VALID: Duration = Duration::from_secs(10);
@@ -69,7 +69,8 @@ impl PairContext<'_> {
         // After a move by hand the journal may have no run.
         let unjournaled = || new_run(self, RunKind::Takeover, Authority::Unapproved);
         let run = &self.durable.run.clone().unwrap_or_else(unjournaled);
-        let (epoch, lease_until_ms) = (self.durable.epoch, self.watch.lease_until_ms);
+        let epoch = self.durable.epoch;
+        let lease_until_ms = self.watch.lease_until_ms;
         let key = format!("{}/standing-fence/{}", run.id, self.now.wall_ms);
         let input = StepInput { epoch, key, ..self.input_for(run, Step::Fence, 1) };
         self.watch.fence.under_way = true;
@@ -83,9 +84,9 @@ impl PairContext<'_> {
             return;
         }
         self.journal(Record::RefenceEnded { pair: self.name(), outcome: outcome.clone() });
-        let (interval, fence) = (self.between_readings(), &mut self.watch.fence);
-        let pause =
-            if fence.attempts == 0 { Duration::ZERO } else { backoff(interval, fence.attempts).min(LONGEST_PAUSE) };
+        let interval = self.between_readings();
+        let fence = &mut self.watch.fence;
+        let pause = if fence.attempts == 0 { Duration::ZERO } else { backoff(interval, fence.attempts).min(MAX_PAUSE) };
         (fence.requested_ms, fence.ended_ms, fence.pause_ms) = (None, self.now.boot_ms, millis(pause));
         fence.attempts = fence.attempts.saturating_add(1);
         fence.problem = match outcome {
@@ -161,7 +162,8 @@ impl PairContext<'_> {
 
     /// For the alert about two writers: its state, and what is being done or must be done.
     pub(super) fn fence_advice(&self) -> (&'static str, String) {
-        let (fence, remote) = (&self.watch.fence, self.site(Site::Remote));
+        let fence = &self.watch.fence;
+        let remote = self.site(Site::Remote);
         let mut by_hand = format!("Make Nexus at {remote} read-only, or stop it");
         if self.rules.plan.reads_sites && fence.reading.is_some_and(|(_, writers)| writers.route != Routed::Here) {
             by_hand = format!(

@@ -126,7 +126,8 @@ pub(super) fn start(
 pub(super) fn begin(pair: &mut PairContext<'_>, kind: RunKind, authority: Authority, notes: Vec<(String, String)>) {
     let mut run = new_run(pair, kind, authority);
     run.notes.extend(notes);
-    let (id, accepted) = (run.id.clone(), run.accepted);
+    let id = run.id.clone();
+    let accepted = run.accepted;
     pair.journal(Record::RunStarted { pair: pair.name(), run: Box::new(run) });
     if kind.takes_over() {
         pair.report_role();
@@ -137,7 +138,8 @@ pub(super) fn begin(pair: &mut PairContext<'_>, kind: RunKind, authority: Author
 
 /// Creates a run that has not started yet.
 pub(super) fn new_run(pair: &PairContext<'_>, kind: RunKind, authority: Authority) -> Run {
-    let (now, rules) = (pair.now, pair.rules);
+    let now = pair.now;
+    let rules = pair.rules;
     let since = pair.watch.hold.map_or(now, |hold| hold.since);
     let id_of = |epoch: u64| RunId::from(format!("{}-{epoch}", rules.name));
     // A restored journal repeats its numbers. A run must not take the clone of another one for its own (X9).

@@ -106,7 +106,8 @@ impl PairContext<'_> {
         if !self.leads() {
             return;
         }
-        let (message, inputs) = (message.into(), &mut self.watch.inputs);
+        let message = message.into();
+        let inputs = &mut self.watch.inputs;
         if matches!(kind, PageKind::Stopped | PageKind::Warning) {
             inputs.one_time_pages.push((kind, message.clone()));
         } else {

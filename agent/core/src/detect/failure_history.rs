@@ -56,7 +56,8 @@ impl FailureHistory {
 
     /// A single outage ends after `rise` readings. After repeated failures, the probe must work for `patience`.
     pub fn count_success(&mut self, rise: u32, ms: u64, threshold: Duration) {
-        let (readings, worked_ms) = (self.worked.0.saturating_add(1).min(rise), self.worked.1 + ms);
+        let readings = self.worked.0.saturating_add(1).min(rise);
+        let worked_ms = self.worked.1 + ms;
         self.worked = (readings, worked_ms.min(millis(threshold)));
         self.failed_ms = self.failed_ms.saturating_sub(ms / 2);
         self.troubled_ms = self.troubled_ms.saturating_add(ms);

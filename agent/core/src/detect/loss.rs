@@ -38,7 +38,8 @@ impl PairContext<'_> {
             return LossBound::Infinite;
         }
         let end_wall_ms = self.served_until().unwrap_or(self.now.wall_ms);
-        let (now_wall_ms, clock_error_ms) = (self.now.wall_ms, self.durable.clock_error_ms);
+        let now_wall_ms = self.now.wall_ms;
+        let clock_error_ms = self.durable.clock_error_ms;
         loss_bound(points, LossTerms { end_wall_ms, now_wall_ms, clock_error_ms, writeback_ms })
     }
 
@@ -46,7 +47,8 @@ impl PairContext<'_> {
     /// after the remote site was last seen up, and the start of the witness's unbroken Down reports. What happened
     /// before those reports is unknown.
     pub fn served_until(&self) -> Option<i64> {
-        let (rules, now) = (self.rules, self.now);
+        let rules = self.rules;
+        let now = self.now;
         let down_since_ms = self.watch.seen.third_site_down_since(rules)?;
         // A site that our probes find up accepts writes, whatever the witness reports.
         if !self.is_remote_down() {

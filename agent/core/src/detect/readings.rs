@@ -95,7 +95,8 @@ impl PairContext<'_> {
         let state = &self.watch.seen.witnesses[witness];
         let says = state.says();
         if says != before {
-            let (speaker, witness) = (state.speaker.clone(), self.rules.witnesses[witness].name.clone());
+            let speaker = state.speaker.clone();
+            let witness = self.rules.witnesses[witness].name.clone();
             self.journal(Record::Witness { pair: self.name(), witness, says, speaker });
         }
     }
@@ -165,7 +166,8 @@ impl PairContext<'_> {
             {
                 continue;
             }
-            let (pair, image) = (self.name(), image.image.clone());
+            let pair = self.name();
+            let image = image.image.clone();
             self.journal(if self.is_in_future(time_ms) {
                 Record::SourceTimeRefused { pair, image, snapshot, time_ms }
             } else {

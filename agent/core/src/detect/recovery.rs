@@ -58,7 +58,8 @@ impl PairContext<'_> {
 
     /// What a forced promotion would leave now.
     pub(super) fn promoted_points(&self) -> Vec<ImagePoint> {
-        let (times, promoted) = (&self.durable.times, &self.durable.promoted);
+        let times = &self.durable.times;
+        let promoted = &self.durable.promoted;
         let in_doubt =
             |image: &ImageFacts| self.durable.in_doubt_mark(image).is_some() || self.durable.differs(&image.image);
         let point = |facts| consistency_point(facts, times, promoted, in_doubt);

@@ -29,7 +29,8 @@ impl PairContext<'_> {
     /// Resets the counts when traffic is routed to another site. Failures of a site while it was the standby are
     /// irrelevant.
     pub fn follow_users(&mut self) {
-        let (serving, inputs) = (Some(self.serving_site()), &mut self.watch.inputs);
+        let serving = Some(self.serving_site());
+        let inputs = &mut self.watch.inputs;
         if std::mem::replace(&mut inputs.serving, serving) != serving {
             inputs.probes.clear();
         }
@@ -38,7 +39,8 @@ impl PairContext<'_> {
 
     /// Counts a reading of the `n`th probe.
     pub(super) fn count_for_users(&mut self, n: usize, seen: &Observation) {
-        let (probe, now) = (&self.rules.probes[n], self.now);
+        let probe = &self.rules.probes[n];
+        let now = self.now;
         if !probe.votes || self.distrusts_readings() {
             return;
         }

@@ -89,7 +89,8 @@ impl PairContext<'_> {
         if self.is_only_watched() {
             return self.report_watched(to);
         }
-        let (pair, active) = (self.name(), self.durable.role.active_site());
+        let pair = self.name();
+        let active = self.durable.role.active_site();
         let site = self.site(active).to_owned();
         if to == Verdict::ServiceDown && self.durable.open_run().is_some_and(|run| self.interrupts_service(run)) {
             return;

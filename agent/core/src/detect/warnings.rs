@@ -18,7 +18,8 @@ impl PairContext<'_> {
         let Some(name) = self.rules.probes.get(probe).map(|probe| probe.name.clone()) else { return };
         self.watch.inputs.warned.retain(|(other, _)| *other != name);
         self.watch.inputs.warned.push((name.clone(), warning.clone()));
-        let (now, known) = (self.now, &mut self.watch.alarms.warnings);
+        let now = self.now;
+        let known = &mut self.watch.alarms.warnings;
         let last = known.iter().position(|(other, _)| *other == name);
         let Some(warning) = warning else {
             last.map(|n| known.remove(n));
@@ -78,14 +79,16 @@ impl PairContext<'_> {
             self.watch.alarms.partitioned = None;
             return;
         }
-        let (now, threshold) = (self.now, self.threshold());
+        let now = self.now;
+        let threshold = self.threshold();
         let Some(lasted) = due(&mut self.watch.alarms.partitioned, now, threshold) else { return };
         let who = self
             .watch
             .seen
             .life_source(self.rules)
             .map_or_else(|| "another source".into(), |(what, _)| what.to_string());
-        let (site, seconds) = (self.site(Site::Remote), lasted.as_secs());
+        let site = self.site(Site::Remote);
+        let seconds = lasted.as_secs();
         let message = format!(
             "{site} has been unreachable from here for {seconds} s, but {who} shows that it is up. No failover starts: check the network \
              between the sites"
@@ -99,13 +102,15 @@ impl PairContext<'_> {
             self.watch.alarms.inconclusive = None;
             return;
         }
-        let (now, threshold) = (self.now, self.threshold());
+        let now = self.now;
+        let threshold = self.threshold();
         let Some(lasted) = due(&mut self.watch.alarms.inconclusive, now, threshold) else { return };
         let unknown = self.watch.seen.quorum(self.rules).filter(|(_, signal)| signal.state.is_unknown());
         let named: Vec<String> =
             unknown.map(|(probe, signal)| format!("{} is {}", probe.name, signal.shown_state())).collect();
         let why = if named.is_empty() { "too few domains have a probe".into() } else { named.join(", ") };
-        let (site, seconds) = (self.site(Site::Remote), lasted.as_secs());
+        let site = self.site(Site::Remote);
+        let seconds = lasted.as_secs();
         let message = format!("An outage of {site} would have gone undetected for the last {seconds} s: {why}");
         self.page(PageKind::Blind, message);
     }
@@ -130,7 +135,8 @@ impl PairContext<'_> {
             self.watch.alarms.stale = None;
             return;
         }
-        let (now, threshold) = (self.now, self.policy.blind_page);
+        let now = self.now;
+        let threshold = self.policy.blind_page;
         let Some(lasted) = due(&mut self.watch.alarms.stale, now, threshold) else { return };
         let limit = LossBound::AtMost(millis(self.rules.rpo_max));
         let advice = self.why_unknown().unwrap_or_else(|| {

@@ -229,7 +229,7 @@ impl Alert {
 /// Why a probe fails.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct ProbeFault {
-    /// Its name.
+    /// The name of the probe.
     pub probe: String,
     /// The kind of failure.
     pub reason: Reason,

@@ -43,7 +43,7 @@ pub enum FenceOutlook {
 /// An approval request, with all that the approver must know.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct Request {
-    /// Its name.
+    /// The name of the request.
     pub id: RequestId,
     /// The pair.
     pub pair: PairName,
@@ -224,7 +224,7 @@ pub enum Answer {
     },
     /// The request is denied.
     Denied {
-        /// Why.
+        /// The reason, for the journal.
         reason: String,
         /// After how long the daemon asks again, in milliseconds; none = not in this outage.
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -235,8 +235,8 @@ pub enum Answer {
 /// An operator's acceptance of an unconfirmed fence.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct Consent {
-    /// Who.
+    /// The operator who accepted it.
     pub by: String,
-    /// Why.
+    /// The reason, for the journal.
     pub reason: String,
 }

@@ -18,7 +18,7 @@ use super::sites::SitesReading;
 use super::step::Step;
 use super::witness::{Speaker, WitnessReport};
 
-/// What happened.
+/// An input of the core.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", tag = "event")]
 pub enum Event {
@@ -140,7 +140,7 @@ pub enum Event {
     Following {
         /// The pair.
         pair: PairId,
-        /// Its name.
+        /// The name of the leader.
         leader: String,
     },
     /// The leader has stored a new state.

@@ -22,7 +22,7 @@ pub struct MirrorFacts {
 /// One image as seen at this site in one reading.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct ImageFacts {
-    /// Which image.
+    /// The image that was read.
     pub image: ImageName,
     /// `mirroring.primary` of `rbd info`: the only reliable test of the role.
     pub primary: bool,
@@ -168,7 +168,7 @@ impl CopyTime {
 /// The snapshot whose content a forced promote of one image would leave.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct ImagePoint {
-    /// Which image.
+    /// The image of this point.
     pub image: ImageName,
     /// Its newest complete snapshot, by the primary's id.
     pub newest_complete: Option<u64>,

@@ -49,7 +49,7 @@ impl ObjectSet {
         self.0.iter().map(|(first, end)| end - first).sum()
     }
 
-    /// Its ranges.
+    /// The objects, as ranges.
     #[must_use]
     pub fn ranges(&self) -> &[(u64, u64)] {
         &self.0

@@ -28,7 +28,7 @@ pub enum OperatorCommand {
     Deny {
         /// The request.
         request: RequestId,
-        /// Why.
+        /// The reason, for the journal.
         reason: String,
         /// Ask again after this time, in milliseconds; none = not in this outage.
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -38,7 +38,7 @@ pub enum OperatorCommand {
     Failover {
         /// Skip the verdict. The fence, the RPO gate and the order of steps still apply.
         force: bool,
-        /// Why.
+        /// The reason, for the journal.
         reason: String,
         /// The reason to continue even if the fence is not confirmed.
         accept_unfenced: Option<String>,
@@ -58,21 +58,21 @@ pub enum OperatorCommand {
         run: RunId,
         /// The step.
         step: Step,
-        /// Why.
+        /// The reason, for the journal.
         reason: String,
     },
     /// Abandon a run.
     Abandon {
         /// The run.
         run: RunId,
-        /// Why.
+        /// The reason, for the journal.
         reason: String,
     },
     /// Start no new step.
     Pause {
         /// For how long; none = until `resume`.
         for_ms: Option<u64>,
-        /// Why.
+        /// The reason, for the journal.
         reason: String,
     },
     /// End the pause.
@@ -81,7 +81,7 @@ pub enum OperatorCommand {
     Silence {
         /// For how long, in milliseconds.
         for_ms: u64,
-        /// Why.
+        /// The reason, for the journal.
         reason: String,
     },
     /// End the silence early.
@@ -90,7 +90,7 @@ pub enum OperatorCommand {
     Unblock,
     /// Write the objects in which the copy differs again at the active site, so that they are copied again.
     Repair {
-        /// Why.
+        /// The reason, for the journal.
         reason: String,
         /// Only say what would be written.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -105,17 +105,17 @@ pub enum OperatorCommand {
     },
     /// Start Nexus on a clone, check it, and remove it again.
     Drill {
-        /// Why.
+        /// The reason, for the journal.
         reason: String,
     },
     /// Bring the service back to the site that it was taken over from.
     Return {
-        /// Why.
+        /// The reason, for the journal.
         reason: String,
     },
     /// Move the service here from a site that is up, without any loss.
     Switchover {
-        /// Why.
+        /// The reason, for the journal.
         reason: String,
         /// When, in milliseconds since the Unix epoch; none = now.
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -126,26 +126,26 @@ pub enum OperatorCommand {
     },
     /// Start an isolated Nexus on a snapshot that a return has kept.
     Inspect {
-        /// Why.
+        /// The reason, for the journal.
         reason: String,
-        /// Its name.
+        /// The name of the snapshot.
         snapshot: String,
         /// For how long, in milliseconds.
         for_ms: u64,
     },
     /// Cancel the scheduled switchover.
     CancelSwitchover {
-        /// Why.
+        /// The reason, for the journal.
         reason: String,
     },
     /// Keep the service at this site.
     Stay {
-        /// Why.
+        /// The reason, for the journal.
         reason: String,
     },
     /// Make this site a standby again: its image is set aside, and it gets a new copy from the active site.
     Reprotect {
-        /// Why.
+        /// The reason, for the journal.
         reason: String,
         /// The image of this site that will not be used any more.
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -155,7 +155,7 @@ pub enum OperatorCommand {
     Declare {
         /// The name of the site; or `local` for the daemon's own, `remote` for the other.
         site: String,
-        /// Why.
+        /// The reason, for the journal.
         reason: String,
     },
 }

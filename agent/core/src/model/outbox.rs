@@ -39,8 +39,9 @@ pub struct Delivery<E> {
     pub wall_ms: i64,
     /// How often the receiver has rejected its content.
     pub rejections: u32,
-    /// Its content.
-    pub news: Payload<E>,
+    /// What is delivered.
+    #[serde(rename = "news")]
+    pub payload: Payload<E>,
 }
 
 /// The content of a delivery.
@@ -63,7 +64,7 @@ impl<E> Delivery<E> {
     /// The alert that it is about.
     #[must_use]
     pub fn subject_alert(&self) -> Option<&Alert> {
-        match &self.news {
+        match &self.payload {
             Payload::Firing(alert) | Payload::Changed(alert) | Payload::Resolved(alert) => Some(alert),
             Payload::Urgent(_) | Payload::Progress(_) => None,
         }
@@ -74,7 +75,7 @@ impl<E> Delivery<E> {
     }
 
     fn fires(&self) -> bool {
-        matches!(self.news, Payload::Firing(_) | Payload::Changed(_))
+        matches!(self.payload, Payload::Firing(_) | Payload::Changed(_))
     }
 }
 
@@ -100,12 +101,13 @@ impl<E> Outbox<E> {
             self.enqueue(scope, Payload::Resolved(over.clone()), wall_ms);
         }
         for alert in open.iter().filter(|alert| !before.contains(alert)) {
-            let unsent =
-                |delivery: &Delivery<E>| matches!(delivery.news, Payload::Firing(_)) && delivery.concerns(scope, alert);
+            let unsent = |delivery: &Delivery<E>| {
+                matches!(delivery.payload, Payload::Firing(_)) && delivery.concerns(scope, alert)
+            };
             let is_known = before.iter().any(|known| same(alert, known)) && !self.queue.iter().any(unsent);
             self.queue.retain(|delivery| !(delivery.fires() && delivery.concerns(scope, alert)));
-            let news = if is_known { Payload::Changed(alert.clone()) } else { Payload::Firing(alert.clone()) };
-            self.enqueue(scope, news, wall_ms);
+            let payload = if is_known { Payload::Changed(alert.clone()) } else { Payload::Firing(alert.clone()) };
+            self.enqueue(scope, payload, wall_ms);
         }
         if !open.is_empty() {
             self.announced.insert(scope.to_owned(), open);
@@ -118,9 +120,9 @@ impl<E> Outbox<E> {
     pub fn delivered_alerts(&self, scope: &str) -> Vec<Alert> {
         let queued = || self.queue.iter().filter(|delivery| delivery.scope == scope);
         let is_sent = |alert: &&Alert| {
-            !queued().any(|delivery| matches!(delivery.news, Payload::Firing(_)) && delivery.concerns(scope, alert))
+            !queued().any(|delivery| matches!(delivery.payload, Payload::Firing(_)) && delivery.concerns(scope, alert))
         };
-        let unresolved = queued().filter_map(|delivery| match &delivery.news {
+        let unresolved = queued().filter_map(|delivery| match &delivery.payload {
             Payload::Resolved(alert) => Some(alert),
             _ => None,
         });
@@ -145,16 +147,22 @@ impl<E> Outbox<E> {
         self.queue.len() != before
     }
 
-    /// Queues `news` behind everything else.
-    pub fn enqueue(&mut self, scope: &str, news: Payload<E>, wall_ms: i64) {
+    /// Queues `payload` behind everything else.
+    pub fn enqueue(&mut self, scope: &str, payload: Payload<E>, wall_ms: i64) {
         if self.queue.len() >= MAX_DELIVERIES {
-            let progress = self.queue.iter().position(|delivery| matches!(delivery.news, Payload::Progress(_)));
+            let progress = self.queue.iter().position(|delivery| matches!(delivery.payload, Payload::Progress(_)));
             if let Some(oldest) = progress.or_else(|| self.queue.iter().position(|delivery| !delivery.fires())) {
                 self.queue.remove(oldest);
             }
         }
         self.numbered += 1;
-        self.queue.push_back(Delivery { number: self.numbered, scope: scope.to_owned(), wall_ms, rejections: 0, news });
+        self.queue.push_back(Delivery {
+            number: self.numbered,
+            scope: scope.to_owned(),
+            wall_ms,
+            rejections: 0,
+            payload,
+        });
     }
 
     /// Drops outdated deliveries, and returns their number.
@@ -164,7 +172,7 @@ impl<E> Outbox<E> {
         let before = self.queue.len();
         self.queue.retain(|delivery| {
             let age_ms = wall_ms.saturating_sub(delivery.wall_ms);
-            match delivery.news {
+            match delivery.payload {
                 Payload::Firing(_) | Payload::Changed(_) => true,
                 Payload::Resolved(_) => age_ms < RESOLVED_KEPT_MS,
                 Payload::Urgent(_) => age_ms < EVENT_KEPT_MS || has_alerts(&delivery.scope),

@@ -1,4 +1,4 @@
-//! The plans: for each kind of run its properties and a table of its steps. Other code reads these instead of asking for the kind.
+//! The plans: for each kind of run its properties and a table of its steps.
 //!
 //! A row says what a step needs before it begins. For a failover this is the order of S9: nothing is promoted before the
 //! fence, the quiesce and the second recheck; nothing that mounts a volume starts before every promote is confirmed and
@@ -10,9 +10,8 @@ use super::kind::RunKind;
 use super::policy::PlanPolicy;
 use super::purpose::Purpose;
 use super::reading::Site;
-use super::step::Step;
 use super::step::Step::{
-    Bound, Carry, CatchUp, Check, CleanPromote, Clear, Clone, ConsistencyPoint, Copy, CopyBack, Demote, Deploy,
+    self, Bound, Carry, CatchUp, Check, CleanPromote, Clear, Clone, ConsistencyPoint, Copy, CopyBack, Demote, Deploy,
     Discard, Fence, Flatten, HandOver, Hold, Home, LastPoint, MirrorBack, Preserve, Promote, PromoteRecheck, Quiesce,
     Recheck, Refence, Release, Replicate, Report, Restore, RollBack, Route, RouteCheck, Start, Stop, Survey, UndoPoint,
     Unfence, Verify,

@@ -119,7 +119,7 @@ impl SiteNames {
 /// How one pair is monitored and moved.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PairPolicy {
-    /// Its name.
+    /// The name of the pair.
     pub name: PairName,
     /// What its two sites are called.
     #[serde(default)]

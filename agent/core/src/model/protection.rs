@@ -124,7 +124,7 @@ pub enum Concern {
     },
     /// A step needs an operator.
     StepStuck {
-        /// Its run.
+        /// The run of the step.
         run: RunId,
         /// The kind of the run.
         kind: RunKind,
@@ -140,7 +140,7 @@ pub enum Concern {
     Running {
         /// The run.
         run: RunId,
-        /// Its kind.
+        /// The kind of the run.
         kind: RunKind,
     },
     /// The site that the service has left does not answer, and has confirmed no fence.
@@ -209,7 +209,7 @@ pub enum Concern {
     NeverDrilled,
     /// The last drill failed.
     DrillFailed {
-        /// Its run.
+        /// The run of the drill.
         run: RunId,
     },
     /// The last successful drill is too old.

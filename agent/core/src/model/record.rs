@@ -31,7 +31,7 @@ use super::witness::{Speaker, WitnessSays};
 pub enum Record {
     /// The daemon began to run.
     Started {
-        /// Its version.
+        /// The version of the daemon.
         version: String,
         /// Digest of the configuration.
         config_digest: String,
@@ -104,7 +104,7 @@ pub enum Record {
         from: Verdict,
         /// To.
         to: Verdict,
-        /// Why.
+        /// The cause of the change.
         cause: String,
     },
     /// The hold-down began.
@@ -125,7 +125,7 @@ pub enum Record {
     HoldDownBroken {
         /// The pair.
         pair: PairName,
-        /// Why.
+        /// The cause of the interruption.
         cause: String,
     },
     /// What `auto` would have done here, written in every mode.
@@ -164,7 +164,7 @@ pub enum Record {
         pair: PairName,
         /// The request.
         request: RequestId,
-        /// Who.
+        /// The operator who answered.
         by: String,
         /// The answer.
         answer: Answer,
@@ -175,7 +175,7 @@ pub enum Record {
         pair: PairName,
         /// The request.
         request: RequestId,
-        /// Why.
+        /// Why the request no longer holds.
         why: String,
     },
     /// An operator's command was refused.
@@ -280,7 +280,7 @@ pub enum Record {
         run: RunId,
         /// The step.
         step: Step,
-        /// Why.
+        /// Why the step is stuck.
         message: String,
     },
     /// A step is retried.
@@ -291,7 +291,7 @@ pub enum Record {
         run: RunId,
         /// The step.
         step: Step,
-        /// Who.
+        /// The operator who retried the step.
         by: String,
     },
     /// A step was skipped.
@@ -302,9 +302,9 @@ pub enum Record {
         run: RunId,
         /// The step.
         step: Step,
-        /// Who.
+        /// The operator who skipped the step.
         by: String,
-        /// Why.
+        /// The reason, for the journal.
         reason: String,
     },
     /// An operator accepted that the fence is not confirmed.
@@ -324,7 +324,7 @@ pub enum Record {
         pair: PairName,
         /// The run.
         run: RunId,
-        /// Why.
+        /// Why the run is cancelled.
         why: String,
     },
     /// A run is over.
@@ -333,7 +333,7 @@ pub enum Record {
         pair: PairName,
         /// The run.
         run: RunId,
-        /// How.
+        /// How the run ended.
         ending: Ending,
     },
     /// The role of the pair has changed.
@@ -430,7 +430,7 @@ pub enum Record {
         pair: PairName,
         /// Whose state it continues from; none = its own.
         predecessor: Option<Predecessor>,
-        /// That state.
+        /// The state that the new leader starts with.
         state: Box<DurablePair>,
     },
     /// What allows the promotion or the release that follows (S6).
@@ -483,7 +483,7 @@ pub enum Record {
     Unblocked {
         /// The pair.
         pair: PairName,
-        /// Who.
+        /// The operator who lifted the block.
         by: String,
     },
     /// When the remote site took one of its snapshots.
@@ -516,7 +516,7 @@ pub enum Record {
         pair: PairName,
         /// The image.
         image: ImageName,
-        /// Its id.
+        /// The id of the image.
         id: String,
     },
     /// A round of the comparison of the copy with the active site has ended (X5).
@@ -605,7 +605,7 @@ pub enum Record {
     Paged {
         /// The pair; none = the daemon itself.
         pair: Option<PairName>,
-        /// What for.
+        /// The subject of the page.
         kind: PageKind,
     },
     /// An alert opened, or its text changed.
@@ -763,7 +763,7 @@ pub struct SharedRecord {
 /// The replica whose state a new leader continues from.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Predecessor {
-    /// Its name.
+    /// The name of the replica.
     pub replica: String,
     /// The number of the last record of its journal that the state includes.
     pub seq: u64,

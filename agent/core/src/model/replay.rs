@@ -419,7 +419,9 @@ impl DurablePair {
     }
 
     fn apply_to_run(&mut self, record: &Record, at: Now) {
-        let (times, interrupted, clock_error) = (&self.times, &self.interrupted, self.clock_error_ms);
+        let times = &self.times;
+        let interrupted = &self.interrupted;
+        let clock_error = self.clock_error_ms;
         let Some(run) = &mut self.run else { return };
         match record {
             Record::Intent { step, attempt, .. } => {

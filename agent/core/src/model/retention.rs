@@ -32,7 +32,8 @@ pub struct Retention {
 #[must_use]
 pub fn retention(points: &[(RecoveryPoint, PointState)], keep: usize, protected: &[RecoveryPoint]) -> Retention {
     let having = |state| points.iter().filter(move |(_, has)| *has == state).map(|(point, _)| *point);
-    let (keep, pending) = (keep.max(2), having(PointState::Pending).count());
+    let keep = keep.max(2);
+    let pending = having(PointState::Pending).count();
     // A pending point is never removed: if rbd-mirror is just beginning to copy it, that damages the copy.
     let may_take = pending + 1 < keep;
     let complete_kept = keep.saturating_sub(pending + usize::from(may_take)).max(1);

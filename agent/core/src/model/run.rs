@@ -28,7 +28,7 @@ pub const SCHEDULE: &str = "the schedule";
 /// A durable run of a plan.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct Run {
-    /// Its name.
+    /// The name of the run.
     pub id: RunId,
     /// What it is for.
     #[serde(default)]
@@ -73,9 +73,9 @@ pub struct Run {
     /// Another daemon has held the lease since `verify` was done, and may have changed anything (S9).
     #[serde(rename = "led_since_verify", default)]
     pub verify_invalid: bool,
-    /// Its steps.
+    /// The steps of the run.
     pub steps: Vec<StepEntry>,
-    /// Its phase.
+    /// The phase of the run.
     pub phase: Phase,
     /// How the fence ended.
     pub fence: Option<FenceOutcome>,
@@ -325,7 +325,7 @@ pub enum Authority {
     Approved {
         /// The request that was used.
         request: RequestId,
-        /// Who answered.
+        /// The operator who approved.
         by: String,
     },
     /// An operator, by a forced failover. It skips the verdict, but not the fence, the RPO gate or the order of steps
@@ -333,7 +333,7 @@ pub enum Authority {
     Forced {
         /// Who sent the command.
         by: String,
-        /// Why.
+        /// The reason, for the journal.
         reason: String,
     },
     /// An operator, by a command such as `drill`, `return` or `stay`; or the schedule, for a drill that is due.
@@ -341,7 +341,7 @@ pub enum Authority {
     Commanded {
         /// Who sent the command.
         by: String,
-        /// Why.
+        /// The reason, for the journal.
         reason: String,
     },
     /// No authority yet: the run is only being prepared.
@@ -371,9 +371,9 @@ pub enum Phase {
     },
     /// It has ended.
     Ended {
-        /// When.
+        /// When the run ended.
         at: Now,
-        /// How.
+        /// How the run ended.
         ending: Ending,
     },
 }
@@ -386,14 +386,14 @@ pub enum Ending {
     Succeeded,
     /// Cancelled before the promotion; the active site is the same.
     Stopped {
-        /// Why.
+        /// Why the run was cancelled.
         why: String,
     },
     /// Abandoned by an operator after the promotion: the pair stays `Moving`.
     Abandoned {
-        /// Who.
+        /// The operator who abandoned the run.
         by: String,
-        /// Why.
+        /// The reason, for the journal.
         reason: String,
     },
 }
@@ -411,7 +411,7 @@ pub struct StepEntry {
     /// An attempt was overdue and was not seen to end, so it may still be running.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unended: bool,
-    /// Its state.
+    /// The state of the step.
     pub status: StepStatus,
 }
 
@@ -432,7 +432,7 @@ pub enum StepStatus {
     Running {
         /// The number of the attempt, from 1.
         attempt: u32,
-        /// Since when.
+        /// When the attempt began.
         since: Now,
     },
     /// Failed, to be tried again.
@@ -446,25 +446,25 @@ pub enum StepStatus {
     },
     /// Confirmed by a reading.
     Done {
-        /// When.
+        /// When the step ended.
         at: Now,
         /// For the report.
         detail: String,
     },
     /// An operator must act: `retry`, `skip` or `abandon`.
     Stuck {
-        /// Since when.
+        /// When the step got stuck.
         since: Now,
         /// The number of the attempt.
         attempt: u32,
-        /// Why.
+        /// Why the step is stuck.
         message: String,
     },
     /// Skipped by an operator.
     Skipped {
-        /// Who.
+        /// The operator who skipped the step.
         by: String,
-        /// Why.
+        /// The reason, for the journal.
         reason: String,
     },
 }

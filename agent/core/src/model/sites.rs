@@ -13,7 +13,7 @@ use super::recovery::RecoveryPoint;
 /// One reading of both sites and of the route.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct SitesReading {
-    /// This site.
+    /// The daemon's own site.
     pub local: SiteReading,
     /// The other site.
     pub remote: SiteReading,
@@ -107,7 +107,7 @@ impl VolumeState {
 /// A clone behind the claim of Nexus at this site.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct FoundClone {
-    /// Its image.
+    /// The image of the clone.
     pub image: ImageName,
     /// The run that has made it.
     pub run: RunId,

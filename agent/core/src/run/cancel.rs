@@ -42,7 +42,8 @@ impl RunState {
         }
         assert!(!run.is_past_no_return(), "a run is stopped before its point of no return or not at all");
         let id = run.id.clone();
-        let (moves, prepares) = (run.is_moving(), run.is_preparing());
+        let moves = run.is_moving();
+        let prepares = run.is_preparing();
         pair.journal(Record::RunStopping { pair: pair.name(), run: id.clone(), why: why.into() });
         if moves {
             page_of_stop(pair, &id, why);

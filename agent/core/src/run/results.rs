@@ -130,7 +130,9 @@ impl PairContext<'_> {
     /// Ends the open run.
     pub(super) fn end_run(&mut self, ending: Ending) {
         let Some(run) = self.durable.open_run() else { return };
-        let (id, moves, prepares) = (run.id.clone(), run.is_moving(), run.is_preparing());
+        let id = run.id.clone();
+        let moves = run.is_moving();
+        let prepares = run.is_preparing();
         let found_here = run.plan().data == DataEffect::Flatten && self.durable.role != Role::AtLocal;
         let back = (run.kind.is_return() || found_here) && ending == Ending::Succeeded;
         self.journal(Record::RunEnded { pair: self.name(), run: id.clone(), ending: ending.clone() });
@@ -148,7 +150,8 @@ impl PairContext<'_> {
 
     /// Reports the new role, and how the run ended. The run's own records have already changed both.
     pub(crate) fn report_role(&mut self) {
-        let (role, epoch) = (self.durable.role.clone(), self.durable.epoch);
+        let role = self.durable.role.clone();
+        let epoch = self.durable.epoch;
         self.journal(Record::RoleChanged { pair: self.name(), role, epoch });
         let ended = self.durable.run.as_ref().and_then(|run| match &run.phase {
             Phase::Ended { ending, .. } => Some((run.id.clone(), ending.clone(), run.kind.cancelled())),
@@ -163,7 +166,8 @@ impl PairContext<'_> {
                 (format!("{} is the active site again", self.site(Site::Remote)), true)
             }
             Ending::Succeeded if is_unfenced => {
-                let (here, there) = (self.this_site(), self.site(Site::Remote));
+                let here = self.this_site();
+                let there = self.site(Site::Remote);
                 (
                     format!(
                         "{here} is the active site now. {there} has confirmed no fence: it is fenced when it answers again"

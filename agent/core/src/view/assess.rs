@@ -200,7 +200,8 @@ fn risks(pair: &PairContext<'_>, observed: Observed) -> Vec<Concern> {
 }
 
 fn missed_rpo(pair: &PairContext<'_>, loss: Option<LossBound>) -> Option<Concern> {
-    let (plan, target_ms) = (&pair.rules.plan, millis(pair.rules.rpo_max));
+    let plan = &pair.rules.plan;
+    let target_ms = millis(pair.rules.rpo_max);
     match loss.filter(|_| plan.purpose.is_failover()) {
         Some(LossBound::AtMost(loss_ms)) => {
             (loss_ms > target_ms).then_some(Concern::LossOverTarget { loss_ms, target_ms })

@@ -22,7 +22,7 @@ use crate::step::State;
 /// Everything, at one moment.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct View {
-    /// When.
+    /// The time of this view.
     pub now: Now,
     /// Why our self-check fails, if it does.
     #[serde(rename = "doubt")]
@@ -63,7 +63,7 @@ pub struct SignalView {
 /// A witness.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct WitnessView {
-    /// Its name.
+    /// The name of the witness.
     pub name: String,
     /// Where it stands.
     pub kind: WitnessKind,
@@ -92,7 +92,7 @@ pub struct HoldView {
 /// A pair.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct PairView {
-    /// Its name.
+    /// The name of the pair.
     pub name: String,
     /// Whether it is protected, why, and what to do.
     #[serde(default)]
@@ -113,7 +113,7 @@ pub struct PairView {
     pub mode: Mode,
     /// Which place is active.
     pub role: Role,
-    /// Its epoch.
+    /// The epoch of the pair.
     pub epoch: u64,
     /// What we believe of the active site.
     pub verdict: Verdict,
@@ -258,7 +258,10 @@ impl State {
 
 impl PairView {
     fn of(pair: &PairContext<'_>, protection: Protection) -> Self {
-        let (rules, now, durable, watch) = (pair.rules, pair.now, &pair.durable, &pair.watch);
+        let rules = pair.rules;
+        let now = pair.now;
+        let durable = &pair.durable;
+        let watch = &pair.watch;
         let seen = watch.seen.assess(rules, durable.role.active_site(), now);
         let signals = rules.probes.iter().zip(&watch.seen.signals);
         let witnesses = rules.witnesses.iter().zip(&watch.seen.witnesses).enumerate();
@@ -339,7 +342,9 @@ fn copies_in_doubt(pair: &PairContext<'_>) -> Vec<ImageName> {
 
 /// What would still have to happen before a failover is asked for.
 fn would_flip(pair: &PairContext<'_>) -> Vec<String> {
-    let (rules, now, seen) = (pair.rules, pair.now, &pair.watch.seen);
+    let rules = pair.rules;
+    let now = pair.now;
+    let seen = &pair.watch.seen;
     let mut flips = Vec::new();
     if let Some(failure) = pair.self_check_failure() {
         flips.push(format!("the self-check succeeds again: {failure}"));
@@ -364,7 +369,8 @@ fn would_flip(pair: &PairContext<'_>) -> Vec<String> {
     if let Some(hold) = pair.watch.hold {
         let left = rules.hold_down.saturating_sub(now.since(hold.since.boot_ms));
         if !left.is_zero() || hold.rounds < MIN_ROUNDS {
-            let (seconds, rounds) = (left.as_secs(), hold.rounds.min(MIN_ROUNDS));
+            let seconds = left.as_secs();
+            let rounds = hold.rounds.min(MIN_ROUNDS);
             flips.push(format!("{seconds} s more of hold-down, {rounds} of {MIN_ROUNDS} rounds witnessed"));
         }
     } else {

@@ -87,7 +87,8 @@ impl JournalView {
     /// say.
     #[must_use]
     pub fn possible_loss_ms(&self, name: &PairName, wall_ms: i64) -> Option<u64> {
-        let (rules, pair) = (self.settings_of(name)?, self.pairs.get(name)?);
+        let rules = self.settings_of(name)?;
+        let pair = self.pairs.get(name)?;
         // Before its first verdict a daemon has not read what was copied while it was down.
         if !rules.plan.purpose.is_failover() || pair.durable.role != Role::AtRemote || pair.verdict.is_none() {
             return None;

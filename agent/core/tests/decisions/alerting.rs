@@ -1,7 +1,8 @@
 //! When alerts open and end, what they say, and what a silence holds back.
 
-use crate::common::*;
 use understudy_core::*;
+
+use crate::common::*;
 
 fn open(world: &World, kind: AlertKind) -> Option<Alert> {
     world.durable().alerts.iter().find(|alert| alert.kind == kind).cloned()
@@ -145,6 +146,6 @@ fn a_rejected_delivery_blocks_only_those_about_the_same_alert() {
 
     (0..3).for_each(|_| outbox.mark_rejected(first));
 
-    assert_eq!(outbox.next_delivery().map(|letter| &letter.news), Some(&Payload::Firing(stuck)));
+    assert_eq!(outbox.next_delivery().map(|letter| &letter.payload), Some(&Payload::Firing(stuck)));
     assert_eq!(outbox.drop_outdated(i64::MAX, |_| true), 0, "an open alert is never given up");
 }

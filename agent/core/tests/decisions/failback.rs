@@ -1,7 +1,8 @@
 //! A return from a clone: its order of steps, the role, and what an outage does to a run that only cleans up.
 
-use crate::common::*;
 use understudy_core::*;
+
+use crate::common::*;
 
 #[test]
 fn the_old_site_is_active_and_gets_recovery_points_as_soon_as_the_route_is_switched() {

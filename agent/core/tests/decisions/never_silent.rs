@@ -4,8 +4,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::common::*;
 use understudy_core::*;
+
+use crate::common::*;
 
 /// `page_after`, and what readings and a restart add to it, in seconds.
 const PAGE_AFTER: u64 = 30;
@@ -67,7 +68,7 @@ impl Receiver {
         while let Some(letter) = self.outbox.next_delivery().filter(|_| !self.is_away) {
             let alert = letter.subject_alert().expect("no events are sent");
             let key = (alert.kind, alert.subject.clone());
-            if matches!(letter.news, Payload::Resolved(_)) {
+            if matches!(letter.payload, Payload::Resolved(_)) {
                 self.open.remove(&key);
             } else {
                 let before = self.open.insert(key, alert.since_wall_ms);

@@ -1,7 +1,8 @@
 //! A takeover on a clone: the preparation, the approval, drills, and the return (X3, X4).
 
-use crate::common::*;
 use understudy_core::*;
+
+use crate::common::*;
 
 /// The active site is down, and approval is requested.
 fn asked() -> World {

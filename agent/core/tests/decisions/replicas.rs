@@ -1,7 +1,8 @@
 //! A follower only probes, and a new leader continues from the stored state with its own hold-down (S1, S5, S8, S10).
 
-use crate::common::*;
 use understudy_core::*;
+
+use crate::common::*;
 
 /// A replica on another machine, which has copied the state of `leader`.
 fn follower_of(leader: &World) -> World {

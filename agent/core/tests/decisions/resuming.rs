@@ -1,7 +1,8 @@
 //! A run that resumes after a restart, a pause or a lost lease uses new readings (S2, S4, S6, S10).
 
-use crate::common::*;
 use understudy_core::*;
+
+use crate::common::*;
 
 /// Every prefix of the journal of a run.
 fn prefixes(world: &World) -> impl Iterator<Item = &[(Now, Record)]> {

@@ -38,7 +38,7 @@ pub enum Change {
         /// Ask again after this time, such as 10m.
         #[arg(long = "for", value_name = "DURATION", value_parser = milliseconds)]
         for_ms: Option<u64>,
-        /// Why.
+        /// The reason, for the journal.
         #[arg(long, default_value = NO_REASON)]
         reason: String,
     },
@@ -257,7 +257,7 @@ pub enum Change {
         /// End the pause after this time, such as 2h.
         #[arg(long = "for", value_name = "DURATION", value_parser = milliseconds)]
         for_ms: Option<u64>,
-        /// Why.
+        /// The reason, for the journal.
         #[arg(long, default_value = NO_REASON)]
         reason: String,
     },
@@ -280,7 +280,7 @@ pub enum Change {
         /// For how long, such as 2h.
         #[arg(long = "for", value_name = "DURATION", value_parser = milliseconds, required_unless_present = "end")]
         for_ms: Option<u64>,
-        /// Why.
+        /// The reason, for the journal.
         #[arg(long, default_value = NO_REASON)]
         reason: String,
         /// End the silence now.

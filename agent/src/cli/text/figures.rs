@@ -48,7 +48,8 @@ fn data_facts(pair: &PairView, now: Now) -> Vec<(&'static str, String)> {
     }
     for image in pair.mirror.iter().flat_map(|mirror| &mirror.images) {
         facts.extend(image.kept.iter().map(|kept| {
-            let (age, name) = (ago(i64::try_from(kept.taken_s.saturating_mul(1000)).unwrap_or(i64::MAX)), &pair.name);
+            let age = ago(i64::try_from(kept.taken_s.saturating_mul(1000)).unwrap_or(i64::MAX));
+            let name = &pair.name;
             let what = format!("{}@{kept}, {} MiB, from a return {age} ago", image.image, kept.size_mib);
             ("kept snapshot", format!("{what}; `understudy inspect {name} {kept}` opens it"))
         }));

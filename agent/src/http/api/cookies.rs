@@ -26,7 +26,8 @@ impl Cookies {
 
     /// The hidden field of every form that this browser is shown.
     pub fn field(&self) -> String {
-        let (form, session) = (self.form.as_deref().unwrap_or_default(), self.session.as_deref().unwrap_or_default());
+        let form = self.form.as_deref().unwrap_or_default();
+        let session = self.session.as_deref().unwrap_or_default();
         HEXLOWER.encode(&token_digest(&format!("form {form} {session}")))
     }
 
@@ -52,7 +53,8 @@ fn name(peer: Peer, of: &str) -> String {
 /// The header that sets a cookie for so long; no time at all removes it.
 pub fn set(peer: Peer, of: &str, value: &str, lasts: Duration) -> HeaderValue {
     let secure = if matches!(peer, Peer::Remote { .. }) { "; Secure" } else { "" };
-    let (name, lasts) = (name(peer, of), lasts.as_secs());
+    let name = name(peer, of);
+    let lasts = lasts.as_secs();
     let cookie = format!("{name}={value}; Path=/; Max-Age={lasts}; HttpOnly; SameSite=Strict{secure}");
     HeaderValue::from_str(&cookie).expect("it is made of letters and digits")
 }

@@ -87,7 +87,8 @@ pub async fn give(
 
 /// What the form commands, or which consent it lacks.
 fn command_of(fields: &Fields, request: &Request, language: Language) -> Result<OperatorCommand, &'static str> {
-    let (request_id, reason) = (request.id.clone(), fields.get("reason").to_owned());
+    let request_id = request.id.clone();
+    let reason = fields.get("reason").to_owned();
     match fields.get("answer") {
         "approve" => {}
         answer @ ("reject" | "later") => {
@@ -118,7 +119,8 @@ fn command_of(fields: &Fields, request: &Request, language: Language) -> Result<
 
 /// Begins a session for the holder of a token.
 pub async fn post_login(state: SharedState, browser: Browser, FullBody(body): FullBody) -> Response {
-    let (fields, reader) = (Fields::read(&body), &browser.reader);
+    let fields = Fields::read(&body);
+    let reader = &browser.reader;
     let next = own_path(fields.get("next"));
     let again = |status, why| html(status, log_in(next, Some(why), reader));
     if !browser.cookies.fits(fields.get("form")) {

@@ -75,7 +75,8 @@ impl Listener {
     /// The socket in the state directory.
     pub fn local(directory: &Path) -> anyhow::Result<Self> {
         let path = directory.join(SOCKET);
-        let (shown, bytes) = (path.display(), path.as_os_str().len());
+        let shown = path.display();
+        let bytes = path.as_os_str().len();
         ensure!(
             bytes <= MAX_PATH,
             "the path of socket {shown} is too long for a Unix socket ({bytes} bytes, at most {MAX_PATH}): choose a state directory with a shorter path"
@@ -194,7 +195,8 @@ async fn serve_request(
 ) {
     let router = TowerToHyperService::new(routes::router(state, peer));
     let service = service_fn(|mut request: Request<Incoming>| {
-        let (slot, router) = (slot.clone(), router.clone());
+        let slot = slot.clone();
+        let router = router.clone();
         async move {
             match request.uri().path() {
                 // Its body is still to come: the route takes the slot once the command is whole.

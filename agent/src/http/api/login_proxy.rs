@@ -9,13 +9,13 @@ use understudy_config::{ApiRole, LoginProxy};
 use super::auth::{Caller, Peer};
 
 /// The longest e-mail address (RFC 5321).
-const LONGEST_NAME: usize = 254;
+const MAX_NAME: usize = 254;
 
 /// The user that the request names, if it comes from the proxy.
 pub fn user(proxy: Option<&LoginProxy>, peer: Peer, headers: &HeaderMap) -> Option<Caller> {
     let Peer::Remote { address } = peer else { return None };
     let proxy = proxy.filter(|proxy| proxy.from.iter().any(|network| network.contains(address.ip())))?;
-    let name = only(headers, &proxy.user_header).filter(|name| (1..=LONGEST_NAME).contains(&name.len()))?;
+    let name = only(headers, &proxy.user_header).filter(|name| (1..=MAX_NAME).contains(&name.len()))?;
     let groups = proxy.groups_header.as_ref().and_then(|header| only(headers, header));
     let groups: Vec<&str> = groups.into_iter().flat_map(|groups| groups.split(',')).map(str::trim).collect();
     let is_in = |users: &[String], of: &[String]| {

@@ -48,7 +48,8 @@ impl Operation {
         summary: &'static str,
         handler: MethodRouter<Arc<State>>,
     ) -> Self {
-        let (query, answer) = (Q::json_schema, SchemaGenerator::subschema_for::<A>);
+        let query = Q::json_schema;
+        let answer = SchemaGenerator::subschema_for::<A>;
         Self { path, id, summary, access: Access::Token, handler, query, body: None, answer }
     }
 

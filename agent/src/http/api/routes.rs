@@ -18,8 +18,7 @@ use super::auth::{Caller, Peer};
 use super::openapi::{Access, JsonObject, NoQuery, Operation, document};
 use super::slots::FullBody;
 use super::state::{ApiError, Authenticated, SharedState, State, pair_of};
-use super::witness;
-use super::{local, pages};
+use super::{local, pages, witness};
 use crate::http::bodies::{AnswerBody, CommandBody, Status};
 use crate::store::history::{self, HistoryItem};
 use crate::store::journal::{Entry, read_after};
@@ -298,8 +297,8 @@ async fn testify(
     let testify = state.settings.witness.as_ref().ok_or_else(|| broken("listen.witness is not set".into()))?;
     let secret = testify.secret.read().map_err(|e| broken(e.to_string()))?;
     let view = state.view().await?;
-    let said = witness::testimony(&view, pair_of(&view, &name)?, testify.kind, &nonce, &state.settings.speaker);
-    let body = serde_json::to_vec(&said).map_err(|e| broken(e.to_string()))?;
+    let response = witness::testimony(&view, pair_of(&view, &name)?, testify.kind, &nonce, &state.settings.speaker);
+    let body = serde_json::to_vec(&response).map_err(|e| broken(e.to_string()))?;
     let signature = understudy_probes::sign(&secret, &nonce, &body);
     let json = "application/json".to_owned();
     Ok(([(CONTENT_TYPE.as_str(), json), (understudy_probes::SIGNATURE, signature)], body))

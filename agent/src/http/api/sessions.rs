@@ -18,7 +18,7 @@ use super::auth::{TokenDigest, same};
 /// A night on call.
 pub const LASTS: Duration = Duration::from_secs(12 * 60 * 60);
 /// More logouts are not remembered: the session that ends first makes room.
-const MOST_CLOSED: usize = 10_000;
+const MAX_CLOSED: usize = 10_000;
 
 /// Makes and checks ids of the form `END.RANDOM.SIGNATURE`. Its key is secret, so that there is no `Debug`.
 pub struct Sessions {
@@ -53,7 +53,7 @@ impl Sessions {
     pub fn close(&self, id: &str) {
         let mut closed = self.closed();
         closed.extend(end_of(id).map(|end_ms| (end_ms, id.to_owned())));
-        if closed.len() > MOST_CLOSED {
+        if closed.len() > MAX_CLOSED {
             closed.pop_first();
         }
     }

@@ -7,12 +7,12 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use axum::extract::FromRequestParts;
+use axum::Json;
+use axum::extract::{self, FromRequestParts};
 use axum::http::StatusCode;
 use axum::http::header::WWW_AUTHENTICATE;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
-use axum::{Json, extract};
 use secrecy::{ExposeSecret, SecretString};
 use tokio::sync::{Mutex, Semaphore};
 use understudy_config::{ApiRole, Config, LoginProxy, Token, WitnessServer};
@@ -104,7 +104,8 @@ pub struct State {
 impl State {
     pub fn new(deps: ApiDeps, settings: ApiSettings) -> Arc<Self> {
         let [forged, links, beyond] = std::array::from_fn(|_| RateLimiter::default());
-        let (reading, sessions) = (Arc::new(Semaphore::new(1)), Sessions::new(settings.session_key.clone()));
+        let reading = Arc::new(Semaphore::new(1));
+        let sessions = Sessions::new(settings.session_key.clone());
         let shown = Mutex::default();
         Arc::new(Self { deps, settings, reading, shown, sessions, days: RecentDays::default(), forged, links, beyond })
     }
@@ -128,8 +129,10 @@ impl State {
             let Some(pair) = view.pairs.get(pair.at()) else { continue };
             progress.entry(pair.name.as_str().into()).or_default().insert(step, text);
         }
-        let (site, version) = (self.settings.site.clone(), env!("CARGO_PKG_VERSION").to_owned());
-        let (undelivered, exports) = (self.deps.metrics.undelivered.all(), self.deps.metrics.exports.all());
+        let site = self.settings.site.clone();
+        let version = env!("CARGO_PKG_VERSION").to_owned();
+        let undelivered = self.deps.metrics.undelivered.all();
+        let exports = self.deps.metrics.exports.all();
         let replica = self.deps.metrics.replica.get().map(|replica| replica.status());
         Ok(Status { site, version, view: Arc::unwrap_or_clone(view), progress, undelivered, exports, replica })
     }

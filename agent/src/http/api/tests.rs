@@ -213,8 +213,8 @@ async fn a_witness_signs_its_answer_over_the_askers_nonce() {
     let secret = SecretString::from("witness".to_owned());
     assert_eq!(status, 200, "{body}");
     assert_eq!(headers[understudy_probes::SIGNATURE], understudy_probes::sign(&secret, nonce, body.as_bytes()));
-    let said: understudy_probes::WitnessResponse = serde_json::from_str(&body).unwrap();
-    assert_eq!((said.nonce.as_str(), said.pair.as_str(), said.domains.len()), (nonce, "nexus", 1));
+    let message: understudy_probes::WitnessResponse = serde_json::from_str(&body).unwrap();
+    assert_eq!((message.nonce.as_str(), message.pair.as_str(), message.domains.len()), (nonce, "nexus", 1));
     assert_eq!(daemon.plain("/v1/witness/nexus?nonce=a.b").await.0, 400);
     assert_eq!(daemon.plain("/v1/witness/nexus").await.0, 400);
 }

@@ -40,7 +40,7 @@ pub struct OptionalVisitor {
 
 /// A browser and its user, who may read.
 pub struct Visitor {
-    /// Who.
+    /// The caller's name and role.
     pub caller: Caller,
     /// With which browser.
     pub browser: Browser,

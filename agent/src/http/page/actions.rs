@@ -232,7 +232,9 @@ pub(super) fn buttons(pair: &PairView, actions: &[Action], has_main: bool, reade
 /// The page that says what `action` will do, with the form that does it.
 #[must_use]
 pub fn confirmation(pair: &PairView, action: Action, reader: &Reader) -> String {
-    let (language, path, back) = (reader.language, action.path(pair), reader.link(&format!("/pairs/{}", pair.name)));
+    let language = reader.language;
+    let path = action.path(pair);
+    let back = reader.link(&format!("/pairs/{}", pair.name));
     let title = action.label(pair, language);
     let takes_reason = !matches!(action, Action::Retry | Action::Resume | Action::EndSilence);
     let card = html! {
@@ -267,5 +269,6 @@ pub fn confirmation(pair: &PairView, action: Action, reader: &Reader) -> String 
             }
         }
     };
-    Page { of: None, title: &title, path: &path, news: None, parts: vec![("confirm".to_owned(), card)] }.render(reader)
+    Page { of: None, title: &title, path: &path, announcement: None, parts: vec![("confirm".to_owned(), card)] }
+        .render(reader)
 }

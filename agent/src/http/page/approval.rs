@@ -30,7 +30,7 @@ pub fn alone(site: &str, pair: &PairView, request: &Request, now: Now, path: &st
     if reader.name.is_none() && !reader.may_answer {
         parts.push(("login".to_owned(), entrance::form(path, None, reader)));
     }
-    Page { of: Some((site, now.wall_ms)), title: &title, path, news: None, parts }.render(reader)
+    Page { of: Some((site, now.wall_ms)), title: &title, path, announcement: None, parts }.render(reader)
 }
 
 /// Everything that an answer needs.

@@ -8,7 +8,7 @@ use super::frame::{Page, Reader};
 #[must_use]
 pub fn log_in(next: &str, wrong: Option<&str>, reader: &Reader) -> String {
     let parts = vec![("login".to_owned(), form(next, wrong, reader))];
-    Page { of: None, title: reader.language.log_in(), path: next, news: None, parts }.render(reader)
+    Page { of: None, title: reader.language.log_in(), path: next, announcement: None, parts }.render(reader)
 }
 
 /// The form that takes a token.

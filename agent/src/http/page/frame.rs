@@ -72,7 +72,7 @@ pub struct Page<'a> {
     /// Its path.
     pub path: &'a str,
     /// What a screen reader says when it changes; none = the page does not change.
-    pub news: Option<&'a str>,
+    pub announcement: Option<&'a str>,
     /// Its parts, each with its own `id`.
     pub parts: Vec<(String, Markup)>,
 }
@@ -91,17 +91,17 @@ impl Page<'_> {
                 head {
                     (head(self.title))
                     // A form that somebody fills in is not taken away.
-                    @if self.news.is_some() && !is_asked {
+                    @if self.announcement.is_some() && !is_asked {
                         noscript { meta http-equiv="refresh" content=(READ_AGAIN); }
                     }
                 }
                 body {
                     a.skip href="#main" { (language.skip()) }
                     (header(reader, site, self.path))
-                    @if let Some(news) = self.news {
-                        p #news .hidden role="status" { (one_line(news)) }
+                    @if let Some(announcement) = self.announcement {
+                        p #announcement .hidden role="status" { (one_line(announcement)) }
                     }
-                    @if let (Some(_), Some((_, at))) = (self.news, self.of) {
+                    @if let (Some(_), Some((_, at))) = (self.announcement, self.of) {
                         p #stale .banner role="alert" hidden { (language.stale()) " " (date_time(at)) }
                     }
                     main #main data-parts=(ids) {
@@ -110,7 +110,7 @@ impl Page<'_> {
                     @if let Some((_, at)) = self.of {
                         footer { span #as-of { (language.as_of(date_time(at))) } " · understudy " (env!("CARGO_PKG_VERSION")) }
                     }
-                    @if self.news.is_some() { script { (PreEscaped(SCRIPT)) } }
+                    @if self.announcement.is_some() { script { (PreEscaped(SCRIPT)) } }
                 }
             }
         };

@@ -15,8 +15,10 @@ use crate::store::history::{HistoryItem, OUTAGE};
 /// - `events`: oldest first.
 #[must_use]
 pub fn past(view: &PairView, events: &[HistoryItem], reader: &Reader) -> String {
-    let (pair, language) = (view.name.as_str(), reader.language);
-    let (title, path) = (language.history_of(pair), format!("/pairs/{pair}"));
+    let pair = view.name.as_str();
+    let language = reader.language;
+    let title = language.history_of(pair);
+    let path = format!("/pairs/{pair}");
     let list = html! {
         div.hero { a.small href=(reader.link(&path)) { "← " (pair) } h1 { (title) } }
         div.card {
@@ -24,8 +26,9 @@ pub fn past(view: &PairView, events: &[HistoryItem], reader: &Reader) -> String 
             ul.rows { @for event in events.iter().rev() { (row(view, event, reader)) } }
         }
     };
-    let (of, path) = (None, format!("{path}/history"));
-    Page { of, title: &title, path: &path, news: None, parts: vec![("past".to_owned(), list)] }.render(reader)
+    let of = None;
+    let path = format!("{path}/history");
+    Page { of, title: &title, path: &path, announcement: None, parts: vec![("past".to_owned(), list)] }.render(reader)
 }
 
 fn row(pair: &PairView, event: &HistoryItem, reader: &Reader) -> Markup {

@@ -54,8 +54,9 @@ const look = async () => {
     localTimes(next.body);
     renew(next.querySelector('main'));
     document.title = next.title;
-    const news = document.getElementById('news'), told = next.getElementById('news').textContent;
-    if (news.textContent !== told) news.textContent = told;
+    const announcement = document.getElementById('announcement');
+    const announced = next.getElementById('announcement').textContent;
+    if (announcement.textContent !== announced) announcement.textContent = announced;
     document.getElementById('as-of').replaceWith(next.getElementById('as-of'));
     stale.hidden = true;
   } catch { stale.hidden = false; }

@@ -26,6 +26,12 @@ fn card(what: &str, why: &Markup, back: Option<&str>, reader: &Reader) -> String
             @if let Some(path) = back { p { a href=(reader.link(path)) { "← " (reader.language.back()) } } }
         }
     };
-    Page { of: None, title: what, path: back.unwrap_or("/"), news: None, parts: vec![("note".to_owned(), said)] }
-        .render(reader)
+    Page {
+        of: None,
+        title: what,
+        path: back.unwrap_or("/"),
+        announcement: None,
+        parts: vec![("note".to_owned(), said)],
+    }
+    .render(reader)
 }

@@ -18,17 +18,18 @@ const DETAILED: usize = 100;
 /// The page with all pairs.
 #[must_use]
 pub fn overview(status: &Status, days: &Days, reader: &Reader) -> String {
-    let (view, language) = (&status.view, reader.language);
+    let view = &status.view;
+    let language = reader.language;
     let mut pairs: Vec<&PairView> = view.pairs.iter().collect();
     // Pairs of the same state stay in the order of the settings.
     pairs.sort_by_key(|pair| (pair.request.is_none(), pair.protection.state));
     let troubled = pairs.iter().filter(|pair| !pair.protection.state.is_good()).count();
-    let news = match pairs[..] {
+    let announcement = match pairs[..] {
         _ if troubled == 0 => language.all_well().to_owned(),
         [pair] => [&pair.name, language.state(pair.protection.state)].join(language.colon()),
         _ => language.counts(pairs.len(), troubled),
     };
-    let mut parts = vec![("summary".to_owned(), html! { div.hero { h1 { (news) } } })];
+    let mut parts = vec![("summary".to_owned(), html! { div.hero { h1 { (announcement) } } })];
     parts.extend(notes(status, language));
     for (pair, request) in pairs.iter().filter_map(|pair| Some((pair, pair.request.as_ref()?))) {
         parts.push((format!("question-{}", request.id), approval::short(pair, request, view.now, reader)));
@@ -37,7 +38,7 @@ pub fn overview(status: &Status, days: &Days, reader: &Reader) -> String {
     parts.push(("pairs".to_owned(), html! { div.pairs { @for row in rows { (row) } } }));
     parts.push(("period".to_owned(), html! { a href=(reader.link("/reports/month")) { (language.period_link()) } }));
     let of = Some((status.site.as_str(), view.now.wall_ms));
-    Page { of, title: &news, path: "/", news: Some(&news), parts }.render(reader)
+    Page { of, title: &announcement, path: "/", announcement: Some(&announcement), parts }.render(reader)
 }
 
 /// What concerns the daemon itself: a failed self-check, and receivers that cannot be reached.
@@ -57,7 +58,8 @@ pub fn notes(status: &Status, language: Language) -> Option<(String, Markup)> {
 }
 
 fn row(pair: &PairView, days: Option<&Days>, now: Now, reader: &Reader) -> Markup {
-    let (state, language) = (pair.protection.state, reader.language);
+    let state = pair.protection.state;
+    let language = reader.language;
     html! {
         a class=(Tone::of(state).class()) href=(reader.link(&format!("/pairs/{}", pair.name))) {
             span.line.between { strong { (pair.name) } (badge(state, language)) }

@@ -24,7 +24,9 @@ use crate::i18n::{Language, alert_summary, diagnostic};
 /// The page of `pair`, which is one of `status`.
 #[must_use]
 pub fn pair(status: &Status, pair: &PairView, traces: &Traces, days: &Days, reader: &Reader) -> String {
-    let (now, language, moves) = (status.view.now, reader.language, pair.purpose != Purpose::Watch);
+    let now = status.view.now;
+    let language = reader.language;
+    let moves = pair.purpose != Purpose::Watch;
     let mut parts = vec![("head".to_owned(), head(pair, now, reader))];
     parts.extend(notes(status, language));
     if let Some(request) = &pair.request {
@@ -57,14 +59,16 @@ pub fn pair(status: &Status, pair: &PairView, traces: &Traces, days: &Days, read
         ),
     ];
     parts.extend(sections.into_iter().filter_map(|(id, part)| Some((id.to_owned(), part?))));
-    let (path, of) = (format!("/pairs/{}", pair.name), Some((status.site.as_str(), now.wall_ms)));
+    let path = format!("/pairs/{}", pair.name);
+    let of = Some((status.site.as_str(), now.wall_ms));
     let title = [&pair.name, language.state(pair.protection.state)].join(language.colon());
-    let news = format!("{title}. {}", language.summary(pair, now.wall_ms));
-    Page { of, title: &title, path: &path, news: Some(&news), parts }.render(reader)
+    let announcement = format!("{title}. {}", language.summary(pair, now.wall_ms));
+    Page { of, title: &title, path: &path, announcement: Some(&announcement), parts }.render(reader)
 }
 
 fn head(pair: &PairView, now: Now, reader: &Reader) -> Markup {
-    let (language, protection) = (reader.language, &pair.protection);
+    let language = reader.language;
+    let protection = &pair.protection;
     // The request stands right below, and begins with the outage.
     let is_in_request = |reason: &&Concern| matches!(reason, Concern::ApprovalPending { .. } | Concern::Outage);
     let reasons = protection.reasons.iter().filter(|reason| pair.request.is_none() || !is_in_request(reason));
@@ -166,7 +170,8 @@ fn warnings(pair: &PairView, language: Language) -> Option<Markup> {
 
 fn hold(pair: &PairView, language: Language) -> Markup {
     let Some(hold) = pair.hold else { return html! {} };
-    let (held, needed) = (hold.held_ms.min(hold.needed_ms), hold.needed_ms);
+    let held = hold.held_ms.min(hold.needed_ms);
+    let needed = hold.needed_ms;
     let rounds = hold.rounds.min(hold.rounds_needed);
     html! {
         div.card {

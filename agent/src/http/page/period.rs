@@ -19,9 +19,10 @@ const TOP: u64 = 18;
 /// The page.
 #[must_use]
 pub fn period(report: &PeriodReport, reader: &Reader) -> String {
-    let (title, path) = (reader.language.period_title(&report.period), format!("/reports/{}", report.period));
+    let title = reader.language.period_title(&report.period);
+    let path = format!("/reports/{}", report.period);
     let parts = parts(report, reader.language, Some(reader));
-    Page { of: None, title: &title, path: &path, news: None, parts }.render(reader)
+    Page { of: None, title: &title, path: &path, announcement: None, parts }.render(reader)
 }
 
 /// The same as a file that needs nothing else.

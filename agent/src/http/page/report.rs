@@ -5,16 +5,16 @@ use understudy_words::text::{one_line, time_of_day};
 
 use super::frame::{Page, Reader, file};
 use super::state::Tone;
-use crate::i18n::Language;
-use crate::i18n::diagnostic;
+use crate::i18n::{Language, diagnostic};
 use crate::store::report::{Outcome, Report, StepReport};
 
 /// The page.
 #[must_use]
 pub fn report(report: &Report, reader: &Reader) -> String {
-    let (title, path) = (title(report, reader.language), format!("/runs/{}", report.run));
+    let title = title(report, reader.language);
+    let path = format!("/runs/{}", report.run);
     let parts = parts(report, reader.language, Some(reader));
-    Page { of: None, title: &title, path: &path, news: None, parts }.render(reader)
+    Page { of: None, title: &title, path: &path, announcement: None, parts }.render(reader)
 }
 
 /// The same as a file to forward: without links, and with nothing of whoever saved it.
@@ -103,7 +103,9 @@ fn lost(report: &Report, language: Language) -> Option<Markup> {
 }
 
 fn head(report: &Report, language: Language, reader: Option<&Reader>) -> Markup {
-    let (title, pair, run) = (title(report, language), &report.pair, &report.run);
+    let title = title(report, language);
+    let pair = &report.pair;
+    let run = &report.run;
     let from = report.sites.remote.as_deref().unwrap_or(language.the_active_site());
     let to = report.sites.local.as_deref().unwrap_or(language.the_standby_site());
     let achieved = language.achieved(report.kind, from, to).filter(|_| report.outcome == Outcome::Succeeded);

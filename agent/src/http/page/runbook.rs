@@ -15,7 +15,7 @@ pub fn runbook(reader: &Reader) -> String {
     let language = reader.language;
     let text = if language == Language::English { ENGLISH } else { CHINESE };
     let parts = vec![("runbook".to_owned(), html! { div.card.runbook { (PreEscaped(to_html(text))) } })];
-    Page { of: None, title: language.runbook(), path: "/runbook", news: None, parts }.render(reader)
+    Page { of: None, title: language.runbook(), path: "/runbook", announcement: None, parts }.render(reader)
 }
 
 /// Headings get the anchors that the Markdown links to. Links to other documents become plain text.

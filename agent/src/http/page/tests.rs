@@ -112,9 +112,9 @@ fn of_what_is_only_watched_nothing_of_a_failover_is_shown() {
     let page = pair(&status, &status.view.pairs[0], &BTreeMap::new(), &Days::new(), &reader(Language::English));
 
     assert!(page.contains("ww is down, since"), "{page}");
-    let said = page.split_once("<main").unwrap().1.split_once("</main>").unwrap().0;
+    let text = page.split_once("<main").unwrap().1.split_once("</main>").unwrap().0;
     for word in ["ailover", "Readiness", "data loss", "tandby", "Nexus"] {
-        assert!(!said.contains(word), "{word} is in\n{said}");
+        assert!(!text.contains(word), "{word} is in\n{text}");
     }
 }
 

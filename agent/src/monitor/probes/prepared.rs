@@ -50,14 +50,16 @@ impl Prepared {
         let clients = Clients::of(&config.clusters).await?;
         let mut shared = Shared::new();
         let self_checks = self_checks_of(config, &mut shared).await?;
-        let (mut pairs, state) = (Vec::new(), Arc::<Path>::from(config.state.file.as_path()));
+        let mut pairs = Vec::new();
+        let state = Arc::<Path>::from(config.state.file.as_path());
         for (n, (pair, rules)) in config.pairs.iter().zip(&policy.pairs).enumerate() {
             let lease = match leases {
                 Leases::Kept(leases) => leases[n].kept(pair),
                 Leases::New { holder } => Lease::of(pair, clients.standby.as_ref(), holder),
             };
             let (primary, standby) = (clients.primary.clone(), clients.standby.clone());
-            let (pair, sites) = (Arc::new(pair.clone()), rules.sites.clone());
+            let pair = Arc::new(pair.clone());
+            let sites = rules.sites.clone();
             let resources = PairResources { pair, sites, primary, standby, lease, state: state.clone() };
             let (probes, witnesses) = probes_of(&resources.pair, config, &mut shared).await?;
             let age = CopyAge::of(&resources.pair, &config.site).map(Arc::new);
@@ -113,7 +115,8 @@ impl ProbeRenewal {
         fn replace<L>(slots: &Slots<L>, renewed: Vec<Arc<L>>) {
             slots.iter().zip(renewed).for_each(|(slot, renewed)| slot.replace(renewed));
         }
-        let (config, mut shared) = (&loaded.config, Shared::new());
+        let config = &loaded.config;
+        let mut shared = Shared::new();
         let mut result = self_checks_of(config, &mut shared).await.map(|renewed| replace(&self.self_checks, renewed));
         for (pair, (probe_slots, witness_slots)) in config.pairs.iter().zip(&self.pairs) {
             let renewed = probes_of(pair, config, &mut shared).await;

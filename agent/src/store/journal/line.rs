@@ -135,8 +135,8 @@ pub fn decode(line: &[u8]) -> Result<Entry, BadLine> {
 
 /// The beginning of an error, which may repeat the whole line.
 pub(crate) fn brief(error: &serde_json::Error) -> String {
-    const LONGEST_CHARS: usize = 200;
-    error.to_string().chars().take(LONGEST_CHARS).collect()
+    const MAX_CHARS: usize = 200;
+    error.to_string().chars().take(MAX_CHARS).collect()
 }
 
 /// Whether `entry` is the line after `end`.

@@ -31,7 +31,7 @@ pub struct PeriodReport {
 /// A record of the journal.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RecordRef {
-    /// Its number.
+    /// The sequence number of the record.
     pub seq: u64,
     /// Its SHA-256, which covers all earlier records too.
     pub hash: String,
@@ -40,7 +40,7 @@ pub struct RecordRef {
 /// The period of one pair.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct PairPeriod {
-    /// Its name.
+    /// The name of the pair.
     pub pair: PairName,
     /// The names of its sites.
     pub sites: SiteNames,
@@ -65,7 +65,7 @@ pub struct PairPeriod {
 /// One day in UTC.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Day {
-    /// Its start.
+    /// The start of the day.
     pub wall_ms: i64,
     /// Milliseconds in each state.
     pub time_ms: BTreeMap<ProtectionState, u64>,
@@ -87,7 +87,7 @@ pub struct Outage {
     /// What was down.
     #[serde(default)]
     pub cause: String,
-    /// Its start.
+    /// The start of the outage.
     pub at_wall_ms: i64,
     /// Its length, which is the time to recover if a failover has ended it; null while it lasts.
     pub took_ms: Option<u64>,
@@ -98,15 +98,15 @@ pub struct Outage {
 pub struct RunSummary {
     /// The record that started it.
     pub seq: u64,
-    /// Its name.
+    /// The name of the run.
     pub run: RunId,
-    /// Its kind.
+    /// The kind of the run.
     pub kind: RunKind,
     /// Who started it.
     pub authority: Authority,
     /// The person who approved or started it.
     pub approver: Option<String>,
-    /// Its start.
+    /// The start of the run.
     pub at_wall_ms: i64,
     /// Its length; null while it is open.
     pub took_ms: Option<u64>,
@@ -123,7 +123,7 @@ pub struct RunSummary {
 /// An answer to an approval request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Approval {
-    /// Its record.
+    /// The sequence number of the approval's record.
     pub seq: u64,
     /// The request.
     pub request: RequestId,

@@ -55,7 +55,8 @@ impl Ledger {
     /// For the time from `from_ms` until `to_ms`, and for one pair or all.
     #[must_use]
     pub fn new(from_ms: i64, to_ms: i64, only: Option<&str>) -> Self {
-        let (view, pairs) = (JournalView::default(), BTreeMap::new());
+        let view = JournalView::default();
+        let pairs = BTreeMap::new();
         Self { from_ms, to_ms: to_ms.max(from_ms), only: only.map(Into::into), view, pairs, last: (0, 0), range: None }
     }
 
@@ -73,7 +74,8 @@ impl Ledger {
 
     /// Takes the next entry. One that it has taken before is ignored.
     pub fn see(&mut self, entry: &Entry) {
-        let (record, at_ms) = (&entry.record, entry.at.wall_ms);
+        let record = &entry.record;
+        let at_ms = entry.at.wall_ms;
         if entry.seq <= self.last.0 {
             return;
         }
@@ -135,7 +137,8 @@ impl Ledger {
     /// Counts the time of a pair up to `until_ms`. A clock that was set back counts no time twice.
     fn count(&mut self, name: &PairName, until_ms: i64, observed: bool) {
         let Some(tally) = self.pairs.get_mut(name) else { return };
-        let (mut at_ms, end_ms) = (tally.until_ms.max(self.from_ms), until_ms.min(self.to_ms));
+        let mut at_ms = tally.until_ms.max(self.from_ms);
+        let end_ms = until_ms.min(self.to_ms);
         tally.until_ms = tally.until_ms.max(end_ms);
         let Some(rpo_max_ms) = self.view.settings_of(name).map(|rules| millis(rules.rpo_max)) else { return };
         let step_ms = if observed && tally.purpose.is_failover() { STEP_MS } else { DAY_MS };
@@ -162,7 +165,8 @@ impl Ledger {
         let Some((name, tally)) = entry.record.pair().and_then(|name| Some((name, self.pairs.get_mut(name)?))) else {
             return;
         };
-        let (seq, at_wall_ms) = (entry.seq, entry.at.wall_ms);
+        let seq = entry.seq;
+        let at_wall_ms = entry.at.wall_ms;
         match &entry.record {
             Record::Verdict { from: Verdict::Up, .. } => tally.first_sign = Some(entry.at),
             Record::Verdict { to: Verdict::Up, .. } => (tally.first_sign, tally.route_ttl_s) = (None, None),
@@ -176,12 +180,15 @@ impl Ledger {
                 let start = outage_start(alert, entry.at);
                 tally.first_sign = Some(start);
                 tally.run.iter_mut().for_each(|(_, first_sign)| *first_sign = first_sign.and(Some(start)));
-                let (site, cause) = (alert.site.clone(), alert.cause.clone());
+                let site = alert.site.clone();
+                let cause = alert.cause.clone();
                 tally.outage.get_or_insert(Outage { seq, site, cause, at_wall_ms: start.wall_ms, took_ms: None });
             }
             Record::AlertResolved { kind: AlertKind::Outage, .. } => self.close_outage(name, Some(at_wall_ms)),
             Record::Answered { request, by, answer, .. } if (self.from_ms..self.to_ms).contains(&at_wall_ms) => {
-                let (request, by, answer) = (request.clone(), by.clone(), answer.clone());
+                let request = request.clone();
+                let by = by.clone();
+                let answer = answer.clone();
                 push(&mut tally.approvals, &mut tally.omitted, Approval { seq, request, at_wall_ms, by, answer });
             }
             _ => {}

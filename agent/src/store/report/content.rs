@@ -13,7 +13,7 @@ use super::results::Results;
 /// The report of one run.
 #[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
 pub struct Report {
-    /// Which run.
+    /// The name of the run.
     pub run: RunId,
     /// Of which pair.
     pub pair: PairName,
@@ -115,7 +115,7 @@ pub struct Stages {
 /// One step.
 #[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
 pub struct StepReport {
-    /// Which.
+    /// The name of the step.
     pub step: Step,
     /// Where it stands, in one word.
     pub state: &'static str,
@@ -147,11 +147,11 @@ pub struct Loss {
 pub struct Answered {
     /// Which approval request.
     pub request: RequestId,
-    /// Who.
+    /// The operator who answered.
     pub by: String,
     /// When, in milliseconds since the Unix epoch.
     pub at_wall_ms: i64,
-    /// What.
+    /// The operator's answer.
     pub answer: Answer,
 }
 

@@ -35,7 +35,8 @@ pub fn line(record: &Record, sites: &SiteNames) {
             info!(pair, %at, closed = closed.join(", "), "gates checked");
         }
         Record::Requested { request } => {
-            let (id, bound) = (&request.id, request.bound_at_expiry);
+            let id = &request.id;
+            let bound = request.bound_at_expiry;
             warn!(pair, request = %id, question = ?request.request_kind, loss_bound = %bound, "approval needed");
         }
         Record::Escalated { request, .. } => error!(pair, %request, "approval request still unanswered"),
@@ -124,7 +125,8 @@ pub fn line(record: &Record, sites: &SiteNames) {
             info!(pair, %image, by, reason, "copy trusted again")
         }
         Record::Compared { image, comparison, .. } => {
-            let (differing, unchecked) = (comparison.differing.len(), comparison.unchecked.len());
+            let differing = comparison.differing.len();
+            let unchecked = comparison.unchecked.len();
             debug!(pair, %image, differing, unchecked, "copy compared");
         }
         Record::RepairBegun { consent, .. } => info!(pair, by = consent.by, reason = consent.reason, "repair begins"),

@@ -10,8 +10,8 @@ use std::rc::Rc;
 use super::template::{Entry, Slot};
 
 /// Texts contain the output of other programs, so the search is limited. What is left then is quoted.
-const MOST_STEPS: usize = 100_000;
-const MOST_DEPTH: usize = 48;
+const MAX_STEPS: usize = 100_000;
+const MAX_DEPTH: usize = 48;
 
 /// The score for each character of a key. It outweighs the small deductions that decide between equal readings.
 const PER_CHARACTER: usize = 8;
@@ -76,7 +76,7 @@ impl<'a> Parser<'a> {
         }
         let text = &self.text[span.clone()];
         let mut best = Reading::unchanged(text, !is_name(text));
-        if self.depth < MOST_DEPTH {
+        if self.depth < MAX_DEPTH {
             self.depth += 1;
             for entry in self.entries {
                 let literals = &entry.key.literals;
@@ -99,7 +99,7 @@ impl<'a> Parser<'a> {
         found: &mut Vec<Range<usize>>,
         best: &mut Rc<Reading<'a>>,
     ) {
-        if self.steps > MOST_STEPS {
+        if self.steps > MAX_STEPS {
             return;
         }
         let Some(after) = entry.key.literals.get(found.len() + 1) else {
@@ -120,7 +120,7 @@ impl<'a> Parser<'a> {
         };
         for length in lengths {
             self.steps += 1;
-            if self.steps > MOST_STEPS {
+            if self.steps > MAX_STEPS {
                 return;
             }
             found.push(at..at + length);

@@ -44,7 +44,8 @@ pub(crate) const FAILOVER_KEYS: [&str; 16] = [
 
 /// The keys that have no effect for a pair that is only monitored or only switches a route. `--explain` omits them.
 pub(crate) fn unused_keys(config: &Config) -> BTreeSet<Key> {
-    let (root, mut unused) = (Key::root(), BTreeSet::new());
+    let root = Key::root();
+    let mut unused = BTreeSet::new();
     if config.pairs.iter().all(|pair| pair.purpose() == Purpose::Watch) {
         let doubt = root.key("doubt");
         unused.extend([root.key("mode"), doubt.key("automatic_max"), doubt.key("automatic_window")]);
@@ -158,7 +159,7 @@ impl Service {
 
     /// Its host name, changed into a valid name for a pair.
     pub(crate) fn label(&self) -> String {
-        as_name(self.url.host_str().unwrap_or_default(), LONGEST_NAME)
+        as_name(self.url.host_str().unwrap_or_default(), MAX_NAME)
     }
 
     /// A name that is not in `taken`: the host name for the first service of a host, with port and path for further
@@ -166,8 +167,8 @@ impl Service {
     fn free_name(&self, taken: &BTreeSet<String>) -> String {
         let port = self.url.port().map_or_else(String::new, |port| format!("-{port}"));
         let full = format!("{}{port}{}", self.url.host_str().unwrap_or_default(), self.url.path());
-        let numbered = (2..).map(|n: u32| format!("{}-{n}", as_name(&full, LONGEST_NAME - 5)));
-        let mut names = [self.label(), as_name(&full, LONGEST_NAME)].into_iter().chain(numbered);
+        let numbered = (2..).map(|n: u32| format!("{}-{n}", as_name(&full, MAX_NAME - 5)));
+        let mut names = [self.label(), as_name(&full, MAX_NAME)].into_iter().chain(numbered);
         names.find(|name| !taken.contains(name)).expect("the numbers do not end")
     }
 
@@ -212,7 +213,7 @@ impl Service {
 }
 
 /// The longest name of a pair.
-const LONGEST_NAME: usize = 40;
+const MAX_NAME: usize = 40;
 
 fn as_name(text: &str, longest: usize) -> String {
     let fits = |c: char| if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { '-' };

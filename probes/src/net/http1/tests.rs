@@ -7,7 +7,6 @@ use std::task::{Poll, Wake};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream, ReadBuf, duplex};
 use tokio::task::{coop, yield_now};
 use tokio::time::timeout;
-
 use understudy_config::ConnectTo;
 
 use super::*;
@@ -140,7 +139,7 @@ async fn what_is_no_http_is_unparsable() {
 async fn huge_and_endless_answers_are_cut_off() {
     let huge_head = format!("HTTP/1.1 200 OK\r\nx: {}\r\n\r\n", "y".repeat(64 * 1024));
     let many_headers = format!("HTTP/1.1 200 OK\r\n{}\r\n", "x: y\r\n".repeat(101));
-    let huge_body = format!("HTTP/1.1 200 OK\r\n\r\n{}", "x".repeat(LONGEST_BODY + 1));
+    let huge_body = format!("HTTP/1.1 200 OK\r\n\r\n{}", "x".repeat(MAX_BODY + 1));
     let endless_head = format!("HTTP/1.1 200 OK\r\nx: {}", "y".repeat(1024 * 1024));
 
     for bytes in [huge_head, many_headers, huge_body, endless_head] {
@@ -170,7 +169,7 @@ async fn an_endless_row_of_interim_answers_counts_as_a_head_that_is_too_long() {
 
     assert_eq!((fault.stage, fault.reading), (Stage::Head, Reading::Unknown(Reason::TooLarge)), "{}", fault.detail);
     let sent = server.await.unwrap();
-    assert!(sent < 2 * LONGEST_HEAD, "{sent} bytes were taken in");
+    assert!(sent < 2 * MAX_HEAD, "{sent} bytes were taken in");
 }
 
 #[tokio::test]
@@ -185,7 +184,7 @@ async fn a_few_interim_answers_are_passed_over() {
 
 #[tokio::test]
 async fn only_as_much_of_the_body_is_read_as_is_wanted() {
-    let endless = format!("HTTP/1.1 200 OK\r\n\r\n{}", "x".repeat(LONGEST_BODY + 1));
+    let endless = format!("HTTP/1.1 200 OK\r\n\r\n{}", "x".repeat(MAX_BODY + 1));
     let server = Server::saying(Reply::raw(endless, Then::Hang)).await;
     let target = target(&server.url(("http", "/")), None, None).unwrap();
 
@@ -193,7 +192,7 @@ async fn only_as_much_of_the_body_is_read_as_is_wanted() {
     let beginning = target.send(&target.call(Keep::Beginning).unwrap()).await.unwrap();
 
     assert_eq!((nothing.body.len(), nothing.cut), (0, true));
-    assert_eq!((beginning.body.len(), beginning.cut), (LONGEST_BODY, true));
+    assert_eq!((beginning.body.len(), beginning.cut), (MAX_BODY, true));
 }
 
 #[tokio::test(start_paused = true)]
@@ -241,13 +240,13 @@ async fn an_answer_that_comes_byte_by_byte_comes_back_intact() {
 
 #[tokio::test(start_paused = true)]
 async fn a_body_of_thousands_of_chunks_comes_back_intact() {
-    let chunks = "1\r\nx\r\n".repeat(LONGEST_BODY);
+    let chunks = "1\r\nx\r\n".repeat(MAX_BODY);
     let bytes = format!("HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n{chunks}0\r\n\r\n");
     let server = Server::saying(Reply::raw(bytes, Then::Hang)).await;
 
     let answer = timeout(PATIENCE, get(&server.url(("http", "/")))).await.expect("it lies ready").unwrap();
 
-    assert_eq!((answer.body.len(), answer.cut), (LONGEST_BODY, false));
+    assert_eq!((answer.body.len(), answer.cut), (MAX_BODY, false));
 }
 
 #[tokio::test(start_paused = true)]

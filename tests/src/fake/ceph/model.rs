@@ -20,7 +20,7 @@ pub const NO_SNAP: u64 = u64::MAX - 1;
 /// Bytes of one object; Ceph's default.
 pub const OBJECT_SIZE: u64 = 4 << 20;
 /// How many mirror snapshots a primary holds for its peer. Each further one replaces the newest.
-const MOST_MIRROR_SNAPSHOTS: usize = 5;
+const MAX_MIRROR_SNAPSHOTS: usize = 5;
 
 /// What a mirror snapshot says about its image.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -204,7 +204,7 @@ impl Image {
         let newest_first = self.mirror_snaps().rev().take_while(|(_, mirror)| mirror.state == MirrorState::Primary);
         let held: Vec<u64> =
             newest_first.filter(|(_, mirror)| !mirror.peer_uuids.is_empty()).map(|(snap, _)| snap.id).collect();
-        if state == MirrorState::Primary && held.len() >= MOST_MIRROR_SNAPSHOTS {
+        if state == MirrorState::Primary && held.len() >= MAX_MIRROR_SNAPSHOTS {
             self.snaps.retain(|snap| snap.id != held[0]);
         }
         self.add_snap("primary", mirror, content)

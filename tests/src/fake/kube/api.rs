@@ -24,7 +24,7 @@ use crate::fake::web::{self, Answer};
 /// The default timeout of a watch. Source: `--min-request-timeout`.
 const WATCH_TIMEOUT: Duration = Duration::from_secs(1800);
 /// The longest body taken. Source: the API server's own limit.
-const LONGEST_BODY: usize = 3 << 20;
+const MAX_BODY: usize = 3 << 20;
 
 /// The parts of a request that handlers look at.
 struct Call {
@@ -64,7 +64,7 @@ pub(super) async fn answer(server: Arc<Server>, mut request: Request<Incoming>) 
     let Ok(body) = web::collect(body).await else {
         return Refusal::bad_request("the body could not be read").answer();
     };
-    if body.len() > LONGEST_BODY {
+    if body.len() > MAX_BODY {
         return web::empty(StatusCode::PAYLOAD_TOO_LARGE);
     }
     let header = |name: header::HeaderName| {

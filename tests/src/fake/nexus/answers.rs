@@ -26,7 +26,7 @@ use crate::fake::web::{self, Answer, cut_short, empty, full, typed};
 
 const READ_ONLY: &str = "Nexus Repository Manager is in read-only mode";
 /// A form body longer than this makes the real one fail: "Unable to parse form content".
-const LONGEST_FORM: usize = 200_000;
+const MAX_FORM: usize = 200_000;
 
 /// Who asks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -443,7 +443,7 @@ async fn upload(process: &Process, path: &str, request: Request<Incoming>) -> An
     let Ok(bytes) = web::collect(request.into_body()).await else {
         return empty(StatusCode::BAD_REQUEST);
     };
-    if content_type == "application/x-www-form-urlencoded" && bytes.len() > LONGEST_FORM {
+    if content_type == "application/x-www-form-urlencoded" && bytes.len() > MAX_FORM {
         return empty(StatusCode::INTERNAL_SERVER_ERROR);
     }
     let volume = process.lock().volume.clone();

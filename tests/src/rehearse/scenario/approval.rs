@@ -86,9 +86,9 @@ pub async fn expired(directory: PathBuf, console: Console) -> anyhow::Result<Tab
     let anew = move |r: &Record| matches!(r, Record::Requested { request } if request.id != second);
     rehearsal.until("it is asked anew", SOON, anew).await?;
 
-    let (code, said) = rehearsal.command(&["approve", first.id.as_str(), "--accept-unfenced", WORD]).await?;
-    ensure!(code == REFUSED, "the old question was not refused: exit {code}: {said}");
-    ensure!(said.contains("not open"), "the refusal does not say why: {said}");
+    let (code, output) = rehearsal.command(&["approve", first.id.as_str(), "--accept-unfenced", WORD]).await?;
+    ensure!(code == REFUSED, "the old question was not refused: exit {code}: {output}");
+    ensure!(output.contains("not open"), "the refusal does not say why: {output}");
     rehearsal.until("the refusal is journaled", SOON, |r| matches!(r, Record::Refused { .. })).await?;
     ensure!(!rehearsal.has(run_started), "a run was begun");
     Ok(rehearsal.table())
@@ -106,8 +106,8 @@ pub async fn stale_mirror(directory: PathBuf, console: Console) -> anyhow::Resul
     rehearsal.until("the verdict is SiteDown", SOON, verdict(Verdict::SiteDown)).await?;
     let request = rehearsal.approval_request(RequestKind::Failover, SOON).await?;
     ensure!(request.needs_loss_consent, "the bound at expiry is {}, within the limit", request.bound_at_expiry);
-    let (code, said) = rehearsal.command(&["approve", request.id.as_str(), "--accept-unfenced", WORD]).await?;
-    ensure!(code == REFUSED && said.contains("--accept-loss"), "a plain yes was not refused: exit {code}: {said}");
+    let (code, output) = rehearsal.command(&["approve", request.id.as_str(), "--accept-unfenced", WORD]).await?;
+    ensure!(code == REFUSED && output.contains("--accept-loss"), "a plain yes was not refused: exit {code}: {output}");
     ensure!(!rehearsal.has(run_started), "a run was begun");
 
     rehearsal.approve_as_notified(&request).await?;

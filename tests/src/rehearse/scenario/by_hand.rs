@@ -124,8 +124,8 @@ pub async fn failback(directory: PathBuf, console: Console) -> anyhow::Result<Ta
     rehearsal.upload("raw/rehearsal/at-a.bin", PAYLOAD).await?;
 
     let pair = rehearsal.testbed.world.plan.name.clone();
-    let (code, said) = rehearsal.command(&["declare", &pair, "remote"]).await?;
-    ensure!(code != 0 && said.contains("has served") && said.contains("--yes"), "{said}");
+    let (code, output) = rehearsal.command(&["declare", &pair, "remote"]).await?;
+    ensure!(code != 0 && output.contains("has served") && output.contains("--yes"), "{output}");
     rehearsal.run_cli(&["declare", &pair, "remote", "--yes"]).await?;
     next(&mut rehearsal, "a new recovery point is complete at B", |r| matches!(r, Record::PointArrived { .. })).await?;
     rehearsal.run_cli(&["drill", &pair, "--wait"]).await?;
@@ -313,8 +313,8 @@ async fn is_unprotected(rehearsal: &mut Rehearsal, cause: &str) -> anyhow::Resul
     let reasons = status["view"]["pairs"][0]["protection"].to_string();
     ensure!(reasons.contains("wrong_volume") && !reasons.contains("\"protected\""), "{reasons}");
     for verb in ["drill", "switchover"] {
-        let (code, said) = rehearsal.command(&[verb, &pair]).await?;
-        ensure!(code != 0 && said.contains(cause), "{verb}: {said}");
+        let (code, output) = rehearsal.command(&[verb, &pair]).await?;
+        ensure!(code != 0 && output.contains(cause), "{verb}: {output}");
     }
     rehearsal.verify_journal().await
 }

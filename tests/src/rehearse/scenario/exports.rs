@@ -20,7 +20,7 @@ pub async fn exports_follow(directory: PathBuf, console: Console) -> anyhow::Res
     let mut rehearsal =
         Rehearsal::begin(&directory, &TestbedOptions { captures: true, ..TestbedOptions::default() }, console).await?;
     let (pair, namespace) = (rehearsal.testbed.world.plan.name.clone(), rehearsal.testbed.world.plan.namespace.clone());
-    until_said(&rehearsal, &["status", "--verbose"], ", proven").await?;
+    until_printed(&rehearsal, &["status", "--verbose"], ", proven").await?;
 
     rehearsal.say("somebody gives Nexus at A a licence");
     let mut secret = rehearsal.testbed.world.a.kube.object("Secret", &namespace, SECRET).unwrap_or_default();
@@ -29,8 +29,8 @@ pub async fn exports_follow(directory: PathBuf, console: Console) -> anyhow::Res
         metadata.retain(|key, _| ["name", "namespace"].contains(&key.as_str()));
     });
     rehearsal.testbed.world.a.kube.put(&secret).map_err(|refusal| anyhow::anyhow!(refusal.message))?;
-    until_said(&rehearsal, &["capture", &pair, "--list"], "key licence is new").await?;
-    until_said(&rehearsal, &["capture", &pair], "nothing has changed since the last export").await?;
+    until_printed(&rehearsal, &["capture", &pair, "--list"], "key licence is new").await?;
+    until_printed(&rehearsal, &["capture", &pair], "nothing has changed since the last export").await?;
     kill_and_approve(&mut rehearsal).await?;
 
     ensure!(rehearsal.run_ends(RUN).await?, "the run did not succeed");
@@ -45,14 +45,14 @@ pub async fn exports_follow(directory: PathBuf, console: Console) -> anyhow::Res
 }
 
 /// Repeats a command until its output has the wanted text.
-async fn until_said(rehearsal: &Rehearsal, command: &[&str], wanted: &str) -> anyhow::Result<()> {
+async fn until_printed(rehearsal: &Rehearsal, command: &[&str], wanted: &str) -> anyhow::Result<()> {
     let end = Instant::now() + SOON;
     loop {
-        let (_, said) = rehearsal.command(command).await?;
-        if said.contains(wanted) {
+        let (_, output) = rehearsal.command(command).await?;
+        if output.contains(wanted) {
             return Ok(());
         }
-        ensure!(Instant::now() < end, "`understudy {}` did not say {wanted:?}: {said}", command.join(" "));
+        ensure!(Instant::now() < end, "`understudy {}` did not say {wanted:?}: {output}", command.join(" "));
         tokio::time::sleep(Duration::from_millis(300)).await;
     }
 }

@@ -76,8 +76,8 @@ pub async fn there_and_back(directory: PathBuf, console: Console) -> anyhow::Res
         .until("A is fenced again", SOON, |r| matches!(r, Record::OldSiteRead { writes: Writes::Refused, .. }))
         .await?;
     let pair = rehearsal.testbed.world.plan.name.clone();
-    let (code, said) = rehearsal.command(&["return", &pair, "--dry-run"]).await?;
-    ensure!(code == 0 && said.contains("have changed") && said.contains("uploads are refused"), "{said}");
+    let (code, output) = rehearsal.command(&["return", &pair, "--dry-run"]).await?;
+    ensure!(code == 0 && output.contains("have changed") && output.contains("uploads are refused"), "{output}");
     let preview = rehearsal.json(&["return", &pair, "--dry-run"]).await?;
     ensure!(preview["pair"] == pair.as_str() && preview["plan"].to_string().contains("have changed"), "{preview}");
     let world = &rehearsal.testbed.world;

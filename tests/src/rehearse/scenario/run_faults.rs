@@ -190,8 +190,8 @@ fn at_b(r: &Record) -> bool {
 }
 
 /// Checks the exit code and output of a command.
-fn says((code, said): &(i32, String), wanted: i32, words: &str) -> anyhow::Result<()> {
-    ensure!(*code == wanted && said.contains(words), "exit {code}, wanted {wanted} and {words:?}: {said}");
+fn says((code, output): &(i32, String), wanted: i32, words: &str) -> anyhow::Result<()> {
+    ensure!(*code == wanted && output.contains(words), "exit {code}, wanted {wanted} and {words:?}: {output}");
     Ok(())
 }
 

@@ -17,7 +17,7 @@ const POINT_TAKES: Ms = 1_500;
 /// `clone.keep`: the least that is allowed.
 const KEEP: usize = 2;
 /// `KEEP`, plus three protected points and the last points of cancelled switchovers.
-const MOST_POINTS: usize = KEEP + 6;
+const MAX_POINTS: usize = KEEP + 6;
 /// The time to copy one minute of writes.
 const LAST_POINT_WITHIN: Ms = 40_000;
 /// How long the fence waits if A does not answer.
@@ -50,7 +50,9 @@ impl Sim<'_> {
             Ok(_) if !self.world.reaches_a() || !self.world.heard_of_a() => Some("A does not answer".into()),
             Ok(_) => None,
         };
-        let (generation, upto, t) = (self.daemon.generation, self.world.t, self.world.t);
+        let generation = self.daemon.generation;
+        let upto = self.world.t;
+        let t = self.world.t;
         match problem {
             Some(problem) => {
                 let event = Box::new(Event::PointTaken { pair: PAIR, problem: Some(problem) });
@@ -71,11 +73,12 @@ impl Sim<'_> {
         );
         self.world.points_at_a.retain(|(point, _)| !expired.contains(point));
         let piled = self.world.points_at_a.len();
-        self.check_that("world X8: points do not pile up", piled <= MOST_POINTS, || format!("A has {piled}"));
+        self.check_that("world X8: points do not pile up", piled <= MAX_POINTS, || format!("A has {piled}"));
         // Without its API server the pod is not synced.
         let lacks = if self.world.faults.hit(Kind::ApiCrash) { self.case.environment.writeback_ms } else { 0 };
         let window = if lacks > 0 { millis(self.case.policy.pairs[0].writeback_window) } else { 0 };
-        let (point, a_wall) = (RecoveryPoint { taken_ms: point.taken_ms - signed(window) }, self.a_wall());
+        let point = RecoveryPoint { taken_ms: point.taken_ms - signed(window) };
+        let a_wall = self.a_wall();
         let taken = may_take && self.world.point(point, upto.saturating_sub(lacks), &self.case.environment, a_wall);
         if self.daemon.generation == generation {
             let problem = (!taken).then(|| "the mirror lags, or A went down".to_owned());
@@ -85,7 +88,9 @@ impl Sim<'_> {
     }
 
     pub(super) fn on_clone(&mut self, task: &mut Task, wakeup: Wakeup) -> Next {
-        let (step, t, clone) = (task.input.step, self.world.t, self.world.clone);
+        let step = task.input.step;
+        let t = self.world.t;
+        let clone = self.world.clone;
         if self.world.faults.hit(Kind::OwnApiDown) && step != Step::Unfence {
             return failed(Failure::Transient, "B's API server does not answer");
         }
@@ -164,7 +169,8 @@ impl Sim<'_> {
     }
 
     pub(super) fn effect_on_clone(&mut self, write: Write) -> Result<(), Failure> {
-        let (t, starts) = (self.world.t, self.case.environment.nexus_starts);
+        let t = self.world.t;
+        let starts = self.case.environment.nexus_starts;
         match write {
             Write::Clone => {
                 let Some((point, upto)) = self.world.images[0].point else { return Err(Failure::Permanent) };
@@ -186,7 +192,8 @@ impl Sim<'_> {
             Write::FreezeA => self.world.a_frozen = true,
             Write::ThawA => self.world.a_frozen = false,
             Write::LastPoint => {
-                let (point, a_wall) = (RecoveryPoint { taken_ms: self.now().wall_ms }, self.a_wall());
+                let point = RecoveryPoint { taken_ms: self.now().wall_ms };
+                let a_wall = self.a_wall();
                 if !self.world.point(point, t, &self.case.environment, a_wall) {
                     return Err(Failure::Transient);
                 }

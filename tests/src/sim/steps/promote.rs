@@ -11,11 +11,11 @@ use crate::sim::{Ms, Sim, SimEvent};
 /// A promote process, which outlives the daemon.
 #[derive(Debug)]
 pub struct Promote {
-    /// Which image.
+    /// The index of the image.
     pub image: usize,
     /// Of which run.
     pub run: String,
-    /// Its state.
+    /// The state of the process.
     pub state: Process,
     /// The attempt in which its result was reported to an operator.
     pub judged: Option<u32>,

@@ -123,7 +123,8 @@ async fn scale(ctx: &Context, settings: &Rbd, deployment: &DeploymentRef, to: i3
     let permit = ctx.gate.permit().await?;
     let what = format!("failed to scale the Deployment {} to {to}", full_name(deployment));
     let patch = Patch::Merge(json!({ "spec": { "replicas": to } }));
-    let (api, params) = (deployments(ctx, deployment)?, PatchParams::default());
+    let api = deployments(ctx, deployment)?;
+    let params = PatchParams::default();
     let left = permit.time_or(format!("{what}: the lease leaves no time for it"))?;
     match time::timeout(settings.timeout.0.min(left), api.patch_scale(&deployment.name, &params, &patch)).await {
         Ok(Ok(_)) => Ok(()),
@@ -218,7 +219,8 @@ async fn labels(ctx: &Context, settings: &Rbd, deployment: &DeploymentRef) -> Re
 /// Sets or removes our label; false if we lack the right.
 async fn label(ctx: &Context, deployment: &DeploymentRef, value: Option<&str>) -> Result<bool, StepError> {
     let patch = Patch::Merge(json!({ "metadata": { "labels": { SKIP_LABEL: value } } }));
-    let (api, params) = (deployments(ctx, deployment)?, PatchParams::default());
+    let api = deployments(ctx, deployment)?;
+    let params = PatchParams::default();
     match try_write(&*ctx.gate, api.patch(&deployment.name, &params, &patch)).await? {
         Ok(_) => Ok(true),
         Err(fault) if fault.code() == Some(403) => Ok(false),

@@ -23,7 +23,7 @@ const IMAGE: &str = "rbd/data";
 
 /// So that no test waits.
 const SHORT: Timeouts = Timeouts {
-    news: Duration::from_millis(600),
+    last_change: Duration::from_millis(600),
     failure: Duration::from_millis(600),
     lag: Duration::from_millis(600),
     open: Duration::from_millis(100),

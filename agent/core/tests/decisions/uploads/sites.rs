@@ -1,10 +1,11 @@
 //! Which uploads each image, clone and snapshot holds, and what each step does to them.
 
 use std::collections::BTreeSet;
+
 use understudy_core::note::{LEFT_BY, LEFTOVER};
+use understudy_core::*;
 
 use crate::common::*;
-use understudy_core::*;
 
 /// Uploads, each identified by the time of its acknowledgement.
 type Uploads = BTreeSet<i64>;

@@ -76,9 +76,9 @@ async fn the_holder_of_a_link_answers_without_a_log_in_only_where_the_settings_s
 async fn a_link_that_does_not_hold_says_what_to_do_and_is_journaled_without_its_code() {
     let expired = understudy_core::Request { expires_wall_ms: 1_700_000_000_001, ..samples::request() };
     let other = understudy_core::Request { id: "nexus-2".into(), ..samples::request() };
-    for (status, said) in [(403, "is not valid"), (410, "has expired"), (410, "no longer open")] {
+    for (status, message) in [(403, "is not valid"), (410, "has expired"), (410, "no longer open")] {
         let (daemon, whole) = asked("  answer_by_link: true\n").await;
-        let path = match said {
+        let path = match message {
             "is not valid" => whole.replace("nexus-1", "nexus-2"),
             "has expired" => link(&daemon, &expired),
             _ => link(&daemon, &other),
@@ -90,7 +90,10 @@ async fn a_link_that_does_not_hold_says_what_to_do_and_is_journaled_without_its_
         let answered = holder.post(&path, ANSWER).await;
 
         for (found, page) in [shown, answered] {
-            assert!(found == status && page.contains(said) && !page.contains("Start the failover"), "{found} {page}");
+            assert!(
+                found == status && page.contains(message) && !page.contains("Start the failover"),
+                "{found} {page}"
+            );
         }
         let noted = daemon.noted();
         assert!(noted.len() == 1 && refused_by(&noted[0]).contains("link"), "{noted:?}");
