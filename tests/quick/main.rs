@@ -6,6 +6,7 @@ mod docs;
 mod invariants;
 mod lease;
 mod nexus;
+mod offered_commands;
 mod parsers;
 mod scenario_files;
 mod scenarios;

@@ -47,7 +47,7 @@ fn every_scenario_fails_when_what_it_expects_is_turned_round() {
         let mut scenario = load(&path, parse_commands).unwrap_or_else(|error| panic!("{error}"));
         // Turn each expectation into a `never` and drop the original ones: at least one must fail.
         scenario.never = scenario.moments.iter_mut().filter_map(|moment| moment.expect.take()).collect();
-        scenario.moments.iter_mut().for_each(|moment| moment.said.iter_mut().for_each(|said| said.refused = None));
+        scenario.moments.iter_mut().for_each(|moment| moment.commands.iter_mut().for_each(|said| said.refused = None));
 
         assert!(!play(&scenario).failures.is_empty(), "{} cannot fail", path.display());
     }

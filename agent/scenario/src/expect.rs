@@ -240,7 +240,8 @@ impl Check {
 
 /// Whether `line` contains `wanted`, also in the words of an earlier release: scenario files quote them.
 pub(crate) fn says(line: &str, wanted: &str) -> bool {
-    const REWORDED: [(&str, &str); 4] = [
+    const REWORDED: [(&str, &str); 5] = [
+        ("Production is not affected", "The original is intact"),
         ("no request is open now", "no question is open now"),
         ("a probe was late or inconclusive", "what it was bound to has changed"),
         ("the probes, or the data that a failover would use, have changed", "what it was bound to has changed"),

@@ -2,7 +2,7 @@
 
 use understudy_core::{
     Concern, Gate, OperatorCommand, PairView, ProtectionState, Purpose, Reading, Reason, RecoveryEstimate, Role,
-    SignalView, Site, StepStatus,
+    SignalView, Site, Step, StepStatus,
 };
 use understudy_words::text::date_time;
 
@@ -27,6 +27,7 @@ messages! {
     stray_clone(standby): "No failover can start: an earlier clone is in the way at {standby}. Declare which site is active.", "无法启动故障切换：{standby} 上留有先前的克隆卷。请声明哪个站点是主用站点。";
     users_not_served(site): "Users are not served at {site}.", "{site} 无法为用户提供服务。";
     approval_pending: "An approval request waits for an answer.", "有一项审批请求等待答复。";
+    cleanup_is_stuck(site, why): "The Nexus that was prepared at {site} is not needed, and cannot be removed: {why}", "在 {site} 预先准备的 Nexus 已不再需要，但无法删除：{why}";
     step_is_stuck(run, step, why): "{run} is stuck at “{step}”: {why}", "{run}：步骤“{step}”卡住：{why}";
     fix_then_retry: "Fix the cause, then retry the step.", "请先排除原因，再重试该步骤。";
     abandoned(run): "Run {run} was abandoned, and the move is incomplete.", "运行 {run} 已被放弃，切换未完成。";
@@ -40,7 +41,7 @@ messages! {
     failover_paused: "Failover is paused.", "故障切换已暂停。";
     not_ready(site): "{site} is not ready to take over.", "{site} 尚未做好接管准备。";
     copy_in_doubt(image): "The copy of {image} may lack data. It is in doubt until it has been compared (docs/on-call.md).", "{image} 的副本可能缺少数据。在完成比较之前，它仍然存疑（docs/on-call.md）。";
-    copy_differs(image): "The standby's copy of {image} lacks data. The original is intact.", "备用站点的 {image} 副本缺少数据。原始数据完好。";
+    copy_differs(image): "The standby's copy of {image} lacks data. Production is not affected.", "备用站点的 {image} 副本缺少数据。生产环境不受影响。";
     copy_not_compared(site): "The copy is not fully compared with {site}.", "副本尚未与 {site} 完整比较。";
     loss_is_unknown: "The possible data loss is unknown.", "可能丢失的数据量未知。";
     loss_over_target(loss, target): "A failover may lose {loss} of data. The target is {target}.", "故障切换可能丢失 {loss}的数据，目标为 {target}。";
@@ -149,13 +150,12 @@ impl Language {
             Concern::ProbesNotUp => self.failing_probes(pair),
             Concern::OldSiteNotFenced => self.old_site_not_fenced(remote),
             Concern::ApprovalPending { .. } => self.approval_pending().into(),
-            Concern::StepStuck { kind, step, .. } => {
-                let why = match pair.run.as_ref().and_then(|run| run.entry(*step)).map(|entry| &entry.status) {
-                    Some(StepStatus::Stuck { message, .. }) => self.reported(message),
-                    _ => String::new(),
-                };
-                self.step_is_stuck(self.run_kind(*kind, remote, local), self.step_name(*step), why)
-            }
+            Concern::StepStuck { kind, step, .. } => self.step_is_stuck(
+                self.run_kind(*kind, remote, local),
+                self.step_name(*step),
+                self.why_stuck(pair, *step),
+            ),
+            Concern::CleanupStuck { step, .. } => self.cleanup_is_stuck(local, self.why_stuck(pair, *step)),
             Concern::RunAbandoned { run } => self.abandoned(run),
             Concern::Running { kind, .. } => self.is_running(self.run_kind(*kind, remote, local)),
             Concern::OnClone => self.on_clone(local, remote),
@@ -199,6 +199,13 @@ impl Language {
     /// A point in time with its age, which needs no time zone.
     pub(crate) fn moment(self, wall_ms: i64, now_ms: i64) -> String {
         self.time_and_age(date_time(wall_ms), self.rounded(u64::try_from(now_ms.saturating_sub(wall_ms)).unwrap_or(0)))
+    }
+
+    fn why_stuck(self, pair: &PairView, step: Step) -> String {
+        match pair.run.as_ref().and_then(|run| run.entry(step)).map(|entry| &entry.status) {
+            Some(StepStatus::Stuck { message, .. }) => self.reported(message),
+            _ => String::new(),
+        }
     }
 
     /// The probes of the active site that can report an outage, and are not Up.

@@ -233,7 +233,7 @@ pub struct Telemetry {
     pub log_format: LogFormat,
     /// Filter of `tracing-subscriber`, such as `info` or `info,understudy_probes=debug`.
     pub log_filter: String,
-    /// OTLP over HTTP; traces are off without it.
+    /// OTLP over HTTP; without it or `OTEL_EXPORTER_OTLP_ENDPOINT`, traces are off.
     pub otlp_endpoint: Option<url::Url>,
 }
 

@@ -174,7 +174,7 @@ settings! {
 #[serde(rename_all = "snake_case")]
 #[expect(clippy::large_enum_variant, reason = "there are a handful, read once")]
 pub enum Hook {
-    /// Program and arguments; no shell. It gets `UNDERSTUDY_PAIR`, `_RUN`, `_STEP`, `_KEY` and `_EPOCH`.
+    /// Program and arguments; no shell. It gets `UNDERSTUDY_PAIR`, `_SITE`, `_RUN`, `_STEP`, `_KEY` and `_EPOCH`.
     Command(CommandHook),
     /// An HTTP call.
     Webhook(Webhook),

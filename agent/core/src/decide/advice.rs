@@ -3,7 +3,7 @@
 use crate::model::{DataEffect, PairPolicy, RunKind, Step};
 
 /// How to continue after such a run.
-pub(super) fn how_to_continue(rules: &PairPolicy, kind: RunKind) -> &'static str {
+pub(crate) fn how_to_continue(rules: &PairPolicy, kind: RunKind) -> &'static str {
     match kind.plan().data {
         DataEffect::Untouched => "check where the route points; `understudy failover --force` tries again",
         DataEffect::CopyBack if rules.plan.reads_sites => {

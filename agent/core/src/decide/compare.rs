@@ -174,8 +174,7 @@ impl PairContext<'_> {
         let (here, there) = (self.site(Site::Local), self.site(Site::Remote));
         let amount = self.durable.comparisons.get(image).map(objects).unwrap_or_default();
         let cause = format!("The copy of {image} at {here} lacks data of {there}, in {amount}");
-        let advice =
-            "The original is intact. Until the copy is repaired, a failover uses older data or may get damaged data";
+        let advice = "Production is not affected. Until the copy is repaired, a failover uses older data or may get damaged data";
         // A repair needs the active site.
         let verb = if self.watch.hold.is_some() { "status" } else { "repair" };
         let alert = self.draft(AlertKind::StaleCopy, Site::Local, cause, verb);

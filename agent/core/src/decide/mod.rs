@@ -30,3 +30,5 @@ pub use self::drills::{DrillObstacle, DrillState, DrillStatus};
 pub(crate) use self::gates::Initiator;
 pub(crate) use self::start::block;
 pub(crate) use self::state::DecisionState;
+pub(crate) use advice::how_to_continue;
+pub(crate) use outage::in_words;

@@ -202,15 +202,11 @@ impl PairContext<'_> {
                     format!("The site itself is up, so no failover is requested. Repair it there, or run `{force}`");
                 outlook("site up", advice, Some("why"))
             }
-            _ if self.is_denied()
-                && self.watch.deferred_until.is_some_and(|until| self.now.boot_ms < until.boot_ms) =>
-            {
-                outlook(
-                    "deferred",
-                    "The failover was put off. Wait: the daemon asks again if the outage lasts".into(),
-                    None,
-                )
-            }
+            _ if self.deferred_for().is_some() => outlook(
+                "deferred",
+                "The failover was put off. Wait: the daemon asks again if the outage lasts".into(),
+                None,
+            ),
             _ if self.is_denied() => {
                 let advice = format!(
                     "The failover was denied. Wait for the site, or run `understudy failover {pair} --reason decided-after-a-denial`"
@@ -298,7 +294,7 @@ fn hint_on_settings(faults: &[ProbeFault]) -> &'static str {
     }
 }
 
-pub(super) fn in_words(time: Duration) -> String {
+pub(crate) fn in_words(time: Duration) -> String {
     match time.as_secs() {
         seconds @ 0..120 => format!("{seconds} s"),
         seconds @ 120..7200 => format!("{} min", seconds / 60),

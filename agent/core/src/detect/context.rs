@@ -59,8 +59,12 @@ impl PairContext<'_> {
 
     /// Whether an operator has denied the failover in this outage, or has put it off (S2).
     pub fn is_denied(&self) -> bool {
-        self.watch.deferred_until.is_some_and(|until| self.now.boot_ms < until.boot_ms)
-            || self.watch.hold.is_some_and(|hold| self.watch.denied == Some(hold.since))
+        self.deferred_for().is_some() || self.watch.hold.is_some_and(|hold| self.watch.denied == Some(hold.since))
+    }
+
+    /// The time that is left of a `deny --for`.
+    pub fn deferred_for(&self) -> Option<std::time::Duration> {
+        Some(self.watch.deferred_until?.since(self.now.boot_ms)).filter(|left| !left.is_zero())
     }
 
     /// Whether this replica decides, alerts and acts.

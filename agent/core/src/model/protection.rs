@@ -131,6 +131,13 @@ pub enum Concern {
         /// The step.
         step: Step,
     },
+    /// What was prepared for a failover that did not happen cannot be removed.
+    CleanupStuck {
+        /// The run that has prepared it.
+        run: RunId,
+        /// The step that needs an operator.
+        step: Step,
+    },
     /// A run was abandoned after its point of no return.
     RunAbandoned {
         /// The run.
@@ -241,6 +248,7 @@ impl Concern {
             Self::JudgedByPeer => ProtectionState::Unknown,
             Self::NotDrillable => ProtectionState::Protected,
             Self::SelfCheckFailed
+            | Self::CleanupStuck { .. }
             | Self::ProbesNotUp
             | Self::ObserveOnly
             | Self::Paused
@@ -266,7 +274,7 @@ impl Concern {
     pub fn command(&self, pair: &str) -> Option<String> {
         let arguments = match self {
             Self::ApprovalPending { request } => format!("approve {request}"),
-            Self::StepStuck { run, step, .. } => format!("retry {run} {step}"),
+            Self::StepStuck { run, step, .. } | Self::CleanupStuck { run, step } => format!("retry {run} {step}"),
             Self::RunAbandoned { run } | Self::DrillFailed { run } => format!("report {run}"),
             Self::OnClone | Self::Rerouted => format!("return {pair}"),
             Self::StrayClone { active } => format!("declare {pair} {active}"),
@@ -299,7 +307,9 @@ impl Concern {
     pub fn order(&self) -> Option<OperatorCommand> {
         let reason = NO_REASON.to_owned();
         Some(match self {
-            Self::StepStuck { run, step, .. } => OperatorCommand::Retry { run: run.clone(), step: Some(*step) },
+            Self::StepStuck { run, step, .. } | Self::CleanupStuck { run, step } => {
+                OperatorCommand::Retry { run: run.clone(), step: Some(*step) }
+            }
             Self::OnClone | Self::Rerouted => OperatorCommand::Return { reason },
             Self::CopyDiffers { .. } => OperatorCommand::Repair { reason, dry_run: false },
             Self::Paused => OperatorCommand::Resume,

@@ -47,7 +47,7 @@ impl Observed {
             serves_again: pair.serves_again(),
             standby_down: match pair.durable.role {
                 Role::AtLocal => old_site_probes(pair).any(Reading::is_down) || old_site_fails(pair),
-                Role::AtRemote | Role::Moving { .. } => pair.standby_fault().is_some(),
+                Role::AtRemote | Role::Moving { .. } => pair.standby_fault().is_some() || is_read_down_here(pair),
             },
             sole_primary: images().next().is_some() && images().all(|image| image.primary && !image.peer_primary),
         }
@@ -58,6 +58,12 @@ impl Observed {
 /// copy of the data.
 fn matters_at_standby(pair: &PairContext<'_>, domain: Domain) -> bool {
     (domain == Domain::Service) != pair.rules.plan.purpose.is_failover()
+}
+
+/// The standby of a switch runs all the time. Its alert waits longer than the description.
+fn is_read_down_here(pair: &PairContext<'_>) -> bool {
+    let mut probes = pair.watch.seen.voters(pair.rules, Site::Local);
+    pair.rules.plan.purpose == Purpose::Route && probes.any(|(_, signal)| signal.state.is_down())
 }
 
 fn old_site_fails(pair: &PairContext<'_>) -> bool {
@@ -189,6 +195,7 @@ fn risks(pair: &PairContext<'_>, observed: Observed) -> Vec<Concern> {
         (has_alert(pair, AlertKind::RouteMismatch), Concern::RouteMismatch),
     ];
     let mut reasons: Vec<Concern> = flags.into_iter().filter_map(|(holds, reason)| holds.then_some(reason)).collect();
+    reasons.extend(stuck_cleanup(pair));
     reasons.extend(pair.differing_images().map(|image| Concern::CopyDiffers { image: image.clone() }));
     reasons.extend(copies_in_doubt.into_iter().map(|image| Concern::CopyInDoubt { image }));
     reasons.extend(missed_rpo(pair, loss));
@@ -197,6 +204,12 @@ fn risks(pair: &PairContext<'_>, observed: Observed) -> Vec<Concern> {
     let is_failing = pair.durable.alerts.iter().any(|alert| alert.is_about(AlertKind::StaleCopy, NOT_COMPARED));
     reasons.extend((is_failing || pair.is_copy_unproven()).then_some(Concern::CopyNotCompared));
     reasons
+}
+
+fn stuck_cleanup(pair: &PairContext<'_>) -> Option<Concern> {
+    let run = pair.durable.open_run().filter(|run| run.is_preparing())?;
+    let step = run.stuck().find(|step| !run.is_cancelled_by(*step))?;
+    Some(Concern::CleanupStuck { run: run.id.clone(), step })
 }
 
 fn missed_rpo(pair: &PairContext<'_>, loss: Option<LossBound>) -> Option<Concern> {

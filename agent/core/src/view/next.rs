@@ -3,6 +3,7 @@
 //! A command is offered only after it was tried on a copy of the state, so the daemon accepts it. Start reading at [`describe`].
 
 use super::assess::{Observed, assess, old_site_probes};
+use crate::decide::{how_to_continue, in_words};
 use crate::detect::PairContext;
 use crate::model::{AlertKind, Concern, OperatorCommand, Protection, ProtectionState, Reading, Refusal, Site};
 
@@ -30,7 +31,7 @@ pub(super) fn describe(pair: &PairContext<'_>, trial: Trial<'_>) -> Protection {
     // Two writers come first, then what waits for an operator, then the outage, then what only explains.
     let rank = |reason: &Concern| match reason {
         _ if reason.state() == ProtectionState::TwoWriters => Some(0),
-        Concern::ApprovalPending { .. } | Concern::StepStuck { .. } => Some(1),
+        Concern::ApprovalPending { .. } | Concern::StepStuck { .. } | Concern::RunAbandoned { .. } => Some(1),
         Concern::ProbesNotUp if is_suspected => Some(2),
         _ => (reason.state() == state).then_some(3),
     };
@@ -67,6 +68,16 @@ fn next_for(pair: &PairContext<'_>, concern: &Concern, trial: Trial<'_>) -> Opti
             let request = pair.durable.request.as_ref()?;
             Next { advice: None, command: Some(request.approve_command()), order: Some(request.approval()) }
         }
+        Concern::RunAbandoned { .. } => Next {
+            advice: Some(format!("To continue: {}", how_to_continue(pair.rules, pair.durable.run.as_ref()?.kind))),
+            command: concern.command(name),
+            order: None,
+        },
+        Concern::DrillFailed { .. } if pair.durable.open_run().is_none() => Next {
+            advice: Some(format!("Fix the cause that the report names, then run `understudy drill {name} --wait`")),
+            command: concern.command(name),
+            order: None,
+        },
         Concern::Outage => of_outage(pair),
         Concern::ProbesNotUp if pair.watch.hold.is_some() => of_outage(pair),
         Concern::Running { .. } if concern.state() < ProtectionState::AtRisk => match resume(pair) {
@@ -88,6 +99,10 @@ fn next_for(pair: &PairContext<'_>, concern: &Concern, trial: Trial<'_>) -> Opti
 }
 
 fn of_outage(pair: &PairContext<'_>) -> Next {
+    if let Some(left) = pair.deferred_for() {
+        let left = in_words(left);
+        return Next::advice(format!("The failover was put off. If the outage lasts, the daemon asks again in {left}"));
+    }
     let outlook = pair.outlook();
     let advice = Some(outlook.advice).filter(|advice| !advice.is_empty());
     let name = &pair.rules.name;

@@ -9,14 +9,6 @@ use crate::common::*;
 /// The seconds in which the probes of [`policy`] report a change, and an alert follows.
 const SETTLED: u64 = 30;
 
-/// The same numbers for the same seed.
-fn numbers(mut seed: u64) -> impl FnMut(u64) -> u64 {
-    move |below| {
-        seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (seed >> 33) % below
-    }
-}
-
 fn protection(world: &World) -> Protection {
     world.view().protection
 }
@@ -36,33 +28,6 @@ fn follow_next(world: &mut World) -> bool {
         assert_eq!(world.records(|record| matches!(record, Record::Requested { .. })), requests, "it asked again");
     }
     true
-}
-
-#[test]
-fn in_each_use_the_description_follows_the_sites_and_its_next_command_is_accepted() {
-    let sights = [ALIVE, ALIVE, DEAD, DEAD, Sees { web: DOWN, ..ALIVE }, Sees { web: UNKNOWN, ..DEAD }];
-    let (mut followed, mut outages) = (0, 0);
-    for (seed, policy) in (0..60).zip([cloning(), policy(), routed(), watched()].into_iter().cycle()) {
-        let (mut draw, purpose) = (numbers(seed), policy.pairs[0].plan.purpose);
-        let mut world = World::with_a_point(policy);
-        world.standby = if purpose == Purpose::Route { Reading::Up } else { DOWN };
-        while world.durable().role == Role::AtRemote && world.now.boot_ms < 1_300_000 {
-            world.sees = sights[usize::try_from(draw(6)).unwrap()];
-            world.run(SETTLED + draw(10));
-            let described = protection(&world);
-            let is_flapping = described.outage.as_ref().is_some_and(|outage| outage.cause.contains("keeps failing"));
-            let is_down = described.reasons.contains(&Concern::Outage);
-            assert!(is_down || !world.sees.web.is_down(), "seed {seed}: {described:?}");
-            assert!(!is_down || !world.sees.web.is_up() || is_flapping, "seed {seed}: {described:?}");
-            assert_eq!(is_down, is_down && described.outage.is_some(), "seed {seed}: {described:?}");
-            assert!(!is_down || described.next.is_some() || described.advice.is_some() || purpose == Purpose::Watch);
-            outages += u32::from(is_down);
-            if is_down && draw(2) == 0 {
-                followed += u32::from(follow_next(&mut world));
-            }
-        }
-    }
-    assert!(outages > 60 && followed > 10, "{outages} outages, {followed} commands");
 }
 
 #[test]
@@ -115,7 +80,7 @@ fn a_denial_for_some_time_is_followed_by_a_new_request() {
         .expect("it is open");
     world.run(35);
     assert_eq!(world.request(), None);
-    assert!(protection(&world).advice.is_some_and(|advice| advice.contains("asks again")));
+    assert!(protection(&world).advice.is_some_and(|advice| advice.ends_with("asks again in 5 s")));
 
     world.run(10);
     assert!(world.request().is_some());
@@ -168,4 +133,17 @@ fn a_failover_after_a_denial_still_uses_a_clone() {
         .expect("gz is down");
 
     assert_eq!(world.run_state().kind, RunKind::Takeover);
+}
+
+#[test]
+fn a_switch_is_unprotected_as_soon_as_the_probe_of_its_standby_is_down() {
+    let mut world = World::healthy(routed());
+    world.standby = Reading::Up;
+    world.run(SETTLED);
+    assert_eq!(protection(&world).state, ProtectionState::Protected);
+
+    world.standby = DOWN;
+    world.run(3);
+
+    assert_eq!(protection(&world).reasons.first(), Some(&Concern::StandbyDown));
 }

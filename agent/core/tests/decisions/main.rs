@@ -16,6 +16,7 @@ mod edges_watching;
 mod end_to_end;
 mod failback;
 mod fencing;
+mod following;
 mod incomplete;
 mod invalidated;
 mod loss;

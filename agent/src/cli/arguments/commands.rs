@@ -269,8 +269,8 @@ pub enum Change {
     },
     /// Hold new alerts back during planned work.
     ///
-    /// What is still wrong when the silence ends is sent then. Approval requests, stuck runs and a second writer are never held
-    /// back. It does not stop a failover: `pause` does.
+    /// What is still wrong when the silence ends is sent then. Approval requests, stuck runs, a second writer and faults of
+    /// the daemon itself are never held back. It does not stop a failover: `pause` does.
     #[command(
         after_help = "Examples:\n  understudy silence nexus-ddrs --for 2h --reason \"upgrade\"\n  understudy silence --for 30m            all pairs\n  understudy silence nexus-ddrs --end"
     )]

@@ -105,7 +105,7 @@ fn alerts(pair: &PairView, now: Now, complete: bool) -> Vec<String> {
         NoStandby => true,
         OldPrimaryReturned => has(|reason| matches!(reason, Concern::OldSiteWritable | Concern::StandbyWritable)),
         StaleCopy => subject == DIFFERS && has(|reason| matches!(reason, Concern::CopyDiffers { .. })),
-        Stuck => has(|reason| matches!(reason, Concern::StepStuck { .. })),
+        Stuck => has(|reason| matches!(reason, Concern::StepStuck { .. } | Concern::CleanupStuck { .. })),
         _ => ["preflight", "readiness"].contains(&subject) && has(|reason| matches!(reason, Concern::NotReady { .. })),
     };
     let here = format!(" Next: `understudy status {}`", pair.name);
