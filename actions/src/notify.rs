@@ -155,7 +155,7 @@ pub enum HeartbeatError {
     Secret(#[from] understudy_config::SecretError),
     /// The answer was not 2xx.
     #[error("{target} answered a heartbeat with {status}")]
-    Said { target: String, status: http::StatusCode },
+    Status { target: String, status: http::StatusCode },
 }
 
 /// Sends one heartbeat: a GET, which every dead man's switch service accepts. It is not retried: the next one follows
@@ -176,7 +176,7 @@ async fn heartbeat_via(url: &Url, proxy: Option<&Url>) -> Result<(), HeartbeatEr
     let endpoint = Endpoint::open(reach, HEARTBEAT_WITHIN)?;
     // Only the status matters.
     let status = endpoint.call(endpoint.request(Method::GET), MAX_ANSWER).await?.status;
-    if status.is_success() { Ok(()) } else { Err(HeartbeatError::Said { target: endpoint.target().into(), status }) }
+    if status.is_success() { Ok(()) } else { Err(HeartbeatError::Status { target: endpoint.target().into(), status }) }
 }
 
 #[cfg(test)]

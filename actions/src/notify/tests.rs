@@ -93,7 +93,7 @@ async fn a_heartbeat_is_heard_or_it_is_said_why_not() {
     let (heard, said, unheard) = (beat(&heartbeat).await, beat(&heartbeat).await, beat(&dead).await);
 
     assert!(heard.is_ok(), "{heard:?}");
-    assert!(matches!(said, Err(HeartbeatError::Said { status: StatusCode::NOT_FOUND, .. })), "{said:?}");
+    assert!(matches!(said, Err(HeartbeatError::Status { status: StatusCode::NOT_FOUND, .. })), "{said:?}");
     let unheard = understudy_clients::text::chain(&unheard.unwrap_err());
     assert!(!unheard.contains("SECRET"), "{unheard}");
 }

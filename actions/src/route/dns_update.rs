@@ -168,7 +168,7 @@ impl Plan<'_> {
         let name = &self.name;
         match self.server.look_up(name).await {
             Ok(found) if found.authoritative => return Ok(found),
-            Ok(_) | Err(DnsError::Said { code: ResponseCode::Refused | ResponseCode::NotAuth, .. }) => {}
+            Ok(_) | Err(DnsError::Response { code: ResponseCode::Refused | ResponseCode::NotAuth, .. }) => {}
             Err(error) => return Err(error.of_read(format!("failed to read {name}"))),
         }
         let fix = match self.server.rejects_key(name).await {
@@ -230,7 +230,7 @@ impl Plan<'_> {
             let what = format!("failed to find out whether {wildcard} answers for {}", self.name);
             match self.server.look_up(&wildcard).await {
                 Ok(found) if Records::of(&found) == records => {}
-                Ok(_) | Err(DnsError::Said { .. }) => continue,
+                Ok(_) | Err(DnsError::Response { .. }) => continue,
                 Err(error) => return Err(error.of_read(what)),
             }
             let change = of(wildcard);

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 use std::time::Duration;
+use understudy_core::Failure;
 
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::api::DeleteParams;
@@ -69,7 +70,12 @@ impl Site<'_> {
             Until::Ready => ctx.until(self.start_limit(), missing).await?,
             Until::Created(within) => {
                 let mut poller = Poller::within(within);
-                while let Some(why) = missing().await? {
+                // The API server of a site that has just come back may fail a read.
+                let unless_transient = |error: StepError| match error.failure() {
+                    Failure::Transient => Ok(Some(error.with_causes())),
+                    _ => Err(error),
+                };
+                while let Some(why) = missing().await.or_else(unless_transient)? {
                     ctx.gate.progress(why.clone());
                     ctx.gate.check_cancelled().await?;
                     if !poller.next().await {

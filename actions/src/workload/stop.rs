@@ -135,7 +135,8 @@ async fn discard(ctx: &Context, site: &Site<'_>, made_by: &str, within: Duration
         let mut pods: Vec<Pod> = workload.mounting_pods().await?;
         // If there is no resource of ours, a pod that is not terminating belongs to someone else.
         pods.retain(|pod| {
-            is_part_of(&json!(pod), &nexus.name) && (found.is_some() || pod.metadata.deletion_timestamp.is_some())
+            let is_ours = found.is_some() || pod.metadata.deletion_timestamp.is_some();
+            is_ours && pods::is_active(pod) && is_part_of(&json!(pod), &nexus.name)
         });
         Ok::<_, StepError>(pods)
     };

@@ -34,7 +34,7 @@ pub enum DnsError {
     Garbled { server: SocketAddr, why: String },
     /// The server answered with an error.
     #[error("the DNS server {server} answered {code} for {name}")]
-    Said { server: SocketAddr, name: Name, code: ResponseCode },
+    Response { server: SocketAddr, name: Name, code: ResponseCode },
 }
 
 /// How a query is sent.
@@ -184,7 +184,7 @@ fn said_something(server: SocketAddr, name: &Name, answer: Message) -> Result<Me
         ResponseCode::NoError | ResponseCode::NXDomain => Ok(answer),
         // Some servers refuse to follow an alias into a zone that is not theirs, and still answer with the alias.
         ResponseCode::Refused | ResponseCode::ServFail if is_alias(&answer) => Ok(answer),
-        code => Err(DnsError::Said { server, name: name.clone(), code }),
+        code => Err(DnsError::Response { server, name: name.clone(), code }),
     }
 }
 

@@ -1,4 +1,5 @@
-//! The permission for one write. Each write of the Ceph and Nexus clients demands one. Start reading at [`Permit`].
+//! The permission for one write. Each write of the Ceph and Nexus clients demands one, except those that test a
+//! right by removing what does not exist. Start reading at [`Permit`].
 
 use std::time::Duration;
 

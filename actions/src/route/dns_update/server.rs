@@ -41,7 +41,7 @@ pub(super) enum Refused {
     #[error("the conditions of the update are not met ({0})")]
     Changed(ResponseCode),
     #[error("it answered {0}")]
-    Said(ResponseCode),
+    Other(ResponseCode),
 }
 
 /// The server of an update.
@@ -62,7 +62,7 @@ impl<'a> Server<'a> {
         let server = self.update.server;
         let within = self.update.timeout.0;
         match dns::look_up_signed(server, name, &self.signer, within).await {
-            Err(DnsError::Said { .. }) => dns::look_up(server, name, Transport::ByTcp, within).await,
+            Err(DnsError::Response { .. }) => dns::look_up(server, name, Transport::ByTcp, within).await,
             signed => signed,
         }
     }
@@ -72,7 +72,7 @@ impl<'a> Server<'a> {
         let server = self.update.server;
         let within = self.update.timeout.0;
         match dns::records(server, name, kind, Some(&self.signer), within).await {
-            Err(DnsError::Said { .. }) => dns::records(server, name, kind, None, within).await,
+            Err(DnsError::Response { .. }) => dns::records(server, name, kind, None, within).await,
             signed => signed,
         }
     }
@@ -80,7 +80,7 @@ impl<'a> Server<'a> {
     /// Whether it rejects the key itself.
     pub(super) async fn rejects_key(&self, name: &Name) -> bool {
         let signed = dns::look_up_signed(self.update.server, name, &self.signer, self.update.timeout.0).await;
-        matches!(signed, Err(DnsError::Said { code: ResponseCode::NotAuth, .. }))
+        matches!(signed, Err(DnsError::Response { code: ResponseCode::NotAuth, .. }))
     }
 
     /// Signs and sends an update.
@@ -100,7 +100,7 @@ fn accept(update: &DnsUpdate, verifier: Option<TSigVerifier>, answer: &[u8], wha
     interpret(&heard, update).map_err(|refused| match refused {
         Refused::Changed(_) => StepError::transient(what).because(refused),
         // The server had an error, and does not say whether before or after the change.
-        Refused::Said(_) => StepError::unknown(what).because(refused),
+        Refused::Other(_) => StepError::unknown(what).because(refused),
         _ => StepError::permanent(what).because(refused),
     })?;
     // An acceptance counts only if it is signed with the key.
@@ -141,7 +141,7 @@ pub(super) fn interpret(heard: &Message, update: &DnsUpdate) -> Result<(), Refus
         code @ (ResponseCode::NXRRSet | ResponseCode::YXRRSet | ResponseCode::NXDomain | ResponseCode::YXDomain) => {
             Err(Refused::Changed(code))
         }
-        code => Err(Refused::Said(code)),
+        code => Err(Refused::Other(code)),
     }
 }
 

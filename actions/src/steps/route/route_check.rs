@@ -3,7 +3,7 @@
 //! In: authoritative servers, resolvers, the public address, and the nonce artifact that `verify` has uploaded at the
 //! standby site. Out: the step is done when every authoritative server answers with exactly the addresses of the
 //! standby site, and the nonce comes back through the public address: in everything else a copy of Nexus equals its
-//! original. If Nexus took no nonce, that is results instead.
+//! original. If Nexus took no nonce, the step says so instead.
 //!
 //! Then caching resolvers are checked until the old answer's time to live is over. One that still returns the
 //! old address by then is named, and fails the step only if it has kept the answer for longer than allowed. Start

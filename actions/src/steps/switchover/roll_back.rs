@@ -18,8 +18,8 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         let from = from.name();
         let to = to.name();
         return Err(StepError::permanent(format!(
-            "traffic is already routed to {to}, so nothing is stopped there: `understudy skip {run} roll-back` leaves the service at {to}; \
-             or switch the route back to {from}, then retry"
+            "traffic is already routed to {to}, so nothing is stopped there: `understudy skip {run} roll-back --reason route-was-switched` \
+             leaves the service at {to}; or switch the route back to {from}, then retry"
         )));
     }
     if ctx.has_noted(Step::CleanPromote, BEGUN) {

@@ -46,7 +46,7 @@ async fn a_server_that_does_not_know_the_zone_says_so() {
 
     let error = look_up(server.address, &name("nexus.example.org."), Transport::ByTcp, 10 * SOON).await.unwrap_err();
 
-    assert!(matches!(error, DnsError::Said { code: ResponseCode::Refused, .. }), "{error}");
+    assert!(matches!(error, DnsError::Response { code: ResponseCode::Refused, .. }), "{error}");
 }
 
 #[tokio::test]

@@ -102,7 +102,7 @@ fn any_skew() -> u64 {
 }
 
 impl Run {
-    /// What `step` has noted. A note that cannot be read counts as missing here: it fails the step that depends on it.
+    /// What `step` has noted. The core cannot fail, so here a note that cannot be read counts as missing. For a step it is an error.
     #[must_use]
     pub fn noted<T>(&self, step: Step, note: &Note<T>) -> Option<T> {
         Notes::of(&self.notes).get(step, note).ok().flatten()
