@@ -35,6 +35,8 @@ done
 sed -i "1s|.*|#!$python|" "$root/usr/bin/ceph"
 # ceph-mgr cannot load the bcrypt of Debian 13, and then loads no module at all. Only the dashboard needs it.
 sed -i '/^import bcrypt$/d' "$root/usr/share/ceph/mgr/mgr_util.py"
+# With Python 3.13, ceph-mgr crashes when librbd reports the progress of an `rbd task`, such as the removal of an image from the trash.
+sed -i 's/on_progress=partial(self.progress_callback, task)/on_progress=None/' "$root/usr/share/ceph/mgr/rbd_support/task.py"
 # At its start ceph-mgr loads every module that it finds, used or not.
 rm -rf "$root"/usr/share/ceph/mgr/{alerts,influx,insights,localpool,mirroring,osd_perf_query,osd_support,prometheus,restful,selftest} \
   "$root"/usr/share/ceph/mgr/{snap_schedule,stats,telegraf,test_orchestrator,zabbix}
@@ -48,5 +50,6 @@ PYTHONHOME='$root/usr' exec '$root/usr/bin/$daemon' --plugin-dir '$lib/ceph' --e
 WRAPPER
   chmod +x "$dir/bin/$daemon"
 done
-"$dir/bin/ceph" --version >"$dir/version.new"
-mv "$dir/version.new" "$dir/version.txt"
+"$dir/bin/ceph" --version >"$dir/version.txt"
+# Marks the directory as complete, and as outdated when this script changes.
+cp "$0" "$dir/made-by.sh"

@@ -59,7 +59,7 @@ why_not() {
   case $1 in
     ceph)
       if p=$(not_found "${programs[@]}"); then echo "no $p"
-      elif [ ! -s "$ceph_dir/version.txt" ]; then echo "not unpacked in $ceph_dir"
+      elif ! cmp -s "$here/ceph-parts.sh" "$ceph_dir/made-by.sh"; then echo "not unpacked in $ceph_dir"
       elif [ "$(id -u)" != 0 ]; then echo "its daemons and mounts need root"
       elif [ ! -c /dev/fuse ]; then echo "no /dev/fuse"
       elif [ ! -c /dev/loop-control ]; then echo "no /dev/loop-control"; fi ;;
@@ -128,7 +128,8 @@ get() {
   case $part in
     ceph)
       if p=$(not_found "${programs[@]}"); then install "$part" "$p" "${packages[@]}" || return 1; fi
-      [ -s "$ceph_dir/version.txt" ] || timeout 900 "$here/ceph-parts.sh" "$ceph_dir" "${DEBIAN_WITH_CEPH[$CEPH]:?UNDERSTUDY_CEPH is 16 or 18}" >&2 ;;
+      cmp -s "$here/ceph-parts.sh" "$ceph_dir/made-by.sh" ||
+        timeout 900 "$here/ceph-parts.sh" "$ceph_dir" "${DEBIAN_WITH_CEPH[$CEPH]:?UNDERSTUDY_CEPH is 16 or 18}" >&2 ;;
     routes) p=$(not_found "${routes_programs[@]}") || return 0; install "$part" "$p" "${routes_packages[@]}" || return 1 ;;
     alerts) p=$(not_found "${alerts_programs[@]}") || return 0; install "$part" "$p" "${alerts_packages[@]}" || return 1 ;;
     lab) p=$(not_found "${lab_programs[@]}") || return 0; install "$part" "$p" "${lab_packages[@]}" || return 1 ;;
