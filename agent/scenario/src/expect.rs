@@ -240,8 +240,14 @@ impl Check {
 
 /// Whether `line` contains `wanted`, also in the words of an earlier release: scenario files quote them.
 pub(crate) fn says(line: &str, wanted: &str) -> bool {
-    const REWORDED: [(&str, &str); 5] = [
-        ("Production is not affected", "The original is intact"),
+    const REWORDED: [(&str, &str); 11] = [
+        (" --reason old-site-is-up`", "`"),
+        (" --reason observe-mode`", "`"),
+        (" --reason stuck-promote`", "`"),
+        ("--force --reason forced-in-an-outage`:", "--force` and a reason:"),
+        ("--force --reason forced-in-an-outage` uses", "--force` uses"),
+        (" --force --reason after-abandon`", " --force`"),
+        ("Until the copy is repaired", "The original is intact. Until the copy is repaired"),
         ("no request is open now", "no question is open now"),
         ("a probe was late or inconclusive", "what it was bound to has changed"),
         ("the probes, or the data that a failover would use, have changed", "what it was bound to has changed"),

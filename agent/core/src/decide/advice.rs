@@ -3,23 +3,33 @@
 use crate::model::{DataEffect, PairPolicy, RunKind, Step};
 
 /// How to continue after such a run.
-pub(crate) fn how_to_continue(rules: &PairPolicy, kind: RunKind) -> &'static str {
+pub(crate) fn how_to_continue(rules: &PairPolicy, kind: RunKind) -> String {
+    let pair = &rules.name;
     match kind.plan().data {
-        DataEffect::Untouched => "check where the route points; `understudy failover --force` tries again",
-        DataEffect::CopyBack if rules.plan.reads_sites => {
-            "check where the route points. If it was switched, the daemon follows it. If not, `understudy return` tries again"
+        DataEffect::Untouched => {
+            format!(
+                "check where the route points; `understudy failover {pair} --force --reason after-abandon` tries again"
+            )
         }
-        DataEffect::CopyBack => "check where the route points. If it was not switched, `understudy return` tries again",
-        DataEffect::SwapRoles if kind.is_return() => "Nexus runs at the other site: switch the route to it by hand",
-        DataEffect::Clone => {
-            "if users are served on the clone, `understudy return` or `understudy stay` continues from there. Otherwise delete Nexus and \
-             its claim at the standby site, then `failover --force`"
+        DataEffect::CopyBack if rules.plan.reads_sites => format!(
+            "check where the route points. If it was switched, the daemon follows it. If not, `understudy return {pair}` tries again"
+        ),
+        DataEffect::CopyBack => {
+            format!("check where the route points. If it was not switched, `understudy return {pair}` tries again")
         }
-        _ if rules.plan.mirrored && rules.plan.kubernetes => {
-            "only `failover --force` continues from there. If something is deployed at the standby site already, delete it first: quiesce \
-             leaves a volume alone that is open. Until that run ends, the rbd-mirror that was stopped stays so, for every pair that it serves"
+        DataEffect::SwapRoles if kind.is_return() => {
+            "Nexus runs at the other site: switch the route to it by hand".into()
         }
-        _ => "only `failover --force` continues from there",
+        DataEffect::Clone => format!(
+            "the clone may hold uploads, so do not delete its claim. `understudy return {pair}` or `understudy stay {pair}` keeps them. \
+             `understudy declare {pair}` shows both sites, and settles which one is active"
+        ),
+        _ if rules.plan.mirrored && rules.plan.kubernetes => format!(
+            "only `understudy failover {pair} --force --reason after-abandon` continues from there. If something is deployed at the standby \
+             site already, delete it first: quiesce leaves a volume alone that is open. Until that run ends, the rbd-mirror that was stopped \
+             stays so, for every pair that it serves"
+        ),
+        _ => format!("only `understudy failover {pair} --force --reason after-abandon` continues from there"),
     }
 }
 

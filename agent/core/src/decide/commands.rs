@@ -91,7 +91,7 @@ impl PairContext<'_> {
         if of_data && pair.rules.plan.purpose == Purpose::Route {
             let pair = &pair.rules.name;
             return Err(Refusal::new(format!(
-                "{pair} moves no data: `understudy failover {pair} --force` routes traffic to the other site, and `understudy return {pair}` \
+                "{pair} moves no data: `understudy failover {pair} --force --reason planned-move` routes traffic to the other site, and `understudy return {pair}` \
                  leads them back"
             )));
         }

@@ -174,11 +174,12 @@ impl PairContext<'_> {
         let (here, there) = (self.site(Site::Local), self.site(Site::Remote));
         let amount = self.durable.comparisons.get(image).map(objects).unwrap_or_default();
         let cause = format!("The copy of {image} at {here} lacks data of {there}, in {amount}");
-        let advice = "Production is not affected. Until the copy is repaired, a failover uses older data or may get damaged data";
-        // A repair needs the active site.
-        let verb = if self.watch.hold.is_some() { "status" } else { "repair" };
-        let alert = self.draft(AlertKind::StaleCopy, Site::Local, cause, verb);
-        Alert { advice: advice.into(), ..alert }.into()
+        // The alert stays open in an outage, and a repair needs the active site.
+        let advice = format!(
+            "Until the copy is repaired, a failover uses older data or may get damaged data. While {there} is up, `understudy repair {}` does that",
+            self.rules.name
+        );
+        Alert { advice, ..self.draft(AlertKind::StaleCopy, Site::Local, cause, "status") }.into()
     }
 
     /// The cause of the alert about a comparison that fails, or does not keep up.

@@ -22,6 +22,8 @@ pub(crate) struct Outlook {
     pub advice: String,
     /// The subcommand that shows more; none where waiting is right.
     pub verb: Option<&'static str>,
+    /// Whether only a forced failover would move the service.
+    pub offers_force: bool,
 }
 
 impl PairContext<'_> {
@@ -95,7 +97,7 @@ impl PairContext<'_> {
             return if probes.all(|one| one.healthy) { Cause::Absent } else { Cause::Undecided };
         }
         let facts = self.read_outage();
-        let Outlook { state, advice, verb } = self.outlook();
+        let Outlook { state, advice, verb, .. } = self.outlook();
         let alert = self.draft(AlertKind::Outage, site, facts.cause, verb.unwrap_or("status"));
         let state = if self.is_intermittent() { INTERMITTENT.into() } else { state };
         Alert { since_wall_ms: facts.since_wall_ms, faults: self.faults(), advice, state, ..alert }.into()
@@ -183,7 +185,8 @@ impl PairContext<'_> {
     /// What follows the outage, or what an operator can do about it.
     pub(crate) fn outlook(&self) -> Outlook {
         let pair = &self.rules.name;
-        let outlook = |state: &str, advice: String, verb| Outlook { state: state.into(), advice, verb };
+        let outlook =
+            |state: &str, advice: String, verb| Outlook { state: state.into(), advice, verb, offers_force: false };
         if let Some(alert) = self.open_alert(AlertKind::Outage, "").filter(|_| self.misrouted_to().is_some()) {
             return outlook(&alert.state, alert.advice.clone(), None);
         }
@@ -197,10 +200,15 @@ impl PairContext<'_> {
             _ if let Some(why) = self.standby_fault() => {
                 outlook("no standby", format!("A failover would not help: {why}"), Some("status"))
             }
+            _ if self.distrusts_readings() => outlook(
+                "self-check",
+                "No failover can start until the self-check succeeds again".into(),
+                Some("status"),
+            ),
             Verdict::ServiceDown | Verdict::StorageDown => {
                 let advice =
                     format!("The site itself is up, so no failover is requested. Repair it there, or run `{force}`");
-                outlook("site up", advice, Some("why"))
+                Outlook { offers_force: true, ..outlook("site up", advice, Some("why")) }
             }
             _ if self.deferred_for().is_some() => outlook(
                 "deferred",
@@ -209,7 +217,7 @@ impl PairContext<'_> {
             ),
             _ if self.is_denied() => {
                 let advice = format!(
-                    "The failover was denied. Wait for the site, or run `understudy failover {pair} --reason decided-after-a-denial`"
+                    "The failover was denied. Wait for the site, or lift the denial with `understudy unblock {pair}`"
                 );
                 outlook("denied", advice, None)
             }
@@ -239,7 +247,7 @@ impl PairContext<'_> {
                 let advice = format!(
                     "No failover is requested, because {why}. Only if you know that the site is lost, run `{force}`"
                 );
-                outlook("unproven", advice, Some("why"))
+                Outlook { offers_force: true, ..outlook("unproven", advice, Some("why")) }
             }
         }
     }
@@ -254,7 +262,17 @@ impl PairContext<'_> {
             || self.watch.inputs.held_ms.is_some_and(|at| self.now.since(at) < time_to_confirm);
         let shows_life = seen.life_ms.is_some_and(|at| self.now.since(at) < self.rules.veto_within);
         self.watch.verdict == Verdict::SiteDown
+            || self.are_readings_only_late()
             || !seen.flapping && (was_held && !shows_life || is_young && (was_held || seen.may_reach_quorum))
+    }
+
+    /// Whether probes count as flapping only because some readings were late: the site has shown no life in this outage.
+    pub(super) fn are_readings_only_late(&self) -> bool {
+        let seen = self.watch.seen.assess(self.rules, Site::Remote, self.now);
+        let lasted = || Duration::from_millis(self.now.wall_ms.abs_diff(self.read_outage().since_wall_ms));
+        // The probes of a site fail one after the other.
+        let is_from_before = |at_ms| self.now.since(at_ms) + self.rules.veto_within >= lasted();
+        seen.flapping && self.open_alert(AlertKind::Outage, "").is_some() && seen.life_ms.is_none_or(is_from_before)
     }
 
     /// Which rule keeps the verdict from being `SiteDown`.

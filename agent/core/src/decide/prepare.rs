@@ -50,6 +50,9 @@ impl DecisionState {
     /// Why the preparation is no longer needed, if so. It outlasts a broken hold-down, which may start again at once.
     fn why_unneeded(&mut self, pair: &PairContext<'_>) -> Option<&'static str> {
         let Some(hold) = pair.watch.hold else {
+            if pair.are_readings_only_late() {
+                self.unsuspected = None;
+            }
             let over = due(&mut self.unsuspected, pair.now, pair.rules.hold_down).is_some();
             let well = pair.watch.verdict == Verdict::Up;
             return (over || well || !self.is_wanted(pair)).then_some("nothing points to an outage any more");

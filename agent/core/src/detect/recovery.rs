@@ -72,7 +72,9 @@ impl PairContext<'_> {
         let is_outdated = |run: &Run| run.avoids_damage() && self.differing_images().next().is_none();
         // A denial removes the preparation, which says nothing against a clone.
         let is_denied = self.watch.hold.is_some_and(|hold| self.watch.denied == Some(hold.since));
-        let was_declined = |run: &Run| is_denied && run.is_preparing();
+        // Nor does a proven point that was abandoned when it was ready: a promotion would use the copy that differs.
+        let has_worked = |run: &Run| run.avoids_damage() && run.ready_at().is_some();
+        let was_declined = |run: &Run| run.is_preparing() && (is_denied || has_worked(run));
         self.tried(RunKind::Takeover).is_some_and(|run| !is_outdated(run) && !was_declined(run))
             && self.damaged_point().is_none()
     }

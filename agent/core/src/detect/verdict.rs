@@ -104,15 +104,15 @@ impl PairContext<'_> {
             Verdict::ServiceDown => {
                 let message = format!(
                     "Nexus at {site} is down: {cause}. The site itself is up, so no failover starts. Repair Nexus there, or move the \
-                     service with `understudy failover {pair} --force` and a reason: uploads that were not copied yet are lost then, \
-                     unless csi-addons demotes the volumes first (fence.replication)"
+                     service with `understudy failover {pair} --force --reason forced-in-an-outage`: uploads that were not copied yet \
+                     are lost then, unless csi-addons demotes the volumes first (fence.replication)"
                 );
                 self.page_once(PageKind::ServiceDown, message);
             }
             Verdict::StorageDown => {
                 let message = format!(
                     "Ceph at {site} is down: {cause}. Its API server is up and can still fence Nexus: `understudy failover {pair} \
-                     --force` uses it"
+                     --force --reason forced-in-an-outage` uses it"
                 );
                 self.page_once(PageKind::StorageDown, message);
             }

@@ -105,6 +105,9 @@ pub struct Protection {
     /// That command as `POST /v1/orders` takes it; absent if it only reads.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub order: Option<OperatorCommand>,
+    /// Whether users are not served, and only a forced failover would move the service.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub offers_force: bool,
 }
 
 /// A reason for the state of a pair. Times are in milliseconds.

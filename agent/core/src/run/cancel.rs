@@ -107,20 +107,9 @@ impl RunState {
     pub(super) fn hold_retried_release(&mut self, pair: &mut PairContext<'_>) {
         let waits = |run: &&Run| run.waits_again(Step::Release, pair.now) && run.is_over(Step::Fence);
         let Some(run) = pair.durable.open_run().filter(waits) else { return };
-        let remote = pair.site(Site::Remote);
-        let why = match recently_alive(pair, run) {
-            _ if run.fence_confirmed().is_some() => return,
-            Some(why) => format!("{why}, and its fence is not confirmed"),
-            None if pair.fenced(run).is_none() => {
-                format!("the fence is not confirmed, and no witness reports {remote} as down any more")
-            }
-            None => return,
-        };
-        let id = run.id.clone();
-        let message = format!(
-            "run {id}: release is not tried again: {why}. Make Nexus at {remote} read-only or stop it, then `understudy retry {id}`; \
-             to leave users where they are, `understudy abandon {id}`"
-        );
+        let Some(why) = pair.why_not_retried(run, Step::Release) else { return };
+        let id = &run.id;
+        let message = format!("run {id}: {}", pair.advice_if_not_retried(id, Step::Release, &why));
         pair.mark_stuck(Step::Release, format!("not tried again: {why}"));
         pair.page(PageKind::Stuck, message);
     }
@@ -133,21 +122,46 @@ impl RunState {
         if !waits || !run.was_begun(Step::Promote) {
             return;
         }
-        let why = match recently_alive(pair, run) {
-            Some(why) => why,
-            None if pair.fenced(run).is_none() => {
-                "the fence is not confirmed, no third-site witness says Down any more, and no operator accepted it"
-                    .to_owned()
-            }
-            None => return,
-        };
+        let Some(why) = pair.why_not_retried(run, Step::Promote) else { return };
         let id = run.id.clone();
         pair.mark_stuck(Step::Promote, format!("not tried again: {why}"));
         // The result of the previous attempt may have been dropped while this one waited, so it is read again.
         let unseen = pair.durable.open_run().and_then(Run::overdue_promote);
         self.unsent.extend(unseen.filter(|one| !self.unsent.contains(one)));
-        let advice = pair.advice_on_promote(&id);
-        pair.page(PageKind::Stuck, format!("run {id}: promote is not tried again: {why}. To continue, {advice}"));
+        pair.page(PageKind::Stuck, format!("run {id}: {}", pair.advice_if_not_retried(&id, Step::Promote, &why)));
+    }
+}
+
+impl PairContext<'_> {
+    /// Why a retry of `step`, which makes this site take writes, would start nothing now.
+    pub(crate) fn why_not_retried(&self, run: &Run, step: Step) -> Option<String> {
+        let is_unfenced = self.fenced(run).is_none();
+        match (step, recently_alive(self, run)) {
+            (Step::Release, _) if run.fence_confirmed().is_some() => None,
+            (Step::Release, Some(why)) => Some(format!("{why}, and its fence is not confirmed")),
+            (Step::Release, None) if is_unfenced => {
+                let remote = self.site(Site::Remote);
+                Some(format!("the fence is not confirmed, and no witness reports {remote} as down any more"))
+            }
+            (Step::Promote, Some(why)) => Some(why),
+            (Step::Promote, None) if is_unfenced => Some(
+                "the fence is not confirmed, no third-site witness says Down any more, and no operator accepted it"
+                    .to_owned(),
+            ),
+            _ => None,
+        }
+    }
+
+    /// What an operator can do about [`Self::why_not_retried`].
+    pub(crate) fn advice_if_not_retried(&self, id: &RunId, step: Step, why: &str) -> String {
+        let remote = self.site(Site::Remote);
+        match step {
+            Step::Promote => format!("promote is not tried again: {why}. To continue, {}", self.advice_on_promote(id)),
+            _ => format!(
+                "release is not tried again: {why}. Make Nexus at {remote} read-only or stop it, then `understudy retry {id}`; \
+                 to leave users where they are, `understudy abandon {id} --reason old-site-is-up`"
+            ),
+        }
     }
 }
 

@@ -99,8 +99,8 @@ impl PairContext<'_> {
     /// Advice for a promotion that must not be retried.
     pub(super) fn advice_on_promote(&self, run: &RunId) -> String {
         format!(
-            "compare `rbd info` at both sites; `understudy abandon {run}`, then `understudy failover {} --force` fences {} first and \
-             names the loss",
+            "compare `rbd info` at both sites; `understudy abandon {run} --reason stuck-promote`, then `understudy failover {} --force \
+             --reason after-abandon` fences {} first and names the loss",
             self.rules.name,
             self.site(Site::Remote)
         )

@@ -39,7 +39,8 @@ pub(super) fn describe(pair: &PairContext<'_>, trial: Trial<'_>) -> Protection {
     ranked.sort_by_key(|(rank, _)| *rank);
     let next = ranked.into_iter().find_map(|(_, reason)| next_for(pair, reason, trial));
     let Next { advice, command, order } = next.unwrap_or_default();
-    Protection { state, reasons, outage, advice, next: command, order }
+    let offers_force = reasons.contains(&Concern::Outage) && pair.outlook().offers_force;
+    Protection { state, reasons, outage, advice, next: command, order, offers_force }
 }
 
 /// None if the text of the concern says all that there is to do.
@@ -68,6 +69,19 @@ fn next_for(pair: &PairContext<'_>, concern: &Concern, trial: Trial<'_>) -> Opti
             let request = pair.durable.request.as_ref()?;
             Next { advice: None, command: Some(request.approve_command()), order: Some(request.approval()) }
         }
+        Concern::StepStuck { run: id, step, .. }
+            if let Some(run) = pair.durable.open_run()
+                && run.was_begun(*step)
+                && let Some(why) = pair.why_not_retried(run, *step) =>
+        {
+            let advice = Some(pair.advice_if_not_retried(id, *step, &why));
+            match run.overdue_promote() {
+                // That retry starts nothing either, but it reads the result.
+                Some(_) => Next { advice, command: concern.command(name), order: concern.order() },
+                None => Next { advice, ..Next::default() },
+            }
+        }
+        Concern::RunAbandoned { .. } if pair.durable.pause.is_some() => resume(pair)?,
         Concern::RunAbandoned { .. } => Next {
             advice: Some(format!("To continue: {}", how_to_continue(pair.rules, pair.durable.run.as_ref()?.kind))),
             command: concern.command(name),
@@ -99,13 +113,20 @@ fn next_for(pair: &PairContext<'_>, concern: &Concern, trial: Trial<'_>) -> Opti
 }
 
 fn of_outage(pair: &PairContext<'_>) -> Next {
-    if let Some(left) = pair.deferred_for() {
+    let name = &pair.rules.name;
+    if let Some(left) = pair.deferred_for().filter(|_| pair.watch.hold.is_some()) {
         let left = in_words(left);
         return Next::advice(format!("The failover was put off. If the outage lasts, the daemon asks again in {left}"));
     }
+    if pair.is_denied() && pair.deferred_for().is_none() {
+        return Next {
+            advice: Some("The failover was denied. Wait for the site, or lift the denial".into()),
+            command: Some(format!("understudy unblock {name}")),
+            order: Some(OperatorCommand::Unblock),
+        };
+    }
     let outlook = pair.outlook();
     let advice = Some(outlook.advice).filter(|advice| !advice.is_empty());
-    let name = &pair.rules.name;
     match (outlook.verb, resume(pair)) {
         (Some("why"), Some(resume)) if pair.watch.hold.is_some() => Next { advice, ..resume },
         (Some("status"), _) => {

@@ -106,6 +106,22 @@ fn the_proven_point_is_kept_and_used_while_newer_ones_differ_until_an_operator_a
 }
 
 #[test]
+fn a_ready_clone_of_the_proven_point_is_prepared_again_after_it_was_abandoned() {
+    let mut world = damaged();
+    outage(&mut world);
+    [Step::Clone, Step::Start, Step::Check].into_iter().for_each(|step| world.done(step));
+
+    world.command(OperatorCommand::Abandon { run: world.run_state().id, reason: "by mistake".into() }).unwrap();
+    world.play_until(Some(Step::Clone));
+    world.run(5);
+
+    assert_eq!(
+        world.request().map(|request| (request.kind, request.needs_loss_consent)),
+        Some((RunKind::Takeover, false))
+    );
+}
+
+#[test]
 fn a_switchover_is_cancelled_by_a_difference_that_is_found_after_its_start() {
     let mut world = proven();
     next_point(&mut world);

@@ -147,3 +147,32 @@ fn a_switch_is_unprotected_as_soon_as_the_probe_of_its_standby_is_down() {
 
     assert_eq!(protection(&world).reasons.first(), Some(&Concern::StandbyDown));
 }
+
+#[test]
+fn late_readings_that_count_as_flapping_advise_no_force_and_keep_the_prepared_clone() {
+    let mut world = World::with_a_point(cloning());
+    world.sees = DEAD;
+    world.run(20);
+    [Step::Clone, Step::Start, Step::Check].into_iter().for_each(|step| world.done(step));
+    let prepared = world.run_state().id;
+
+    for second in 0..50 {
+        world.sees.api = if second < 30 && second % 6 == 0 { Reading::Unknown(Reason::Late) } else { DOWN };
+        world.second();
+        let described = protection(&world);
+        assert!(!described.offers_force && !described.advice.unwrap_or_default().contains("--force"), "{second}");
+    }
+
+    assert_eq!(world.request(), None, "the gate stays closed while the probe counts as flapping");
+    assert!(world.run_state().id == prepared && world.run_state().phase == Phase::Forward);
+}
+
+#[test]
+fn a_failed_self_check_in_an_outage_is_named_instead_of_a_request() {
+    let mut world = down_and_asked();
+
+    world.fit = DOWN;
+    world.run(5);
+
+    assert!(protection(&world).advice.is_some_and(|advice| advice.contains("self-check")));
+}

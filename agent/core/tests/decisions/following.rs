@@ -12,8 +12,8 @@ use crate::common::*;
 const SEEDS: u64 = 2000;
 /// The seconds in which the probes report a change, and an alert follows.
 const SETTLED: u64 = 25;
-/// The seconds that following may take. A flapping probe must be quiet for 60 of them.
-const FOLLOWED_WITHIN: u64 = 240;
+/// The seconds that following may take. Without a reading of the old site, an alert about two writers lasts for `blind_page`.
+const FOLLOWED_WITHIN: u64 = 900;
 
 struct Story {
     world: World,
@@ -23,13 +23,25 @@ struct Story {
     site: Sees,
     /// Whether steps end by themselves.
     steps_end: bool,
+    /// Whether an operator has stopped Nexus at the old site, until a return starts it.
+    is_stopped_by_hand: bool,
+    started_ms: u64,
     log: Vec<String>,
 }
 
 impl Story {
     fn new(seed: u64, policy: Policy) -> Self {
         let world = World::with_a_point(policy);
-        let mut story = Self { world, seed, random: seed, site: ALIVE, steps_end: true, log: Vec::new() };
+        let mut story = Self {
+            world,
+            seed,
+            random: seed,
+            site: ALIVE,
+            steps_end: true,
+            is_stopped_by_hand: false,
+            started_ms: 0,
+            log: Vec::new(),
+        };
         story.run(5);
         story
     }
@@ -54,14 +66,21 @@ impl Story {
     /// The sites follow what the runs have done.
     fn run(&mut self, seconds: u64) {
         for _ in 0..seconds {
-            if let Some(step) = self.running_step().filter(|_| self.steps_end) {
-                self.world.done(step);
-                self.world.primary |= step == Step::Promote;
+            match self.running_step().filter(|_| self.steps_end) {
+                Some(Step::Fence) if self.site.api.is_up() => self.world.confirm_fence(),
+                Some(step) => {
+                    self.world.done(step);
+                    self.world.primary |= step == Step::Promote;
+                }
+                None => {}
             }
             let durable = self.world.durable();
             let is_done = |step| durable.open_run().is_some_and(|run| run.is_done(step));
             let is_here = durable.role == Role::AtLocal || is_done(Step::Release) || is_done(Step::Deploy);
-            let is_fenced = self.purpose().is_failover() && is_here && !is_done(Step::Home);
+            let is_back = is_done(Step::Home);
+            self.is_stopped_by_hand &= !is_back;
+            let is_fenced =
+                self.is_stopped_by_hand || self.world.policy.pairs[0].plan.purpose.is_failover() && is_here && !is_back;
             self.world.standby = if is_here || self.purpose() == Purpose::Route { Reading::Up } else { DOWN };
             self.world.sees = Sees { web: if is_fenced { DOWN } else { self.site.web }, ..self.site };
             if self.site.ceph.is_up() && !is_here && self.world.now.boot_ms.is_multiple_of(20_000) {
@@ -73,18 +92,46 @@ impl Story {
     }
 
     fn command(&mut self, command: OperatorCommand) -> Result<String, Refusal> {
-        self.log.push(format!("{command:?}"));
-        self.world.command(command)
+        let answer = self.world.command(command.clone());
+        self.log.push(format!("{command:?}: {answer:?}"));
+        answer
     }
 
-    /// Types the offered command, or the drill that the advice names after a command that only reads.
+    /// Types the offered command. After one that only reads, it does what the advice says.
     fn follow(&mut self) {
         let Protection { order, advice, .. } = self.described();
-        let advises_drill = advice.is_some_and(|advice| advice.contains("`understudy drill nexus --wait`"));
-        let drill = (advises_drill && self.site.api.is_up()).then(|| OperatorCommand::Drill { reason: "again".into() });
-        let Some(order) = order.or(drill) else { return };
-        let answer = self.command(order);
-        assert!(answer.is_ok(), "seed {}: {answer:?} after {:#?}", self.seed, self.log);
+        let advises = |words: &str| advice.as_ref().is_some_and(|advice| advice.contains(words));
+        let reason = "as advised".to_owned();
+        let command = match order {
+            _ if advises("promote is not tried again") => {
+                OperatorCommand::Abandon { run: self.world.run_state().id, reason }
+            }
+            Some(order) => order,
+            None if advises("release is not tried again") && self.is_stopped_by_hand => {
+                OperatorCommand::Retry { run: self.world.run_state().id, step: None }
+            }
+            None if advises("read-only, or stop it") || advises("read-only or stop it") => {
+                return self.is_stopped_by_hand = true;
+            }
+            None if advises("`understudy drill nexus --wait`") && self.site.api.is_up() => {
+                OperatorCommand::Drill { reason }
+            }
+            None if advises("`understudy declare nexus`") => OperatorCommand::Declare { site: "local".into(), reason },
+            None if advises("`understudy return nexus` tries again") && self.site.api.is_up() => {
+                OperatorCommand::Return { reason }
+            }
+            None if advises("--force --reason after-abandon`") && self.has_run_for(SETTLED) => {
+                OperatorCommand::Failover { force: true, reason, accept_unfenced: None, accept_loss_ms: None }
+            }
+            None => return,
+        };
+        let answer = self.command(command);
+        assert!(answer.is_ok(), "seed {}: {answer:?} at {:?} after {:#?}", self.seed, self.described(), self.log);
+    }
+
+    /// Whether the daemon has read the sites since its start.
+    fn has_run_for(&self, seconds: u64) -> bool {
+        self.world.now.boot_ms >= self.started_ms + seconds * 1000
     }
 
     /// A fault begins or ends, or an operator acts. A command that is not the offered one may be refused.
@@ -101,7 +148,8 @@ impl Story {
             8 => drop(self.command(OperatorCommand::Pause { for_ms: None, reason })),
             9 => {
                 let Some(Request { id: request, .. }) = self.world.request() else { return };
-                drop(self.command(OperatorCommand::Deny { request, reason, for_ms: Some(60_000) }));
+                let for_ms = (self.draw(2) == 0).then_some(60_000);
+                drop(self.command(OperatorCommand::Deny { request, reason, for_ms }));
             }
             10 => {
                 let Some(run) = self.world.durable().open_run().map(|run| run.id.clone()) else { return };
@@ -110,6 +158,7 @@ impl Story {
             _ => {
                 self.log.push("the daemon restarts".into());
                 self.world.restart();
+                self.started_ms = self.world.now.boot_ms;
             }
         }
         let seconds = self.draw(8);
@@ -138,23 +187,21 @@ impl Story {
 
     /// What was reached, if no command of this daemon leads further.
     fn ending(&self) -> Option<&'static str> {
-        let Protection { state, reasons, advice, .. } = self.described();
+        let Protection { state, reasons, .. } = self.described();
         let durable = self.world.durable();
         let is_served_here =
             durable.role == Role::AtLocal && durable.open_run().is_none() && !reasons.contains(&Concern::Outage);
-        // The daemon of these policies does not fence a site that returns.
-        let needs_hands = reasons.iter().any(|one| matches!(one, Concern::RunAbandoned { .. }))
-            || state == ProtectionState::TwoWriters && durable.role != Role::AtLocal;
         match () {
             () if state.is_good() && durable.open_run().is_none() => Some("protected"),
-            () if needs_hands && advice.is_some() => Some("by hand"),
+            // This world has no volumes to read, so after `declare` the daemon knows of no clone to return from.
+            () if reasons == [Concern::JudgedByPeer] => Some("declared"),
             () if self.site.api.is_up() => (is_served_here && self.world.primary).then_some("promoted"),
             () if self.purpose() == Purpose::Watch => (state == ProtectionState::Down).then_some("reported"),
             () => is_served_here.then_some("served at the standby"),
         }
     }
 
-    fn follow_to_the_end(&mut self) -> Result<&'static str, Protection> {
+    fn follow_to_the_end(&mut self) -> Result<&'static str, Box<Protection>> {
         self.run(SETTLED);
         for _ in 0..FOLLOWED_WITHIN / 3 {
             if let Some(ending) = self.ending() {
@@ -163,7 +210,7 @@ impl Story {
             self.follow();
             self.run(3);
         }
-        Err(self.described())
+        Err(Box::new(self.described()))
     }
 }
 

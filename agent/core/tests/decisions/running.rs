@@ -261,7 +261,10 @@ fn abandon_says_what_to_remove_before_another_run_can_succeed() {
 
         let gate = world.view().gates.into_iter().find(|gate| gate.gate == Gate::Role).expect("it is asked");
         for said in [answer, gate.value] {
-            assert!(said.contains("only `failover --force` continues from there"), "{said}");
+            assert!(
+                said.contains("only `understudy failover nexus --force --reason after-abandon` continues"),
+                "{said}"
+            );
             assert_eq!(said.contains("deployed at the standby site already, delete it first"), must_go, "{said}");
         }
     }

@@ -22,6 +22,7 @@ pub enum Action {
     Return,
     Stay,
     Force,
+    LiftDenial,
     Repair,
     Drill,
     Switchover,
@@ -33,13 +34,14 @@ pub enum Action {
 }
 
 /// Each action with its name in addresses.
-const NAMES: [(Action, &str); 14] = [
+const NAMES: [(Action, &str); 15] = [
     (Action::Retry, "retry"),
     (Action::Skip, "skip"),
     (Action::Abandon, "abandon"),
     (Action::Return, "return"),
     (Action::Stay, "stay"),
     (Action::Force, "force"),
+    (Action::LiftDenial, "lift-denial"),
     (Action::Repair, "repair"),
     (Action::Drill, "drill"),
     (Action::Switchover, "switchover"),
@@ -73,6 +75,7 @@ impl Action {
             OperatorCommand::Repair { .. } => Self::Repair,
             OperatorCommand::Drill { .. } => Self::Drill,
             OperatorCommand::Resume => Self::Resume,
+            OperatorCommand::Unblock => Self::LiftDenial,
             _ => return None,
         })
     }
@@ -90,8 +93,8 @@ impl Action {
                 let has_moved = has(Concern::OnClone) || has(Concern::Rerouted) || has_swapped(pair);
                 can_start && has_moved && !has(Concern::StandbyDown)
             }
-            // While the outage is being confirmed, the approval request is the way.
-            Self::Force => can_start && pair.role == Role::AtRemote && has(Concern::Outage) && pair.hold.is_none(),
+            Self::Force => can_start && pair.protection.offers_force,
+            Self::LiftDenial => pair.protection.order == Some(OperatorCommand::Unblock),
             Self::Repair => pair.protection.reasons.iter().any(|reason| matches!(reason, Concern::CopyDiffers { .. })),
             Self::Stay => can_start && has(Concern::OnClone),
             Self::Drill => {
@@ -128,6 +131,7 @@ impl Action {
             Self::Force => {
                 OperatorCommand::Failover { force: true, reason, accept_unfenced: None, accept_loss_ms: None }
             }
+            Self::LiftDenial => OperatorCommand::Unblock,
             Self::Repair => OperatorCommand::Repair { reason, dry_run: false },
             Self::Drill => OperatorCommand::Drill { reason },
             Self::Switchover => OperatorCommand::Switchover { reason, at_wall_ms: None, promote: false },
@@ -148,6 +152,7 @@ impl Action {
             Self::Return => language.do_return(from),
             Self::Stay => language.do_stay(to),
             Self::Force => language.do_force(to),
+            Self::LiftDenial => language.do_lift_denial().into(),
             Self::Repair => language.do_repair().into(),
             Self::Drill => language.do_drill().into(),
             Self::Switchover => language.do_switchover(to),
@@ -175,6 +180,7 @@ impl Action {
             Self::Stay => language.stay_effect(from, to),
             Self::Force if pair.purpose == Purpose::Route => language.force_route_effect(to),
             Self::Force => language.force_effect(from, to),
+            Self::LiftDenial => language.lift_denial_effect().into(),
             Self::Repair => language.repair_effect(from),
             Self::Drill => language.drill_effect(to),
             Self::Switchover if pair.protection.reasons.contains(&Concern::NotDrillable) => {
@@ -236,7 +242,7 @@ pub fn confirmation(pair: &PairView, action: Action, reader: &Reader) -> String 
     let path = action.path(pair);
     let back = reader.link(&format!("/pairs/{}", pair.name));
     let title = action.label(pair, language);
-    let takes_reason = !matches!(action, Action::Retry | Action::Resume | Action::EndSilence);
+    let takes_reason = !matches!(action, Action::Retry | Action::LiftDenial | Action::Resume | Action::EndSilence);
     let card = html! {
         div.card.narrow {
             div.line { strong { (pair.name) } (badge(pair.protection.state, language)) }
