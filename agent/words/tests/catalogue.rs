@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use understudy_words::catalogue::{FILES, Part, Template, in_chinese, translate};
 
 /// The code whose texts can reach the web UI or a chat room, as beginnings of paths.
-const SOURCES: [&str; 17] = [
+const SOURCES: [&str; 19] = [
     "actions/src/",
     "probes/src/",
     "agent/core/src/",
@@ -20,7 +20,9 @@ const SOURCES: [&str; 17] = [
     "agent/src/http/api/state.rs",
     "agent/src/notices/event.rs",
     "agent/src/notices/sender.rs",
+    "agent/words/src/approval.rs",
     "agent/words/src/records.rs",
+    "agent/words/src/sites.rs",
     "agent/words/src/text.rs",
     "config/src/check/files.rs",
     "config/src/host/",

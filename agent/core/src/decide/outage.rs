@@ -216,9 +216,15 @@ impl PairContext<'_> {
                 None,
             ),
             _ if self.is_denied() => {
-                let advice = format!(
-                    "The failover was denied. Wait for the site, or lift the denial with `understudy unblock {pair}`"
-                );
+                let advice = match self.rules.mode {
+                    Mode::Auto => format!(
+                        "The failover was denied. Wait for the site, or run `understudy unblock {pair}`: a failover may then start at once, \
+                         without approval"
+                    ),
+                    _ => format!(
+                        "The failover was denied. Wait for the site, or lift the denial with `understudy unblock {pair}`"
+                    ),
+                };
                 outlook("denied", advice, None)
             }
             _ if self.is_being_confirmed() => {
@@ -262,7 +268,7 @@ impl PairContext<'_> {
             || self.watch.inputs.held_ms.is_some_and(|at| self.now.since(at) < time_to_confirm);
         let shows_life = seen.life_ms.is_some_and(|at| self.now.since(at) < self.rules.veto_within);
         self.watch.verdict == Verdict::SiteDown
-            || self.are_readings_only_late()
+            || self.are_readings_only_late() && !self.stay_readings_late()
             || !seen.flapping && (was_held && !shows_life || is_young && (was_held || seen.may_reach_quorum))
     }
 
@@ -275,11 +281,19 @@ impl PairContext<'_> {
         seen.flapping && self.open_alert(AlertKind::Outage, "").is_some() && seen.life_ms.is_none_or(is_from_before)
     }
 
+    /// Whether flapping has kept the hold-down away for so long that nobody should wait for it to end.
+    fn stay_readings_late(&self) -> bool {
+        let lasted = || Duration::from_millis(self.now.wall_ms.abs_diff(self.read_outage().since_wall_ms));
+        let without_hold = self.watch.inputs.held_ms.map_or_else(lasted, |at_ms| self.now.since(at_ms).min(lasted()));
+        without_hold > 2 * self.rules.flap.quiet
+    }
+
     /// Which rule keeps the verdict from being `SiteDown`.
     fn why_unrequested(&self) -> String {
         let seen = self.watch.seen.assess(self.rules, Site::Remote, self.now);
         let life = self.watch.seen.life_source(self.rules);
         match life.filter(|(_, at)| self.now.since(*at) < self.rules.veto_within) {
+            _ if self.are_readings_only_late() => "the readings of its probes are late again and again".into(),
             _ if seen.flapping => "it goes up and down".into(),
             Some((what, _)) => format!("{what} shows that the site is up"),
             None => "the probes do not prove that the whole site is down".into(),

@@ -71,10 +71,10 @@ impl PairContext<'_> {
         // Once an operator has accepted the difference, a newer point is worth a try.
         let is_outdated = |run: &Run| run.avoids_damage() && self.differing_images().next().is_none();
         // A denial removes the preparation, which says nothing against a clone.
-        let is_denied = self.watch.hold.is_some_and(|hold| self.watch.denied == Some(hold.since));
+        let is_denied = |run: &Run| self.watch.declined.as_ref() == Some(&run.id);
         // Nor does a proven point that was abandoned when it was ready: a promotion would use the copy that differs.
         let has_worked = |run: &Run| run.avoids_damage() && run.ready_at().is_some();
-        let was_declined = |run: &Run| run.is_preparing() && (is_denied || has_worked(run));
+        let was_declined = |run: &Run| run.is_preparing() && (is_denied(run) || has_worked(run));
         self.tried(RunKind::Takeover).is_some_and(|run| !is_outdated(run) && !was_declined(run))
             && self.damaged_point().is_none()
     }

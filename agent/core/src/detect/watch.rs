@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::alarms::Alarms;
 use super::failure_history::AlertInputs;
 use super::observations::Observations;
-use crate::model::{Now, PairPolicy, RecoveryPoint, SitesReading, Verdict, Writers};
+use crate::model::{Now, PairPolicy, RecoveryPoint, RunId, SitesReading, Verdict, Writers};
 
 /// A hold-down that is running.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -112,6 +112,9 @@ pub(crate) struct WatchState {
     /// The start of the hold-down in which an operator denied the failover.
     #[serde(default)]
     pub denied: Option<Now>,
+    /// The preparation that the last denial has removed. It stays known when the denial is lifted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub declined: Option<RunId>,
     /// What the standby site lacks to take over; none = not checked yet.
     pub missing: Option<Vec<String>>,
     /// The failures of the last preflight.
@@ -162,6 +165,7 @@ impl WatchState {
             hold: None,
             deferred_until: None,
             denied: None,
+            declined: None,
             missing: None,
             broken: Vec::new(),
             route_ttl_s: None,

@@ -120,7 +120,7 @@ fn of_outage(pair: &PairContext<'_>) -> Next {
     }
     if pair.is_denied() && pair.deferred_for().is_none() {
         return Next {
-            advice: Some("The failover was denied. Wait for the site, or lift the denial".into()),
+            advice: Some(pair.outlook().advice),
             command: Some(format!("understudy unblock {name}")),
             order: Some(OperatorCommand::Unblock),
         };

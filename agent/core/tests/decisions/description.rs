@@ -136,6 +136,35 @@ fn a_failover_after_a_denial_still_uses_a_clone() {
 }
 
 #[test]
+fn a_clone_is_prepared_again_when_a_denial_is_lifted() {
+    let mut world = World::with_a_point(cloning());
+    world.sees = DEAD;
+    world.run(20);
+    let request = world.request().expect("it is open").id;
+    world.command(OperatorCommand::Deny { request, reason: "no".into(), for_ms: None }).expect("it is open");
+    world.play_until(None);
+
+    world.command(protection(&world).order.expect("it is offered")).expect("it is denied");
+    world.run(5);
+
+    assert_eq!(world.durable().open_run().map(|run| run.kind), Some(RunKind::Takeover));
+}
+
+#[test]
+fn nobody_is_told_to_wait_for_readings_that_stay_late() {
+    let mut world = World::with_a_point(cloning());
+    world.sees = DEAD;
+    world.run(20);
+
+    for second in 0..200 {
+        world.sees.api = if second % 6 == 0 { Reading::Unknown(Reason::Late) } else { DOWN };
+        world.second();
+    }
+
+    assert!(world.request().is_none() && protection(&world).offers_force, "{:?}", protection(&world));
+}
+
+#[test]
 fn a_switch_is_unprotected_as_soon_as_the_probe_of_its_standby_is_down() {
     let mut world = World::healthy(routed());
     world.standby = Reading::Up;

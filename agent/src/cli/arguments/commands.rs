@@ -200,9 +200,9 @@ pub enum Change {
         #[arg(long)]
         reason: String,
     },
-    /// In mode auto: allow automatic failover again.
+    /// Lift a denial; in mode auto, allow automatic failover again.
     ///
-    /// After each failover it is blocked until an operator allows it.
+    /// After each failover the automatic one is blocked until an operator allows it. In an outage it may then start at once.
     #[command(after_help = "Example:\n  understudy unblock nexus-ddrs")]
     Unblock {
         /// The pair [default: the only one].
