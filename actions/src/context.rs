@@ -3,6 +3,7 @@
 pub(crate) mod check;
 pub(crate) mod done;
 pub(crate) mod error;
+pub(crate) mod estimate;
 pub(crate) mod poller;
 pub(crate) mod read;
 pub(crate) mod site;

@@ -9,6 +9,7 @@ pub mod credentials;
 pub mod disk;
 mod halted;
 mod leadership;
+mod long_steps;
 pub mod open_run;
 pub mod reload;
 pub mod runner;

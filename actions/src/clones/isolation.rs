@@ -140,7 +140,7 @@ fn allows(policy: &NetworkPolicy, labels: &BTreeMap<String, String>) -> bool {
 pub(crate) async fn repeat_test(ctx: &Context, shell: &Shell<'_>) -> Result<(), StepError> {
     // Only with curl: the `timeout` of BusyBox would leave a process behind.
     let script = format!("command -v curl >/dev/null || exit 0\n{CONNECTS}\n! connects || echo connected");
-    match timeout(REPEAT_WITHIN, shell.run(ctx.standby()?, &script, "")).await {
+    match timeout(REPEAT_WITHIN, shell.run(ctx.standby()?, &script, &[])).await {
         Ok(Ok(output)) if !output.is_empty() => Err(StepError::permanent(not_enforced(ctx.standby_site()))),
         _ => Ok(()),
     }

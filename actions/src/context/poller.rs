@@ -35,6 +35,11 @@ impl Poller {
         Self { deadline, between: BETWEEN.build() }
     }
 
+    /// Reads for `within` from now on, at the pace that it has reached.
+    pub(crate) fn extend(&mut self, within: Duration) {
+        self.deadline = Instant::now() + within;
+    }
+
     /// Waits until the next read is due; returns false at once if that would be after the deadline.
     pub(crate) async fn next(&mut self) -> bool {
         let Some(wait) = self.between.next() else { return false };

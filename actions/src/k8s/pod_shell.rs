@@ -27,13 +27,13 @@ impl<'p> Shell<'p> {
         })
     }
 
-    /// Runs `script`, which must succeed, and returns its output.
+    /// Runs `script`, which must succeed and gets `arguments` from `$2` on, and returns its output.
     ///
     /// # Errors
     /// Why that failed.
-    pub(crate) async fn run(&self, client: &kube::Client, script: &str, argument: &str) -> Result<Vec<u8>, String> {
+    pub(crate) async fn run(&self, client: &kube::Client, script: &str, arguments: &[&str]) -> Result<Vec<u8>, String> {
         let script = wrapped(script);
-        let command = ["sh", "-c", &script, "understudy", self.path, argument];
+        let command = [&["sh", "-c", &script, "understudy", self.path], arguments].concat();
         let params =
             AttachParams { container: Some(self.container.name.clone()), stdin: false, ..AttachParams::default() };
         let pods: Api<Pod> = Api::namespaced(client.clone(), &self.pod.namespace().unwrap_or_default());

@@ -7,25 +7,42 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use backon::{ExponentialBuilder, Retryable};
 use jiff::Timestamp;
 use tokio::time::timeout;
 use understudy_clients::nexus::{Asset, Checksum};
 
-use crate::Site;
+use crate::context::estimate::Estimate;
 use crate::k8s::pod_shell::Shell;
 use crate::k8s::pods;
+use crate::{Gatekeeper, Site};
 
-/// Enough for several hundred thousand files.
-const WITHIN: Duration = Duration::from_secs(300);
+/// For one call. None reads more than the directories of the blob store, or the files of [`DIRECTORIES_AT_ONCE`].
+const WITHIN: Duration = Duration::from_secs(600);
+
+/// With five million files, a directory holds 5,000: a blob and its properties each.
+const DIRECTORIES_AT_ONCE: usize = 20;
+
+/// For about five minutes.
+const RETRIES: ExponentialBuilder =
+    ExponentialBuilder::new().with_max_delay(Duration::from_secs(60)).with_max_times(10);
 
 /// Marks the end of a complete list.
 const END: &str = "#end\n";
 
-/// `$2`: a number of minutes. Only root may read `lost+found`, and `tmp$…` belongs to uploads that are in progress.
-const LIST: &str = r#"find "$1" -path "$1/lost+found" -prune -o \
-    -path '*/content/*' -name '*.properties' ! -name 'tmp$*' -mmin "-$2" -exec cat {} + && echo '#end'"#;
+/// The directories that have got a file in the last `$2` minutes. It does not enter those that hold only blobs: `chap-NN`, or in newer
+/// releases of Nexus one for each minute. Only root may read `lost+found`.
+const DIRECTORIES: &str = r#"find "$1" -path "$1/lost+found" -prune -o -type d -path '*/content/*' \( -mmin "-$2" -print0 -o -type d \) \
+    \( -path '*/content/vol-[0-9][0-9]/chap-[0-9][0-9]' -o -path '*/content/[0-9][0-9][0-9][0-9]/??/??/??/??' \) -prune && echo '#end'"#;
 
-/// Paths by repository. Some files may be older, and some may have been deleted since.
+/// The properties that were written in the last `$2` minutes, in the directories from `$3` on. `tmp$…` belongs to uploads in progress.
+const PROPERTIES: &str = r#"minutes=$2; shift 2
+for directory; do
+    [ ! -d "$directory" ] ||
+        find "$directory" -maxdepth 1 -type f -name '*.properties' ! -name 'tmp$*' -mmin "-$minutes" -exec cat {} + || exit
+done; echo '#end'"#;
+
+/// Paths by repository. Some files may have been deleted since.
 pub(crate) type Files = BTreeMap<String, Vec<Asset>>;
 
 /// One content of a file.
@@ -37,40 +54,62 @@ pub(crate) struct Blob {
     pub sha1: Option<String>,
 }
 
-/// Whether it is one of the daemon's own.
-pub(crate) fn is_canary(file: &Asset) -> bool {
-    file.path.starts_with("understudy/")
+/// Whether the file at `path` is one of the daemon's own.
+pub(crate) fn is_canary(path: &str) -> bool {
+    path.starts_with("understudy/")
 }
 
-/// The files that were written at `site` since the two sites diverged.
+/// The files that were written at `site` since the two sites diverged, by our clock.
+///
+/// - `is_new`: whether a blob was created since then, by the clock of Nexus. A download rewrites the properties of an old one.
 ///
 /// # Errors
 /// Why the blob store cannot be read.
-pub(crate) async fn since(site: &Site<'_>, diverged: Timestamp) -> Result<Files, String> {
+pub(crate) async fn since(
+    site: &Site<'_>,
+    gate: &dyn Gatekeeper,
+    diverged: Timestamp,
+    is_new: impl Fn(Timestamp) -> bool,
+) -> Result<Files, String> {
     let ctx = site.ctx;
     let bundle = ctx.bundle().map_err(|error| error.to_string())?;
     let client = site.kube().map_err(|error| error.to_string())?;
+    let canaries = &ctx.nexus().map_err(|error| error.to_string())?.canary_repository;
     let all = pods::list(client, &bundle.namespace).await.map_err(|error| error.to_string())?;
-    let shell = Shell::of(&all, bundle.claim_names()).ok_or("no pod of Nexus runs here")?;
-    let minutes = Timestamp::now().duration_since(diverged).as_mins() + 2;
-    let listed = timeout(WITHIN, shell.run(client, LIST, &minutes.to_string())).await;
-    let listed = listed.map_err(|_late| format!("its blob store was not listed within {WITHIN:?}"))??;
-    let text = String::from_utf8(listed).map_err(|error| error.to_string())?;
-    let files = read(&text).ok_or("its blob store is not as expected")?;
-    // The canary probe uploads all the time. If no canary is found, uploads go to another blob store.
-    let canaries = files.get(&ctx.nexus().map_err(|error| error.to_string())?.canary_repository);
-    match canaries.is_some_and(|files| files.iter().any(is_canary)) {
-        true => Ok(files),
-        false => Err("its blob store is not on the volume of Nexus".into()),
+    let shell = &Shell::of(&all, bundle.claim_names()).ok_or("no pod of Nexus runs here")?;
+    let run = |script: &'static str, directories: Vec<String>| async move {
+        // `find` counts back from its own start, which may be at the end of this call.
+        let minutes = Timestamp::now().duration_since(diverged).as_mins().unsigned_abs() + WITHIN.as_secs() / 60 + 2;
+        let arguments: Vec<String> = [minutes.to_string()].into_iter().chain(directories).collect();
+        let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
+        let listed = timeout(WITHIN, shell.run(client, script, &arguments)).await;
+        let listed = listed.map_err(|_late| format!("its blob store was not listed within {WITHIN:?}"))??;
+        String::from_utf8(listed).map_err(|error| error.to_string())
+    };
+    let unexpected = "its blob store is not as expected";
+    let directories = run(DIRECTORIES, Vec::new()).await?;
+    let directories: Vec<&str> = directories.strip_suffix(END).ok_or(unexpected)?.split_terminator('\0').collect();
+    let (estimate, all) = (Estimate::since(0), directories.len() as u64);
+    let (mut blobs, mut has_canary, mut done) = (Vec::new(), false, 0);
+    for some in directories.chunks(DIRECTORIES_AT_ONCE) {
+        gate.progress(format!("{done} of {all} directories searched for uploads{}", estimate.time_left(done, all)));
+        // Nexus' own list would take far longer than waiting for a link or a pod.
+        let list = || run(PROPERTIES, some.iter().map(|&name| name.to_owned()).collect());
+        let text = list.retry(RETRIES).await?;
+        let found = text.strip_suffix(END).and_then(parse).ok_or(unexpected)?;
+        let is_ours = |blob: &Blob| blob.repository == *canaries && is_canary(&blob.path);
+        has_canary |= found.iter().any(is_ours);
+        blobs.extend(found.into_iter().filter(|blob| is_new(blob.created)));
+        done += some.len() as u64;
     }
+    // The canary probe uploads all the time. If no canary is found, uploads go to another blob store.
+    has_canary.then(|| newest(blobs)).ok_or_else(|| "its blob store is not on the volume of Nexus".into())
 }
 
-/// The newest content of each file in the output of [`LIST`].
-fn read(text: &str) -> Option<Files> {
-    let text = text.strip_suffix(END)?;
-    // An older content of the same file may still be there.
+/// The newest content of each file: an older one may still be there.
+fn newest(blobs: Vec<Blob>) -> Files {
     let mut newest = BTreeMap::<(String, String), (Timestamp, Option<String>)>::new();
-    for Blob { repository, path, created, sha1 } in parse(text)? {
+    for Blob { repository, path, created, sha1 } in blobs {
         let content = (created, sha1);
         let known = newest.entry((repository, path)).or_insert_with(|| content.clone());
         if known.0 < content.0 {
@@ -83,7 +122,7 @@ fn read(text: &str) -> Option<Files> {
         let file = Asset { path, checksum, last_modified: None, blob_created: Some(created) };
         files.entry(repository).or_default().push(file);
     }
-    Some(files)
+    files
 }
 
 /// Parses concatenated Java properties files, each of which starts with a comment, and leaves deleted blobs out. `None` if the format is
@@ -140,7 +179,54 @@ fn plain(value: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use std::fs::{File, create_dir_all, write};
+    use std::path::Path;
+    use std::process::Command;
+    use std::time::SystemTime;
+
     use super::*;
+
+    fn read(text: &str) -> Option<Files> {
+        text.strip_suffix(END).and_then(parse).map(newest)
+    }
+
+    fn run(script: &str, data: &Path, arguments: &[&str]) -> String {
+        let ended = Command::new("sh").args(["-c", script, "sh"]).arg(data).args(arguments).output().unwrap();
+        assert!(ended.status.success(), "{ended:?}");
+        String::from_utf8(ended.stdout).unwrap()
+    }
+
+    #[test]
+    fn new_files_are_found_in_each_layout_and_unchanged_directories_are_not_listed() {
+        let data = tempfile::tempdir().unwrap();
+        let content = data.path().join("blobs/my store/content");
+        let age = |path: &Path| File::open(path).unwrap().set_modified(SystemTime::now() - 60 * WITHIN).unwrap();
+        for (directory, name) in [
+            ("vol-01/chap-02", "new"),
+            ("vol-01/chap-02", "old"),
+            ("vol-01/chap-02", "tmp$unfinished"),
+            ("vol-01/chap-03", "old"),
+            ("2026/12/27/13/45", "by-date"),
+            ("directpath/a\nb/$(c) */d/e/f", "odd"),
+        ] {
+            let directory = content.join(directory);
+            let file = directory.join(format!("{name}.properties"));
+            create_dir_all(&directory).unwrap();
+            write(&file, blob("releases", name, 5, "aa", "")).unwrap();
+            if name == "old" {
+                age(&file);
+            }
+        }
+        ["vol-01/chap-03", "vol-01", "2026", "2026/12"].iter().for_each(|directory| age(&content.join(directory)));
+
+        let listed = run(DIRECTORIES, data.path(), &["5"]);
+        let directories: Vec<&str> = listed.strip_suffix(END).unwrap().split_terminator('\0').collect();
+        let files = read(&run(PROPERTIES, data.path(), &[&["5", "/removed/since"], &directories[..]].concat()));
+
+        assert!(!listed.contains("chap-03"), "{listed}");
+        let paths: Vec<String> = files.unwrap()["releases"].iter().map(|file| file.path.clone()).collect();
+        assert_eq!(paths, ["by-date", "new", "odd"]);
+    }
 
     /// As Nexus 3.71 writes them.
     fn blob(repository: &str, path: &str, created: i64, sha1: &str, more: &str) -> String {

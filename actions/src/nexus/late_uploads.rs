@@ -113,7 +113,8 @@ impl Copier<'_> {
         let canaries = &self.ctx.nexus()?.canary_repository;
         let mut sum = Totals::default();
         let (diverged_there, diverged_here) = (self.diverged_by(&self.from).await?, self.diverged_by(&self.to).await?);
-        let mut blobs = blobs::since(self.source, self.diverged).await;
+        let is_late = |created| is_since(created, diverged_there);
+        let mut blobs = blobs::since(self.source, &*self.ctx.gate, self.diverged, is_late).await;
         if let Err(why) = &blobs {
             tracing::warn!(cause = %why, "Nexus lists its files itself, which takes long if there are many");
         }
@@ -122,10 +123,7 @@ impl Copier<'_> {
                 Ok(blobs) => blobs.remove(&repository.name).unwrap_or_default(),
                 Err(_) => self.listed(repository, diverged_there).await?,
             };
-            // A download touches the files of a blob, so their age says nothing.
-            new.retain(|asset| {
-                is_new(asset, diverged_there) && (repository.name != *canaries || !blobs::is_canary(asset))
-            });
+            new.retain(|asset| repository.name != *canaries || !blobs::is_canary(&asset.path));
             let take = |asset: Asset| async move {
                 let path = format!("{}/{}", repository.name, asset.path);
                 self.take(&path, Upload::of(&repository.format, &asset.path), &asset, diverged_here)
@@ -204,13 +202,18 @@ impl Copier<'_> {
             Err(NexusError::Status { status, reply, .. }) if status.as_u16() <= 500 => {
                 Ok(Outcome::Left(format!("it was refused with {status}{reply}")))
             }
+            Err(NexusError::NoPermit(expired)) => Err(expired.into()),
             Err(error) => Err(failed("copy a file")(error)),
         }
     }
 }
 
 fn is_new(asset: &Asset, diverged: Timestamp) -> bool {
-    asset.blob_created.or(asset.last_modified).is_none_or(|at| diverged.duration_since(at) <= SLACK)
+    asset.blob_created.or(asset.last_modified).is_none_or(|at| is_since(at, diverged))
+}
+
+fn is_since(at: Timestamp, diverged: Timestamp) -> bool {
+    diverged.duration_since(at) <= SLACK
 }
 
 /// Downloads a file. The inner error is the outcome if that is not possible.

@@ -117,7 +117,7 @@ async fn walk(ctx: &Context, bundle: &Bundle, within: Duration) -> Result<Walk, 
     let all = pods::list(client, &bundle.namespace).await.map_err(|error| error.to_string())?;
     let shell = Shell::of(&all, bundle.claim_names()).ok_or("no pod of Nexus runs on the clone")?;
     let argument = format!("{} {MAX_SAMPLE}", within.as_secs().max(1));
-    let output = timeout(within + GRACE, shell.run(client, WALK, &argument)).await;
+    let output = timeout(within + GRACE, shell.run(client, WALK, &[&argument])).await;
     let output = output.map_err(|_late| format!("no answer within {:?}", within + GRACE))??;
     Walk::read(&String::from_utf8_lossy(&output)).ok_or_else(|| "its blob store is not as expected".into())
 }

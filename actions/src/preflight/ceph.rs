@@ -8,15 +8,8 @@ use std::collections::BTreeSet;
 use understudy_clients::rbd::{Cli, EACCES, ENOENT, RbdError, beside, pool_of};
 use understudy_config::{CheckResult, Rbd};
 use understudy_core::ImageName;
-use uuid::Uuid;
 
 use crate::ReadContext;
-
-/// An address from the documentation range, which no client has.
-///
-/// # Source
-/// RFC 5737.
-const UNUSED_ADDRESS: &str = "192.0.2.1:0/1";
 
 /// Older ones lack options that the daemon uses.
 const OLDEST_CLIENT: u32 = 16;
@@ -83,7 +76,7 @@ async fn client(cli: &Cli<'_>, site: &str) -> CheckResult {
 async fn read_only(cli: &Cli<'_>, settings: &Rbd, site: &str) -> Result<Option<String>, String> {
     let images: Vec<ImageName> = settings.images.iter().map(|image| image.as_str().into()).collect();
     for pool in images.iter().map(pool_of).collect::<BTreeSet<_>>() {
-        match cli.try_removal(pool, &format!("understudy-{}", Uuid::new_v4())).await {
+        match cli.try_removal(pool).await {
             Ok(()) => {}
             Err(error) if error.code() == Some(ENOENT) => {}
             Err(error) if error.to_string().contains("(1) Operation not permitted") => {
@@ -96,7 +89,7 @@ async fn read_only(cli: &Cli<'_>, settings: &Rbd, site: &str) -> Result<Option<S
 }
 
 async fn blocklist(cli: &Cli<'_>, site: &str) -> CheckResult {
-    match cli.try_blocklist_removal(UNUSED_ADDRESS).await {
+    match cli.try_blocklist_removal().await {
         Ok(()) => CheckResult::ok(
             "the user may remove from it; whether it may add to it cannot be tried without doing so".into(),
         ),

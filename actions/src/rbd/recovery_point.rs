@@ -67,7 +67,7 @@ pub async fn take(
     if mirror.room().await?.is_none() {
         return Ok(Taken::Postponed);
     }
-    let Inventory { points, copied } = Inventory::read(ctx).await?;
+    let Inventory { points, copied, .. } = Inventory::read(ctx).await?;
     let keep = usize::try_from(pair.clone.keep).unwrap_or(usize::MAX);
     let Retention { expired, may_take } = retention(&points, keep, protected);
     for (point, _) in points.iter().filter(|(point, state)| *state == PointState::Failed && expired.contains(point)) {
@@ -141,6 +141,8 @@ pub(crate) struct Inventory {
     pub points: Vec<(RecoveryPoint, PointState)>,
     /// The names of all snapshots that rbd-mirror is done with.
     copied: Vec<String>,
+    /// The snapshot and the object at which rbd-mirror is.
+    pub position: (Option<u64>, Option<u64>),
 }
 
 impl Inventory {
@@ -164,7 +166,9 @@ impl Inventory {
             })
         };
         let copied = active.iter().filter(|snapshot| is_copied(snapshot)).map(|snapshot| snapshot.name.clone());
-        Self { points: active.iter().filter_map(with_state).collect(), copied: copied.collect() }
+        let newest = standby.iter().rev().find_map(|snapshot| snapshot.mirror.as_ref());
+        let position = newest.map(|copy| (copy.primary_snap_id, copy.last_copied_object_number)).unwrap_or_default();
+        Self { points: active.iter().filter_map(with_state).collect(), copied: copied.collect(), position }
     }
 }
 
@@ -208,7 +212,7 @@ fn shell<'p>(all: &'p [Pod], bundle: &Bundle, site: &str) -> Result<Shell<'p>, S
 
 async fn sync_in(shell: &Shell<'_>, site: &str, client: &kube::Client) -> Result<(), StepError> {
     let what = format!("failed to sync the disk of pod {} at {site}", shell.pod.name_any());
-    match timeout(SYNC_WITHIN, shell.run(client, SYNC, "")).await {
+    match timeout(SYNC_WITHIN, shell.run(client, SYNC, &[])).await {
         Ok(Ok(_)) => Ok(()),
         Ok(Err(why)) => Err(StepError::transient(format!("{what}: {why}"))),
         Err(_late) => Err(StepError::transient(format!("{what} within {SYNC_WITHIN:?}"))),

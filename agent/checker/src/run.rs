@@ -110,10 +110,11 @@ pub fn wait_of(key: &str, value: &str) -> Option<(String, u64)> {
 }
 
 impl TrackedRun {
-    /// How much the announced waits extend the time limit of `step`: one day at most (L2).
+    /// How much the announced waits extend the time limit of `step`: one day at most, unless it copies data (L2).
     pub fn waits_ms(&self, step: Step) -> u64 {
+        let most = if crate::steps::copies_data(step) { u64::MAX } else { 24 * 3600 };
         let part = self.waits.iter().filter(|(key, _)| key.starts_with(&format!("{step}/")));
-        part.map(|(_, seconds)| *seconds).fold(0, u64::saturating_add).min(24 * 3600) * 1000
+        part.map(|(_, seconds)| *seconds).fold(0, u64::saturating_add).min(most).saturating_mul(1000)
     }
 
     /// Creates the state from a record or a snapshot.

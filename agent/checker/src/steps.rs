@@ -235,18 +235,25 @@ pub fn limit(step: Step, plan: &PlanPolicy) -> Duration {
         Step::Deploy | Step::Start | Step::Release | Step::Home | Step::Stop => {
             plan.ready_within.saturating_add(plan.step_overdue)
         }
-        // Long enough to copy all user data.
-        Step::Carry
-        | Step::HandOver
-        | Step::Preserve
-        | Step::CopyBack
-        | Step::Replicate
-        | Step::Flatten
-        | Step::LastPoint
-        | Step::Copy
-        | Step::CatchUp
-        | Step::Demote
-        | Step::RollBack => Duration::from_secs(24 * 3600),
+        _ if copies_data(step) => Duration::from_secs(24 * 3600),
         _ => plan.step_overdue,
     }
+}
+
+/// Whether the duration of `step` depends on the amount of data.
+pub fn copies_data(step: Step) -> bool {
+    matches!(
+        step,
+        Step::Carry
+            | Step::HandOver
+            | Step::Preserve
+            | Step::CopyBack
+            | Step::Replicate
+            | Step::Flatten
+            | Step::LastPoint
+            | Step::Copy
+            | Step::CatchUp
+            | Step::Demote
+            | Step::RollBack
+    )
 }

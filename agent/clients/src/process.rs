@@ -14,6 +14,7 @@ use std::time::Duration;
 use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::process::{Child, ChildStdin, Command};
+use tokio::sync::watch;
 use tokio::time;
 
 /// The longest output of any program that we run: the status of a pool has a kilobyte for each mirrored image.
@@ -45,6 +46,8 @@ pub struct Call {
     pub max_bytes: usize,
     /// Whether a process that it leaves behind may continue. If not, the call ends only when all have closed the pipes.
     pub may_start_daemons: bool,
+    /// Gets the end of its standard error while it runs, as [`last_words`].
+    pub progress: Option<watch::Sender<String>>,
 }
 
 impl Call {
@@ -52,7 +55,7 @@ impl Call {
     #[must_use]
     pub fn new(name: impl Into<String>, words: Vec<String>, within: Duration) -> Self {
         let (name, env, stdin) = (name.into(), Vec::new(), Vec::new());
-        Self { name, words, env, stdin, within, max_bytes: MAX_ANSWER_BYTES, may_start_daemons: false }
+        Self { name, words, env, stdin, within, max_bytes: MAX_ANSWER_BYTES, may_start_daemons: false, progress: None }
     }
 }
 
@@ -164,7 +167,12 @@ async fn listen(call: &Call, child: &mut Child) -> Result<Answer, CallError> {
     // Write and read concurrently: a program may produce output before it has read all input.
     let writing = write_stdin(&call.stdin, child.stdin.take());
     let mut reading = Box::pin(async {
-        tokio::try_join!(writing, read(call, stdout, &mut out), read(call, stderr, &mut err)).map(drop)
+        tokio::try_join!(
+            writing,
+            read(call, stdout, &mut out, None),
+            read(call, stderr, &mut err, call.progress.as_ref())
+        )
+        .map(drop)
     });
     let status = if call.may_start_daemons {
         tokio::select! {
@@ -198,12 +206,20 @@ async fn write_stdin(input: &[u8], stdin: Option<ChildStdin>) -> Result<(), Call
     Ok(())
 }
 
-async fn read(call: &Call, mut pipe: impl AsyncRead + Unpin, into: &mut Vec<u8>) -> Result<(), CallError> {
+async fn read(
+    call: &Call,
+    mut pipe: impl AsyncRead + Unpin,
+    into: &mut Vec<u8>,
+    progress: Option<&watch::Sender<String>>,
+) -> Result<(), CallError> {
     let Call { name, max_bytes, .. } = call;
     let lost = |source| CallError::Lost { name: name.clone(), source };
     while pipe.read_buf(into).await.map_err(lost)? > 0 {
         if into.len() > *max_bytes {
             return Err(CallError::TooMuch { name: name.clone(), max_bytes: *max_bytes });
+        }
+        if let Some(progress) = progress {
+            progress.send_replace(last_words(into));
         }
     }
     Ok(())

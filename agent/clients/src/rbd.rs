@@ -11,6 +11,7 @@ pub mod trash;
 
 use std::time::Duration;
 
+use tokio::sync::watch;
 use understudy_config::Rbd;
 use understudy_core::ImageName;
 
@@ -324,9 +325,10 @@ impl<'a> Cli<'a> {
         Change(self.rados_call(image, &["rmomapkey", object, key]))
     }
 
-    /// Copies all data from the parent into a clone, within `within`. Safe to repeat.
-    pub fn flatten(&self, image: &ImageName, within: Duration) -> Change {
-        Change(Call { within, ..self.rbd_call(&["flatten", "--no-progress", image.as_str()]) })
+    /// Copies all data from the parent into a clone. Safe to repeat. It has no time limit: end it if `progress` stays the same, which
+    /// [`percent_done`] reads.
+    pub fn flatten(&self, image: &ImageName, progress: watch::Sender<String>) -> Change {
+        Change(Call { within: Duration::MAX, progress: Some(progress), ..self.rbd_call(&["flatten", image.as_str()]) })
     }
 
     /// Removes the object maps of an image and its snapshots, together with the feature `fast-diff`.
@@ -339,14 +341,15 @@ impl<'a> Cli<'a> {
         Change(self.rbd_call(&["feature", "enable", image.as_str(), "object-map"]))
     }
 
-    /// Tests the right to write to `pool`, by removing an image that does not exist.
-    pub async fn try_removal(&self, pool: &str, unused_name: &str) -> Result<(), RbdError> {
-        answer(self.rbd_call(&["rm", "--no-progress", &format!("{pool}/{unused_name}")])).await.map(drop)
+    /// Tests the right to write to `pool`, by removing an image that does not exist. That changes nothing, so it needs no permit.
+    pub async fn try_removal(&self, pool: &str) -> Result<(), RbdError> {
+        let unused = format!("{pool}/understudy-{}", uuid::Uuid::new_v4());
+        answer(self.rbd_call(&["rm", "--no-progress", &unused])).await.map(drop)
     }
 
-    /// Tests the right to remove from the blocklist, with an address that no client has.
-    pub async fn try_blocklist_removal(&self, unused_address: &str) -> Result<(), RbdError> {
-        answer(self.blocklist_remove(unused_address).0).await.map(drop)
+    /// Tests the right to remove from the blocklist, with an address that no client has (RFC 5737).
+    pub async fn try_blocklist_removal(&self) -> Result<(), RbdError> {
+        answer(self.blocklist_remove("192.0.2.1:0/1").0).await.map(drop)
     }
 
     /// Demotes an image.
@@ -453,6 +456,12 @@ pub async fn answer(call: Call) -> Result<Answer, RbdError> {
     RbdError::unless_successful(&name, process::run(call).await)
 }
 
+/// The newest figure in the progress that `rbd` prints, such as `Image flatten: 12% complete...`.
+#[must_use]
+pub fn percent_done(progress: &str) -> Option<u64> {
+    progress.rsplit_once("% complete")?.0.rsplit(' ').next()?.parse().ok()
+}
+
 /// The pool of `POOL/IMAGE` or `POOL/NAMESPACE/IMAGE`, with its namespace.
 #[must_use]
 pub fn pool_of(image: &ImageName) -> &str {
@@ -502,6 +511,14 @@ mod tests {
         assert_eq!(call.words.join(" "), expected);
         assert_eq!(call.name, "rbd snap create --no-progress rbd/data@undo");
         assert_eq!(Cli::of_rbd(&rbd, Duration::from_millis(500)).own_limit(), 1, "0 would be no limit");
+    }
+
+    #[test]
+    fn the_newest_complete_figure_is_the_progress() {
+        let printed = b"\rImage flatten: 1% complete...\rImage flatten: 12% complete...\rImage flatten: 1";
+
+        assert_eq!(percent_done(&last_words(printed)), Some(12));
+        assert_eq!(percent_done("rbd: error opening image"), None);
     }
 
     #[test]

@@ -14,10 +14,13 @@ use tokio::task::AbortHandle;
 use tokio_util::sync::CancellationToken;
 use tracing::Instrument;
 use understudy_actions::{Context, Gatekeeper, Permit, ReadContext, StepError, exports};
-use understudy_core::{Event, Failure, Finding, PairId, PairName, Record, RunId, Step, StepInput, StepResult};
+use understudy_core::{
+    Event, Failure, Finding, PairId, PairName, Record, RunId, Step, StepInput, StepLimit, StepResult,
+};
 use understudy_probes::clock;
 
 use crate::daemon::background::Background;
+use crate::daemon::long_steps::note_progress;
 use crate::replica::Replica;
 use crate::resources::access::Access;
 use crate::resources::inbox::Inbox;
@@ -127,6 +130,13 @@ impl Runner {
                     ctx.gate.progress("waiting until the whole journal has been checked".into());
                     sound.is_known().await;
                     match exports::of_run(ctx, began).await {
+                        Ok(ctx) if order.step.spec().limit == StepLimit::Long => {
+                            let gate = ctx.gate.clone();
+                            tokio::select! {
+                                result = run_guarded(ctx) => result,
+                                never = note_progress(&*gate, || progress.all().remove(&key)) => match never {},
+                            }
+                        }
                         Ok(ctx) => run_guarded(ctx).await,
                         Err(error) => error.into_result(),
                     }

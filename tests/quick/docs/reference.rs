@@ -202,7 +202,7 @@ fn steps() {
             StepLimit::Normal => "`step_overdue`",
             StepLimit::NexusStart => "`ready_within` + `step_overdue`",
             StepLimit::Promote => "`promote_overdue`",
-            StepLimit::Long => "a day",
+            StepLimit::Long => "a day without progress",
         };
         text += &format!("| `{step}` | {} | {limit} |\n", step.spec().summary);
     }

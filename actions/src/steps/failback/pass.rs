@@ -7,7 +7,6 @@
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-use tokio::time::Instant;
 use understudy_clients::rbd::RbdError;
 use understudy_clients::rbd::blocks::Blocks;
 use understudy_clients::rbd_diff::{Diff, total, union};
@@ -16,6 +15,7 @@ use understudy_core::{Note, Step};
 use super::ledger::{Comparison, Entry, Ledger};
 use super::preserve;
 use super::sites::{ReturnSites, size};
+use crate::context::estimate::Estimate;
 use crate::context::{json_note, under_lease};
 use crate::rbd::{change_again, snapshots};
 use crate::{Context, StepError};
@@ -224,24 +224,16 @@ struct Progress<'a> {
     ctx: &'a Context,
     what: String,
     all: Option<u64>,
-    /// How much was done when this attempt began.
-    before: u64,
-    began: Instant,
+    estimate: Estimate,
 }
 
 impl<'a> Progress<'a> {
     fn new(ctx: &'a Context, what: String, all: Option<u64>, before: u64) -> Self {
-        Self { ctx, what, all, before, began: Instant::now() }
+        Self { ctx, what, all, estimate: Estimate::since(before) }
     }
 
     fn show(&self, done: u64) {
-        let rest = self.all.map(|all| {
-            let spent = self.began.elapsed().as_secs().saturating_mul(all.saturating_sub(done));
-            let left = spent
-                .checked_div(done - self.before)
-                .map(|seconds| format!(", about {} min left", seconds.div_ceil(60)));
-            format!(" of {}{}", size(all.max(done)), left.unwrap_or_default())
-        });
+        let rest = self.all.map(|all| format!(" of {}{}", size(all.max(done)), self.estimate.time_left(done, all)));
         self.ctx.gate.progress(format!("{} {}{}", self.what, size(done), rest.unwrap_or_default()));
     }
 }

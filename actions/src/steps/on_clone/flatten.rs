@@ -7,20 +7,23 @@
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::Pod;
+use tokio::sync::watch;
 use tokio::time::timeout;
-use understudy_core::Step;
+use understudy_clients::rbd::percent_done;
 use understudy_core::note::FROZEN;
+use understudy_core::{ImageName, Step};
 
 use crate::clones::{CloneRef, cli, serving};
+use crate::context::estimate::Estimate;
 use crate::context::under_lease;
 use crate::k8s::pods;
 use crate::k8s::watch::Watched;
 use crate::manifests::bundle::Bundle;
 use crate::rbd::snapshots;
-use crate::{Context, StepDone, StepError};
+use crate::{Context, Gatekeeper, StepDone, StepError};
 
-/// A terabyte takes two hours (measured: 6 s for each GiB).
-const WITHIN: Duration = Duration::from_secs(24 * 3600);
+/// For one percent of the image. That of a terabyte takes a minute (measured: 6 s for each GiB).
+const STALL_LIMIT: Duration = Duration::from_secs(2 * 3600);
 
 /// A pod that has not mounted the volume by then waits for something else.
 const MAX_PAUSE: Duration = Duration::from_secs(1800);
@@ -43,10 +46,15 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let watched = Watched::of_namespace(ctx.standby()?, "pods", &bundle.namespace);
     while cli.info(image).await?.is_clone {
         ctx.gate.progress(format!("copying the rest of the data into {image}"));
-        let flatten = under_lease::run(&*ctx.gate, ctx.gate.permit().await?, cli.flatten(image, WITHIN));
+        // The sender outlives the call, so that its end does not look like a stall.
+        let (sender, progress) = watch::channel(String::new());
+        let flatten = under_lease::run(&*ctx.gate, ctx.gate.permit().await?, cli.flatten(image, sender.clone()));
         // Dropping the call kills `rbd`.
         let ended = tokio::select! {
             ended = flatten => Some(ended?),
+            () = show_until_stalled(&*ctx.gate, image, progress) => {
+                return Err(StepError::unknown(format!("the copy of {image} has made no progress for {STALL_LIMIT:?}")));
+            }
             () = until(&watched, |all| is_replaced(all, &bundle)) => None,
         };
         match ended {
@@ -67,6 +75,16 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         }
     }
     Ok(StepDone::with_detail(format!("{image} no longer depends on another image")))
+}
+
+/// Shows what `rbd` prints as `progress`. Returns when it has printed nothing for [`STALL_LIMIT`].
+async fn show_until_stalled(gate: &dyn Gatekeeper, image: &ImageName, mut progress: watch::Receiver<String>) {
+    let estimate = Estimate::since(0);
+    while let Ok(Ok(())) = timeout(STALL_LIMIT, progress.changed()).await {
+        if let Some(percent) = percent_done(&progress.borrow_and_update()) {
+            gate.progress(format!("{percent} % of {image} copied{}", estimate.time_left(percent, 100)));
+        }
+    }
 }
 
 /// The clone that the journal names, if it is already flattened; otherwise the one that the claim is bound to.

@@ -14,13 +14,13 @@ use crate::rbd::{claims, recovery_point};
 use crate::workload::stop::is_stopped_by_fence;
 use crate::{Context, StepDone, StepError};
 
-/// One minute of uploads is copied within this time, even over a slow link.
-const WITHIN: Duration = Duration::from_secs(900);
+/// rbd-mirror records how far it is all the time. This leaves room for its restart.
+const STALL_LIMIT: Duration = Duration::from_secs(900);
 
 /// Runs the step.
 ///
 /// # Errors
-/// [`StepError`] if it cannot be taken, or does not arrive in time.
+/// [`StepError`] if it cannot be taken, or its copy stalls.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let [image] = &ctx.input.images[..] else {
         return Err(StepError::permanent("only a pair with one image can be cloned"));
@@ -43,10 +43,14 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     } else {
         recovery_point::take_last(ctx, point, &*ctx.gate).await?;
     }
-    let mut poller = Poller::within(WITHIN);
+    let mut poller = Poller::within(STALL_LIMIT);
+    let mut last_position = None;
     loop {
-        let states = recovery_point::Inventory::read(ctx).await?.points;
-        match states.iter().find(|(other, _)| *other == point) {
+        let inventory = recovery_point::Inventory::read(ctx).await?;
+        if last_position.replace(inventory.position) != Some(inventory.position) {
+            poller.extend(STALL_LIMIT);
+        }
+        match inventory.points.iter().find(|(other, _)| *other == point) {
             Some((_, PointState::Complete)) => break,
             Some((_, PointState::Pending)) => {}
             // The next attempt takes another one.
@@ -55,7 +59,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         ctx.gate.progress(format!("copying the last uploads to {}", ctx.standby_site()));
         ctx.gate.check_cancelled().await?;
         if !poller.next().await {
-            return Err(StepError::transient(format!("{image}@{point} did not arrive within {WITHIN:?}")));
+            return Err(StepError::transient(format!("the copy of {image} has made no progress for {STALL_LIMIT:?}")));
         }
     }
     Ok(StepDone::with_detail(format!("{image}@{point} holds everything, and is complete at {}", ctx.standby_site())))

@@ -9,13 +9,14 @@ use understudy_clients::rbd::Cli;
 use understudy_core::ImageName;
 
 use super::{active, image_there, storage};
+use crate::context::estimate::Estimate;
 use crate::context::poller::Poller;
 use crate::rbd::images::{exists, read};
 use crate::rbd::{change_again, images_in_use};
 use crate::{Context, StepDone, StepError};
 
-/// Enough for a terabyte at 100 Mbit/s.
-const WITHIN: Duration = Duration::from_secs(24 * 3600);
+/// rbd-mirror records how far it is all the time. This leaves room for its restart, or a short break of the link.
+const STALL_LIMIT: Duration = Duration::from_secs(1800);
 
 /// rbd-mirror looks for new images every 30 s.
 const BEGINS_WITHIN: Duration = Duration::from_secs(180);
@@ -48,7 +49,8 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 
 async fn until_complete(ctx: &Context, local: &Cli<'_>, image: &ImageName, began: Instant) -> Result<(), StepError> {
     let site = ctx.standby_site();
-    let mut poller = Poller::within(WITHIN);
+    let mut poller = Poller::within(STALL_LIMIT);
+    let (mut last_copied, mut estimate) = (0, None);
     loop {
         let mut message = format!("waiting until rbd-mirror at {site} begins to copy {image}");
         let mut is_there = false;
@@ -65,7 +67,11 @@ async fn until_complete(ctx: &Context, local: &Cli<'_>, image: &ImageName, began
                 }
                 is_there = facts.syncing.is_some();
                 if let Some((copied, of)) = facts.progress.filter(|(copied, _)| *copied > 0) {
-                    message = format!("{copied} of {of} objects copied{}", left(began.elapsed(), copied, of));
+                    let left = estimate.get_or_insert_with(|| Estimate::since(copied)).time_left(copied, of);
+                    message = format!("{copied} of {of} objects copied{left}");
+                    if std::mem::replace(&mut last_copied, copied) != copied {
+                        poller.extend(STALL_LIMIT);
+                    }
                 }
             }
         }
@@ -78,15 +84,9 @@ async fn until_complete(ctx: &Context, local: &Cli<'_>, image: &ImageName, began
         }
         ctx.gate.progress(message);
         if !poller.next().await {
-            return Err(StepError::transient(format!("{image} was not copied within {WITHIN:?}")));
+            return Err(StepError::transient(format!("the copy of {image} has made no progress for {STALL_LIMIT:?}")));
         }
     }
-}
-
-/// The estimated remaining time.
-fn left(elapsed: Duration, copied: u64, of: u64) -> String {
-    let rest = elapsed.as_secs().saturating_mul(of.saturating_sub(copied)) / copied;
-    if rest < 60 { ", less than a minute left".into() } else { format!(", about {} min left", rest.div_ceil(60)) }
 }
 
 #[expect(clippy::cast_precision_loss, reason = "they are only shown")]

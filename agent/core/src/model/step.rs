@@ -45,7 +45,7 @@ pub enum StepLimit {
     NexusStart,
     /// `limits.promote_overdue`.
     Promote,
-    /// A day. Such a step copies data, and fails on its own when it makes no progress.
+    /// A day without progress. Such a step copies data, and usually fails on its own long before that.
     Long,
 }
 

@@ -8,7 +8,7 @@ use super::state::RunState;
 use crate::detect::{PairContext, due};
 use crate::model::{GateState, Mode, PageKind, PairName, Phase, Run, Site, Step, StepLimit, StepStatus};
 
-/// Long enough to copy all user data.
+/// How long a step that copies data may go without progress. The daemon notes progress as a wait.
 const LONG_WORK: Duration = Duration::from_secs(24 * 3600);
 
 impl PairContext<'_> {
@@ -57,7 +57,7 @@ impl RunState {
         if due(&mut self.held_by_mode, pair.now, Duration::ZERO).is_some() {
             let message = format!(
                 "run {id} cannot be cancelled any more, and does not continue while the mode is observe: set `mode: confirm` and reload, \
-                 or `understudy abandon {id}`",
+                 or `understudy abandon {id} --reason observe-mode`",
                 id = run.id
             );
             pair.page(PageKind::Stuck, message);
@@ -94,8 +94,12 @@ fn report_overdue(pair: &mut PairContext<'_>) {
         StepLimit::Long => LONG_WORK,
     };
     // Only the step knows how long its pod may take, so its announced waits extend the limit.
-    let waits = |step: Step| run.waits(step).min(LONG_WORK);
-    let is_late = |step: Step, since: u64| !step.is_recheck() && now.since(since) > limit(step) + waits(step);
+    let waits = |step: Step| match step.spec().limit {
+        StepLimit::Long => run.waits(step),
+        _ => run.waits(step).min(LONG_WORK),
+    };
+    let is_late =
+        |step: Step, since: u64| !step.is_recheck() && now.since(since) > limit(step).saturating_add(waits(step));
     let Some((step, _, since)) = run.running().find(|(step, _, since)| is_late(*step, since.boot_ms)) else { return };
     let (id, message) = (run.id.clone(), format!("not over after {} s", now.since(since.boot_ms).as_secs()));
     pair.mark_stuck(step, message.clone());

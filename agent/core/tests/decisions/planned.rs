@@ -165,10 +165,35 @@ fn a_drill_measures_how_long_nexus_takes_until_it_is_checked() {
 }
 
 #[test]
+fn a_copy_is_overdue_only_a_day_after_its_last_progress() {
+    const DAY: u64 = 24 * 3600;
+    let mut world = moved_here(cloning());
+    begin(&mut world, return_command());
+    world.play_until(Some(Step::CopyBack));
+    world.note(Step::CopyBack, "waits-progress", &(5 * DAY).to_string());
+    let mut stuck_after = |seconds| {
+        world.now = world.now + std::time::Duration::from_secs(seconds);
+        world.run(1);
+        world.run_state().stuck().collect::<Vec<_>>()
+    };
+
+    assert_eq!(stuck_after(6 * DAY - 60), []);
+    assert_eq!(stuck_after(120), [Step::CopyBack]);
+}
+
+#[test]
 fn an_abandoned_move_says_how_to_continue() {
     for (mut world, command, words) in [
-        (World::with_a_point(cloning()), switchover(None), ["took uploads on the clone", "`understudy return` or"]),
-        (moved_here(cloning()), return_command(), ["the route switch had started", "`understudy return` tries again"]),
+        (
+            World::with_a_point(cloning()),
+            switchover(None),
+            ["took uploads on the clone", "`understudy return nexus` or"],
+        ),
+        (
+            moved_here(cloning()),
+            return_command(),
+            ["the route switch had started", "`understudy return nexus` tries again"],
+        ),
         (moved_here(swapping()), return_command(), ["the route switch had started", "switch the route to it by hand"]),
     ] {
         begin(&mut world, command);
