@@ -47,7 +47,9 @@ fn public_addresses(pair: &Pair, at: &Key) -> Vec<Address> {
 
 fn everything_of_active(lint: &Lint<'_>, public: &Public) -> Machines {
     let mut found = Machines::default();
-    found.add(lint.api_server(WhichCluster::Primary), Key::root().key("clusters").key("primary"));
+    // A cluster manager may be anywhere.
+    let api_server = lint.api_server(WhichCluster::Primary).filter(|_| !lint.is_behind_manager(WhichCluster::Primary));
+    found.add(api_server, Key::root().key("clusters").key("primary"));
     let own = |address: &Address| !public.contains(&address.machine());
     // A machine is known by its DNS name as well as by its address.
     let name_in = |url: &url::Url| Address::of_url(url).filter(Address::is_name).filter(own);
@@ -142,14 +144,20 @@ fn check_clusters(lint: &mut Lint<'_>, of_active: &Machines) {
     let key = Key::root().key("clusters").key("standby");
     needed(lint, of_active, lint.api_server(WhichCluster::Standby), &key, &server);
     needed(lint, of_active, lint.proxy(WhichCluster::Standby), &key, &format!("the proxy to {server}"));
-    let is_api = |probe: &Probe| probe.kind == ProbeKind::Kubernetes(WhichCluster::Primary);
-    if lint.is_behind_manager(WhichCluster::Primary) && lint.moved().any(|(pair, _)| pair.probes.iter().any(is_api)) {
-        let active = lint.active();
-        let message = format!(
-            "this kubeconfig leads through a cluster manager, whose errors do not prove that {active} is down, so no failover may be requested in an outage"
-        );
-        let remedy = format!("use a kubeconfig that reaches the API server of {active} directly");
-        lint.add(Severity::Warning, &Key::root().key("clusters").key("primary"), message, remedy);
+    if lint.moved().next().is_none() {
+        return;
+    }
+    let active = lint.active();
+    let risks = [
+        (WhichCluster::Primary, "primary", format!("while that is down, {active} cannot be fenced")),
+        (WhichCluster::Standby, "standby", format!("if that runs at {active}, no failover can start in an outage")),
+    ];
+    for (which, key, risk) in risks {
+        if lint.is_behind_manager(which) {
+            let message = format!("this kubeconfig leads through a cluster manager: {risk}");
+            let remedy = format!("use a kubeconfig that reaches the API server of {} directly", lint.site(which));
+            lint.add(Severity::Warning, &Key::root().key("clusters").key(key), message, remedy);
+        }
     }
 }
 

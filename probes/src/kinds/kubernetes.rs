@@ -15,14 +15,15 @@
 //! | 5xx where only start-up hooks and informers are not ready | Unknown(Starting) | |
 //! | 5xx as a Status | Unknown(Unmapped) | Down(ServerError) |
 //! | 200 and something else | Unknown(Unparsable) | same |
-//! | any other answer, among them a load balancer's 5xx | Unknown(Unmapped) | same |
+//! | any other 502, 503 or 504: a load balancer or a cluster manager does not reach the server | Down(ServerError) | same |
+//! | any other answer | Unknown(Unmapped) | same |
 //! | refused; reset, also within the handshake | Down(Refused), Down(Reset) | same |
 //! | no answer within the timeout: a frozen server accepts the connection and hangs in TLS; a frozen etcd | Down(TimedOut) | same |
 //! | certificate not trusted | Unknown(Tls) | same |
 //! | the token file cannot be read | Unknown(LocalFault) | same |
 //! | anything else | as [`crate::net::fault`] lists | same |
 //!
-//! Behind a proxy, no answer is Unknown(Unreachable): the proxy may be down, and not the server (S4).
+//! Behind a forward proxy, no answer is Unknown(Unreachable): the proxy may be down, and not the server (S4).
 
 use std::future::Future;
 use std::pin::pin;
@@ -122,7 +123,7 @@ pub(crate) fn interpret_ready(answer: &Answer) -> Measurement {
             Measurement::unknown(Reason::Unparsable, "/readyz returns 200 without saying that its checks passed")
         }
         code if code.is_server_error() && body.contains("readyz check failed") => interpret_failed(&body),
-        code => refused(code, "/readyz"),
+        code => interpret_other(code, "/readyz"),
     }
 }
 
@@ -160,7 +161,16 @@ pub(crate) fn interpret_read(answer: &Answer) -> Measurement {
         code if code.is_server_error() && kind == "Status" => {
             Measurement::down(Reason::ServerError, format!("quorum read: {} {reason}", code.as_u16()))
         }
-        code => refused(code, "the quorum read"),
+        code => interpret_other(code, "the quorum read"),
+    }
+}
+
+fn interpret_other(code: StatusCode, what: &str) -> Measurement {
+    match code {
+        StatusCode::BAD_GATEWAY | StatusCode::SERVICE_UNAVAILABLE | StatusCode::GATEWAY_TIMEOUT => {
+            Measurement::down(Reason::ServerError, format!("{} to {what}", code.as_u16()))
+        }
+        code => refused(code, what),
     }
 }
 
