@@ -1,7 +1,7 @@
 //! Administrator access to a Ceph cluster: creates the daemon's user, and reads a minimal `ceph.conf` and pool ids.
 //!
-//! The login is a `ceph.conf` with the administrator's keyring, or is taken from Rook's objects. Start reading at
-//! [`Ceph`].
+//! The login is a `ceph.conf` with the administrator's keyring, or is taken from Rook's objects. If `ceph` does not work on this
+//! machine, it runs in Rook's toolbox. Start reading at [`Ceph`].
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -14,6 +14,7 @@ use understudy_clients::process::{self, Call, Exit};
 use understudy_clients::rbd::RbdError;
 
 use crate::cluster::Cluster;
+use crate::rook::Toolbox;
 
 /// The daemon's user.
 pub const CLIENT: &str = "client.understudy";
@@ -33,6 +34,8 @@ const WITHIN: Duration = Duration::from_secs(20);
 /// How an administrator reaches a Ceph cluster.
 pub struct Ceph {
     words: Vec<String>,
+    /// Where `ceph` runs, if not on this machine.
+    pub toolbox: Option<Toolbox>,
     /// Where the login was found.
     pub from: String,
     /// The temporary files with the login from the cluster. They are deleted on drop.
@@ -55,18 +58,26 @@ impl Ceph {
     pub fn of_files(conf: &Path, keyring: Option<&Path>) -> Self {
         let mut words = vec!["ceph".to_owned(), "--conf".into(), conf.display().to_string()];
         words.extend(keyring.iter().flat_map(|keyring| ["--keyring".to_owned(), keyring.display().to_string()]));
-        Self { words, from: conf.display().to_string(), _found: None }
+        Self { words, toolbox: None, from: conf.display().to_string(), _found: None }
     }
 
-    /// Logs in with the objects in Rook's namespace; `None` if there is no Rook.
+    /// Logs in with the objects in Rook's `namespace`, or else uses its toolbox. `None` if it has neither.
     ///
     /// # Errors
     /// If the API server does not answer, or the files cannot be written.
-    pub async fn of_rook(cluster: &Cluster) -> Result<Option<Self>> {
-        let clusters = cluster.list("/apis/ceph.rook.io/v1/cephclusters").await?;
-        let Some(namespace) = clusters.first().and_then(|one| one["metadata"]["namespace"].as_str()) else {
-            return Ok(None);
-        };
+    pub async fn of_rook(cluster: &Cluster, namespace: &str) -> Result<Option<Self>> {
+        let local = Self::of_rook_login(cluster, namespace).await?;
+        let Some(toolbox) = Toolbox::find(cluster, namespace).await else { return Ok(local) };
+        if let Some(local) = local
+            && local.short_conf().await.is_ok()
+        {
+            return Ok(Some(local));
+        }
+        let from = format!("Rook's toolbox in {namespace}");
+        Ok(Some(Self { words: vec!["ceph".into()], toolbox: Some(toolbox), from, _found: None }))
+    }
+
+    async fn of_rook_login(cluster: &Cluster, namespace: &str) -> Result<Option<Self>> {
         let core = format!("/api/v1/namespaces/{namespace}");
         let secret = cluster.get(&format!("{core}/secrets/rook-ceph-mon")).await?.unwrap_or_default();
         let map = cluster.get(&format!("{core}/configmaps/rook-ceph-mon-endpoints")).await?.unwrap_or_default();
@@ -101,9 +112,7 @@ impl Ceph {
                 self.call(&[&["auth", "caps", CLIENT][..], &RIGHTS].concat()).await?;
             }
         }
-        let mut call = Call::new("ceph auth get", self.with(&["auth", "get", CLIENT]), WITHIN);
-        call.max_bytes = 64 * 1024;
-        let answer = process::run(call).await?;
+        let answer = self.run("ceph auth get", &["auth", "get", CLIENT]).await?;
         // No such user.
         if answer.exit == Exit::Code(2) && !make {
             return Ok(None);
@@ -125,14 +134,20 @@ impl Ceph {
             .with_context(|| format!("no pool {name} in the Ceph cluster of {}", self.from))
     }
 
-    fn with(&self, words: &[&str]) -> Vec<String> {
-        self.words.iter().cloned().chain(words.iter().map(|word| (*word).to_owned())).collect()
+    async fn run(&self, name: &str, words: &[&str]) -> Result<process::Answer> {
+        let words = self.words.iter().cloned().chain(words.iter().map(|word| (*word).to_owned())).collect();
+        match &self.toolbox {
+            None => Ok(process::run(Call::new(name, words, WITHIN)).await?),
+            Some(toolbox) => {
+                let answer = tokio::time::timeout(WITHIN, toolbox.run(words)).await;
+                answer.with_context(|| format!("{name} did not end within {WITHIN:?}"))?
+            }
+        }
     }
 
     async fn call(&self, words: &[&str]) -> Result<String> {
         let name = format!("ceph {}", words[..2.min(words.len())].join(" "));
-        let answer = process::run(Call::new(name.clone(), self.with(words), WITHIN)).await?;
-        output_of(&name, &answer)
+        output_of(&name, &self.run(&name, words).await?)
     }
 }
 

@@ -16,6 +16,7 @@ use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::runtime::{WatchStreamExt as _, watcher};
 use serde_json::{Value, json};
 use understudy_clients::tls;
+use url::Url;
 
 /// The timeout of each request.
 const WITHIN: Duration = Duration::from_secs(15);
@@ -26,12 +27,21 @@ const TOKEN_WITHIN: Duration = Duration::from_secs(20);
 /// The field manager for server-side apply.
 const MANAGER: &str = "understudy-init";
 
+/// An address at which the API server itself has answered.
+pub struct Direct {
+    pub server: Url,
+    /// The CA certificates of the cluster, as PEM.
+    pub authority: String,
+}
+
 /// One of the two clusters.
 pub struct Cluster {
     client: Client,
     /// The URL of the API server, from the kubeconfig.
     pub server: String,
     pub proxy: Option<String>,
+    /// The address for the daemon, if that of the kubeconfig is a cluster manager's.
+    pub direct: Option<Direct>,
     /// The CA certificates as PEM; `None` to use the system's.
     authority: Option<String>,
     /// The name in the server's certificate, if it differs from the host of the URL.
@@ -56,7 +66,28 @@ impl Cluster {
         let authority = config.root_cert.as_deref().map(pem);
         let (name, is_unchecked) = (config.tls_server_name.clone(), config.accept_invalid_certs);
         let client = Client::try_from(config).with_context(named)?;
-        Ok(Self { client, server, proxy, authority, name, is_unchecked })
+        Ok(Self { client, server, proxy, direct: None, authority, name, is_unchecked })
+    }
+
+    /// Whether the kubeconfig leads through a cluster manager, which names the cluster in the path of its URL.
+    pub fn is_behind_manager(&self) -> bool {
+        self.server.parse::<Url>().is_ok_and(|url| !url.path().trim_matches('/').is_empty())
+    }
+
+    /// Whether a server with a certificate from `authority` answers at `server`, if only with a refusal. No login is sent.
+    pub async fn answers_at(server: &Url, authority: &str) -> bool {
+        let asked = async {
+            let cluster =
+                json!({ "server": server.as_str(), "certificate-authority-data": STANDARD.encode(authority) });
+            let kubeconfig = serde_json::from_value(kubeconfig(&cluster, &json!({})))?;
+            let config = kube::Config::from_custom_kubeconfig(kubeconfig, &KubeConfigOptions::default()).await?;
+            anyhow::Ok(Client::try_from(config)?.send(Request::get("/livez").body(Vec::new().into())?).await?)
+        };
+        matches!(tokio::time::timeout(WITHIN / 3, asked).await, Ok(Ok(_)))
+    }
+
+    pub fn client(&self) -> Client {
+        self.client.clone()
     }
 
     /// Gets an object or a list; `None` if it does not exist.
@@ -95,6 +126,36 @@ impl Cluster {
         Ok(())
     }
 
+    /// Sends a merge patch, unless `object` has changed since it was read. Returns the result.
+    ///
+    /// # Errors
+    /// If the API server refuses.
+    pub async fn patch(&self, object: &Value, mut change: Value) -> Result<Value> {
+        change["metadata"]["resourceVersion"] = object["metadata"]["resourceVersion"].clone();
+        let request = Request::patch(path_of(object)?).header("content-type", "application/merge-patch+json");
+        let patched = self.client.request(request.body(serde_json::to_vec(&change)?)?).await;
+        patched.with_context(|| format!("{} refuses {}", self.server, name_of(object)))
+    }
+
+    /// Deletes `object`, but no later one of its name, and waits until it is gone.
+    ///
+    /// # Errors
+    /// If the API server refuses.
+    pub async fn delete(&self, object: &Value) -> Result<()> {
+        let (path, uid) = (path_of(object)?, &object["metadata"]["uid"]);
+        let options = json!({ "preconditions": { "uid": uid } });
+        let request =
+            Request::delete(&path).header("content-type", "application/json").body(serde_json::to_vec(&options)?)?;
+        match self.client.request_text(request).await {
+            Err(kube::Error::Api(status)) if status.code == 404 => return Ok(()),
+            sent => sent.with_context(|| format!("{} refuses {}", self.server, name_of(object)))?,
+        };
+        while self.get(&path).await?.is_some_and(|found| found["metadata"]["uid"] == *uid) {
+            tokio::time::sleep(Duration::from_millis(200)).await;
+        }
+        Ok(())
+    }
+
     /// A kubeconfig with the token in the Secret `name`. `None` if the Secret does not exist, or if it has no token yet
     /// and `wait` is false.
     ///
@@ -119,6 +180,17 @@ impl Cluster {
             }
         }
         let Some((token, own_root)) = login else { return Ok(None) };
+        let token = String::from_utf8(token).context("the token is not text")?;
+        Ok(Some(serde_saphyr::to_string(&kubeconfig(&self.entry(own_root), &json!({ "token": token })))?))
+    }
+
+    /// How the daemon's kubeconfig names this cluster.
+    ///
+    /// - `own_root`: the CA certificates beside the daemon's token.
+    fn entry(&self, own_root: Option<Vec<u8>>) -> Value {
+        if let Some(Direct { server, authority }) = &self.direct {
+            return json!({ "server": server.as_str(), "certificate-authority-data": STANDARD.encode(authority) });
+        }
         let mut cluster = json!({ "server": self.server });
         // An administrator's kubeconfig may disable certificate verification. The daemon's never does.
         let own_root = own_root.filter(|_| self.is_unchecked);
@@ -127,15 +199,17 @@ impl Cluster {
         }
         self.name.iter().for_each(|name| cluster["tls-server-name"] = json!(name));
         self.proxy.iter().for_each(|proxy| cluster["proxy-url"] = json!(proxy));
-        let token = String::from_utf8(token).context("the token is not text")?;
-        let kubeconfig = json!({
-            "apiVersion": "v1", "kind": "Config", "current-context": "site",
-            "contexts": [{ "name": "site", "context": { "cluster": "site", "user": "understudy" } }],
-            "clusters": [{ "name": "site", "cluster": cluster }],
-            "users": [{ "name": "understudy", "user": { "token": token } }],
-        });
-        Ok(Some(serde_saphyr::to_string(&kubeconfig)?))
+        cluster
     }
+}
+
+fn kubeconfig(cluster: &Value, user: &Value) -> Value {
+    json!({
+        "apiVersion": "v1", "kind": "Config", "current-context": "site",
+        "contexts": [{ "name": "site", "context": { "cluster": "site", "user": "understudy" } }],
+        "clusters": [{ "name": "site", "cluster": cluster }],
+        "users": [{ "name": "understudy", "user": user }],
+    })
 }
 
 fn pem(certificates: &[Vec<u8>]) -> String {
@@ -157,7 +231,7 @@ pub fn name_of(object: &Value) -> String {
     }
 }
 
-/// The API path of an object from a shipped manifest. All of their kinds have a regular plural.
+/// The API path of an object. All kinds that `init` changes have a regular plural.
 fn path_of(object: &Value) -> Result<String> {
     let text = |pointer: &str| object.pointer(pointer).and_then(Value::as_str);
     let (Some(version), Some(kind), Some(name)) = (text("/apiVersion"), text("/kind"), text("/metadata/name")) else {

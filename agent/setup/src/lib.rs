@@ -8,6 +8,7 @@ pub mod account;
 pub mod ask;
 mod ceph;
 mod cluster;
+mod direct;
 mod folder;
 mod names;
 mod offline;
@@ -16,7 +17,9 @@ mod published;
 mod rbac;
 mod receivers;
 mod renew;
+mod rook;
 mod route;
+mod runbook;
 mod settings;
 mod site_accounts;
 mod sites;
@@ -41,6 +44,7 @@ use self::folder::{Folder, Put};
 pub use self::renew::renew;
 pub use self::route::RouteKind;
 use self::route::{Route, RouteOptions};
+use self::runbook::Copies;
 use self::settings::Settings;
 use self::sites::Site;
 use self::takeover::Takeover;
@@ -134,11 +138,11 @@ pub struct Output {
 pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, show: &dyn Fn(&str)) -> Result<Output> {
     let mut missing = Vec::new();
     let (active, standby) = futures::join!(Site::open(&wanted.active), Site::open(&wanted.standby));
-    let active = match active {
+    let mut active = match active {
         Ok(active) => active,
         Err(why) => return offline::set_up(wanted, prompter, &why, show).await,
     };
-    let standby =
+    let mut standby =
         standby.inspect_err(|error| missing.push(format!("{} is out of reach: {error:#}", wanted.standby.name))).ok();
 
     let workload = choose(&active, &wanted, prompter).await?;
@@ -152,17 +156,12 @@ pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, show: &dyn Fn(
     for volume in &parts.volumes {
         show(&format!("volume       {}/{} (claim {})", volume.pool, volume.image, volume.claim));
     }
-    if parts.volumes.is_empty() {
-        bail!("{resource} has no volume: start Nexus first");
+    let Some(volume) = parts.volumes.first() else { bail!("{resource} has no volume: start Nexus first") };
+    for site in [Some(&mut active), standby.as_mut()].into_iter().flatten() {
+        site.find_ceph(Some(volume)).await?;
+        site.describe_access(show);
     }
-    let nodes = match &standby {
-        Some(standby) => standby.cluster.list("/api/v1/nodes").await.unwrap_or_default(),
-        None => Vec::new(),
-    };
-    let takeover = Takeover::of(&workload.object, &parts.pod, &parts.volumes, &nodes);
-    show(
-        &takeover.no_clone.map_or("takeover     on a clone".into(), |why| format!("takeover     by promotion: {why}")),
-    );
+    let takeover = choose_takeover(&workload, &parts, standby.as_ref(), show).await;
     let (place, other_hosts) = public_place(&active, &workload, &parts, &wanted, show).await?;
     let host = place.url.host_str().unwrap_or_default().to_owned();
     let public = names::addresses(&host).await;
@@ -178,6 +177,7 @@ pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, show: &dyn Fn(
     let sites: Vec<&Site> = [Some(&active), standby.as_ref()].into_iter().flatten().collect();
     let mut accounts = site_accounts::Accounts::of(&sites, &workload)?;
     accounts.allow_route(&wanted.standby.name, &route.objects());
+    let may_remove = wanted.apply;
     wanted.apply = wanted.apply || {
         accounts.lines().iter().for_each(|line| show(line));
         prompter.agrees("Make these accounts and rights now?")?
@@ -192,6 +192,9 @@ pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, show: &dyn Fn(
     let folders = wanted.folders()?;
     if wanted.apply {
         accounts.make(show).await?;
+    }
+    if let Some(standby) = &standby {
+        missing.extend(remove_copies(standby, &workload, &parts, may_remove, prompter, show).await?);
     }
     let admin = account::find_login(&place, wanted.login.take(), &parts.secrets).await?;
     // A restored Nexus needs this Secret for its password, even if no object refers to it.
@@ -219,6 +222,42 @@ pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, show: &dyn Fn(
     missing.sort();
     missing.dedup();
     Ok(Output { settings: folders[1].path.join("understudy.yaml"), missing })
+}
+
+async fn choose_takeover(workload: &Workload, parts: &Parts, standby: Option<&Site>, show: &dyn Fn(&str)) -> Takeover {
+    let nodes = match standby {
+        Some(standby) => standby.cluster.list("/api/v1/nodes").await.unwrap_or_default(),
+        None => Vec::new(),
+    };
+    let takeover = Takeover::of(&workload.object, &parts.pod, &parts.volumes, &nodes);
+    show(
+        &takeover.no_clone.map_or("takeover     on a clone".into(), |why| format!("takeover     by promotion: {why}")),
+    );
+    takeover
+}
+
+/// Removes what the runbook has created at the standby site. Returns what is missing if the user does not agree.
+async fn remove_copies(
+    standby: &Site,
+    workload: &Workload,
+    parts: &Parts,
+    is_agreed: bool,
+    prompter: &Prompter,
+    show: &dyn Fn(&str),
+) -> Result<Option<String>> {
+    let copies = Copies::find(&standby.cluster, workload, parts).await?;
+    let Some(names) = copies.names() else { return Ok(None) };
+    let site = &standby.name;
+    let question =
+        format!("{site} has {names} already, which a failover creates itself. Remove them? The image stays.");
+    if !is_agreed && !prompter.agrees(&question)? {
+        return Ok(Some(format!(
+            "the removal of {names} at {site}: use --apply. Deleting them by hand can destroy the copy"
+        )));
+    }
+    copies.remove(&standby.cluster).await.with_context(|| format!("{names} could not be removed at {site}"))?;
+    show(&format!("removed      {names} at {site}; the image stays"));
+    Ok(None)
 }
 
 /// Prompts for what cannot be discovered: addresses, the route and the receivers. Unanswered items are listed as

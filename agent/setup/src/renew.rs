@@ -52,7 +52,7 @@ pub async fn renew(wanted: InitOptions, show: &dyn Fn(&str)) -> Result<Output> {
         "the pairs of {} are in several namespaces, and init makes an account for one: replace the tokens yourself",
         settings.display()
     );
-    let (active, standby) = futures::try_join!(Site::open(&wanted.active), Site::open(&wanted.standby))?;
+    let (mut active, mut standby) = futures::try_join!(Site::open(&wanted.active), Site::open(&wanted.standby))?;
     let mut all = workload::all(&active.cluster).await?;
     let mut missing = Vec::new();
     for pair in config.pairs.iter().filter(|pair| pair.purpose().is_failover()) {
@@ -62,6 +62,8 @@ pub async fn renew(wanted: InitOptions, show: &dyn Fn(&str)) -> Result<Output> {
         let workload = all.swap_remove(position.with_context(|| {
             format!("{} has no Nexus of {}: name the site where it runs with --active", active.name, pair.name)
         })?);
+        let volumes = workload.parts(&active.cluster).await.map(|parts| parts.volumes).unwrap_or_default();
+        futures::try_join!(active.find_ceph(volumes.first()), standby.find_ceph(volumes.first()))?;
         let mut accounts = Accounts::of(&[&active, &standby], &workload)?;
         accounts.allow_route(&standby.name, &pair.route.iter().filter_map(dns_endpoint).collect());
         accounts.make(show).await?;

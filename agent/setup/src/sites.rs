@@ -7,7 +7,9 @@ use understudy_actions::external_dns::Instance;
 
 use crate::Access;
 use crate::ceph::Ceph;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, Direct};
+use crate::direct;
+use crate::rook;
 use crate::settings::Restore;
 use crate::workload::Volume;
 
@@ -15,8 +17,10 @@ use crate::workload::Volume;
 pub struct Site {
     pub name: String,
     pub cluster: Cluster,
-    /// `None` if no login was given and the cluster has no Rook.
+    /// `None` if no login was given, and [`Site::find_ceph`] has found none.
     pub ceph: Option<Ceph>,
+    /// The namespace of Rook's Ceph cluster.
+    rook: Option<String>,
     pub namespaces: Vec<String>,
     /// The external-dns instances in its cluster.
     pub external_dns: Vec<Instance>,
@@ -26,18 +30,53 @@ impl Site {
     /// # Errors
     /// If its API server does not answer.
     pub async fn open(access: &Access) -> Result<Self> {
-        let cluster = Cluster::open(&access.kubeconfig, access.context.as_deref()).await?;
+        let mut cluster = Cluster::open(&access.kubeconfig, access.context.as_deref()).await?;
         let namespaces = cluster.list("/api/v1/namespaces").await?;
         let namespaces =
             namespaces.iter().filter_map(|one| Some(one["metadata"]["name"].as_str()?.to_owned())).collect();
-        let ceph = match &access.ceph {
-            Some((conf, keyring)) => Some(Ceph::of_files(conf, keyring.as_deref())),
-            None => Ceph::of_rook(&cluster).await?,
-        };
+        if cluster.is_behind_manager() {
+            cluster.direct = direct::find(&cluster).await;
+        }
+        let ceph = access.ceph.as_ref().map(|(conf, keyring)| Ceph::of_files(conf, keyring.as_deref()));
         // This is optional, so an administrator who may not list them continues without it.
         let deployments = cluster.list("/apis/apps/v1/deployments").await.unwrap_or_default();
         let external_dns = deployments.iter().filter_map(Instance::of).collect();
-        Ok(Self { name: access.name.clone(), cluster, ceph, namespaces, external_dns })
+        Ok(Self { name: access.name.clone(), cluster, ceph, rook: None, namespaces, external_dns })
+    }
+
+    /// Logs in to the Ceph cluster of `volume` with the help of Rook, unless a login was given.
+    ///
+    /// # Errors
+    /// If the API server does not answer.
+    pub async fn find_ceph(&mut self, volume: Option<&Volume>) -> Result<()> {
+        if self.ceph.is_none()
+            && let Some(namespace) = rook::namespace_of(&self.cluster, volume).await?
+        {
+            self.ceph = Ceph::of_rook(&self.cluster, &namespace).await?;
+            self.rook = Some(namespace);
+        }
+        Ok(())
+    }
+
+    /// Says how the daemon will reach the API server and Ceph, where that differs from the administrator's way.
+    pub fn describe_access(&self, show: &dyn Fn(&str)) {
+        let name = &self.name;
+        match &self.cluster.direct {
+            Some(Direct { server, .. }) => {
+                show(&format!("API server   {server} ({name}, without its cluster manager)"))
+            }
+            None if self.cluster.is_behind_manager() => show(&format!(
+                "API server   {} ({name}, through its cluster manager: no direct address of all its servers was found)",
+                self.cluster.server
+            )),
+            None => {}
+        }
+        if let Some(ceph) = self.ceph.as_ref().filter(|ceph| ceph.toolbox.is_some()) {
+            show(&format!(
+                "Ceph         at {name} by {}. The daemon needs `ceph`, `rbd` and the network of Ceph: see docs/container.md",
+                ceph.from
+            ));
+        }
     }
 
     /// What differs at this site for a restored volume.
@@ -55,7 +94,10 @@ impl Site {
                     && class["parameters"]["pool"] == pool
             })
             .collect();
-        fitting.sort_by_key(|class| text(&class["metadata"]["name"]) != volume.class);
+        fitting.sort_by_key(|class| {
+            let is_of_other_ceph = self.rook.is_some() && text(&class["parameters"]["clusterID"]) != self.rook;
+            (is_of_other_ceph, text(&class["metadata"]["name"]) != volume.class)
+        });
         let mut restore = Restore::default();
         match fitting.first() {
             Some(class) => {

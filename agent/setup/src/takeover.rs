@@ -92,7 +92,7 @@ pub mod tests {
 
     pub fn volume(encrypted: bool) -> Volume {
         let (claim, pool, image) = ("data".into(), "myblock".into(), "csi-vol-1".into());
-        Volume { claim, pool, image, pool_id: None, cluster_id: None, class: None, encrypted }
+        Volume { name: "pv".into(), claim, pool, image, pool_id: None, cluster_id: None, class: None, encrypted }
     }
 
     pub fn resource(conditions: &[&str]) -> Value {

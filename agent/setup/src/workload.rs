@@ -28,6 +28,8 @@ pub struct Workload {
 /// A mirrored volume.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Volume {
+    /// That of the PersistentVolume.
+    pub name: String,
     pub claim: String,
     pub pool: String,
     pub image: String,
@@ -114,7 +116,8 @@ fn runs_nexus(object: &Value) -> bool {
     keeps && containers.filter_map(|one| text(one, "/image")).any(|image| image.contains("nexus"))
 }
 
-fn claims_of(spec: &Value) -> impl Iterator<Item = String> + '_ {
+/// The claims that a pod with `spec` mounts.
+pub fn claims_of(spec: &Value) -> impl Iterator<Item = String> + '_ {
     let volumes = spec["volumes"].as_array().into_iter().flatten();
     volumes.filter_map(|volume| text(volume, "/persistentVolumeClaim/claimName").map(str::to_owned))
 }
@@ -203,6 +206,7 @@ fn volume_of(claim: &Value, volume: &Value) -> Result<Volume> {
     let attribute = |name: &str| csi["volumeAttributes"][name].as_str().map(str::to_owned);
     let Some(pool) = attribute("pool") else { bail!("{} does not name its pool", name_of(volume)) };
     Ok(Volume {
+        name: text(volume, "/metadata/name").unwrap_or_default().to_owned(),
         claim: text(claim, "/metadata/name").unwrap_or_default().to_owned(),
         pool: attribute("radosNamespace")
             .filter(|name| !name.is_empty())
