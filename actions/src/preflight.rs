@@ -7,6 +7,8 @@ mod address;
 mod ceph;
 mod clocks;
 mod clone;
+mod data_loss;
+mod dependencies;
 mod exports;
 mod gitops;
 mod hosts;
@@ -55,6 +57,8 @@ pub async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
         ("objects", Box::pin(dry_run::all(ctx))),
         ("exports", Box::pin(exports::all(ctx))),
         ("volumes", Box::pin(volumes::all(ctx))),
+        ("data loss", Box::pin(data_loss::all(ctx))),
+        ("dependencies", Box::pin(dependencies::all(ctx))),
         ("nodes", Box::pin(nodes::all(ctx))),
         ("pod", Box::pin(pod::all(ctx))),
         ("clone", Box::pin(clone::all(ctx))),

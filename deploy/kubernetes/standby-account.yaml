@@ -47,6 +47,9 @@ rules:
   - { apiGroups: [replication.storage.openshift.io], resources: [volumereplicationclasses], verbs: [get] }
   - { apiGroups: [storage.k8s.io], resources: [storageclasses], verbs: [list] } # they tell whether a volume can be provisioned and mounted
   - { apiGroups: [""], resources: [nodes], verbs: [list] } # they tell whether one can run Nexus, and has its images
+  # One that calls the active site would refuse a failover.
+  - { apiGroups: [admissionregistration.k8s.io], resources: [validatingwebhookconfigurations, mutatingwebhookconfigurations], verbs: [list] }
+  - { apiGroups: [policy.networking.k8s.io], resources: [adminnetworkpolicies], verbs: [list] } # they outrank the isolation of a clone
   - { nonResourceURLs: [/readyz, /livez, /version], verbs: [get] }
 ---
 apiVersion: rbac.authorization.k8s.io/v1

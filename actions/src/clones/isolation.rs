@@ -8,9 +8,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use k8s_openapi::api::networking::v1::NetworkPolicy;
-use kube::ResourceExt;
-use kube::api::ApiResource;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
+use kube::api::{ApiResource, DynamicObject, GroupVersionKind};
 use kube::core::{Selector, SelectorExt};
+use kube::{Api, ResourceExt};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
@@ -83,8 +84,8 @@ pub(crate) fn not_enforced(site: &str) -> String {
     )
 }
 
-/// Refuses what would defeat the isolation of a pod with `labels`. Returns a warning if the policies may not be listed: accounts
-/// of earlier releases lack that right.
+/// Refuses what would defeat the isolation of a pod with `labels`. Returns a warning about a policy that outranks ours, or if the
+/// policies may not be listed: accounts of earlier releases lack that right.
 ///
 /// # Errors
 /// [`StepError::Permanent`] that names the policies.
@@ -111,7 +112,7 @@ pub(crate) async fn check_others(
     };
     let names: Vec<String> = all.iter().filter(|policy| allows(policy, labels)).map(ResourceExt::name_any).collect();
     if names.is_empty() {
-        return Ok(None);
+        return Ok(outranking(ctx, namespace, labels).await);
     }
     Err(StepError::permanent(format!(
         "NetworkPolicy {} in namespace {namespace} at {site} allows traffic of Nexus, so a prepared Nexus would not be isolated: \
@@ -127,10 +128,42 @@ fn allows(policy: &NetworkPolicy, labels: &BTreeMap<String, String>) -> bool {
         let applies = spec["policyTypes"].as_array().is_none_or(|types| types.contains(&json!(direction)));
         applies && spec[rules].as_array().is_some_and(|rules| !rules.is_empty())
     };
-    let selector = policy.spec.as_ref().and_then(|spec| spec.pod_selector.clone()).unwrap_or_default();
-    // A selector that cannot be read counts as one that selects.
-    let selects = Selector::try_from(selector).ok().is_none_or(|selector| selector.matches(labels));
-    selects && (has_rule("Ingress", "ingress") || has_rule("Egress", "egress"))
+    selects(&spec["podSelector"], labels) && (has_rule("Ingress", "ingress") || has_rule("Egress", "egress"))
+}
+
+/// A selector that cannot be read counts as one that selects.
+fn selects(selector: &Value, labels: &BTreeMap<String, String>) -> bool {
+    let selector = serde_json::from_value::<LabelSelector>(selector.clone()).ok();
+    selector.and_then(|selector| Selector::try_from(selector).ok()).is_none_or(|selector| selector.matches(labels))
+}
+
+/// A warning if an AdminNetworkPolicy allows traffic of a pod with `labels`. It is no refusal: platforms allow their monitoring and
+/// name servers this way.
+async fn outranking(ctx: &ReadContext, namespace: &str, labels: &BTreeMap<String, String>) -> Option<String> {
+    let client = ctx.standby().ok()?;
+    let kind = GroupVersionKind::gvk("policy.networking.k8s.io", "v1alpha1", "AdminNetworkPolicy");
+    let api = Api::<DynamicObject>::all_with(client.clone(), &ApiResource::from_gvk(&kind));
+    // Most clusters do not have this kind.
+    let all = Watched::all(api, "the AdminNetworkPolicies").list().await.ok()?.items;
+    let namespace = Object::core(client, "", "Namespace", namespace).get().await.ok()??;
+    let allowing = all.iter().filter(|policy| admin_allows(&policy.data["spec"], namespace.labels(), labels));
+    let names: Vec<String> = allowing.map(ResourceExt::name_any).collect();
+    let warning = format!(
+        "AdminNetworkPolicy {} at {} allows traffic of Nexus in spite of its isolation: make sure that this includes no users, mail \
+         servers or webhooks",
+        names.join(", "),
+        ctx.standby_site()
+    );
+    (!names.is_empty()).then_some(warning)
+}
+
+fn admin_allows(spec: &Value, of_namespace: &BTreeMap<String, String>, of_pod: &BTreeMap<String, String>) -> bool {
+    let applies = match spec["subject"].get("pods") {
+        Some(pods) => selects(&pods["namespaceSelector"], of_namespace) && selects(&pods["podSelector"], of_pod),
+        None => selects(&spec["subject"]["namespaces"], of_namespace),
+    };
+    let mut rules = ["ingress", "egress"].into_iter().filter_map(|key| spec[key].as_array()).flatten();
+    applies && rules.any(|rule| rule["action"] == "Allow")
 }
 
 /// Repeats the test in the pod of Nexus itself, if a script can be run there: it may be on another node than the init pod was.
@@ -169,6 +202,23 @@ mod tests {
             let policy = serde_json::from_value(json!({ "metadata": {}, "spec": spec })).unwrap();
 
             assert_eq!(allows(&policy, &labels), expected, "{spec}");
+        }
+    }
+
+    #[test]
+    fn an_admin_policy_counts_if_it_selects_nexus_and_allows_something() {
+        let labels = |value: &str| BTreeMap::from([("name".to_owned(), value.to_owned())]);
+        let named = |value: &str| json!({ "matchLabels": { "name": value } });
+        for (subject, action, expected) in [
+            (json!({ "namespaces": {} }), "Allow", true),
+            (json!({ "namespaces": {} }), "Pass", false),
+            (json!({ "namespaces": named("other") }), "Allow", false),
+            (json!({ "pods": { "namespaceSelector": named("tools"), "podSelector": named("nexus") } }), "Allow", true),
+            (json!({ "pods": { "namespaceSelector": {}, "podSelector": named("other") } }), "Allow", false),
+        ] {
+            let spec = json!({ "subject": subject, "egress": [{ "action": "Deny" }, { "action": action }] });
+
+            assert_eq!(admin_allows(&spec, &labels("tools"), &labels("nexus")), expected, "{spec}");
         }
     }
 }

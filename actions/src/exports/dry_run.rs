@@ -64,7 +64,7 @@ async fn object(ctx: &ReadContext, client: &kube::Client, namespace: &str, item:
     // A cancelled promotion leaves its claim, and so does a failover by hand.
     if kind == "PersistentVolumeClaim" && ctx.uses_clone() {
         return Err(StepError::permanent(format!(
-            "it exists at {} already, so no clone can get its name. Make sure that its volume has the reclaim policy Retain, and delete the claim",
+            "it exists at {} already, so no clone can get its name. `understudy init --apply` removes one that the runbook has left. Otherwise make sure that it has no VolumeReplication and that its volume has the reclaim policy Retain, and delete the claim",
             ctx.standby_site()
         )));
     }

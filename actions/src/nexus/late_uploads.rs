@@ -183,7 +183,10 @@ impl Copier<'_> {
                 }
             }
             Some(FileInfo { last_modified, .. }) if last_modified.is_none_or(|at| at >= diverged) => {
-                return Ok(Outcome::Left("it was changed at both sites".into()));
+                return Ok(Outcome::Left(match path.ends_with("/maven-metadata.xml") {
+                    true => "it was changed at both sites, and may lack copied versions: run the task \"Repair - Rebuild Maven repository metadata\"",
+                    false => "it was changed at both sites",
+                }.into()));
             }
             Some(_) | None => {}
         }

@@ -81,7 +81,7 @@ async fn moves(ctx: &ReadContext, name: &str, moved: &BTreeSet<String>) -> bool 
 }
 
 /// The hosts in the resource of Nexus, and those of its Ingresses at the active site if these may be listed.
-async fn of_nexus(ctx: &ReadContext) -> BTreeSet<String> {
+pub(super) async fn of_nexus(ctx: &ReadContext) -> BTreeSet<String> {
     let mut hosts = BTreeSet::new();
     let Ok(nexus) = deploy::load(ctx, None) else { return hosts };
     collect(&nexus.object["spec"], false, &mut hosts);

@@ -4,18 +4,22 @@
 
 mod fit;
 
-use k8s_openapi::api::core::v1::{Node, NodeSelectorTerm, PodSpec};
+use std::collections::BTreeSet;
+
+use k8s_openapi::api::core::v1::{Container, Node, NodeSelectorTerm, PodSpec};
 use kube::api::ListParams;
 use kube::{Api, ResourceExt};
-use serde_json::Value;
+use serde_json::json;
 use understudy_config::CheckResult;
 
+use super::dependencies::{ActiveSite, Belongs};
 use crate::ReadContext;
 use crate::exports::dry_run;
 use crate::k8s::call::read;
 use crate::k8s::pods;
 use crate::manifests::bundle::{Bundle, Claim};
 use crate::manifests::custom_resource::{CustomResource, replace_registries};
+use crate::steps::on_clone::init_pod::find;
 use crate::workload::deploy;
 
 pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
@@ -31,7 +35,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
         }
     };
     let pod = match of_manifest(&resource) {
-        None => of_active_site(ctx, &bundle).await,
+        None => of_active_site(ctx, &bundle, &resource).await,
         pod => pod,
     };
     let fitting = match fitting(site, &nodes, &bundle, pod.as_ref()) {
@@ -40,7 +44,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     };
     let names: Vec<String> = fitting.iter().map(|node| node.name_any()).collect();
     let found = CheckResult::ok(format!("{} may run Nexus", few(&names)));
-    let mut results = vec![found.named("nodes"), images(ctx, &fitting, pod).named("images")];
+    let mut results = vec![found.named("nodes"), images(ctx, &fitting, pod).await.named("images")];
     results.extend(kernels(&fitting).filter(|_| ctx.uses_clone()));
     results
 }
@@ -89,7 +93,7 @@ fn untried(name: &str, why: String) -> CheckResult {
 /// The scheduling constraints of Nexus' pods.
 struct PodRequirements {
     spec: PodSpec,
-    /// Read from the pod at the active site: the other site's may ask for other nodes.
+    /// Read from the pod at the active site, and they may differ here: by `deploy.patch`, or by a selector that admission has added.
     is_guess: bool,
 }
 
@@ -99,10 +103,19 @@ fn of_manifest(resource: &CustomResource) -> Option<PodRequirements> {
 }
 
 /// Reads the pod at the active site, because only the operator knows which pod a custom resource becomes.
-async fn of_active_site(ctx: &ReadContext, bundle: &Bundle) -> Option<PodRequirements> {
+async fn of_active_site(ctx: &ReadContext, bundle: &Bundle, resource: &CustomResource) -> Option<PodRequirements> {
     let all = pods::list(ctx.primary.as_ref()?, &bundle.namespace).await.ok()?;
-    let spec = bundle.pods(&all).next()?.spec.clone()?;
-    Some(PodRequirements { spec, is_guess: true })
+    let of_pod = bundle.pods(&all).next()?.spec.clone()?;
+    let is_patched = ctx.pair.deploy.as_ref().is_some_and(|deploy| !deploy.patch.is_empty());
+    let has_node_affinity = of_pod.affinity.as_ref().is_some_and(|affinity| affinity.node_affinity.is_some());
+    let is_guess = is_patched || of_pod.node_selector.is_some() || has_node_affinity;
+    let mut patched = json!(of_pod);
+    for key in ["tolerations", "nodeSelector", "affinity"] {
+        if let Some(value) = find(&resource.object["spec"], key) {
+            patched[key] = value.clone();
+        }
+    }
+    Some(PodRequirements { spec: serde_json::from_value(patched).unwrap_or(of_pod), is_guess })
 }
 
 /// The nodes that may run Nexus; at least one.
@@ -140,7 +153,7 @@ fn fitting<'n>(
         (false, _) => Ok(usable),
         (true, false) => Err(CheckResult::error(why(&faults)).into()),
         (true, true) => {
-            Err(CheckResult::skipped(format!("{}, if its pod asks for the same there", why(&faults))).into())
+            Err(CheckResult::warning(format!("{}, if its pod asks for the same there", why(&faults))).into())
         }
     }
 }
@@ -151,20 +164,38 @@ fn affinity(claim: &Claim) -> Option<(String, Vec<NodeSelectorTerm>)> {
 }
 
 /// A kubelet reports only some of its images, so an unlisted image may still be present.
-fn images(ctx: &ReadContext, nodes: &[&Node], pod: Option<PodRequirements>) -> CheckResult {
+async fn images(ctx: &ReadContext, nodes: &[&Node], pod: Option<PodRequirements>) -> CheckResult {
     let Some(PodRequirements { spec, .. }) = pod else {
         return CheckResult::skipped(format!(
             "the pod of Nexus at {} cannot be read, which names them",
             ctx.active_site()
         ));
     };
-    let containers = spec.containers.into_iter().chain(spec.init_containers.into_iter().flatten());
-    let mut wanted: Value = containers.filter_map(|container| container.image).collect();
+    let mut containers = json!([spec.containers, spec.init_containers.unwrap_or_default()].concat());
     if let Some(deploy) = &ctx.pair.deploy {
-        replace_registries(&mut wanted, &deploy.image_registry);
+        replace_registries(&mut containers, &deploy.image_registry);
     }
-    let wanted: Vec<String> = serde_json::from_value(wanted).unwrap_or_default();
-    let lacks = |node: &Node| wanted.iter().filter(|image| !fit::has_image(node, image)).cloned().collect::<Vec<_>>();
+    let containers: Vec<Container> = serde_json::from_value(containers).unwrap_or_default();
+    let wanted: BTreeSet<&String> = containers.iter().filter_map(|container| container.image.as_ref()).collect();
+    let active = ActiveSite::of(ctx).await;
+    for Container { image, image_pull_policy, .. } in &containers {
+        let Some(image) = image else { continue };
+        let is_pulled =
+            image_pull_policy.as_deref() == Some("Always") || !nodes.iter().any(|node| fit::has_image(node, image));
+        let belongs = if is_pulled { active.serves_image(image).await } else { Belongs::Unknown };
+        if belongs != Belongs::Unknown {
+            let site = ctx.active_site();
+            let fault = format!(
+                "{image} seems to be pulled from {site}, which is down in an outage: name another registry in deploy.image_registry, or keep the \
+                 image on the nodes with imagePullPolicy IfNotPresent"
+            );
+            let is_certain = belongs == Belongs::Surely && image_pull_policy.as_deref() == Some("Always");
+            return if is_certain { CheckResult::error(fault) } else { CheckResult::warning(fault) };
+        }
+    }
+    let lacks = |node: &Node| {
+        wanted.iter().filter(|image| !fit::has_image(node, image)).map(|image| image.as_str()).collect::<Vec<_>>()
+    };
     let (ready, missing): (Vec<_>, Vec<_>) =
         nodes.iter().map(|node| (node.name_any(), lacks(node))).partition(|(_, lacks)| lacks.is_empty());
     if let Some((name, lacks)) = missing.iter().min_by_key(|(_, lacks)| lacks.len()).filter(|_| ready.is_empty()) {

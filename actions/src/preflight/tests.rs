@@ -226,7 +226,8 @@ async fn the_images_that_the_active_site_runs_are_searched_on_nodes_that_may_run
 
         let results = nodes::all(&site.ctx).await;
 
-        assert_eq!((results.len(), broken(&results)), (expected.len(), vec![]), "{results:?}");
+        // Images are searched only if a node fits.
+        assert_eq!((results.len(), broken(&results).len()), (expected.len(), 2 - expected.len()), "{results:?}");
         for (result, (name, words)) in results.iter().zip(expected) {
             let told =
                 if result.severity == Severity::Ok { format!("ok: {}", result.message) } else { result.detail() };
@@ -246,6 +247,59 @@ async fn a_site_without_a_ready_node_is_broken_and_one_that_hides_its_nodes_is_u
     assert_eq!(broken(&down), ["nodes: no node of sh can run Nexus: n-1 is not Ready"]);
     let [CheckResult { severity: Severity::Skipped, message: why, .. }] = &*hidden else { panic!("{hidden:?}") };
     assert!(why.ends_with("allow it to list nodes at sh"), "{why}");
+}
+
+#[tokio::test]
+async fn a_toleration_of_the_patch_counts_for_a_node_with_a_taint() {
+    let mut site = beside_a_running_nexus("sonatype/nexus3:3.71.0", None);
+    site.shelf.put(&format!("{NODES}/n-1"), node("n-1", "True", json!([{ "key": "ceph", "effect": "NoSchedule" }])));
+    let patch = json!({ "spec": { "helmValues": { "tolerations": [{ "key": "ceph", "operator": "Exists" }] } } });
+    Arc::make_mut(&mut site.ctx.pair).deploy.as_mut().unwrap().patch.push(patch);
+
+    let results = nodes::all(&site.ctx).await;
+
+    assert!(results.len() == 2 && results.iter().all(|result| result.severity == Severity::Ok), "{results:?}");
+}
+
+#[tokio::test]
+async fn settings_that_lose_data_are_named_and_a_volume_without_them_is_not() {
+    use crate::testing_rbd;
+    const UUID: &str = "459e6f28-a158-4ae9-b5da-163448c35119";
+    for (prefix, file_system, policy, auto_resync, expected) in [
+        ("csi-vol-", "ext4", "Retain", false, [].as_slice()),
+        ("nexus-", "xfs", "Delete", true, &["reclaim policy", "file system", "omap", "csi-addons"]),
+    ] {
+        let image = format!("{prefix}{UUID}");
+        let handle = format!("0001-0009-rook-ceph-0000000000000003-{UUID}");
+        let csi = json!({ "driver": "rbd.csi.ceph.com", "fsType": file_system, "volumeHandle": handle, "volumeAttributes": { "imageName": image } });
+        let active = Shelf::default();
+        active.put(
+            VOLUME,
+            json!({ "metadata": { "name": "pv-1" }, "spec": { "csi": csi, "persistentVolumeReclaimPolicy": policy } }),
+        );
+        active.put(&format!("{NAMESPACE}/persistentvolumeclaims/data"), json!({ "spec": { "volumeName": "pv-1" } }));
+        let spec =
+            json!({ "autoResync": auto_resync, "dataSource": { "kind": "PersistentVolumeClaim", "name": "data" } });
+        let path = "/apis/replication.storage.openshift.io/v1alpha1/namespaces/nexus-dr/volumereplications/data";
+        active.put(path, json!({ "metadata": { "name": "data" }, "spec": spec }));
+        let mut site = Site::beside(Some(server(move |asked| active.answer(asked)).0), None);
+        let ceph = testing_rbd::Site::with(&[&format!("rbd/{image}")]);
+        ceph.break_call(
+            "--pool rbd stat",
+            &format!("echo 'error stat-ing rbd/csi.volume.{UUID}: (2) No such file or directory' >&2; exit 1"),
+        );
+        Arc::make_mut(&mut site.ctx.pair).storage = Storage::Rbd(ceph.settings(""));
+        let file = site.ctx.pair.restore.as_ref().unwrap().bundle.join("bundle.json");
+        let mut exported: serde_json::Value = serde_json::from_slice(&std::fs::read(&file).unwrap()).unwrap();
+        let volume = exported["items"].as_array_mut().unwrap().iter_mut().find(|one| one["kind"] == "PersistentVolume");
+        volume.unwrap()["spec"]["csi"] = csi;
+        std::fs::write(&file, exported.to_string()).unwrap();
+
+        let results = data_loss::all(&site.ctx).await;
+
+        assert_eq!(results.iter().map(|result| &*result.key).collect::<Vec<_>>(), expected, "{results:?}");
+        assert!(results.iter().all(|result| result.severity == Severity::Warning), "{results:?}");
+    }
 }
 
 #[tokio::test]

@@ -308,7 +308,12 @@ impl<'a> Cli<'a> {
         let (pool, rest) = image.as_str().split_once('/').unwrap_or(("rbd", image.as_str()));
         let in_data_pool = format!("{}/{rest}", info.data_pool.as_deref().unwrap_or(pool)).into();
         let object = format!("{}.{:016x}", info.object_prefix, 0);
-        match answer(self.rados_call(&in_data_pool, &["stat", &object])).await {
+        self.has_object(&in_data_pool, &object).await
+    }
+
+    /// Whether the pool of `image` has `object`.
+    pub async fn has_object(&self, image: &ImageName, object: &str) -> Result<bool, RbdError> {
+        match answer(self.rados_call(image, &["stat", object])).await {
             Ok(_) => Ok(true),
             // A pool that does not exist has another message. `kubectl exec` adds a line of its own.
             Err(RbdError::Failed { last_words, .. })

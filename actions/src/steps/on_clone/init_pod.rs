@@ -252,7 +252,7 @@ pub(crate) fn manifest(
 }
 
 /// The first map or list that is called `key` and is not empty, at any depth.
-fn find<'v>(value: &'v Value, key: &str) -> Option<&'v Value> {
+pub(crate) fn find<'v>(value: &'v Value, key: &str) -> Option<&'v Value> {
     let fields = value.as_object()?;
     let is_set = |found: &&Value| match found {
         Value::Object(map) => !map.is_empty(),

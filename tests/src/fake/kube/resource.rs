@@ -91,6 +91,14 @@ impl Default for Registry {
             ("coordination.k8s.io", "v1", "leases", "Lease", "n"),
             ("networking.k8s.io", "v1", "networkpolicies", "NetworkPolicy", "n"),
             ("networking.k8s.io", "v1", "ingresses", "Ingress", "ns"),
+            (
+                "admissionregistration.k8s.io",
+                "v1",
+                "validatingwebhookconfigurations",
+                "ValidatingWebhookConfiguration",
+                "",
+            ),
+            ("admissionregistration.k8s.io", "v1", "mutatingwebhookconfigurations", "MutatingWebhookConfiguration", ""),
             ("storage.k8s.io", "v1", "volumeattachments", "VolumeAttachment", "sl"),
             ("storage.k8s.io", "v1", "storageclasses", "StorageClass", ""),
         ];
