@@ -49,7 +49,7 @@ struct Prelude {
     at: Now,
     /// Number of the first record of that time: what changed together with a first sign belongs to the report.
     instant: u64,
-    /// The same for the time at which the pair ceased to be healthy; none if it is healthy, or if a run has ended since.
+    /// The same for the time at which the pair ceased to be healthy; none if it is healthy, or if a run has ended and no sign has followed.
     sign: Option<u64>,
 }
 
@@ -72,6 +72,10 @@ impl<'a> Search<'a> {
         }
         match &entry.record {
             Record::Verdict { from: Verdict::Up, .. } => lead.sign = Some(lead.instant),
+            // The daemon may have started during the outage.
+            Record::HoldDownBegan { .. } | Record::PreparationBegan { .. } | Record::Requested { .. } => {
+                lead.sign.get_or_insert(lead.instant);
+            }
             Record::Verdict { to: Verdict::Up, .. } | Record::RunEnded { .. } => lead.sign = None,
             Record::RunStarted { run, .. } if self.run.is_none_or(|wanted| is_named(run, wanted)) => {
                 let first = lead.sign.unwrap_or(lead.instant);

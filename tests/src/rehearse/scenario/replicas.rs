@@ -269,6 +269,8 @@ pub async fn new_machine(directory: PathBuf, console: Console) -> anyhow::Result
     new.succeeds().await?;
 
     b_serves(&rehearsal).await?;
+    let report = new.command(&["report"]).await?;
+    ensure!(report.contains("  clone started"), "the report lacks the preparation: {report}");
     let is_cloned =
         |r: &Record| matches!(r, Record::Outcome { step: Step::Clone, result: StepResult::Done { .. }, .. });
     let uses_exports =
