@@ -1,7 +1,7 @@
-//! Compares the fake Nexus with recorded answers of a real 3.81.1, and runs the probes and the client against each
+//! Compares the fake Nexus with recorded answers of a real 3.76.0 and 3.81.1, and runs the probes and the client against each
 //! version of the fake.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use serde_json::Value;
@@ -21,8 +21,19 @@ fn permit() -> understudy_actions::Permit {
 }
 
 #[tokio::test]
+async fn the_fake_answers_as_a_real_3_76_0_did() {
+    answers_as_recorded(Version::V3_76, "3.76.0").await;
+}
+
+#[tokio::test]
 async fn the_fake_answers_as_a_real_3_81_1_did() {
-    let (nexus, findings) = (started(Version::V3_81, Header::Shown).await, Findings::default());
+    answers_as_recorded(Version::V3_81, "3.81.1").await;
+}
+
+async fn answers_as_recorded(version: Version, release: &str) {
+    let nexus = started(version, Header::Shown).await;
+    let findings = Findings::default();
+    let recorded = |file: &str| Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("fixtures/nexus-{release}/{file}"));
     let index = std::fs::read_to_string(recorded("INDEX.tsv")).unwrap();
     let rows: Vec<Vec<&str>> = index.lines().skip(1).map(|line| line.split('\t').collect()).collect();
     assert!(rows.len() > 30, "{rows:?}");
@@ -30,6 +41,8 @@ async fn the_fake_answers_as_a_real_3_81_1_did() {
     for row in rows {
         let (file, request) = (row[0], row[1]);
         if request.contains("started with a written frozen.marker") {
+            // For the last request.
+            ask(&nexus, "PUT /repository/files/k/a%5B2%5D as admin").await;
             nexus.stop().await;
             nexus.volume().write(|content| content.frozen_marker = true);
             nexus.start(nexus.volume()).await.unwrap();
@@ -156,10 +169,6 @@ async fn ask(nexus: &Nexus, request: &str) -> reqwest::Response {
         call = call.header("content-type", "text/plain").body("one\n");
     }
     call.send().await.unwrap()
-}
-
-fn recorded(file: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/nexus-3.81.1").join(file)
 }
 
 fn each() -> impl Iterator<Item = (Version, Header)> {

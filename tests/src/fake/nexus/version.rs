@@ -1,6 +1,6 @@
 //! The differences between Nexus versions, and proxies in front of Nexus.
 //!
-//! 3.71 is compared with a real one, and 3.81 with recorded answers. 3.76 and 3.91 follow Sonatype's source and API description. Start at
+//! 3.71 is compared with a real one, and 3.76 and 3.81 with recorded answers. 3.91 follows Sonatype's source and API description. Start at
 //! [`Version`].
 
 /// A version that differs from the one before it in something that we use.
