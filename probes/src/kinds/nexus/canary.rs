@@ -2,8 +2,8 @@
 //!
 //! Each probe writes the next of [`SLOTS`] paths in turn, below `understudy/PAIR/` of the canary repository (at the
 //! standby site below `understudy-at-b/PAIR/`), in a separate folder for each daemon and probe, so that no two of them
-//! write the same path. The oldest canary is deleted before its path is used again, because a repository may forbid
-//! overwriting; if a path is still in use (400), it is deleted and written once more. The content is different every
+//! write the same path. If the repository forbids overwriting (400), the path is deleted and written once more, and from
+//! then on the oldest canary is deleted in advance. The content is different every
 //! time, so that an old copy is not mistaken for a new canary.
 //!
 //! A Nexus at the limit of its licence accepts no new artifacts. That is not an outage, so the last accepted canary is
@@ -30,6 +30,9 @@ use crate::{ProbeError, clock};
 /// This many canaries are kept. At a period of 30 s they cover half an hour, far more than any acceptable loss.
 const SLOTS: u64 = 64;
 
+/// Community Edition limits the requests per day, so only one of this many canaries is read back while none is damaged.
+const READ_ONE_IN: u64 = 8;
+
 /// What each canary begins with.
 const BEGINNING: &str = "understudy canary\n";
 
@@ -53,6 +56,10 @@ pub(super) struct Canaries {
     last: AtomicU64,
     /// Whether Nexus is at the limit of its licence.
     at_limit: AtomicBool,
+    /// Whether the repository has refused to overwrite a canary.
+    is_write_once: AtomicBool,
+    /// The number after the last canary that succeeded, which was read back or did not have to be.
+    intact_until: AtomicU64,
 }
 
 impl Canaries {
@@ -72,6 +79,8 @@ impl Canaries {
             next: AtomicU64::new(first),
             last: AtomicU64::new(first.wrapping_sub(1)),
             at_limit: AtomicBool::new(false),
+            is_write_once: AtomicBool::new(false),
+            intact_until: AtomicU64::new(0),
         })
     }
 
@@ -84,6 +93,7 @@ impl Canaries {
         if answer.status == StatusCode::BAD_REQUEST {
             // The path was in use, after a restart or a failed probe, and the repository forbids overwriting. It is
             // ours and may be deleted, even if a proxy hides the header.
+            self.is_write_once.store(true, Ordering::Relaxed);
             self.remove(&nexus.target, number).await?;
             answer = nexus.ask(&put).await?.0;
         }
@@ -100,7 +110,11 @@ impl Canaries {
         }
         interpret_put(&answer)?;
         nexus.is_ours(&answer).await?;
-        interpret_get(nexus.ask(&self.call(Method::GET, number)).await.map(|(answer, _)| answer), &body)?;
+        let follows_success = self.intact_until.load(Ordering::Relaxed) == number;
+        if !(answer.header("server").contains("COMMUNITY") && follows_success) || number.is_multiple_of(READ_ONE_IN) {
+            interpret_get(nexus.ask(&self.call(Method::GET, number)).await.map(|(answer, _)| answer), &body)?;
+        }
+        self.intact_until.store(number + 1, Ordering::Relaxed);
         self.last.store(number, Ordering::Relaxed);
         let warning = self.at_limit.swap(false, Ordering::Relaxed).then_some(None);
         Ok(Measurement { clock_error_ms: error_ms, warning, ..Measurement::up() })
@@ -133,10 +147,10 @@ impl Canaries {
         }
     }
 
-    /// Deletes the canary in the next slot, if there is one. While Nexus accepts no new canaries, the old ones are
+    /// Deletes the canary in the next slot, if it could not be overwritten. While Nexus accepts no new canaries, the old ones are
     /// kept.
     pub(super) async fn remove_oldest(&self, target: &Target) -> Result<(), Fault> {
-        if self.at_limit.load(Ordering::Relaxed) {
+        if self.at_limit.load(Ordering::Relaxed) || !self.is_write_once.load(Ordering::Relaxed) {
             return Ok(());
         }
         self.remove(target, self.next.load(Ordering::Relaxed)).await

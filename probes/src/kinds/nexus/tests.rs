@@ -253,7 +253,7 @@ async fn a_named_check_that_is_missing_hides_no_failing_one_and_is_reported_with
 }
 
 #[tokio::test]
-async fn a_canary_is_written_read_back_and_the_place_that_comes_next_is_freed() {
+async fn a_canary_is_written_and_read_back() {
     let server = Server::with(healthy()).await;
     let config = config(server.address, LOGIN, "nexus: canary");
     let probe = probe(&config).await.unwrap();
@@ -264,18 +264,45 @@ async fn a_canary_is_written_read_back_and_the_place_that_comes_next_is_freed() 
 
     let asked = server.asked();
     let methods: Vec<&str> = asked.iter().map(|a| a.method.as_str()).collect();
-    assert_eq!(methods, ["PUT", "GET", "DELETE", "PUT", "GET", "DELETE"]);
+    assert_eq!(methods, ["PUT", "GET", "PUT", "GET"]);
     assert!(asked[0].path.starts_with("/repository/dr-canary/understudy/nexus-ddrs/standby-b.watch/canary-"));
     assert_eq!(asked[0].header("content-type"), Some("application/octet-stream"));
     assert_eq!(asked[0].path, asked[1].path, "what was written is read");
-    assert_eq!(asked[2].path, asked[3].path, "what was freed is written next");
-    assert_ne!(asked[0].path, asked[3].path);
-    assert_ne!(asked[0].body, asked[3].body);
+    assert_ne!(asked[0].path, asked[2].path);
+    assert_ne!(asked[0].body, asked[2].body);
     let text = String::from_utf8(asked[0].body.clone()).unwrap();
     assert!(
         text.starts_with("understudy canary\nof standby-b.watch\nnumber ") && text.contains("\nwritten 20"),
         "{text}"
     );
+}
+
+#[tokio::test]
+async fn community_edition_gets_few_reads_until_one_fails() {
+    const COMMUNITY: (&str, &str) = ("server", "Nexus/3.91.0-07 (COMMUNITY)");
+    let healthy = healthy();
+    let is_damaged = Arc::new(AtomicBool::new(false));
+    let damaged = is_damaged.clone();
+    let server = Server::with(move |asked| match (asked.method.as_str(), healthy(asked)) {
+        ("PUT", _) => Reply::of(201, &[COMMUNITY], ""),
+        _ if damaged.load(Ordering::Relaxed) => Reply::of(200, &[COMMUNITY], "other bytes"),
+        (_, reply) => reply,
+    })
+    .await;
+    let probe = probe(&config(server.address, LOGIN, "nexus: canary")).await.unwrap();
+    let mut readings = Vec::new();
+
+    for _ in 0..17 {
+        assert_eq!(probe.measure().await.observation.reading, Up);
+    }
+    let requests = server.asked().len();
+    is_damaged.store(true, Ordering::Relaxed);
+    for _ in 0..10 {
+        readings.push(probe.measure().await.observation.reading);
+    }
+
+    assert_eq!(requests, 17 + 3);
+    assert_eq!(readings[7..], [Down(Reason::CanaryDamaged); 3]);
 }
 
 #[tokio::test]
@@ -317,7 +344,7 @@ async fn at_the_limit_of_its_licence_a_nexus_is_up_while_the_last_canary_comes_b
         let seen = probe.measure().await;
         assert_eq!((seen.observation.reading, seen.warning), (Up, Some(None)));
         let deleted = server.asked().iter().filter(|asked| asked.method == "DELETE").count();
-        assert_eq!(deleted, 2, "the old canaries are kept");
+        assert_eq!(deleted, 0, "the old canaries are kept");
     }
 }
 
@@ -397,9 +424,13 @@ async fn a_disk_that_hangs_is_seen_by_the_canary_alone() {
 #[tokio::test(start_paused = true)]
 async fn freeing_a_place_may_fail_or_hang_and_decides_nothing() {
     for reply in [Reply::raw("", Then::Hang), Reply::of(405, &[NEXUS], ""), Reply::raw("", Then::Reset)] {
-        let healthy = healthy();
-        let server =
-            Server::with(move |asked| if asked.method == "DELETE" { reply.clone() } else { healthy(asked) }).await;
+        let write_once = write_once();
+        let was_read = AtomicBool::new(false);
+        let server = Server::with(move |asked| match was_read.fetch_or(asked.method == "GET", Ordering::Relaxed) {
+            true if asked.method == "DELETE" => reply.clone(),
+            _ => write_once(asked),
+        })
+        .await;
 
         assert_eq!(reading(&server, LOGIN, "canary").await, Up);
     }
