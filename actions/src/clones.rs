@@ -28,10 +28,13 @@ pub(crate) const NAME: Note<String> = Note::text("name");
 pub(crate) const VOLUME: Note<Provisioned> = json_note("volume");
 pub(crate) const IMAGE: Note<ImageName> = Note::image("image");
 
+/// The note of a drill on full copies, before [`IMAGE`]: the images of the claims after the first.
+pub(crate) const MORE_IMAGES: Note<Vec<ImageName>> = json_note("more-images");
+
 /// The note of the snapshot that the clone holds: a recovery point, or a kept snapshot.
 pub(crate) const POINT: Note<String> = Note::text("point");
 
-/// A clone, and the run that created it.
+/// A clone, and the run that created it. The full copies of a drill count as a clone with static volumes.
 pub(crate) struct CloneRef {
     /// The run that its objects are annotated with.
     pub(crate) run: String,
@@ -41,6 +44,8 @@ pub(crate) struct CloneRef {
     pub(crate) image: Option<ImageName>,
     /// `None` if the volume is static.
     pub(crate) provisioned: Option<Provisioned>,
+    /// The images of the claims after the first.
+    pub(crate) more_images: Vec<ImageName>,
 }
 
 impl CloneRef {
@@ -84,7 +89,8 @@ impl CloneRef {
         let Some(run) = notes.get(step, &MADE_BY)?.or_else(of_name) else { return Ok(None) };
         let provisioned = notes.get(step, &VOLUME)?;
         let image = provisioned.as_ref().map(|volume| volume.image.clone()).or(image);
-        Ok(Some(Self { run, name, image, provisioned }))
+        let more_images = notes.get(step, &MORE_IMAGES)?.unwrap_or_default();
+        Ok(Some(Self { run, name, image, provisioned, more_images }))
     }
 
     /// The clone that this run creates. Its name includes the site: the other site's daemon numbers its runs the same
@@ -96,25 +102,31 @@ impl CloneRef {
     pub(crate) fn named(ctx: &ReadContext, run: &str) -> Self {
         let run = run.to_owned();
         let site = ctx.sites.local.iter().map(|site| format!("-{}", as_label(site)));
-        Self { name: format!("{PREFIX}{run}{}", site.collect::<String>()), run, image: None, provisioned: None }
+        let name = format!("{PREFIX}{run}{}", site.collect::<String>());
+        Self { name, run, image: None, provisioned: None, more_images: Vec::new() }
     }
 
     pub(crate) fn image(&self) -> Result<&ImageName, StepError> {
         self.image.as_ref().ok_or_else(not_noted)
     }
 
-    /// The image behind a static volume, in the pool of `source`.
-    pub(crate) fn static_image(&self, source: &ImageName) -> ImageName {
-        format!("{}/{}", pool_of(source), self.name).into()
+    /// The name of the static volume of the claim at `position`, and of its image.
+    pub(crate) fn static_name(&self, position: usize) -> String {
+        if position == 0 { self.name.clone() } else { format!("{}.{position}", self.name) }
+    }
+
+    /// The image behind that volume, in the pool of `source`.
+    pub(crate) fn static_image(&self, position: usize, source: &ImageName) -> ImageName {
+        format!("{}/{}", pool_of(source), self.static_name(position)).into()
     }
 
     /// The objects of the pair, with the clone instead of the mirrored image.
     pub(crate) fn bundle(&self, ctx: &ReadContext) -> Result<Bundle, StepError> {
         let mut bundle = ctx.bundle()?;
-        for claim in &mut bundle.claims {
+        for (n, claim) in bundle.claims.iter_mut().enumerate() {
             match &self.provisioned {
                 Some(volume) => volume.bind(claim),
-                None => claim.make_static(&self.name).map_err(|fault| fault.of_setting("restore.bundle"))?,
+                None => claim.make_static(&self.static_name(n)).map_err(|fault| fault.of_setting("restore.bundle"))?,
             }
         }
         Ok(bundle)

@@ -19,7 +19,7 @@ use understudy_config::{DnsUpdate, Pair, Restore, RouteTarget, RouteWebhook};
 use crate::hook;
 use crate::k8s::call::CallFault;
 use crate::k8s::replication::{Replication, ReportedState, hangs};
-use crate::k8s::{lease, pods};
+use crate::k8s::{lease, node_fit, pods};
 use crate::manifests::bundle::Bundle;
 use crate::manifests::ceph_csi::handle_for_standby;
 use crate::manifests::compare::differences;
@@ -27,7 +27,7 @@ use crate::manifests::custom_resource::CustomResource;
 use crate::manifests::manifest;
 use crate::route::{dns_update, switch, webhook};
 use crate::steps::storage::hooks;
-use crate::workload::{bound, deploy, state};
+use crate::workload::{bound, deploy};
 
 pub const ALL: &[Boundary] = &[
     Boundary::new("kubernetes", "pods", of_pods),
@@ -35,7 +35,7 @@ pub const ALL: &[Boundary] = &[
     Boundary::new("kubernetes", "volume", of_volume),
     Boundary::new("kubernetes", "attachments", kind::<ObjectList<VolumeAttachment>>),
     Boundary::new("kubernetes", "events", kind::<ObjectList<Event>>),
-    Boundary::new("kubernetes", "node", |json| outcome(object::<Node>(json).map(|node| state::is_ready(&node)))),
+    Boundary::new("kubernetes", "node", |json| outcome(object::<Node>(json).map(|node| node_fit::is_ready(&node)))),
     Boundary::new("kubernetes", "custom resource", of_resource),
     Boundary::new("kubernetes", "lease", |json| {
         outcome(object::<Lease>(json).and_then(|lease| lease::parse_for_fuzzing(&lease)))

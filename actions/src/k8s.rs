@@ -4,6 +4,7 @@ pub(crate) mod call;
 pub(crate) mod events;
 pub mod external_dns;
 pub mod lease;
+pub(crate) mod node_fit;
 pub(crate) mod object;
 pub(crate) mod pod_shell;
 pub(crate) mod pod_template;

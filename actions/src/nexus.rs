@@ -1,10 +1,12 @@
 //! All that is special about Nexus. Steps reach it through [`App`]; each file here adds the methods of one subject.
 
 pub(crate) mod blobs;
+pub(crate) mod empty_properties;
 pub(crate) mod inside;
 pub(crate) mod last_write;
 mod late_uploads;
 pub(crate) mod log;
+mod maven_metadata;
 pub(crate) mod nonce;
 pub(crate) mod read_only;
 mod sample;

@@ -9,6 +9,7 @@ mod clocks;
 mod clone;
 mod data_loss;
 mod dependencies;
+mod drills;
 mod exports;
 mod gitops;
 mod hosts;
@@ -21,8 +22,8 @@ mod routes;
 mod volumes;
 mod write_back;
 
+pub use crate::k8s::node_fit::maps_clones;
 pub use clocks::api_server_time;
-pub use nodes::maps_clones;
 
 use std::time::Duration;
 
@@ -62,6 +63,7 @@ pub async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
         ("nodes", Box::pin(nodes::all(ctx))),
         ("pod", Box::pin(pod::all(ctx))),
         ("clone", Box::pin(clone::all(ctx))),
+        ("drills", Box::pin(drills::all(ctx))),
         ("ports and hosts", Box::pin(published::all(ctx))),
         ("clocks", Box::pin(clocks::all(ctx))),
         ("lease", Box::pin(of_lease(ctx))),

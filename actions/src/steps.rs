@@ -17,7 +17,7 @@ use understudy_core::{RunKind, Step, StepResult};
 
 use self::route::route_check;
 use crate::clones::{POINT, removal, serving};
-use crate::nexus::last_write;
+use crate::nexus::{empty_properties, last_write};
 use crate::workload::deploy;
 use crate::{Context, StepDone, StepError};
 
@@ -66,7 +66,14 @@ fn dispatch(ctx: &Context) -> BoxFuture<'_, Result<StepDone, StepError>> {
         }),
         Step::RouteCheck => Box::pin(route_check::run(ctx)),
         // The agent writes the report from the journal.
-        Step::Report => Box::pin(ready(Ok(StepDone::with_detail("")))),
+        Step::Report => Box::pin(async {
+            if ctx.input.kind.is_takeover() || ctx.input.kind.is_failover() {
+                empty_properties::report(ctx).await;
+            }
+            Ok(StepDone::with_detail(""))
+        }),
+        Step::FullCopy => Box::pin(on_clone::full_copy::run(ctx)),
+        Step::Clone if ctx.pair.drills_on_copy() => Box::pin(on_clone::copy_volumes::run(ctx)),
         Step::Clone => Box::pin(on_clone::clone::run(ctx)),
         Step::Start => Box::pin(on_clone::start::run(ctx)),
         Step::Check => Box::pin(on_clone::check::run(ctx)),

@@ -504,6 +504,7 @@ pub fn policy() -> Policy {
         compare: None,
         overlap: None,
         clone: None,
+        drills_on_copy: None,
     };
     Policy {
         config_digest: "d1".into(),
@@ -543,6 +544,7 @@ pub fn policy() -> Policy {
 pub fn drill_status(state: understudy_core::DrillState) -> understudy_core::DrillStatus {
     understudy_core::DrillStatus {
         state,
+        on_copy: false,
         obstacle: None,
         failure: None,
         reason: "the reason".into(),

@@ -250,6 +250,10 @@ fn plan(pair: &Pair) -> core::PlanPolicy {
         overlap: (pair.purpose() != Purpose::Watch).then_some(OVERLAP),
         compare: (pair.compare.enabled && rbd.is_some() && pair.rbd_to_read_active().is_some())
             .then_some(core::ComparePolicy { within: pair.compare.within.0 }),
+        drills_on_copy: pair.drills_on_copy().then(|| core::DrillSchedule {
+            every: pair.clone.drill_every.map(|every| every.0),
+            triggers: pair.clone.drills(),
+        }),
         clone: (pair.takeover == Takeover::Clone).then(|| core::ClonePolicy {
             every: pair.clone.every.0,
             prepare: pair.clone.prepare,

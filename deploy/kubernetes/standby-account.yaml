@@ -49,6 +49,9 @@ rules:
   - { apiGroups: [""], resources: [nodes], verbs: [list] } # they tell whether one can run Nexus, and has its images
   # One that calls the active site would refuse a failover.
   - { apiGroups: [admissionregistration.k8s.io], resources: [validatingwebhookconfigurations, mutatingwebhookconfigurations], verbs: [list] }
+  # On a control-plane node the isolation is tested with a connection to one of these.
+  - { apiGroups: [discovery.k8s.io], resources: [endpointslices], resourceNames: [kubernetes], verbs: [get] }
+  - { apiGroups: [""], resources: [services], resourceNames: [kube-dns], verbs: [get] }
   - { apiGroups: [policy.networking.k8s.io], resources: [adminnetworkpolicies], verbs: [list] } # they outrank the isolation of a clone
   - { nonResourceURLs: [/readyz, /livez, /version], verbs: [get] }
 ---

@@ -51,6 +51,12 @@ rules:
   - { apiGroups: [replication.storage.openshift.io], resources: [volumereplicationclasses], verbs: [get] }
   - { apiGroups: [storage.k8s.io], resources: [storageclasses], verbs: [list] } # they tell whether a volume can be provisioned and mounted
   - { apiGroups: [""], resources: [nodes], verbs: [list] } # they tell whether one can run Nexus, and has its images
+  # One that calls the active site would refuse a failover.
+  - { apiGroups: [admissionregistration.k8s.io], resources: [validatingwebhookconfigurations, mutatingwebhookconfigurations], verbs: [list] }
+  # On a control-plane node the isolation is tested with a connection to one of these.
+  - { apiGroups: [discovery.k8s.io], resources: [endpointslices], resourceNames: [kubernetes], verbs: [get] }
+  - { apiGroups: [""], resources: [services], resourceNames: [kube-dns], verbs: [get] }
+  - { apiGroups: [policy.networking.k8s.io], resources: [adminnetworkpolicies], verbs: [list] } # they outrank the isolation of a clone
   - { nonResourceURLs: [/readyz, /livez, /version], verbs: [get] }
 ---
 apiVersion: rbac.authorization.k8s.io/v1

@@ -86,6 +86,7 @@ scenarios! {
     a_switchover_loses_no_upload_with_any_version_of_nexus "each-version"
     a_cancelled_switchover_starts_the_stopped_nexus_again "nexus-3.91-cancelled"
     a_drill_leaves_nothing "drill"
+    a_drill_on_a_full_copy_leaves_nothing_and_yields_to_an_outage "drill-on-copy"
     a_damaged_copy_is_found_and_repaired "damaged-copy"
     a_clone_that_was_published_by_hand_is_kept "published-by-hand"
     a_restored_backup_of_the_state_deletes_nothing "old-state"

@@ -2,11 +2,13 @@
 //!
 //! One NetworkPolicy without rules selects every pod of the namespace. Policies add up, so no other one may allow anything for Nexus.
 //! The proof is a connection to the Service `kubernetes`, which every pod has: it works while a second policy allows it for the init pod,
-//! and fails once that policy is deleted. Start reading at [`apply`].
+//! and fails once that policy is deleted. On a control-plane node, one of the [`Targets`] may take its place. Start reading at [`apply`].
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::time::Duration;
 
+use k8s_openapi::api::discovery::v1::EndpointSlice;
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use kube::api::{ApiResource, DynamicObject, GroupVersionKind};
@@ -26,21 +28,56 @@ use crate::{Context, ReadContext, StepError};
 /// Only the init pod has this label.
 pub(crate) const TEST_LABEL: &str = "understudy/isolation-test";
 
-/// Shell functions. `connects` says whether a TCP connection to the API server is made; `curl` is the one tool that all known images
-/// of Nexus have.
-pub(crate) const CONNECTS: &str = r#"host=$KUBERNETES_SERVICE_HOST port=$KUBERNETES_SERVICE_PORT
-pause() { sleep 0.2 2>/dev/null || sleep 1; }
+/// Shell functions. `reaches` says whether a TCP connection to `HOST:PORT` is made, and `connects` whether one to the API server is;
+/// `curl` is the one tool that all known images of Nexus have. `others` are the [`Targets`] away from the node, if that has an API server.
+pub(crate) const CONNECTS: &str = r#"pause() { sleep 0.2 2>/dev/null || sleep 1; }
 if command -v curl >/dev/null; then
-  case $host in *:*) host="[$host]";; esac
-  connects() {
-    case $(curl -q -gs -o /dev/null --noproxy '*' --connect-timeout 2 -m 3 -w '%{time_connect}' "http://$host:$port/") in
+  opens() {
+    case $1 in *:*) set -- "[$1]" "$2";; esac
+    case $(curl -q -gs -o /dev/null --noproxy '*' --connect-timeout 2 -m 3 -w '%{time_connect}' "http://$1:$2/") in
       *[1-9]*) ;;
       *) return 1;;
     esac
   }
-elif command -v bash >/dev/null; then connects() { timeout 2 bash -c ": <>/dev/tcp/$host/$port" 2>/dev/null; }
-elif command -v nc >/dev/null; then connects() { nc -z -w 2 "$host" "$port" 2>/dev/null; }
-else exit 67; fi"#;
+elif command -v bash >/dev/null; then opens() { timeout 2 bash -c ": <>/dev/tcp/$1/$2" 2>/dev/null; }
+elif command -v nc >/dev/null; then opens() { nc -z -w 2 "$1" "$2" 2>/dev/null; }
+else exit 67; fi
+reaches() { opens "${1%:*}" "${1##*:}"; }
+connects() { opens "$KUBERNETES_SERVICE_HOST" "$KUBERNETES_SERVICE_PORT"; }
+others= is_here=
+for one in $API_SERVERS; do if [ "${one%:*}" = "$NODE" ]; then is_here=yes; else others="$others$one "; fi; done
+others=${is_here:+$others$NAME_SERVER}"#;
+
+/// What else a pod can connect to, each as `HOST:PORT`. Kubernetes allows a network to let every pod reach its own node, and kube-ovn
+/// does. On a control-plane node a connection to the API server then works in spite of the isolation.
+#[derive(Debug, Default)]
+pub(crate) struct Targets {
+    /// Separated by spaces.
+    pub(crate) api_servers: String,
+    pub(crate) name_server: String,
+}
+
+impl Targets {
+    /// What cannot be read is left out: accounts of earlier releases lack the rights.
+    pub(crate) async fn read(client: &kube::Client) -> Self {
+        let slice = Object::new(client, &ApiResource::erase::<EndpointSlice>(&()), Some("default"), "kubernetes");
+        let service = Object::core(client, "kube-system", "Service", "kube-dns");
+        let (slice, service) = tokio::join!(slice.get(), service.get());
+        let [slice, service] = [slice, service].map(|found| found.ok().flatten().map(|found| found.data));
+        Self::of(&slice.unwrap_or_default(), &service.unwrap_or_default())
+    }
+
+    fn of(slice: &Value, service: &Value) -> Self {
+        let with_port = |address: &Value, port: &Value| {
+            Some(format!("{}:{}", address.as_str()?.parse::<IpAddr>().ok()?, port.as_u64()?))
+        };
+        let endpoints = slice["endpoints"].as_array().into_iter().flatten();
+        let servers: Vec<String> =
+            endpoints.filter_map(|one| with_port(&one["addresses"][0], &slice["ports"][0]["port"])).collect();
+        let name_server = with_port(&service["spec"]["clusterIP"], &json!(53)).unwrap_or_default();
+        Self { api_servers: servers.join(" "), name_server }
+    }
+}
 
 /// The longest time that the test in the pod of Nexus may delay a run.
 const REPEAT_WITHIN: Duration = Duration::from_secs(10);
@@ -77,10 +114,12 @@ async fn put(ctx: &Context, at: &Object, spec: Value) -> Result<(), StepError> {
     at.apply(ctx, &policy).await.map(drop)
 }
 
-pub(crate) fn not_enforced(site: &str) -> String {
+pub(crate) fn not_enforced(ctx: &ReadContext) -> String {
+    let site = ctx.standby_site();
+    let way_out = ctx.without_second_nexus();
     format!(
         "the network of {site} does not isolate the pod of Nexus: it still connects to the API server under a NetworkPolicy that denies \
-         everything. Use a network plugin that enforces policies, remove any policy that allows this, or set takeover: promote"
+         everything. Use a network plugin that enforces policies, remove any policy that allows this, or {way_out}"
     )
 }
 
@@ -172,9 +211,15 @@ fn admin_allows(spec: &Value, of_namespace: &BTreeMap<String, String>, of_pod: &
 /// [`StepError::Permanent`] if it connects.
 pub(crate) async fn repeat_test(ctx: &Context, shell: &Shell<'_>) -> Result<(), StepError> {
     // Only with curl: the `timeout` of BusyBox would leave a process behind.
-    let script = format!("command -v curl >/dev/null || exit 0\n{CONNECTS}\n! connects || echo connected");
-    match timeout(REPEAT_WITHIN, shell.run(ctx.standby()?, &script, &[])).await {
-        Ok(Ok(output)) if !output.is_empty() => Err(StepError::permanent(not_enforced(ctx.standby_site()))),
+    let script = format!(
+        "command -v curl >/dev/null || exit 0\nNODE=$2 API_SERVERS=$3 NAME_SERVER=$4\n{CONNECTS}\nset -- $others\n\
+         if connects && {{ [ $# = 0 ] || reaches \"$1\"; }}; then echo connected; fi"
+    );
+    let client = ctx.standby()?;
+    let Targets { api_servers, name_server } = Targets::read(client).await;
+    let node = shell.pod.status.as_ref().and_then(|status| status.host_ip.as_deref()).unwrap_or_default();
+    match timeout(REPEAT_WITHIN, shell.run(client, &script, &[node, &api_servers, &name_server])).await {
+        Ok(Ok(output)) if !output.is_empty() => Err(StepError::permanent(not_enforced(ctx))),
         _ => Ok(()),
     }
 }
@@ -220,5 +265,16 @@ mod tests {
 
             assert_eq!(admin_allows(&spec, &labels("tools"), &labels("nexus")), expected, "{spec}");
         }
+    }
+
+    #[test]
+    fn targets_are_addresses_and_nothing_else() {
+        let endpoints = json!([{ "addresses": ["10.0.0.1"] }, { "addresses": ["$(x)"] }, { "addresses": ["fd00::2"] }]);
+        let slice = json!({ "endpoints": endpoints, "ports": [{ "port": 6443 }] });
+
+        let targets = Targets::of(&slice, &json!({ "spec": { "clusterIP": "10.96.0.10" } }));
+
+        assert_eq!([targets.api_servers, targets.name_server], ["10.0.0.1:6443 fd00::2:6443", "10.96.0.10:53"]);
+        assert_eq!(Targets::of(&Value::Null, &json!({ "spec": { "clusterIP": "None" } })).name_server, "");
     }
 }

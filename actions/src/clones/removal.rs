@@ -3,6 +3,7 @@
 //! Only objects that are annotated with the clone's run are deleted. Other objects and the namespace stay. Whether users
 //! have had the clone is read from the site, and never taken from the journal (X9). Start reading at [`remove`].
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use k8s_openapi::api::storage::v1::VolumeAttachment;
@@ -131,13 +132,19 @@ pub(crate) async fn remove(
     let cli = cli(ctx)?;
     let is_there = exists(&cli, image).await?;
     until_detached(ctx, clone, &mut Poller::within(in_use_for.min(DETACHED_WITHIN))).await?;
-    trash::put(&cli, image, keep_in_trash, &mut Poller::within(in_use_for), &*ctx.gate).await?;
+    // The first image goes last: its mark decides for all.
+    for image in clone.more_images.iter().chain([image]) {
+        trash::put(&cli, image, keep_in_trash, &mut Poller::within(in_use_for), &*ctx.gate).await?;
+    }
     // The step `clone` may have ended right after it has renamed the provisioner's image.
     trash::put_renamed(&cli, &trash::name_of_empty(image), Keep::No, &*ctx.gate).await?;
     gone += remove_rest(ctx, clone).await?;
-    if let Err(error) = trash::purge(&cli, pool_of(image), &*ctx.gate).await {
-        let warning = format!("expired clones stay in Ceph's trash at {}: {}", ctx.standby_site(), error.with_causes());
-        ctx.warn(Some("trash"), warning).await?;
+    for pool in clone.more_images.iter().chain([image]).map(pool_of).collect::<BTreeSet<_>>() {
+        if let Err(error) = trash::purge(&cli, pool, &*ctx.gate).await {
+            let site = ctx.standby_site();
+            ctx.warn(Some("trash"), format!("expired clones stay in Ceph's trash at {site}: {}", error.with_causes()))
+                .await?;
+        }
     }
     let left = delete_volume(ctx, clone).await?;
     Ok(match keep_in_trash {
@@ -154,7 +161,7 @@ pub(crate) async fn remove(
 /// # Source
 /// ceph-csi pull request 6271.
 async fn until_detached(ctx: &Context, clone: &CloneRef, poller: &mut Poller) -> Result<(), StepError> {
-    let volume = clone.provisioned.as_ref().map_or(&clone.name, |volume| &volume.name);
+    let volumes: Vec<String> = clone.bundle(ctx)?.claims.into_iter().map(|claim| claim.volume.name).collect();
     let attachments = Watched::<VolumeAttachment>::all(Api::all(ctx.standby()?.clone()), "volume attachments");
     loop {
         let all = match attachments.list().await {
@@ -162,9 +169,8 @@ async fn until_detached(ctx: &Context, clone: &CloneRef, poller: &mut Poller) ->
             Err(error) if is_forbidden(&error) => return Ok(()),
             listed => listed?.items,
         };
-        let Some(left) = all.iter().find(|one| one.spec.source.persistent_volume_name.as_ref() == Some(volume)) else {
-            return Ok(());
-        };
+        let mut attached = all.iter().filter_map(|one| Some((one.spec.source.persistent_volume_name.as_ref()?, one)));
+        let Some((volume, left)) = attached.find(|(volume, _)| volumes.contains(volume)) else { return Ok(()) };
         if !poller.next().await {
             return Err(StepError::transient(format!(
                 "volume {volume} is still attached to node {}",
@@ -212,7 +218,7 @@ async fn remove_rest(ctx: &Context, clone: &CloneRef) -> Result<usize, StepError
     let others = bundle.before.iter().filter(|item| item.kind != "Namespace");
     let mut objects: Vec<_> =
         others.map(|item| Object::core(client, &bundle.namespace, &item.kind, &item.name)).collect();
-    objects.push(Object::volume(client, &clone.name));
+    objects.extend((0..bundle.claims.len()).map(|n| Object::volume(client, &clone.static_name(n))));
     objects.extend(isolation::policies(client, &bundle, clone));
     let mut poller = Poller::within(WITHIN);
     let mut gone = 0;

@@ -4,8 +4,9 @@
 //! [`read`].
 
 use serde_json::json;
+use understudy_clients::rbd::Cli;
 use understudy_core::note::FROZEN;
-use understudy_core::{CloneEvidence, CloneUsage, FoundClone, Routed, Step, Writes};
+use understudy_core::{CloneEvidence, CloneUsage, FoundClone, ImageName, Routed, Step, Writes};
 
 use super::provision::Provisioned;
 use super::{CloneRef, cli, isolation};
@@ -20,11 +21,11 @@ pub(crate) async fn read(ctx: &ReadContext) -> Result<Option<FoundClone>, StepEr
     let Some(clone) = at_claim(ctx).await? else { return Ok(None) };
     let cli = cli(ctx)?;
     let image = clone.image()?;
-    if !cli.info(image).await?.is_clone {
+    if !is_clone(&cli, image).await? {
         return Ok(None);
     }
     let usage = usage(ctx, &clone).await?;
-    let point = snapshots::names(&cli, image).await?.iter().find_map(|name| snapshots::point_of_base(name));
+    let point = snapshots::base(&cli, image).await?;
     // A `discard` deletes the claim long before the NetworkPolicy. Without the claim, a missing policy shows nothing.
     if at_claim(ctx).await?.is_none_or(|again| again.image != clone.image) {
         return Err(StepError::transient("the claim has changed while it was read"));
@@ -32,11 +33,18 @@ pub(crate) async fn read(ctx: &ReadContext) -> Result<Option<FoundClone>, StepEr
     Ok(Some(FoundClone { image: image.clone(), run: clone.run.as_str().into(), usage, point }))
 }
 
+/// Whether `image` is a clone of ours, and not an ordinary image. ceph-csi flattens a clone on an old kernel, but only `stay` removes
+/// the snapshot of its first state.
+pub(crate) async fn is_clone(cli: &Cli<'_>, image: &ImageName) -> Result<bool, StepError> {
+    let info = cli.info(image).await?;
+    Ok(info.is_clone || info.mirroring.is_none() && snapshots::base(cli, image).await?.is_some())
+}
+
 /// The volume behind the claim, if one of our runs has made that claim for an image of its own.
 pub(crate) async fn at_claim(ctx: &ReadContext) -> Result<Option<CloneRef>, StepError> {
     let bundle = ctx.bundle()?;
     let images = claims::images_of(ctx);
-    let [exported] = &bundle.claims[..] else { return Ok(None) };
+    let Some(exported) = bundle.claims.first() else { return Ok(None) };
     let (Some((_, claim)), Some((at, volume))) =
         claims::with_volume(ctx.standby()?, &bundle.namespace, &exported.claim.name).await?
     else {
@@ -129,8 +137,7 @@ pub(crate) async fn by_claim(ctx: &ReadContext) -> Result<CloneRef, StepError> {
     if !exists(&cli, image).await? {
         return Err(refusal(&format!("{image} does not exist")));
     }
-    let info = cli.info(image).await?;
-    if !info.is_clone || info.mirroring.is_some() {
+    if !is_clone(&cli, image).await? || cli.info(image).await?.mirroring.is_some() {
         return Err(refusal(&format!("{image} is an ordinary image")));
     }
     if usage(ctx, &clone).await? == CloneUsage::Prepared {

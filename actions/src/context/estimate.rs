@@ -1,4 +1,4 @@
-//! Estimates how long the rest of some work will take, at the rate so far.
+//! Estimates how long the rest of some work will take, at the rate so far, and formats amounts of data.
 
 use tokio::time::Instant;
 
@@ -23,6 +23,13 @@ impl Estimate {
             Some(seconds) => format!(", about {} min left", seconds.div_ceil(60)),
         }
     }
+}
+
+/// Formats a number of bytes in MiB or GiB.
+pub(crate) fn size(bytes: u64) -> String {
+    let (unit, name) = if bytes < 1 << 30 { (1 << 20, "MiB") } else { (1 << 30, "GiB") };
+    let tenths = bytes.saturating_mul(10).div_ceil(unit);
+    format!("{}.{} {name}", tenths / 10, tenths % 10)
 }
 
 #[cfg(test)]

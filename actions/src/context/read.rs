@@ -49,6 +49,11 @@ impl ReadContext {
         self.pair.takeover == Takeover::Clone
     }
 
+    /// The end of an advice: how to do without an isolated Nexus beside the active one.
+    pub(crate) fn without_second_nexus(&self) -> &'static str {
+        if self.uses_clone() { "set takeover: promote" } else { "remove clone.drill_on_copy" }
+    }
+
     #[must_use]
     pub fn limits(&self) -> &Limits {
         &self.pair.limits

@@ -28,6 +28,9 @@ const KINDS: [&str; 5] = ["Namespace", "Secret", "ConfigMap", VOLUME, CLAIM];
 pub(crate) const AUTO_RESYNC: &str = "autoResync: true destroys the healthy copy in every planned move: the demoted side \
                                       deletes its image and copies all of it again; set it to false at both sites";
 
+/// The label that lets a node mount a clone which was kept off it because of its kernel.
+pub(crate) const UPGRADED_LABEL: &str = "understudy/may-mount-clones";
+
 /// What is restored at the standby site.
 #[derive(Debug)]
 pub struct Bundle {
@@ -199,7 +202,9 @@ impl Bundle {
                 Fault::new(message, "add it and its volume, or make sure that both exist at the standby site")
             }));
         }
-        let bound_to_nodes = self.claims.iter().filter(|claim| !claim.volume.object["spec"]["nodeAffinity"].is_null());
+        let is_foreign = |affinity: &Value| !affinity.is_null() && !affinity.to_string().contains(UPGRADED_LABEL);
+        let bound_to_nodes =
+            self.claims.iter().filter(|claim| is_foreign(&claim.volume.object["spec"]["nodeAffinity"]));
         warnings.extend(bound_to_nodes.map(|claim| {
             let message =
                 format!("{VOLUME} {} can only be mounted on nodes that match its spec.nodeAffinity", claim.volume.name);

@@ -25,6 +25,10 @@ pub(crate) fn is_static(spec: &Value) -> bool {
     spec.pointer("/csi/volumeAttributes/staticVolume").is_some_and(|is| is == "true")
 }
 
+pub(crate) fn has_xfs(volume: &Value) -> bool {
+    volume["spec"]["csi"]["fsType"] == "xfs"
+}
+
 /// Whether ceph-csi encrypts a volume.
 pub(crate) fn is_encrypted(volume: &Value) -> bool {
     let flag = volume.pointer("/spec/csi/volumeAttributes/encrypted").and_then(Value::as_str);

@@ -99,7 +99,7 @@ impl CustomResource {
     }
 
     /// With `statefulset.clustered` the charts of Alauda and Sonatype make the URL of PostgreSQL themselves.
-    fn has_external_database(&self) -> bool {
+    pub(crate) fn has_external_database(&self) -> bool {
         let is_clustered = |values: &Value| values["statefulset"]["clustered"] == true;
         let spec = &self.object["spec"];
         is_clustered(spec) || is_clustered(&spec["helmValues"]) || self.object.to_string().contains("jdbc:")

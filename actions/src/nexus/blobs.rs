@@ -21,18 +21,18 @@ use crate::{Gatekeeper, Site};
 const WITHIN: Duration = Duration::from_secs(600);
 
 /// With five million files, a directory holds 5,000: a blob and its properties each.
-const DIRECTORIES_AT_ONCE: usize = 20;
+pub(super) const DIRECTORIES_AT_ONCE: usize = 20;
 
 /// For about five minutes.
 const RETRIES: ExponentialBuilder =
     ExponentialBuilder::new().with_max_delay(Duration::from_secs(60)).with_max_times(10);
 
 /// Marks the end of a complete list.
-const END: &str = "#end\n";
+pub(super) const END: &str = "#end\n";
 
 /// The directories that have got a file in the last `$2` minutes. It does not enter those that hold only blobs: `chap-NN`, or in newer
 /// releases of Nexus one for each minute. Only root may read `lost+found`.
-const DIRECTORIES: &str = r#"find "$1" -path "$1/lost+found" -prune -o -type d -path '*/content/*' \( -mmin "-$2" -print0 -o -type d \) \
+pub(super) const DIRECTORIES: &str = r#"find "$1" -path "$1/lost+found" -prune -o -type d -path '*/content/*' \( -mmin "-$2" -print0 -o -type d \) \
     \( -path '*/content/vol-[0-9][0-9]/chap-[0-9][0-9]' -o -path '*/content/[0-9][0-9][0-9][0-9]/??/??/??/??' \) -prune && echo '#end'"#;
 
 /// The properties that were written in the last `$2` minutes, in the directories from `$3` on. `tmp$…` belongs to uploads in progress.

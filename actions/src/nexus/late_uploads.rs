@@ -4,6 +4,7 @@
 //! of the run, and remain in the image or snapshot that the run keeps. Safe to repeat. Start reading at
 //! [`App::copy_late_uploads`].
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures::{StreamExt, stream};
@@ -11,7 +12,7 @@ use jiff::{SignedDuration, Timestamp};
 use understudy_clients::nexus::copy::Upload;
 use understudy_clients::nexus::{Asset, Downloaded, FileInfo, NexusApi, NexusError, Repository};
 
-use super::blobs;
+use super::{blobs, maven_metadata};
 use crate::context::poller::Poller;
 use crate::context::state_file::save;
 use crate::context::under_lease;
@@ -88,12 +89,19 @@ struct Totals {
     left: Vec<String>,
 }
 
+impl Totals {
+    fn leave(&mut self, path: &str, why: &str) {
+        self.left.push(format!("{}: {why}", on_one_line(path)));
+    }
+}
+
 /// The result for one file.
 enum Outcome {
     Copied,
     IsThere,
     /// Nexus generates it, or it was deleted.
     NotNeeded,
+    ChangedAtBoth,
     /// Not copied, and why.
     Left(String),
 }
@@ -130,16 +138,33 @@ impl Copier<'_> {
                     .await
                     .map(|end| (path, end))
             };
+            let is_maven = repository.format == "maven2";
+            let mut folders = BTreeSet::new();
+            let mut metadata = Vec::new();
             let mut files = stream::iter(new).map(take).buffer_unordered(AT_ONCE);
             while let Some(taken) = files.next().await {
-                match taken? {
-                    (_, Outcome::Copied) => sum.copied += 1,
-                    (_, Outcome::IsThere) => sum.there += 1,
-                    (_, Outcome::NotNeeded) => {}
-                    (path, Outcome::Left(why)) => sum.left.push(format!("{}: {why}", on_one_line(&path))),
+                let (path, outcome) = taken?;
+                if is_maven && matches!(outcome, Outcome::Copied | Outcome::IsThere) {
+                    folders.extend(path.rsplit_once('/').map(|(folder, _)| folder.to_owned()));
+                }
+                match outcome {
+                    Outcome::Copied => sum.copied += 1,
+                    Outcome::IsThere => sum.there += 1,
+                    Outcome::NotNeeded => {}
+                    Outcome::ChangedAtBoth if is_maven && maven_metadata::is_metadata(&path) => metadata.push(path),
+                    Outcome::ChangedAtBoth => sum.leave(&path, "it was changed at both sites"),
+                    Outcome::Left(why) => sum.leave(&path, &why),
                 }
                 let Totals { copied, there, left } = &sum;
                 self.ctx.gate.progress(format!("{copied} files copied, {there} were there, {} are left", left.len()));
+            }
+            for path in metadata {
+                if !maven_metadata::merge(&self.from, &self.to, &path, &folders, &*self.ctx.gate).await? {
+                    sum.leave(
+                        &path,
+                        "it was changed at both sites, and may lack copied versions: run the task \"Repair - Rebuild Maven repository metadata\"",
+                    );
+                }
             }
         }
         Ok(sum)
@@ -183,10 +208,7 @@ impl Copier<'_> {
                 }
             }
             Some(FileInfo { last_modified, .. }) if last_modified.is_none_or(|at| at >= diverged) => {
-                return Ok(Outcome::Left(match path.ends_with("/maven-metadata.xml") {
-                    true => "it was changed at both sites, and may lack copied versions: run the task \"Repair - Rebuild Maven repository metadata\"",
-                    false => "it was changed at both sites",
-                }.into()));
+                return Ok(Outcome::ChangedAtBoth);
             }
             Some(_) | None => {}
         }
@@ -237,7 +259,7 @@ async fn content(api: &NexusApi, path: &str) -> Result<Result<Downloaded, Outcom
     })
 }
 
-fn on_one_line(path: &str) -> String {
+pub(super) fn on_one_line(path: &str) -> String {
     path.chars()
         .map(|letter| if letter.is_control() { letter.escape_default().to_string() } else { letter.to_string() })
         .collect()

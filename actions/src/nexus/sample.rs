@@ -3,6 +3,7 @@
 //! The kernel verifies each directory and inode when it is read. Each sampled blob is downloaded from Nexus, and compared with the SHA-1
 //! that was stored at its upload. Start reading at [`App::read_sample`].
 
+use std::iter::once;
 use std::time::Duration;
 
 use futures::{StreamExt, stream};
@@ -107,6 +108,7 @@ impl App<'_> {
                 ctx.warn(Some("sample"), format!("the file system and the artifacts were not read: {why}")).await?
             }
         };
+        self.list_empty_properties(ctx, bundle).await?;
         ctx.note(READ_MS, &millis(began.elapsed())).await?;
         Ok(read)
     }
@@ -115,14 +117,29 @@ impl App<'_> {
 async fn walk(ctx: &Context, bundle: &Bundle, within: Duration) -> Result<Walk, String> {
     let client = ctx.standby().map_err(|error| error.to_string())?;
     let all = pods::list(client, &bundle.namespace).await.map_err(|error| error.to_string())?;
-    let shell = Shell::of(&all, bundle.claim_names()).ok_or("no pod of Nexus runs on the clone")?;
-    let argument = format!("{} {MAX_SAMPLE}", within.as_secs().max(1));
-    let output = timeout(within + GRACE, shell.run(client, WALK, &[&argument])).await;
-    let output = output.map_err(|_late| format!("no answer within {:?}", within + GRACE))??;
-    Walk::read(&String::from_utf8_lossy(&output)).ok_or_else(|| "its blob store is not as expected".into())
+    let count = bundle.claims.len().max(1);
+    let within = within / u32::try_from(count).unwrap_or(u32::MAX);
+    let argument = format!("{} {}", within.as_secs().max(1), MAX_SAMPLE / count);
+    let mut sum = Walk { is_complete: true, ..Walk::default() };
+    for claim in bundle.claim_names() {
+        let shell = Shell::of(&all, once(claim)).ok_or("no pod of Nexus runs on the clone")?;
+        let output = timeout(within + GRACE, shell.run(client, WALK, &[&argument])).await;
+        let output = output.map_err(|_late| format!("no answer within {:?}", within + GRACE))??;
+        sum.add(Walk::read(&String::from_utf8_lossy(&output)).ok_or("its blob store is not as expected")?);
+    }
+    Ok(sum)
 }
 
 impl Walk {
+    fn add(&mut self, other: Self) {
+        self.entries += other.entries;
+        self.blobs += other.blobs;
+        self.is_complete &= other.is_complete;
+        self.damage = self.damage.take().or(other.damage);
+        self.empty += other.empty;
+        self.sample.extend(other.sample);
+    }
+
     fn read(output: &str) -> Option<Self> {
         let mut parts = output.split("\n#blob ");
         let head = parts.next()?;

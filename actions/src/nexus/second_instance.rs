@@ -58,7 +58,9 @@ impl App<'_> {
     pub(crate) async fn refuse_shared(&self, pod: Option<&Layout>) -> Result<(), StepError> {
         let survey = survey(&self.site.ctx.pair, self.site.name(), &self.api, pod).await;
         match (survey.database, survey.blob_stores) {
-            (Suitability::No(why), _) | (_, Suitability::No(why)) => Err(StepError::permanent(shared(&why))),
+            (Suitability::No(why), _) | (_, Suitability::No(why)) => {
+                Err(StepError::permanent(shared(&self.site.ctx.pair, &why)))
+            }
             (_, Suitability::Withheld(why)) => Err(StepError::permanent(format!("Nexus on the clone: {why}"))),
             (_, Suitability::Unknown(why)) => Err(StepError::transient(format!("Nexus on the clone: {why}"))),
             // A Nexus that has started without a network must have a local database.
@@ -97,12 +99,17 @@ pub(crate) async fn refusal(pair: &Pair, site: &str, active: &kube::Client, stat
     {
         tracing::warn!(cause = %error.with_causes(), "failed to store why no second Nexus may run");
     }
-    now.into_iter().next().map(|(name, why)| if name == "licence" { why } else { shared(&why) })
+    now.into_iter().next().map(|(name, why)| if name == "licence" { why } else { shared(pair, &why) })
 }
 
 /// The message for a database or blob store that a clone would share with the active Nexus.
-pub(crate) fn shared(why: &str) -> String {
-    format!("{why}, so Nexus on a clone would share it with the active one: write takeover: promote")
+pub(crate) fn shared(pair: &Pair, why: &str) -> String {
+    match pair.drills_on_copy() {
+        true => {
+            format!("{why}, so the Nexus of a drill would share it with the active one: remove clone.drill_on_copy")
+        }
+        false => format!("{why}, so Nexus on a clone would share it with the active one: write takeover: promote"),
+    }
 }
 
 fn licence(pair: &Pair, site: &str, installation: &Result<Installation, NexusError>) -> Suitability {
@@ -110,7 +117,7 @@ fn licence(pair: &Pair, site: &str, installation: &Result<Installation, NexusErr
         _ if pair.clone.licensed => Suitability::Yes("the settings confirm that a second instance may run".into()),
         Ok(Some("PRO")) => Suitability::No(format!(
             "Nexus at {site} is Nexus Pro: ask Sonatype whether a second instance may run for drills and failovers, then write \
-             `clone: {{ licensed: true }}`; until then a failover promotes"
+             `clone: {{ licensed: true }}`; until then a failover promotes, and there are no drills"
         )),
         Ok(Some(edition)) => Suitability::Yes(format!("edition {edition}")),
         Ok(None) => Suitability::Withheld(format!(

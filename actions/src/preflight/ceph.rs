@@ -43,7 +43,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
         let cli = Cli::of_rbd(&rbd, settings.timeout.0).with_ceph(&ceph);
         results.push(client(&cli, ctx.active_site()).await.named("ceph client"));
     }
-    if let Some(image) = settings.images.first().filter(|_| ctx.uses_clone()) {
+    if let Some(image) = settings.images.first().filter(|_| ctx.pair.has_second_nexus()) {
         results.extend(leaked(&cli, &image.as_str().into(), ctx.standby_site()).await);
     }
     results

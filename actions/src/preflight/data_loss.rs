@@ -7,7 +7,7 @@ use understudy_clients::rbd::Cli;
 use understudy_config::CheckResult;
 
 use crate::manifests::bundle::{AUTO_RESYNC, Claim};
-use crate::manifests::ceph_csi::{Handle, image_of, is_static};
+use crate::manifests::ceph_csi::{Handle, has_xfs, image_of, is_static};
 use crate::rbd::{claims, replications};
 use crate::{ReadContext, Site};
 
@@ -58,7 +58,7 @@ fn file_system(Claim { volume, .. }: &Claim) -> Option<CheckResult> {
          data to a volume with ext4",
         volume.name
     );
-    (volume.object["spec"]["csi"]["fsType"] == "xfs").then(|| CheckResult::warning(warning).named("file system"))
+    has_xfs(&volume.object).then(|| CheckResult::warning(warning).named("file system"))
 }
 
 /// ceph-csi looks the name of an image up in an object that rbd-mirror does not copy. Without it, it assumes the default prefix.

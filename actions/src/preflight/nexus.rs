@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use understudy_clients::nexus::{NamedChecks, NexusApi, ReadOnly, known};
-use understudy_config::{CheckResult, Nexus, NexusAspect, ProbeKind};
+use understudy_config::{CheckResult, Nexus, NexusAspect, Pair, ProbeKind};
 
 use crate::context::check::at_active;
 use crate::k8s::call::is_silence;
@@ -43,7 +43,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let survey = second_instance::survey(&ctx.pair, ctx.active_site(), api, pod.as_ref()).await;
     if ctx.uses_clone() {
         results.push(fence(ctx, api).await.named("nexus fence"));
-        results.extend(for_a_clone(survey));
+        results.extend(for_a_clone(&ctx.pair, survey));
     } else {
         results.extend(for_a_promote(survey, ctx.standby_site()));
     }
@@ -51,18 +51,19 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
 }
 
 /// A clone contains only what is on the volume.
-fn for_a_clone(Survey { licence, database, blob_stores }: Survey) -> [CheckResult; 3] {
-    let found = |fit, no: fn(&str) -> String, withheld: fn(String) -> CheckResult| match fit {
+fn for_a_clone(pair: &Pair, Survey { licence, database, blob_stores }: Survey) -> [CheckResult; 3] {
+    let found = |fit, no: &dyn Fn(&str) -> String, withheld: fn(String) -> CheckResult| match fit {
         Suitability::Yes(detail) => CheckResult::ok(detail),
         Suitability::No(why) => CheckResult::error(no(&why)),
         Suitability::Withheld(why) => withheld(why),
         Suitability::Unknown(why) => CheckResult::skipped(why),
     };
+    let shared = |why: &str| shared(pair, why);
     [
-        found(licence, str::to_owned, CheckResult::warning).named("nexus licence"),
-        found(database, shared, CheckResult::warning).named("nexus database"),
+        found(licence, &str::to_owned, CheckResult::warning).named("nexus licence"),
+        found(database, &shared, CheckResult::warning).named("nexus database"),
         // The step `check` refuses them, too.
-        found(blob_stores, shared, CheckResult::error).named("nexus blob stores"),
+        found(blob_stores, &shared, CheckResult::error).named("nexus blob stores"),
     ]
 }
 
@@ -123,14 +124,13 @@ async fn choice_of_artifacts(ctx: &ReadContext, api: &NexusApi) -> Option<CheckR
 
 /// Community Edition counts each request to a repository, also those of the canary probe.
 async fn request_limit(ctx: &ReadContext, api: &NexusApi) -> Option<CheckResult> {
-    /// PUT, GET and DELETE.
-    const PER_CANARY: u128 = 3;
     const DAY_MS: u128 = 24 * 3600 * 1000;
     let probes = ctx.pair.probes.iter().filter(|probe| probe.kind == ProbeKind::Nexus(NexusAspect::Canary));
-    let requests: u128 = probes.map(|probe| PER_CANARY * DAY_MS / probe.period.0.as_millis().max(1)).sum();
+    // Each canary is a PUT, and one in eight is read back.
+    let requests = probes.map(|probe| DAY_MS / probe.period.0.as_millis().max(1)).sum::<u128>() * 9 / 8;
     let is_limited = requests > 0 && api.installation().await.ok()?.edition? == "COMMUNITY";
     let detail = format!(
-        "Community Edition limits the requests per day, and the canaries of this daemon make {requests}; a longer period of the probe \
+        "Community Edition limits the requests per day, and the canaries of this daemon make about {requests}; a longer period of the probe \
          makes fewer"
     );
     is_limited.then(|| CheckResult::ok(detail).named("nexus request limit"))

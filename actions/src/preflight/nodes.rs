@@ -2,8 +2,6 @@
 //!
 //! A pull takes minutes in a failover, and fails if the registry went down with the active site. Start reading at [`all`].
 
-mod fit;
-
 use std::collections::BTreeSet;
 
 use k8s_openapi::api::core::v1::{Container, Node, NodeSelectorTerm, PodSpec};
@@ -16,7 +14,7 @@ use super::dependencies::{ActiveSite, Belongs};
 use crate::ReadContext;
 use crate::exports::dry_run;
 use crate::k8s::call::read;
-use crate::k8s::pods;
+use crate::k8s::{node_fit as fit, pods};
 use crate::manifests::bundle::{Bundle, Claim};
 use crate::manifests::custom_resource::{CustomResource, replace_registries};
 use crate::steps::on_clone::init_pod::find;
@@ -51,31 +49,18 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
 
 /// Names the nodes whose kernel is too old for a clone, if there are any.
 fn kernels(nodes: &[&Node]) -> Option<CheckResult> {
-    let too_old = |node: &&Node| {
-        let kernel = &node.status.as_ref()?.node_info.as_ref()?.kernel_version;
-        (!maps_clones(kernel)?).then(|| format!("{} ({kernel})", node.name_any()))
-    };
+    let too_old = |node: &&Node| Some(format!("{} ({})", node.name_any(), fit::old_kernel(node)?));
     let old: Vec<String> = nodes.iter().filter_map(too_old).collect();
-    let warning = format!(
-        "the kernel of {} is too old to start a clone quickly, or at all: keep Nexus off such nodes, or write takeover: promote",
-        few(&old)
-    );
-    (!old.is_empty()).then(|| CheckResult::warning(warning).named("nodes"))
-}
-
-/// Whether a kernel maps a clone of a mirrored image as it is; none if its version cannot be read.
-///
-/// # Source
-/// ceph-csi flattens every clone first below 5.1, or RHEL's 4.18.0-193 (`internal/rbd/nodeserver.go`). Until 5.4 the kernel refuses
-/// a parent with a feature that it does not know, such as `non-primary`.
-#[must_use]
-pub fn maps_clones(kernel: &str) -> Option<bool> {
-    let numbers: Vec<u32> = kernel.split(['.', '-', '+']).map_while(|part| part.parse().ok()).collect();
-    match numbers[..] {
-        [4, 18, 0, release, ..] if kernel.contains(".el8") => Some(release >= 193),
-        [major, minor, ..] => Some((major, minor) >= (5, 5)),
-        _ => None,
-    }
+    let named = few(&old);
+    let found = match old.len() {
+        0 => return None,
+        all if all == nodes.len() => CheckResult::error(format!(
+            "the kernel of every node that may run Nexus is too old to start a clone quickly, or at all: {named}. Upgrade one, or write \
+             takeover: promote"
+        )),
+        _ => CheckResult::ok(format!("a clone is kept off {named}, whose kernel is too old for it")),
+    };
+    Some(found.named("kernels"))
 }
 
 /// Lists only the first few: a site may have a thousand nodes.
@@ -208,25 +193,4 @@ async fn images(ctx: &ReadContext, nodes: &[&Node], pod: Option<PodRequirements>
     }
     let names: Vec<String> = ready.into_iter().map(|(name, _)| name).collect();
     CheckResult::ok(format!("on {}", few(&names)))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_kernels_that_alauda_supports_are_told_apart() {
-        for (kernel, expected) in [
-            ("3.10.0-1160.el7.x86_64", Some(false)),
-            ("4.18.0-80.el8.x86_64", Some(false)),
-            ("4.18.0-372.9.1.el8.x86_64", Some(true)),
-            ("4.19.90-24.4.v2101.ky10.aarch64", Some(false)),
-            ("5.4.0-216-generic", Some(false)),
-            ("5.15.0-91-generic", Some(true)),
-            ("6.1+", Some(true)),
-            ("kwok-v0.8.0", None),
-        ] {
-            assert_eq!(maps_clones(kernel), expected, "{kernel}");
-        }
-    }
 }

@@ -7,7 +7,9 @@ use k8s_openapi::api::core::v1::Pod;
 use serde_json::{Value, json};
 use understudy_config::CheckResult;
 
-use crate::clones::isolation;
+use super::drills::of_second_nexus;
+use crate::clones::CloneRef;
+use crate::clones::isolation::{self, Targets};
 use crate::context::read::NO_RUN;
 use crate::exports::dry_run;
 use crate::k8s::call::{is_forbidden, is_silence};
@@ -39,9 +41,10 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     };
     let at = Object::core(client, &bundle.namespace, "Pod", NAME);
     let mut results = vec![admitted(ctx, accepted(ctx, &at, copy_of(ctx, &pod)).await, true).named("pod")];
-    if ctx.uses_clone() {
-        let init = init_pod::manifest(ctx, NO_RUN, NAME, &bundle, &template, &resource);
-        results.push(admitted(ctx, accepted(ctx, &at, init).await, false).named("init pod"));
+    if ctx.pair.has_second_nexus() {
+        let clone = CloneRef { name: NAME.into(), ..CloneRef::named(ctx, NO_RUN) };
+        let init = init_pod::manifest(ctx, &clone, &bundle, &template, &resource, &Targets::default());
+        results.push(of_second_nexus(ctx, admitted(ctx, accepted(ctx, &at, init).await, false)).named("init pod"));
         let policies = isolation::check_others(ctx, &bundle.namespace, &template.labels, template.host_network).await;
         let found = match policies {
             Ok(None) => {
@@ -50,8 +53,9 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
             Ok(Some(warning)) => CheckResult::warning(warning),
             Err(error) => CheckResult::error(error.with_causes()),
         };
-        results.push(found.named("isolation"));
-    } else {
+        results.push(of_second_nexus(ctx, found).named("isolation"));
+    }
+    if !ctx.uses_clone() {
         results.extend(conditions(ctx, &resource).await);
     }
     results

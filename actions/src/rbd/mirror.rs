@@ -10,7 +10,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use understudy_clients::rbd::Cli;
-use understudy_clients::rbd_output::{Snapshot, held_for_the_peer};
+use understudy_clients::rbd_output::{Snapshot, complete, held_for_the_peer};
 use understudy_core::{ImageName, mirror_has_room};
 
 use crate::context::poller::while_progressing;
@@ -92,12 +92,58 @@ impl<'a> Mirror<'a> {
         while_progressing(self.gate, stall_limit, attempt).await
     }
 
+    /// Waits until the data of the snapshot `name` is complete at the copy's site, as long as the copy makes progress within
+    /// `stall_limit`. Returns whether the snapshot itself has arrived: rbd-mirror passes over one that was taken at the same moment as
+    /// a mirror snapshot.
+    pub async fn until_arrived(self, name: &str, stall_limit: Duration) -> Result<bool, StepError> {
+        let image = self.image;
+        let site = self.copy_site;
+        let at_source = self.source.snapshots(image).await?;
+        let id = at_source.iter().find(|snapshot| snapshot.name == name).map_or(u64::MAX, |snapshot| snapshot.id);
+        let attempt = || async {
+            let all = self.copy.snapshots(image).await?;
+            let has_arrived = complete(&all).any(|known| known == name);
+            if has_arrived || newest_copied(&all) > Some(id) {
+                return Ok(Ok(has_arrived));
+            }
+            let newest = all.iter().rev().find_map(|snapshot| snapshot.mirror.as_ref());
+            let object = newest.filter(|copy| !copy.complete).and_then(|copy| copy.last_copied_object_number);
+            let state = object.map_or("it has not begun".into(), |object| format!("it is at object {object}"));
+            Ok(Err(format!("waiting for rbd-mirror to copy {image}@{name} to {site}: {state}")))
+        };
+        while_progressing(self.gate, stall_limit, attempt).await
+    }
+
+    /// Removes those snapshots at the source that rbd-mirror is done with, and for whose names `goes` is true.
+    pub async fn remove_copied(self, goes: impl Fn(&str) -> bool) -> Result<(), StepError> {
+        let Self { source, copy, image, gate, .. } = self;
+        let newest = newest_copied(&copy.snapshots(image).await?);
+        for Snapshot { name, .. } in
+            source.snapshots(image).await?.iter().filter(|one| Some(one.id) < newest && goes(&one.name))
+        {
+            change_again(source.remove_snapshot(&format!("{image}@{name}")), gate.permit().await?).await?;
+        }
+        Ok(())
+    }
+
     /// The room, or else the ids of the mirror snapshots that fill it.
     async fn read(self) -> Result<Result<Room<'a>, Vec<u64>>, StepError> {
         let snapshots = self.source.snapshots(self.image).await?;
         let held = held_for_the_peer(&snapshots);
         Ok(if mirror_has_room(held.len()) { Ok(Room { mirror: self, snapshots }) } else { Err(held) })
     }
+}
+
+/// The id at the source of the newest mirror snapshot that is complete in `at_copy`.
+///
+/// Only a snapshot before it may be removed. If one goes just as its copy begins, the copy lacks data from then on, and Ceph reports
+/// nothing.
+///
+/// # Source
+/// Reproduced with `rbd` alone on Ceph 16.2.15.
+pub(crate) fn newest_copied(at_copy: &[Snapshot]) -> Option<u64> {
+    let mut copies = at_copy.iter().filter_map(|snapshot| snapshot.mirror.as_ref());
+    copies.rfind(|copy| copy.is_copy() && copy.complete)?.primary_snap_id
 }
 
 impl Room<'_> {

@@ -5,6 +5,7 @@
 //! before the time in its name. The core's [`retention`] says which older ones are removed. Nexus is not frozen, and waits for nothing.
 //! Start reading at [`take`].
 
+use std::iter::once;
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::Pod;
@@ -21,7 +22,7 @@ use crate::k8s::pod_template::PodTemplate;
 use crate::k8s::pods;
 use crate::manifests::bundle::Bundle;
 use crate::nexus::second_instance;
-use crate::rbd::mirror::{Mirror, Room};
+use crate::rbd::mirror::{Mirror, Room, newest_copied};
 use crate::rbd::{change_again, claims, snapshots};
 use crate::{Gatekeeper, ReadContext, StepError};
 
@@ -108,11 +109,10 @@ pub(crate) async fn take_last(ctx: &ReadContext, point: RecoveryPoint, gate: &dy
 async fn refuse_second_instance(ctx: &ReadContext, gate: &dyn Gatekeeper) -> Result<(), StepError> {
     let site = ctx.active_site();
     let Some(why) = second_instance::refusal(&ctx.pair, site, ctx.primary()?, &ctx.state).await else { return Ok(()) };
-    let (cli, image) = at_active_site(&ctx.pair, site)?;
-    let copied = Inventory::read(ctx).await?.copied;
-    let goes = |name: &str| RecoveryPoint::named(name).is_some() && copied.iter().any(|copied| copied == name);
-    snapshots::remove(&cli, &image, goes, gate).await?;
-    if let Some(room) = mirror(ctx, &image, gate)?.room().await? {
+    let (_, image) = at_active_site(&ctx.pair, site)?;
+    let mirror = mirror(ctx, &image, gate)?;
+    mirror.remove_copied(|name| RecoveryPoint::named(name).is_some()).await?;
+    if let Some(room) = mirror.room().await? {
         room.mirror_snapshot().await?;
     }
     Err(StepError::permanent(why))
@@ -130,12 +130,6 @@ fn mirror<'a>(ctx: &'a ReadContext, image: &'a ImageName, gate: &'a dyn Gatekeep
 }
 
 /// The snapshots at the active site, compared with those at the standby.
-///
-/// Only a snapshot that rbd-mirror is done with may be removed. If one goes just as its copy begins, the image at the standby site lacks
-/// data from then on, and Ceph reports nothing.
-///
-/// # Source
-/// Reproduced with `rbd` alone on Ceph 16.2.15.
 pub(crate) struct Inventory {
     /// The recovery points, oldest first.
     pub points: Vec<(RecoveryPoint, PointState)>,
@@ -154,8 +148,7 @@ impl Inventory {
 
     fn of(active: &[Snapshot], standby: &[Snapshot]) -> Self {
         let complete = recovery_points(standby);
-        let mut copies = standby.iter().filter_map(|snapshot| snapshot.mirror.as_ref());
-        let newest_copied = copies.rfind(|copy| copy.is_copy() && copy.complete).and_then(|copy| copy.primary_snap_id);
+        let newest_copied = newest_copied(standby);
         let is_copied = |snapshot: &Snapshot| Some(snapshot.id) < newest_copied;
         let with_state = |snapshot: &Snapshot| {
             let point = RecoveryPoint::named(&snapshot.name)?;
@@ -187,8 +180,8 @@ fn at_standby(pair: &Pair) -> Result<Cli<'_>, StepError> {
     pair.storage.rbd().map(Cli::of).ok_or_else(|| StepError::permanent("the pair has no RBD images"))
 }
 
-/// Syncs the file system in the pod of Nexus.
-async fn sync(ctx: &ReadContext) -> Result<(), StepError> {
+/// Syncs the file systems in the pod of Nexus, and stores its [`PodTemplate`].
+pub(crate) async fn sync(ctx: &ReadContext) -> Result<(), StepError> {
     let pair = &*ctx.pair;
     let site = ctx.active_site();
     let active = ctx.primary()?;
@@ -196,7 +189,10 @@ async fn sync(ctx: &ReadContext) -> Result<(), StepError> {
     let all = pods::list(active, &bundle.namespace).await?;
     let shell = shell(&all, &bundle, site)?;
     PodTemplate::of(shell.pod, shell.container).store(&ctx.state, pair)?;
-    sync_in(&shell, site, active).await
+    for shell in bundle.claim_names().filter_map(|claim| Shell::of(&all, once(claim))) {
+        sync_in(&shell, site, active).await?;
+    }
+    Ok(())
 }
 
 /// Syncs the file system in a pod of Nexus at either site.

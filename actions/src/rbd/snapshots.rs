@@ -1,4 +1,4 @@
-//! The snapshots that a return works with, and the schedule of mirror snapshots. Recovery points and kept snapshots have their names from the core.
+//! The snapshots that a return and a drill work with, and the schedule of mirror snapshots. Recovery points and kept snapshots have their names from the core.
 
 use understudy_clients::clock::wall_ms;
 use understudy_clients::rbd::Cli;
@@ -12,6 +12,9 @@ const BASE: &str = "understudy-base-";
 
 /// On a clone and on the image of the old site, for the passes of a return; a time follows.
 const PASS: &str = "understudy-return-";
+
+/// On the images of a pair that promotes, until a drill has copied them; a time follows.
+pub(crate) const DRILL: &str = "understudy-drill-";
 
 pub(crate) fn base_of(point: RecoveryPoint) -> String {
     format!("{BASE}{}", point.taken_ms)
@@ -40,6 +43,11 @@ pub(crate) fn is_temporary(name: &str) -> bool {
 /// Oldest first.
 pub(crate) async fn names(cli: &Cli<'_>, image: &ImageName) -> Result<Vec<String>, StepError> {
     Ok(cli.snapshots(image).await?.into_iter().map(|snapshot| snapshot.name).collect())
+}
+
+/// The recovery point that `image` was made of, while it has the snapshot of its first state.
+pub(crate) async fn base(cli: &Cli<'_>, image: &ImageName) -> Result<Option<RecoveryPoint>, StepError> {
+    Ok(names(cli, image).await?.iter().find_map(|name| point_of_base(name)))
 }
 
 /// Takes the snapshot of a clone unless it exists. A mirrored image needs a [`Room`](super::mirror::Room) instead.

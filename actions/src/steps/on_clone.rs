@@ -1,7 +1,8 @@
 //! The steps for Nexus on a clone of the newest recovery point: they create it, release it to users, and delete it.
 //!
 //! ```text
-//! clone       clones the snapshot, and creates Secrets, a claim and a volume for it (provision)
+//! full-copy   copies the images in full, for the drill of a pair that promotes
+//! clone       clones the snapshot, and creates Secrets, a claim and a volume for it (provision); or for the copies (copy_volumes)
 //! start       starts Nexus isolated (isolation), read-only (init_pod) and unpublished (private)
 //! check       checks Nexus through a port forward (inside); a drill reads more (sample)
 //! release     makes Nexus writable, publishes it, and ends the isolation
@@ -13,12 +14,15 @@
 
 pub(crate) mod check;
 pub(crate) mod clone;
+pub(crate) mod copy_volumes;
 pub(crate) mod discard;
 pub(crate) mod flatten;
+pub(crate) mod full_copy;
 pub(crate) mod hold;
 pub(crate) mod init_pod;
 pub(crate) mod last_point;
 mod ownership;
+mod placement;
 mod private;
 pub(crate) mod release;
 pub(crate) mod start;

@@ -219,8 +219,14 @@ async fn node(State(inside): State<Shared>, headers: HeaderMap) -> Response {
 async fn repositories(State(inside): State<Shared>) -> String {
     let names = inside.lock().unwrap().repositories.clone();
     let sort = |name: &str| if name == "central" { "proxy" } else { "hosted" };
-    json!(names.iter().map(|name| json!({ "name": name, "format": "raw", "type": sort(name) })).collect::<Vec<_>>())
-        .to_string()
+    let format = |name: &str| if name.starts_with("maven") { "maven2" } else { "raw" };
+    json!(
+        names
+            .iter()
+            .map(|name| json!({ "name": name, "format": format(name), "type": sort(name) }))
+            .collect::<Vec<_>>()
+    )
+    .to_string()
 }
 
 /// Two entries a page, in the order of their paths.

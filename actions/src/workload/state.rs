@@ -8,6 +8,7 @@ use kube::api::DynamicObject;
 use kube::{Api, ResourceExt};
 
 use crate::k8s::call::get;
+use crate::k8s::node_fit::is_ready;
 use crate::k8s::object::Object;
 use crate::k8s::pods;
 use crate::k8s::watch::Watched;
@@ -130,9 +131,4 @@ impl Workload {
         }
         None
     }
-}
-
-pub(crate) fn is_ready(node: &Node) -> bool {
-    let conditions = node.status.as_ref().and_then(|status| status.conditions.as_ref());
-    conditions.into_iter().flatten().any(|condition| condition.type_ == "Ready" && condition.status == "True")
 }

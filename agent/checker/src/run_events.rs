@@ -170,6 +170,8 @@ impl Pair {
             (Step::Fence, _) => {
                 return context.rule(Invariant::L1, false, || "the fence ended without an outcome".into());
             }
+            // The copies are of snapshots that the drill has taken, and never serve users.
+            (Step::Clone, _) if self.open(id)?.steps.contains_key(&Step::FullCopy) => {}
             (Step::Clone, Finding::Cloned(points)) => {
                 let left = times_of(points);
                 let known = left.values().all(|at| at.is_some_and(|at| self.storage.points.contains(&at)));

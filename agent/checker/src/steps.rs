@@ -73,7 +73,8 @@ pub fn rule(step: Step) -> Rule {
     use Step::*;
     match step {
         LastPoint => Rule { after: &[Fence], with: &[Fence, Clone], ..PLAIN },
-        Clone => Rule { after: &[LastPoint], ..PREPARES },
+        FullCopy => Rule { with: &[Clone, Discard], ..PREPARES },
+        Clone => Rule { after: &[LastPoint, FullCopy], ..PREPARES },
         Start => Rule { after: &[Clone], ..PREPARES },
         Check => Rule { after: &[Start], ..PREPARES },
         Recheck => Rule { after: &[Check], ..RECHECK },
@@ -180,7 +181,7 @@ pub fn undone_by(step: Step, has: impl Fn(Step) -> bool) -> Option<Step> {
     match step {
         Step::Quiesce => Some(Step::MirrorBack),
         Step::Stop => Some(Step::RollBack),
-        Step::Clone => Some(Step::Discard),
+        Step::FullCopy | Step::Clone => Some(Step::Discard),
         Step::HandOver => Some(Step::Unfence),
         // A cancelled run on a clone leaves no change at the old site.
         Step::Fence if has(Step::Clone) => Some(Step::Unfence),
@@ -252,6 +253,7 @@ pub fn copies_data(step: Step) -> bool {
             | Step::Flatten
             | Step::LastPoint
             | Step::Copy
+            | Step::FullCopy
             | Step::CatchUp
             | Step::Demote
             | Step::RollBack

@@ -25,6 +25,11 @@ pub const ALL: &[Boundary] = &[
     Boundary::new("ceph", "facts", facts),
     Boundary::new("ceph", "rbd export-diff", of_diff),
     Boundary::new("nexus", "lists", |body| outcome(nexus::parse_any_for_fuzzing(body))),
+    Boundary::new("nexus", "maven-metadata.xml", |bytes| {
+        let text = String::from_utf8_lossy(bytes);
+        let (ours, theirs) = text.split_once('\0').unwrap_or((&text, "<versions><version>1</version></versions>"));
+        nexus::maven::with_versions(ours, theirs, |_| true).ok_or_else(|| "no list of versions".into())
+    }),
     Boundary::new("dns", "answer", of_dns),
     Boundary::new("webhook", "complaint of a program", |stderr| Ok(last_words(stderr))),
 ];

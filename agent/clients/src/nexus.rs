@@ -9,6 +9,7 @@
 mod checks;
 pub mod copy;
 pub mod known;
+pub mod maven;
 pub mod paths;
 mod refusal;
 
@@ -400,6 +401,25 @@ impl NexusApi {
         // Raw repositories list their paths with or without a leading slash, depending on the version.
         let bare = |asset: Asset| Asset { path: asset.path.trim_start_matches('/').to_owned(), ..asset };
         Ok((page.items.into_iter().map(bare).collect(), page.continuation_token))
+    }
+
+    /// `REPOSITORY/PATH` of the first files with this content, as far as the search index knows them.
+    pub async fn with_content(&self, sha1: &str) -> Result<Vec<String>, NexusError> {
+        #[derive(Deserialize)]
+        struct Found {
+            items: Vec<Item>,
+        }
+        #[derive(Deserialize)]
+        struct Item {
+            repository: String,
+            path: String,
+        }
+        let found: Found = self.list("the search", "service/rest/v1/search/assets", &[("sha1", sha1)]).await?;
+        Ok(found
+            .items
+            .iter()
+            .map(|item| format!("{}/{}", item.repository, item.path.trim_start_matches('/')))
+            .collect())
     }
 
     /// Metadata of the file at `REPOSITORY/PATH`, if it exists.

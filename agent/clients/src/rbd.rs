@@ -336,6 +336,19 @@ impl<'a> Cli<'a> {
         Change(Call { within: Duration::MAX, progress: Some(progress), ..self.rbd_call(&["flatten", image.as_str()]) })
     }
 
+    /// Copies a snapshot to a new `image` with the same features, which depends on no other. It has no time limit, like [`Self::flatten`].
+    pub fn copy(
+        &self,
+        snapshot: &str,
+        image: &ImageName,
+        data_pool: Option<&str>,
+        progress: watch::Sender<String>,
+    ) -> Change {
+        let data_pool: Vec<&str> = data_pool.into_iter().flat_map(|pool| ["--data-pool", pool]).collect();
+        let call = self.patient().rbd_call(&[&["cp", snapshot, image.as_str()], &*data_pool].concat());
+        Change(Call { within: Duration::MAX, progress: Some(progress), ..call })
+    }
+
     /// Removes the object maps of an image and its snapshots, together with the feature `fast-diff`.
     pub fn disable_object_map(&self, image: &ImageName) -> Change {
         Change(self.rbd_call(&["feature", "disable", image.as_str(), "object-map"]))

@@ -182,7 +182,7 @@ pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, show: &dyn Fn(
         accounts.lines().iter().for_each(|line| show(line));
         prompter.agrees("Make these accounts and rights now?")?
     };
-    if wanted.drill.is_none() && takeover.no_clone.is_none() {
+    if wanted.drill.is_none() && takeover.no_drill.is_none() {
         wanted.drill = Some(prompter.agrees(&format!(
             "A drill starts an isolated copy of Nexus at {}, checks it and removes it. Run the first one as soon as the daemon \
              has started?",

@@ -144,22 +144,30 @@ impl Settings {
         format!("{{ switch: {} }}", switch.unwrap_or_default())
     }
 
-    /// How the pair is taken over and drilled, and its time limits.
-    fn takeover_lines(&self) -> Vec<String> {
-        let mut lines = match self.takeover.no_clone {
-            Some(why) => vec![remarked("    takeover: promote", why)],
-            None => vec![
-                remarked("    takeover: clone", "Nexus runs at the standby before you approve"),
-                remarked("    clone:", "a drill starts an isolated Nexus at the standby, checks it and removes it"),
-                remarked(
-                    &format!("      first_drill: {}", self.first_drill),
-                    "true: as soon as there is a recovery point",
-                ),
+    fn drill_lines(&self) -> Vec<String> {
+        if let Some(why) = self.takeover.no_drill {
+            return vec![format!("    # There are no drills: {why}.")];
+        }
+        let on_copy = remarked("      drill_on_copy: true", "it needs room there for a full copy of the data");
+        [remarked("    clone:", "a drill starts an isolated Nexus at the standby, checks it and removes it")]
+            .into_iter()
+            .chain(self.takeover.no_clone.map(|_| on_copy))
+            .chain([
+                remarked(&format!("      first_drill: {}", self.first_drill), "true: as soon as it can"),
                 remarked("      drill_every: 168h", "each week"),
                 remarked("      drill_on_change: true", "and after the exported objects have changed"),
                 remarked("      drill_retry: 1h", "and after a drill that did not succeed"),
-            ],
-        };
+            ])
+            .collect()
+    }
+
+    /// How the pair is taken over and drilled, and its time limits.
+    fn takeover_lines(&self) -> Vec<String> {
+        let mut lines = vec![match self.takeover.no_clone {
+            Some(why) => remarked("    takeover: promote", why),
+            None => remarked("    takeover: clone", "Nexus runs at the standby before you approve"),
+        }];
+        lines.extend(self.drill_lines());
         let Some(Timing { conditions, ready_within, fence_within, graceful, step_overdue }) = &self.takeover.timing
         else {
             return lines;

@@ -25,6 +25,8 @@ const GRACEFUL: [Duration; 2] = [Duration::from_secs(5), Duration::from_secs(30)
 pub struct Takeover {
     /// Why Nexus cannot run on a clone; `None` means it can.
     pub no_clone: Option<&'static str>,
+    /// Why it cannot be drilled on a full copy either.
+    pub no_drill: Option<&'static str>,
     pub timing: Option<Timing>,
 }
 
@@ -59,6 +61,13 @@ impl Takeover {
             }
             () => None,
         };
+        let no_drill = match () {
+            () if pod.uses_postgresql() => Some("a second Nexus would use production's database"),
+            () if volumes.iter().any(|volume| volume.encrypted) => {
+                Some("a copy of an encrypted volume cannot be opened")
+            }
+            () => None,
+        };
         // Before a promotion the images are demoted too, and each part of a fence gets an equal share of its time.
         let fence_within = (pod.grace() + MARGIN) * if no_clone.is_some() { 2 } else { 1 };
         let timing = Timing {
@@ -68,7 +77,7 @@ impl Takeover {
             graceful: Span(pod.grace().clamp(GRACEFUL[0], GRACEFUL[1])),
             step_overdue: Some(Span(fence_within + MARGIN)).filter(|limit| *limit > Limits::default().step_overdue),
         };
-        Self { no_clone, timing: Some(timing) }
+        Self { no_clone, no_drill, timing: Some(timing) }
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! It reads the settings file, because `init` keeps a file that was edited. Start reading at [`effects`].
 
-use understudy_core::{ClonePolicy, Mode, PairPolicy, Site};
+use understudy_core::{DrillSchedule, Mode, PairPolicy, Site};
 use understudy_words::text::duration;
 
 /// A line for each thing that the daemon does to `pair`.
@@ -21,7 +21,14 @@ pub fn effects(pair: &PairPolicy) -> Vec<String> {
                 "at {standby}: starts an isolated, read-only Nexus on a clone when an outage is suspected"
             ));
         }
-        lines.extend(drills(clone).map(|when| format!("at {standby}: starts such a Nexus for a drill, {when}")));
+    }
+    if let Some(when) = pair.plan.drill_schedule().filter(|_| pair.mode != Mode::Observe).and_then(drills) {
+        lines.push(match clone {
+            Some(_) => format!("at {standby}: starts such a Nexus for a drill, {when}"),
+            None => format!(
+                "at {standby}: copies a new snapshot of each volume in full, and starts an isolated Nexus on it for a drill, {when}"
+            ),
+        });
     }
     if let Some(compare) = pair.plan.compare.filter(|_| pair.mode != Mode::Observe) {
         let within = length(compare.within);
@@ -38,14 +45,17 @@ pub fn effects(pair: &PairPolicy) -> Vec<String> {
 /// When the first drill happens, and how it is followed.
 pub fn first_drill(pair: &PairPolicy) -> String {
     let drill = format!("understudy drill {} --wait", pair.name);
-    match &pair.plan.clone {
-        None => "This pair takes over by a promotion, which cannot be drilled. `understudy status` says so.".into(),
+    match pair.plan.drill_schedule() {
+        None => "This pair takes over by a promotion, and has no drills. `understudy status` says so.".into(),
         Some(_) if pair.mode == Mode::Observe => {
             format!("Only a drill proves that a takeover works. Set `mode: confirm`, then run:\n  {drill}")
         }
-        Some(clone) if clone.drill_every.is_some() && !clone.drills.defer_first => {
-            "The first drill begins as soon as the daemon has its first recovery point. Follow it with:\n  understudy status --watch"
+        Some(DrillSchedule { every: Some(_), triggers }) if !triggers.defer_first => {
+            "The first drill begins as soon as the daemon is ready for it. Follow it with:\n  understudy status --watch"
                 .into()
+        }
+        Some(_) if pair.plan.clone.is_none() => {
+            format!("Only a drill proves that a takeover works. Once the daemon runs, run:\n  {drill}")
         }
         Some(_) => format!(
             "Only a drill proves that a takeover works. Once `understudy status` shows a recovery point, run:\n  {drill}"
@@ -53,9 +63,9 @@ pub fn first_drill(pair: &PairPolicy) -> String {
     }
 }
 
-fn drills(clone: &ClonePolicy) -> Option<String> {
-    let every = clone.drill_every.map(|every| format!("every {}", length(every)));
-    let changed = clone.drills.on_change.then(|| "after the exported objects change".to_owned());
+fn drills(schedule: DrillSchedule) -> Option<String> {
+    let every = schedule.every.map(|every| format!("every {}", length(every)));
+    let changed = schedule.triggers.on_change.then(|| "after the exported objects change".to_owned());
     Some(every.into_iter().chain(changed).collect::<Vec<_>>().join(" and ")).filter(|when| !when.is_empty())
 }
 
@@ -71,7 +81,7 @@ fn length(span: std::time::Duration) -> String {
 mod tests {
     use std::time::Duration;
 
-    use understudy_core::DrillPolicy;
+    use understudy_core::{ClonePolicy, DrillPolicy};
 
     use super::*;
 

@@ -137,7 +137,7 @@ fn facts(pair: &PairView, now: Now, exports: Option<&String>) -> Vec<Vec<String>
 
 /// Whether a drill has proven the takeover, and what to do if not.
 fn drill_facts(pair: &PairView, now: Now) -> Vec<(&'static str, String)> {
-    // That a promotion cannot be drilled is among the reasons, and is no fault.
+    // That a pair has no drills is among the reasons, and is no fault.
     let can_be_drilled = |status: &&DrillStatus| status.obstacle != Some(DrillObstacle::Promote);
     let Some(status) = pair.drill_status.as_ref().filter(can_be_drilled) else { return Vec::new() };
     let mut facts =

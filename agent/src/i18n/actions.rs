@@ -21,7 +21,7 @@ messages! {
     do_repair: "Repair the copy", "修复副本";
     repair_effect(from): "The objects that differ are written again at {from}, with the bytes that they have, so that they are copied again. Nexus keeps running.", "在 {from} 按原有内容重写存在差异的对象，使其被重新复制。Nexus 继续运行。";
     do_drill: "Run a drill", "开始演练";
-    drill_effect(to): "An isolated Nexus starts at {to} on a clone of the newest recovery point. It is checked and removed again. Users notice nothing.", "在 {to} 基于最新恢复点的克隆启动一个与外界断开的 Nexus，检查后将其删除。用户不受影响。";
+    drill_effect(to): "An isolated Nexus starts at {to} on a copy of the data. It is checked and removed again. Users notice nothing.", "在 {to} 基于数据的副本启动一个与外界断开的 Nexus，检查后将其删除。用户不受影响。";
     do_switchover(to): "Switch over to {to}", "计划切换到 {to}";
     switchover_clone_effect(from, to): "{from} stops taking uploads, its last data is copied, and users are routed to {to}. No data is lost. The service then runs on a clone and has no standby until it returns.", "{from} 停止接受上传，复制最后的数据后，用户被引导到 {to}。不会丢失数据。之后服务在克隆卷上运行，切回之前没有备用站点。";
     switchover_promote_effect(from, to): "Nexus at {from} is stopped, its last data is copied, Nexus starts at {to}, and users are routed there. No data is lost. The service is down until Nexus has started.", "停止 {from} 的 Nexus，复制最后的数据，在 {to} 启动 Nexus 并引导用户。不会丢失数据。Nexus 启动完成之前服务不可用。";

@@ -53,7 +53,7 @@ messages! {
     drill_outdated: "The exported objects have changed since the last successful drill.", "上次成功演练之后，导出的对象已变更。";
     no_recovery_point(site): "There is no recovery point at {site} yet.", "{site} 还没有恢复点。";
     points_fail: "Recovery points are not taken as configured.", "恢复点未能按配置生成。";
-    not_drillable: "A takeover by promotion cannot be drilled. Only the preflight checks vouch for it.", "通过提升进行的接管无法演练，仅由预检确认。";
+    not_drillable: "The takeover is not drilled (clone.drill_on_copy). Only the preflight checks vouch for it.", "接管未经演练（clone.drill_on_copy），仅由预检确认。";
     next_step: "Next", "下一步";
     uptime: "Up in the last 30 days", "最近 30 天的可用率";
     response_time: "Response time", "响应时间";
@@ -65,7 +65,7 @@ messages! {
     recovery_parts(detection, takeover, ttl): "detection {detection}, takeover {takeover}, route TTL {ttl}; without the wait for an approval", "发现 {detection}，接管 {takeover}，路由 TTL {ttl}；不含等待审批的时间";
     start_assumed: "the start time of Nexus is assumed", "Nexus 的启动时间为估计值";
     last_drill: "Last drill", "上次演练";
-    drill_not_possible: "not possible", "无法演练";
+    drill_not_possible: "not set up", "未启用";
     last_30_days: "Last 30 days", "最近 30 天";
     today: "today", "今天";
     not_observed: "Not observed", "未监控";

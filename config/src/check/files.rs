@@ -15,7 +15,7 @@ use super::result::{CheckResult, Severity};
 use crate::host::kubeconfig::Kubeconfig;
 use crate::{
     ChatRoom, Cluster, CommandHook, Config, Hook, Key, Notify, Pair, ProbeKind, Program, Quiesce, RouteTarget,
-    SecretError, SecretRef, Takeover, Webhook,
+    SecretError, SecretRef, Webhook,
 };
 
 /// A chain of certificates is far smaller.
@@ -114,7 +114,7 @@ fn check_pair(files: &mut Files, pair: &Pair, at: &Key) {
     }
     let fence = at.key("fence");
     pair.fence.demote.iter().for_each(|command| program(files, command, &fence.key("demote")));
-    if let (Takeover::Clone, Some(command)) = (pair.takeover, &pair.clone.rbd) {
+    if let Some(command) = pair.clone.rbd.as_ref().filter(|_| pair.has_second_nexus()) {
         program(files, command, &at.key("clone").key("rbd"));
     }
     for (of_fence, at) in fence.key("hooks").each(&pair.fence.hooks) {

@@ -1,4 +1,4 @@
-//! `takeover: clone`: whether recovery points can be taken, and Nexus be started on a clone of one.
+//! `takeover: clone` and `clone.drill_on_copy`: whether snapshots can be taken, and a second Nexus be started on one.
 
 use std::time::Duration;
 
@@ -9,22 +9,19 @@ use crate::{Key, Pair, Span, Takeover};
 const NOT_SOONER: Span = Span(Duration::from_secs(10));
 
 pub(super) fn check(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
-    if pair.takeover == Takeover::Promote {
+    if !pair.has_second_nexus() {
         return;
     }
-    check_volume(lint, pair, at);
-    check_access(lint, pair, at);
-    let (clone, takeover, at) = (&pair.clone, at.key("takeover"), at.key("clone"));
-    if clone.every < NOT_SOONER {
-        let message = format!("a recovery point each {} would have the disk write all the time", clone.every);
-        lint.error(&at.key("every"), message, format!("write at least {NOT_SOONER}"));
-    }
-    if clone.keep < 2 {
-        let message = "the newest recovery point may not have arrived yet when the previous one is removed";
-        lint.error(&at.key("keep"), message, "write at least 2");
-    }
-    if let Err(why) = pair.route_back() {
-        lint.warn(&takeover, format!("`understudy return` will not work: {why}"), "or switch the route back by hand");
+    let (cause, way_out) = match pair.takeover {
+        Takeover::Clone => (at.key("takeover"), "write takeover: promote"),
+        Takeover::Promote => (at.key("clone").key("drill_on_copy"), "remove clone.drill_on_copy"),
+    };
+    let clone = &pair.clone;
+    let at = at.key("clone");
+    check_volume(lint, pair, &cause, way_out);
+    check_access(lint, pair, &at, &cause, way_out);
+    if pair.takeover == Takeover::Clone {
+        check_points(lint, pair, &at, &cause);
     }
     if let Some(every) = clone.drill_every {
         lint.more_than_zero(&at.key("drill_every"), every);
@@ -45,42 +42,56 @@ pub(super) fn check(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
     }
 }
 
+fn check_points(lint: &mut Lint<'_>, pair: &Pair, at: &Key, takeover: &Key) {
+    let clone = &pair.clone;
+    if clone.every < NOT_SOONER {
+        let message = format!("a recovery point each {} would have the disk write all the time", clone.every);
+        lint.error(&at.key("every"), message, format!("write at least {NOT_SOONER}"));
+    }
+    if clone.keep < 2 {
+        let message = "the newest recovery point may not have arrived yet when the previous one is removed";
+        lint.error(&at.key("keep"), message, "write at least 2");
+    }
+    if let Err(why) = pair.route_back() {
+        lint.warn(takeover, format!("`understudy return` will not work: {why}"), "or switch the route back by hand");
+    }
+}
+
 /// A clone is made of one image, for the claim of one Nexus.
-fn check_volume(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
-    let takeover = at.key("takeover");
-    let promote = "write takeover: promote";
+///
+/// - `cause`: the key that asks for a second Nexus; `way_out` says how to do without.
+fn check_volume(lint: &mut Lint<'_>, pair: &Pair, cause: &Key, way_out: &str) {
     match pair.storage.rbd().map(|rbd| rbd.images.len()) {
-        None => lint.error(&takeover, "only an image of Ceph can be cloned, and the storage has hooks", promote),
-        Some(images) if images > 1 => {
+        None => lint.error(cause, "only an image of Ceph can be cloned, and the storage has hooks", way_out),
+        Some(images) if images > 1 && pair.takeover == Takeover::Clone => {
             let message = format!(
                 "a recovery point holds one image, and the pair has {images}: they would have to be frozen together"
             );
-            lint.error(&takeover, message, promote);
+            lint.error(cause, message, way_out);
         }
         Some(_) => {}
     }
     for (key, written) in [("restore", pair.restore.is_some()), ("deploy", pair.deploy.is_some())] {
         if !written {
             let message = format!("Nexus on a clone is made from the same objects, and {key} is missing");
-            lint.error(&takeover, message, format!("add {key}, or {promote}"));
+            lint.error(cause, message, format!("add {key}, or {way_out}"));
         }
     }
 }
 
 /// Checks the access that a clone needs at each site.
-fn check_access(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
-    let takeover = at.key("takeover");
+fn check_access(lint: &mut Lint<'_>, pair: &Pair, at: &Key, cause: &Key, way_out: &str) {
     if pair.nexus.is_none() {
         let message = "Nexus is made read-only by its API, and the settings do not say how to reach it";
-        lint.error(&takeover, message, "add nexus, or write takeover: promote");
+        lint.error(cause, message, format!("add nexus, or {way_out}"));
     }
     if lint.config().clusters.primary.is_none() {
         let message = format!("a recovery point begins in the pod of Nexus at {}", lint.active());
-        lint.error(&takeover, message, "add clusters: { primary: { kubeconfig: PATH } }");
+        lint.error(cause, message, "add clusters: { primary: { kubeconfig: PATH } }");
     }
     if pair.active_rbd().is_none_or(<[String]>::is_empty) {
         let message = format!("the settings do not say how to take a snapshot at {}", lint.active());
-        lint.error(&at.key("clone").key("rbd"), message, "write the program and its first arguments: [rbd, -c, PATH]");
+        lint.error(&at.key("rbd"), message, "write the program and its first arguments: [rbd, -c, PATH]");
     }
 }
 
@@ -155,6 +166,14 @@ pairs:
             assert_ne!(with(keys).digest, with("").digest, "{keys}");
             assert_ne!(with(keys).policy().pairs[0].plan, with("").policy().pairs[0].plan, "{keys}");
         }
+    }
+
+    #[test]
+    fn drills_on_a_copy_need_the_rbd_of_the_active_site_and_take_several_images() {
+        let from = "[p/one] } }\n    takeover: clone\n    clone: { rbd: [rbd] }";
+
+        assert_eq!(errors(from, "[p/one, p/two] } }\n    clone: { rbd: [rbd], drill_on_copy: true }"), [""; 0]);
+        assert_eq!(errors(from, "[p/one] } }\n    clone: { drill_on_copy: true }"), ["pairs[0].clone.rbd"]);
     }
 
     #[test]

@@ -221,6 +221,7 @@ impl Canonical for OnClone {
             licensed,
             drill_every,
             private,
+            drill_on_copy,
             first_drill: _,
             drill_on_change: _,
             drill_retry: _,
@@ -236,7 +237,8 @@ impl Canonical for OnClone {
             ("private", private.text()),
         ];
         let drills = (!self.drills().is_default()).then(|| ("drills", self.drills().text()));
-        record("OnClone", fields.into_iter().chain(drills))
+        let on_copy = drill_on_copy.then(|| ("drill_on_copy", drill_on_copy.text()));
+        record("OnClone", fields.into_iter().chain(drills).chain(on_copy))
     }
 }
 

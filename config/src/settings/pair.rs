@@ -155,6 +155,18 @@ impl Pair {
         }
     }
 
+    /// Whether it takes over by a promotion, and is drilled on full copies of its images.
+    #[must_use]
+    pub fn drills_on_copy(&self) -> bool {
+        self.takeover == Takeover::Promote && self.clone.drill_on_copy
+    }
+
+    /// Whether an isolated Nexus may be started at the standby site, beside the active one.
+    #[must_use]
+    pub fn has_second_nexus(&self) -> bool {
+        self.takeover == Takeover::Clone || self.clone.drill_on_copy
+    }
+
     /// The `rbd` that may take snapshots at the active site.
     #[must_use]
     pub fn active_rbd(&self) -> Option<&[String]> {

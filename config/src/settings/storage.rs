@@ -214,7 +214,7 @@ pub enum Takeover {
     Clone,
 }
 
-/// Details of `takeover: clone`.
+/// Details of `takeover: clone`, and of drills.
 #[derive(Debug, Clone, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct OnClone {
@@ -228,9 +228,12 @@ pub struct OnClone {
     pub prepare: bool,
     /// For Nexus Pro: Sonatype has confirmed that a second instance may run for drills and failovers.
     pub licensed: bool,
+    /// With `takeover: promote`: whether the pair has drills. Each makes a full copy of its images at the standby site.
+    pub drill_on_copy: bool,
     /// The interval of automatic drills.
     pub drill_every: Option<Span>,
-    /// With `drill_every`: whether the first drill follows the first recovery point at once, or after that time.
+    /// With `drill_every`: whether the first drill begins as soon as it can. Otherwise it comes after that time, or with `drill_on_copy`
+    /// waits for `understudy drill`.
     pub first_drill: bool,
     /// Whether a drill follows a change of the exported objects.
     pub drill_on_change: bool,
@@ -261,6 +264,7 @@ impl Default for OnClone {
             keep: 3,
             prepare: true,
             licensed: false,
+            drill_on_copy: false,
             drill_every: None,
             first_drill: true,
             drill_on_change: false,

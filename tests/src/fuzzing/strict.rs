@@ -31,6 +31,9 @@ pub(super) fn may_be(world: &str, name: &str, bytes: &[u8], value: &str) -> Verd
         ("bundle", "bundle") => no_sign_of_life_at_a(value),
         ("bundle", "deploy manifest") => no_sign_of_life_at_a(value),
         ("bundle", "volume handle") => handle(value),
+        ("nexus", "maven-metadata.xml") => {
+            value.contains("<versions>").then_some(()).ok_or("it has no list of versions".into())
+        }
         ("nexus", _) => is_json(bytes),
         // serde_json accepts invalid UTF-8 in unused keys, and kube passes it raw bytes.
         ("kubernetes", _) | ("orders", "status at the command line") => {

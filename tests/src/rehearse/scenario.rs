@@ -59,6 +59,7 @@ scenarios! {
     "false-alarm", on_clone::false_alarm, "A comes back before the approval: the clone and its objects are removed";
     "clone-killed-everywhere", killed::clone_killed_everywhere, "the daemon is killed after each record and each effect of a takeover on a clone: the same end each time";
     "drill", on_clone::drill, "a drill shows that B would serve, and leaves nothing";
+    "drill-on-copy", on_clone::drill_on_copy, "a pair that promotes is drilled on a full copy; A goes down in the next drill, and B is promoted";
     "damaged-copy", on_clone::damaged_copy, "rbd-mirror skips an object: the comparison finds it, a drill uses the proven point, and `repair` ends it";
     "published-by-hand", by_hand::published, "the daemon is down, and the prepared Nexus is published by hand: the daemon comes back, keeps it, fences A, and `return` works";
     "old-state", by_hand::old_state, "after a takeover the daemon starts on a backup from before the approval: the same";

@@ -41,6 +41,8 @@ pub struct TestbedOptions {
     pub hold_down: &'static str,
     /// How the standby site takes over: `promote` or `clone`.
     pub takeover: &'static str,
+    /// Whether a pair that promotes has drills.
+    pub drills_on_copy: bool,
     /// How long the fence retries an API server at A that refuses connections.
     pub refused_for: &'static str,
     /// Whether the daemon exports the objects of A by itself.
@@ -61,6 +63,7 @@ impl Default for TestbedOptions {
             approval_ttl: "1m",
             hold_down: "3s",
             takeover: "promote",
+            drills_on_copy: false,
             refused_for: "500ms",
             captures: false,
             page: false,
@@ -195,6 +198,7 @@ impl Testbed {
             .replace("@HOLD@", options.hold_down)
             .replace("@REFUSED@", options.refused_for)
             .replace("@TAKEOVER@", options.takeover)
+            .replace("@DRILLS@", if options.drills_on_copy { ", drill_on_copy: true" } else { "" })
             .replace("    @WITNESSES@\n", &witnesses)
     }
 

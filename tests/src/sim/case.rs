@@ -9,8 +9,8 @@
 use std::time::Duration;
 
 use understudy_core::{
-    ClonePolicy, Domain, Flap, Mode, PairPolicy, PlanPolicy, Policy, ProbePolicy, Purpose, SelfCheck, Site, SiteNames,
-    Step, WitnessKind, WitnessPolicy, possible_steps,
+    ClonePolicy, Domain, DrillSchedule, Flap, Mode, PairPolicy, PlanPolicy, Policy, ProbePolicy, Purpose, SelfCheck,
+    Site, SiteNames, Step, WitnessKind, WitnessPolicy, possible_steps,
 };
 
 use super::Ms;
@@ -173,6 +173,7 @@ impl Case {
         if rng.chance(35) {
             take_over_on_a_clone(&mut case, &mut rng);
         }
+        drill_on_a_copy(&mut case);
         if rng.chance(10) { case.with_replicas() } else { case }
     }
 
@@ -350,6 +351,7 @@ fn policy(rng: &mut Rng, environment: &Environment) -> Policy {
                 compare: None,
                 overlap: Some(secs(1)),
                 clone: None,
+                drills_on_copy: None,
             },
         }],
     }
@@ -478,6 +480,16 @@ fn take_over_on_a_clone(case: &mut Case, rng: &mut Rng) {
     // One drill at the first recovery point. It draws no random numbers, so that other seeds keep their cases.
     if case.faults.len().is_multiple_of(4) {
         case.policy.pairs[0].plan.clone.iter_mut().for_each(|clone| clone.drill_every = Some(secs(7 * 24 * 3600)));
+    }
+}
+
+/// Some of the pairs that promote are drilled as soon as they can. It has random numbers of its own, so that other seeds keep their cases.
+fn drill_on_a_copy(case: &mut Case) {
+    let mut rng = Rng::new(case.seed, 57);
+    let plan = &mut case.policy.pairs[0].plan;
+    if plan.clone.is_none() && plan.mirrored && plan.kubernetes && case.seed.is_multiple_of(11) {
+        plan.drills_on_copy = Some(DrillSchedule { every: Some(secs(7 * 24 * 3600)), ..DrillSchedule::default() });
+        case.faults.push(in_a_step(&mut rng, &[Step::FullCopy, Step::Clone, Step::Start, Step::Check, Step::Discard]));
     }
 }
 

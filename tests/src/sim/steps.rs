@@ -475,7 +475,8 @@ impl Sim<'_> {
             Step::RouteCheck => self.route_check(task),
             Step::MirrorBack => self.mirror_back(task),
             Step::Report => done(""),
-            Step::Clone
+            Step::FullCopy
+            | Step::Clone
             | Step::Start
             | Step::Check
             | Step::Release

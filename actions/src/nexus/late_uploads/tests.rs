@@ -78,6 +78,29 @@ async fn what_is_new_is_copied_once_and_what_both_have_changed_is_listed() {
 }
 
 #[tokio::test]
+async fn a_copied_version_is_added_to_the_metadata_that_both_sites_have_changed() {
+    const PATH: &str = "maven-releases/org/x/maven-metadata.xml";
+    let metadata = |versions: &str| {
+        let lines = versions.split(' ').map(|one| format!("\n      <version>{one}</version>"));
+        format!("<versions>{}\n    </versions>", lines.collect::<Vec<_>>().concat())
+    };
+    let sites = Sites::new().await;
+    sites.old.put("maven-releases/org/x/2/x-2.jar", "jar", PARTED + 50);
+    for (nexus, versions) in [(&sites.old, "0 1 2"), (&sites.serving, "1 3")] {
+        nexus.put(PATH, metadata(versions).leak(), PARTED + 50);
+        nexus.put(&format!("{PATH}.md5"), versions, PARTED + 50);
+    }
+
+    let (_, list) = sites.carry().await;
+
+    let merged = metadata("1 2 3");
+    let [(_, md5), ..] = understudy_clients::nexus::maven::checksums(&merged);
+    assert_eq!((list.as_str(), sites.served(PATH)), ("", Some(merged.into())));
+    assert_eq!(sites.served(&format!("{PATH}.md5")), Some(md5.into()));
+    assert_eq!(sites.served(&format!("{PATH}.sha512")), None);
+}
+
+#[tokio::test]
 async fn a_file_without_content_is_listed_and_replaces_nothing() {
     let sites = Sites::new().await;
     sites.old.put_broken("maven-releases/lost", PARTED + 50);

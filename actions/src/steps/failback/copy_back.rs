@@ -7,8 +7,9 @@ use tokio::time::{Instant, sleep};
 use understudy_core::{Failure, Note};
 
 use super::pass::Passes;
-use super::sites::{ReturnSites, STALLED_WHILE_SERVING as STALL_LIMIT, size};
+use super::sites::{ReturnSites, STALLED_WHILE_SERVING as STALL_LIMIT};
 use super::users;
+use crate::context::estimate::size;
 use crate::rbd::snapshots;
 use crate::{Context, StepDone, StepError};
 

@@ -10,8 +10,9 @@ use understudy_core::note::FROZEN;
 use understudy_core::{DB_FLUSH_MS, Note, RecoveryPoint, Site, Step};
 
 use super::pass::Passes;
-use super::sites::{ReturnSites, size};
+use super::sites::ReturnSites;
 use super::{preserve, users};
+use crate::context::estimate::size;
 use crate::nexus::App;
 use crate::rbd::recovery_point;
 use crate::{Context, StepDone, StepError};

@@ -14,8 +14,8 @@ use understudy_core::{Note, Step};
 
 use super::ledger::{Comparison, Entry, Ledger};
 use super::preserve;
-use super::sites::{ReturnSites, size};
-use crate::context::estimate::Estimate;
+use super::sites::ReturnSites;
+use crate::context::estimate::{Estimate, size};
 use crate::context::{json_note, under_lease};
 use crate::rbd::{change_again, snapshots};
 use crate::{Context, StepError};

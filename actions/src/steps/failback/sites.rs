@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use understudy_clients::rbd_diff::{Extent, total, union};
-use understudy_clients::rbd_output::{Snapshot, complete};
 use understudy_core::{ImageName, RecoveryPoint, Step};
 
 use crate::clones::CloneRef;
@@ -48,7 +47,7 @@ impl<'a> ReturnSites<'a> {
         let [image] = images else {
             return Err(StepError::permanent("only a pair with one image returns from a clone"));
         };
-        let base = snapshots::names(&here.rbd()?, &clone).await?.iter().find_map(|name| snapshots::point_of_base(name));
+        let base = snapshots::base(&here.rbd()?, &clone).await?;
         Ok(Self { here, there, clone, image: image.clone(), point: base.or(noted) })
     }
 
@@ -108,36 +107,8 @@ impl<'a> ReturnSites<'a> {
         mirror.until_room(if are_users_served { STALLED_WHILE_SERVING } else { ctx.stall_limit() }).await
     }
 
-    /// Waits until the data of the snapshot `name` of the image is complete here, as long as the copy makes progress within
-    /// `time_limit`. Returns whether the snapshot itself has arrived: rbd-mirror passes over one that was taken at the same moment as
-    /// a mirror snapshot.
+    /// As [`Mirror::until_arrived`], for the old site's image.
     pub async fn until_mirrored(&self, ctx: &Context, name: &str, time_limit: Duration) -> Result<bool, StepError> {
-        let at_source = self.there.rbd()?.snapshots(&self.image).await?;
-        let id = at_source.iter().find(|snapshot| snapshot.name == name).map_or(u64::MAX, |snapshot| snapshot.id);
-        let left = || async {
-            let all = self.here.rbd()?.snapshots(&self.image).await?;
-            let newest = all.iter().rev().find_map(|snapshot| snapshot.mirror.as_ref());
-            let object = newest.filter(|copy| !copy.complete).and_then(|copy| copy.last_copied_object_number);
-            let state = object.map_or("it has not begun".into(), |object| format!("it is at object {object}"));
-            let mut copies = all.iter().filter_map(|snapshot| snapshot.mirror.as_ref());
-            let is_here =
-                copies.any(|copy| copy.complete && copy.primary_snap_id > Some(id)) || has_arrived(&all, name);
-            Ok((!is_here).then(|| {
-                format!("waiting for rbd-mirror to copy {}@{name} to {}: {state}", self.image, self.here.name())
-            }))
-        };
-        ctx.until(time_limit, left).await?;
-        Ok(has_arrived(&self.here.rbd()?.snapshots(&self.image).await?, name))
+        Mirror::of(&self.there, &self.here, &self.image, &*ctx.gate)?.until_arrived(name, time_limit).await
     }
-}
-
-fn has_arrived(all: &[Snapshot], name: &str) -> bool {
-    complete(all).any(|known| known == name)
-}
-
-/// Formats a number of bytes in MiB or GiB.
-pub(super) fn size(bytes: u64) -> String {
-    let (unit, name) = if bytes < 1 << 30 { (1 << 20, "MiB") } else { (1 << 30, "GiB") };
-    let tenths = bytes.saturating_mul(10).div_ceil(unit);
-    format!("{}.{} {name}", tenths / 10, tenths % 10)
 }

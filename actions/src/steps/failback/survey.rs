@@ -7,9 +7,10 @@ use understudy_clients::rbd_diff::{Diff, total};
 use understudy_core::ImageName;
 use understudy_core::note::WAITS;
 
-use super::sites::{Difference, ReturnSites, size};
+use super::sites::{Difference, ReturnSites};
 use super::users;
 use crate::clones::serving;
+use crate::context::estimate::size;
 use crate::k8s::pods;
 use crate::rbd::change_again;
 use crate::rbd::claims::{image_at, images_of};

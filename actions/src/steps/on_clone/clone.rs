@@ -56,7 +56,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
             // Nothing is created without a recovery point.
             arrived(ctx, &cli, source).await?;
             chosen(ctx, &cli, source).await?;
-            begin(ctx, &cli, source).await?
+            begin(ctx, &cli, &ctx.input.images).await?
         }
     };
     restore::put(ctx, &exported.without_claims()).await?;
@@ -103,7 +103,11 @@ pub(crate) fn cloneable(bundle: &Bundle) -> Result<&Claim, StepError> {
 }
 
 /// Another Nexus may serve from a claim that this run has not made, and must not be isolated.
-async fn refuse_foreign_claim(ctx: &Context, bundle: &Bundle, Claim { claim, .. }: &Claim) -> Result<(), StepError> {
+pub(super) async fn refuse_foreign_claim(
+    ctx: &Context,
+    bundle: &Bundle,
+    Claim { claim, .. }: &Claim,
+) -> Result<(), StepError> {
     let at = Object::core(ctx.standby()?, &bundle.namespace, &claim.kind, &claim.name);
     let noted = CloneRef::noted(ctx.notes())?;
     let is_ours = |found| noted.as_ref().is_some_and(|clone| run_of(found) == Some(&clone.run));
@@ -112,11 +116,13 @@ async fn refuse_foreign_claim(ctx: &Context, bundle: &Bundle, Claim { claim, .. 
 
 /// Notes that this run creates a clone. From then on, objects with its annotations and names count as its own, so none
 /// may exist yet: a daemon with a new state directory numbers its runs from the beginning.
-async fn begin(ctx: &Context, cli: &Cli<'_>, source: &ImageName) -> Result<CloneRef, StepError> {
+pub(super) async fn begin(ctx: &Context, cli: &Cli<'_>, sources: &[ImageName]) -> Result<CloneRef, StepError> {
     let clone = CloneRef::new(ctx);
-    let image = clone.static_image(source);
-    if exists(cli, &image).await? {
-        return Err(exists_already(ctx, &image));
+    for (n, source) in sources.iter().enumerate() {
+        let image = clone.static_image(n, source);
+        if exists(cli, &image).await? {
+            return Err(exists_already(ctx, &image));
+        }
     }
     ctx.note(MADE_BY, &clone.run).await?;
     ctx.note(NAME, &clone.name).await?;
@@ -156,7 +162,7 @@ async fn choose_volume(
     let is_empty = clone.image.is_none();
     objects::delete_claim(ctx, clone, bundle, claim, is_empty, &mut Poller::within(PROVISIONER_WITHIN)).await?;
     ctx.warn(Some("static"), static_because(ctx, &why)).await?;
-    let image = clone.static_image(source);
+    let image = clone.static_image(0, source);
     ctx.note(IMAGE, &image).await?;
     clone.image = Some(image);
     Ok(())

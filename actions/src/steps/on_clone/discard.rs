@@ -1,5 +1,6 @@
 //! Step `discard`: deletes a clone that users never had, with Nexus and all that was created for it.
 
+use super::full_copy;
 use crate::clones::CloneRef;
 use crate::clones::removal::{WITHIN, as_preparation, leftover, remove};
 use crate::{Context, StepDone, StepError};
@@ -10,6 +11,13 @@ use crate::{Context, StepDone, StepError};
 /// [`StepError`] if the clone may have served, or something of it is left.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     leftover(ctx).await?;
+    // A failover may be waiting, and needs none of these names.
+    if ctx.pair.drills_on_copy()
+        && let Err(error) = full_copy::clean_up(ctx).await
+    {
+        ctx.warn(Some("copy"), format!("a copy or a snapshot is left until the next drill: {}", error.with_causes()))
+            .await?;
+    }
     let Some(clone) = CloneRef::noted(ctx.notes())? else { return Ok(StepDone::with_detail("nothing was made")) };
     let (clone, fate) = as_preparation(ctx, clone).await?;
     remove(ctx, &clone, fate, WITHIN).await.map(StepDone::with_detail)

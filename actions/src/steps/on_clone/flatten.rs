@@ -23,7 +23,7 @@ use crate::rbd::snapshots;
 use crate::{Context, Gatekeeper, StepDone, StepError};
 
 /// For one percent of the image. That of a terabyte takes a minute (measured: 6 s for each GiB).
-const STALL_LIMIT: Duration = Duration::from_secs(2 * 3600);
+pub(super) const STALL_LIMIT: Duration = Duration::from_secs(2 * 3600);
 
 /// A pod that has not mounted the volume by then waits for something else.
 const MAX_PAUSE: Duration = Duration::from_secs(1800);
@@ -78,7 +78,11 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 }
 
 /// Shows what `rbd` prints as `progress`. Returns when it has printed nothing for [`STALL_LIMIT`].
-async fn show_until_stalled(gate: &dyn Gatekeeper, image: &ImageName, mut progress: watch::Receiver<String>) {
+pub(super) async fn show_until_stalled(
+    gate: &dyn Gatekeeper,
+    image: &ImageName,
+    mut progress: watch::Receiver<String>,
+) {
     let estimate = Estimate::since(0);
     while let Ok(Ok(())) = timeout(STALL_LIMIT, progress.changed()).await {
         if let Some(percent) = percent_done(&progress.borrow_and_update()) {
@@ -91,7 +95,7 @@ async fn show_until_stalled(gate: &dyn Gatekeeper, image: &ImageName, mut progre
 async fn clone(ctx: &Context) -> Result<CloneRef, StepError> {
     if let Some(noted) = CloneRef::noted(ctx.notes())?
         && let Some(image) = &noted.image
-        && cli(ctx)?.info(image).await.is_ok_and(|info| !info.is_clone)
+        && serving::is_clone(&cli(ctx)?, image).await.is_ok_and(|is_clone| !is_clone)
     {
         return Ok(noted);
     }

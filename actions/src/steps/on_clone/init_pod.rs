@@ -13,7 +13,8 @@ use kube::Api;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use crate::clones::isolation::{self, CONNECTS, TEST_LABEL};
+use super::placement;
+use crate::clones::isolation::{self, CONNECTS, TEST_LABEL, Targets};
 use crate::clones::{CloneRef, objects};
 use crate::context::poller::Poller;
 use crate::k8s::call::shortened;
@@ -38,17 +39,21 @@ const NOT_ISOLATED: i32 = 66;
 const NO_TOOL: i32 = 67;
 const NO_CONNECTION: i32 = 68;
 
-/// The first container ends once a connection works. Without that, a connection that fails later would prove nothing.
+/// The first container ends once a connection works. Without that, a connection that fails later would prove nothing. On a
+/// control-plane node it also notes another target that it reaches.
 const CONNECT: &str = r#"end=$(($(date +%s) + LIMIT))
-until connects; do [ "$(date +%s)" -lt $end ] || exit 68; pause; done"#;
+until connects; do [ "$(date +%s)" -lt $end ] || exit 68; pause; done
+for one in $others $others $others; do if reaches "$one"; then echo "$one" >"$REACHED"; break; fi; pause; done"#;
 
 /// The second container waits until two connections in a row fail: an enforcer needs up to 7 s to apply a change (measured on
-/// kube-router under load). The folder of Nexus is the volume itself, or one in it.
+/// kube-router under load). The folder of Nexus is one of the volumes, or a folder in one.
 const MARK: &str = r#"cd "$DATA" || exit
-for data in . ./*; do [ ! -d "$data/db" ] || break; done
+for data in ./* ./*/*; do [ ! -d "$data/db" ] || break; done
 [ -d "$data/db" ] || exit 65
 end=$(($(date +%s) + LIMIT))
-while connects || connects; do [ "$(date +%s)" -lt $end ] || exit 66; pause; done
+other=$(cat "$REACHED" 2>/dev/null)
+is_open() { { connects || connects; } && { [ -z "$other" ] || reaches "$other" || reaches "$other"; }; }
+while is_open; do [ "$(date +%s)" -lt $end ] || exit 66; pause; done
 printf %s "$MARKER" >"$data/db/frozen.marker" || exit
 # Only this file system: another one on the node may hang.
 sync -f "$data" 2>/dev/null || sync"#;
@@ -70,8 +75,11 @@ pub(super) async fn run(
 ) -> Result<(), StepError> {
     let client = ctx.standby()?;
     let at = Object::core(client, &bundle.namespace, "Pod", &clone.name);
-    let mut pod =
-        accepted(ctx, &at, manifest(ctx, ctx.input.run.as_str(), &clone.name, bundle, template, resource)).await?;
+    let pod = manifest(ctx, clone, bundle, template, resource, &Targets::read(client).await);
+    let mut pod = accepted(ctx, &at, pod).await?;
+    if ctx.uses_clone() {
+        placement::avoid_old_kernels(ctx, bundle, &pod["spec"]).await?;
+    }
     ctx.may_wait("init-pod", WITHIN).await?;
     loop {
         objects::delete_and_wait(ctx, &at, clone, &mut Poller::within(GONE_WITHIN)).await?;
@@ -175,13 +183,14 @@ fn ended(containers: &Option<Vec<ContainerStatus>>) -> Option<&ContainerStateTer
 
 fn refusal(ctx: &Context, end: &ContainerStateTerminated) -> StepError {
     let site = ctx.standby_site();
+    let way_out = ctx.without_second_nexus();
     StepError::permanent(match end.exit_code {
         NO_NEXUS => "the clone holds no Nexus: it has no folder db".to_owned(),
-        NOT_ISOLATED => isolation::not_enforced(site),
+        NOT_ISOLATED => isolation::not_enforced(ctx),
         NO_TOOL => "the isolation cannot be tested: the image of Nexus has none of curl, bash and nc".to_owned(),
         NO_CONNECTION => format!(
             "the isolation cannot be tested: a pod at {site} cannot connect to the Service kubernetes even while a NetworkPolicy allows \
-             it. Allow that connection, or set takeover: promote"
+             it. Allow that connection, or {way_out}"
         ),
         code => {
             let message = end.message.as_deref().or(end.reason.as_deref()).unwrap_or_default();
@@ -193,15 +202,31 @@ fn refusal(ctx: &Context, end: &ContainerStateTerminated) -> StepError {
 /// The pod. It asks for the resources of Nexus, and so fits every quota and limit range that Nexus fits.
 pub(crate) fn manifest(
     ctx: &ReadContext,
-    run: &str,
-    name: &str,
+    clone: &CloneRef,
     bundle: &Bundle,
     template: &PodTemplate,
     resource: &CustomResource,
+    targets: &Targets,
 ) -> Value {
-    let claim = bundle.claims.first().map_or("", |claim| claim.claim.name.as_str());
-    let env = [("MARKER", App::frozen_marker(run)), ("LIMIT", LIMIT.into()), ("DATA", "/nexus-data".into())];
-    let env = env.map(|(name, value)| json!({ "name": name, "value": value }));
+    let marker = App::frozen_marker(&clone.run);
+    let env = [
+        ("MARKER", marker.as_str()),
+        ("LIMIT", LIMIT),
+        ("DATA", "/volumes"),
+        ("REACHED", "/test/reached"),
+        ("API_SERVERS", &targets.api_servers),
+        ("NAME_SERVER", &targets.name_server),
+    ];
+    let mut env = env.map(|(name, value)| json!({ "name": name, "value": value })).to_vec();
+    env.push(json!({ "name": "NODE", "valueFrom": { "fieldRef": { "fieldPath": "status.hostIP" } } }));
+    let of_claim = |(n, claim)| {
+        let name = format!("data-{n}");
+        let volume = json!({ "name": name, "persistentVolumeClaim": { "claimName": claim } });
+        (volume, json!({ "name": name, "mountPath": format!("/volumes/{n}") }))
+    };
+    let shared = (json!({ "name": "test", "emptyDir": {} }), json!({ "name": "test", "mountPath": "/test" }));
+    let (volumes, mounts): (Vec<Value>, Vec<Value>) =
+        bundle.claim_names().enumerate().map(of_claim).chain([shared]).unzip();
     let container = |name: &str, script: &str| {
         json!({
             "name": name,
@@ -211,7 +236,7 @@ pub(crate) fn manifest(
             "resources": template.resources,
             "command": ["sh", "-c", format!("{CONNECTS}\n{script}")],
             "env": env,
-            "volumeMounts": [{ "name": "data", "mountPath": "/nexus-data" }],
+            "volumeMounts": mounts,
             "terminationMessagePolicy": "FallbackToLogsOnError",
         })
     };
@@ -227,7 +252,7 @@ pub(crate) fn manifest(
     let mut pod = json!({
         "apiVersion": "v1",
         "kind": "Pod",
-        "metadata": { "name": name, "labels": labels },
+        "metadata": { "name": clone.name, "labels": labels },
         "spec": {
             "restartPolicy": "Never",
             "terminationGracePeriodSeconds": 1,
@@ -239,7 +264,7 @@ pub(crate) fn manifest(
             "tolerations": placed("tolerations", &template.tolerations),
             "nodeSelector": placed("nodeSelector", &template.node_selector),
             "affinity": placed("affinity", &template.affinity),
-            "volumes": [{ "name": "data", "persistentVolumeClaim": { "claimName": claim } }],
+            "volumes": volumes,
             "initContainers": [container("connect", CONNECT)],
             "containers": [container("mark", MARK)],
         },

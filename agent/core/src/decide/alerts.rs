@@ -207,7 +207,7 @@ impl PairContext<'_> {
 
     fn failed_drill(&mut self) -> Cause {
         let failure = self.durable.drills.failure.as_ref();
-        let Some(failure) = failure.filter(|_| self.stands_by() && self.rules.plan.clone.is_some()) else {
+        let Some(failure) = failure.filter(|_| self.stands_by() && self.rules.plan.drill_schedule().is_some()) else {
             return Cause::Absent;
         };
         let cause = format!("Drill {} failed at {}", failure.run, failure.why);

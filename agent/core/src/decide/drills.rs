@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 use super::start::begin;
 use crate::detect::PairContext;
 use crate::model::{
-    Authority, DrillFailure, Mode, PageKind, Phase, Record, Role, Run, RunKind, SCHEDULE, Site, Step, StepStatus,
-    Verdict, backoff, millis, signed,
+    Authority, DrillFailure, DrillSchedule, Mode, PageKind, Phase, Record, Role, Run, RunKind, SCHEDULE, Site, Step,
+    StepStatus, Verdict, backoff, millis, signed,
 };
 use crate::run::RunState;
 
@@ -39,6 +39,9 @@ pub struct DrillStatus {
     /// Why no drill can run, if the state is `impossible`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub obstacle: Option<DrillObstacle>,
+    /// Whether drills run on full copies of the images, because the pair takes over by a promotion.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub on_copy: bool,
     /// The drill that failed, if the state is `failed`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<DrillFailure>,
@@ -53,6 +56,14 @@ pub struct DrillStatus {
     /// The warnings of the last drill that succeeded.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
+}
+
+impl DrillStatus {
+    /// Whether the pair has `takeover: promote`.
+    #[must_use]
+    pub fn is_of_promotion(&self) -> bool {
+        self.on_copy || self.obstacle == Some(DrillObstacle::Promote)
+    }
 }
 
 /// Whether a takeover is proven by a drill.
@@ -89,7 +100,7 @@ impl DrillState {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum DrillObstacle {
-    /// The pair has `takeover: promote`.
+    /// The pair has `takeover: promote`, and lacks `clone.drill_on_copy`.
     Promote,
     /// The pair has `mode: observe`.
     Observe,
@@ -138,10 +149,10 @@ impl PairContext<'_> {
 
     /// When the next drill is due, in milliseconds since the Unix epoch, and the setting that asks for it.
     fn next_drill(&self) -> Option<(i64, &'static str)> {
-        let clone = self.rules.plan.clone.as_ref().filter(|_| self.durable.point.is_some())?;
-        let policy = clone.drills;
+        let DrillSchedule { every, triggers: policy } =
+            self.rules.plan.drill_schedule().filter(|_| !self.lacks_point_to_drill())?;
         let drills = &self.durable.drills;
-        let regular = clone.drill_every.and_then(|every| {
+        let regular = every.and_then(|every| {
             let run = self.durable.run.as_ref().filter(|run| run.kind.is_drill());
             let last = [run.map(|run| run.started.wall_ms), self.durable.drill.map(|drill| drill.at_wall_ms)];
             match last.into_iter().flatten().map(|at| self.after(at, every)).max() {
@@ -177,7 +188,7 @@ impl PairContext<'_> {
             return;
         };
         let Some(StepStatus::Stuck { since, .. }) = run.entry(Step::Discard).map(|entry| &entry.status) else { return };
-        let retry = self.rules.plan.clone.as_ref().and_then(|clone| clone.drills.retry);
+        let retry = self.rules.plan.drill_schedule().and_then(|schedule| schedule.triggers.retry);
         let is_due = match self.watch.hold {
             Some(hold) => since.wall_ms < hold.since.wall_ms,
             None => retry.is_some_and(|retry| self.after(since.wall_ms, retry) <= self.now.wall_ms),
@@ -246,6 +257,7 @@ impl PairContext<'_> {
         Some(DrillStatus {
             state,
             obstacle,
+            on_copy: self.rules.plan.drills_on_copy.is_some(),
             failure,
             reason,
             next: (state != DrillState::Passed).then_some(next),
@@ -256,14 +268,19 @@ impl PairContext<'_> {
 
     /// For how long a drill counts. The next one has a day to succeed.
     fn recent(&self) -> Duration {
-        self.rules.plan.clone.as_ref().and_then(|clone| clone.drill_every).map_or(RECENT, |every| every + DAY)
+        self.rules.plan.drill_schedule().and_then(|schedule| schedule.every).map_or(RECENT, |every| every + DAY)
+    }
+
+    /// A drill on full copies takes its own snapshots.
+    pub(super) fn lacks_point_to_drill(&self) -> bool {
+        self.rules.plan.clone.is_some() && self.durable.point.is_none()
     }
 
     fn drill_obstacle(&self) -> Option<DrillObstacle> {
         match () {
-            () if self.rules.plan.clone.is_none() => Some(DrillObstacle::Promote),
+            () if self.rules.plan.drill_schedule().is_none() => Some(DrillObstacle::Promote),
             () if self.rules.mode == Mode::Observe => Some(DrillObstacle::Observe),
-            () if self.durable.point.is_none() => Some(DrillObstacle::NoRecoveryPoint),
+            () if self.lacks_point_to_drill() => Some(DrillObstacle::NoRecoveryPoint),
             () => None,
         }
     }
@@ -274,10 +291,8 @@ impl PairContext<'_> {
         let local = self.site(Site::Local);
         match (obstacle, &self.watch.points.problem) {
             (DrillObstacle::Promote, _) => (
-                "the pair takes over by a promotion, which cannot be drilled".into(),
-                format!(
-                    "`understudy preflight {name}` checks what it can. If the volume can be cloned, set `takeover: clone`"
-                ),
+                "the pair takes over by a promotion, and has no drills".into(),
+                "set `clone: { drill_on_copy: true }` and reload".into(),
             ),
             (DrillObstacle::Observe, _) => {
                 ("mode is observe, and a drill writes".into(), "set `mode: confirm` and reload".into())

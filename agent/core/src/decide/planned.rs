@@ -59,10 +59,13 @@ pub(super) fn start_kind(
         RunKind::Drill if pair.durable.role != Role::AtRemote => {
             return refuse(format!("{local} is active: there is nothing to drill until the service has returned"));
         }
-        RunKind::Drill if pair.rules.plan.clone.is_none() => {
-            return refuse("the pair takes over by a promotion, which cannot be drilled: set `takeover: clone`".into());
+        RunKind::Drill if pair.rules.plan.drill_schedule().is_none() => {
+            return refuse(format!(
+                "the pair takes over by a promotion, so a drill needs a full copy of its images at {local}: set \
+                 `clone: {{ drill_on_copy: true }}` and reload"
+            ));
         }
-        RunKind::Drill if pair.durable.point.is_none() => {
+        RunKind::Drill if pair.lacks_point_to_drill() => {
             let why = pair.watch.points.problem.as_deref().unwrap_or("none was taken since the daemon was started");
             return refuse(format!("there is no recovery point at {local} yet: {why}"));
         }

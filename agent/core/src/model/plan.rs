@@ -12,9 +12,9 @@ use super::purpose::Purpose;
 use super::reading::Site;
 use super::step::Step::{
     self, Bound, Carry, CatchUp, Check, CleanPromote, Clear, Clone, ConsistencyPoint, Copy, CopyBack, Demote, Deploy,
-    Discard, Fence, Flatten, HandOver, Hold, Home, LastPoint, MirrorBack, Preserve, Promote, PromoteRecheck, Quiesce,
-    Recheck, Refence, Release, Replicate, Report, Restore, RollBack, Route, RouteCheck, Start, Stop, Survey, UndoPoint,
-    Unfence, Verify,
+    Discard, Fence, Flatten, FullCopy, HandOver, Hold, Home, LastPoint, MirrorBack, Preserve, Promote, PromoteRecheck,
+    Quiesce, Recheck, Refence, Release, Replicate, Report, Restore, RollBack, Route, RouteCheck, Start, Stop, Survey,
+    UndoPoint, Unfence, Verify,
 };
 
 /// What a kind of run does.
@@ -172,15 +172,16 @@ const TAKEOVER: Plan = Plan {
     row(Discard,          cloned,           &[],                                           (Undo, Free),         true,  None),
 ]};
 
-/// The preparation of a takeover, without touching production.
+/// The preparation of a takeover, without touching production. A pair that promotes gets full copies in place of a clone.
 #[rustfmt::skip]
 const DRILL: Plan = Plan {
     destination: None, planned: false, data: DataEffect::TrialClone, fence: FenceMethod::NotFenced, no_return: None,
     rows: &[
-    row(Clone,            cloned,           &[],                                           (Prepare, Free),      false, Some(Discard)),
-    row(Start,            cloned,           &[Clone],                                      (Prepare, Free),      false, None),
-    row(Check,            cloned,           &[Start],                                      (Prepare, Free),      false, None),
-    row(Discard,          cloned,           &[Check],                                      (Settle, Free),       true,  None),
+    row(FullCopy,         |p| p.drills_on_copy.is_some(), &[],                             (Prepare, Free),      false, Some(Discard)),
+    row(Clone,            drilled,          &[FullCopy],                                   (Prepare, Free),      false, Some(Discard)),
+    row(Start,            drilled,          &[Clone],                                      (Prepare, Free),      false, None),
+    row(Check,            drilled,          &[Start],                                      (Prepare, Free),      false, None),
+    row(Discard,          drilled,          &[Check],                                      (Settle, Free),       true,  None),
     row(Report,           |_| true,         &[Discard],                                    (Settle, Free),       true,  None),
 ]};
 
@@ -311,6 +312,10 @@ fn moves_data(pair: &PlanPolicy) -> bool {
 
 fn cloned(pair: &PlanPolicy) -> bool {
     pair.clone.is_some()
+}
+
+fn drilled(pair: &PlanPolicy) -> bool {
+    pair.drill_schedule().is_some()
 }
 
 impl RunKind {
@@ -447,6 +452,7 @@ pub fn possible_steps(pair: &PlanPolicy) -> Vec<Step> {
         Purpose::Watch => false,
         Purpose::Route => matches!(kind, RunKind::Reroute | RunKind::Return),
         Purpose::Failover if kind.swaps_roles() => pair.demotes,
+        Purpose::Failover if kind.is_drill() => drilled(pair),
         Purpose::Failover => !kind.only_routes() && (kind.is_failover() || pair.clone.is_some()),
     });
     for step in kinds.flat_map(|kind| kind.steps(pair)) {

@@ -283,9 +283,30 @@ pub struct PlanPolicy {
     /// How this site takes over on a clone; none = by a promote alone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clone: Option<ClonePolicy>,
+    /// When a pair that promotes is drilled, on full copies of its images; none = it has no drills.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub drills_on_copy: Option<DrillSchedule>,
     /// How the copy is compared with the active site; none = it is not.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub compare: Option<ComparePolicy>,
+}
+
+impl PlanPolicy {
+    /// When drills start automatically; none = the pair has no drills.
+    #[must_use]
+    pub fn drill_schedule(&self) -> Option<DrillSchedule> {
+        let of_clone = |clone: &ClonePolicy| DrillSchedule { every: clone.drill_every, triggers: clone.drills };
+        self.clone.as_ref().map(of_clone).or(self.drills_on_copy)
+    }
+}
+
+/// When drills start automatically.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct DrillSchedule {
+    /// The time between two drills; none = there are no regular ones.
+    pub every: Option<Duration>,
+    /// The other triggers.
+    pub triggers: DrillPolicy,
 }
 
 /// How a site takes over on a clone of a recovery point.

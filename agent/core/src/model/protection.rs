@@ -230,7 +230,7 @@ pub enum Concern {
     NoRecoveryPoint,
     /// Recovery points are not taken as configured.
     RecoveryPointsFail,
-    /// A takeover by promotion cannot be drilled, so only the preflight checks vouch for it.
+    /// The pair takes over by a promotion and has no drills, so only the preflight checks vouch for it.
     NotDrillable,
 }
 

@@ -186,7 +186,11 @@ impl Run {
     /// Since when Nexus is ready on its clone, if it is.
     #[must_use]
     pub fn ready_at(&self) -> Option<Now> {
-        match self.entry(Step::Check).map(|entry| &entry.status) {
+        self.done_at(Step::Check)
+    }
+
+    fn done_at(&self, step: Step) -> Option<Now> {
+        match self.entry(step).map(|entry| &entry.status) {
             Some(StepStatus::Done { at, .. }) => Some(*at),
             _ => None,
         }
@@ -198,14 +202,15 @@ impl Run {
         self.preference().is_some_and(|preference| preference.within_ms.is_none())
     }
 
-    /// How long it took until Nexus was ready, without what only a drill reads.
+    /// How long it took until Nexus was ready, without what only a drill copies and reads.
     #[must_use]
     pub fn ready_after_ms(&self) -> Option<u64> {
         let read_ms = self.noted(Step::Check, &note::READ_MS).unwrap_or(0);
         let ready = self.ready_at()?;
-        let passed_ms = match ready.boot_id == self.started.boot_id {
-            true => ready.boot_ms.saturating_sub(self.started.boot_ms),
-            false => ready.wall_ms.abs_diff(self.started.wall_ms),
+        let began = self.done_at(Step::FullCopy).unwrap_or(self.started);
+        let passed_ms = match ready.boot_id == began.boot_id {
+            true => ready.boot_ms.saturating_sub(began.boot_ms),
+            false => ready.wall_ms.abs_diff(began.wall_ms),
         };
         Some(passed_ms.saturating_sub(read_ms))
     }

@@ -153,7 +153,7 @@ steps! {
         "Writes the report.";
     Clone "clone" [Preparation, Normal, Seconds(1), EXPORTS, TAKEOVER]
         "Clone the recovery point"
-        "Clones the newest recovery point, and creates its volume, claim and Secrets.";
+        "Clones the newest recovery point, or takes the images of `full-copy`, and creates volumes, claims and Secrets.";
     Start "start" [Preparation, NexusStart, AfterStart(0), EXPORTS, TAKEOVER]
         "Start Nexus on the clone"
         "Starts Nexus on the clone: read-only, without tasks, and isolated.";
@@ -223,6 +223,9 @@ steps! {
     RollBack "roll-back" [Write, Long, AfterStart(15), EXPORTS, BOTH_CEPHS]
         "Start Nexus again where it was"
         "Promotes the images and starts Nexus again at the site that the service was to leave.";
+    FullCopy "full-copy" [Preparation, Long, Unknown, EXPORTS, Some("clone.drill_on_copy")]
+        "Copy the images for the drill"
+        "Takes a snapshot of each image, and copies it to a new image at this site, if there is room.";
 }
 
 const ROUTE: StepSpec = StepSpec {

@@ -152,7 +152,7 @@ fn a_pair_that_cannot_be_drilled_says_why() {
     unlicensed.event(Event::PointTaken { pair: PAIR, problem: Some("Nexus Pro has no licence".into()) });
 
     for (world, obstacle, words) in [
-        (World::healthy(policy()), DrillObstacle::Promote, "takeover: clone"),
+        (World::healthy(policy()), DrillObstacle::Promote, "drill_on_copy"),
         (World::with_a_point(observing), DrillObstacle::Observe, "mode: confirm"),
         (World::healthy(cloning()), DrillObstacle::NoRecoveryPoint, "wait for the first"),
         (unlicensed, DrillObstacle::NoRecoveryPoint, "Nexus Pro has no licence"),
@@ -161,6 +161,22 @@ fn a_pair_that_cannot_be_drilled_says_why() {
         assert_eq!((status.state, status.obstacle), (DrillState::Impossible, Some(obstacle)));
         assert!(format!("{status:?}").contains(words), "{status:?}");
     }
+}
+
+#[test]
+fn a_pair_that_promotes_is_drilled_on_a_copy_whose_time_is_not_part_of_the_estimate() {
+    let mut policy = policy();
+    policy.pairs[0].plan.drills_on_copy = Some(DrillSchedule { every: Some(secs(7 * DAY)), ..Default::default() });
+    let mut world = World::healthy(policy);
+    assert_eq!(status(&world).state, DrillState::Never);
+
+    world.run(600);
+    assert!(is_running(&world, Step::FullCopy));
+    world.play_until(None);
+
+    let status = status(&world);
+    assert_eq!((status.state, status.on_copy), (DrillState::Passed, true));
+    assert!(world.view().drill.is_some_and(|drill| drill.ready_after_ms < 60_000));
 }
 
 #[test]

@@ -17,7 +17,7 @@ fn a_refused_command_names_its_cause_and_starts_nothing() {
 
     for (mut world, command, cause) in [
         (moved_here(cloning()), drill(), "nothing to drill"),
-        (World::healthy(policy()), drill(), "set `takeover: clone`"),
+        (World::healthy(policy()), drill(), "drill_on_copy"),
         (after(|world| world.sees = DEAD), drill(), "an outage is suspected"),
         (after(|world| drop(world.command(drill()))), drill(), "run nexus-1 is open"),
         (after(|world| world.sees.web = DOWN), switchover(None), "must be up"),

@@ -95,10 +95,10 @@ pub struct Init {
     /// removes unused copies of the claim and the volume at the standby site, but not their image.
     #[arg(long)]
     pub apply: bool,
-    /// Have the daemon run the first drill as soon as it has a recovery point [default: ask; no if nobody is asked].
+    /// Have the daemon run the first drill as soon as it can [default: ask; no if nobody is asked].
     #[arg(long, conflicts_with = "no_drill")]
     pub drill: bool,
-    /// Do not ask about the first drill: it waits for `understudy drill`, or for the weekly schedule.
+    /// Do not ask about the first drill: it waits for `understudy drill`, or on a clone for the weekly schedule.
     #[arg(long)]
     pub no_drill: bool,
     /// Ask nothing.

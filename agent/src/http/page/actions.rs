@@ -2,7 +2,8 @@
 
 use maud::{Markup, html};
 use understudy_core::{
-    Concern, DrillState, Mode, NO_REASON, OperatorCommand, PairView, Phase, Purpose, Role, Run, Step, Verdict,
+    Concern, DrillState, DrillStatus, Mode, NO_REASON, OperatorCommand, PairView, Phase, Purpose, Role, Run, Step,
+    Verdict,
 };
 use understudy_words::text::one_line;
 
@@ -183,7 +184,7 @@ impl Action {
             Self::LiftDenial => language.lift_denial_effect().into(),
             Self::Repair => language.repair_effect(from),
             Self::Drill => language.drill_effect(to),
-            Self::Switchover if pair.protection.reasons.contains(&Concern::NotDrillable) => {
+            Self::Switchover if pair.drill_status.as_ref().is_some_and(DrillStatus::is_of_promotion) => {
                 language.switchover_promote_effect(from, to)
             }
             Self::Switchover => language.switchover_clone_effect(from, to),

@@ -256,7 +256,7 @@ impl Session<'_> {
             }
             ["snap", "create", ..] => self.create_snap().await,
             ["snap", "rm" | "remove", ..] => self.remove_snap().await,
-            ["clone", ..] => self.clone_image().await,
+            [command @ ("clone" | "cp"), ..] => self.clone_image(*command == "clone").await,
             ["rm" | "remove", ..] => self.remove_image().await,
             ["du", ..] => {
                 let (_, is_empty) =
@@ -446,7 +446,7 @@ impl Session<'_> {
         }
     }
 
-    async fn clone_image(&self) -> Answer {
+    async fn clone_image(&self, keeps_parent: bool) -> Answer {
         self.may_write()?;
         let ((_, source, snap), (_, name, _)) = (self.line.image(1), self.line.image(2));
         let snap = snap.unwrap_or_default();
@@ -467,7 +467,7 @@ impl Session<'_> {
         }
         let mut image = Image::new(format!("11{client:x}f8bae1"), String::new(), objects, Volume::new(content));
         image.metadata = metadata;
-        image.parent = Some(format!("{source}@{snap}"));
+        image.parent = keeps_parent.then(|| format!("{source}@{snap}"));
         images.insert(name.clone(), image);
         self.shared.ledger.record(Kind::Clone, self.side.name(), &name, None, &snap);
         Ok(print(""))
@@ -656,6 +656,11 @@ impl Session<'_> {
                 Ok(print(text))
             }
             ["rbd", "task", "add", "trash", "remove", spec] => self.queue_removal(spec),
+            ["df"] if self.line.json() => {
+                let pool =
+                    serde_json::json!({ "name": self.shared.lock().model.pool, "stats": { "max_avail": 1_u64 << 40 } });
+                Ok(print(format!("\n{}\n", serde_json::json!({ "pools": [pool] }))))
+            }
             ["version"] => Ok(print(VERSION)),
             ["fsid"] => Ok(print(format!("{}\n", self.shared.lock().model.at(self.side).fsid))),
             ["osd", "pool", "ls", "detail"] if self.line.json() => {

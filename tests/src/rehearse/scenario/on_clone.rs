@@ -127,6 +127,28 @@ pub async fn drill(directory: PathBuf, console: Console) -> anyhow::Result<Table
     Ok(rehearsal.table())
 }
 
+pub async fn drill_on_copy(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let options = TestbedOptions { drills_on_copy: true, ..TestbedOptions::default() };
+    let mut rehearsal = Rehearsal::begin(&directory, &options, console).await?;
+    let pair = rehearsal.testbed.world.plan.name.clone();
+
+    rehearsal.run_cli(&["drill", &pair, "--wait"]).await?;
+    nothing_is_left(&rehearsal)?;
+
+    rehearsal.journal.refresh()?;
+    let seen = rehearsal.journal.newest();
+    rehearsal.run_cli(&["drill", &pair]).await?;
+    let has_volume = |entry: &Entry| entry.seq > seen && has_ended(Step::Clone)(&entry.record);
+    rehearsal.until_entry("the second drill has its volume", SOON, has_volume).await?;
+    rehearsal.kill_a().await;
+    let request = rehearsal.approval_request(RequestKind::Failover, SOON).await?.id;
+    nothing_is_left(&rehearsal)?;
+    rehearsal.run_cli(&["approve", request.as_str(), "--accept-unfenced", WORD, "--wait"]).await?;
+    ensure!(rehearsal.has(has_ended(Step::Promote)), "no image was promoted");
+    b_serves(&mut rehearsal).await?;
+    Ok(rehearsal.table())
+}
+
 pub async fn damaged_copy(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
     let mut rehearsal = with_a_point(directory, console).await?;
     let (pair, image) = (rehearsal.testbed.world.plan.name.clone(), rehearsal.testbed.world.plan.image());

@@ -14,6 +14,8 @@ use crate::sim::{Ms, Sim, SimEvent};
 
 /// From the start of the sync to the mirror snapshot.
 const POINT_TAKES: Ms = 1_500;
+/// The step `full-copy`.
+const COPY_TAKES: Ms = 10_000;
 /// `clone.keep`: the least that is allowed.
 const KEEP: usize = 2;
 /// `KEEP`, plus three protected points and the last points of cancelled switchovers.
@@ -95,6 +97,11 @@ impl Sim<'_> {
             return failed(Failure::Transient, "B's API server does not answer");
         }
         match (step, clone) {
+            (Step::FullCopy, _) if task.deadline == 0 => {
+                task.deadline = t + COPY_TAKES;
+                Next::Wait(COPY_TAKES)
+            }
+            (Step::FullCopy, _) => done("copied"),
             (Step::Clone, Some(_)) if task.sent == 0 && has_leftover(task) => {
                 task.sent += 1;
                 Next::Send(Write::Discard)
@@ -103,7 +110,7 @@ impl Sim<'_> {
                 let image = self.world.images[0].name.clone();
                 found("cloned", Finding::Cloned(vec![ImagePoint::cloned(image, clone.point)]))
             }
-            (Step::Clone, None) if self.world.images[0].point.is_none() => {
+            (Step::Clone, None) if self.data_to_clone().is_none() => {
                 failed(Failure::Permanent, "there is no recovery point")
             }
             (Step::Clone, None) => {
@@ -128,6 +135,12 @@ impl Sim<'_> {
             (Step::LastPoint, _) => self.last_point(task),
             (step, _) => failed(Failure::Permanent, format!("{step} is not played here")),
         }
+    }
+
+    /// The newest recovery point. Nothing is released on a full copy, so its age does not matter.
+    fn data_to_clone(&self) -> Option<(RecoveryPoint, Ms)> {
+        let copy = self.case.policy.pairs[0].plan.drills_on_copy.map(|_| (RecoveryPoint { taken_ms: 0 }, 0));
+        self.world.images[0].point.or(copy)
     }
 
     /// Copies all of A's writes so far to B.
@@ -173,7 +186,7 @@ impl Sim<'_> {
         let starts = self.case.environment.nexus_starts;
         match write {
             Write::Clone => {
-                let Some((point, upto)) = self.world.images[0].point else { return Err(Failure::Permanent) };
+                let Some((point, upto)) = self.data_to_clone() else { return Err(Failure::Permanent) };
                 self.world.clone.get_or_insert(Clone { point, upto, up_at: None, released: false });
             }
             Write::StartClone => {

@@ -34,6 +34,31 @@ fn the_marker_is_written_only_once_no_connection_is_made() {
 }
 
 #[test]
+fn on_a_control_plane_node_the_proof_is_another_target_that_was_reached_before() {
+    let api = listening();
+    let servers = format!("192.0.2.1:{api}");
+    for (node, was_reached, is_reached, expected) in [
+        ("192.0.2.1", true, false, 0),
+        ("192.0.2.1", true, true, NOT_ISOLATED),
+        ("192.0.2.1", false, false, NOT_ISOLATED),
+        ("192.0.2.10", true, false, NOT_ISOLATED),
+    ] {
+        let data = tempfile::tempdir().unwrap();
+        std::fs::create_dir_all(data.path().join("1/nexus3/db")).unwrap();
+        // The port of the name server is closed in place of a network that blocks it.
+        let name_server = format!("127.0.0.1:{}", if was_reached { listening() } else { CLOSED });
+        let env = [("NODE", node), ("API_SERVERS", &servers), ("NAME_SERVER", &name_server)];
+        assert_eq!(exit_code_with(CONNECT, api, data.path(), &env), 0);
+        let reached = data.path().join("reached");
+        if reached.exists() && !is_reached {
+            std::fs::write(reached, format!("127.0.0.1:{CLOSED}")).unwrap();
+        }
+
+        assert_eq!(exit_code_with(MARK, api, data.path(), &env), expected, "{node} {was_reached} {is_reached}");
+    }
+}
+
+#[test]
 fn an_image_without_a_tool_proves_nothing() {
     let script = format!("PATH=/nowhere\n{CONNECTS}\n{CONNECT}");
 
@@ -56,7 +81,7 @@ fn the_pod_has_the_labels_resources_and_placement_of_nexus_and_changes_no_owner(
     let ctx = context(pair(&format!("{settings} {deploy}")), Step::Start, &Arc::default());
     let resource = CustomResource::of(&ctx.pair, None).unwrap();
 
-    let pod = manifest(&ctx, ctx.input.run.as_str(), "init", &ctx.bundle().unwrap(), &template, &resource);
+    let pod = manifest(&ctx, &CloneRef::new(&ctx), &ctx.bundle().unwrap(), &template, &resource, &Targets::default());
 
     let spec = &pod["spec"];
     assert_eq!(pod["metadata"]["labels"], json!({ "app": "nexus", TEST_LABEL: "true" }));
@@ -102,7 +127,12 @@ fn listening() -> u16 {
 }
 
 fn exit_code(script: &str, port: u16, data: &Path) -> i32 {
+    exit_code_with(script, port, data, &[])
+}
+
+fn exit_code_with(script: &str, port: u16, data: &Path, env: &[(&str, &str)]) -> i32 {
     let mut shell = Command::new("sh");
+    shell.env("REACHED", data.join("reached")).envs(env.iter().copied());
     shell
         .args(["-c", &format!("{CONNECTS}\n{script}")])
         .env("DATA", data)

@@ -97,6 +97,7 @@ pub fn policy() -> Policy {
                 compare: None,
                 overlap: None,
                 clone: None,
+                drills_on_copy: None,
             },
         }],
     }

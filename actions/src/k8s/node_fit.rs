@@ -1,4 +1,4 @@
-//! Predicts whether the scheduler would accept a node.
+//! Predicts whether the scheduler would accept a node, and whether its kernel can map a clone.
 //!
 //! # Source
 //! The `NodeUnschedulable`, `TaintToleration`, `NodeAffinity` and `VolumeBinding` plugins of kube-scheduler.
@@ -6,10 +6,13 @@
 use k8s_openapi::api::core::v1::{Node, NodeSelectorRequirement, NodeSelectorTerm, PodSpec, Taint, Toleration};
 use kube::ResourceExt;
 
-use crate::workload::state::is_ready;
+pub(crate) fn is_ready(node: &Node) -> bool {
+    let conditions = node.status.as_ref().and_then(|status| status.conditions.as_ref());
+    conditions.into_iter().flatten().any(|condition| condition.type_ == "Ready" && condition.status == "True")
+}
 
 /// Why it can run no pod now.
-pub(super) fn unusable(node: &Node) -> Option<String> {
+pub(crate) fn unusable(node: &Node) -> Option<String> {
     if !is_ready(node) {
         return Some("is not Ready".into());
     }
@@ -18,7 +21,7 @@ pub(super) fn unusable(node: &Node) -> Option<String> {
 }
 
 /// Why it would not run this pod.
-pub(super) fn refuses(node: &Node, pod: &PodSpec) -> Option<String> {
+pub(crate) fn refuses(node: &Node, pod: &PodSpec) -> Option<String> {
     let mut taints = node.spec.iter().flat_map(|spec| spec.taints.iter().flatten());
     let tolerations = pod.tolerations.as_deref().unwrap_or_default();
     let repels = |taint: &&Taint| {
@@ -47,7 +50,7 @@ fn tolerates(toleration: &Toleration, taint: &Taint) -> bool {
 }
 
 /// Whether one of the terms holds. One without requirements never does.
-pub(super) fn matches(node: &Node, terms: &[NodeSelectorTerm]) -> bool {
+pub(crate) fn matches(node: &Node, terms: &[NodeSelectorTerm]) -> bool {
     terms.iter().any(|term| {
         let mut labels = term.match_expressions.iter().flatten();
         let mut fields = term.match_fields.iter().flatten();
@@ -74,8 +77,29 @@ fn holds(requirement: &NodeSelectorRequirement, value: Option<&str>) -> bool {
     }
 }
 
+/// The version of its kernel, if that is too old for a clone.
+pub(crate) fn old_kernel(node: &Node) -> Option<&str> {
+    let kernel = &node.status.as_ref()?.node_info.as_ref()?.kernel_version;
+    (!maps_clones(kernel)?).then_some(kernel)
+}
+
+/// Whether a kernel maps a clone of a mirrored image as it is; none if its version cannot be read.
+///
+/// # Source
+/// ceph-csi flattens every clone first below 5.1, or RHEL's 4.18.0-193 (`internal/rbd/nodeserver.go`). Until 5.4 the kernel refuses
+/// a parent with a feature that it does not know, such as `non-primary`.
+#[must_use]
+pub fn maps_clones(kernel: &str) -> Option<bool> {
+    let numbers: Vec<u32> = kernel.split(['.', '-', '+']).map_while(|part| part.parse().ok()).collect();
+    match numbers[..] {
+        [4, 18, 0, release, ..] if kernel.contains(".el8") => Some(release >= 193),
+        [major, minor, ..] => Some((major, minor) >= (5, 5)),
+        _ => None,
+    }
+}
+
 /// Whether it reports the image.
-pub(super) fn has_image(node: &Node, image: &str) -> bool {
+pub(crate) fn has_image(node: &Node, image: &str) -> bool {
     let all = node.status.iter().flat_map(|status| status.images.iter().flatten());
     let wanted = full_name(image);
     all.flat_map(|image| image.names.iter().flatten()).any(|name| full_name(name) == wanted)
@@ -147,6 +171,22 @@ mod tests {
             let refused = refuses(&node(spec.clone(), &[]), &serde_json::from_value(wanted).unwrap());
 
             assert_eq!(refused.as_deref(), expected, "{pod}");
+        }
+    }
+
+    #[test]
+    fn the_kernels_that_alauda_supports_are_told_apart() {
+        for (kernel, expected) in [
+            ("3.10.0-1160.el7.x86_64", Some(false)),
+            ("4.18.0-80.el8.x86_64", Some(false)),
+            ("4.18.0-372.9.1.el8.x86_64", Some(true)),
+            ("4.19.90-24.4.v2101.ky10.aarch64", Some(false)),
+            ("5.4.0-216-generic", Some(false)),
+            ("5.15.0-91-generic", Some(true)),
+            ("6.1+", Some(true)),
+            ("kwok-v0.8.0", None),
+        ] {
+            assert_eq!(maps_clones(kernel), expected, "{kernel}");
         }
     }
 }
