@@ -11,8 +11,7 @@ replicas_chart() {
   find_leader
   slowly 300 "the pair is protected" is_protected
   expect "preflight in the pod finds nothing broken" understudy_ preflight
-  expect "users upload to a" upload replicas/at-a
-  has_new_point 2000
+  upload_is_proven
   only_new_pages
   announce "a is killed"; send_signal KILL a
   slowly 600 "a takeover is requested, and Nexus is ready at b" is_ready_to_approve

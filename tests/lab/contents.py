@@ -4,12 +4,14 @@
 contents.py first URL DIR   an apt repository, and files with unusual names; DIR is for the key and the packages
 contents.py late URL DIR    uploads that only the old site gets
 contents.py work URL DIR N  uploads, an overwrite, a deletion, a package, a user and a repository, numbered N
+contents.py versions URL    the versions in the metadata of the Maven artifact that both sites deploy
 contents.py list URL        a line for each user, repository and file, each file with the SHA-256 of its download
 """
 
 import base64
 import hashlib
 import json
+import re
 import subprocess
 import sys
 import urllib.request
@@ -54,6 +56,27 @@ def put_package(url: str, folder: Path, name: str) -> None:
     call(f"{url}/repository/packages/", "POST", (folder / f"{name}.deb").read_bytes(), "multipart/form-data")
 
 
+def deploy(url: str, *numbers: str) -> None:
+    """Deploys the last of the versions as Maven does, which writes the metadata itself."""
+    base = f"{url}/repository/maven/org/x/one"
+    call(f"{base}/{numbers[-1]}/one-{numbers[-1]}.txt", "PUT", b"text")
+    listed = "".join(f"<version>{version}</version>" for version in numbers)
+    names = "<groupId>org.x</groupId><artifactId>one</artifactId>"
+    metadata = f"<metadata>{names}<versioning><versions>{listed}</versions></versioning></metadata>".encode()
+    call(f"{base}/maven-metadata.xml", "PUT", metadata)
+    for name in ("md5", "sha1"):
+        call(f"{base}/maven-metadata.xml.{name}", "PUT", hashlib.new(name, metadata).hexdigest().encode())
+
+
+def versions(url: str) -> str:
+    path = f"{url}/repository/maven/org/x/one/maven-metadata.xml"
+    metadata = call(path)
+    for name in ("md5", "sha1"):
+        if call(f"{path}.{name}").decode() != hashlib.new(name, metadata).hexdigest():
+            return f"a wrong {name}"
+    return " ".join(re.findall("<version>(.*?)<", metadata.decode()))
+
+
 def first(url: str, folder: Path) -> None:
     home = folder / "gpg"
     home.mkdir(parents=True, exist_ok=True, mode=0o700)
@@ -64,12 +87,17 @@ def first(url: str, folder: Path) -> None:
     apt = {"apt": {"distribution": "stable"}, "aptSigning": {"keypair": key, "passphrase": "lab"}}
     create(url, "repositories/apt/hosted", {"name": "packages", "online": True, "storage": STORAGE, **apt})
     create(url, "repositories/raw/hosted", {"name": "files", "online": True, "storage": STORAGE})
+    maven = {"maven": {"versionPolicy": "RELEASE", "layoutPolicy": "STRICT"}}
+    once = STORAGE | {"writePolicy": "allow_once"}
+    create(url, "repositories/maven/hosted", {"name": "maven", "online": True, "storage": once, **maven})
+    deploy(url, "1")
     put_package(url, folder, "first")
     put_all(url, "first", "first")
     put(url, "files/late/overwritten", "first")
 
 
 def late(url: str, folder: Path) -> None:
+    deploy(url, "1", "2")
     put_package(url, folder, "late")
     put_all(url, "late", "late")
     put(url, "files/late/overwritten", "late")
@@ -77,6 +105,8 @@ def late(url: str, folder: Path) -> None:
 
 
 def work(url: str, folder: Path, number: int) -> None:
+    if number == 0:
+        deploy(url, "1", "3")
     put_package(url, folder, f"work{number}")
     put_all(url, f"work{number}", "work")
     put(url, f"files/first/{NAMES[-1]}", f"overwritten {number}")
@@ -118,6 +148,8 @@ def lines(url: str) -> list[str]:
 def main(command: str, url: str, folder: str = "", number: str = "0") -> None:
     if command == "list":
         print("\n".join(lines(url)))
+    elif command == "versions":
+        print(versions(url))
     elif command == "work":
         work(url, Path(folder), int(number))
     else:

@@ -11,6 +11,7 @@
 # With a kubelet also: attacher resizer snapshotter snapshot-controller.
 # Environment: CSI_LAB (/tmp/csi-lab), its directory; CEPH_LAB (/tmp/ceph-lab), the LAB of ceph-lab.sh; K8S_LAB (/tmp/k8s-lab), the LAB_DIR
 # of k8s-lab.sh; UNDERSTUDY_CSI and KUBE_BIN, as parts.sh names them; CSI_EVERY (1h), how often a mirrored image has a snapshot;
+# LAB_OLD_KERNEL: not empty, if the driver is to see Linux 2.6;
 # CSI_DATA_POOL: the `dataPool` of the StorageClass, if any;
 # CSI_PLACE: not empty, if it runs in a network of the site's own already; CSI_KUBELET: the directory of a running kubelet, in whose mount
 # namespace this must then run. The driver then mounts volumes for the node node-SITE, each by an rbd-fuse (SITE/run/rbd-fuse-*.pid).
@@ -65,7 +66,7 @@ start_one() { # PART
   local pod
   gone "$1" || return 0
   case $1 in
-  driver) keep driver "$UNDERSTUDY_CSI/csi-driver" --drivername=$DRIVER --config="$d/etc" --endpoint="$d/run/csi.sock" --csi-addons-endpoint="$d/run/csi-addons.sock" \
+  driver) keep driver setarch "$(uname -m)" ${LAB_OLD_KERNEL:+--uname-2.6} "$UNDERSTUDY_CSI/csi-driver" --drivername=$DRIVER --config="$d/etc" --endpoint="$d/run/csi.sock" --csi-addons-endpoint="$d/run/csi-addons.sock" \
       --kubelet="$CSI_KUBELET" --nodeid="node-$s" --site="$d"
     wait_for 10 "the driver's sockets" test -S "$d/run/csi.sock" -a -S "$d/run/csi-addons.sock" ;;
   api) [ -z "$CSI_PLACE" ] || return 0
@@ -85,13 +86,30 @@ start_one() { # PART
   snapshotter) keep snapshotter "$UNDERSTUDY_CSI/csi-snapshotter" --kubeconfig="$kc" --csi-address="$d/run/csi.sock" --timeout=150s ;;
   snapshot-controller) keep snapshot-controller "$UNDERSTUDY_CSI/snapshot-controller" --kubeconfig="$kc" ;;
   *) die "no part called $1" ;; esac; }
-# The external-attacher is no Go module that can be fetched. For ceph-csi 3.12, which has no call to attach, it does only this.
+# The external-attacher is no Go module that can be fetched. ceph-csi attaches nothing, but newer releases open the image to detach it.
 attach() {
-  local name attached left
-  k get volumeattachments --watch -o jsonpath='{.metadata.name} {.status.attached}{"\n"}' | while read -r name attached; do
-    [ "$attached" = true ] || until k patch volumeattachment "$name" --subresource=status --type=merge -p '{"status":{"attached":true}}' ||
-      { left=$(k get volumeattachment "$name" --ignore-not-found -o name) && [ -z "$left" ]; }; do sleep 1; done
-  done; }
+  local name attached volume deleted
+  k get volumeattachments --watch -o jsonpath='{.metadata.name} {.status.attached} {.spec.source.persistentVolumeName} {.metadata.deletionTimestamp}{"\n"}' |
+    while read -r name attached volume deleted; do
+      if [ -n "$deleted" ]; then detach "$name" "$volume" &
+      elif [ "$attached" != true ]; then
+        amend "$name" -p '{"metadata":{"finalizers":["lab/attacher"]}}'; amend "$name" --subresource=status -p '{"status":{"attached":true}}'
+      fi
+    done; }
+amend() { # ATTACHMENT ARGUMENTS...
+  local left
+  until k patch volumeattachment --type=merge "$@" ||
+    { left=$(k get volumeattachment "$1" --ignore-not-found -o 'jsonpath={.metadata.name}') && [ -z "$left" ]; }; do sleep 1; done; }
+# It fails for as long as Ceph says that the image does not exist (ceph-csi, pull request 6271).
+detach() { # ATTACHMENT VOLUME
+  local image status
+  image=$(k get pv "$2" -o json | jq -r '.spec.csi | "\(.volumeAttributes.pool)/\(.volumeAttributes.imageName // .volumeHandle)"') || image=
+  while [ -n "$image" ]; do
+    status=0; timeout 3 rbd -c "$CEPH_LAB/$s/ceph.conf" info "$image" >/dev/null || status=$?
+    [ $status = 2 ] || break
+    sleep 5
+  done
+  amend "$1" -p '{"metadata":{"finalizers":null}}'; }
 pod() { k -n $ROOK get pod -l app=csi-rbdplugin-provisioner -o jsonpath='{.items[0].metadata.name} {.items[0].metadata.uid}'; }
 
 files() {

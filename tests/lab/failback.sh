@@ -27,8 +27,10 @@ takes_over() {
 }
 old_site_is_back() {
   restart a >/dev/null
-  soon 300 "a is seen again" seen '[.signals[] | select(.name == "web" or .name == "api") | .state.state] | all(. == "up")'
+  soon 300 "a is seen again" old_site_is_up
 }
+# The probes have other names in the settings of `init` than in those of the lab.
+old_site_is_up() { seen '[.signals[] | select(.name | test("^(web|api|gz-nexus|gz-api)$")) | .state.state] == ["up", "up"]'; }
 
 failback_exact() {
   local lists=$LAB/users/lists own='^file (files/late/|packages/pool/l/late/)'
@@ -47,6 +49,7 @@ failback_exact() {
   announce "a is killed"; send_signal KILL a
   expect "the daemon goes on" understudy_ resume "$pair"
   takes_over
+  [ -z "${LAB_OLD_KERNEL:-}" ] || expect "the driver has flattened the clone" eval "rbd_at b info rbd/$(image_of b) --format json | jq -e '.parent == null'"
   expect "users work at b" contents work b "$lists" 0
   { contents list b | grep -Ev "$own"; cat "$lists/only-at-a"; } | LC_ALL=C sort >"$lists/expected"
   expect_not "b has the late uploads" holds b "$lists/expected"
@@ -55,6 +58,7 @@ failback_exact() {
   expect "the service returns" returns
   announce "steps in milliseconds: $(durations)"
   expect "a has all that b had, and its own late uploads" holds a "$lists/expected"
+  expect "Maven's metadata has the versions of both sites" test "$(contents versions a)" = "1 2 3"
   expect "only the file that both have changed is listed" test \
     "$(cat "$LAB/$daemon_dir"/state/runs/*/only-at-the-old-site.txt)" = "files/both: it was changed at both sites"
   from_record=$(newest)
@@ -76,7 +80,8 @@ failback_interrupted() {
   send_signal KILL us/understudy; restart us/understudy
   soon 20 "the daemon answers again" understudy_ status
   announce "the link to a is cut"; cut_cable a
-  soon 400 "the copy has failed, and waits" recorded '.step == "copy-back" and (.key == "interrupted" or .result.failed)'
+  # A call of `rbd` that was under way may take ten minutes to give up.
+  soon 700 "the copy has failed, and waits" recorded '.step == "copy-back" and (.key == "interrupted" or .result.failed)'
   expect "users still upload to b" upload during/1
   repair_cable a
   soon 600 "the copy is complete" recorded '.record == "intent" and .step == "hand-over"'

@@ -109,7 +109,7 @@ by_hand_claim() {
 old_site_comes_back() {
   announce "a is back"; restart a >/dev/null
   soon 400 "a is fenced" recorded '.record == "refence_ended" and .outcome.confirmed'
-  soon 120 "its probes are up" seen '[.signals[] | select(.name == "web" or .name == "api") | .state.state] | all(. == "up")'
+  soon 120 "its probes are up" old_site_is_up
 }
 uploads_at() { upload "$2" && comes_from "$1" "$2"; } # SITE NAME
 copy_image() { rbd_at "$1" export-diff --no-progress "rbd/$2" - | rbd_at "$1" import-diff --no-progress - "rbd/$3"; } # SITE FROM TO

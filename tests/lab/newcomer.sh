@@ -16,9 +16,12 @@ first_day() { # FILES
   local processes before
   add_files "$1"
   processes=$(pod_processes a)
+  follow_runbook
+  start_manager
   lap
-  run_init --drill
+  admin_of_a=$LAB/manager/admin.kubeconfig run_init --drill
   lap init
+  init_has_adapted
   before=$(objects_and_images b)
   start_daemon
   soon 240 "the pair is protected" is_protected
@@ -35,6 +38,7 @@ first_day() { # FILES
   exports_follow_changes
   preflight_finds_obstacles
   accounts_are_renewed
+  [ -z "${LAB_THROUGH_MANAGER:-}" ] || manager_fails_alone
 
   begin_writing
   soon 20 "recovery points left no process in the pod at a: it has $processes" has_processes a "$processes"
@@ -47,7 +51,7 @@ first_day() { # FILES
 run_init() { # [ARGUMENTS...]
   local files=$LAB/newcomer
   expect "one command sets up the pair" at us "$programs/understudy" init "$files" --yes --apply \
-    --active "gz=$LAB/k8s/site-a/admin.kubeconfig" --standby "sh=$LAB/k8s/site-b/admin.kubeconfig" \
+    --active "gz=${admin_of_a:-$LAB/k8s/site-a/admin.kubeconfig}" --standby "sh=$LAB/k8s/site-b/admin.kubeconfig" \
     --ceph "gz=$LAB/ceph/a/ceph.conf" --ceph "sh=$LAB/ceph/b/ceph.conf" --address "sh=${address[b]}" \
     --tsig "$LAB/named/tsig" --notify "http://${address[users]}:8080/" "$@"
   cp "$LAB/run/silent" "$LAB/run/init.log"
@@ -140,6 +144,14 @@ preflight_finds_obstacles() {
     "metadata": { "name": "allow-all" }, "spec": { "podSelector": {}, "ingress": [{}] } }'
   soon 60 "preflight names a policy that allows everything" preflight_fails_with "NetworkPolicy allow-all"
   "${b[@]}" delete networkpolicy allow-all >/dev/null
+  "${b[@]}" taint nodes --all storage=only:NoSchedule >/dev/null
+  soon 60 "preflight names a taint on every node" preflight_fails_with "has the taint storage"
+  "${b[@]}" taint nodes --all storage- >/dev/null
+  jq -n --arg url "https://${address[a]}:9443/" '{ apiVersion: "admissionregistration.k8s.io/v1", kind: "ValidatingWebhookConfiguration",
+    metadata: { name: "at-a" }, webhooks: [{ name: "policy.example.net", clientConfig: { $url }, sideEffects: "None", admissionReviewVersions: ["v1"],
+    rules: [{ apiGroups: ["apps"], apiVersions: ["v1"], operations: ["CREATE"], resources: ["statefulsets"] }] }] }' | "${b[@]}" create -f - >/dev/null
+  soon 60 "preflight names a webhook at a" preflight_fails_with "policy.example.net at sh calls"
+  "${b[@]}" delete validatingwebhookconfiguration at-a >/dev/null
 }
 preflight_fails_with() { local said; ! said=$(understudy_ preflight --json) && [[ $said == *"$1"* ]]; } # WORDS
 

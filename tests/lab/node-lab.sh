@@ -11,6 +11,7 @@
 #
 # Call it in the site's own network namespace, which has no route to the outside: no image can be pulled. The node has its own mounts,
 # host name and cgroups, below the caller's. Pids are the machine's. Environment: KUBE_BIN and UNDERSTUDY_NODE, as parts.sh names them.
+# With LAB_OLD_KERNEL the kubelet reports Linux 2.6.
 set -euo pipefail
 
 me=$(realpath "$0")
@@ -149,7 +150,7 @@ YAML
 start() { # PART
   case $1 in
     containerd) spawn containerd containerd --config "$dir/containerd.toml" ;;
-    kubelet) spawn kubelet kubelet --config="$dir/kubelet.yaml" --kubeconfig="$site/kubelet.kubeconfig" --node-ip="$address" ;;
+    kubelet) spawn kubelet setarch "$(uname -m)" ${LAB_OLD_KERNEL:+--uname-2.6} kubelet --config="$dir/kubelet.yaml" --kubeconfig="$site/kubelet.kubeconfig" --node-ip="$address" ;;
     # The size of the table of connections counts for the whole machine: 0 leaves it alone.
     proxy) spawn proxy kube-proxy --kubeconfig="$site/proxy.kubeconfig" --cluster-cidr="$pods" --proxy-mode=iptables \
       --conntrack-max-per-core=0 --oom-score-adj=0 ;;

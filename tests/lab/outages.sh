@@ -126,7 +126,8 @@ start_new_daemon() { # KIND
   rm -rf "$LAB/newcomer/state"
   case $1 in
     lagging | unsynced)
-      sed 's/^    clone:.*/&\n      every: 10s/' "$LAB/init.yaml"
+      # A mirror that lags is reported only when the newest point is older than rpo_max.
+      sed 's/^    clone:.*/&\n      every: 10s/; s/rpo_max: 15m/rpo_max: 90s/' "$LAB/init.yaml"
       echo 'doubt: { page_after: 1m }' ;;
     *) cat "$LAB/init.yaml" ;;
   esac >"$LAB/$daemon_dir/understudy.yaml"
@@ -244,7 +245,7 @@ mirror_lags() {
   done
   expect "the newest complete point is still at b" grep -x "$newest" <(points_at b)
   expect "points have not piled up: at most $most_a at a, $most_b at b" test $((most_a <= 5 && most_b <= 5)) = 1
-  slowly 40 "an alert says that recovery points fail" points_alert
+  slowly 90 "an alert says that recovery points fail" points_alert
   say "  $(jq -r .cause "$LAB/run/silent")"
   fact lag "{ \"for\": $(($(now_ms) - since)), \"most_at_a\": $most_a, \"most_at_b\": $most_b }"
 }

@@ -194,9 +194,13 @@ fail_in() { # killed|frozen|cut STEP...
 
 # --- Runs
 
-begin_outage() {
+# A takeover prefers the newest proven point to a newer one.
+upload_is_proven() {
   expect "users upload to a" upload replicas/at-a
-  has_new_point 2000
+  slowly 240 "a recovery point with that upload is proven" seen ".copy.proven > $(($(now_ms) + 2000))"
+}
+begin_outage() {
+  upload_is_proven
   find_leader
   only_new_pages; run_began=$(now_ms)
   announce "a is killed"; send_signal KILL a

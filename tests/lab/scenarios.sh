@@ -4,7 +4,7 @@
 # To add one, write a function scenario_NAME and add its name to `scenarios`. The helpers are in expect.sh.
 # shellcheck shell=bash disable=SC2154,SC2034,SC2016 # the variables are those of tests/lab/lab; `eval` expands the quoted ones
 
-scenarios=(split blind service disk storage control stalled frozen rights points killed hung isolated crashes midsync volumes forced interrupted halfway)
+scenarios=(split blind service disk storage control stalled frozen rights killed hung isolated crashes midsync volumes forced interrupted halfway)
 # After these b is active, or its image is promoted.
 need_new_lab=" killed hung isolated crashes midsync volumes forced interrupted halfway "
 
@@ -191,41 +191,6 @@ scenario_rights() {
 user_may() { # MON-CAPS
   silent at b ceph -c "$LAB/ceph/b/ceph.conf" auth caps client.understudy mon "$1" osd 'profile rbd' mgr 'profile rbd'
 }
-
-# Each recovery point runs `sync` in the production pod, whose process 1 reaps no child. A pair takes at most one point in 10 s, so a second
-# daemon has six pairs, each with a small image of its own and the same Nexus.
-scenario_points() {
-  local wanted=${LAB_POINTS:-60} processes pod each images=(points-{1..6}) log=$LAB/run/us2/points.log
-  processes=$(pod_processes a) pod=$(pod_identity a)
-  for each in "${images[@]}"; do
-    expect "a has the image $each" rbd_at a create "rbd/$each" --size 4M
-    expect "it is mirrored" rbd_at a mirror image enable "rbd/$each" snapshot
-    mkdir -p "$LAB/us/$each"; cp "$LAB"/us/bundle/* "$LAB/us/$each"; sed -i "s/$image/$each/" "$LAB/us/$each/pv.yaml"
-  done
-  soon 180 "they are complete at b" are_complete_at_b "${images[@]}"
-  settings_of_pairs "${images[@]}" >"$LAB/us/points.yaml"
-  expect "the settings are valid" "$programs/understudy" check "$LAB/us/points.yaml"
-  spawn us2 points "$programs/understudy" run --config "$LAB/us/points.yaml"
-  slowly $((60 + wanted * 5)) "$wanted recovery points have arrived at b" eval '[ "$(arrived_points)" -ge "$wanted" ]'
-  send_signal KILL us2
-  expect_not "a point was taken without a sync" grep "without a sync" "$log"
-  expect "the pod at a is the same" test "$(pod_identity a)" = "$pod"
-  soon 20 "after $(arrived_points) points it has $processes processes, as before" has_processes a "$processes"
-  for each in "${images[@]}"; do
-    expect "$each is removed" eval "rbd_at a mirror image disable rbd/$each && rbd_at a snap purge rbd/$each && rbd_at a rm rbd/$each"
-  done
-  rm -r "$LAB/us/points-state" "$log"
-}
-settings_of_pairs() { # IMAGE...
-  local each all
-  all=$(settings rbd | sed 's|us/state|us/points-state|; s/takeover: promote/takeover: clone/; s/every: 10s/&, prepare: false/
-    /^    notify:/,+1d; /name: disk/d; /name: peer/s/period: 4s/period: 8s/; s/period: 4s/period: 20s/; s/hold_down: .*/hold_down: 1m/')
-  sed '/^pairs:/q' <<<"$all"
-  for each in "$@"; do
-    sed "1,/^pairs:/d; s/- name: $pair/- name: $each/; s|rbd/$image|rbd/$each|; s|us/bundle|us/$each|" <<<"$all"
-  done
-}
-arrived_points() { cat "$LAB"/us/points-state/journal-*.jsonl | grep -c '"record":"point_arrived"'; }
 
 # A stuck run is abandoned, and has changed neither the image nor the route.
 abandon_run() {

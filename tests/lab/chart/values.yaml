@@ -36,6 +36,8 @@ pvc:
   volumeClaimTemplate: { enabled: true }
   # Used without the template.
   existingClaim: ""
+  # Only this chart has it: a claim that is mounted at /second.
+  secondClaim: ""
 service:
   # A NodePort, although the resource need not say so.
   nexus: { enabled: true, type: NodePort, port: 80, targetPort: 8081, nodePort: 30000 }

@@ -73,6 +73,9 @@ func (n *node) NodeStageVolume(_ context.Context, request *csi.NodeStageVolumeRe
 	}
 	image, err := n.imageOf(request)
 	if err == nil && !n.mapper.isMapped(volumeID) {
+		if err = flattenForOldKernel(image); err != nil {
+			return nil, err
+		}
 		if err = awaitUnused(image); err == nil {
 			err = n.mapper.mapImage(volumeID, image)
 		}
@@ -105,6 +108,22 @@ func (n *node) imageOf(request *csi.NodeStageVolumeRequest) (*image, error) {
 		return nil, errNoImage
 	}
 	return found, err
+}
+
+// flattenForOldKernel has the manager flatten a clone on a kernel before 5.1, and refuses until that is done.
+func flattenForOldKernel(image *image) error {
+	release, err := execute("uname", "-r")
+	var major, minor int
+	if err == nil {
+		_, err = fmt.Sscanf(release, "%d.%d", &major, &minor)
+	}
+	if err != nil || image.info.Parent == nil || major > 5 || major == 5 && minor >= 1 {
+		return internal(err)
+	}
+	if _, err := image.ceph.run("ceph", "rbd", "task", "add", "flatten", image.spec); err != nil {
+		return internal(err)
+	}
+	return status.Errorf(codes.Aborted, "flatten in progress: flatten is in progress for image %s", image.name())
 }
 
 // awaitUnused asks ten times within 49 s, as ceph-csi does.

@@ -69,6 +69,9 @@ spec:
           {{- end }}
           volumeMounts:
             - {{ $data }}
+            {{- if $v.pvc.secondClaim }}
+            - { name: second, mountPath: /second }
+            {{- end }}
             # A mount point inside the volume.
             - { name: logback, mountPath: /nexus-data/etc/logback/lab.xml, subPath: lab.xml }
             {{- if $key.enabled }}
@@ -85,6 +88,9 @@ spec:
         {{- end }}
         {{- end }}
       volumes:
+        {{- with $v.pvc.secondClaim }}
+        - { name: second, persistentVolumeClaim: { claimName: {{ . }} } }
+        {{- end }}
         - { name: logback, configMap: { name: {{ include "name" . }}-logback-tasklogfile-override } }
         {{- with $v.secret.nexusAdminSecret }}
         - { name: admin, secret: { secretName: {{ .existingSecret }}, items: [{ key: {{ .secretKey }}, path: password }] } }
