@@ -101,7 +101,7 @@ case "$*" in
   "rbd task add trash remove "*) sed -i /expired/d "$dir/trash";;
   "version") cat "$dir/version";;
   "osd pool ls detail") cat "$dir/pools";;
-  "df") echo "{\"pools\":[{\"name\":\"rbd\",\"stats\":{\"max_avail\":$(cat "$dir/room")}}]}";;
+  "df detail") echo "{\"pools\":[{\"name\":\"rbd\",\"stats\":{\"max_avail\":$(cat "$dir/room")}}]}";;
   "osd blocklist ls"*) printf '\n['
     [ -f "$dir/blocklist" ] && sort -u "$dir/blocklist" | awk '{ printf "%s{\"addr\":\"%s\",\"until\":\"\"}", (NR > 1 ? "," : ""), $1 }'
     printf ']['; cat "$dir/ranges" 2> /dev/null; echo ']';;

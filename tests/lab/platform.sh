@@ -19,7 +19,7 @@ start_manager() {
   local dir=$LAB/manager admin=$LAB/k8s/site-a/admin.kubeconfig server
   mkdir -p "$dir"
   server=$(kubectl_at a config view -o jsonpath='{.clusters[0].cluster.server}')
-  [ -e "$dir/crt" ] || silent openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2 -subj /CN=manager -keyout "$dir/key" \
+  [ -e "$dir/crt" ] || silent openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 365 -subj /CN=manager -keyout "$dir/key" \
     -out "$dir/crt" -addext "subjectAltName=IP:${address[witness]}" -addext basicConstraints=critical,CA:FALSE
   cat >"$dir/nginx.conf" <<CONF
 daemon off; master_process off; pid $dir/pid; error_log stderr; events {}

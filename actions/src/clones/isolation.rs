@@ -135,10 +135,11 @@ pub(crate) async fn check_others(
     is_on_host_network: bool,
 ) -> Result<Option<String>, StepError> {
     let site = ctx.standby_site();
+    let way_out = ctx.without_second_nexus();
     if is_on_host_network {
-        return Err(StepError::permanent(
-            "the pod of Nexus uses hostNetwork, which no NetworkPolicy isolates: set takeover: promote",
-        ));
+        return Err(StepError::permanent(format!(
+            "the pod of Nexus uses hostNetwork, which no NetworkPolicy isolates: {way_out}"
+        )));
     }
     let all = match Watched::of_namespace(ctx.standby()?, "network policies", namespace).list().await {
         Err(error) if is_forbidden(&error) => {
@@ -155,7 +156,7 @@ pub(crate) async fn check_others(
     }
     Err(StepError::permanent(format!(
         "NetworkPolicy {} in namespace {namespace} at {site} allows traffic of Nexus, so a prepared Nexus would not be isolated: \
-         delete it there, or set takeover: promote",
+         delete it there, or {way_out}",
         names.join(", ")
     )))
 }

@@ -68,8 +68,10 @@ pub(crate) async fn leftover(ctx: &Context) -> Result<(), StepError> {
     // This fails again if it was an object that could not be deleted.
     remove_workload(ctx, &clone, fate).await?;
     remove_rest(ctx, &clone).await?;
-    let Some(image) = &clone.image else { return Ok(()) };
-    keep(ctx, image, &error.with_causes()).await.map(drop)
+    if clone.image.is_none() {
+        return Ok(());
+    }
+    keep(ctx, &clone, &error.with_causes()).await.map(drop)
 }
 
 /// Reads the clone that the journal takes for a preparation, and refuses one that may have served.
@@ -124,7 +126,7 @@ pub(crate) async fn remove(
     let keep_in_trash = match fate {
         Fate::Kept(why) => {
             gone += remove_rest(ctx, clone).await?;
-            return Ok(format!("{gone} objects are gone; {}", keep(ctx, image, why).await?));
+            return Ok(format!("{gone} objects are gone; {}", keep(ctx, clone, why).await?));
         }
         Fate::Unused if is_proven_unused(ctx, clone, image).await? => Keep::No,
         Fate::Unused | Fate::Copied => Keep::ForDays,
@@ -189,7 +191,8 @@ async fn is_proven_unused(ctx: &Context, clone: &CloneRef, image: &ImageName) ->
         && serving::usage(ctx, clone).await? == CloneUsage::Prepared)
 }
 
-async fn keep(ctx: &Context, image: &ImageName, why: &str) -> Result<String, StepError> {
+async fn keep(ctx: &Context, clone: &CloneRef, why: &str) -> Result<String, StepError> {
+    let image = clone.image.iter().chain(&clone.more_images).map(ImageName::as_str).collect::<Vec<_>>().join(", ");
     let warning =
         format!("the clone {image} at {} is kept: {why}. Delete it when nothing on it is needed", ctx.standby_site());
     ctx.warn(Some("kept"), warning).await

@@ -11,6 +11,7 @@ use understudy_core::{CloneEvidence, CloneUsage, FoundClone, ImageName, Routed, 
 use super::provision::Provisioned;
 use super::{CloneRef, cli, isolation};
 use crate::k8s::object::run_of;
+use crate::manifests::bundle::Claim;
 use crate::rbd::images::exists;
 use crate::rbd::{claims, marks, snapshots};
 use crate::route::current;
@@ -57,6 +58,9 @@ pub(crate) async fn at_claim(ctx: &ReadContext) -> Result<Option<CloneRef>, Step
     let csi = volume["spec"]["csi"].clone();
     if csi["volumeAttributes"]["staticVolume"] == "true" {
         clone.name = at.name;
+        let source = |claim: &Claim| claims::image_behind(&claim.volume.object, &images);
+        let more = bundle.claims.iter().enumerate().skip(1);
+        clone.more_images = more.filter_map(|(n, claim)| Some(clone.static_image(n, &source(claim)?))).collect();
     } else {
         // The size matters only while the clone is made.
         clone.provisioned = Some(Provisioned { name: at.name, csi, image: image.clone(), size: 0 });

@@ -80,11 +80,13 @@ struct PodRequirements {
     spec: PodSpec,
     /// Read from the pod at the active site, and they may differ here: by `deploy.patch`, or by a selector that admission has added.
     is_guess: bool,
+    /// Whether that also holds for its tolerations.
+    is_patched: bool,
 }
 
 fn of_manifest(resource: &CustomResource) -> Option<PodRequirements> {
     let template = resource.object.pointer("/spec/template/spec").filter(|_| resource.is_workload())?;
-    Some(PodRequirements { spec: serde_json::from_value(template.clone()).ok()?, is_guess: false })
+    Some(PodRequirements { spec: serde_json::from_value(template.clone()).ok()?, is_guess: false, is_patched: false })
 }
 
 /// Reads the pod at the active site, because only the operator knows which pod a custom resource becomes.
@@ -100,7 +102,7 @@ async fn of_active_site(ctx: &ReadContext, bundle: &Bundle, resource: &CustomRes
             patched[key] = value.clone();
         }
     }
-    Some(PodRequirements { spec: serde_json::from_value(patched).unwrap_or(of_pod), is_guess })
+    Some(PodRequirements { spec: serde_json::from_value(patched).unwrap_or(of_pod), is_guess, is_patched })
 }
 
 /// The nodes that may run Nexus; at least one.
@@ -126,7 +128,9 @@ fn fitting<'n>(
     if usable.is_empty() {
         return Err(CheckResult::error(why(&faults)).into());
     }
-    let Some(PodRequirements { spec, is_guess }) = pod else { return Ok(usable) };
+    let Some(PodRequirements { spec, is_guess, is_patched }) = pod else { return Ok(usable) };
+    let tolerations = PodSpec { tolerations: spec.tolerations.clone(), ..PodSpec::default() };
+    let are_tainted = !is_patched && usable.iter().all(|node| fit::refuses(node, &tolerations).is_some());
     usable.retain(|node| match fit::refuses(node, spec) {
         Some(fault) => {
             faults.push(format!("{} {fault}", node.name_any()));
@@ -134,7 +138,7 @@ fn fitting<'n>(
         }
         None => true,
     });
-    match (usable.is_empty(), is_guess) {
+    match (usable.is_empty(), *is_guess && !are_tainted) {
         (false, _) => Ok(usable),
         (true, false) => Err(CheckResult::error(why(&faults)).into()),
         (true, true) => {

@@ -8,6 +8,7 @@
 
 use jiff::{SignedDuration, Timestamp};
 use understudy_clients::clock::wall_ms;
+use understudy_clients::rbd::trash::TrashEntry;
 use understudy_clients::rbd::{Cli, pool_of};
 use understudy_core::ImageName;
 
@@ -82,9 +83,16 @@ pub(crate) async fn put_renamed(
     Ok(())
 }
 
+/// Those of our images in the trash of `pool` that Ceph may remove.
+pub(crate) async fn expired(cli: &Cli<'_>, pool: &str) -> Result<Vec<TrashEntry>, StepError> {
+    let mut all = cli.trash(pool).await?;
+    all.retain(|entry| entry.name.starts_with(PREFIX) && entry.has_expired());
+    Ok(all)
+}
+
 /// Has Ceph remove those of our images in the trash of `pool` that have expired.
 pub(crate) async fn purge(cli: &Cli<'_>, pool: &str, gate: &dyn Gatekeeper) -> Result<(), StepError> {
-    for entry in cli.trash(pool).await?.iter().filter(|entry| entry.name.starts_with(PREFIX) && entry.has_expired()) {
+    for entry in &expired(cli, pool).await? {
         // Without `ceph`, or without a manager, `rbd` can still remove an image that is not large.
         if change_again(cli.queue_removal(pool, entry), gate.permit().await?).await.is_err() {
             change_again(cli.remove_from_trash(pool, entry), gate.permit().await?).await?;

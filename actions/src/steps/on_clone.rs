@@ -25,6 +25,7 @@ mod ownership;
 mod placement;
 mod private;
 pub(crate) mod release;
+mod room;
 pub(crate) mod start;
 
 #[cfg(test)]

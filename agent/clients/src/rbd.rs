@@ -226,10 +226,10 @@ impl<'a> Cli<'a> {
         Ok(output::pools(&answer(call).await?.stdout)?)
     }
 
-    /// How much may still be written to the pool of `image`, in bytes: `ceph df`.
+    /// How much may still be written to the pool of `image`, in bytes, within its quota: `ceph df detail`.
     pub async fn room(&self, image: &ImageName) -> Result<u64, RbdError> {
         let pool = pool_of(image).split('/').next().unwrap_or_default();
-        let call = self.ceph_call(&["df", "--format", "json"]);
+        let call = self.ceph_call(&["df", "detail", "--format", "json"]);
         Ok(output::room(&answer(call).await?.stdout, pool)?)
     }
 

@@ -452,10 +452,19 @@ pub fn room(json: &[u8], pool: &str) -> Result<u64, Unreadable> {
     #[derive(Deserialize)]
     struct Stats {
         max_avail: u64,
+        #[serde(default)]
+        stored: u64,
+        /// 0 = none.
+        #[serde(default)]
+        quota_bytes: u64,
     }
     let raw: Raw = parse_object(WHAT, json)?;
     let found = raw.pools.into_iter().find(|one| one.name == pool);
-    found.map(|pool| pool.stats.max_avail).ok_or_else(|| Unreadable { what: WHAT, why: format!("no pool {pool}") })
+    let free = |Stats { max_avail, stored, quota_bytes }| match quota_bytes {
+        0 => max_avail,
+        quota => max_avail.min(quota.saturating_sub(stored)),
+    };
+    found.map(|pool| free(pool.stats)).ok_or_else(|| Unreadable { what: WHAT, why: format!("no pool {pool}") })
 }
 
 /// Reads from `rbd du POOL/IMAGE` how many bytes the image and its snapshots take.

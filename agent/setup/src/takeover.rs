@@ -48,6 +48,10 @@ impl Takeover {
     pub fn of(resource: &Value, pod: &Pod, volumes: &[Volume], nodes: &[Value]) -> Self {
         let is_too_old =
             |node: &Value| node["status"]["nodeInfo"]["kernelVersion"].as_str().and_then(maps_clones) == Some(false);
+        // Control-plane nodes do not run Nexus, unless there are no others.
+        let is_tainted = |node: &&Value| items(&node["spec"]["taints"]).any(|taint| taint["effect"] == "NoSchedule");
+        let (tainted, workers): (Vec<&Value>, Vec<&Value>) = nodes.iter().partition(is_tainted);
+        let nodes = if workers.is_empty() { tainted } else { workers };
         let no_clone = match () {
             () if volumes.len() > 1 => Some("a clone takes one volume, and this Nexus has several"),
             () if volumes.iter().any(|volume| volume.encrypted) => {
@@ -56,8 +60,8 @@ impl Takeover {
             () if pod.uses_postgresql() => {
                 Some("Nexus uses PostgreSQL, which is not on the volume; you must fail that database over yourself")
             }
-            () if !nodes.is_empty() && nodes.iter().all(is_too_old) => {
-                Some("a clone needs Linux 5.5, or RHEL's 4.18.0-193, and all nodes of the standby are older")
+            () if !nodes.is_empty() && nodes.into_iter().all(is_too_old) => {
+                Some("a clone needs Linux 5.5, or RHEL's 4.18.0-193, and the workers of the standby are older")
             }
             () => None,
         };

@@ -122,7 +122,11 @@ impl Runner {
             let result = match order.step {
                 // It writes at no site, but ends the run: a leader that is cut off must leave that to the next one.
                 Step::Report => match access.shared().await {
-                    Ok(()) => reported(&ctx).await,
+                    Ok(()) => {
+                        // It only adds warnings to the report.
+                        run_guarded(ctx.clone()).await;
+                        reported(&ctx).await
+                    }
                     Err(error) => error.into_result(),
                 },
                 _ => {

@@ -38,9 +38,10 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     }
     for (source, image) in sources.iter().zip(&images) {
         if !exists(&cli, image).await? {
-            let copy = name_of_copy(source);
-            marks::set(&cli, &copy, ImageMark::Prepared, &*ctx.gate).await?;
-            change(cli.rename(&copy, image), ctx.gate.permit().await?).await?;
+            change(cli.rename(&name_of_copy(source), image), ctx.gate.permit().await?).await?;
+        }
+        if marks::read(&cli, image).await?.is_none() {
+            marks::set(&cli, image, ImageMark::Prepared, &*ctx.gate).await?;
         }
         snapshots::ensure(&cli, image, &snapshots::base_of(taken), &*ctx.gate).await?;
     }

@@ -3,7 +3,6 @@
 //! A clone would not do: an old kernel cannot map it, nor its parent after a promotion. The copies have no volume yet, so an outage
 //! finds nothing in its way. `copy_volumes` goes on with them. Start reading at [`run`].
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::sync::watch;
@@ -12,10 +11,12 @@ use understudy_clients::rbd::{Cli, RbdError, pool_of};
 use understudy_core::{ImageName, Note, RecoveryPoint};
 
 use super::flatten::{STALL_LIMIT, show_until_stalled};
-use crate::clones::{cli, removal};
+use super::room::{needed_room, until_room_runs_out, wait_for_room};
+use crate::clones::{CloneRef, cli, isolation, removal};
 use crate::context::estimate::size;
 use crate::context::under_lease;
 use crate::k8s::object::Object;
+use crate::k8s::pod_template::PodTemplate;
 use crate::manifests::bundle::Claim;
 use crate::manifests::ceph_csi::is_encrypted;
 use crate::nexus::second_instance;
@@ -58,17 +59,24 @@ async fn copy_all(ctx: &Context) -> Result<StepDone, StepError> {
             left.push(source);
         }
     }
-    let bytes = refuse_without_room(ctx, &cli, &left).await?;
+    let needed = needed_room(ctx, &cli, &left).await?;
+    wait_for_room(ctx, &cli, &needed).await?;
     let taken = match taken {
         Some(taken) => taken,
         None => take_snapshots(ctx, &all).await?,
     };
+    // The step `start` would refuse it too, but only after the copy.
+    let PodTemplate { labels, host_network, .. } = PodTemplate::read(&ctx.state, &ctx.pair)?;
+    isolation::check_others(ctx, &ctx.bundle()?.namespace, &labels, host_network).await?;
     for source in left {
-        copy(ctx, &cli, source, taken).await?;
+        tokio::select! {
+            copied = copy(ctx, &cli, source, taken) => copied?,
+            error = until_room_runs_out(ctx, &cli, &needed) => return Err(error),
+        }
         ctx.note(COPIED.about(source.as_str()), &taken).await?;
     }
     remove_snapshots(ctx, &all).await?;
-    Ok(StepDone::with_detail(format!("at most {} copied, images: {}", size(bytes), all.len())))
+    Ok(StepDone::with_detail(format!("at most {} copied, images: {}", size(needed.values().sum()), all.len())))
 }
 
 /// The image of each claim.
@@ -125,37 +133,22 @@ async fn remove_copy(ctx: &Context, cli: &Cli<'_>, source: &ImageName) -> Result
     trash::purge(cli, pool_of(source), &*ctx.gate).await
 }
 
-/// Removes what this step has left. The active site is not asked while it does not answer.
+/// Removes what this step has left. The active site is asked only if the step did not end, and that site answers.
 pub(super) async fn clean_up(ctx: &Context) -> Result<(), StepError> {
     let cli = cli(ctx)?;
     for source in &ctx.input.images {
         remove_copy(ctx, &cli, source).await?;
     }
-    if ctx.input.other_storage_up { remove_snapshots(ctx, &ctx.input.images).await } else { Ok(()) }
-}
-
-/// A full pool would stop the mirror, so a quarter more than the copies need must be free. Returns their size at most.
-async fn refuse_without_room(ctx: &Context, cli: &Cli<'_>, sources: &[&ImageName]) -> Result<u64, StepError> {
-    let site = ctx.standby_site();
-    let mut needed = BTreeMap::<String, u64>::new();
-    for source in sources {
-        ctx.gate.progress(format!("reading how much data {source} has"));
-        let own_pool = || source.as_str().split('/').next().unwrap_or_default().to_owned();
-        let pool = cli.info(source).await?.data_pool.unwrap_or_else(own_pool);
-        *needed.entry(pool).or_default() += cli.used(source).await?;
+    if CloneRef::noted(ctx.notes())?.is_some() {
+        return Ok(());
     }
-    for (pool, bytes) in &needed {
-        let wanted = bytes.saturating_add(bytes / 4);
-        let free = cli.room(&format!("{pool}/any").into()).await?;
-        if free < wanted {
-            return Err(StepError::permanent(format!(
-                "pool {pool} at {site} has {} free, and a drill needs {}: add space there, or remove clone.drill_on_copy",
-                size(free),
-                size(wanted)
-            )));
-        }
+    if !ctx.input.other_storage_up {
+        let site = ctx.active_site();
+        return Err(StepError::transient(format!(
+            "Ceph at {site} does not answer, so a snapshot {DRILL}TIME may stay on the images"
+        )));
     }
-    Ok(needed.values().sum())
+    remove_snapshots(ctx, &ctx.input.images).await
 }
 
 /// Takes a snapshot of each image after a sync, and waits until all are complete at this site.

@@ -77,12 +77,12 @@ pub(super) async fn run(
     let at = Object::core(client, &bundle.namespace, "Pod", &clone.name);
     let pod = manifest(ctx, clone, bundle, template, resource, &Targets::read(client).await);
     let mut pod = accepted(ctx, &at, pod).await?;
-    if ctx.uses_clone() {
-        placement::avoid_old_kernels(ctx, bundle, &pod["spec"]).await?;
-    }
     ctx.may_wait("init-pod", WITHIN).await?;
     loop {
         objects::delete_and_wait(ctx, &at, clone, &mut Poller::within(GONE_WITHIN)).await?;
+        if ctx.uses_clone() {
+            placement::avoid_old_kernels(ctx, bundle, &pod["spec"]).await?;
+        }
         isolation::allow_test(ctx, clone, bundle).await?;
         ctx.gate.progress(format!("pod {} tests the isolation and makes the clone read-only", clone.name));
         at.apply(ctx, &pod).await?;

@@ -35,14 +35,14 @@ pub(super) async fn avoid_old_kernels(ctx: &Context, bundle: &Bundle, pod: &Valu
 /// None if no node has to be avoided, or if that would leave none.
 fn affinity(nodes: &[Node], pod: &Value) -> Option<Value> {
     let pod: PodSpec = serde_json::from_value(pod.clone()).ok()?;
-    let (old, others): (Vec<&Node>, Vec<&Node>) =
-        nodes.iter().filter(|node| refuses(node, &pod).is_none()).partition(|node| old_kernel(node).is_some());
+    // Also those that are cordoned or tainted now.
+    let (old, others): (Vec<&Node>, Vec<&Node>) = nodes.iter().partition(|node| old_kernel(node).is_some());
     let names: Vec<&String> = old.iter().filter_map(|node| node.labels().get(HOSTNAME)).collect();
     let terms = json!([
         { "matchExpressions": [{ "key": HOSTNAME, "operator": "NotIn", "values": names }] },
         { "matchExpressions": [{ "key": UPGRADED_LABEL, "operator": "Exists" }] },
     ]);
-    let has_other = others.iter().any(|node| unusable(node).is_none());
+    let has_other = others.iter().any(|node| unusable(node).is_none() && refuses(node, &pod).is_none());
     (has_other && !names.is_empty()).then(|| json!({ "required": { "nodeSelectorTerms": terms } }))
 }
 
@@ -61,7 +61,7 @@ mod tests {
     #[test]
     fn old_nodes_are_avoided_only_while_a_new_one_can_run_nexus() {
         let pod = json!({ "containers": [] });
-        let mut old = node("old", "3.10.0", json!({}));
+        let mut old = node("old", "3.10.0", json!({ "taints": [{ "key": "maintenance", "effect": "NoSchedule" }] }));
         let new = node("new", "5.15.0", json!({}));
         for spec in [json!({ "unschedulable": true }), json!({ "taints": [{ "key": "gpu", "effect": "NoSchedule" }] })]
         {

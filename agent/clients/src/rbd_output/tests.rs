@@ -342,3 +342,13 @@ fn the_room_of_a_pool_and_what_an_image_takes_are_read() {
     assert_eq!((room(df, "rbd").unwrap(), used(du).unwrap()), (101_844_656_128, 46_137_344));
     assert!(room(df, "none").is_err());
 }
+
+#[test]
+fn a_quota_limits_the_room_of_a_pool() {
+    for (quota, expected) in [(0, 100), (50, 30), (10, 0), (500, 100)] {
+        let stats = serde_json::json!({ "max_avail": 100, "stored": 20, "quota_bytes": quota });
+        let json = serde_json::json!({ "pools": [{ "name": "rbd", "stats": stats }] }).to_string();
+
+        assert_eq!(room(json.as_bytes(), "rbd").unwrap(), expected, "{quota}");
+    }
+}

@@ -120,6 +120,12 @@ impl PairContext<'_> {
         if run.phase == Phase::Forward && (self.watch.hold.is_some() || is_down && run.is_scheduled()) {
             memory.stop(self, "an outage is suspected");
         }
+        // A full copy may take hours.
+        let is_copying =
+            self.durable.open_run().is_some_and(|run| run.running().any(|(step, ..)| step == Step::FullCopy));
+        if is_copying && self.durable.planned.as_ref().is_some_and(|plan| plan.at_wall_ms <= self.now.wall_ms) {
+            memory.stop(self, "a planned switchover is due");
+        }
         self.retry_drill_cleanup();
         self.report_outage();
     }
@@ -163,11 +169,15 @@ impl PairContext<'_> {
         });
         let retry = policy.retry.filter(|_| drills.misses > 0).zip(drills.ended_wall_ms);
         let retry = retry.map(|(first, ended)| self.after(ended, backoff(first, drills.misses).min(first.max(DAY))));
-        let change = drills.changes.filter(|changes| policy.on_change && !changes.tried).map(|changes| {
-            let settled =
-                self.after(changes.last_wall_ms, SETTLED).min(self.after(changes.first_wall_ms, SETTLES_WITHIN));
-            drills.ended_wall_ms.map_or(settled, |ended| settled.max(self.after(ended, CHANGES_APART)))
-        });
+        // The first full copy may need room that an operator has yet to provide.
+        let awaits_operator =
+            self.rules.plan.drills_on_copy.is_some() && policy.defer_first && drills.ended_wall_ms.is_none();
+        let change =
+            drills.changes.filter(|changes| policy.on_change && !changes.tried && !awaits_operator).map(|changes| {
+                let settled =
+                    self.after(changes.last_wall_ms, SETTLED).min(self.after(changes.first_wall_ms, SETTLES_WITHIN));
+                drills.ended_wall_ms.map_or(settled, |ended| settled.max(self.after(ended, CHANGES_APART)))
+            });
         let all = [(regular, "drill_every"), (retry, "drill_retry"), (change, "drill_on_change")];
         all.into_iter().filter_map(|(due, setting)| Some((due?, setting))).min_by_key(|(due, _)| *due)
     }

@@ -3,7 +3,8 @@
 use super::advice::how_to_continue;
 use crate::detect::PairContext;
 use crate::model::{
-    ANY_LOSS, Gate, GateAnswer, GateState, LossBound, Refusal, Role, RunKind, Verdict, closed, millis, signed,
+    ANY_LOSS, Gate, GateAnswer, GateState, LossBound, Phase, Refusal, Role, RunKind, Step, Verdict, closed, millis,
+    signed,
 };
 
 /// Who wants to start a run. The gates differ by this.
@@ -71,6 +72,11 @@ impl PairContext<'_> {
 
     fn role_gate<T: GateAnswer>(&self, forced: bool) -> T {
         match (&self.durable.role, self.durable.open_run()) {
+            (_, Some(run)) if run.entry(Step::FullCopy).is_some() && run.phase == Phase::Forward => {
+                T::of(Gate::Role, false, || {
+                    format!("drill {0} is open: `understudy abandon {0} --reason outage` ends it", run.id)
+                })
+            }
             (_, Some(run)) if !run.is_preparing() => T::of(Gate::Role, false, || format!("run {} is open", run.id)),
             (Role::AtRemote, _) if self.durable.stray_clone().is_some() => {
                 T::of(Gate::Role, false, || self.why_clone_is_in_the_way().unwrap_or_default())

@@ -180,6 +180,20 @@ fn a_pair_that_promotes_is_drilled_on_a_copy_whose_time_is_not_part_of_the_estim
 }
 
 #[test]
+fn a_change_starts_no_full_copy_before_the_first_drill_of_an_operator() {
+    let mut policy = policy();
+    let triggers = DrillPolicy { defer_first: true, on_change: true, retry: None };
+    policy.pairs[0].plan.drills_on_copy = Some(DrillSchedule { every: Some(secs(7 * DAY)), triggers });
+    let mut world = World::healthy(policy);
+
+    for version in ["first", "second"] {
+        world.event(Event::Exported { pair: PAIR, version: version.into() });
+    }
+
+    assert_eq!(status(&world).due_wall_ms, None);
+}
+
+#[test]
 fn the_warnings_of_a_drill_stand_until_the_next_one_succeeds() {
     let mut world = World::with_a_point(weekly(false));
     world.play_until(Some(Step::Start));

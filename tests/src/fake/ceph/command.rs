@@ -656,7 +656,7 @@ impl Session<'_> {
                 Ok(print(text))
             }
             ["rbd", "task", "add", "trash", "remove", spec] => self.queue_removal(spec),
-            ["df"] if self.line.json() => {
+            ["df", "detail"] if self.line.json() => {
                 let pool =
                     serde_json::json!({ "name": self.shared.lock().model.pool, "stats": { "max_avail": 1_u64 << 40 } });
                 Ok(print(format!("\n{}\n", serde_json::json!({ "pools": [pool] }))))

@@ -134,8 +134,10 @@ pub async fn drill_on_copy(directory: PathBuf, console: Console) -> anyhow::Resu
 
     rehearsal.run_cli(&["drill", &pair, "--wait"]).await?;
     nothing_is_left(&rehearsal)?;
-
     rehearsal.journal.refresh()?;
+    let is_kept = |r: &Record| matches!(r, Record::Outcome { result: StepResult::Done { detail, .. }, .. } if detail.contains("trash"));
+    ensure!(!rehearsal.has(is_kept), "the copy stays in the trash");
+
     let seen = rehearsal.journal.newest();
     rehearsal.run_cli(&["drill", &pair]).await?;
     let has_volume = |entry: &Entry| entry.seq > seen && has_ended(Step::Clone)(&entry.record);
@@ -143,8 +145,14 @@ pub async fn drill_on_copy(directory: PathBuf, console: Console) -> anyhow::Resu
     rehearsal.kill_a().await;
     let request = rehearsal.approval_request(RequestKind::Failover, SOON).await?.id;
     nothing_is_left(&rehearsal)?;
+    for file in std::fs::read_dir(directory.join("bundle"))? {
+        let path = file?.path();
+        std::fs::write(&path, std::fs::read_to_string(&path)?.replace("ext4", "xfs"))?;
+    }
     rehearsal.run_cli(&["approve", request.as_str(), "--accept-unfenced", WORD, "--wait"]).await?;
-    ensure!(rehearsal.has(has_ended(Step::Promote)), "no image was promoted");
+    let searches = |r: &Record| matches!(r, Record::Noted { step: Step::Report, .. });
+    rehearsal.until("on XFS, the report searches for damaged artifacts", SOON, searches).await?;
+    rehearsal.until("the image is promoted", SOON, has_ended(Step::Promote)).await?;
     b_serves(&mut rehearsal).await?;
     Ok(rehearsal.table())
 }
