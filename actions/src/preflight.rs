@@ -15,6 +15,7 @@ mod gitops;
 mod hosts;
 mod nexus;
 mod nodes;
+mod pace;
 mod pod;
 mod published;
 mod receivers;
@@ -55,6 +56,7 @@ pub async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let parts: Vec<(&str, BoxFuture<'_, Vec<CheckResult>>)> = vec![
         ("storage", Box::pin(images(ctx))),
         ("ceph", Box::pin(ceph::all(ctx))),
+        ("mirror pace", Box::pin(pace::all(ctx))),
         ("objects", Box::pin(dry_run::all(ctx))),
         ("exports", Box::pin(exports::all(ctx))),
         ("volumes", Box::pin(volumes::all(ctx))),

@@ -28,7 +28,7 @@ words=""
 while [ $# -gt 0 ]; do
   case "$1" in
     --client-mount-timeout|--rados-mon-op-timeout|--rados-osd-op-timeout|--connect-timeout|--format) shift;;
-    --no-progress|--verbose|--all|--log-to-stderr=*|--err-to-stderr=*) ;;
+    --no-progress|--verbose|--all|--log-to-stderr=*|--err-to-stderr=*|--rbd-concurrent-management-ops=*) ;;
     *) words="$words $1";;
   esac
   shift

@@ -377,6 +377,7 @@ pub fn view() -> View {
             takeover: RunKind::Failover,
             point: None,
             point_problem: None,
+            points_every_ms: None,
             drill: None,
             drill_status: None,
             planned: None,

@@ -4,7 +4,7 @@
 # shellcheck shell=bash disable=SC2154,SC2034 # the variables are those of tests/lab/lab
 
 replicas_chart() {
-  "$here/parts.sh" missing helm || "$here/parts.sh" get helm
+  "$here/parts.sh" missing helm debootstrap || "$here/parts.sh" get helm debootstrap
   begin image import_image; finish image
   install_chart
   daemon_place=understudy-0

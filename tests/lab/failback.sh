@@ -80,8 +80,7 @@ failback_interrupted() {
   send_signal KILL us/understudy; restart us/understudy
   soon 20 "the daemon answers again" understudy_ status
   announce "the link to a is cut"; cut_cable a
-  # A call of `rbd` that was under way may take ten minutes to give up.
-  soon 700 "the copy has failed, and waits" recorded '.step == "copy-back" and (.key == "interrupted" or .result.failed)'
+  soon 200 "the copy has failed, and waits" recorded '.step == "copy-back" and (.key == "interrupted" or .result.failed)'
   expect "users still upload to b" upload during/1
   repair_cable a
   soon 600 "the copy is complete" recorded '.record == "intent" and .step == "hand-over"'
@@ -96,7 +95,7 @@ failback_interrupted() {
   opens_kept "$kept"
   expect "the journal verifies" understudy_ journal verify
 }
-has_copied() { [ -n "$(find "$LAB/$daemon_dir/state/runs" -name '*.blocks' -size +0)" ]; }
+has_copied() { recorded '.step == "copy-back" and .key == "passes" and (.value | fromjson | .open.copied > 0)'; }
 
 mirror_is_equal() {
   local snapshot=rbd/$image@compared-$EPOCHSECONDS

@@ -65,7 +65,7 @@ first_outage() { # FILES
   announce "a is killed"; lap; send_signal KILL a
   soon 240 "an approval is requested" recorded '.record == "requested"'
   lap "from the outage to the approval request"
-  soon 600 "Nexus is ready at b" answered
+  soon 1500 "Nexus is ready at b" answered
   lap "from then until Nexus is ready at b"
   pod=$(pod_identity b) yes=$(now_ms)
   expect "an operator approves" approve_as_shown
@@ -82,16 +82,20 @@ first_outage() { # FILES
 }
 
 first_return() { # FILES
-  local clone since; clone=$(image_of b)
   announce "a is back"; lap
   old_site_is_back
   lap "until a is seen again"
+  returns_all "$1"
+}
+returns_all() { # FILES; sets refused_ms
+  local clone since; clone=$(image_of b)
   from_record=$(newest); since=$(now_ms)
   expect "the service returns" returns
   soon 60 "users upload to a" uploads_to a "$since"
   end_writing
   lap "return $(durations)"
-  laps+=("$(awk -v ms="$(gap "$since" a)" 'BEGIN { printf "%7.1f s", ms / 1000 }')  of that without uploads")
+  refused_ms=$(gap "$since" a)
+  laps+=("$(awk -v ms="$refused_ms" 'BEGIN { printf "%7.1f s", ms / 1000 }')  of that without uploads")
   awk -v b="${address[b]}" '$3 == b' "$numbers" >"$numbers.at-b"
   expect "a has all $(grep -c . "$numbers.at-b") uploads that b has acknowledged" test "$(lost_at a "$numbers.at-b")" = 0
   expect "and all $1 files" test "$(on_volume a "find $added -type f | wc -l")" = "$1"

@@ -39,8 +39,8 @@ routes_packages=(bind9 bind9-dnsutils bind9-utils unbound pdns-server pdns-backe
 routes_programs=(named nsupdate dig rndc unbound pdns_server pdnsutil haproxy nginx socat ps python3 curl faketime)
 alerts_packages=(prometheus prometheus-alertmanager)
 alerts_programs=(prometheus prometheus-alertmanager promtool)
-lab_packages=(nftables iproute2 iputils-ping)
-lab_programs=(nft ip ping)
+lab_packages=(nftables iproute2 iputils-ping vde-switch vde-wirefilter)
+lab_programs=(nft ip ping vde_switch wirefilter)
 node_packages=(containerd runc containernetworking-plugins iptables ipset conntrack iproute2 busybox-static openssl curl jq)
 node_programs=(containerd ctr runc /usr/lib/cni/bridge iptables ipset conntrack ip busybox openssl curl jq)
 # With letters for the Chinese page.

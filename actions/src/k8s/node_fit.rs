@@ -77,10 +77,14 @@ fn holds(requirement: &NodeSelectorRequirement, value: Option<&str>) -> bool {
     }
 }
 
+/// The version of its kernel.
+pub(crate) fn kernel(node: &Node) -> Option<&str> {
+    Some(&node.status.as_ref()?.node_info.as_ref()?.kernel_version)
+}
+
 /// The version of its kernel, if that is too old for a clone.
 pub(crate) fn old_kernel(node: &Node) -> Option<&str> {
-    let kernel = &node.status.as_ref()?.node_info.as_ref()?.kernel_version;
-    (!maps_clones(kernel)?).then_some(kernel)
+    kernel(node).filter(|kernel| maps_clones(kernel) == Some(false))
 }
 
 /// Whether a kernel maps a clone of a mirrored image as it is; none if its version cannot be read.

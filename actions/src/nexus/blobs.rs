@@ -4,18 +4,21 @@
 //! Nexus' API returns ten files at a time and slows down as they grow: 45 s for 3,000 files. It is only used if the
 //! blob store cannot be read. Start reading at [`since`].
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use backon::{ExponentialBuilder, Retryable};
 use jiff::Timestamp;
-use tokio::time::timeout;
+use serde::{Deserialize, Serialize};
+use tokio::time::{Instant, timeout};
 use understudy_clients::nexus::{Asset, Checksum};
+use understudy_core::Note;
 
 use crate::context::estimate::Estimate;
+use crate::context::json_note;
 use crate::k8s::pod_shell::Shell;
 use crate::k8s::pods;
-use crate::{Gatekeeper, Site};
+use crate::{Context, Site};
 
 /// For one call. None reads more than the directories of the blob store, or the files of [`DIRECTORIES_AT_ONCE`].
 const WITHIN: Duration = Duration::from_secs(600);
@@ -42,6 +45,29 @@ for directory; do
         find "$directory" -maxdepth 1 -type f -name '*.properties' ! -name 'tmp$*' -mmin "-$minutes" -exec cat {} + || exit
 done; echo '#end'"#;
 
+/// The note of [`Searched`], which is written this often.
+const SEARCHED: Note<Searched> = json_note("searched");
+const NOTED_EVERY: Duration = Duration::from_secs(60);
+
+/// No more directories with new files are noted, which keeps the note small.
+const MAX_NOTED: usize = 400;
+
+/// How far a search has come. It resumes with the directories that had new files, and those that it has not reached.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+struct Searched {
+    /// The last directory that is done, in the order of their names.
+    until: String,
+    with_new_files: BTreeSet<String>,
+    has_canary: bool,
+}
+
+impl Searched {
+    fn rest<'a>(&self, directories: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
+        let rest = directories.filter(|name| *name > self.until.as_str() || self.with_new_files.contains(*name));
+        rest.collect::<BTreeSet<_>>().into_iter().collect()
+    }
+}
+
 /// Paths by repository. Some files may have been deleted since.
 pub(crate) type Files = BTreeMap<String, Vec<Asset>>;
 
@@ -66,12 +92,11 @@ pub(crate) fn is_canary(path: &str) -> bool {
 /// # Errors
 /// Why the blob store cannot be read.
 pub(crate) async fn since(
+    ctx: &Context,
     site: &Site<'_>,
-    gate: &dyn Gatekeeper,
     diverged: Timestamp,
     is_new: impl Fn(Timestamp) -> bool,
 ) -> Result<Files, String> {
-    let ctx = site.ctx;
     let bundle = ctx.bundle().map_err(|error| error.to_string())?;
     let client = site.kube().map_err(|error| error.to_string())?;
     let canaries = &ctx.nexus().map_err(|error| error.to_string())?.canary_repository;
@@ -88,22 +113,34 @@ pub(crate) async fn since(
     };
     let unexpected = "its blob store is not as expected";
     let directories = run(DIRECTORIES, Vec::new()).await?;
-    let directories: Vec<&str> = directories.strip_suffix(END).ok_or(unexpected)?.split_terminator('\0').collect();
-    let (estimate, all) = (Estimate::since(0), directories.len() as u64);
-    let (mut blobs, mut has_canary, mut done) = (Vec::new(), false, 0);
+    let mut searched = ctx.noted(SEARCHED).map_err(|error| error.to_string())?.unwrap_or_default();
+    let directories = searched.rest(directories.strip_suffix(END).ok_or(unexpected)?.split_terminator('\0'));
+    let all = directories.len() as u64;
+    let estimate = Estimate::since(0);
+    let mut noted_at = Instant::now();
+    let mut blobs = Vec::new();
+    let mut done = 0;
     for some in directories.chunks(DIRECTORIES_AT_ONCE) {
-        gate.progress(format!("{done} of {all} directories searched for uploads{}", estimate.time_left(done, all)));
+        ctx.gate.progress(format!("{done} of {all} directories searched for uploads{}", estimate.time_left(done, all)));
         // Nexus' own list would take far longer than waiting for a link or a pod.
         let list = || run(PROPERTIES, some.iter().map(|&name| name.to_owned()).collect());
         let text = list.retry(RETRIES).await?;
         let found = text.strip_suffix(END).and_then(parse).ok_or(unexpected)?;
         let is_ours = |blob: &Blob| blob.repository == *canaries && is_canary(&blob.path);
-        has_canary |= found.iter().any(is_ours);
-        blobs.extend(found.into_iter().filter(|blob| is_new(blob.created)));
+        searched.has_canary |= found.iter().any(is_ours);
+        let before = blobs.len();
+        blobs.extend(found.into_iter().filter(|blob| is_new(blob.created) && !is_ours(blob)));
+        searched.with_new_files.extend(some.iter().filter(|_| blobs.len() > before).map(|&name| name.to_owned()));
+        searched.until = searched.until.max(some.last().map_or_else(String::new, |&name| name.to_owned()));
         done += some.len() as u64;
+        if noted_at.elapsed() >= NOTED_EVERY && searched.with_new_files.len() <= MAX_NOTED {
+            // Without the note the search only starts earlier.
+            drop(ctx.note(SEARCHED, &searched).await);
+            noted_at = Instant::now();
+        }
     }
     // The canary probe uploads all the time. If no canary is found, uploads go to another blob store.
-    has_canary.then(|| newest(blobs)).ok_or_else(|| "its blob store is not on the volume of Nexus".into())
+    searched.has_canary.then(|| newest(blobs)).ok_or_else(|| "its blob store is not on the volume of Nexus".into())
 }
 
 /// The newest content of each file: an older one may still be there.
@@ -226,6 +263,14 @@ mod tests {
         assert!(!listed.contains("chap-03"), "{listed}");
         let paths: Vec<String> = files.unwrap()["releases"].iter().map(|file| file.path.clone()).collect();
         assert_eq!(paths, ["by-date", "new", "odd"]);
+    }
+
+    #[test]
+    fn a_search_resumes_with_the_directories_that_had_new_files_and_those_after_the_last() {
+        let searched = Searched { until: "c".into(), with_new_files: ["a".into()].into(), has_canary: true };
+
+        assert_eq!(searched.rest(["e", "c", "b", "a", "d"].into_iter()), ["a", "d", "e"]);
+        assert_eq!(Searched::default().rest(["b", "a"].into_iter()), ["a", "b"]);
     }
 
     /// As Nexus 3.71 writes them.

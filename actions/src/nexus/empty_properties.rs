@@ -46,7 +46,13 @@ pub(crate) async fn report(ctx: &Context) {
     let Some(bundle) = ctx.bundle().ok().filter(|bundle| on_xfs(bundle).next().is_some()) else { return };
     let listed = async { ctx.local().app().await?.list_empty_properties(ctx, &bundle).await };
     if let Err(error) = listed.await {
-        tracing::warn!(cause = %error.with_causes(), "failed to list the damaged artifacts");
+        drop(
+            ctx.warn(
+                Some("search"),
+                format!("the search for damaged artifacts is incomplete: {}", error.with_causes()),
+            )
+            .await,
+        );
     }
 }
 
@@ -75,7 +81,7 @@ impl App<'_> {
         let path = ctx.folder_of(ctx.input.run.as_str()).join(LIST);
         save(&path, &format!("{}\n", damaged.join("\n")))?;
         let warning = format!(
-            "{} artifacts cannot be downloaded at {}, because XFS had not written their properties, such as {}. All are listed in {}",
+            "{} artifacts cannot be downloaded at {}, because XFS had not written their properties, such as {}. They are listed in {}",
             damaged.len(),
             ctx.standby_site(),
             damaged[..damaged.len().min(NAMED)].join(", "),

@@ -122,7 +122,7 @@ impl Copier<'_> {
         let mut sum = Totals::default();
         let (diverged_there, diverged_here) = (self.diverged_by(&self.from).await?, self.diverged_by(&self.to).await?);
         let is_late = |created| is_since(created, diverged_there);
-        let mut blobs = blobs::since(self.source, &*self.ctx.gate, self.diverged, is_late).await;
+        let mut blobs = blobs::since(self.ctx, self.source, self.diverged, is_late).await;
         if let Err(why) = &blobs {
             tracing::warn!(cause = %why, "Nexus lists its files itself, which takes long if there are many");
         }

@@ -34,6 +34,8 @@ pub(super) async fn merge(
     for (path, content) in [(path.to_owned(), merged)].into_iter().chain(beside) {
         let written = match to.content(&path).await {
             Ok(now) if now == content => continue,
+            // A user has deployed meanwhile. Nexus has no conditional write, so that is only noticed up to here.
+            Ok(now) if path.ends_with(METADATA) && now != ours.as_bytes() => return Ok(false),
             Ok(_) => to.upload(&path, content, gate.permit().await?).await,
             Err(NexusError::Status { status: http::StatusCode::NOT_FOUND, .. }) => continue,
             Err(error) => Err(error),

@@ -5,7 +5,6 @@
 use std::collections::BTreeSet;
 
 use k8s_openapi::api::core::v1::{Container, Node, NodeSelectorTerm, PodSpec};
-use kube::api::ListParams;
 use kube::{Api, ResourceExt};
 use serde_json::json;
 use understudy_config::CheckResult;
@@ -13,7 +12,7 @@ use understudy_config::CheckResult;
 use super::dependencies::{ActiveSite, Belongs};
 use crate::ReadContext;
 use crate::exports::dry_run;
-use crate::k8s::call::read;
+use crate::k8s::watch::Watched;
 use crate::k8s::{node_fit as fit, pods};
 use crate::manifests::bundle::{Bundle, Claim};
 use crate::manifests::custom_resource::{CustomResource, replace_registries};
@@ -24,8 +23,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let (Some(client), Some(bundle)) = (&ctx.standby, dry_run::bundle(ctx)) else { return Vec::new() };
     let Ok(resource) = deploy::load(ctx, Some(&bundle)) else { return Vec::new() };
     let site = ctx.standby_site();
-    let nodes: Api<Node> = Api::all(client.clone());
-    let nodes = match read("list the nodes", nodes.list(&ListParams::default())).await {
+    let nodes = match Watched::<Node>::all(Api::all(client.clone()), "the nodes").list().await {
         Ok(nodes) if nodes.items.is_empty() => return vec![untried("nodes", format!("{site} shows no node"))],
         Ok(nodes) => nodes.items,
         Err(error) => {
@@ -43,12 +41,15 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let names: Vec<String> = fitting.iter().map(|node| node.name_any()).collect();
     let found = CheckResult::ok(format!("{} may run Nexus", few(&names)));
     let mut results = vec![found.named("nodes"), images(ctx, &fitting, pod).await.named("images")];
-    results.extend(kernels(&fitting).filter(|_| ctx.uses_clone()));
+    let has_affinity = bundle.claims.iter().any(|claim| affinity(claim).is_some());
+    results.extend(kernels(&fitting, has_affinity).filter(|_| ctx.uses_clone()));
     results
 }
 
 /// Names the nodes whose kernel is too old for a clone, if there are any.
-fn kernels(nodes: &[&Node]) -> Option<CheckResult> {
+///
+/// - `has_affinity`: the volume has a `nodeAffinity`, which cannot be changed.
+fn kernels(nodes: &[&Node], has_affinity: bool) -> Option<CheckResult> {
     let too_old = |node: &&Node| Some(format!("{} ({})", node.name_any(), fit::old_kernel(node)?));
     let old: Vec<String> = nodes.iter().filter_map(too_old).collect();
     let named = few(&old);
@@ -57,6 +58,9 @@ fn kernels(nodes: &[&Node]) -> Option<CheckResult> {
         all if all == nodes.len() => CheckResult::error(format!(
             "the kernel of every node that may run Nexus is too old to start a clone quickly, or at all: {named}. Upgrade one, or write \
              takeover: promote"
+        )),
+        _ if has_affinity => CheckResult::warning(format!(
+            "the kernel of {named} is too old for a clone, and the nodeAffinity of the volume allows it there: keep Nexus off by deploy.patch"
         )),
         _ => CheckResult::ok(format!("a clone is kept off {named}, whose kernel is too old for it")),
     };

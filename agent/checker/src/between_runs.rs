@@ -39,8 +39,9 @@ impl Pair {
         context.rule(Invariant::S2, !observes && self.permission.pause.is_none(), || {
             "the old site was fenced again in observe, or in a pause".into()
         })?;
-        context
-            .rule(Invariant::X7, self.is_moved(), || "a site was fenced although the service has not left it".into())?;
+        context.rule(Invariant::X7, self.is_moved() || self.is_carrying(), || {
+            "a site was fenced although the service has not left it".into()
+        })?;
         let moves = self.open_run().is_some_and(|run| run.moves_pair());
         context.rule(Invariant::X7, moves || writers.route != Routed::There, || {
             "a site was fenced although the route points to it".into()

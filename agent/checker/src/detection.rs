@@ -53,7 +53,7 @@ impl Pair {
                 Ok(())
             }
             Record::OldPrimaryReturned { .. } => {
-                let moved = self.is_moved();
+                let moved = self.is_moved() || self.is_carrying();
                 context
                     .rule(Invariant::S12, moved, || "a return is reported although the service has not moved".into())?;
                 (self.observed.return_reported, self.observed.returned, self.observed.writable) = (true, None, None);

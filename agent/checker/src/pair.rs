@@ -99,6 +99,13 @@ impl Pair {
         self.role == Role::AtLocal && !self.at_home || self.incomplete_run.is_some() || moving
     }
 
+    /// Whether a return has not stopped the old site yet, so that its writes may still be reported and fenced.
+    pub fn is_carrying(&self) -> bool {
+        self.open_run().is_some_and(|run| {
+            run.steps.contains_key(&Step::CopyBack) && run.was_begun(Step::Carry) && !run.was_begun(Step::Preserve)
+        })
+    }
+
     /// The daemon has restarted: volatile state is reset (S5), and open approval requests are void (S2).
     pub fn restart(&mut self, at: Now) {
         self.observed = Observed::default();

@@ -101,6 +101,8 @@ pub struct TrackedRun {
     pub half_demoted: Option<ImageName>,
     /// The waiting times that steps have announced, in seconds, by `STEP/KEY`.
     pub waits: BTreeMap<String, u64>,
+    /// `copy-back` has brought a recovery point with the data of the clone to this site.
+    pub is_copied_back: bool,
 }
 
 /// The seconds that a note announces, if its key (`STEP/KEY`) marks a wait.
@@ -134,6 +136,7 @@ impl TrackedRun {
             consent: run.unfenced.clone(),
             proof: None,
             waits: run.notes.iter().filter_map(|(key, value)| wait_of(key, value)).collect(),
+            is_copied_back: run.notes.contains_key(&understudy_core::note::COPIED_BACK.key_of(Step::CopyBack)),
             bound: run.bound,
             left: times_of(&run.points),
             seen_promoting: run.notes.keys().filter_map(|key| Some(key.strip_prefix("promote/")?.to_owned())).collect(),

@@ -33,6 +33,8 @@ impl Pair {
             Record::Noted { run, step, key, value, .. } => {
                 self.note(context, run, *step, key, value)?;
                 self.open_mut(run)?.waits.extend(crate::run::wait_of(&format!("{step}/{key}"), value));
+                self.open_mut(run)?.is_copied_back |=
+                    *step == Step::CopyBack && key == understudy_core::note::COPIED_BACK.key();
                 Ok(())
             }
             Record::Stuck { run, step, .. } => self.mark_stuck(run, *step),

@@ -192,7 +192,8 @@ fn check_order(context: &mut Context<'_>, run: &TrackedRun, step: Step) -> Check
         Step::Carry | Step::HandOver if by_files => &[Step::Home],
         _ => rule.after,
     };
-    let undone = after.iter().find(|need| !run.is_done(**need));
+    let is_waived = |need: Step| need == Step::Replicate && matches!(step, Step::Route(_)) && run.is_copied_back;
+    let undone = after.iter().find(|need| !run.is_done(**need) && !is_waived(**need));
     let undone = undone.or_else(|| rule.after_or_without.iter().find(|need| !run.is_over(**need))).copied();
     let target = || run.steps.keys().find(|earlier| route_before(**earlier, step) && !run.is_over(**earlier)).copied();
     let undone = undone.or_else(target);

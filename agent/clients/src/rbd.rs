@@ -235,7 +235,8 @@ impl<'a> Cli<'a> {
 
     /// The space that `image` and its snapshots use, in bytes: `rbd du`. Without `fast-diff` that visits every object.
     pub async fn used(&self, image: &ImageName) -> Result<u64, RbdError> {
-        let call = self.patient().rbd_call(&["du", image.as_str(), "--format", "json"]);
+        let mut call = self.patient().rbd_call(&["du", image.as_str(), "--format", "json"]);
+        call.words.push(blocks::SCANNED_AT_ONCE.into());
         Ok(output::used(&answer(Call { within: blocks::SCAN_WITHIN, ..call }).await?.stdout)?)
     }
 

@@ -266,6 +266,9 @@ pub struct Replay {
     /// The completed part of the sync in progress.
     #[serde(default)]
     pub syncing_percent: Option<f64>,
+    /// How long the last complete copy of a mirror snapshot took.
+    #[serde(default)]
+    pub last_snapshot_sync_seconds: Option<u64>,
 }
 
 /// Reads `rbd mirror image status POOL/IMAGE`.

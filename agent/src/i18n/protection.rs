@@ -45,6 +45,7 @@ messages! {
     copy_not_compared(site): "The copy is not fully compared with {site}.", "副本尚未与 {site} 完整比较。";
     loss_is_unknown: "The possible data loss is unknown.", "可能丢失的数据量未知。";
     loss_over_target(loss, target): "A failover may lose {loss} of data. The target is {target}.", "故障切换可能丢失 {loss}的数据，目标为 {target}。";
+    pace_over_target(age, target): "The newest recovery point gets {age} old before the next one arrives. The target is {target}.", "下一个恢复点到达前，最新的恢复点已有 {age}之久，目标为 {target}。";
     recovery_over_target(time, target): "A failover would take about {time}. The target is {target}.", "故障切换预计需要 {time}，目标为 {target}。";
     route_mismatch(site): "The route does not lead to {site}.", "路由没有指向 {site}。";
     never_drilled: "No drill has proven the takeover yet.", "接管尚未经过演练验证。";
@@ -174,6 +175,9 @@ impl Language {
             Concern::LossUnknown => self.loss_is_unknown().into(),
             Concern::LossOverTarget { loss_ms, target_ms } => {
                 self.loss_over_target(self.length(*loss_ms), self.rounded(*target_ms))
+            }
+            Concern::PaceOverTarget { age_ms, target_ms } => {
+                self.pace_over_target(self.length(*age_ms), self.rounded(*target_ms))
             }
             Concern::RecoveryOverTarget { expected_ms, target_ms } => {
                 self.recovery_over_target(self.rounded(*expected_ms), self.rounded(*target_ms))

@@ -7,8 +7,8 @@ use understudy_words::text::between;
 pub fn step_ms(step: Step, run: &Run, drill: Option<Drill>) -> Option<u64> {
     let start = drill.map_or(50_000, |drill| drill.ready_after_ms);
     match step.spec().typical {
-        // It runs beside `home`, and is shorter.
-        _ if step == Step::Replicate && !run.is_done(Step::Home) => Some(0),
+        // It runs beside the steps that users wait for.
+        _ if step == Step::Replicate && !run.is_over(Step::Route(0)) => Some(0),
         TypicalTime::Seconds(seconds) => Some(seconds * 1000),
         TypicalTime::AfterStart(seconds) => Some(start + seconds * 1000),
         TypicalTime::Unknown => None,

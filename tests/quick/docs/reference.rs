@@ -220,6 +220,9 @@ fn steps() {
             let (needs, undo) = (ticked(row.needs), ticked(row.undone_by.as_slice()));
             text += &format!("| `{}` | {needs} | {} | {undo} |\n", row.step, yes_or_no(row.skippable));
         }
+        if kind == RunKind::Return {
+            text += "\n`verify` waits for `replicate` only if `copy-back` has left no recovery point at this site.\n";
+        }
     }
 
     is_current("steps", "Steps", &text);

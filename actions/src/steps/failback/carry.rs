@@ -48,8 +48,11 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         return warn(ctx, format!("Nexus at {there} does not answer, so its last uploads")).await;
     }
     // Later uploads would be missing from the list.
-    if let Err(error @ StepError::NoLease(_)) = old.freeze(ctx).await {
-        return Err(error);
+    match old.freeze(ctx).await {
+        // From now on the standing fence keeps it read-only.
+        Ok(_) => ctx.note(FROZEN, &there.to_owned()).await?,
+        Err(error @ StepError::NoLease(_)) => return Err(error),
+        Err(_) => {}
     }
     // An abandoned return has left the clone read-only.
     if ctx.has_noted(Step::HandOver, FROZEN) {

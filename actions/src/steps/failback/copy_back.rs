@@ -1,26 +1,29 @@
 //! Step `copy-back`: copies changes to the old site in passes while users work, until little is left for `hand-over`.
-//! Start reading at [`run`].
+//!
+//! Full passes come first, and each becomes a recovery point at this site. Quick passes then copy what users have written while the
+//! mirror was busy. Start reading at [`run`].
 
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
-use understudy_core::{Failure, Note};
+use understudy_core::note::COPIED_BACK;
+use understudy_core::{Failure, Note, RecoveryPoint, millis, signed};
 
-use super::pass::Passes;
+use super::pass::{Kind, Passes};
 use super::sites::{ReturnSites, STALLED_WHILE_SERVING as STALL_LIMIT};
 use super::users;
 use crate::context::estimate::size;
-use crate::rbd::snapshots;
+use crate::rbd::{recovery_point, snapshots};
 use crate::{Context, StepDone, StepError};
 
-/// A pass that writes no more than this is the last one.
+/// A pass that writes no more than this is the last of its kind.
 const LITTLE: u64 = 32 << 20;
 
-/// A pass that takes no longer than this is also the last one, because little was uploaded meanwhile.
-const QUICK: Duration = Duration::from_secs(10);
+/// So is one that takes no longer than this, because little was uploaded meanwhile.
+const SHORT: Duration = Duration::from_secs(10);
 
-/// The limit of passes, in case users upload as fast as the link copies.
-const MAX_PASSES: u32 = 8;
+/// A full pass that writes less than this is the last full one: another would hardly be quicker, and its recovery point hardly newer.
+const MODERATE: u64 = 1 << 30;
 
 /// The pause between two attempts.
 const PAUSE: Duration = Duration::from_secs(5);
@@ -38,18 +41,12 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let mut passes = Passes::noted(ctx)?;
     let mut failing_since = None;
     loop {
-        // The snapshot of a pass that is resumed may be old.
         let began = Instant::now();
-        let is_resumed = passes.open.is_some();
-        match round(ctx, &sites, &mut passes).await {
-            Ok(bytes) => {
-                let is_small = began.elapsed() <= QUICK || bytes <= LITTLE && passes.count > 1;
-                if !is_resumed && (is_small || passes.count >= MAX_PASSES) {
-                    let bytes = size(passes.bytes);
-                    let count = passes.count;
-                    return Ok(StepDone::with_detail(format!("{bytes} copied and compared, passes: {count}")));
-                }
-                failing_since = None;
+        match converge(ctx, &sites, &mut passes).await {
+            Ok(()) => {
+                let bytes = size(passes.bytes);
+                let count = passes.count;
+                return Ok(StepDone::with_detail(format!("{bytes} copied and compared, passes: {count}")));
             }
             Err(error) if error.failure() == Failure::Permanent => return Err(error),
             Err(error) => {
@@ -68,18 +65,53 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     }
 }
 
-/// Runs a pass and waits until rbd-mirror has copied it back. That shortens the wait later, while uploads are refused.
-async fn round(ctx: &Context, sites: &ReturnSites<'_>, passes: &mut Passes) -> Result<u64, StepError> {
-    let bytes = passes.run(ctx, sites).await?;
+/// Runs full passes, and then quick ones. Each kind ends when little is left, or when users upload nearly as fast as the link copies.
+async fn converge(ctx: &Context, sites: &ReturnSites<'_>, passes: &mut Passes) -> Result<(), StepError> {
+    // The snapshot of a pass that is resumed may be old, so others follow.
+    if passes.open.is_some() {
+        passes.run(ctx, sites, Kind::Full).await?;
+    }
+    for (kind, enough) in [(Kind::Full, MODERATE), (Kind::Quick, LITTLE)] {
+        let mut before = u64::MAX;
+        loop {
+            let began = Instant::now();
+            if kind == Kind::Quick {
+                // This only shortens the last pass, which has a sync of its own.
+                drop(recovery_point::sync_pod(&ctx.bundle()?, sites.here.name(), ctx.standby()?).await);
+            }
+            let bytes = passes.run(ctx, sites, kind).await?;
+            if passes.is_checked() {
+                mirror(ctx, sites, passes).await?;
+            }
+            if began.elapsed() <= SHORT {
+                return Ok(());
+            }
+            if bytes <= enough || bytes > before / 4 * 3 {
+                break;
+            }
+            before = bytes;
+        }
+    }
+    // Otherwise `hand-over` would wait for the mirror while uploads are refused.
+    sites.until_room(ctx).await.map(drop)
+}
+
+/// Makes a recovery point of a full pass, and waits until it is complete at this site.
+async fn mirror(ctx: &Context, sites: &ReturnSites<'_>, passes: &Passes) -> Result<(), StepError> {
     let local = sites.here.rbd()?;
     let remote = sites.there.rbd()?;
     let equal = passes.equal.clone().unwrap_or_default();
-    sites.until_room(ctx).await?.mirror_snapshot().await?;
-    sites.until_mirrored(ctx, &equal, STALL_LIMIT).await?;
+    // The clone was not synced for its snapshot.
+    let taken_ms = snapshots::time_of_pass(&equal).unwrap_or_default() - signed(millis(ctx.pair.writeback_window.0));
+    let point = RecoveryPoint { taken_ms };
+    sites.until_room(ctx).await?.send(&point.to_string()).await?;
+    if sites.until_mirrored(ctx, &point.to_string(), STALL_LIMIT).await? {
+        ctx.note(COPIED_BACK, &point).await?;
+    }
     let is_older = |name: &str| snapshots::time_of_pass(name).is_some() && name != equal;
     tokio::try_join!(
         snapshots::remove(&local, &sites.clone, is_older, &*ctx.gate),
         snapshots::remove(&remote, &sites.image, is_older, &*ctx.gate)
     )?;
-    Ok(bytes)
+    Ok(())
 }

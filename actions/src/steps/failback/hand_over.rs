@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 use understudy_clients::clock::wall_ms;
-use understudy_clients::rbd::blocks::SCAN_WITHIN;
+use understudy_clients::rbd::blocks::{Detail, SCAN_WITHIN};
 use understudy_core::note::FROZEN;
 use understudy_core::{DB_FLUSH_MS, Note, RecoveryPoint, Site, Step};
 
-use super::pass::Passes;
+use super::pass::{Kind, Passes};
 use super::sites::ReturnSites;
 use super::{preserve, users};
 use crate::context::estimate::size;
@@ -43,12 +43,15 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     users::confirm_on_clone(ctx).await?;
     // Someone may have released the read-only mode since an earlier attempt set it.
     if passes.open.is_some() {
-        passes.run(ctx, &sites).await?;
+        passes.run(ctx, &sites, Kind::Quick).await?;
     }
     let app = sites.here.app().await?;
     let frozen = stop_writes(ctx, &sites, &app).await?;
     let point = RecoveryPoint { taken_ms: wall_ms() };
-    let bytes = passes.run(ctx, &sites).await?;
+    let bytes = passes.run(ctx, &sites, Kind::Last).await?;
+    if let Some(name) = &passes.equal {
+        sites.until_room(ctx).await?.snapshot(name).await?;
+    }
     let room = sites.until_room(ctx).await?;
     if let Some(reason) = &frozen
         && !is_frozen_for(&app, Some(reason)).await?
@@ -102,10 +105,10 @@ async fn has_changed(ctx: &Context) -> Result<bool, StepError> {
     let confirmed_ms = ctx.noted(CONFIRMED_AT)?;
     let is_recent = confirmed_ms.is_some_and(|at_ms| wall_ms().abs_diff(at_ms) < SHORTEST_RUN_MS);
     let has_waited = ctx.input.resumed && !is_recent && ctx.has_noted(Step::HandOver, STOPPED);
-    let Some(last_pass) = Passes::handed_over(ctx)?.filter(|_| has_waited) else { return Ok(false) };
+    let Some(last_pass) = Passes::handed_over(ctx)?.equal.filter(|_| has_waited) else { return Ok(false) };
     ctx.may_wait("scan", SCAN_WITHIN).await?;
     let sites = ReturnSites::of(ctx).await?;
-    Ok(!sites.here.rbd()?.changed(sites.clone.as_str(), Some(&last_pass)).await?.is_empty())
+    Ok(!sites.here.rbd()?.changed(sites.clone.as_str(), Some(&last_pass), Detail::Bytes).await?.is_empty())
 }
 
 /// - `noted`: the reason that it gave before. Earlier releases noted none.

@@ -1,39 +1,46 @@
 //! One pass of a return: makes the old site's image equal to a new snapshot of the clone, and verifies the result.
 //!
 //! The first pass writes every byte that either site has changed since the recovery point. Each later one writes what the clone has changed
-//! since the pass before. Afterwards both images have a snapshot of the same name, with the same content. Start reading at
-//! [`Passes::run`].
-
-use std::path::{Path, PathBuf};
+//! since the pass before. The journal has the offset, so any replica can resume. Start reading at [`Passes::run`].
 
 use serde::{Deserialize, Serialize};
-use understudy_clients::rbd::RbdError;
-use understudy_clients::rbd::blocks::Blocks;
-use understudy_clients::rbd_diff::{Diff, total, union};
+use understudy_clients::rbd::blocks::Detail;
+use understudy_clients::rbd::objects::Image;
+use understudy_clients::rbd_diff::{Extent, union};
 use understudy_core::{Note, Step};
 
-use super::ledger::{Comparison, Entry, Ledger};
 use super::preserve;
 use super::sites::ReturnSites;
-use crate::context::estimate::{Estimate, size};
+use super::transfer::{Reached, Transfer};
 use crate::context::{json_note, under_lease};
 use crate::rbd::{change_again, snapshots};
 use crate::{Context, StepError};
 
-/// One call of `rbd` writes about this many bytes. They are held in memory, and an interruption loses no more.
-const BATCH: usize = 32 << 20;
-
-/// Entries in one write of a ledger that is made again.
-const ENTRIES: usize = 1024;
-
 /// The note of [`Passes`].
 const NOTE: Note<Passes> = json_note("passes");
+
+/// How much of both images a pass visits. Each reads back what it has written.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Kind {
+    /// It ends with a snapshot at the old site, and asks every object there whether something else has written to it.
+    #[default]
+    Full,
+    /// It leaves that to a later check, so its time does not depend on the distance.
+    Quick,
+    /// A quick pass that uses the clone's object map, if there is one. That is only right for the last one: before Linux 6.4 the map of a
+    /// snapshot may lack a write that was in flight (Ceph issue 61472), and the next pass would miss it too.
+    Last,
+}
 
 /// The progress of a return.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(super) struct Passes {
-    /// The newest snapshot that is equal at both sites.
+    /// The newest snapshot of the clone that the old site's image equals.
     pub equal: Option<String>,
+    /// The snapshots of the clone from the last full pass until the one before `equal`. The old site has only the first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    unchecked: Vec<String>,
     /// The pass that has started and is not verified yet.
     pub open: Option<Pass>,
     /// How many are complete.
@@ -48,6 +55,14 @@ pub(super) struct Pass {
     name: String,
     /// The snapshot of the old site's image before it.
     since: String,
+    #[serde(default)]
+    kind: Kind,
+    /// The offset before which all is copied.
+    #[serde(default)]
+    copied: u64,
+    /// The offset before which all is compared, once the copy is complete.
+    #[serde(default)]
+    compared: Option<u64>,
 }
 
 impl Passes {
@@ -56,184 +71,236 @@ impl Passes {
         Ok(ctx.noted(NOTE)?.or(ctx.noted_by(Step::CopyBack, NOTE)?).unwrap_or_default())
     }
 
-    /// The snapshot of the last pass of `hand-over`.
-    pub fn handed_over(ctx: &Context) -> Result<Option<String>, StepError> {
-        Ok(ctx.noted_by(Step::HandOver, NOTE)?.and_then(|passes| passes.equal))
+    /// The state after the last pass of `hand-over`.
+    pub fn handed_over(ctx: &Context) -> Result<Self, StepError> {
+        Ok(ctx.noted_by(Step::HandOver, NOTE)?.unwrap_or_default())
     }
 
-    /// Completes the open pass, or makes a new one. Returns how many bytes it has written.
+    /// Whether the old site has a snapshot of the last pass, and all its objects were checked.
+    pub fn is_checked(&self) -> bool {
+        self.unchecked.is_empty()
+    }
+
+    /// Completes the open pass, or makes a new one of this `kind`. Returns how many bytes it has written.
     ///
     /// # Errors
     /// [`StepError::Permanent`] if the images differ afterwards. The next pass then starts from the beginning.
-    pub async fn run(&mut self, ctx: &Context, sites: &ReturnSites<'_>) -> Result<u64, StepError> {
+    pub async fn run(&mut self, ctx: &Context, sites: &ReturnSites<'_>, kind: Kind) -> Result<u64, StepError> {
         // Reading may take long between two writes, and must end when the run does.
-        under_lease::hold(&*ctx.gate, "the copy", self.complete(ctx, sites)).await
+        under_lease::hold(&*ctx.gate, "the copy", sites.while_reachable(self.complete(ctx, sites, kind))).await
     }
 
-    async fn complete(&mut self, ctx: &Context, sites: &ReturnSites<'_>) -> Result<u64, StepError> {
-        let local = sites.here.rbd()?;
-        let remote = sites.there.rbd()?;
-        let gate = &*ctx.gate;
+    /// Checks the quick passes as a full one would. The old site must have the snapshot `equal`.
+    ///
+    /// Returns false if one of its snapshots is gone.
+    pub async fn check(&self, sites: &ReturnSites<'_>) -> Result<bool, StepError> {
+        let (Some(since), Some(equal)) = (self.unchecked.first(), &self.equal) else { return Ok(true) };
+        let names = snapshots::names(&sites.there.rbd()?, &sites.image).await?;
+        if !names.contains(since) || !names.contains(equal) {
+            return Ok(false);
+        }
+        let Some(offset) = sites.while_reachable(self.unequal_change(sites, Vec::new(), since, equal)).await? else {
+            return Ok(true);
+        };
+        Err(StepError::permanent(format!(
+            "{} at {} was not equal to the clone at offset {offset} when Nexus started on it, so its file system may be damaged. \
+             `understudy abandon` keeps the clone",
+            sites.image,
+            sites.there.name()
+        )))
+    }
+
+    async fn complete(&mut self, ctx: &Context, sites: &ReturnSites<'_>, kind: Kind) -> Result<u64, StepError> {
         sites.confirm_stopped().await?;
         preserve::confirm_marked(ctx, sites).await?;
-        let pass = self.begin(ctx).await?;
-        let path = ctx.folder_of(ctx.input.run.as_str()).join(format!("{}.blocks", pass.name));
-        let mut ledger = Ledger::open(&path).map_err(unwritable(&path))?;
-        if !snapshots::names(&remote, &sites.image).await?.contains(&pass.name) {
-            if self.equal.is_none() {
-                sites.until_room(ctx).await?.snapshot(&pass.since).await?;
+        let pass = self.begin(ctx, kind).await?;
+        let result = self.copy_and_compare(ctx, sites, pass.clone()).await?;
+        match result {
+            Ok(bytes) => {
+                self.unchecked.extend(self.equal.replace(pass.name));
+                self.unchecked.retain(|_| pass.kind != Kind::Full);
+                self.count += 1;
+                self.bytes += bytes;
             }
-            snapshots::ensure(&local, &sites.clone, &pass.name, gate).await?;
-            let (blocks, bytes) = self.source(ctx, sites, &pass, &ledger).await?;
-            let progress = Progress::new(ctx, format!("pass {}: copied", self.count + 1), bytes, ledger.bytes);
-            copy(ctx, sites, blocks, (&mut ledger, &path), &progress).await?;
-            sites.until_room(ctx).await?.snapshot(&pass.name).await?;
-        } else if ledger.bytes == 0 {
-            // Another replica may have made this pass. Its ledger follows from the snapshots.
-            let (mut blocks, _) = self.source(ctx, sites, &pass, &ledger).await?;
-            let mut entries = Vec::new();
-            let unnamed = path.with_extension("new");
-            drop(std::fs::remove_file(&unnamed));
-            ledger = Ledger::open(&unnamed).map_err(unwritable(&unnamed))?;
-            while let Some(block) = blocks.next().await? {
-                entries.extend((!block.bytes.is_empty()).then(|| Entry::of(&block)));
-                if entries.len() >= ENTRIES {
-                    ledger.append(&std::mem::take(&mut entries)).map_err(unwritable(&unnamed))?;
-                }
+            Err(_) => {
+                self.equal = None;
+                self.unchecked.clear();
             }
-            ledger.append(&entries).and_then(|()| std::fs::rename(&unnamed, &path)).map_err(unwritable(&path))?;
         }
-        let progress = Progress::new(ctx, format!("pass {}: compared", self.count + 1), Some(ledger.bytes), 0);
-        let compared = compare(sites, &pass, &path, &progress).await?;
-        *self = match compared {
-            Ok(()) => {
-                Self { equal: Some(pass.name), open: None, count: self.count + 1, bytes: self.bytes + ledger.bytes }
-            }
-            Err(_) => Self { equal: None, open: None, ..*self },
-        };
+        self.open = None;
         ctx.note(NOTE, self).await?;
-        // Nothing reads it again.
-        drop(std::fs::remove_file(&path));
-        compared.map(|()| ledger.bytes).map_err(|why| {
+        result.map_err(|offset| {
             StepError::permanent(format!(
-                "{} at {} differs from what was written to it: {why}. Make sure that nothing there has it mounted; the next attempt copies \
-                 all changes again",
+                "{} at {} differs from what was written to it, at offset {offset}. Make sure that nothing there has it mounted; the next \
+                 attempt copies all changes again",
                 sites.image,
                 sites.there.name()
             ))
         })
     }
 
-    async fn begin(&mut self, ctx: &Context) -> Result<Pass, StepError> {
+    async fn begin(&mut self, ctx: &Context, kind: Kind) -> Result<Pass, StepError> {
         if let Some(pass) = &self.open {
-            return Ok(pass.clone());
+            // Writes may have been allowed again before its snapshot was taken.
+            return Ok(Pass { kind: if pass.kind == Kind::Last { Kind::Quick } else { pass.kind }, ..pass.clone() });
         }
-        let since = self.equal.clone().unwrap_or_else(|| snapshots::new_pass(0));
-        let pass = Pass { name: snapshots::new_pass(self.count + 1), since };
-        ctx.note(NOTE, &Self { open: Some(pass.clone()), ..self.clone() }).await?;
-        Ok(self.open.insert(pass).clone())
+        let since = self.unchecked.first().or(self.equal.as_ref()).cloned().unwrap_or_else(|| snapshots::new_pass(0));
+        let kind = if self.equal.is_some() { kind } else { Kind::Full };
+        let pass = Pass { name: snapshots::new_pass(self.count + 1), since, kind, copied: 0, compared: None };
+        self.save(ctx, &pass).await.map(|()| pass)
     }
 
-    /// The blocks to write, and the size of the whole pass if that is known.
-    async fn source(
-        &self,
+    async fn save(&mut self, ctx: &Context, pass: &Pass) -> Result<(), StepError> {
+        ctx.note(NOTE, &Self { open: Some(pass.clone()), ..self.clone() }).await?;
+        self.open = Some(pass.clone());
+        Ok(())
+    }
+
+    /// Returns the bytes of the pass. The inner error is an offset at which the images differ.
+    async fn copy_and_compare(
+        &mut self,
         ctx: &Context,
         sites: &ReturnSites<'_>,
-        pass: &Pass,
-        ledger: &Ledger,
-    ) -> Result<(Blocks, Option<u64>), StepError> {
+        mut pass: Pass,
+    ) -> Result<Result<u64, u64>, StepError> {
         let local = sites.here.rbd()?;
         let remote = sites.there.rbd()?;
-        let snapshot = format!("{}@{}", sites.clone, pass.name);
-        let (clone, image) = tokio::try_join!(local.info(&sites.clone), remote.info(&sites.image))?;
+        let (at_image, clone, image) = tokio::try_join!(
+            snapshots::names(&remote, &sites.image),
+            async { Ok(local.info(&sites.clone).await?) },
+            async { Ok(remote.info(&sites.image).await?) }
+        )?;
+        if self.equal.is_none() && !at_image.contains(&pass.since) {
+            sites.until_room(ctx).await?.snapshot(&pass.since).await?;
+        }
+        snapshots::ensure(&local, &sites.clone, &pass.name, &*ctx.gate).await?;
+        ctx.gate.progress(format!("pass {}: reading what has changed", self.count + 1));
+        let ranges = self.ranges(sites, &pass).await?;
         // The claim was expanded here.
-        if image.size < clone.size {
-            change_again(remote.grow(&sites.image, clone.size), ctx.gate.permit().await?).await?;
+        let size = ranges.last().map_or(0, |last| last.end()).max(clone.size);
+        if image.size < size {
+            change_again(remote.grow(&sites.image, size), ctx.gate.permit().await?).await?;
         }
-        if let Some(equal) = &self.equal {
-            return Ok((local.read_changes(&snapshot, equal)?, None));
+        let snapshot = pass.name.clone();
+        let before = pass.since.clone();
+        let equal = self.equal.clone();
+        let transfer = Transfer {
+            ctx,
+            sites,
+            clone: Image { name: &sites.clone, info: &clone },
+            image: Image { name: &sites.image, info: &image },
+            snapshot: &snapshot,
+            equal: equal.as_deref(),
+            before: &before,
+            ranges: &ranges,
+        };
+        // Earlier releases took the snapshot at the old site as soon as the copy was complete.
+        if pass.compared.is_none() && !at_image.contains(&pass.name) {
+            let mut cursor = transfer.start(format!("pass {}: copied", self.count + 1), pass.copied)?;
+            while transfer.copy(&mut cursor).await? == Reached::Checkpoint {
+                pass.copied = cursor.offset;
+                self.save(ctx, &pass).await?;
+            }
+            if pass.copied > 0 {
+                pass.compared = Some(0);
+                self.save(ctx, &pass).await?;
+            }
         }
-        ctx.gate.progress("reading what has changed at both sites".into());
-        let extents = sites.difference(Some(&pass.name), Some(&pass.since)).await?.extents;
-        let rest = union(extents, ledger.end, u64::MAX);
-        let bytes = ledger.bytes + total(&rest);
-        Ok((local.read_extents(&snapshot, rest)?, Some(bytes)))
+        let mut cursor = transfer.start(format!("pass {}: compared", self.count + 1), pass.compared.unwrap_or(0))?;
+        loop {
+            match transfer.compare(&mut cursor).await? {
+                Reached::Checkpoint => pass.compared = Some(cursor.offset),
+                Reached::Difference(offset) => return Ok(Err(offset)),
+                Reached::End => break,
+            }
+            self.save(ctx, &pass).await?;
+        }
+        if pass.kind != Kind::Full {
+            return Ok(Ok(cursor.done));
+        }
+        sites.until_room(ctx).await?.snapshot(&pass.name).await?;
+        ctx.gate.progress(format!(
+            "pass {}: checking that nothing else has written at {}",
+            self.count + 1,
+            sites.there.name()
+        ));
+        Ok(self.unequal_change(sites, ranges, &pass.since, &pass.name).await?.map_or(Ok(cursor.done), Err))
+    }
+
+    /// Where the pass must write.
+    async fn ranges(&self, sites: &ReturnSites<'_>, pass: &Pass) -> Result<Vec<Extent>, StepError> {
+        let Some(equal) = &self.equal else {
+            return Ok(sites.difference(Some(&pass.name), Some(&pass.since)).await?.extents);
+        };
+        let detail = if pass.kind == Kind::Last { Detail::Objects } else { Detail::Bytes };
+        let changed = sites.here.rbd()?.changed(&format!("{}@{}", sites.clone, pass.name), Some(equal), detail).await?;
+        Ok(union(changed, 0, u64::MAX))
+    }
+
+    /// The offset of an object that only one of the images has changed, between the snapshots `since` and `until` of the old site.
+    ///
+    /// - `ours`: the changes of the clone after `equal`.
+    async fn unequal_change(
+        &self,
+        sites: &ReturnSites<'_>,
+        mut ours: Vec<Extent>,
+        since: &str,
+        until: &str,
+    ) -> Result<Option<u64>, StepError> {
+        let local = sites.here.rbd()?;
+        let remote = sites.there.rbd()?;
+        // Pass by pass: an object that was written and discarded again does not show in the changes of several.
+        for (from, to) in self.unchecked.iter().zip(self.unchecked.iter().skip(1).chain(&self.equal)) {
+            ours.extend(local.changed(&format!("{}@{to}", sites.clone), Some(from), Detail::Bytes).await?);
+        }
+        let theirs = remote.changed(&format!("{}@{until}", sites.image), Some(since), Detail::Bytes).await?;
+        Ok(first_in_only_one(&ours, &theirs, remote.info(&sites.image).await?.object_bytes))
     }
 }
 
-async fn copy(
-    ctx: &Context,
-    sites: &ReturnSites<'_>,
-    mut blocks: Blocks,
-    (ledger, path): (&mut Ledger, &Path),
-    progress: &Progress<'_>,
-) -> Result<(), StepError> {
-    let mut diff = Diff::default();
-    let mut entries = Vec::new();
-    let resumed_at = ledger.end;
-    loop {
-        let block = blocks.next().await?;
-        if let Some(block) = block.as_ref().filter(|block| !block.bytes.is_empty() && block.extent().end() > resumed_at)
-        {
-            diff.push(block);
-            entries.push(Entry::of(block));
-        }
-        if diff.size() >= BATCH || block.is_none() && !entries.is_empty() {
-            let change = sites.there.rbd()?.write(&sites.image, std::mem::take(&mut diff));
-            let written = under_lease::run(&*ctx.gate, ctx.gate.permit().await?, change).await?;
-            let written = RbdError::unless_successful("rbd import-diff", written);
-            written.map_err(|error| {
-                StepError::unknown(format!("failed to write to {}", sites.there.name())).because(error)
-            })?;
-            ledger.append(&std::mem::take(&mut entries)).map_err(unwritable(path))?;
-        }
-        progress.show(ledger.bytes);
-        if block.is_none() {
-            return Ok(());
+/// The offset of the first object that only one of two lists touches. Ceph may report more of an object than was written.
+fn first_in_only_one(ours: &[Extent], theirs: &[Extent], object_bytes: u64) -> Option<u64> {
+    let size = object_bytes.max(1);
+    let [ours, theirs] = [ours, theirs].map(|extents| {
+        let whole =
+            |one: &Extent| Extent { offset: one.offset / size, length: one.end().div_ceil(size) - one.offset / size };
+        union(extents.iter().map(whole).collect(), 0, u64::MAX)
+    });
+    let same = ours.iter().zip(&theirs).take_while(|(one, other)| one == other).count();
+    let object = match (ours.get(same), theirs.get(same)) {
+        (Some(one), Some(other)) if one.offset == other.offset => one.end().min(other.end()),
+        (one, other) => one.into_iter().chain(other).map(|extent| extent.offset).min()?,
+    };
+    Some(object * size)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_object_that_only_one_image_has_changed_is_found() {
+        let extents =
+            |all: &[(u64, u64)]| all.iter().map(|&(offset, length)| Extent { offset, length }).collect::<Vec<_>>();
+        for (theirs, offset) in [
+            (&[(12, 3), (41, 15)][..], None),
+            (&[(10, 10), (40, 10), (50, 1)], None),
+            (&[(12, 3), (20, 1), (41, 15)], Some(20)),
+            (&[(12, 3), (41, 15), (90, 1)], Some(90)),
+            (&[(12, 3), (41, 2)], Some(50)),
+            (&[], Some(10)),
+        ] {
+            assert_eq!(first_in_only_one(&extents(&[(12, 3), (41, 15)]), &extents(theirs), 10), offset, "{theirs:?}");
         }
     }
-}
 
-/// Reads back everything that changed at the old site during the pass. The inner error says what differs.
-async fn compare(
-    sites: &ReturnSites<'_>,
-    pass: &Pass,
-    path: &Path,
-    progress: &Progress<'_>,
-) -> Result<Result<(), String>, StepError> {
-    let mut blocks = sites.there.rbd()?.read_changes(&format!("{}@{}", sites.image, pass.name), &pass.since)?;
-    let mut comparison = Comparison::open(path).map_err(unwritable(path))?;
-    let mut bytes = 0;
-    while let Some(block) = blocks.next().await? {
-        if let Err(why) = comparison.take(&block) {
-            return Ok(Err(why));
-        }
-        bytes += block.extent().length;
-        progress.show(bytes);
-    }
-    Ok(comparison.finish())
-}
+    #[test]
+    fn an_open_pass_of_an_earlier_release_is_a_full_one_that_starts_over() {
+        let stored = r#"{"bytes":5,"count":1,"equal":"a","open":{"name":"b","since":"a"}}"#;
 
-fn unwritable(path: &Path) -> impl FnOnce(std::io::Error) -> StepError {
-    let path = PathBuf::from(path);
-    move |error| StepError::NotNoted(format!("{}: {error}", path.display()))
-}
+        let passes: Passes = serde_json::from_str(stored).unwrap();
 
-/// Shows how much is done, and how long the rest will take at the rate so far.
-struct Progress<'a> {
-    ctx: &'a Context,
-    what: String,
-    all: Option<u64>,
-    estimate: Estimate,
-}
-
-impl<'a> Progress<'a> {
-    fn new(ctx: &'a Context, what: String, all: Option<u64>, before: u64) -> Self {
-        Self { ctx, what, all, estimate: Estimate::since(before) }
-    }
-
-    fn show(&self, done: u64) {
-        let rest = self.all.map(|all| format!(" of {}{}", size(all.max(done)), self.estimate.time_left(done, all)));
-        self.ctx.gate.progress(format!("{} {}{}", self.what, size(done), rest.unwrap_or_default()));
+        assert!(passes.is_checked());
+        assert!(matches!(passes.open, Some(Pass { kind: Kind::Full, copied: 0, compared: None, .. })));
     }
 }

@@ -32,7 +32,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let kept = match ctx.noted(KEPT)?.filter(|_| is_marked) {
         Some(kept) => kept.to_string(),
         None => {
-            let written = sites.difference(None, None).await?.written_there;
+            let written = sites.while_reachable(sites.difference(None, None)).await?.written_there;
             let kept = KeptSnapshot { taken_s: wall_ms().unsigned_abs() / 1000, size_mib: written.div_ceil(1 << 20) };
             ctx.note(KEPT, &kept).await?;
             kept.to_string()

@@ -1,38 +1,50 @@
-//! Step `replicate`: waits until the recovery point with all of the clone's data is mirrored to this site. From then on
-//! the old site may fail again at any moment, and the clone is no longer needed (X8).
+//! Step `replicate`: waits until the recovery point with all of the clone's data is mirrored to this site, and checks the last passes.
+//! From then on the clone is no longer needed (X8). Both visit every object, so the route does not wait for them.
 
-use std::time::Duration;
-
-use understudy_core::{Note, RecoveryPoint, Step};
+use understudy_core::note::COPIED_BACK;
+use understudy_core::{Note, RecoveryPoint, Routed, Step};
 
 use super::hand_over::POINT;
-use super::sites::ReturnSites;
+use super::pass::Passes;
+use super::sites::{ReturnSites, STALLED_WHILE_SERVING};
+use super::users;
 use crate::rbd::snapshots;
 use crate::{Context, StepDone, StepError};
 
 /// The note that all data of the clone is at both sites.
 pub(super) const REPLICATED: Note<RecoveryPoint> = Note::point("complete");
 
-/// Uploads are refused meanwhile, so a mirror that stalls for this long cancels the return.
-const STALL_LIMIT: Duration = Duration::from_secs(120);
-
 /// Runs the step.
 ///
 /// # Errors
-/// [`StepError::Permanent`] if the point does not arrive.
+/// [`StepError::Permanent`] if the point does not arrive, or the image has other changes than the clone.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let sites = ReturnSites::of(ctx).await?;
     let noted = ctx.noted_by(Step::HandOver, POINT)?;
     let mut point = noted.ok_or_else(|| StepError::permanent("hand-over has noted no recovery point"))?;
-    while !sites.until_mirrored(ctx, &point.to_string(), STALL_LIMIT).await? {
-        // No user has written since, so another snapshot holds the same uploads.
+    // Without a recovery point of `copy-back` the route waits, and uploads are refused.
+    let stall_limit =
+        if ctx.has_noted(Step::CopyBack, COPIED_BACK) { STALLED_WHILE_SERVING } else { ctx.stall_limit() };
+    while !sites.until_mirrored(ctx, &point.to_string(), stall_limit).await? {
+        // A later snapshot holds at least the same uploads.
         point.taken_ms += 1;
         sites.until_room(ctx).await?.send(&point.to_string()).await?;
     }
+    ctx.gate.progress(format!("checking that nothing else has written at {}", sites.there.name()));
+    if !Passes::handed_over(ctx)?.check(&sites).await? {
+        ctx.warn(
+            None,
+            "the last passes were read back, but not checked for other writers: their snapshots are gone".into(),
+        )
+        .await?;
+    }
     // A forced promotion in the middle of a copy falls back by one mirror snapshot, which must not be one of an unfinished pass (S8).
-    let marker = snapshots::new_pass(0);
-    sites.until_room(ctx).await?.send(&marker).await?;
-    sites.until_mirrored(ctx, &marker, STALL_LIMIT).await?;
+    // Once the route is switched, the next recovery point serves for that.
+    if users::routed(ctx).await != Routed::There {
+        let marker = snapshots::new_pass(0);
+        sites.until_room(ctx).await?.send(&marker).await?;
+        sites.until_mirrored(ctx, &marker, stall_limit).await?;
+    }
     ctx.note(REPLICATED, &point).await?;
     Ok(StepDone::with_detail(format!(
         "{}@{point} has all data of the clone, and is complete at {}",

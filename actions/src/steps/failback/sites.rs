@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
+use tokio::time::sleep;
+use understudy_clients::rbd::blocks::Detail;
 use understudy_clients::rbd_diff::{Extent, total, union};
+use understudy_core::note::COPIED_BACK;
 use understudy_core::{ImageName, RecoveryPoint, Step};
 
 use crate::clones::CloneRef;
@@ -12,6 +15,10 @@ use crate::{Context, Move, Site, StepError};
 
 /// How long a return waits for a broken link or a stalled mirror while users are served.
 pub(super) const STALLED_WHILE_SERVING: Duration = Duration::from_secs(1800);
+
+/// During long work the old site is asked this often. It counts as unreachable after so many calls in a row without an answer.
+const ASKED_EVERY: Duration = Duration::from_secs(15);
+const MAX_UNANSWERED: u32 = 4;
 
 pub(super) struct ReturnSites<'a> {
     /// The site that serves from the clone.
@@ -69,14 +76,14 @@ impl<'a> ReturnSites<'a> {
         let base = base.filter(|_| is_everything.is_none());
         // Blocks that the old site has not written since the recovery point are equal to the clone's first state.
         let (ours, theirs, info) = tokio::try_join!(
-            local.changed(&clone, base.as_deref()),
-            remote.changed(&image, point.as_deref()),
+            local.changed(&clone, base.as_deref(), Detail::Bytes),
+            remote.changed(&image, point.as_deref(), Detail::Bytes),
             local.info(&self.clone)
         )?;
         let written_there = total(&theirs);
         let mut extents = [ours, theirs].concat();
         if is_everything.is_some() && point.is_some() {
-            extents.extend(remote.changed(&image, None).await?);
+            extents.extend(remote.changed(&image, None, Detail::Bytes).await?);
         }
         Ok(Difference { extents: union(extents, 0, info.size), written_there, is_everything })
     }
@@ -100,9 +107,30 @@ impl<'a> ReturnSites<'a> {
         )))
     }
 
+    /// Awaits `work` while Ceph at the old site answers. A scan prints nothing, and `rbd` does not give up when the link is cut.
+    pub async fn while_reachable<T>(&self, work: impl Future<Output = Result<T, StepError>>) -> Result<T, StepError> {
+        let remote = self.there.rbd()?;
+        let until_silent = async {
+            let mut unanswered = 0;
+            while unanswered < MAX_UNANSWERED {
+                sleep(ASKED_EVERY).await;
+                let is_silent = remote.info(&self.image).await.is_err_and(|error| error.is_silence());
+                unanswered = if is_silent { unanswered + 1 } else { 0 };
+            }
+        };
+        tokio::select! {
+            ended = Box::pin(work) => ended,
+            () = until_silent => Err(StepError::unknown(format!("Ceph at {} does not answer", self.there.name()))),
+        }
+    }
+
     /// Waits until a snapshot may be taken of the old site's image.
     pub async fn until_room<'r>(&'r self, ctx: &'r Context) -> Result<Room<'r>, StepError> {
-        let are_users_served = matches!(ctx.input.step, Step::Preserve | Step::CopyBack);
+        let are_users_served = match ctx.input.step {
+            Step::HandOver => false,
+            Step::Replicate => ctx.has_noted(Step::CopyBack, COPIED_BACK),
+            _ => true,
+        };
         let mirror = Mirror::of(&self.there, &self.here, &self.image, &*ctx.gate)?;
         mirror.until_room(if are_users_served { STALLED_WHILE_SERVING } else { ctx.stall_limit() }).await
     }

@@ -2,8 +2,10 @@
 //! stopped. It changes nothing at either site. Start reading at [`run`].
 
 use k8s_openapi::api::core::v1::Pod;
-use understudy_clients::rbd::blocks::SCAN_WITHIN;
-use understudy_clients::rbd_diff::{Diff, total};
+use tokio::time::Instant;
+use understudy_clients::rbd::blocks::{Detail, SCAN_WITHIN};
+use understudy_clients::rbd::objects::Image;
+use understudy_clients::rbd_diff::{Diff, Extent, total};
 use understudy_core::ImageName;
 use understudy_core::note::WAITS;
 
@@ -12,13 +14,16 @@ use super::users;
 use crate::clones::serving;
 use crate::context::estimate::size;
 use crate::k8s::pods;
-use crate::rbd::change_again;
 use crate::rbd::claims::{image_at, images_of};
+use crate::rbd::{change_again, snapshots};
 use crate::route::current;
 use crate::{Context, ReadContext, Site, StepDone, StepError};
 
 /// What the last pass, `verify` and the route add to the start of Nexus, in seconds.
 const BESIDE_START: i64 = 20;
+
+/// The calls of `rbd` at the old site that follow each other while uploads are refused.
+const CALLS: u32 = 12;
 
 struct Survey {
     difference: Difference,
@@ -77,7 +82,7 @@ pub async fn preview(ctx: ReadContext) -> Result<Vec<String>, StepError> {
         ),
         "   The same amount is read back for the comparison, and copied once more by rbd-mirror.".into(),
         format!("4. While the last changes are copied and Nexus starts at {there}, {interruption}."),
-        format!("5. The route is switched when {here} has a recovery point with all data. Then the clone is deleted."),
+        format!("5. The route is switched. The clone is deleted when {here} has a recovery point with all its data."),
     ])
 }
 
@@ -85,11 +90,18 @@ async fn survey(ctx: &ReadContext, sites: &ReturnSites<'_>) -> Result<Survey, St
     refuse_other_image(ctx, sites).await?;
     sites.there.refuse_owned_claims().await?;
     sites.there.may_stop().await?;
-    let difference = sites.difference(None, None).await?;
+    let difference = sites.while_reachable(sites.difference(None, None)).await?;
     let image = &sites.image;
     let bytes = total(&difference.extents);
     let room = [room(&sites.there, image, bytes).await?, room(&sites.here, image, bytes).await?].join(", ");
-    let interruption = interruption(ctx).await?;
+    let mut interruption = interruption(ctx, last_pass(sites).await?).await?;
+    for (site, image) in [(&sites.here, &sites.clone), (&sites.there, &sites.image)] {
+        if !reads_ranges(site, image).await? {
+            let site = site.name();
+            interruption =
+                format!("{interruption} (longer with a large image: Python does not run beside `rbd` at {site})");
+        }
+    }
     Ok(Survey { difference, room, interruption })
 }
 
@@ -145,13 +157,33 @@ async fn room(at: &Site<'_>, image: &ImageName, bytes: u64) -> Result<String, St
     }
 }
 
+async fn reads_ranges(at: &Site<'_>, name: &ImageName) -> Result<bool, StepError> {
+    let cli = at.rbd()?;
+    let image = Image { name, info: &cli.info(name).await? };
+    let mut blocks = cli.read_ranges(image, None, None, vec![Extent { offset: 0, length: 512 }]);
+    blocks.next().await?;
+    Ok(!blocks.uses_rbd)
+}
+
+/// Measures what size and distance add to the last pass, in seconds: a scan of the clone, and the calls over the link.
+async fn last_pass(sites: &ReturnSites<'_>) -> Result<i64, StepError> {
+    let local = sites.here.rbd()?;
+    let newest = snapshots::names(&local, &sites.clone).await?.pop();
+    let began = Instant::now();
+    local.changed(sites.clone.as_str(), newest.as_deref(), Detail::Objects).await?;
+    let scan = began.elapsed();
+    sites.there.rbd()?.info(&sites.image).await?;
+    let call = began.elapsed().saturating_sub(scan);
+    Ok(i64::try_from((scan + CALLS * call).as_secs()).unwrap_or_default())
+}
+
 /// Nexus needs about as long to start at the old site as it did here.
-async fn interruption(ctx: &ReadContext) -> Result<String, StepError> {
+async fn interruption(ctx: &ReadContext, last_pass: i64) -> Result<String, StepError> {
     let bundle = ctx.bundle()?;
     let all = pods::list(ctx.standby()?, &bundle.namespace).await?;
     let pod = bundle.pods(&all).next();
     let about = |more: i64| match pod.and_then(seconds_to_start) {
-        Some(start) => format!("about {} s", start + BESIDE_START + more),
+        Some(start) => format!("about {} s", start + BESIDE_START + last_pass + more),
         None => "as long as Nexus needs to start".into(),
     };
     if ctx.local().app().await?.can_freeze().await.unwrap_or(false) {

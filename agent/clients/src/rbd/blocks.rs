@@ -1,10 +1,12 @@
 //! The calls of `rbd` that list, read and write the bytes of an image. Start reading at [`Cli::changed`].
 
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use tokio::time::timeout;
 use understudy_core::ImageName;
 
+use super::objects::Image;
 use super::{Cli, RbdError, answer};
 use crate::permit::Change;
 use crate::process::stream::Stream;
@@ -14,8 +16,11 @@ use crate::rbd_diff::{Block, Diff, Extent, Reader};
 /// Ten objects are in flight at a time, and each must arrive within this time. That needs 3 Mbit/s.
 const OPERATION_WITHIN: Duration = Duration::from_secs(120);
 
-/// `rbd` asks every object of an image whether it has changed, and prints nothing meanwhile.
+/// `rbd` asks every object of an image whether it has changed, and prints nothing meanwhile. Enough for 8 TiB at 200 ms.
 pub const SCAN_WITHIN: Duration = Duration::from_secs(3600);
+
+/// How many objects a scan asks at once. With Ceph's default of 10, a terabyte takes 13 minutes at 30 ms.
+pub(super) const SCANNED_AT_ONCE: &str = "--rbd-concurrent-management-ops=128";
 
 /// For one [`Diff`].
 const IMPORT_WITHIN: Duration = Duration::from_secs(600);
@@ -23,34 +28,56 @@ const IMPORT_WITHIN: Duration = Duration::from_secs(600);
 /// Enough to list every object of an 8 TiB image.
 const MAX_LIST: usize = 128 << 20;
 
+/// The ranges of one call: its request must fit into a command line.
+const MAX_RANGES: usize = 2000;
+
+/// How exactly changes are listed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Detail {
+    /// As the OSDs report them for every object. A very long list has whole objects.
+    Bytes,
+    /// Whole objects. With the feature `fast-diff` they are taken from the object map, and no object is asked.
+    Objects,
+}
+
 impl Cli<'_> {
     /// What has changed in `image`, which may name a snapshot, since the snapshot `since`. Without one: all that was ever written.
-    pub async fn changed(&self, image: &str, since: Option<&str>) -> Result<Vec<Extent>, RbdError> {
-        let since: Vec<&str> = since.into_iter().flat_map(|name| ["--from-snap", name]).collect();
-        let call = |more: &[&str]| Call {
-            within: SCAN_WITHIN,
-            ..self.patient().rbd_call(&[&["diff", "--format", "json"], &*since, more, &[image]].concat())
-        };
-        let listed = match answer(call(&[])).await {
-            Err(RbdError::Call(CallError::TooMuch { .. })) => {
-                answer(Call { max_bytes: MAX_LIST, ..call(&["--whole-object"]) }).await?
-            }
+    pub async fn changed(&self, image: &str, since: Option<&str>, detail: Detail) -> Result<Vec<Extent>, RbdError> {
+        let objects = Call { max_bytes: MAX_LIST, ..self.scan_call(image, since, Detail::Objects) };
+        let first = if detail == Detail::Bytes { self.scan_call(image, since, detail) } else { objects.clone() };
+        let listed = match answer(first).await {
+            Err(RbdError::Call(CallError::TooMuch { .. })) if detail == Detail::Bytes => answer(objects).await?,
             listed => listed?,
         };
-        let unreadable = |error| CallError::Lost { name: call(&[]).name, source: std::io::Error::other(error) };
-        Ok(serde_json::from_slice(&listed.stdout).map_err(unreadable)?)
+        Ok(crate::rbd_output::parse("rbd diff", &listed.stdout)?)
     }
 
-    /// The bytes of `snapshot` at `extents`. `rbd` cannot read a range, so it reads the image up to the last of them.
-    pub fn read_extents(&self, snapshot: &str, extents: Vec<Extent>) -> Result<Blocks, RbdError> {
-        let call = self.patient().rbd_call(&["export", "--no-progress", snapshot, "-"]);
-        Ok(Blocks { stream: Stream::start(&call)?, reader: Reader::of_image(extents) })
+    pub(super) fn scan_call(&self, image: &str, since: Option<&str>, detail: Detail) -> Call {
+        let mut arguments = vec!["diff", "--format", "json"];
+        arguments.extend(since.into_iter().flat_map(|name| ["--from-snap", name]));
+        arguments.extend((detail == Detail::Objects).then_some("--whole-object"));
+        arguments.push(image);
+        let mut call = self.patient().rbd_call(&arguments);
+        call.words.push(SCANNED_AT_ONCE.into());
+        Call { within: SCAN_WITHIN, ..call }
     }
 
-    /// The bytes of `snapshot` that have changed since the snapshot `since`.
-    pub fn read_changes(&self, snapshot: &str, since: &str) -> Result<Blocks, RbdError> {
-        let call = self.patient().rbd_call(&["export-diff", "--no-progress", "--from-snap", since, snapshot, "-"]);
-        Ok(Blocks { stream: Stream::start(&call)?, reader: Reader::of_diff() })
+    /// The bytes of the snapshot `at`, or else of the image, within `ranges`, which must come from [`union`](crate::rbd_diff::union).
+    ///
+    /// With `since`, bytes that have not changed since that snapshot may be left out, and changes outside of the ranges may be included.
+    /// Where Python cannot be run, `rbd` is used, which visits every object.
+    #[must_use]
+    pub fn read_ranges(&self, image: Image<'_>, at: Option<&str>, since: Option<&str>, ranges: Vec<Extent>) -> Blocks {
+        let cli = self.patient();
+        let calls = ranges.chunks(MAX_RANGES).map(|some| cli.export_call(image, at, since, some)).collect();
+        let spec = at.map_or(image.name.to_string(), |name| format!("{}@{name}", image.name));
+        let by_rbd = match since {
+            Some(since) => {
+                (cli.rbd_call(&["export-diff", "--no-progress", "--from-snap", since, &spec, "-"]), Reader::of_diff())
+            }
+            None => (cli.rbd_call(&["export", "--no-progress", &spec, "-"]), Reader::of_image(ranges)),
+        };
+        Blocks { calls, running: None, by_rbd: Some(by_rbd), uses_rbd: false }
     }
 
     /// Writes `diff` into `image`. Safe to repeat.
@@ -65,23 +92,53 @@ impl Cli<'_> {
     }
 }
 
-/// The output of a running `rbd`.
+/// The output of [`Cli::read_ranges`].
 pub struct Blocks {
-    stream: Stream,
-    reader: Reader,
+    /// The calls of Python that have not begun.
+    calls: VecDeque<Call>,
+    running: Option<(Stream, Reader)>,
+    /// What replaces them all, until the first one has printed something.
+    by_rbd: Option<(Call, Reader)>,
+    /// Python has failed, so that `rbd` reads.
+    pub uses_rbd: bool,
 }
 
 impl Blocks {
-    /// As [`Reader::next`]. Not to be called again after the end or an error.
+    /// As [`Reader::next`]. Not to be called again after an error.
     ///
     /// # Errors
     /// [`RbdError`] if the program fails, hangs, or prints something else.
     pub async fn next(&mut self) -> Result<Option<Block>, RbdError> {
-        let read = timeout(SCAN_WITHIN, self.reader.next(&mut self.stream.stdout)).await;
-        let name = self.stream.name.clone();
+        loop {
+            if self.running.is_none() && self.calls.is_empty() {
+                return Ok(None);
+            }
+            match (self.read().await, self.by_rbd.take()) {
+                (Ok(Some(block)), _) => return Ok(Some(block)),
+                (Ok(None), _) => self.running = None,
+                (Err(error), Some((call, reader))) if !error.is_silence() => {
+                    self.uses_rbd = true;
+                    self.calls.clear();
+                    self.running = Some((Stream::start(&call)?, reader));
+                }
+                (Err(error), _) => return Err(error),
+            }
+        }
+    }
+
+    /// The next block of one call.
+    async fn read(&mut self) -> Result<Option<Block>, RbdError> {
+        if self.running.is_none()
+            && let Some(call) = self.calls.pop_front()
+        {
+            self.running = Some((Stream::start(&call)?, Reader::of_diff()));
+        }
+        let Some((stream, reader)) = &mut self.running else { return Ok(None) };
+        let read = timeout(SCAN_WITHIN, reader.next(&mut stream.stdout)).await;
+        let name = stream.name.clone();
         match read {
             Ok(Ok(block)) => Ok(block),
-            Ok(Err(source)) => Err(match self.stream.ended().await {
+            Ok(Err(source)) => Err(match stream.ended().await {
                 Some(ended) if ended.exit != Exit::SUCCESS => RbdError::of(name, &ended),
                 _ => CallError::Lost { name, source }.into(),
             }),

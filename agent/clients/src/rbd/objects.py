@@ -1,8 +1,8 @@
-"""Checksums and rewrites the objects of an RBD image, which no program of Ceph can do.
+"""Checksums, rewrites and exports parts of an RBD image, which no program of Ceph can do.
 
     python3 -c PROGRAM [OPTIONS OF rbd] REQUEST
 
-REQUEST and the answer are JSON; objects.rs has their types. Like rbd, it exits with the number of the error.
+REQUEST and all answers but an export are JSON; objects.rs has their types. Like rbd, it exits with the number of the error.
 It needs Python 3.6, librados and librbd, which the program `ceph` needs too.
 """
 # Python 3.6 needs the types of `typing`.
@@ -15,13 +15,15 @@ import shlex
 import struct
 import sys
 import time
+from collections import deque
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, Callable, Dict, Iterable, Iterator, List, Tuple
+from typing import Any, Callable, Deque, Dict, Iterable, Iterator, List, Tuple
 
 BLOCK = 4096  # The smallest range that a file system discards.
 PIECE = 65536  # Small enough that Nexus seldom writes into it between our read and our write.
 SECTOR = 512  # The client of Ceph 16 compares and writes no more at once.
 ABSENT_COST = 65536  # What a missing object counts as, for the rate limit.
+IN_FLIGHT = 10  # The objects that an export reads at once, as rbd does.
 XXHASH64 = 1
 PRIMES = (0x9E3779B185EBCA87, 0xC2B2AE3D27D4EB4F, 0x165667B19E3779F9, 0x85EBCA77C2B2AE63)
 MASK = 2**64 - 1
@@ -191,6 +193,57 @@ def rewrite(io: c.c_void_p, request: Request) -> Dict[str, int]:
     return {"until": done[-1][0] if done else 0, "written": sum(written for _, written in done)}
 
 
+def export(io: c.c_void_p, request: Request) -> None:
+    """Prints what `rbd export-diff` would, but only within ranges of bytes. Without `since` it prints all their bytes."""
+    rbd, image, size = c.CDLL("librbd.so.1"), c.c_void_p(), request["object_bytes"]
+    at, since = (request[key] and request[key].encode() for key in ("at", "since"))
+    check(rbd.rbd_open_by_id_read_only(io, request["id"].encode(), c.byref(image), at), "open the image")
+
+    def changed(first: int, end: int) -> List[Tuple[int, int]]:
+        found: List[Tuple[int, int]] = []
+
+        def add(offset: int, length: int, _exists: int, _argument: int) -> int:
+            found.append((max(offset, first), min(offset + length, end)))
+            return 0
+
+        callback = c.CFUNCTYPE(c.c_int, c.c_uint64, c.c_size_t, c.c_int, c.c_void_p)(add)
+        place = c.c_uint64(first), c.c_uint64(end - first)
+        check(rbd.rbd_diff_iterate2(image, since, *place, c.c_uint8(1), c.c_uint8(0), callback, None), "list the changes")
+        # Each read takes a round trip, so neighbours are read together.
+        merged: List[Tuple[int, int]] = []
+        for start, stop in sorted(one for one in found if one[0] < one[1]):
+            if merged and start <= merged[-1][1] + PIECE:
+                merged[-1] = merged[-1][0], max(stop, merged[-1][1])
+            else:
+                merged.append((start, stop))
+        return merged
+
+    def records(first: int, end: int) -> bytes:
+        parts = []
+        for start, stop in changed(first, end) if since else [(first, end)]:
+            buffer = c.create_string_buffer(stop - start)
+            length = check(rbd.rbd_read(image, c.c_uint64(start), c.c_size_t(stop - start), buffer), "read the image")
+            if length != stop - start:
+                raise CephError(errno.ERANGE, f"read up to {stop}")
+            parts += [struct.pack("<cQQ", b"w", start, length), buffer.raw]
+        return b"".join(parts)
+
+    out = sys.stdout.buffer
+    out.write(b"rbd diff v1\n")
+    waiting: Deque[Any] = deque()
+    with ThreadPoolExecutor(IN_FLIGHT) as threads:
+        for first, end in request["ranges"]:
+            for start in range(first - first % size, end, size):
+                waiting.append(threads.submit(records, max(start, first), min(start + size, end)))
+                if len(waiting) > IN_FLIGHT:
+                    out.write(waiting.popleft().result())
+        while waiting:
+            out.write(waiting.popleft().result())
+    out.write(b"e")
+    out.flush()
+    rbd.rbd_close(image)
+
+
 def main() -> None:
     request = json.loads(sys.argv[-1])
     rados = c.CDLL("librados.so.2")
@@ -202,6 +255,8 @@ def main() -> None:
         check(rados.rados_stat(io, header, None, None), "find the image that rbd shows")
         if request["op"] == "rewrite":
             json.dump(rewrite(io, request), sys.stdout)
+        elif request["op"] == "export":
+            export(io, request)
         else:
             data = open_pool(rados, cluster, request["data_pool"] or request["pool"], request["namespace"])
             json.dump(sums(rados, data, request), sys.stdout)

@@ -1,6 +1,6 @@
-//! Checksums of the objects of an image, computed by the OSDs, and writing objects again beside a running client.
+//! Checksums of the objects of an image, computed by the OSDs; writing objects again beside a running client; and reading ranges.
 //!
-//! No program of Ceph can do either. So `objects.py` calls Ceph's libraries, in place of `rbd` in the same command line: on this
+//! No program of Ceph can do these. So `objects.py` calls Ceph's libraries, in place of `rbd` in the same command line: on this
 //! machine or in a toolbox. Start reading at [`Cli::checksums`].
 
 use std::path::Path;
@@ -9,7 +9,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use understudy_core::{ImageName, ObjectSet};
 
-use super::blocks::SCAN_WITHIN;
+use super::blocks::Detail;
 use super::{Cli, RbdError, answer, owned, pool_of, position_of_rbd};
 use crate::permit::Change;
 use crate::process::{Call, CallError};
@@ -72,7 +72,10 @@ struct Request<'a> {
     object_bytes: u64,
     /// None = the image itself.
     snapshot: Option<u64>,
-    /// Of object numbers, or for a rewrite of bytes.
+    /// For an export: the names of the snapshot to read, and of the one that the changes are counted from.
+    at: Option<&'a str>,
+    since: Option<&'a str>,
+    /// Of object numbers for checksums, otherwise of bytes.
     ranges: &'a [(u64, u64)],
     seconds: f64,
     bytes_per_second: u64,
@@ -99,20 +102,33 @@ impl Cli<'_> {
             }
         }
         let op = if unit == Unit::Block { "block_sums" } else { "sums" };
-        let call = self.patient().python_call(op, image, snapshot, &ranges, pace);
+        let cli = self.patient();
+        let call = cli.python_call(image, &Request { snapshot, ..cli.request(op, image, &ranges, pace) });
         Ok(parse("python3", &answer(call).await?.stdout)?)
     }
 
     /// Writes the first of the byte `ranges` again, each piece only if it still has the bytes that were read. Safe to repeat.
     pub fn rewrite(&self, image: Image<'_>, ranges: &[(u64, u64)], pace: Pace) -> Change {
-        Change(self.python_call("rewrite", image, None, ranges, pace))
+        Change(self.python_call(image, &self.request("rewrite", image, ranges, pace)))
+    }
+
+    /// Prints a diff with the bytes of `ranges`, or only those that have changed since the snapshot `since`.
+    pub(super) fn export_call(
+        &self,
+        image: Image<'_>,
+        at: Option<&str>,
+        since: Option<&str>,
+        ranges: &[Extent],
+    ) -> Call {
+        let ranges: Vec<(u64, u64)> = ranges.iter().map(|range| (range.offset, range.end())).collect();
+        let unpaced = Pace { time: Duration::ZERO, bytes_per_second: 0 };
+        self.python_call(image, &Request { at, since, ..self.request("export", image, &ranges, unpaced) })
     }
 
     /// The objects that were written or discarded between two snapshots.
     pub async fn changed_objects(&self, image: Image<'_>, from: &str, to: &str) -> Result<ObjectSet, RbdError> {
         let spec = format!("{}@{to}", image.name);
-        let call = self.patient().rbd_call(&["diff", "--format", "json", "--whole-object", "--from-snap", from, &spec]);
-        let extents: Vec<Extent> = match answer(Call { within: SCAN_WITHIN, ..call }).await {
+        let extents: Vec<Extent> = match answer(self.scan_call(&spec, Some(from), Detail::Objects)).await {
             Err(RbdError::Call(CallError::TooMuch { .. })) => return Ok((0..image.info.objects).into()),
             listed => parse("rbd diff", &listed?.stdout)?,
         };
@@ -120,16 +136,10 @@ impl Cli<'_> {
         Ok(extents.iter().map(|one| (one.offset / size, one.end().div_ceil(size))).collect::<Vec<_>>().into())
     }
 
-    fn python_call(
-        &self,
-        op: &'static str,
-        Image { name, info }: Image<'_>,
-        snapshot: Option<u64>,
-        ranges: &[(u64, u64)],
-        pace: Pace,
-    ) -> Call {
+    fn request<'r>(&self, op: &'static str, image: Image<'r>, ranges: &'r [(u64, u64)], pace: Pace) -> Request<'r> {
+        let Image { name, info } = image;
         let (pool, namespace) = pool_of(name).split_once('/').unwrap_or((pool_of(name), ""));
-        let request = Request {
+        Request {
             op,
             pool,
             namespace,
@@ -137,16 +147,21 @@ impl Cli<'_> {
             id: &info.id,
             prefix: &info.object_prefix,
             object_bytes: info.object_bytes,
-            snapshot,
+            snapshot: None,
+            at: None,
+            since: None,
             ranges,
             seconds: pace.time.as_secs_f64(),
             bytes_per_second: pace.bytes_per_second,
             timeout: self.own_limit(),
-        };
+        }
+    }
+
+    fn python_call(&self, image: Image<'_>, request: &Request<'_>) -> Call {
         let mut words = python(self.rbd);
         words.push(serde_json::json!(request).to_string());
-        let call = self.call("python3", &["with librados, for", name.as_str()], words);
-        Call { within: self.within + pace.time, ..call }
+        let call = self.call("python3", &["with librados, for", image.name.as_str()], words);
+        Call { within: self.within + Duration::from_secs_f64(request.seconds), ..call }
     }
 }
 

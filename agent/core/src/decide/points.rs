@@ -3,7 +3,7 @@
 //! Start reading at [`PairContext::take_points`].
 
 use crate::detect::PairContext;
-use crate::model::{ClonePolicy, Command, Domain, Record, RecoveryPoint, Run, Site, Verdict, millis, signed};
+use crate::model::{ClonePolicy, Command, Domain, Record, RecoveryPoint, Run, Site, Step, Verdict, millis, signed};
 
 /// More than can be on their way to this site at once.
 const MAX_POINTS_IN_TRANSIT: usize = 8;
@@ -89,7 +89,8 @@ impl PairContext<'_> {
     }
 }
 
-/// A return that has switched the route only cleans up.
+/// A return that has switched the route only cleans up, once `replicate` no longer reads its snapshots.
 pub(super) fn leaves_image_alone(run: &Run) -> bool {
-    run.kind.is_isolated() || run.is_preparing() || run.kind.is_return() && run.is_past_no_return()
+    let replicates = run.running().any(|(step, ..)| step == Step::Replicate);
+    run.kind.is_isolated() || run.is_preparing() || run.kind.is_return() && run.is_past_no_return() && !replicates
 }

@@ -4,7 +4,10 @@
 use super::context::PairContext;
 use super::observations::Observations;
 use super::signal::Signal;
-use crate::model::{Domain, PageKind, PairPolicy, Purpose, Record, Role, Run, Site, Step, Writers, Writes, signed};
+use crate::model::note::FROZEN;
+use crate::model::{
+    Domain, Notes, PageKind, PairPolicy, Purpose, Record, Role, Run, Site, Step, StepStatus, Writers, Writes, signed,
+};
 
 /// Ceph keeps reporting the status of a dead mirror daemon for 30 s, so a reading is trusted only well after that.
 const STALE_STATUS_MS: u64 = 60_000;
@@ -109,10 +112,7 @@ impl PairContext<'_> {
 
     /// Since when this site may accept writes, as far as this process knows, in milliseconds of `Now::boot_ms`.
     pub(crate) fn moved_since(&self) -> Option<u64> {
-        // These runs start and stop Nexus at both sites themselves.
-        let is_moved_back =
-            |run: &Run| run.kind.swaps_roles() || run.entry(Step::CopyBack).is_some() && run.was_begun(Step::Carry);
-        if self.durable.open_run().is_some_and(is_moved_back) {
+        if self.durable.open_run().is_some_and(controls_old_site) {
             return None;
         }
         let writes_here = |run: &Run| run.entry(Step::Promote).or_else(|| run.entry(Step::Release))?.began;
@@ -152,6 +152,15 @@ impl PairContext<'_> {
             returned.both_ms = None;
         }
     }
+}
+
+/// Whether `run` starts and stops Nexus at the old site itself. `carry` may start it, and leaves it to the fence once it is read-only.
+fn controls_old_site(run: &Run) -> bool {
+    let starts_it = matches!(
+        run.entry(Step::Carry).map(|entry| &entry.status),
+        Some(StepStatus::Running { .. } | StepStatus::Waiting { .. })
+    ) && !Notes::of(&run.notes).has(Step::Carry, &FROZEN);
+    run.kind.swaps_roles() || run.entry(Step::CopyBack).is_some() && (starts_it || run.was_begun(Step::Preserve))
 }
 
 /// A probe that finds the remote Nexus Up, by a reading or a state change since `since_ms`.

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use super::context::PairContext;
 use crate::model::{
-    ImageFacts, ImagePoint, MirrorFacts, Mode, Purpose, Record, RecoveryPoint, Run, RunKind, Step, consistency_point,
-    millis, note, signed,
+    ImageFacts, ImagePoint, MirrorFacts, Mode, Purpose, Record, RecoveryPoint, Role, Run, RunKind, Step,
+    consistency_point, millis, note, signed,
 };
 
 impl PairContext<'_> {
@@ -134,6 +134,11 @@ impl PairContext<'_> {
             return;
         }
         if self.rules.plan.clone.is_some() {
+            let arrived = &mut self.watch.points.arrived;
+            // Only this daemon's own points show its pace.
+            arrived.retain(|(before, _)| *before < point && self.durable.role == Role::AtRemote);
+            arrived.drain(..arrived.len().saturating_sub(2));
+            arrived.extend(self.watch.points.requested_ms.map(|_| (point, self.now.wall_ms)));
             self.journal(Record::PointArrived { pair: self.name(), point });
         }
     }

@@ -39,6 +39,21 @@ pub(crate) struct Points {
     /// The last ones that were requested while every probe was Up, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub taken_while_up: Vec<RecoveryPoint>,
+    /// The last three that have arrived, oldest first, each with the time of that in milliseconds since the Unix epoch.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub arrived: Vec<(RecoveryPoint, i64)>,
+}
+
+impl Points {
+    /// The time between two recovery points, in milliseconds. Of the last two cycles the quicker one counts: a pause is no pace.
+    pub fn every_ms(&self) -> Option<u64> {
+        self.arrived.windows(2).map(|two| two[1].0.taken_ms.abs_diff(two[0].0.taken_ms)).min()
+    }
+
+    /// The age that the newest recovery point has reached in both of the last two cycles, in milliseconds.
+    pub fn age_reached_ms(&self) -> Option<u64> {
+        self.arrived.windows(2).map(|two| two[1].1.abs_diff(two[0].0.taken_ms)).min().filter(|_| self.arrived.len() > 2)
+    }
 }
 
 /// The state of the comparison and of a repair since the last start (X5).

@@ -34,8 +34,10 @@ pub const WRITTEN_UNTIL: Note<i64> = Note::text("written-until");
 pub const READ_MS: Note<u64> = Note::text("read-ms");
 /// Of `verify`: the milliseconds for which it waited until the cluster had published Nexus.
 pub const PUBLISHED_AFTER_MS: Note<u64> = Note::text("published-after-ms");
-/// Of `fence` and `hand-over`: the step has made this Nexus read-only.
+/// Of `fence`, `carry` and `hand-over`: the step has made this Nexus read-only.
 pub const FROZEN: Note<String> = Note::text("frozen");
+/// Of `copy-back`: this recovery point has the data of the clone as of its time, and is complete at this site.
+pub const COPIED_BACK: Note<RecoveryPoint> = Note::point("copied-back");
 /// Of `promote`: the attempt that was under way at another replica, whose processes cannot be seen here.
 pub const PROMOTED_ELSEWHERE: Note<u32> = Note::text("at-other-replica");
 /// Of `survey`: the local image that an operator allows the run to take out of use.

@@ -197,7 +197,8 @@ const INSPECT: Plan = Plan {
     row(Report,           |_| true,         &[Discard],                                    (Settle, Free),       true,  None),
 ]};
 
-/// Goes back from a clone. Users cannot upload from `hand-over` to `route-0`, which waits until both sites have all of the clone (X8).
+/// Goes back from a clone. Users cannot upload from `hand-over` to `route-0`. The clone stays until both sites have all of it (X8).
+/// `verify` waits for `replicate` only if this site has no recovery point from `copy-back`: see [`Run::is_ready`](super::Run::is_ready).
 #[rustfmt::skip]
 const RETURN: Plan = Plan {
     destination: Some(Site::Remote), planned: true, data: DataEffect::CopyBack, fence: FenceMethod::NotFenced, no_return: Some(Route(0)),
@@ -212,7 +213,7 @@ const RETURN: Plan = Plan {
     row(Verify,           |_| true,         &[Home, Replicate],                            (Commit, Free),       false, None),
     row(Route(0),         |_| true,         &[Verify],                                     (Commit, Verified),   true,  None),
     row(RouteCheck,       |p| p.route_check, &[Verify, Route(0)],                          (Commit, Verified),   true,  None),
-    row(Discard,          moves_data,       &[Verify, Route(0), RouteCheck],               (Settle, Free),       true,  None),
+    row(Discard,          moves_data,       &[Replicate, Verify, Route(0), RouteCheck],    (Settle, Free),       true,  None),
     row(Report,           |_| true,         &[RouteCheck, Discard],                        (Settle, Free),       true,  None),
     row(Refence,          moves_data,       &[],                                           (Undo, Free),         true,  None),
     row(Unfence,          |_| true,         &[],                                           (Undo, Free),         true,  None),

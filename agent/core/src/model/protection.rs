@@ -206,6 +206,13 @@ pub enum Concern {
         /// `rpo_max`.
         target_ms: u64,
     },
+    /// Recovery points arrive so slowly that the newest one gets older than `rpo_max`.
+    PaceOverTarget {
+        /// The age that it has reached in both of the last two cycles.
+        age_ms: u64,
+        /// `rpo_max`.
+        target_ms: u64,
+    },
     /// A failover is expected to take longer than `rto_max`.
     RecoveryOverTarget {
         /// The expected time to recover.
@@ -261,6 +268,7 @@ impl Concern {
             | Self::CopyNotCompared
             | Self::LossUnknown
             | Self::LossOverTarget { .. }
+            | Self::PaceOverTarget { .. }
             | Self::RecoveryOverTarget { .. }
             | Self::RouteMismatch
             | Self::NeverDrilled
@@ -284,7 +292,9 @@ impl Concern {
             Self::CopyDiffers { .. } => format!("repair {pair} --wait"),
             Self::Paused => format!("resume {pair}"),
             Self::NeverDrilled | Self::DrillOverdue | Self::DrillOutdated => format!("drill {pair} --wait"),
-            Self::NotReady { .. } | Self::NoRecoveryPoint | Self::RecoveryPointsFail => format!("preflight {pair}"),
+            Self::NotReady { .. } | Self::NoRecoveryPoint | Self::RecoveryPointsFail | Self::PaceOverTarget { .. } => {
+                format!("preflight {pair}")
+            }
             Self::Outage | Self::ProbesNotUp | Self::LossUnknown | Self::LossOverTarget { .. } => format!("why {pair}"),
             Self::SelfCheckFailed | Self::StandbyDown | Self::RecoveryOverTarget { .. } => {
                 format!("status {pair} --verbose")

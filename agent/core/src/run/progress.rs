@@ -1,6 +1,7 @@
 //! The progress of a run through its plan: which steps may start, and which must be undone.
 
-use crate::model::{Row, Run, Step, StepStatus};
+use crate::model::note::COPIED_BACK;
+use crate::model::{Notes, Row, Run, Step, StepStatus};
 
 impl Run {
     /// The row of `step` in the plan of this run.
@@ -15,8 +16,13 @@ impl Run {
         let every_target =
             || self.steps.iter().filter(|e| matches!(e.step, Step::Route(_))).all(|e| e.status.is_over());
         let next_target = !matches!(step, Step::Route(n) if n > 0 && !self.is_over(Step::Route(n - 1)));
-        next_target
-            && row.needs.iter().all(|need| if let Step::Route(_) = need { every_target() } else { self.is_over(*need) })
+        let is_met = |need: &Step| match need {
+            Step::Route(_) => every_target(),
+            // The mirror may need long for the last changes. An outage meanwhile finds a recent recovery point, and the clone is kept.
+            Step::Replicate if step == Step::Verify && Notes::of(&self.notes).has(Step::CopyBack, &COPIED_BACK) => true,
+            need => self.is_over(*need),
+        };
+        next_target && row.needs.iter().all(is_met)
     }
 
     /// Whether a step that writes to a site is still to come, or under way.

@@ -217,7 +217,9 @@ fn missed_rpo(pair: &PairContext<'_>, loss: Option<LossBound>) -> Option<Concern
     let target_ms = millis(pair.rules.rpo_max);
     match loss.filter(|_| plan.purpose.is_failover()) {
         Some(LossBound::AtMost(loss_ms)) => {
-            (loss_ms > target_ms).then_some(Concern::LossOverTarget { loss_ms, target_ms })
+            let age_ms = pair.watch.points.age_reached_ms().filter(|age_ms| *age_ms > target_ms);
+            let by_pace = age_ms.map(|age_ms| Concern::PaceOverTarget { age_ms, target_ms });
+            (loss_ms > target_ms).then_some(Concern::LossOverTarget { loss_ms, target_ms }).or(by_pace)
         }
         Some(LossBound::Infinite) => Some(Concern::LossUnknown),
         None => {

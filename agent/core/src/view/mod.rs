@@ -168,6 +168,9 @@ pub struct PairView {
     /// Why no recovery point could be taken, the last time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub point_problem: Option<String>,
+    /// The time between two recovery points that is really reached, in milliseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub points_every_ms: Option<u64>,
     /// The last drill that has succeeded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drill: Option<Drill>,
@@ -320,6 +323,7 @@ impl PairView {
             takeover: pair.run_kind(),
             point: durable.point.filter(|_| rules.plan.clone.is_some()),
             point_problem: watch.points.problem.clone(),
+            points_every_ms: watch.points.every_ms(),
             drill: durable.drill,
             drill_status: pair.drill_status(),
             planned: durable.planned.clone(),

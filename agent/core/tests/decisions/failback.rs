@@ -21,13 +21,68 @@ fn the_old_site_is_active_and_gets_recovery_points_as_soon_as_the_route_is_switc
 }
 
 #[test]
-fn the_route_waits_for_a_recovery_point_with_the_data_of_the_clone() {
+fn the_route_waits_for_the_mirror_if_no_recovery_point_has_data_of_the_clone() {
     let mut world = returning(Step::Home);
 
     world.done(Step::Home);
     world.run(5);
 
     assert!(is_running(&world, Step::Replicate) && !world.run_state().was_begun(Step::Verify));
+}
+
+#[test]
+fn only_the_clone_and_new_recovery_points_wait_for_a_slow_mirror() {
+    let mut world = switched_before_the_mirror_is_done();
+
+    world.event(Event::PointTaken { pair: PAIR, problem: None });
+    world.sent.clear();
+    world.run(70);
+
+    assert_eq!(world.durable().role, Role::AtRemote);
+    assert!(!world.run_state().was_begun(Step::Discard));
+    assert!(!world.sent.iter().any(|command| matches!(command, Command::TakePoint { .. })));
+    world.play_until(None);
+    assert_eq!(ending(&world), Some(Ending::Succeeded));
+}
+
+#[test]
+fn an_outage_before_the_mirror_is_done_requests_approval_and_keeps_the_clone() {
+    let mut world = switched_before_the_mirror_is_done();
+    world.run(5);
+
+    world.sees = DEAD;
+    world.run(25);
+
+    assert!(world.request().is_some());
+    assert!(world.run_state().notes.contains_key("leftover/keep-image"));
+}
+
+#[test]
+fn the_old_site_is_fenced_during_carry_unless_that_step_is_starting_it() {
+    let is_read = |world: &mut World| {
+        world.sent.clear();
+        world.run(5);
+        world.sent.iter().any(|command| matches!(command, Command::ReadWriters { .. }))
+    };
+    let carrying = || {
+        let mut world = on_a_clone();
+        let mut policy = cloning();
+        policy.pairs[0].plan.standing_fence = true;
+        world.reload(policy);
+        world.command(back()).expect("it runs on a clone");
+        world.play_until(Some(Step::Carry));
+        world
+    };
+    let mut world = carrying();
+    assert!(!is_read(&mut world));
+    world.note(Step::Carry, note::FROZEN.key(), "gz");
+    assert!(is_read(&mut world));
+    world.done(Step::Carry);
+    assert!(!is_read(&mut world));
+
+    let mut world = carrying();
+    world.fail(Step::Carry, Failure::Permanent);
+    assert!(is_read(&mut world));
 }
 
 #[test]
@@ -188,6 +243,20 @@ fn returning(until: Step) -> World {
     let mut world = on_a_clone();
     world.command(back()).expect("it runs on a clone");
     world.play_until(Some(until));
+    world
+}
+
+fn switched_before_the_mirror_is_done() -> World {
+    let mut world = returning(Step::CopyBack);
+    let point = RecoveryPoint { taken_ms: world.now.wall_ms };
+    world.note(Step::CopyBack, note::COPIED_BACK.key(), &point.to_string());
+    world.point = Some(point);
+    for step in
+        [Step::CopyBack, Step::HandOver, Step::Home, Step::Verify, Step::Route(0), Step::Route(1), Step::RouteCheck]
+    {
+        world.done(step);
+    }
+    assert!(is_running(&world, Step::Replicate));
     world
 }
 

@@ -78,6 +78,25 @@ fn a_postponed_point_is_a_fault_only_when_the_newest_one_misses_the_limit() {
 }
 
 #[test]
+fn a_pace_that_misses_the_limit_twice_is_a_risk_also_while_the_newest_point_is_fresh() {
+    let mut world = World::with_a_point(cloning());
+    let limit_s = world.policy.pairs[0].rpo_max.as_secs();
+    let mut arrive_after = |seconds: u64| {
+        world.run(seconds);
+        world.point = Some(RecoveryPoint { taken_ms: world.now.wall_ms });
+        world.second();
+        let view = world.view();
+        (view.points_every_ms, view.protection.reasons.iter().any(|one| matches!(one, Concern::PaceOverTarget { .. })))
+    };
+    arrive_after(1);
+    arrive_after(59);
+
+    assert_eq!(arrive_after(limit_s), (Some(60_000), false));
+    assert_eq!(arrive_after(limit_s), (Some((limit_s + 1) * 1000), true));
+    assert_eq!(arrive_after(59), (Some(60_000), false));
+}
+
+#[test]
 fn a_postponed_point_is_tried_again_after_the_period() {
     let mut world = World::with_a_point(cloning());
     world.point = Some(RecoveryPoint { taken_ms: world.now.wall_ms });

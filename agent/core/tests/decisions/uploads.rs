@@ -134,7 +134,8 @@ fn end_steps(world: &mut World, sites: &mut Sites, dice: &mut Dice) -> Result<()
     let Some(run) = world.durable().open_run().cloned() else { return Ok(()) };
     for (step, ..) in run.running().filter(|(step, ..)| !step.is_recheck()) {
         let still_runs = world.durable().open_run().is_some_and(|open| open.id == run.id && is_running(world, step));
-        if !still_runs || dice.one_in(3) {
+        let is_mirror_slow = step == Step::Replicate && !dice.one_in(15);
+        if !still_runs || dice.one_in(3) || is_mirror_slow {
             continue;
         }
         let mishap = dice.below(40);
@@ -144,6 +145,9 @@ fn end_steps(world: &mut World, sites: &mut Sites, dice: &mut Dice) -> Result<()
         }
         let done = sites.run(&world.run_state(), step, world.now.wall_ms)?;
         sites.show(world);
+        if let Some(point) = world.point.filter(|_| done && step == Step::CopyBack) {
+            world.note(step, note::COPIED_BACK.key(), &point.to_string());
+        }
         match done {
             // It had its effect, and its answer is lost.
             _ if mishap == 1 => world.fail(step, Failure::Unknown),

@@ -22,9 +22,10 @@ const FLAGS: [&str; 12] = [
     "debug",
 ];
 /// Options with a value. Like the real programs, the fake rejects options that are in neither list.
-const VALUES: [&str; 28] = [
+const VALUES: [&str; 29] = [
     "expires-at",
     "from-snap",
+    "rbd-concurrent-management-ops",
     "sparse-size",
     "conf",
     "id",

@@ -24,6 +24,9 @@ impl Session<'_> {
     pub(super) fn python(&self) -> Answer {
         let request = self.line.words.last().and_then(|last| serde_json::from_str::<Request>(last).ok());
         let request = request.ok_or_else(|| fail(1, "the request is missing\n"))?;
+        if request.op == "export" {
+            return Err(fail(1, "the fake exports only by rbd, as a site without Python does\n"));
+        }
         if request.op == "rewrite" {
             self.may_write()?;
         }

@@ -147,7 +147,9 @@ impl Sites {
         if matches!(step, Step::Clone | Step::Restore | Step::Discard)
             && let Some(left_by) = run.notes.get(&format!("{LEFTOVER}{LEFT_BY}"))
         {
-            self.volume.take_if(|volume| volume.run.as_str() == left_by);
+            let removed = self.volume.take_if(|volume| volume.run.as_str() == left_by);
+            let is_kept = Notes::of(&run.notes).leftover().keeps_image();
+            self.kept.extend(removed.filter(|_| is_kept).into_iter().flat_map(|volume| volume.uploads));
         }
         match run.kind {
             RunKind::Return => Ok(self.returns(run, step, now_ms)),
@@ -232,6 +234,7 @@ impl Sites {
                 self.kept.extend(self.image.iter().flatten().filter(|_| self.omitted != Some(Omitted::KeptSnapshot)));
             }
             Step::CopyBack => {
+                self.point = Some((RecoveryPoint { taken_ms: now_ms }, clone.uploads.clone()));
                 self.image = Some(clone.uploads.clone()).filter(|_| self.omitted == Some(Omitted::LastPass))
             }
             Step::HandOver => {
@@ -264,7 +267,7 @@ impl Sites {
             _ => {}
         }
         // The next run that needs its names removes what this one leaves.
-        if let Some(clone) = self.volume.as_mut().filter(|_| step == Step::Replicate) {
+        if let Some(clone) = self.volume.as_mut().filter(|_| step == Step::Route(0)) {
             clone.run = run.id.clone();
         }
         true

@@ -1,0 +1,191 @@
+//! Copies the changes of one pass to the old site, and reads them back.
+//!
+//! Both go by rising offsets, so one number says where to resume. Start reading at [`Transfer::copy`].
+
+use understudy_clients::rbd::RbdError;
+use understudy_clients::rbd::blocks::Blocks;
+use understudy_clients::rbd::objects::Image;
+use understudy_clients::rbd_diff::{Block, Diff, Extent, total, union};
+
+use super::sites::ReturnSites;
+use crate::context::estimate::{Estimate, size};
+use crate::context::under_lease;
+use crate::{Context, StepError};
+
+/// One call of `rbd` writes about this many bytes. They are held in memory.
+const BATCH: u64 = 32 << 20;
+
+/// The position is saved at most this many times, which limits both the journal and the work that is repeated.
+const SAVES: u64 = 200;
+
+pub(super) struct Transfer<'a> {
+    pub ctx: &'a Context,
+    pub sites: &'a ReturnSites<'a>,
+    pub clone: Image<'a>,
+    pub image: Image<'a>,
+    /// The snapshot of the clone that is copied.
+    pub snapshot: &'a str,
+    /// An earlier snapshot of the clone that the image equals. Without one, every byte of the ranges is copied.
+    pub equal: Option<&'a str>,
+    /// A snapshot of the image from before this pass.
+    pub before: &'a str,
+    pub ranges: &'a [Extent],
+}
+
+/// A copy or a comparison that is under way.
+pub(super) struct Cursor {
+    source: Blocks,
+    /// Only a comparison has one.
+    target: Option<(Blocks, Option<Block>)>,
+    /// All before this offset is done.
+    pub offset: u64,
+    /// In bytes.
+    pub done: u64,
+    all: u64,
+    what: String,
+    estimate: Estimate,
+}
+
+/// Why [`Transfer::copy`] or [`Transfer::compare`] has returned.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Reached {
+    /// An offset that is worth saving.
+    Checkpoint,
+    End,
+    /// A difference at this offset.
+    Difference(u64),
+}
+
+impl Transfer<'_> {
+    /// - `what`: the beginning of its progress message.
+    pub fn start(&self, what: String, offset: u64) -> Result<Cursor, StepError> {
+        let rest = union(self.ranges.to_vec(), offset, u64::MAX);
+        let all = total(self.ranges);
+        let done = all - total(&rest);
+        let source = self.sites.here.rbd()?.read_ranges(self.clone, Some(self.snapshot), self.equal, rest);
+        Ok(Cursor { source, target: None, offset, done, all, what, estimate: Estimate::since(done) })
+    }
+
+    pub async fn copy(&self, cursor: &mut Cursor) -> Result<Reached, StepError> {
+        let checkpoint = cursor.next_checkpoint();
+        while cursor.done < checkpoint {
+            let mut diff = Diff::default();
+            let mut bytes = 0;
+            while bytes < BATCH
+                && let Some(block) = cursor.next().await?
+            {
+                diff.push(&block);
+                bytes += block.extent().length;
+            }
+            if bytes > 0 {
+                self.write(diff).await?;
+            }
+            cursor.show(self.ctx);
+            if bytes < BATCH {
+                return Ok(Reached::End);
+            }
+        }
+        Ok(Reached::Checkpoint)
+    }
+
+    /// Each byte of the source must be among the changes of the image.
+    pub async fn compare(&self, cursor: &mut Cursor) -> Result<Reached, StepError> {
+        let checkpoint = cursor.next_checkpoint();
+        let (mut target, mut current) = match cursor.target.take() {
+            Some(target) => target,
+            None => {
+                let rest = union(self.ranges.to_vec(), cursor.offset, u64::MAX);
+                (self.sites.there.rbd()?.read_ranges(self.image, None, Some(self.before), rest), None)
+            }
+        };
+        while cursor.done < checkpoint {
+            let Some(block) = cursor.next().await? else { return Ok(Reached::End) };
+            let mut offset = block.offset;
+            while offset < block.extent().end() {
+                while current.as_ref().is_none_or(|found: &Block| found.extent().end() <= offset) {
+                    let Some(next) = target.next().await? else { return Ok(Reached::Difference(offset)) };
+                    current = Some(next);
+                }
+                match current.as_ref().and_then(|found| equal_until(&block, found, offset)) {
+                    Some(end) => offset = end,
+                    None => return Ok(Reached::Difference(offset)),
+                }
+            }
+            cursor.show(self.ctx);
+        }
+        cursor.target = Some((target, current));
+        Ok(Reached::Checkpoint)
+    }
+
+    async fn write(&self, diff: Diff) -> Result<(), StepError> {
+        let Self { ctx, sites, .. } = self;
+        let change = sites.there.rbd()?.write(&sites.image, diff);
+        let written = under_lease::run(&*ctx.gate, ctx.gate.permit().await?, change).await?;
+        let failed = |error| StepError::unknown(format!("failed to write to {}", sites.there.name())).because(error);
+        RbdError::unless_successful("rbd import-diff", written).map(drop).map_err(failed)
+    }
+}
+
+impl Cursor {
+    fn next_checkpoint(&self) -> u64 {
+        self.done + (self.all / SAVES).max(2 * BATCH)
+    }
+
+    /// The next bytes of the source after the offset.
+    async fn next(&mut self) -> Result<Option<Block>, StepError> {
+        while let Some(block) = self.source.next().await? {
+            let bytes = part(&block, self.offset, u64::MAX);
+            if !bytes.is_empty() {
+                let rest = Block { offset: block.offset.max(self.offset), bytes: bytes.to_vec() };
+                self.offset = rest.extent().end();
+                self.done += rest.extent().length;
+                return Ok(Some(rest));
+            }
+        }
+        Ok(None)
+    }
+
+    fn show(&self, ctx: &Context) {
+        let Self { what, done, all, estimate, .. } = self;
+        ctx.gate.progress(format!(
+            "{what} {} of {}{}",
+            size(*done),
+            size(*all.max(done)),
+            estimate.time_left(*done, *all)
+        ));
+    }
+}
+
+/// The bytes of `block` between two offsets of the image.
+fn part(block: &Block, from: u64, to: u64) -> &[u8] {
+    let index =
+        |offset: u64| usize::try_from(offset.saturating_sub(block.offset)).unwrap_or(usize::MAX).min(block.bytes.len());
+    &block.bytes[index(from)..index(to)]
+}
+
+/// Where the first of both blocks ends, if they are equal from `offset` until there.
+fn equal_until(expected: &Block, found: &Block, offset: u64) -> Option<u64> {
+    let end = expected.extent().end().min(found.extent().end());
+    (found.offset <= offset && part(expected, offset, end) == part(found, offset, end)).then_some(end)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn blocks_are_compared_where_they_overlap_and_a_gap_is_a_difference() {
+        let block = |offset, text: &str| Block { offset, bytes: text.into() };
+        for (found, from, until) in [
+            (block(10, "abcd"), 10, Some(14)),
+            (block(8, "..abcd.."), 10, Some(14)),
+            (block(10, "ab"), 10, Some(12)),
+            (block(12, "cd"), 12, Some(14)),
+            (block(10, "abXd"), 10, None),
+            (block(12, "cd"), 10, None),
+            (block(20, "abcd"), 10, None),
+        ] {
+            assert_eq!(equal_until(&block(10, "abcd"), &found, from), until, "{found:?}");
+        }
+    }
+}
