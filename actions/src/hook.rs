@@ -23,12 +23,10 @@ pub(crate) const NO_TIME: &str = "the lease leaves no time for the hook";
 ///
 /// # Errors
 /// [`StepError::Transient`] or [`StepError::Permanent`].
-pub async fn read(hook: &Hook, words: &TemplateVars) -> Result<String, StepError> {
+pub async fn read(hook: &Hook, vars: &TemplateVars) -> Result<String, StepError> {
     match hook {
-        Hook::Command(command) => deliver(command, words, Vec::new(), Vec::new()).await.map_err(ProgramError::of_read),
-        Hook::Webhook(call) => {
-            webhook(call, words, call.timeout.0).await.map_err(|e| e.of_read(words.message.as_str()))
-        }
+        Hook::Command(command) => deliver(command, vars, Vec::new(), Vec::new()).await.map_err(ProgramError::of_read),
+        Hook::Webhook(call) => webhook(call, vars, call.timeout.0).await.map_err(|e| e.of_read(vars.message.as_str())),
     }
 }
 
@@ -38,19 +36,19 @@ pub async fn read(hook: &Hook, words: &TemplateVars) -> Result<String, StepError
 /// [`StepError::Unknown`] if its effect is unknown, [`StepError::NoLease`] if the lease expires too soon.
 pub async fn write(
     hook: &Hook,
-    words: &TemplateVars,
+    vars: &TemplateVars,
     permit: Permit,
     gate: &dyn Gatekeeper,
 ) -> Result<String, StepError> {
     match hook {
         Hook::Command(command) => {
-            let call = program(command, words);
+            let call = program(command, vars);
             let name = call.name.clone();
             said(name, under_lease::run(gate, permit, call).await?).map_err(ProgramError::of_write)
         }
         Hook::Webhook(call) => {
             let left = permit.time_or(NO_TIME)?;
-            webhook(call, words, left).await.map_err(|e| e.of_write(words.message.as_str()))
+            webhook(call, vars, left).await.map_err(|e| e.of_write(vars.message.as_str()))
         }
     }
 }
@@ -64,20 +62,20 @@ pub async fn write(
 /// [`ProgramError`].
 pub(crate) async fn deliver(
     hook: &CommandHook,
-    words: &TemplateVars,
+    vars: &TemplateVars,
     env: Vec<(String, String)>,
     stdin: Vec<u8>,
 ) -> Result<String, ProgramError> {
-    let mut call = Call { stdin, ..program(hook, words) };
+    let mut call = Call { stdin, ..program(hook, vars) };
     call.env.extend(env);
     let name = call.name.clone();
     said(name, process::run(call).await)
 }
 
 /// Calls a webhook, and returns its answer.
-pub(crate) async fn webhook(call: &Webhook, words: &TemplateVars, limit: Duration) -> Result<String, WebhookError> {
-    let data = json!({ "run": words.run, "step": words.step, "epoch": words.epoch, "message": words.message });
-    let answer = webhook::call(call, words, data, limit).await?;
+pub(crate) async fn webhook(call: &Webhook, vars: &TemplateVars, limit: Duration) -> Result<String, WebhookError> {
+    let data = json!({ "run": vars.run, "step": vars.step, "epoch": vars.epoch, "message": vars.message });
+    let answer = webhook::call(call, vars, data, limit).await?;
     Ok(String::from_utf8_lossy(&answer).into_owned())
 }
 
@@ -110,10 +108,10 @@ impl ProgramError {
     }
 }
 
-fn program(hook: &CommandHook, words: &TemplateVars) -> Call {
+fn program(hook: &CommandHook, vars: &TemplateVars) -> Call {
     // The message contains the program but not its arguments, which may be secrets.
     let name = format!("hook {}", hook.command.first().map_or("(empty)", String::as_str));
-    Call { env: env(words), may_start_daemons: true, ..Call::new(name, hook.command.clone(), hook.timeout.0) }
+    Call { env: env(vars), may_start_daemons: true, ..Call::new(name, hook.command.clone(), hook.timeout.0) }
 }
 
 /// The output of the program `name`, if it succeeded.
@@ -129,17 +127,17 @@ fn said(name: String, answer: Result<Answer, CallError>) -> Result<String, Progr
 }
 
 /// The environment variables of a program.
-pub(crate) fn env(words: &TemplateVars) -> Vec<(String, String)> {
+pub(crate) fn env(vars: &TemplateVars) -> Vec<(String, String)> {
     [
-        ("UNDERSTUDY_PAIR", &words.pair),
-        ("UNDERSTUDY_SITE", &words.site),
-        ("UNDERSTUDY_RUN", &words.run),
-        ("UNDERSTUDY_STEP", &words.step),
-        ("UNDERSTUDY_KEY", &words.key),
-        ("UNDERSTUDY_EPOCH", &words.epoch),
+        ("UNDERSTUDY_PAIR", &vars.pair),
+        ("UNDERSTUDY_SITE", &vars.site),
+        ("UNDERSTUDY_RUN", &vars.run),
+        ("UNDERSTUDY_STEP", &vars.step),
+        ("UNDERSTUDY_KEY", &vars.key),
+        ("UNDERSTUDY_EPOCH", &vars.epoch),
     ]
     .into_iter()
-    .chain([("UNDERSTUDY_BEFORE", &words.before)].into_iter().filter(|(_, before)| !before.is_empty()))
+    .chain([("UNDERSTUDY_BEFORE", &vars.before)].into_iter().filter(|(_, before)| !before.is_empty()))
     .map(|(name, value)| (name.to_owned(), value.clone()))
     .collect()
 }

@@ -127,7 +127,8 @@ async fn files_of_any_name_are_stored_listed_and_found_in_each_version() {
         }
 
         names.sort();
-        let listed: Vec<String> = api.assets("files", "").await.unwrap().into_iter().map(|asset| asset.path).collect();
+        let listed: Vec<String> =
+            api.assets("files", "").await.unwrap().unwrap().into_iter().map(|asset| asset.path).collect();
         assert_eq!(listed, names, "{version:?} {header:?}");
         for name in &names {
             assert_eq!(api.content(&format!("files/{name}")).await.unwrap(), name.as_bytes());

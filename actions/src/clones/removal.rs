@@ -16,7 +16,6 @@ use understudy_core::{CloneUsage, ImageMark, ImageName, Step};
 use super::objects::{delete_and_wait, delete_claim};
 use super::{CloneRef, cli, isolation, provision, serving};
 use crate::context::poller::Poller;
-use crate::context::verdict::Verdict;
 use crate::k8s::call::is_forbidden;
 use crate::k8s::object::Object;
 use crate::k8s::watch::Watched;
@@ -24,7 +23,7 @@ use crate::rbd::images::exists;
 use crate::rbd::marks;
 use crate::rbd::trash::{self, KEPT_DAYS, Keep};
 use crate::route::current;
-use crate::workload::stop::Stop;
+use crate::workload::stop;
 use crate::{Context, StepError};
 
 /// The pod is stopped within seconds, and its volume is released half a minute after that at the latest.
@@ -201,8 +200,7 @@ async fn keep(ctx: &Context, clone: &CloneRef, why: &str) -> Result<String, Step
 /// Deletes Nexus and its claim. Returns the number of deleted objects.
 async fn remove_workload(ctx: &Context, clone: &CloneRef, fate: Fate) -> Result<usize, StepError> {
     let bundle = clone.bundle(ctx)?;
-    let stopped = ctx.local().stop(ctx, Stop::Discarding { made_by: &clone.run }, WITHIN).await?;
-    let mut gone = usize::from(matches!(stopped, Verdict::Confirmed(_)));
+    let mut gone = usize::from(stop::discard(ctx, &ctx.local(), &clone.run, WITHIN).await?);
     let mut poller = Poller::within(WITHIN);
     let init_pod = Object::core(ctx.standby()?, &bundle.namespace, "Pod", &clone.name);
     gone += delete_and_wait(ctx, &init_pod, clone, &mut poller).await?;

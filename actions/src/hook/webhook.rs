@@ -111,14 +111,14 @@ impl WebhookError {
 
 /// Calls `hook` and returns its answer's body, of at most 64 KiB; empty if it was longer and not needed.
 ///
-/// - `words`: fill the body; `words.key` is the id of the delivery.
+/// - `vars`: fill the body; `vars.key` is the id of the delivery.
 /// - `data`: the content of the standard event if no body is configured.
 /// - `limit`: the time left for the call, if that is less than the hook's own timeout.
 ///
 /// # Errors
 /// [`WebhookError`].
-pub async fn call(hook: &Webhook, words: &TemplateVars, data: Value, limit: Duration) -> Result<Bytes, WebhookError> {
-    send(hook, &words.key, |method| body_of(hook, method, words, data), limit).await
+pub async fn call(hook: &Webhook, vars: &TemplateVars, data: Value, limit: Duration) -> Result<Bytes, WebhookError> {
+    send(hook, &vars.key, |method| body_of(hook, method, vars, data), limit).await
 }
 
 /// Like [`call`], with a finished body in which no variables are replaced.
@@ -187,14 +187,14 @@ async fn take(endpoint: &Endpoint, request: reqwest::RequestBuilder, body_counts
 }
 
 /// The body and its content type. A GET or HEAD has none unless one is configured.
-fn body_of(hook: &Webhook, method: &Method, words: &TemplateVars, data: Value) -> Result<Body, BadCall> {
+fn body_of(hook: &Webhook, method: &Method, vars: &TemplateVars, data: Value) -> Result<Body, BadCall> {
     if let Some(body) = &hook.body {
-        return Ok((fill(body, words, &secrets_of_body(hook)?)?.to_string(), JSON));
+        return Ok((fill(body, vars, &secrets_of_body(hook)?)?.to_string(), JSON));
     }
     if matches!(*method, Method::GET | Method::HEAD) {
         return Ok((String::new(), ""));
     }
-    Ok((event(words, data).to_string(), "application/cloudevents+json"))
+    Ok((event(vars, data).to_string(), "application/cloudevents+json"))
 }
 
 fn secrets_of_body(hook: &Webhook) -> Result<Secrets, SecretError> {
@@ -202,19 +202,19 @@ fn secrets_of_body(hook: &Webhook) -> Result<Secrets, SecretError> {
 }
 
 /// A CloudEvent in structured mode (CloudEvents 1.0).
-fn event(words: &TemplateVars, data: Value) -> Value {
+fn event(vars: &TemplateVars, data: Value) -> Value {
     let mut event = json!({
         "specversion": "1.0",
-        "id": words.key,
-        "source": format!("/understudy/{}", words.site),
-        "type": format!("understudy.{}.v1", words.event),
+        "id": vars.key,
+        "source": format!("/understudy/{}", vars.site),
+        "type": format!("understudy.{}.v1", vars.event),
         "time": jiff::Timestamp::now().to_string(),
         "datacontenttype": "application/json",
         "data": data,
     });
     // It must not be empty, as in a message about the daemon itself.
-    if !words.pair.is_empty() {
-        event["subject"] = json!(words.pair);
+    if !vars.pair.is_empty() {
+        event["subject"] = json!(vars.pair);
     }
     event
 }

@@ -24,7 +24,7 @@ pub(crate) fn collection(client: &kube::Client, resource: &ApiResource, namespac
 }
 
 /// Where an object is, whether it exists or not.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Object {
     pub(crate) api: Api<DynamicObject>,
     pub(crate) kind: String,

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout};
 use understudy_clients::nexus::{Asset, Checksum};
 use understudy_core::Note;
+use understudy_core::note::FROZEN;
 
 use crate::context::estimate::Estimate;
 use crate::context::json_note;
@@ -25,6 +26,9 @@ const WITHIN: Duration = Duration::from_secs(600);
 
 /// With five million files, a directory holds 5,000: a blob and its properties each.
 pub(super) const DIRECTORIES_AT_ONCE: usize = 20;
+
+/// The first call may also fail for good, such as without `find`.
+const FIRST_RETRIES: ExponentialBuilder = ExponentialBuilder::new().with_max_times(2);
 
 /// For about five minutes.
 const RETRIES: ExponentialBuilder =
@@ -100,9 +104,11 @@ pub(crate) async fn since(
     let bundle = ctx.bundle().map_err(|error| error.to_string())?;
     let client = site.kube().map_err(|error| error.to_string())?;
     let canaries = &ctx.nexus().map_err(|error| error.to_string())?.canary_repository;
-    let all = pods::list(client, &bundle.namespace).await.map_err(|error| error.to_string())?;
-    let shell = &Shell::of(&all, bundle.claim_names()).ok_or("no pod of Nexus runs here")?;
+    let bundle = &bundle;
     let run = |script: &'static str, directories: Vec<String>| async move {
+        // The pod may be replaced between two calls.
+        let all = pods::list(client, &bundle.namespace).await.map_err(|error| error.to_string())?;
+        let shell = Shell::of(&all, bundle.claim_names()).ok_or("no pod of Nexus runs here")?;
         // `find` counts back from its own start, which may be at the end of this call.
         let minutes = Timestamp::now().duration_since(diverged).as_mins().unsigned_abs() + WITHIN.as_secs() / 60 + 2;
         let arguments: Vec<String> = [minutes.to_string()].into_iter().chain(directories).collect();
@@ -112,8 +118,10 @@ pub(crate) async fn since(
         String::from_utf8(listed).map_err(|error| error.to_string())
     };
     let unexpected = "its blob store is not as expected";
-    let directories = run(DIRECTORIES, Vec::new()).await?;
-    let mut searched = ctx.noted(SEARCHED).map_err(|error| error.to_string())?.unwrap_or_default();
+    let directories = (|| run(DIRECTORIES, Vec::new())).retry(FIRST_RETRIES).await?;
+    // Only a Nexus that was read-only has nothing new in the directories that are done.
+    let searched = ctx.noted(SEARCHED).map_err(|error| error.to_string())?;
+    let mut searched = searched.filter(|_| ctx.has_noted(ctx.input.step, FROZEN)).unwrap_or_default();
     let directories = searched.rest(directories.strip_suffix(END).ok_or(unexpected)?.split_terminator('\0'));
     let all = directories.len() as u64;
     let estimate = Estimate::since(0);

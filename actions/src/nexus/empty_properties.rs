@@ -46,13 +46,8 @@ pub(crate) async fn report(ctx: &Context) {
     let Some(bundle) = ctx.bundle().ok().filter(|bundle| on_xfs(bundle).next().is_some()) else { return };
     let listed = async { ctx.local().app().await?.list_empty_properties(ctx, &bundle).await };
     if let Err(error) = listed.await {
-        drop(
-            ctx.warn(
-                Some("search"),
-                format!("the search for damaged artifacts is incomplete: {}", error.with_causes()),
-            )
-            .await,
-        );
+        let why = error.with_causes();
+        drop(ctx.warn(Some("search"), format!("the search for damaged artifacts is incomplete: {why}")).await);
     }
 }
 
@@ -83,7 +78,7 @@ impl App<'_> {
         let warning = format!(
             "{} artifacts cannot be downloaded at {}, because XFS had not written their properties, such as {}. They are listed in {}",
             damaged.len(),
-            ctx.standby_site(),
+            self.site.name(),
             damaged[..damaged.len().min(NAMED)].join(", "),
             path.display()
         );
@@ -91,7 +86,7 @@ impl App<'_> {
     }
 
     async fn search(&self, ctx: &Context, bundle: &Bundle, damaged: &mut Vec<String>) -> Result<(), String> {
-        let client = ctx.standby().map_err(|error| error.to_string())?;
+        let client = self.site.kube().map_err(|error| error.to_string())?;
         let all = pods::list(client, &bundle.namespace).await.map_err(|error| error.to_string())?;
         let snapshot_ms = ctx.input.points.iter().filter_map(|point| point.source_time_ms).min().unwrap_or_default();
         let minutes = (wall_ms().abs_diff(snapshot_ms) / 60_000 + FLUSHED_MINUTES).to_string();

@@ -301,6 +301,10 @@ impl Checks<'_> {
             }
             Err(_passing) => self.ask(|| self.api.assets(&self.nexus.canary_repository, &folder).boxed()).await?,
         };
+        let Some(listed) = listed else {
+            summary.results.push("no canaries: their repository has too many other files to list".into());
+            return Ok(());
+        };
         let survivor = canary::newest_intact(self.api, &self.nexus.canary_repository, listed).await;
         canary::refuse_old_data(&survivor, ctx)?;
         summary.items += usize::from(survivor.newest.is_some());

@@ -75,9 +75,8 @@ pub async fn run(ctx: &Context, update: &DnsUpdate) -> Result<StepDone, StepErro
     let ttl = plan.new_ttl(&before);
     // The values for switching back by hand.
     ctx.note(BEFORE, &OldRecords { name: plan.name.to_string(), ttl_s: old_ttl, values: before.to_string() }).await?;
-    let left =
-        ctx.gate.permit().await?.time_or("no time is left for the update: the lease ends, or verify is too old")?;
-    let sent = plan.server.send(change.switch(ttl), left, &format!("failed to update {}", plan.name)).await;
+    let permit = ctx.gate.permit().await?;
+    let sent = plan.server.change(change.switch(ttl), permit, &format!("failed to update {}", plan.name)).await;
     plan.explained(sent, &change).await?;
     plan.await_done(ctx).await?;
     let by = if change.is_by_wildcard() { format!(" by {}", change.owner) } else { String::new() };
@@ -98,7 +97,7 @@ pub(crate) async fn dry_run_check(ctx: &ReadContext, update: &DnsUpdate) -> Resu
         return Err(StepError::permanent(format!("{name} points to {standby} already, and not to {active}")));
     };
     let change = plan.change(&before).await?;
-    let sent = plan.server.send(change.harmless(), update.timeout.0, &format!("{name} may not be changed")).await;
+    let sent = plan.server.test(change.harmless(), &format!("{name} may not be changed")).await;
     plan.explained(sent, &change).await?;
     let by =
         if change.is_by_wildcard() { format!(" by {}, which stays as it is", change.owner) } else { String::new() };
@@ -234,7 +233,7 @@ impl Plan<'_> {
                 Err(error) => return Err(error.of_read(what)),
             }
             let change = of(wildcard);
-            match self.server.send(change.conditional(), self.update.timeout.0, &what).await {
+            match self.server.test(change.conditional(), &what).await {
                 Ok(()) => return Ok(change),
                 Err(error @ StepError::Unknown { .. }) => return Err(StepError::transient(error.with_causes())),
                 // The update itself reports a key that is refused.

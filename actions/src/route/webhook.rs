@@ -137,13 +137,13 @@ async fn apply(ctx: &Context, call: &Webhook, change: Option<(&str, &str)>) -> R
     let value = |value: Option<&str>| value.unwrap_or_default().to_owned();
     let direction = ctx.direction();
     let caller = Caller { direction: &direction, input: Some(&ctx.input), before: None };
-    let words = TemplateVars { before: value(before), to: value(to), ..caller.variables() };
+    let vars = TemplateVars { before: value(before), to: value(to), ..caller.variables() };
     let data = json!({
-        "run": words.run, "step": words.step, "epoch": ctx.input.epoch, "message": words.message, "before": before, "to": to,
+        "run": vars.run, "step": vars.step, "epoch": ctx.input.epoch, "message": vars.message, "before": before, "to": to,
     });
     let left =
         ctx.gate.permit().await?.time_or("no time is left for the switch: the lease ends, or verify is too old")?;
-    let answer = webhook::call(call, &words, data, left).await.map_err(|error| {
+    let answer = webhook::call(call, &vars, data, left).await.map_err(|error| {
         let what = format!("failed to switch the route by {}", name(call));
         match error {
             // Nothing was changed, and the next attempt starts with a read.

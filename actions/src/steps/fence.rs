@@ -132,9 +132,9 @@ async fn ask(ctx: &Context, hook: &Hook, share: Duration) -> Result<Verdict, Ste
     };
     ctx.gate.progress(format!("asking {name}"));
     let permit = ctx.gate.permit().await?;
-    let words = TemplateVars::of_step(ctx, format!("fence {}", ctx.active_site()));
+    let vars = TemplateVars::of_step(ctx, format!("fence {}", ctx.active_site()));
     // If its caller is dropped, a program is killed with all its children.
-    match timeout(share, hook::write(hook, &words, permit, &*ctx.gate)).await {
+    match timeout(share, hook::write(hook, &vars, permit, &*ctx.gate)).await {
         Ok(Ok(_)) => Ok(Verdict::Reported(format!("{name} reported that {} is fenced", ctx.active_site()))),
         Ok(Err(error @ (StepError::NoLease(_) | StepError::NotNoted(_)))) => Err(error),
         Ok(Err(error)) => Ok(Verdict::Unconfirmed(error.with_causes())),

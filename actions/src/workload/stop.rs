@@ -25,7 +25,7 @@ use crate::context::poller::Poller;
 use crate::context::verdict::Verdict;
 use crate::context::{json_note, state_file};
 use crate::k8s::call::{is_refused, is_silence, only, try_write};
-use crate::k8s::object::run_of;
+use crate::k8s::object::{Object, run_of};
 use crate::k8s::pods;
 use crate::manifests::references::is_part_of;
 use crate::workload::state::{Workload, WorkloadState};
@@ -65,13 +65,11 @@ struct Forced {
 
 /// How the pods of a workload end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Stop<'a> {
+pub(crate) enum Stop {
     /// None is deleted by force: its last uploads may not be on the disk yet.
     Gracefully,
     /// Those that still run after `fence.polite`, or half of the time, are deleted by force.
     Forcibly,
-    /// At once, because the data is discarded. Only a resource that this run has made is deleted, and confirmed.
-    Discarding { made_by: &'a str },
 }
 
 /// Whether the fence of this run has begun to stop Nexus gracefully.
@@ -83,12 +81,11 @@ impl Site<'_> {
     /// Stops the workload, and confirms `within` this time that it has stopped.
     ///
     /// # Errors
-    /// If the lease is lost or the journal is not writable. While discarding, also if the workload does not stop.
-    pub(crate) async fn stop(&self, ctx: &Context, how: Stop<'_>, within: Duration) -> Result<Verdict, StepError> {
+    /// If the lease is lost or the journal is not writable.
+    pub(crate) async fn stop(&self, ctx: &Context, how: Stop, within: Duration) -> Result<Verdict, StepError> {
         let force_after = match how {
             Stop::Gracefully => None,
             Stop::Forcibly => Some(ctx.pair.fence.polite.map_or(within / 2, |polite| polite.0)),
-            Stop::Discarding { made_by } => return discard(ctx, self, made_by, within).await,
         };
         let deadline = Instant::now() + within;
         let unconfirmed = |why: &str| Ok(Verdict::Unconfirmed(format!("workload of {}: {why}", self.name())));
@@ -122,14 +119,21 @@ impl Site<'_> {
     }
 }
 
-/// Deletes the pods first, without a grace period: a sidecar that ignores SIGTERM would use all of it and prolong an outage.
-async fn discard(ctx: &Context, site: &Site<'_>, made_by: &str, within: Duration) -> Result<Verdict, StepError> {
+/// Deletes a workload whose data is discarded, if the run `made_by` has made it. Returns whether there was one.
+///
+/// Its pods go first, without a grace period: a sidecar that ignores SIGTERM would use all of it and prolong an outage.
+pub(crate) async fn discard(
+    ctx: &Context,
+    site: &Site<'_>,
+    made_by: &str,
+    within: Duration,
+) -> Result<bool, StepError> {
     let workload = site.workload().await?;
     let nexus = &workload.nexus;
     let found = nexus.get().await?;
     let is_ours = |found: &_| run_of(found) == Some(made_by);
     if !found.as_ref().is_none_or(is_ours) {
-        return Ok(Verdict::Shown(nexus.to_string()));
+        return Ok(false);
     }
     let own_pods = || async {
         let mut pods: Vec<Pod> = workload.mounting_pods().await?;
@@ -156,8 +160,7 @@ async fn discard(ctx: &Context, site: &Site<'_>, made_by: &str, within: Duration
         let current = nexus.get().await?.filter(is_ours);
         match &current {
             Some(current) => nexus.delete(ctx, current).await?,
-            None if left.is_empty() && found.is_some() => return Ok(Verdict::Confirmed(nexus.to_string())),
-            None if left.is_empty() => return Ok(Verdict::Unconfirmed(nexus.to_string())),
+            None if left.is_empty() => return Ok(found.is_some()),
             None => {}
         }
         if !poller.next().await {
@@ -228,6 +231,18 @@ impl Unreachability {
     }
 }
 
+/// Returns when the API server has not answered for [`GIVE_UP`]. One attempt may take longer: it lists all volume attachments of the cluster.
+async fn until_silent(resource: &Object, silence: &mut Unreachability) {
+    loop {
+        let limit = silence.answered + GIVE_UP;
+        sleep_until(limit.min(Instant::now() + GIVE_UP / 2)).await;
+        if !matches!(timeout_at(limit, resource.get()).await, Ok(Ok(_))) {
+            return sleep_until(limit).await;
+        }
+        silence.reset();
+    }
+}
+
 /// Why the workload is not proven to be gone.
 #[derive(Debug, Clone)]
 struct Remaining {
@@ -255,8 +270,13 @@ impl Stopping<'_> {
         let mut reported = String::new();
         let [mut pause, longest] = PAUSES;
         loop {
-            let limit = deadline.min(silence.answered + GIVE_UP);
-            let (left, shown) = match timeout_at(limit, self.attempt()).await {
+            let resource = self.workload.nexus.clone();
+            let ended = tokio::select! {
+                biased;
+                ended = self.attempt() => Ok(ended),
+                _ = timeout_at(deadline, until_silent(&resource, &mut silence)) => Err(()),
+            };
+            let (left, shown) = match ended {
                 Ok(Ok(None)) => return Ok(Verdict::Confirmed(self.how())),
                 Ok(Ok(Some(left))) => {
                     silence.reset();
@@ -267,7 +287,7 @@ impl Stopping<'_> {
                 Ok(Err(error @ (StepError::NoLease(_) | StepError::NotNoted(_)))) => return Err(error),
                 Ok(Err(error)) => (silence.count_failure(&error), false),
                 // The deadline interrupts a read: the previous result is still the best answer.
-                Err(_late) => match last.clone().filter(|_| Instant::now() >= deadline) {
+                Err(()) => match last.clone().filter(|_| Instant::now() >= deadline) {
                     Some(left) => (left.what, left.shown),
                     None => ("its API server does not answer".into(), false),
                 },

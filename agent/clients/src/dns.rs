@@ -171,10 +171,10 @@ async fn ask(
     if answer.metadata.truncation && carried == Transport::ByDatagram {
         answer = by_tcp(server, &query, deadline).await?;
     }
-    said_something(server, name, answer)
+    unless_error(server, name, answer)
 }
 
-fn said_something(server: SocketAddr, name: &Name, answer: Message) -> Result<Message, DnsError> {
+fn unless_error(server: SocketAddr, name: &Name, answer: Message) -> Result<Message, DnsError> {
     let is_alias = |answer: &Message| {
         let first = answer.answers.first().filter(|_| answer.metadata.authoritative);
         first.is_some_and(|record| record.name == *name && record.record_type() == RecordType::CNAME)
@@ -194,7 +194,7 @@ pub fn parse_for_fuzzing(server: SocketAddr, name: &Name, number: u16, bytes: &[
     query.metadata.id = number;
     query.add_query(Query::query(name.clone(), RecordType::A));
     let answer = answer_to(server, &query, bytes)?;
-    let answer = said_something(server, name, answer)?;
+    let answer = unless_error(server, name, answer)?;
     Ok(found(name, &answer, &answer))
 }
 

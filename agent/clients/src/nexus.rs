@@ -373,20 +373,19 @@ impl NexusApi {
         Ok(self.list::<FileStore>(&format!("blob store {name}"), &path, &[]).await?.path)
     }
 
-    /// The files of `repository` whose path begins with `prefix`.
-    pub async fn assets(&self, repository: &str, prefix: &str) -> Result<Vec<Asset>, NexusError> {
+    /// The files of `repository` whose path begins with `prefix`. `None` if the repository has too many files to list.
+    pub async fn assets(&self, repository: &str, prefix: &str) -> Result<Option<Vec<Asset>>, NexusError> {
         let mut found = Vec::new();
         let mut next = None;
         for _ in 0..MAX_PAGES {
             let (assets, token) = self.page_of_assets(repository, next.as_deref()).await?;
             found.extend(assets.into_iter().filter(|asset| asset.path.starts_with(prefix)));
             if token.is_none() {
-                return Ok(found);
+                return Ok(Some(found));
             }
             next = token;
         }
-        let what = format!("files of {repository}");
-        Err(NexusError::Garbled { what, why: format!("the list has more than {MAX_PAGES} pages") })
+        Ok(None)
     }
 
     /// One page of the files of `repository`, and the continuation token.

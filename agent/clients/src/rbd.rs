@@ -203,7 +203,9 @@ impl<'a> Cli<'a> {
 
     /// `rbd mirror pool status --verbose`.
     pub async fn pool_status(&self, pool: &str) -> Result<PoolStatus, RbdError> {
-        Ok(output::pool_status(&self.read(&["mirror", "pool", "status", pool, "--verbose"]).await?.stdout)?)
+        // It opens every mirrored image of the pool. Each operation keeps its own limit.
+        let call = self.rbd_call(&["mirror", "pool", "status", pool, "--verbose", "--format", "json"]);
+        Ok(output::pool_status(&answer(Call { within: self.patient().within, ..call }).await?.stdout)?)
     }
 
     /// The clients that have the image open for writing: `rbd status`.

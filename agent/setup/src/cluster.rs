@@ -108,8 +108,18 @@ impl Cluster {
     /// # Errors
     /// As [`Self::get`].
     pub async fn list(&self, path: &str) -> Result<Vec<Value>> {
-        let list = self.get(path).await?.unwrap_or_default();
-        Ok(list["items"].as_array().cloned().unwrap_or_default())
+        let first = format!("{path}{}limit=500", if path.contains('?') { '&' } else { '?' });
+        let mut items = Vec::new();
+        let mut page = first.clone();
+        loop {
+            let list = self.get(&page).await?.unwrap_or_default();
+            items.extend(list["items"].as_array().into_iter().flatten().cloned());
+            let Some(token) = list["metadata"]["continue"].as_str().filter(|token| !token.is_empty()) else {
+                return Ok(items);
+            };
+            // The token is Base64 for URLs.
+            page = format!("{first}&continue={token}");
+        }
     }
 
     /// Applies `object` with server-side apply. Fields that others have added are kept.

@@ -95,19 +95,11 @@ async fn a_write_without_an_answer_is_unknown_after_a_bounded_time() {
 
 #[tokio::test]
 async fn without_a_permit_nothing_is_sent() {
-    struct Closed;
-    impl Gatekeeper for Closed {
-        fn permit(&self) -> futures::future::BoxFuture<'_, Result<crate::Permit, StepError>> {
-            Box::pin(async { Err(StepError::NoLease("held by another".into())) })
-        }
-        fn note<'a>(&'a self, _: &'a str, _: String) -> futures::future::BoxFuture<'a, Result<(), StepError>> {
-            Box::pin(async { Ok(()) })
-        }
-        fn progress(&self, _: String) {}
-    }
+    let gate = Gate::default();
+    gate.lease_lasts(0);
     let (client, asked) = server(|_| Reply::ok(json!({})));
 
-    let error = create(&Api::namespaced(client, "n"), &Closed).await.unwrap_err();
+    let error = create(&Api::namespaced(client, "n"), &gate).await.unwrap_err();
 
     assert!(matches!(error, StepError::NoLease(_)));
     assert!(asked.all().is_empty());
@@ -115,19 +107,10 @@ async fn without_a_permit_nothing_is_sent() {
 
 #[tokio::test]
 async fn a_permit_that_has_run_out_sends_nothing() {
-    struct Late;
-    impl Gatekeeper for Late {
-        fn permit(&self) -> futures::future::BoxFuture<'_, Result<crate::Permit, StepError>> {
-            Box::pin(async { Ok(crate::Permit::until(tokio::time::Instant::now())) })
-        }
-        fn note<'a>(&'a self, _: &'a str, _: String) -> futures::future::BoxFuture<'a, Result<(), StepError>> {
-            Box::pin(async { Ok(()) })
-        }
-        fn progress(&self, _: String) {}
-    }
+    let gate = Gate { leaves: vec![Duration::ZERO].into(), ..Gate::default() };
     let (client, asked) = server(|_| Reply::ok(json!({})));
 
-    let error = create(&Api::namespaced(client, "n"), &Late).await.unwrap_err();
+    let error = create(&Api::namespaced(client, "n"), &gate).await.unwrap_err();
 
     assert!(matches!(error, StepError::NoLease(_)));
     assert!(asked.all().is_empty());

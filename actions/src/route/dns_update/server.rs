@@ -15,6 +15,7 @@ use understudy_clients::clock::since_1970;
 use understudy_clients::dns::{self, DnsError, Resolution, Transport};
 use understudy_config::DnsUpdate;
 
+use crate::Permit;
 use crate::{Failed, StepError};
 
 /// Allowed difference between the server's clock and ours, in seconds. Source: RFC 8945, section 10.
@@ -83,8 +84,18 @@ impl<'a> Server<'a> {
         matches!(signed, Err(DnsError::Response { code: ResponseCode::NotAuth, .. }))
     }
 
-    /// Signs and sends an update.
-    pub(super) async fn send(&self, mut message: Message, left: Duration, what: &str) -> Result<(), StepError> {
+    /// Sends an update that changes records.
+    pub(super) async fn change(&self, message: Message, permit: Permit, what: &str) -> Result<(), StepError> {
+        let left = permit.time_or("no time is left for the update: the lease ends, or verify is too old")?;
+        self.send(message, left, what).await
+    }
+
+    /// Sends an update that leaves all records as they are.
+    pub(super) async fn test(&self, message: Message, what: &str) -> Result<(), StepError> {
+        self.send(message, self.update.timeout.0, what).await
+    }
+
+    async fn send(&self, mut message: Message, left: Duration, what: &str) -> Result<(), StepError> {
         let update = self.update;
         let signed = message.finalize(&self.signer, since_1970().as_secs());
         let verifier = signed.map_err(|source| StepError::permanent(what).because(source))?;

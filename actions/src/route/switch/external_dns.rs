@@ -190,8 +190,9 @@ impl Provider {
     }
 
     /// The records before the first write of this step. The step may be that of another target.
-    fn first_read(&self, caller: Caller<'_>) -> Vec<RecordSet> {
-        caller.before.and_then(|before| self.sets_in(before.to_string().as_bytes()).ok()).unwrap_or_default()
+    fn first_read(&self, caller: Caller<'_>) -> Result<Vec<RecordSet>, StepError> {
+        let before = caller.before.filter(|before| before.is_array());
+        before.map_or(Ok(Vec::new()), |before| self.sets_in(before.to_string().as_bytes()))
     }
 
     fn seen(&self, sets: &[RecordSet]) -> RouteValue {
@@ -267,7 +268,10 @@ impl Route for Provider {
             let sets = self.sets_in(&answer.body)?;
             let mut seen = self.seen(&sets);
             // An identifier that an interrupted attempt has deleted leaves no trace, so compare with the first read.
-            if self.first_read(caller).iter().any(|first| sets.iter().all(|set| set.identifier() != first.identifier()))
+            if self
+                .first_read(caller)?
+                .iter()
+                .any(|first| sets.iter().all(|set| set.identifier() != first.identifier()))
             {
                 seen.is_partial |= seen.reading.site.take().is_some();
             }
@@ -285,7 +289,7 @@ impl Route for Provider {
         Box::pin(async move {
             let what = format!("failed to switch {}", self.with.name);
             let now = Vec::<RecordSet>::deserialize(&seen.details).unwrap_or_default();
-            let changes = json!(self.changes(&now, &self.first_read(caller)));
+            let changes = json!(self.changes(&now, &self.first_read(caller)?));
             let within = permit.time_or("the lease leaves no time for the switch")?.min(self.timeout);
             let answer = self.call("records", Some(changes), within, MAX_ANSWER).await;
             match answer.map_err(|error| error.of_write(&what))? {

@@ -5,12 +5,12 @@
 //! reading at [`run`].
 
 use jiff::Timestamp;
-use understudy_core::Step;
 use understudy_core::note::{FROZEN, WAITS};
+use understudy_core::{ImageMark, Step};
 
 use super::sites::ReturnSites;
 use super::users;
-use crate::rbd::snapshots;
+use crate::rbd::{marks, snapshots};
 use crate::workload::start::{Saved, Until};
 use crate::workload::stop::is_stopped_by_fence;
 use crate::{Context, StepDone, StepError};
@@ -24,8 +24,16 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let sites = ReturnSites::of(ctx).await?;
     let there = sites.there.name();
     let names = snapshots::names(&sites.there.rbd()?, &sites.image).await?;
-    let overwritten_ms = names.iter().filter_map(|name| snapshots::time_of_pass(name)).max();
+    let last_pass = |names: &[String]| names.iter().filter_map(|name| snapshots::time_of_pass(name)).max();
+    // If the clone has had no pass, those are from the return of an earlier clone, and the old site has served since.
+    let has_returned = last_pass(&snapshots::names(&sites.here.rbd()?, &sites.clone).await?).is_some();
+    let overwritten_ms = last_pass(&names).filter(|_| has_returned);
     let diverged_ms = overwritten_ms.or(sites.point.map(|point| point.taken_ms));
+    let is_stopped = !sites.there.has_resource().await?;
+    let is_marked = marks::read(&sites.there.rbd()?, &sites.image).await? == Some(ImageMark::Overwriting);
+    if is_stopped && (is_marked || is_stopped_by_fence(ctx)) {
+        return Ok(StepDone::with_detail(format!("Nexus at {there} is stopped, and has nothing that the clone lacks")));
+    }
     let Some(diverged) = diverged_ms.and_then(|ms| Timestamp::from_millisecond(ms).ok()) else {
         return warn(
             ctx,
@@ -33,12 +41,10 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         )
         .await;
     };
-    if !sites.there.has_resource().await? {
-        // An image that an earlier return has begun to overwrite must not be mounted.
-        if overwritten_ms.is_some() || is_stopped_by_fence(ctx) {
-            return Ok(StepDone::with_detail(format!(
-                "Nexus at {there} is stopped, and has nothing that the clone lacks"
-            )));
+    if is_stopped {
+        // An earlier release may have begun to overwrite the image without a mark, and then it must not be mounted.
+        if overwritten_ms.is_some() {
+            return warn(ctx, format!("Nexus at {there} is stopped, so any uploads to it since the last return")).await;
         }
         sites.there.start(ctx, Saved::ByMove, Until::Created(sites.there.start_limit())).await?;
     }
@@ -51,8 +57,17 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     match old.freeze(ctx).await {
         // From now on the standing fence keeps it read-only.
         Ok(_) => ctx.note(FROZEN, &there.to_owned()).await?,
-        Err(error @ StepError::NoLease(_)) => return Err(error),
-        Err(_) => {}
+        Err(error @ StepError::Permanent { .. }) => {
+            let why = error.with_causes();
+            ctx.warn(
+                Some("writable"),
+                format!(
+                    "Nexus at {there} takes writes until it is stopped, and those stay only in the kept snapshot: {why}"
+                ),
+            )
+            .await?;
+        }
+        Err(error) => return Err(error),
     }
     // An abandoned return has left the clone read-only.
     if ctx.has_noted(Step::HandOver, FROZEN) {

@@ -76,6 +76,8 @@ async fn converge(ctx: &Context, sites: &ReturnSites<'_>, passes: &mut Passes) -
         loop {
             let began = Instant::now();
             if kind == Kind::Quick {
+                // Otherwise `hand-over` would wait for the mirror while uploads are refused.
+                sites.until_room(ctx).await?;
                 // This only shortens the last pass, which has a sync of its own.
                 drop(recovery_point::sync_pod(&ctx.bundle()?, sites.here.name(), ctx.standby()?).await);
             }
@@ -92,8 +94,7 @@ async fn converge(ctx: &Context, sites: &ReturnSites<'_>, passes: &mut Passes) -
             before = bytes;
         }
     }
-    // Otherwise `hand-over` would wait for the mirror while uploads are refused.
-    sites.until_room(ctx).await.map(drop)
+    Ok(())
 }
 
 /// Makes a recovery point of a full pass, and waits until it is complete at this site.
@@ -105,9 +106,7 @@ async fn mirror(ctx: &Context, sites: &ReturnSites<'_>, passes: &Passes) -> Resu
     let taken_ms = snapshots::time_of_pass(&equal).unwrap_or_default() - signed(millis(ctx.pair.writeback_window.0));
     let point = RecoveryPoint { taken_ms };
     sites.until_room(ctx).await?.send(&point.to_string()).await?;
-    if sites.until_mirrored(ctx, &point.to_string(), STALL_LIMIT).await? {
-        ctx.note(COPIED_BACK, &point).await?;
-    }
+    ctx.note(COPIED_BACK, &sites.until_point_arrives(ctx, point, STALL_LIMIT).await?).await?;
     let is_older = |name: &str| snapshots::time_of_pass(name).is_some() && name != equal;
     tokio::try_join!(
         snapshots::remove(&local, &sites.clone, is_older, &*ctx.gate),

@@ -4,7 +4,7 @@
 use understudy_core::{Note, Step};
 
 use super::hand_over;
-use super::replicate::REPLICATED;
+use super::replicate::{REPLICATED, UNPROVEN};
 use crate::clones::CloneRef;
 use crate::clones::removal::{self, Fate};
 use crate::{Context, StepDone, StepError};
@@ -21,6 +21,8 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let clone = removal::as_retired(ctx, clone).await?;
     let fate = if !ctx.has_noted(Step::Replicate, REPLICATED) {
         Fate::Kept("an earlier release has copied only some of its files to the other site")
+    } else if ctx.has_noted(Step::Replicate, UNPROVEN) {
+        Fate::Kept("nothing proves that the image of the other site was equal to it")
     } else if has_held(ctx).await? {
         Fate::Copied
     } else {

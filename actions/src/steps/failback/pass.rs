@@ -33,6 +33,14 @@ pub(super) enum Kind {
     Last,
 }
 
+/// The result of [`Passes::check`].
+pub(super) enum Checked {
+    Equal,
+    SnapshotGone,
+    /// Only one of the images has changed the object at this offset.
+    DiffersAt(u64),
+}
+
 /// The progress of a return.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(super) struct Passes {
@@ -91,23 +99,14 @@ impl Passes {
     }
 
     /// Checks the quick passes as a full one would. The old site must have the snapshot `equal`.
-    ///
-    /// Returns false if one of its snapshots is gone.
-    pub async fn check(&self, sites: &ReturnSites<'_>) -> Result<bool, StepError> {
-        let (Some(since), Some(equal)) = (self.unchecked.first(), &self.equal) else { return Ok(true) };
+    pub async fn check(&self, sites: &ReturnSites<'_>) -> Result<Checked, StepError> {
+        let (Some(since), Some(equal)) = (self.unchecked.first(), &self.equal) else { return Ok(Checked::Equal) };
         let names = snapshots::names(&sites.there.rbd()?, &sites.image).await?;
         if !names.contains(since) || !names.contains(equal) {
-            return Ok(false);
+            return Ok(Checked::SnapshotGone);
         }
-        let Some(offset) = sites.while_reachable(self.unequal_change(sites, Vec::new(), since, equal)).await? else {
-            return Ok(true);
-        };
-        Err(StepError::permanent(format!(
-            "{} at {} was not equal to the clone at offset {offset} when Nexus started on it, so its file system may be damaged. \
-             `understudy abandon` keeps the clone",
-            sites.image,
-            sites.there.name()
-        )))
+        let offset = sites.while_reachable(self.unequal_change(sites, Vec::new(), since, equal)).await?;
+        Ok(offset.map_or(Checked::Equal, Checked::DiffersAt))
     }
 
     async fn complete(&mut self, ctx: &Context, sites: &ReturnSites<'_>, kind: Kind) -> Result<u64, StepError> {

@@ -1,18 +1,23 @@
 //! Step `replicate`: waits until the recovery point with all of the clone's data is mirrored to this site, and checks the last passes.
 //! From then on the clone is no longer needed (X8). Both visit every object, so the route does not wait for them.
 
+use understudy_clients::rbd_output::recovery_points;
 use understudy_core::note::COPIED_BACK;
 use understudy_core::{Note, RecoveryPoint, Routed, Step};
 
 use super::hand_over::POINT;
-use super::pass::Passes;
+use super::pass::{Checked, Passes};
 use super::sites::{ReturnSites, STALLED_WHILE_SERVING};
 use super::users;
+use crate::context::under_lease;
 use crate::rbd::snapshots;
 use crate::{Context, StepDone, StepError};
 
 /// The note that all data of the clone is at both sites.
 pub(super) const REPLICATED: Note<RecoveryPoint> = Note::point("complete");
+
+/// The note that the check of the last passes has failed, or could not be made. The clone is then kept.
+pub(super) const UNPROVEN: Note<bool> = Note::text("unproven");
 
 /// Runs the step.
 ///
@@ -25,19 +30,14 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     // Without a recovery point of `copy-back` the route waits, and uploads are refused.
     let stall_limit =
         if ctx.has_noted(Step::CopyBack, COPIED_BACK) { STALLED_WHILE_SERVING } else { ctx.stall_limit() };
-    while !sites.until_mirrored(ctx, &point.to_string(), stall_limit).await? {
-        // A later snapshot holds at least the same uploads.
-        point.taken_ms += 1;
-        sites.until_room(ctx).await?.send(&point.to_string()).await?;
+    // While this step was stuck, later points may have replaced that one.
+    let arrived = recovery_points(&sites.here.rbd()?.snapshots(&sites.image).await?);
+    if let Some(newest) = arrived.last().filter(|newest| **newest >= point) {
+        point = *newest;
+    } else {
+        point = sites.until_point_arrives(ctx, point, stall_limit).await?;
     }
-    ctx.gate.progress(format!("checking that nothing else has written at {}", sites.there.name()));
-    if !Passes::handed_over(ctx)?.check(&sites).await? {
-        ctx.warn(
-            None,
-            "the last passes were read back, but not checked for other writers: their snapshots are gone".into(),
-        )
-        .await?;
-    }
+    under_lease::hold(&*ctx.gate, "the copy", check(ctx, &sites)).await?;
     // A forced promotion in the middle of a copy falls back by one mirror snapshot, which must not be one of an unfinished pass (S8).
     // Once the route is switched, the next recovery point serves for that.
     if users::routed(ctx).await != Routed::There {
@@ -51,4 +51,25 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         sites.image,
         sites.here.name()
     )))
+}
+
+async fn check(ctx: &Context, sites: &ReturnSites<'_>) -> Result<(), StepError> {
+    let there = sites.there.name();
+    ctx.gate.progress(format!("checking that nothing else has written at {}", sites.there.name()));
+    match Passes::handed_over(ctx)?.check(sites).await? {
+        Checked::Equal => Ok(()),
+        Checked::SnapshotGone => {
+            ctx.note(UNPROVEN, &true).await?;
+            let warning = "the last passes were read back, but not checked for other writers: their snapshots are gone";
+            ctx.warn(None, warning.into()).await.map(drop)
+        }
+        Checked::DiffersAt(offset) => {
+            ctx.note(UNPROVEN, &true).await?;
+            Err(StepError::permanent(format!(
+                "{} at {there} was not equal to the clone at offset {offset} when Nexus started on it, so its file system may be \
+                 damaged. The clone is kept",
+                sites.image
+            )))
+        }
+    }
 }

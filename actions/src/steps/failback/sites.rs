@@ -135,6 +135,21 @@ impl<'a> ReturnSites<'a> {
         mirror.until_room(if are_users_served { STALLED_WHILE_SERVING } else { ctx.stall_limit() }).await
     }
 
+    /// Waits for a recovery point that was sent, and replaces it if rbd-mirror passes over it. Returns the one that has arrived.
+    pub async fn until_point_arrives(
+        &self,
+        ctx: &Context,
+        mut point: RecoveryPoint,
+        time_limit: Duration,
+    ) -> Result<RecoveryPoint, StepError> {
+        while !self.until_mirrored(ctx, &point.to_string(), time_limit).await? {
+            // A later snapshot holds at least the same uploads.
+            point.taken_ms += 1;
+            self.until_room(ctx).await?.send(&point.to_string()).await?;
+        }
+        Ok(point)
+    }
+
     /// As [`Mirror::until_arrived`], for the old site's image.
     pub async fn until_mirrored(&self, ctx: &Context, name: &str, time_limit: Duration) -> Result<bool, StepError> {
         Mirror::of(&self.there, &self.here, &self.image, &*ctx.gate)?.until_arrived(name, time_limit).await

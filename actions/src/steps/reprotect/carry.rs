@@ -2,6 +2,7 @@
 
 use jiff::Timestamp;
 use understudy_clients::rbd::Cli;
+use understudy_core::note::FROZEN;
 use understudy_core::{RecoveryPoint, Step};
 
 use super::{HERE, storage};
@@ -24,6 +25,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
             format!("Nexus at {site} does not answer. To do without the uploads that only it has, stop it, then retry");
         StepError::permanent(what).because(error)
     })?;
+    if app.frozen_reason().await.is_ok_and(|reason| reason.is_some()) {
+        ctx.note(FROZEN, &ctx.standby_site().to_owned()).await?;
+    }
     app.copy_late_uploads(ctx, &ctx.remote(), diverged).await
 }
 

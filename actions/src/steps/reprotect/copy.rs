@@ -50,7 +50,8 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 async fn until_complete(ctx: &Context, local: &Cli<'_>, image: &ImageName, began: Instant) -> Result<(), StepError> {
     let site = ctx.standby_site();
     let mut poller = Poller::within(STALL_LIMIT);
-    let (mut last_copied, mut estimate) = (0, None);
+    let mut last_copied = 0;
+    let mut estimate = None;
     loop {
         let mut message = format!("waiting until rbd-mirror at {site} begins to copy {image}");
         let mut is_there = false;

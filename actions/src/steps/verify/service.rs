@@ -22,16 +22,16 @@ pub(super) async fn answer(ctx: &Context, http: &HttpProbe, deadline: Instant) -
     let password = password.map_err(|error| StepError::permanent(what()).because(error))?;
     let mut poller = Poller::until(deadline);
     loop {
-        let trouble = match get(http, &endpoint, password.as_ref()).await {
+        let problem = match get(http, &endpoint, password.as_ref()).await {
             Ok(answer) => match refusal(http, &answer) {
                 None => break,
-                Some(trouble) => format!("{} at {}: {trouble}", what(), endpoint.target()),
+                Some(problem) => format!("{} at {}: {problem}", what(), endpoint.target()),
             },
             Err(why) => why,
         };
-        ctx.gate.progress(trouble.clone());
+        ctx.gate.progress(problem.clone());
         if !poller.next().await {
-            return Err(StepError::transient(trouble));
+            return Err(StepError::transient(problem));
         }
     }
     Ok(format!("{} answers as it should", endpoint.target()))

@@ -11,7 +11,7 @@ use super::{Cli, RbdError, answer};
 use crate::permit::Change;
 use crate::process::stream::Stream;
 use crate::process::{Call, CallError, Exit};
-use crate::rbd_diff::{Block, Diff, Extent, Reader};
+use crate::rbd_diff::{Block, Diff, Extent, Reader, total};
 
 /// Ten objects are in flight at a time, and each must arrive within this time. That needs 3 Mbit/s.
 const OPERATION_WITHIN: Duration = Duration::from_secs(120);
@@ -22,14 +22,17 @@ pub const SCAN_WITHIN: Duration = Duration::from_secs(3600);
 /// How many objects a scan asks at once. With Ceph's default of 10, a terabyte takes 13 minutes at 30 ms.
 pub(super) const SCANNED_AT_ONCE: &str = "--rbd-concurrent-management-ops=128";
 
+/// `rbd export-diff` may hold so many bytes in memory, if that lets it ask many objects at once.
+const LITTLE: u64 = 512 << 20;
+
 /// For one [`Diff`].
 const IMPORT_WITHIN: Duration = Duration::from_secs(600);
 
 /// Enough to list every object of an 8 TiB image.
 const MAX_LIST: usize = 128 << 20;
 
-/// The ranges of one call: its request must fit into a command line.
-const MAX_RANGES: usize = 2000;
+/// The ranges of one call: its request must fit into a command line, and into the URL of `kubectl exec`.
+const MAX_RANGES: usize = 500;
 
 /// How exactly changes are listed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -71,13 +74,15 @@ impl Cli<'_> {
         let cli = self.patient();
         let calls = ranges.chunks(MAX_RANGES).map(|some| cli.export_call(image, at, since, some)).collect();
         let spec = at.map_or(image.name.to_string(), |name| format!("{}@{name}", image.name));
-        let by_rbd = match since {
+        let is_little = total(&ranges) <= LITTLE;
+        let (mut call, reader) = match since {
             Some(since) => {
                 (cli.rbd_call(&["export-diff", "--no-progress", "--from-snap", since, &spec, "-"]), Reader::of_diff())
             }
             None => (cli.rbd_call(&["export", "--no-progress", &spec, "-"]), Reader::of_image(ranges)),
         };
-        Blocks { calls, running: None, by_rbd: Some(by_rbd), uses_rbd: false }
+        call.words.extend((is_little && since.is_some()).then(|| SCANNED_AT_ONCE.into()));
+        Blocks { calls, running: None, by_rbd: Some((call, reader)), uses_rbd: false }
     }
 
     /// Writes `diff` into `image`. Safe to repeat.
