@@ -56,7 +56,7 @@ within ceph --version
 within python3 -c 'import rados, rbd'
 within test -x /usr/share/understudy/compare-copy.py -a -s /usr/share/doc/understudy/on-call.md || die "no runbook"
 within test -w /var/lib/understudy || die "the user can not write its state"
-! within test -w /etc || die "the user can write /etc"
+within test ! -w /etc || die "the user can write /etc"
 # The certificates of public web hooks.
 within test -s /etc/ssl/certs/ca-certificates.crt || die "no certificates"
 [ -z "$layer" ] || { tar -C "$folder" --exclude='./dev/*' --exclude='./var/cache/apt/archives/*.deb' -cf "$layer.new" .; mv "$layer.new" "$layer"; }

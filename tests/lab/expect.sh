@@ -164,5 +164,5 @@ remounts() { # SITE
   send_signal CONT "$1/operator"
   soon 300 "its pod is ready" pod_is_ready "$1"
 }
-is_detached() { [ -z "$(kubectl_at "$1" get volumeattachments -o name)" ]; } # SITE
+is_detached() { local all; all=$(kubectl_at "$1" get volumeattachments -o name) || return $could_not_check; [ -z "$all" ]; } # SITE
 pod_is_ready() { nexus_pod "$1" -o json | jq -e '.metadata.deletionTimestamp == null and any(.status.conditions[]; .type == "Ready" and .status == "True")'; } # SITE

@@ -98,11 +98,11 @@ failback_interrupted() {
 has_copied() { recorded '.step == "copy-back" and .key == "passes" and (.value | fromjson | .open.copied > 0)'; }
 
 mirror_is_equal() {
-  local snapshot=rbd/$image@compared-$EPOCHSECONDS
+  local snapshot=rbd/$image@compared-$EPOCHSECONDS at_a at_b
   rbd_at a snap create "$snapshot"
   has_new_point
-  test "$(rbd_at a export --no-progress "$snapshot" - | md5sum)" = "$(rbd_at b export --no-progress "$snapshot" - | md5sum)" &&
-    rbd_at a snap rm "$snapshot"
+  at_a=$(rbd_at a export --no-progress "$snapshot" - | md5sum) && at_b=$(rbd_at b export --no-progress "$snapshot" - | md5sum) &&
+    [ "$at_a" = "$at_b" ] && rbd_at a snap rm "$snapshot"
 }
 
 opens_kept() { # SNAPSHOT
@@ -112,7 +112,7 @@ opens_kept() { # SNAPSHOT
   expect "it is opened" understudy_ inspect "$pair" "$1"
   soon 400 "its Nexus is ready" recorded '.record == "noted" and .step == "hold"'
   expect "it has the file that was not copied" eval \
-    "kubectl_at b -n $namespace exec $pair-nxrm-ha-0 -c nxrm-app -- curl -fsS localhost:8081/repository/files/both | grep -q ': late'"
+    "kubectl_at b -n $namespace exec $pair-nxrm-ha-0 -c nxrm-app -- curl -fsS localhost:8081/repository/files/both | grep -c ': late'"
   run=$(seen .run.id | jq -r .)
   expect "it is closed" understudy_ abandon "$run" --reason "done"
   soon 200 "and removed" recorded '.record == "run_ended"'

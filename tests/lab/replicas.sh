@@ -227,7 +227,8 @@ run_succeeds() { # STEP...: those that the report must show
   say "  ok: the report at $leader shows all steps"
   journals_verify
   soon 30 "the pager is notified of the end" pager_received understudy.run-ended.v1 succeeded
-  expect "it has received no notice twice" test -z "$(repeated_notices | tee /dev/stderr)"
+  local repeated; repeated=$(repeated_notices)
+  expect "it has received no notice twice: $repeated" test -z "$repeated"
 }
 repeated_notices() { tail -n "+$((from_page + 1))" "$LAB/run/users/pager.log" | cut -d' ' -f2- | grep -v '^understudy.verdict' | sort | uniq -d; }
 journals_verify() {

@@ -284,6 +284,7 @@ two_sites() {
     at users "$here/numbers.py" read "http://$at:$port/repository/releases/by-a" "$LAB/users/since" >"$LAB/users/since-$at"
   done
   say "  a has accepted $(wc -l <"$LAB/users/since") uploads since the outage"
+  expect "each was read at both sites" test "$(cat "$LAB"/users/since-[ab] | wc -l)" = $((2 * $(wc -l <"$LAB/users/since")))
   expect_not "one of them is not intact at a" grep -v ' intact$' "$LAB/users/since-a"
   expect_not "one of them is at b" grep -v ' missing$' "$LAB/users/since-b"
 }

@@ -215,13 +215,17 @@ impl Alert {
         self.kind == kind && self.subject == subject
     }
 
-    /// Cause, advice and command in one text.
+    /// Cause and advice in one text.
+    #[must_use]
+    pub fn text(&self) -> String {
+        let text = format!("{}.", self.cause.trim_end_matches('.'));
+        if self.advice.is_empty() { text } else { format!("{text} {}.", self.advice) }
+    }
+
+    /// The same with the command, unless it is named already.
     #[must_use]
     pub fn full_text(&self) -> String {
-        let mut text = format!("{}.", self.cause.trim_end_matches('.'));
-        if !self.advice.is_empty() {
-            text = format!("{text} {}.", self.advice);
-        }
+        let text = self.text();
         if text.contains(&format!("`{}`", self.command)) { text } else { format!("{text} Next: `{}`", self.command) }
     }
 }

@@ -108,13 +108,13 @@ fn alerts(pair: &PairView, now: Now, complete: bool) -> Vec<String> {
         Stuck => has(|reason| matches!(reason, Concern::StepStuck { .. } | Concern::CleanupStuck { .. })),
         _ => ["preflight", "readiness"].contains(&subject) && has(|reason| matches!(reason, Concern::NotReady { .. })),
     };
-    let here = format!(" Next: `understudy status {}`", pair.name);
+    let here = format!("understudy status {}", pair.name);
     let alerts = pair.alerts.iter().filter(|alert| !is_described(alert.kind, &alert.subject));
     let line = |alert: &understudy_core::Alert| {
         let age = duration(u64::try_from(now.wall_ms.saturating_sub(alert.since_wall_ms)).unwrap_or(0));
         let silenced = if alert.silenced { ", silenced" } else { "" };
-        let text = alert.full_text();
-        format!("  ALERT {} ({}, {age} ago{silenced}): {}", alert.kind, alert.severity, text.trim_end_matches(&here))
+        let text = if alert.command == here { alert.text() } else { alert.full_text() };
+        format!("  ALERT {} ({}, {age} ago{silenced}): {text}", alert.kind, alert.severity)
     };
     alerts.map(line).collect()
 }

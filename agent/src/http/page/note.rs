@@ -19,7 +19,7 @@ pub fn error(what: &str, message: &str, back: &str, reader: &Reader) -> String {
 }
 
 fn card(what: &str, why: &Markup, back: Option<&str>, reader: &Reader) -> String {
-    let said = html! {
+    let content = html! {
         div.card {
             h1 { (one_line(what)) }
             p { (why) }
@@ -31,7 +31,7 @@ fn card(what: &str, why: &Markup, back: Option<&str>, reader: &Reader) -> String
         title: what,
         path: back.unwrap_or("/"),
         announcement: None,
-        parts: vec![("note".to_owned(), said)],
+        parts: vec![("note".to_owned(), content)],
     }
     .render(reader)
 }
