@@ -262,6 +262,13 @@ impl Sim<'_> {
                 self.check_state.not_undone.push(*step)
             }
             Record::OldPrimaryReturned { .. } => self.check_state.returned = true,
+            // The standing fence usually ends the writes before the check at the end would notice them.
+            Record::RefenceEnded { .. } => {
+                let reported = self.check_state.returned;
+                self.check_that("world S12: a returned A is told", reported, || {
+                    "A was fenced again, and it is not reported".into()
+                });
+            }
             Record::Intent { step, .. } => {
                 self.under_way = Some(RunningStep { step: *step, since: self.boundaries, landed: false });
             }
