@@ -21,22 +21,25 @@ at_size() { # VOLUME FILES
   [ -z "${LAB_FAST_DIFF:-}" ] || enable_fast_diff
   add_files "$2"
   start_daemon
+  start_writing
   slowly 3000 "the daemon has run the first drill by itself" recorded '.record == "run_ended"'
   expect "it succeeded" ended_well
   laps+=("drill $(durations)")
-  begin_writing
+  slowly 900 "a recovery point later than the first uploads" seen ".point > $(awk 'NR == 1 { printf "%.0f", $2 + 10000 }' "$numbers")"
   slowly 900 "status shows the pace of the recovery points" seen '.points_every_ms'
   figure points_every_s "$(seen '.points_every_ms / 1000 | round')"
   figure mirror_snapshot_s "$(mirror_seconds)"
   understudy_ status >&2 || true
 
   first_outage "$2"
-  figure own_steps_s "$(durations | jq 'del(.start, .report) | add / 100 | round / 10')"
+  figure own_steps_s "$(durations | jq 'del(.start, .report, .discard) | add / 100 | round / 10')"
   announce "a is back"
   old_site_is_back
-  announced=$(understudy_ return "$pair" --dry-run | tee /dev/stderr | grep -oP 'refused for about \K[0-9]+')
+  announced=$(understudy_ return "$pair" --dry-run | tee >(cat >&2) | grep -oP 'refused for about \K[0-9]+')
   figure announced_s "$announced"
   returns_all "$2"
+  figure nexus_start_s "$(durations | jq '.home / 1000 | round')"
+  figure carry_s "$(durations | jq '.carry / 1000 | round')"
   figure refused_s "$((refused_ms / 1000))"
   expect "the dry run was right within a factor of two" test $((refused_ms <= 2000 * announced && refused_ms >= 500 * announced)) = 1
   journal_verifies
@@ -52,7 +55,9 @@ mirror_seconds() {
 # Users must stop Nexus for this, because the kernel does not notice new features. The lab's nodes use librbd, which does.
 enable_fast_diff() {
   local command commands
+  expect "a mirror snapshot is taken, as by a schedule" rbd_at a mirror image snapshot "rbd/$image"
   slowly 900 "preflight advises fast-diff" eval "{ understudy_ preflight --json || true; } | grep -F 'rbd feature enable'"
+  # shellcheck disable=SC2016 # the backticks are those of the message
   mapfile -t commands < <(grep -oP '`rbd \K(feature enable|object-map rebuild)[^`]*' "$LAB/run/silent")
   expect "it names two commands" test ${#commands[@]} = 2
   # shellcheck disable=SC2086 # a command is several words

@@ -32,9 +32,11 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
         // The check `storage` reports what cannot be read.
         let Ok((info, (status, _))) = tokio::try_join!(cli.info(&image), cli.status(&image)) else { continue };
         let Some(replay) = status.replay else { continue };
-        let found = match replay.last_snapshot_sync_seconds {
+        let asks_many = !info.has_object_map && info.objects >= MANY_OBJECTS;
+        // It reports 0 until it has copied a snapshot with changes.
+        let found = match replay.last_snapshot_sync_seconds.filter(|seconds| *seconds > 0 || !asks_many) {
             None => CheckResult::skipped(format!("rbd-mirror does not report how long it takes to copy {image}")),
-            Some(seconds) if seconds < SLOW_S || info.has_object_map || info.objects < MANY_OBJECTS => {
+            Some(seconds) if seconds < SLOW_S || !asks_many => {
                 CheckResult::ok(format!("rbd-mirror has copied the last snapshot of {image} in {seconds} s"))
             }
             Some(seconds) => CheckResult::warning(format!(

@@ -45,9 +45,10 @@ pub(crate) struct Points {
 }
 
 impl Points {
-    /// The time between two recovery points, in milliseconds. Of the last two cycles the quicker one counts: a pause is no pace.
+    /// The time between two recovery points, in milliseconds: the mean of the last two cycles.
     pub fn every_ms(&self) -> Option<u64> {
-        self.arrived.windows(2).map(|two| two[1].0.taken_ms.abs_diff(two[0].0.taken_ms)).min()
+        let ((first, _), (last, _)) = self.arrived.first().zip(self.arrived.last())?;
+        last.taken_ms.abs_diff(first.taken_ms).checked_div(self.arrived.len() as u64 - 1)
     }
 
     /// The age that the newest recovery point has reached in both of the last two cycles, in milliseconds.

@@ -91,9 +91,9 @@ fn a_pace_that_misses_the_limit_twice_is_a_risk_also_while_the_newest_point_is_f
     arrive_after(1);
     arrive_after(59);
 
-    assert_eq!(arrive_after(limit_s), (Some(60_000), false));
+    assert_eq!(arrive_after(limit_s), (Some((60 + limit_s + 1) * 500), false));
     assert_eq!(arrive_after(limit_s), (Some((limit_s + 1) * 1000), true));
-    assert_eq!(arrive_after(59), (Some(60_000), false));
+    assert_eq!(arrive_after(59), (Some((60 + limit_s + 1) * 500), false));
 }
 
 #[test]
