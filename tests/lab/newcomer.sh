@@ -65,7 +65,7 @@ first_outage() { # FILES
   announce "a is killed"; lap; send_signal KILL a
   soon 240 "an approval is requested" recorded '.record == "requested"'
   lap "from the outage to the approval request"
-  soon 1500 "Nexus is ready at b" answered
+  soon 600 "Nexus is ready at b" answered
   lap "from then until Nexus is ready at b"
   pod=$(pod_identity b) yes=$(now_ms)
   expect "an operator approves" approve_as_shown

@@ -302,7 +302,9 @@ impl Checks<'_> {
             Err(_passing) => self.ask(|| self.api.assets(&self.nexus.canary_repository, &folder).boxed()).await?,
         };
         let Some(listed) = listed else {
-            summary.results.push("no canaries: their repository has too many other files to list".into());
+            // Nothing then shows that the data is as new as the recovery point.
+            let warning = "no canaries: their repository has too many other files to list";
+            summary.results.push(ctx.warn(Some("canaries"), warning.into()).await?);
             return Ok(());
         };
         let survivor = canary::newest_intact(self.api, &self.nexus.canary_repository, listed).await;

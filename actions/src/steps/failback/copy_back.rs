@@ -106,7 +106,7 @@ async fn mirror(ctx: &Context, sites: &ReturnSites<'_>, passes: &Passes) -> Resu
     let taken_ms = snapshots::time_of_pass(&equal).unwrap_or_default() - signed(millis(ctx.pair.writeback_window.0));
     let point = RecoveryPoint { taken_ms };
     sites.until_room(ctx).await?.send(&point.to_string()).await?;
-    ctx.note(COPIED_BACK, &sites.until_point_arrives(ctx, point, STALL_LIMIT).await?).await?;
+    ctx.note(COPIED_BACK, &sites.until_point_arrives(ctx, point).await?).await?;
     let is_older = |name: &str| snapshots::time_of_pass(name).is_some() && name != equal;
     tokio::try_join!(
         snapshots::remove(&local, &sites.clone, is_older, &*ctx.gate),

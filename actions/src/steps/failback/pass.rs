@@ -172,13 +172,19 @@ impl Passes {
         if self.equal.is_none() && !at_image.contains(&pass.since) {
             sites.until_room(ctx).await?.snapshot(&pass.since).await?;
         }
+        // The offsets count only for the snapshot that they were reached with. After an older journal it may be gone.
+        if (pass.copied > 0 || pass.compared.is_some())
+            && !snapshots::names(&local, &sites.clone).await?.contains(&pass.name)
+        {
+            pass = Pass { copied: 0, compared: None, ..pass };
+            self.save(ctx, &pass).await?;
+        }
         snapshots::ensure(&local, &sites.clone, &pass.name, &*ctx.gate).await?;
         ctx.gate.progress(format!("pass {}: reading what has changed", self.count + 1));
         let ranges = self.ranges(sites, &pass).await?;
         // The claim was expanded here.
-        let size = ranges.last().map_or(0, |last| last.end()).max(clone.size);
-        if image.size < size {
-            change_again(remote.grow(&sites.image, size), ctx.gate.permit().await?).await?;
+        if image.size < clone.size {
+            change_again(remote.grow(&sites.image, clone.size), ctx.gate.permit().await?).await?;
         }
         let snapshot = pass.name.clone();
         let before = pass.since.clone();

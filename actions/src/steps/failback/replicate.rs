@@ -2,12 +2,11 @@
 //! From then on the clone is no longer needed (X8). Both visit every object, so the route does not wait for them.
 
 use understudy_clients::rbd_output::recovery_points;
-use understudy_core::note::COPIED_BACK;
 use understudy_core::{Note, RecoveryPoint, Routed, Step};
 
 use super::hand_over::POINT;
 use super::pass::{Checked, Passes};
-use super::sites::{ReturnSites, STALLED_WHILE_SERVING};
+use super::sites::ReturnSites;
 use super::users;
 use crate::context::under_lease;
 use crate::rbd::snapshots;
@@ -27,15 +26,12 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let sites = ReturnSites::of(ctx).await?;
     let noted = ctx.noted_by(Step::HandOver, POINT)?;
     let mut point = noted.ok_or_else(|| StepError::permanent("hand-over has noted no recovery point"))?;
-    // Without a recovery point of `copy-back` the route waits, and uploads are refused.
-    let stall_limit =
-        if ctx.has_noted(Step::CopyBack, COPIED_BACK) { STALLED_WHILE_SERVING } else { ctx.stall_limit() };
     // While this step was stuck, later points may have replaced that one.
     let arrived = recovery_points(&sites.here.rbd()?.snapshots(&sites.image).await?);
     if let Some(newest) = arrived.last().filter(|newest| **newest >= point) {
         point = *newest;
     } else {
-        point = sites.until_point_arrives(ctx, point, stall_limit).await?;
+        point = sites.until_point_arrives(ctx, point).await?;
     }
     under_lease::hold(&*ctx.gate, "the copy", check(ctx, &sites)).await?;
     // A forced promotion in the middle of a copy falls back by one mirror snapshot, which must not be one of an unfinished pass (S8).
@@ -43,7 +39,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     if users::routed(ctx).await != Routed::There {
         let marker = snapshots::new_pass(0);
         sites.until_room(ctx).await?.send(&marker).await?;
-        sites.until_mirrored(ctx, &marker, stall_limit).await?;
+        sites.until_mirrored(ctx, &marker).await?;
     }
     ctx.note(REPLICATED, &point).await?;
     Ok(StepDone::with_detail(format!(

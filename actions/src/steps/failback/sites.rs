@@ -107,7 +107,7 @@ impl<'a> ReturnSites<'a> {
         )))
     }
 
-    /// Awaits `work` while Ceph at the old site answers. A scan prints nothing, and `rbd` does not give up when the link is cut.
+    /// Awaits `work` while Ceph at the old site answers. A scan prints nothing, so its silence shows no cut link.
     pub async fn while_reachable<T>(&self, work: impl Future<Output = Result<T, StepError>>) -> Result<T, StepError> {
         let remote = self.there.rbd()?;
         let until_silent = async {
@@ -126,13 +126,7 @@ impl<'a> ReturnSites<'a> {
 
     /// Waits until a snapshot may be taken of the old site's image.
     pub async fn until_room<'r>(&'r self, ctx: &'r Context) -> Result<Room<'r>, StepError> {
-        let are_users_served = match ctx.input.step {
-            Step::HandOver => false,
-            Step::Replicate => ctx.has_noted(Step::CopyBack, COPIED_BACK),
-            _ => true,
-        };
-        let mirror = Mirror::of(&self.there, &self.here, &self.image, &*ctx.gate)?;
-        mirror.until_room(if are_users_served { STALLED_WHILE_SERVING } else { ctx.stall_limit() }).await
+        Mirror::of(&self.there, &self.here, &self.image, &*ctx.gate)?.until_room(stall_limit(ctx)).await
     }
 
     /// Waits for a recovery point that was sent, and replaces it if rbd-mirror passes over it. Returns the one that has arrived.
@@ -140,9 +134,8 @@ impl<'a> ReturnSites<'a> {
         &self,
         ctx: &Context,
         mut point: RecoveryPoint,
-        time_limit: Duration,
     ) -> Result<RecoveryPoint, StepError> {
-        while !self.until_mirrored(ctx, &point.to_string(), time_limit).await? {
+        while !self.until_mirrored(ctx, &point.to_string()).await? {
             // A later snapshot holds at least the same uploads.
             point.taken_ms += 1;
             self.until_room(ctx).await?.send(&point.to_string()).await?;
@@ -151,7 +144,17 @@ impl<'a> ReturnSites<'a> {
     }
 
     /// As [`Mirror::until_arrived`], for the old site's image.
-    pub async fn until_mirrored(&self, ctx: &Context, name: &str, time_limit: Duration) -> Result<bool, StepError> {
-        Mirror::of(&self.there, &self.here, &self.image, &*ctx.gate)?.until_arrived(name, time_limit).await
+    pub async fn until_mirrored(&self, ctx: &Context, name: &str) -> Result<bool, StepError> {
+        Mirror::of(&self.there, &self.here, &self.image, &*ctx.gate)?.until_arrived(name, stall_limit(ctx)).await
     }
+}
+
+/// How long the step waits for a mirror that makes no progress. Without a recovery point of `copy-back`, users wait for `replicate` too.
+fn stall_limit(ctx: &Context) -> Duration {
+    let are_users_served = match ctx.input.step {
+        Step::HandOver => false,
+        Step::Replicate => ctx.has_noted(Step::CopyBack, COPIED_BACK),
+        _ => true,
+    };
+    if are_users_served { STALLED_WHILE_SERVING } else { ctx.stall_limit() }
 }

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use tokio::time::timeout;
-use understudy_core::ImageName;
+use understudy_core::{ImageName, ObjectSet};
 
 use super::objects::Image;
 use super::{Cli, RbdError, answer};
@@ -12,6 +12,7 @@ use crate::permit::Change;
 use crate::process::stream::Stream;
 use crate::process::{Call, CallError, Exit};
 use crate::rbd_diff::{Block, Diff, Extent, Reader, total};
+use crate::rbd_output::parse;
 
 /// Ten objects are in flight at a time, and each must arrive within this time. That needs 3 Mbit/s.
 const OPERATION_WITHIN: Duration = Duration::from_secs(120);
@@ -52,10 +53,21 @@ impl Cli<'_> {
             Err(RbdError::Call(CallError::TooMuch { .. })) if detail == Detail::Bytes => answer(objects).await?,
             listed => listed?,
         };
-        Ok(crate::rbd_output::parse("rbd diff", &listed.stdout)?)
+        Ok(parse("rbd diff", &listed.stdout)?)
     }
 
-    pub(super) fn scan_call(&self, image: &str, since: Option<&str>, detail: Detail) -> Call {
+    /// The objects that were written or discarded between two snapshots.
+    pub async fn changed_objects(&self, image: Image<'_>, from: &str, to: &str) -> Result<ObjectSet, RbdError> {
+        let spec = format!("{}@{to}", image.name);
+        let extents: Vec<Extent> = match answer(self.scan_call(&spec, Some(from), Detail::Objects)).await {
+            Err(RbdError::Call(CallError::TooMuch { .. })) => return Ok((0..image.info.objects).into()),
+            listed => parse("rbd diff", &listed?.stdout)?,
+        };
+        let size = image.info.object_bytes.max(1);
+        Ok(extents.iter().map(|one| (one.offset / size, one.end().div_ceil(size))).collect::<Vec<_>>().into())
+    }
+
+    fn scan_call(&self, image: &str, since: Option<&str>, detail: Detail) -> Call {
         let mut arguments = vec!["diff", "--format", "json"];
         arguments.extend(since.into_iter().flat_map(|name| ["--from-snap", name]));
         arguments.extend((detail == Detail::Objects).then_some("--whole-object"));

@@ -7,12 +7,11 @@ use std::path::Path;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use understudy_core::{ImageName, ObjectSet};
+use understudy_core::ImageName;
 
-use super::blocks::Detail;
 use super::{Cli, RbdError, answer, owned, pool_of, position_of_rbd};
 use crate::permit::Change;
-use crate::process::{Call, CallError};
+use crate::process::Call;
 use crate::rbd_diff::Extent;
 use crate::rbd_output::{Info, parse};
 
@@ -123,17 +122,6 @@ impl Cli<'_> {
         let ranges: Vec<(u64, u64)> = ranges.iter().map(|range| (range.offset, range.end())).collect();
         let unpaced = Pace { time: Duration::ZERO, bytes_per_second: 0 };
         self.python_call(image, &Request { at, since, ..self.request("export", image, &ranges, unpaced) })
-    }
-
-    /// The objects that were written or discarded between two snapshots.
-    pub async fn changed_objects(&self, image: Image<'_>, from: &str, to: &str) -> Result<ObjectSet, RbdError> {
-        let spec = format!("{}@{to}", image.name);
-        let extents: Vec<Extent> = match answer(self.scan_call(&spec, Some(from), Detail::Objects)).await {
-            Err(RbdError::Call(CallError::TooMuch { .. })) => return Ok((0..image.info.objects).into()),
-            listed => parse("rbd diff", &listed?.stdout)?,
-        };
-        let size = image.info.object_bytes.max(1);
-        Ok(extents.iter().map(|one| (one.offset / size, one.end().div_ceil(size))).collect::<Vec<_>>().into())
     }
 
     fn request<'r>(&self, op: &'static str, image: Image<'r>, ranges: &'r [(u64, u64)], pace: Pace) -> Request<'r> {
