@@ -7,6 +7,8 @@ size() { # VOLUME [FILES]
   [[ $1 =~ ^[0-9]+[GT]i$ && $count =~ ^[0-9]+$ ]] || die "not a size such as 1Ti, and a number of files: $*"
   # Recovery points have mirror snapshots of their own. A schedule that is faster than the mirror would leave no room for them.
   export LAB_CEPH_SCHEDULE=${LAB_CEPH_SCHEDULE:-1h}
+  # A return copies the inode of every file, because the chart changes its owner, and snapshots keep each version.
+  export OSD_BYTES=$(((4 << 30) + count * 32768))
   LAB_VOLUME=$1 LAB_GRACE=15 LAB_TAKEOVER=clone up_sites
   scenario="size $1"
   touch "$LAB/spent"

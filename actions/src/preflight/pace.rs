@@ -5,6 +5,7 @@
 use k8s_openapi::api::core::v1::Node;
 use kube::Api;
 use understudy_clients::rbd::Cli;
+use understudy_clients::rbd::blocks::MANY_OBJECTS;
 use understudy_config::CheckResult;
 use understudy_core::ImageName;
 
@@ -14,9 +15,6 @@ use crate::k8s::watch::Watched;
 
 /// A copy that takes fewer seconds keeps up with a schedule of one minute and with recovery points.
 const SLOW_S: u64 = 20;
-
-/// With fewer objects, it is the changes that take the time: 20 GiB.
-const MANY_OBJECTS: u64 = 5120;
 
 /// The first kernel whose object map is right for a snapshot that is taken during writes.
 ///

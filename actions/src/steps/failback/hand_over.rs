@@ -49,9 +49,6 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let frozen = stop_writes(ctx, &sites, &app).await?;
     let point = RecoveryPoint { taken_ms: wall_ms() };
     let bytes = passes.run(ctx, &sites, Kind::Last).await?;
-    if let Some(name) = &passes.equal {
-        sites.until_room(ctx).await?.snapshot(name).await?;
-    }
     let room = sites.until_room(ctx).await?;
     if let Some(reason) = &frozen
         && !is_frozen_for(&app, Some(reason)).await?
@@ -60,7 +57,8 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     }
     sites.confirm_stopped().await?;
     preserve::clear_mark(ctx, &sites).await?;
-    room.send(&point.to_string()).await?;
+    // The step `replicate` has it copied, once Nexus has started.
+    room.snapshot(&point.to_string()).await?;
     ctx.note(POINT, &point).await?;
     Ok(StepDone::with_detail(format!(
         "{} at {} equals the clone; the last {} were copied and compared",

@@ -98,20 +98,20 @@ impl Passes {
         under_lease::hold(&*ctx.gate, "the copy", sites.while_reachable(self.complete(ctx, sites, kind))).await
     }
 
-    /// Checks the quick passes as a full one would. The old site must have the snapshot `equal`.
-    pub async fn check(&self, sites: &ReturnSites<'_>) -> Result<Checked, StepError> {
-        let (Some(since), Some(equal)) = (self.unchecked.first(), &self.equal) else { return Ok(Checked::Equal) };
+    /// Checks the quick passes as a full one would.
+    ///
+    /// - `point`: the snapshot of the old site after the last of them.
+    pub async fn check(&self, sites: &ReturnSites<'_>, point: &str) -> Result<Checked, StepError> {
+        let Some(since) = self.unchecked.first() else { return Ok(Checked::Equal) };
         let names = snapshots::names(&sites.there.rbd()?, &sites.image).await?;
-        if !names.contains(since) || !names.contains(equal) {
+        if !names.contains(since) || !names.iter().any(|name| name == point) {
             return Ok(Checked::SnapshotGone);
         }
-        let offset = sites.while_reachable(self.unequal_change(sites, Vec::new(), since, equal)).await?;
+        let offset = sites.while_reachable(self.unequal_change(sites, Vec::new(), since, point)).await?;
         Ok(offset.map_or(Checked::Equal, Checked::DiffersAt))
     }
 
     async fn complete(&mut self, ctx: &Context, sites: &ReturnSites<'_>, kind: Kind) -> Result<u64, StepError> {
-        sites.confirm_stopped().await?;
-        preserve::confirm_marked(ctx, sites).await?;
         let pass = self.begin(ctx, kind).await?;
         let result = self.copy_and_compare(ctx, sites, pass.clone()).await?;
         match result {
@@ -164,11 +164,16 @@ impl Passes {
     ) -> Result<Result<u64, u64>, StepError> {
         let local = sites.here.rbd()?;
         let remote = sites.there.rbd()?;
-        let (at_image, clone, image) = tokio::try_join!(
+        // Side by side: over a long link each call takes a second, and uploads may be refused meanwhile.
+        let (stopped, marked, at_image, clone, image) = tokio::join!(
+            sites.confirm_stopped(),
+            preserve::confirm_marked(ctx, sites),
             snapshots::names(&remote, &sites.image),
-            async { Ok(local.info(&sites.clone).await?) },
-            async { Ok(remote.info(&sites.image).await?) }
-        )?;
+            local.info(&sites.clone),
+            remote.info(&sites.image)
+        );
+        stopped.and(marked)?;
+        let (at_image, clone, image) = (at_image?, clone?, image?);
         if self.equal.is_none() && !at_image.contains(&pass.since) {
             sites.until_room(ctx).await?.snapshot(&pass.since).await?;
         }
@@ -181,7 +186,7 @@ impl Passes {
         }
         snapshots::ensure(&local, &sites.clone, &pass.name, &*ctx.gate).await?;
         ctx.gate.progress(format!("pass {}: reading what has changed", self.count + 1));
-        let ranges = self.ranges(sites, &pass).await?;
+        let ranges = self.ranges(sites, &pass, Image { name: &sites.clone, info: &clone }).await?;
         // The claim was expanded here.
         if image.size < clone.size {
             change_again(remote.grow(&sites.image, clone.size), ctx.gate.permit().await?).await?;
@@ -233,12 +238,12 @@ impl Passes {
     }
 
     /// Where the pass must write.
-    async fn ranges(&self, sites: &ReturnSites<'_>, pass: &Pass) -> Result<Vec<Extent>, StepError> {
+    async fn ranges(&self, sites: &ReturnSites<'_>, pass: &Pass, clone: Image<'_>) -> Result<Vec<Extent>, StepError> {
         let Some(equal) = &self.equal else {
             return Ok(sites.difference(Some(&pass.name), Some(&pass.since)).await?.extents);
         };
         let detail = if pass.kind == Kind::Last { Detail::Objects } else { Detail::Bytes };
-        let changed = sites.here.rbd()?.changed(&format!("{}@{}", sites.clone, pass.name), Some(equal), detail).await?;
+        let changed = sites.here.rbd()?.changed_in_clone(clone, Some(&pass.name), equal, detail).await?;
         Ok(union(changed, 0, u64::MAX))
     }
 

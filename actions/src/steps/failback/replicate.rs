@@ -1,5 +1,6 @@
 //! Step `replicate`: waits until the recovery point with all of the clone's data is mirrored to this site, and checks the last passes.
-//! From then on the clone is no longer needed (X8). Both visit every object, so the route does not wait for them.
+//! From then on the clone is no longer needed (X8). Both visit every object, so they begin after the start of Nexus, and the route
+//! does not wait for them.
 
 use understudy_clients::rbd_output::recovery_points;
 use understudy_core::{Note, RecoveryPoint, Routed, Step};
@@ -25,15 +26,20 @@ pub(super) const UNPROVEN: Note<bool> = Note::text("unproven");
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let sites = ReturnSites::of(ctx).await?;
     let noted = ctx.noted_by(Step::HandOver, POINT)?;
-    let mut point = noted.ok_or_else(|| StepError::permanent("hand-over has noted no recovery point"))?;
+    let handed_over = noted.ok_or_else(|| StepError::permanent("hand-over has noted no recovery point"))?;
     // While this step was stuck, later points may have replaced that one.
     let arrived = recovery_points(&sites.here.rbd()?.snapshots(&sites.image).await?);
-    if let Some(newest) = arrived.last().filter(|newest| **newest >= point) {
-        point = *newest;
-    } else {
-        point = sites.until_point_arrives(ctx, point).await?;
-    }
-    under_lease::hold(&*ctx.gate, "the copy", check(ctx, &sites)).await?;
+    let point = match arrived.last().filter(|newest| **newest >= handed_over) {
+        Some(newest) => *newest,
+        None => {
+            let room = sites.until_room(ctx).await?;
+            if room.has_unsent() {
+                room.mirror_snapshot().await?;
+            }
+            sites.until_point_arrives(ctx, handed_over).await?
+        }
+    };
+    under_lease::hold(&*ctx.gate, "the copy", check(ctx, &sites, handed_over)).await?;
     // A forced promotion in the middle of a copy falls back by one mirror snapshot, which must not be one of an unfinished pass (S8).
     // Once the route is switched, the next recovery point serves for that.
     if users::routed(ctx).await != Routed::There {
@@ -49,10 +55,10 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     )))
 }
 
-async fn check(ctx: &Context, sites: &ReturnSites<'_>) -> Result<(), StepError> {
+async fn check(ctx: &Context, sites: &ReturnSites<'_>, point: RecoveryPoint) -> Result<(), StepError> {
     let there = sites.there.name();
     ctx.gate.progress(format!("checking that nothing else has written at {}", sites.there.name()));
-    match Passes::handed_over(ctx)?.check(sites).await? {
+    match Passes::handed_over(ctx)?.check(sites, &point.to_string()).await? {
         Checked::Equal => Ok(()),
         Checked::SnapshotGone => {
             ctx.note(UNPROVEN, &true).await?;

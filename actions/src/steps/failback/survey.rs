@@ -23,7 +23,7 @@ use crate::{Context, ReadContext, Site, StepDone, StepError};
 const BESIDE_START: i64 = 20;
 
 /// The calls of `rbd` at the old site that follow each other while uploads are refused.
-const CALLS: u32 = 12;
+const CALLS: u32 = 9;
 
 struct Survey {
     difference: Difference,
@@ -168,9 +168,15 @@ async fn reads_ranges(at: &Site<'_>, name: &ImageName) -> Result<bool, StepError
 /// Measures what size and distance add to the last pass, in seconds: a scan of the clone, and the calls over the link.
 async fn last_pass(sites: &ReturnSites<'_>) -> Result<i64, StepError> {
     let local = sites.here.rbd()?;
-    let newest = snapshots::names(&local, &sites.clone).await?.pop();
+    let mut names = snapshots::names(&local, &sites.clone).await?;
+    let info = local.info(&sites.clone).await?;
     let began = Instant::now();
-    local.changed(sites.clone.as_str(), newest.as_deref(), Detail::Objects).await?;
+    match names.pop() {
+        Some(newest) => {
+            local.changed_in_clone(Image { name: &sites.clone, info: &info }, None, &newest, Detail::Objects).await?
+        }
+        None => local.changed(sites.clone.as_str(), None, Detail::Objects).await?,
+    };
     let scan = began.elapsed();
     sites.there.rbd()?.info(&sites.image).await?;
     let call = began.elapsed().saturating_sub(scan);

@@ -20,6 +20,8 @@ const OPERATION_WITHIN: Duration = Duration::from_secs(120);
 /// `rbd` asks every object of an image whether it has changed, and prints nothing meanwhile. Enough for 8 TiB at 200 ms.
 pub const SCAN_WITHIN: Duration = Duration::from_secs(3600);
 
+/// Asking fewer objects takes less than a second: 20 GiB.
+pub const MANY_OBJECTS: u64 = 5120;
 /// How many objects a scan asks at once. With Ceph's default of 10, a terabyte takes 13 minutes at 30 ms.
 pub(super) const SCANNED_AT_ONCE: &str = "--rbd-concurrent-management-ops=128";
 
@@ -54,6 +56,31 @@ impl Cli<'_> {
             listed => listed?,
         };
         Ok(parse("rbd diff", &listed.stdout)?)
+    }
+
+    /// Like [`Cli::changed`], for the snapshot `at` of a clone, or else the clone itself.
+    ///
+    /// A clone has only the objects that were written since it was made, and listing their names is far cheaper than asking every object.
+    /// In a pool that is much larger than the clone it is not, so both run side by side, and the first result counts.
+    pub async fn changed_in_clone(
+        &self,
+        clone: Image<'_>,
+        at: Option<&str>,
+        since: &str,
+        detail: Detail,
+    ) -> Result<Vec<Extent>, RbdError> {
+        let Image { name, info } = clone;
+        let is_scan_quick = info.objects < MANY_OBJECTS || info.has_object_map && detail == Detail::Objects;
+        let listed = async {
+            let call = self.patient().changes_call(clone, at, since);
+            let listed = answer(Call { within: SCAN_WITHIN, max_bytes: MAX_LIST, ..call }).await.ok()?;
+            parse("python3", &listed.stdout).ok()
+        };
+        let spec = at.map_or(name.to_string(), |snapshot| format!("{name}@{snapshot}"));
+        tokio::select! {
+            Some(extents) = listed, if info.is_clone && !info.is_striped && !is_scan_quick => Ok(extents),
+            scanned = self.changed(&spec, Some(since), detail) => scanned,
+        }
     }
 
     /// The objects that were written or discarded between two snapshots.

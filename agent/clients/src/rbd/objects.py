@@ -1,4 +1,4 @@
-"""Checksums, rewrites and exports parts of an RBD image, which no program of Ceph can do.
+"""Checksums, rewrites and exports parts of an RBD image, and lists the changes of a clone, which no program of Ceph can do.
 
     python3 -c PROGRAM [OPTIONS OF rbd] REQUEST
 
@@ -193,34 +193,86 @@ def rewrite(io: c.c_void_p, request: Request) -> Dict[str, int]:
     return {"until": done[-1][0] if done else 0, "written": sum(written for _, written in done)}
 
 
+def open_to_read(rbd: Any, io: c.c_void_p, request: Request) -> c.c_void_p:
+    image, at = c.c_void_p(), request["at"] and request["at"].encode()
+    check(rbd.rbd_open_by_id_read_only(io, request["id"].encode(), c.byref(image), at), "open the image")
+    return image
+
+
+def diff(rbd: Any, image: c.c_void_p, since: str, first: int, end: int) -> List[Tuple[int, int]]:
+    """The ranges of bytes between two offsets that have changed since a snapshot, in order."""
+    found: List[Tuple[int, int]] = []
+
+    def add(offset: int, length: int, _exists: int, _argument: int) -> int:
+        found.append((max(offset, first), min(offset + length, end)))
+        return 0
+
+    callback = c.CFUNCTYPE(c.c_int, c.c_uint64, c.c_size_t, c.c_int, c.c_void_p)(add)
+    place = c.c_uint64(first), c.c_uint64(end - first)
+    check(rbd.rbd_diff_iterate2(image, since.encode(), *place, c.c_uint8(1), c.c_uint8(0), callback, None), "list the changes")
+    return sorted(one for one in found if one[0] < one[1])
+
+
+def merged(ranges: Iterable[Tuple[int, int]], gap: int) -> List[Tuple[int, int]]:
+    """Joins ordered ranges that are at most `gap` apart."""
+    joined: List[Tuple[int, int]] = []
+    for start, stop in ranges:
+        if joined and start <= joined[-1][1] + gap:
+            joined[-1] = joined[-1][0], max(stop, joined[-1][1])
+        else:
+            joined.append((start, stop))
+    return joined
+
+
+def has_cache_tier(rados: Any, cluster: c.c_void_p, pool: str) -> bool:
+    command = (c.c_char_p * 1)(json.dumps({"prefix": "osd pool ls", "detail": "detail", "format": "json"}).encode())
+    out, length = c.c_void_p(), c.c_size_t()
+    asked = rados.rados_mon_command(cluster, command, c.c_size_t(1), b"", c.c_size_t(0), c.byref(out), c.byref(length), None, None)
+    check(asked, "list the pools")
+    return any(one["tiers"] for one in json.loads(c.string_at(out, length.value)) if one["pool_name"] == pool)
+
+
+def own_objects(rados: Any, data: c.c_void_p, prefix: bytes) -> List[int]:
+    """The numbers of the objects with this prefix. One request lists a thousand names of the pool."""
+    listing, name, found = c.c_void_p(), c.c_char_p(), []
+    check(rados.rados_nobjects_list_open(data, c.byref(listing)), "list the objects")
+    while True:
+        result = rados.rados_nobjects_list_next(listing, c.byref(name), None, None)
+        if result == -errno.ENOENT:
+            return sorted(found)
+        check(result, "list the objects")
+        if name.value and name.value.startswith(prefix):
+            found.append(int(name.value[len(prefix):], 16))
+
+
+def changes(rados: Any, io: c.c_void_p, data: c.c_void_p, request: Request) -> List[Dict[str, int]]:
+    """What `rbd diff` would print for a clone. Only objects that it has can have changed, as long as its parent is behind all of it:
+    a discard then leaves an empty object, where it would otherwise remove it."""
+    rbd, size, overlap, step = c.CDLL("librbd.so.1"), c.c_uint64(), c.c_uint64(), request["object_bytes"]
+    image = open_to_read(rbd, io, request)
+    try:
+        check(rbd.rbd_get_size(image, c.byref(size)), "read the size")
+        check(rbd.rbd_get_overlap(image, c.byref(overlap)), "read the size of the parent")
+        if overlap.value < size.value:
+            raise CephError(errno.ENOTSUP, "list a clone that was expanded or flattened")
+        numbers = own_objects(rados, data, request["prefix"].encode() + b".")
+        owned = merged(((n * step, min((n + 1) * step, size.value)) for n in numbers if n * step < size.value), 0)
+        with ThreadPoolExecutor(IN_FLIGHT) as threads:
+            found = list(threads.map(lambda one: diff(rbd, image, request["since"], *one), owned))
+    finally:
+        rbd.rbd_close(image)
+    return [{"offset": start, "length": stop - start} for some in found for start, stop in some]
+
+
 def export(io: c.c_void_p, request: Request) -> None:
     """Prints what `rbd export-diff` would, but only within ranges of bytes. Without `since` it prints all their bytes."""
-    rbd, image, size = c.CDLL("librbd.so.1"), c.c_void_p(), request["object_bytes"]
-    at, since = (request[key] and request[key].encode() for key in ("at", "since"))
-    check(rbd.rbd_open_by_id_read_only(io, request["id"].encode(), c.byref(image), at), "open the image")
-
-    def changed(first: int, end: int) -> List[Tuple[int, int]]:
-        found: List[Tuple[int, int]] = []
-
-        def add(offset: int, length: int, _exists: int, _argument: int) -> int:
-            found.append((max(offset, first), min(offset + length, end)))
-            return 0
-
-        callback = c.CFUNCTYPE(c.c_int, c.c_uint64, c.c_size_t, c.c_int, c.c_void_p)(add)
-        place = c.c_uint64(first), c.c_uint64(end - first)
-        check(rbd.rbd_diff_iterate2(image, since, *place, c.c_uint8(1), c.c_uint8(0), callback, None), "list the changes")
-        # Each read takes a round trip, so neighbours are read together.
-        merged: List[Tuple[int, int]] = []
-        for start, stop in sorted(one for one in found if one[0] < one[1]):
-            if merged and start <= merged[-1][1] + PIECE:
-                merged[-1] = merged[-1][0], max(stop, merged[-1][1])
-            else:
-                merged.append((start, stop))
-        return merged
+    rbd, size, since = c.CDLL("librbd.so.1"), request["object_bytes"], request["since"]
+    image = open_to_read(rbd, io, request)
 
     def records(first: int, end: int) -> bytes:
         parts = []
-        for start, stop in changed(first, end) if since else [(first, end)]:
+        # Each read takes a round trip, so neighbours are read together.
+        for start, stop in merged(diff(rbd, image, since, first, end), PIECE) if since else [(first, end)]:
             buffer = c.create_string_buffer(stop - start)
             length = check(rbd.rbd_read(image, c.c_uint64(start), c.c_size_t(stop - start), buffer), "read the image")
             if length != stop - start:
@@ -253,12 +305,17 @@ def main() -> None:
         # In another cluster every object would be missing, which looks like an empty image.
         header = ("rbd_header." + request["id"]).encode()
         check(rados.rados_stat(io, header, None, None), "find the image that rbd shows")
+        data_pool = request["data_pool"] or request["pool"]
+        data = open_pool(rados, cluster, data_pool, request["namespace"])
         if request["op"] == "rewrite":
             json.dump(rewrite(io, request), sys.stdout)
         elif request["op"] == "export":
             export(io, request)
+        elif request["op"] == "changes":
+            if has_cache_tier(rados, cluster, data_pool):
+                raise CephError(errno.ENOTSUP, "list a pool whose cache tier hides objects")
+            json.dump(changes(rados, io, data, request), sys.stdout)
         else:
-            data = open_pool(rados, cluster, request["data_pool"] or request["pool"], request["namespace"])
             json.dump(sums(rados, data, request), sys.stdout)
     finally:
         rados.rados_shutdown(cluster)

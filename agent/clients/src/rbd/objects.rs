@@ -1,4 +1,5 @@
-//! Checksums of the objects of an image, computed by the OSDs; writing objects again beside a running client; and reading ranges.
+//! Checksums of the objects of an image, computed by the OSDs; writing objects again beside a running client; reading ranges; and
+//! listing the changes of a clone.
 //!
 //! No program of Ceph can do these. So `objects.py` calls Ceph's libraries, in place of `rbd` in the same command line: on this
 //! machine or in a toolbox. Start reading at [`Cli::checksums`].
@@ -16,6 +17,8 @@ use crate::rbd_diff::Extent;
 use crate::rbd_output::{Info, parse};
 
 const PROGRAM: &str = include_str!("objects.py");
+/// For calls that always do all of their work.
+const UNPACED: Pace = Pace { time: Duration::ZERO, bytes_per_second: 0 };
 
 /// What the OSDs compute a checksum of.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -71,7 +74,7 @@ struct Request<'a> {
     object_bytes: u64,
     /// None = the image itself.
     snapshot: Option<u64>,
-    /// For an export: the names of the snapshot to read, and of the one that the changes are counted from.
+    /// For an export and for changes: the names of the snapshot to read, and of the one that the changes are counted from.
     at: Option<&'a str>,
     since: Option<&'a str>,
     /// Of object numbers for checksums, otherwise of bytes.
@@ -120,8 +123,12 @@ impl Cli<'_> {
         ranges: &[Extent],
     ) -> Call {
         let ranges: Vec<(u64, u64)> = ranges.iter().map(|range| (range.offset, range.end())).collect();
-        let unpaced = Pace { time: Duration::ZERO, bytes_per_second: 0 };
-        self.python_call(image, &Request { at, since, ..self.request("export", image, &ranges, unpaced) })
+        self.python_call(image, &Request { at, since, ..self.request("export", image, &ranges, UNPACED) })
+    }
+
+    /// Prints the changes of a clone since the snapshot `since`, as `rbd diff` does.
+    pub(super) fn changes_call(&self, clone: Image<'_>, at: Option<&str>, since: &str) -> Call {
+        self.python_call(clone, &Request { at, since: Some(since), ..self.request("changes", clone, &[], UNPACED) })
     }
 
     fn request<'r>(&self, op: &'static str, image: Image<'r>, ranges: &'r [(u64, u64)], pace: Pace) -> Request<'r> {
