@@ -6,18 +6,13 @@
 pub(crate) mod template;
 pub mod webhook;
 
-use std::time::Duration;
-
-use serde_json::json;
+use bytes::Bytes;
+use serde_json::{Value, json};
 use understudy_clients::process::{self, Answer, Call, CallError, Exit, last_words};
-use understudy_config::{CommandHook, Hook, Webhook};
+use understudy_config::{CommandHook, Hook};
 
-use self::webhook::WebhookError;
 use crate::context::under_lease;
 use crate::{Gatekeeper, Permit, StepError, TemplateVars};
-
-/// Why a hook that changes something is not run if the lease expires too soon.
-pub(crate) const NO_TIME: &str = "the lease leaves no time for the hook";
 
 /// Runs a hook that only reads. It is always safe to retry.
 ///
@@ -26,7 +21,10 @@ pub(crate) const NO_TIME: &str = "the lease leaves no time for the hook";
 pub async fn read(hook: &Hook, vars: &TemplateVars) -> Result<String, StepError> {
     match hook {
         Hook::Command(command) => deliver(command, vars, Vec::new(), Vec::new()).await.map_err(ProgramError::of_read),
-        Hook::Webhook(call) => webhook(call, vars, call.timeout.0).await.map_err(|e| e.of_read(vars.message.as_str())),
+        Hook::Webhook(call) => {
+            let answer = webhook::observe(call, vars, event(vars), call.timeout.0).await;
+            answer.map(text).map_err(|error| error.of_read(vars.message.as_str()))
+        }
     }
 }
 
@@ -44,11 +42,11 @@ pub async fn write(
         Hook::Command(command) => {
             let call = program(command, vars);
             let name = call.name.clone();
-            said(name, under_lease::run(gate, permit, call).await?).map_err(ProgramError::of_write)
+            output_of(name, under_lease::run(gate, permit, call).await?).map_err(ProgramError::of_write)
         }
         Hook::Webhook(call) => {
-            let left = permit.time_or(NO_TIME)?;
-            webhook(call, vars, left).await.map_err(|e| e.of_write(vars.message.as_str()))
+            let answer = webhook::write(call, vars, event(vars), permit).await?;
+            answer.map(text).map_err(|error| error.of_write(vars.message.as_str()))
         }
     }
 }
@@ -69,14 +67,16 @@ pub(crate) async fn deliver(
     let mut call = Call { stdin, ..program(hook, vars) };
     call.env.extend(env);
     let name = call.name.clone();
-    said(name, process::run(call).await)
+    output_of(name, process::run(call).await)
 }
 
-/// Calls a webhook, and returns its answer.
-pub(crate) async fn webhook(call: &Webhook, vars: &TemplateVars, limit: Duration) -> Result<String, WebhookError> {
-    let data = json!({ "run": vars.run, "step": vars.step, "epoch": vars.epoch, "message": vars.message });
-    let answer = webhook::call(call, vars, data, limit).await?;
-    Ok(String::from_utf8_lossy(&answer).into_owned())
+/// What a webhook without a body of its own gets.
+pub(crate) fn event(vars: &TemplateVars) -> Value {
+    json!({ "run": vars.run, "step": vars.step, "epoch": vars.epoch, "message": vars.message })
+}
+
+fn text(answer: Bytes) -> String {
+    String::from_utf8_lossy(&answer).into_owned()
 }
 
 /// Why a program did not succeed.
@@ -115,7 +115,7 @@ fn program(hook: &CommandHook, vars: &TemplateVars) -> Call {
 }
 
 /// The output of the program `name`, if it succeeded.
-fn said(name: String, answer: Result<Answer, CallError>) -> Result<String, ProgramError> {
+fn output_of(name: String, answer: Result<Answer, CallError>) -> Result<String, ProgramError> {
     match answer? {
         Answer { exit: Exit::SUCCESS, stdout, .. } => Ok(String::from_utf8_lossy(&stdout).into_owned()),
         Answer { exit, stderr, .. } => {

@@ -1,6 +1,7 @@
 //! Kubernetes for the steps: calls with time limits, objects, watches, pods and the lease of a pair.
 
 pub(crate) mod call;
+pub(crate) mod change;
 pub(crate) mod events;
 pub mod external_dns;
 pub mod lease;

@@ -95,7 +95,8 @@ failback_interrupted() {
   opens_kept "$kept"
   expect "the journal verifies" understudy_ journal verify
 }
-has_copied() { recorded '.step == "copy-back" and .key == "passes" and (.value | fromjson | .open.copied > 0)'; }
+# The offset is journaled after 64 MiB.
+has_copied() { understudy_ status --verbose | grep -E 'pass 1: copied (9[6-9]|[1-9][0-9]{2})\.[0-9] MiB'; }
 
 mirror_is_equal() {
   local snapshot=rbd/$image@compared-$EPOCHSECONDS at_a at_b

@@ -2,7 +2,7 @@
 //!
 //! In: the settings of the call and the [`TemplateVars`] for its body. Out: the answer's body, or an error that says what can
 //! be done: refused, not accepted now, nothing sent, or outcome unknown. The key of [`TemplateVars`] is the `webhook-id` and
-//! `idempotency-key` of every attempt, so that a receiver recognizes duplicates. Start reading at [`call`].
+//! `idempotency-key` of every attempt, so that a receiver recognizes duplicates. Start reading at [`write()`].
 
 use std::cmp::Reverse;
 use std::iter;
@@ -20,6 +20,7 @@ use serde_json::{Value, json};
 use sha2::Sha256;
 use understudy_clients::clock::since_1970;
 use understudy_clients::http::{Answer, Endpoint, HttpError, MAX_ANSWER, Reach, shown_call};
+use understudy_clients::permit::{Expired, Permit};
 use understudy_clients::text::brief;
 use understudy_config::{ExpectJson, SecretError, Webhook};
 use url::Url;
@@ -109,19 +110,36 @@ impl WebhookError {
     }
 }
 
-/// Calls `hook` and returns its answer's body, of at most 64 KiB; empty if it was longer and not needed.
+/// Calls a `hook` that changes something, and returns its answer's body, of at most 64 KiB; empty if it was longer and not needed.
 ///
 /// - `vars`: fill the body; `vars.key` is the id of the delivery.
 /// - `data`: the content of the standard event if no body is configured.
-/// - `limit`: the time left for the call, if that is less than the hook's own timeout.
 ///
 /// # Errors
-/// [`WebhookError`].
-pub async fn call(hook: &Webhook, vars: &TemplateVars, data: Value, limit: Duration) -> Result<Bytes, WebhookError> {
+/// [`Expired`] if nothing was sent because the permit leaves no time; the inner error is that of the call.
+pub async fn write(
+    hook: &Webhook,
+    vars: &TemplateVars,
+    data: Value,
+    permit: Permit,
+) -> Result<Result<Bytes, WebhookError>, Expired> {
+    let left = permit.time_or("the lease leaves no time for the hook")?;
+    Ok(observe(hook, vars, data, left).await)
+}
+
+/// Like [`write()`], for a hook that changes nothing at a site: a read, or a notice.
+///
+/// - `limit`: the time left for the call, if that is less than the hook's own timeout.
+pub(crate) async fn observe(
+    hook: &Webhook,
+    vars: &TemplateVars,
+    data: Value,
+    limit: Duration,
+) -> Result<Bytes, WebhookError> {
     send(hook, &vars.key, |method| body_of(hook, method, vars, data), limit).await
 }
 
-/// Like [`call`], with a finished body in which no variables are replaced.
+/// Like [`observe`], with a finished body in which no variables are replaced.
 pub(crate) async fn post(hook: &Webhook, id: &str, body: &Value, limit: Duration) -> Result<Bytes, WebhookError> {
     send(hook, id, |_| Ok((body.to_string(), JSON)), limit).await
 }

@@ -1,6 +1,6 @@
 //! Reads and writes at an API server, each with a time limit, and the meaning of their failures.
 //!
-//! In: a call of `kube`. Out: its answer, or a [`StepError`] that says whether it may have had an effect: a write that
+//! In: a read of `kube`, or a [`Change`]. Out: its answer, or a [`StepError`] that says whether it may have had an effect: a write that
 //! timed out may still be stored (seen on real servers). A write takes a [`Permit`]. Start reading at [`read`] and
 //! [`write()`].
 
@@ -11,17 +11,13 @@ use std::io::{self, ErrorKind};
 use std::time::Duration;
 
 use kube::Api;
-use kube::api::{DeleteParams, Patch, PatchParams, Preconditions};
 use kube::core::Status;
 use serde::de::DeserializeOwned;
-use serde_json::Value;
 use tokio::time::timeout;
 use understudy_clients::text::cause;
 
+use crate::k8s::change::Change;
 use crate::{Gatekeeper, Permit, StepError};
-
-/// The owner of the fields that we set by server-side apply.
-pub(crate) const FIELD_MANAGER: &str = "understudy";
 
 /// The prefix of our annotations.
 pub(crate) const OURS: &str = "understudy/";
@@ -146,51 +142,28 @@ pub(crate) fn is_absent(status: &Status, name: &str) -> bool {
     status.reason == "NotFound" && named
 }
 
-/// Delete options that match only the object with this uid, not a later one of the same name.
-pub(crate) fn only(uid: &str) -> DeleteParams {
-    let uid = Some(uid.to_owned());
-    DeleteParams { preconditions: Some(Preconditions { uid, resource_version: None }), ..DeleteParams::default() }
-}
-
-/// The call that sends `change` as a merge patch of ours.
-pub(crate) async fn merge_patch<K>(api: &Api<K>, name: &str, change: &Value) -> kube::Result<K>
-where
-    K: Clone + DeserializeOwned + Debug,
-{
-    let params = PatchParams { field_manager: Some(FIELD_MANAGER.into()), ..PatchParams::default() };
-    api.patch(name, &params, &Patch::Merge(change)).await
-}
-
 /// Sends a read or a server-side dry run, without a permit and without a retry.
 pub(crate) async fn send_once<T>(call: impl Future<Output = kube::Result<T>>) -> Result<T, CallFault> {
     within(READ_WITHIN, call).await
 }
 
 /// Sends one write; `what` completes "failed to".
-pub(crate) async fn write<T>(
-    gate: &dyn Gatekeeper,
-    what: &str,
-    call: impl Future<Output = kube::Result<T>>,
-) -> Result<T, StepError> {
-    try_write(gate, call).await?.map_err(|fault| fault.of_write(format!("failed to {what}")))
+pub(crate) async fn write<T>(gate: &dyn Gatekeeper, what: &str, change: Change<'_, T>) -> Result<T, StepError> {
+    try_write(gate, change).await?.map_err(|fault| fault.of_write(format!("failed to {what}")))
 }
 
 /// Sends one write, and returns its fault for the caller to handle. The outer error is about the lease: nothing was
 /// sent.
 pub(crate) async fn try_write<T>(
     gate: &dyn Gatekeeper,
-    call: impl Future<Output = kube::Result<T>>,
+    change: Change<'_, T>,
 ) -> Result<Result<T, CallFault>, StepError> {
-    send(gate.permit().await?, call).await
+    send(gate.permit().await?, change).await
 }
 
 /// Sends one write with an existing permit.
-pub(crate) async fn send<T>(
-    permit: Permit,
-    call: impl Future<Output = kube::Result<T>>,
-) -> Result<Result<T, CallFault>, StepError> {
-    let left = permit.time_or("the lease leaves no time for a write")?;
-    // A future of `kube` sends nothing before it is polled, so the permit comes first.
+pub(crate) async fn send<T>(permit: Permit, change: Change<'_, T>) -> Result<Result<T, CallFault>, StepError> {
+    let (call, left) = change.permitted(permit)?;
     Ok(within(left.min(WRITE_WITHIN), call).await)
 }
 

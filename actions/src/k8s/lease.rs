@@ -5,6 +5,7 @@
 //! after it has stayed unchanged for its whole duration by our own clock, because the clocks of two machines cannot be
 //! compared. The lease contains the pair's epoch. A new holder raises it, and nothing is written at an epoch that is
 //! not in the lease, so two holders never share one. Start reading at [`LeaseHolder::turn`].
+#![expect(clippy::disallowed_methods, reason = "permits come from the lease")]
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;

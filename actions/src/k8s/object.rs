@@ -7,12 +7,13 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use kube::api::{ApiResource, DynamicObject, GroupVersionKind, Patch, PatchParams};
+use kube::api::{ApiResource, DeleteParams, DynamicObject, GroupVersionKind, PatchParams};
 use kube::{Api, ResourceExt};
 use serde_json::{Value, json};
 
 use crate::context::read::NO_RUN;
-use crate::k8s::call::{FIELD_MANAGER, OURS, get, merge_patch, only, send_once, try_write, write};
+use crate::k8s::call::{CallFault, OURS, get, send_once, try_write, write};
+use crate::k8s::change::{Change, FIELD_MANAGER, only};
 use crate::{Context, StepError};
 
 /// The collection of a kind, cluster-wide or of one namespace.
@@ -75,10 +76,8 @@ impl Object {
     /// Like [`Object::apply`], for an object that belongs to `run`.
     pub(crate) async fn apply_for(&self, ctx: &Context, run: &str, object: &Value) -> Result<Value, StepError> {
         let marks = marks_of(run, ctx.input.epoch);
-        let params = PatchParams::apply(FIELD_MANAGER);
-        let patch = Patch::Apply(marked(marks.clone(), object));
         let what = format!("failed to apply {self}");
-        let error = match try_write(&*ctx.gate, self.api.patch(&self.name, &params, &patch)).await? {
+        let error = match try_write(&*ctx.gate, self.applying(marked(marks.clone(), object))).await? {
             Ok(kept) => return Ok(json!(kept)),
             // Another owner wants a different value; the server's message names field and owner.
             Err(fault) if fault.is_conflict() => StepError::permanent(what).because(fault),
@@ -100,16 +99,24 @@ impl Object {
     /// # Errors
     /// [`StepError::Permanent`] with the server's reason for refusing it.
     pub(crate) async fn try_apply(&self, site: &str, object: &Value) -> Result<(), StepError> {
-        let params = PatchParams::apply(FIELD_MANAGER).dry_run();
         // Whoever has created the object again by hand owns its annotations, and other values would be a conflict.
         let mut marks = marks_of(NO_RUN, 0);
         marks.retain(|key, _| object["metadata"]["annotations"][key].is_null());
-        let fault = match send_once(self.api.patch(&self.name, &params, &Patch::Apply(marked(marks, object)))).await {
+        let fault = match send_once(self.applying(marked(marks, object)).dry_run()).await {
             Ok(_) => return Ok(()),
             Err(fault) if self.kind == "Secret" => fault.without_content(),
             Err(fault) => fault,
         };
         Err(fault.of_write(format!("{site} would refuse it")))
+    }
+
+    fn applying(&self, object: Value) -> Change<'_, DynamicObject> {
+        Change::apply(&self.api, &self.name, PatchParams::apply(FIELD_MANAGER), object)
+    }
+
+    /// A server-side dry run of its deletion.
+    pub(crate) async fn try_delete(&self) -> Result<(), CallFault> {
+        send_once(Change::delete(&self.api, &self.name, DeleteParams::default()).dry_run()).await
     }
 
     /// Changes some fields of the `current` object: a merge patch that fails if the object has changed since it was read.
@@ -124,7 +131,7 @@ impl Object {
         mut change: Value,
     ) -> Result<Value, StepError> {
         change["metadata"]["resourceVersion"] = current["metadata"]["resourceVersion"].clone();
-        Ok(json!(write(&*ctx.gate, what, merge_patch(&self.api, &self.name, &change)).await?))
+        Ok(json!(write(&*ctx.gate, what, Change::merge(&self.api, &self.name, &change)).await?))
     }
 
     /// Sets the reclaim policy of a volume to `Retain`, so that it outlives its claim.
@@ -139,7 +146,9 @@ impl Object {
             return Ok(());
         }
         ctx.gate.progress(format!("deleting {self}"));
-        match try_write(&*ctx.gate, self.api.delete(&self.name, &only(&found.uid().unwrap_or_default()))).await? {
+        match try_write(&*ctx.gate, Change::delete(&self.api, &self.name, only(&found.uid().unwrap_or_default())))
+            .await?
+        {
             Err(fault) if !matches!(fault.code(), Some(404 | 409)) => {
                 Err(fault.of_write(format!("failed to delete {self}")))
             }

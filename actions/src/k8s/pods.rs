@@ -6,7 +6,8 @@ use k8s_openapi::api::core::v1::{Container, ContainerStatus, Pod, Volume};
 use kube::api::DeleteParams;
 use kube::{Api, ResourceExt};
 
-use crate::k8s::call::{only, shortened, try_write};
+use crate::k8s::call::{shortened, try_write};
+use crate::k8s::change::{Change, only};
 use crate::k8s::watch::Watched;
 use crate::{Context, StepError};
 
@@ -57,7 +58,7 @@ pub(crate) async fn kill(ctx: &Context, client: &kube::Client, namespace: &str, 
     }
     let params = DeleteParams { grace_period_seconds: Some(SHORT_GRACE), ..only(&pod.uid().unwrap_or_default()) };
     let api: Api<Pod> = Api::namespaced(client.clone(), namespace);
-    match try_write(&*ctx.gate, api.delete(name(pod), &params)).await? {
+    match try_write(&*ctx.gate, Change::delete(&api, name(pod), params)).await? {
         Err(fault) if !matches!(fault.code(), Some(404 | 409)) => {
             Err(fault.of_write(format!("failed to delete pod {}", name(pod))))
         }

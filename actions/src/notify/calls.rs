@@ -73,7 +73,7 @@ impl Call {
     async fn send(&self, words: &Message) -> Result<String, WebhookError> {
         let answer = match &self.body {
             Some(body) => webhook::post(&self.hook, &words.key, body, TRY_WITHIN).await,
-            None => webhook::call(&self.hook, words, words.data.clone(), TRY_WITHIN).await,
+            None => webhook::observe(&self.hook, words, words.data.clone(), TRY_WITHIN).await,
         };
         let answer = answer.map_err(|error| match error {
             WebhookError::Refused { target, reply } if asks_for_fewer(&reply) => {

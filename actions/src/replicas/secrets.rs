@@ -1,6 +1,7 @@
 //! Reads, writes and watches the Secrets that replicas share. Their content is encrypted and bound to their name.
 //!
 //! They are found by their names, whichever group has written them: a group is named after its first pair, and that may change.
+#![expect(clippy::disallowed_methods, reason = "the daemon's own state is no write to a site")]
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;

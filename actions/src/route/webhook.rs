@@ -141,9 +141,9 @@ async fn apply(ctx: &Context, call: &Webhook, change: Option<(&str, &str)>) -> R
     let data = json!({
         "run": vars.run, "step": vars.step, "epoch": ctx.input.epoch, "message": vars.message, "before": before, "to": to,
     });
-    let left =
-        ctx.gate.permit().await?.time_or("no time is left for the switch: the lease ends, or verify is too old")?;
-    let answer = webhook::call(call, &vars, data, left).await.map_err(|error| {
+    let expired = |_| StepError::NoLease("no time is left for the switch: the lease ends, or verify is too old".into());
+    let answer = webhook::write(call, &vars, data, ctx.gate.permit().await?).await.map_err(expired)?;
+    let answer = answer.map_err(|error| {
         let what = format!("failed to switch the route by {}", name(call));
         match error {
             // Nothing was changed, and the next attempt starts with a read.

@@ -10,7 +10,8 @@ use kube::Api;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep_until};
 
-use crate::k8s::call::{OURS, merge_patch, write};
+use crate::k8s::call::{OURS, write};
+use crate::k8s::change::Change;
 use crate::k8s::events;
 use crate::k8s::object::Object;
 use crate::k8s::watch::{Watched, read_until};
@@ -151,7 +152,7 @@ pub(crate) fn volume_state(volume: &Value, claim: &str, uid: Option<&str>) -> Op
 async fn nudge(ctx: &Context, claims: &Api<PersistentVolumeClaim>, name: &str, number: u32) {
     let change = json!({ "metadata": { "annotations": { format!("{OURS}nudge"): number.to_string() } } });
     // A failed nudge only costs time.
-    if let Err(error) = write(&*ctx.gate, &format!("nudge claim {name}"), merge_patch(claims, name, &change)).await {
+    if let Err(error) = write(&*ctx.gate, &format!("nudge claim {name}"), Change::merge(claims, name, &change)).await {
         tracing::debug!(claim = name, cause = %error, "a nudge failed");
     }
 }

@@ -5,14 +5,13 @@ use std::time::Duration;
 use understudy_core::Failure;
 
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
-use kube::api::DeleteParams;
 use kube::{Api, ResourceExt};
 use serde_json::{Value, json};
 use understudy_core::VolumeState;
 
 use crate::context::poller::Poller;
 use crate::context::state_file::{as_file_name, load, save};
-use crate::k8s::call::{get, send_once};
+use crate::k8s::call::get;
 use crate::k8s::object::written;
 use crate::manifests::custom_resource::CustomResource;
 use crate::rbd::{claims, marks};
@@ -125,7 +124,7 @@ impl Site<'_> {
     pub(crate) async fn may_stop(&self) -> Result<(), StepError> {
         let nexus = self.workload().await?.nexus;
         let at = self.name();
-        match send_once(nexus.api.delete(&nexus.name, &DeleteParams::default().dry_run())).await {
+        match nexus.try_delete().await {
             Err(fault) if fault.code() != Some(404) => {
                 Err(fault.of_read(format!("the way back needs the right to delete {nexus} at {at}")))
             }

@@ -24,7 +24,8 @@ use understudy_core::{Note, Step};
 use crate::context::poller::Poller;
 use crate::context::verdict::Verdict;
 use crate::context::{json_note, state_file};
-use crate::k8s::call::{is_refused, is_silence, only, try_write};
+use crate::k8s::call::{is_refused, is_silence, try_write};
+use crate::k8s::change::{Change, only};
 use crate::k8s::object::{Object, run_of};
 use crate::k8s::pods;
 use crate::manifests::references::is_part_of;
@@ -364,7 +365,8 @@ impl Stopping<'_> {
         self.ctx.note(DELETED, &format!("{} with uid {uid}", self.workload.title())).await?;
         self.ctx.gate.progress(format!("deleting {} at {}", self.workload.title(), self.site));
         let params = DeleteParams { propagation_policy: Some(PropagationPolicy::Background), ..only(&uid) };
-        let deleted = try_write(&*self.ctx.gate, self.workload.nexus.api.delete(&resource.name_any(), &params)).await?;
+        let nexus = &self.workload.nexus;
+        let deleted = try_write(&*self.ctx.gate, Change::delete(&nexus.api, &nexus.name, params)).await?;
         if let Err(fault) = deleted {
             // The next read shows the result.
             tracing::debug!(resource = self.workload.title(), cause = %fault, "failed to delete the resource");
@@ -390,7 +392,8 @@ impl Stopping<'_> {
             let uid = pod.uid().unwrap_or_default();
             self.ctx.gate.progress(format!("deleting pod {} at {} by force", pods::name(pod), self.site));
             let params = DeleteParams { grace_period_seconds: Some(0), ..only(&uid) };
-            let deleted = try_write(&*self.ctx.gate, self.workload.pods.delete(pods::name(pod), &params)).await?;
+            let deleted =
+                try_write(&*self.ctx.gate, Change::delete(&self.workload.pods, pods::name(pod), params)).await?;
             match deleted {
                 Ok(_) => drop(self.deleted_pods.insert(uid)),
                 Err(fault) => {

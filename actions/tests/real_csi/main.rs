@@ -4,6 +4,7 @@
 //!
 //! In: a running laboratory, as `tests/run csi` starts it. One test runs at a time, and each leaves both sites running.
 //! Start reading at the tests.
+#![expect(clippy::disallowed_methods, reason = "the tests change the clusters as an administrator would")]
 
 mod conformance;
 #[path = "../lab/mod.rs"]

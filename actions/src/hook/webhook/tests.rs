@@ -63,7 +63,7 @@ async fn headers_body_and_signature_arrive_as_the_file_says() {
         receiver.url
     ));
 
-    let answer = call(&hook, &words(), json!({}), LONG).await.unwrap();
+    let answer = observe(&hook, &words(), json!({}), LONG).await.unwrap();
 
     assert_eq!(answer, "ok");
     let [request] = receiver.requests().try_into().unwrap();
@@ -87,7 +87,7 @@ async fn without_a_body_in_the_file_a_cloud_event_is_sent() {
     let receiver = Receiver::answering(204, "").await;
     let hook: Webhook = yaml(&format!("{{ url: '{}' }}", receiver.url));
 
-    call(&hook, &words(), json!({ "message": "hello" }), LONG).await.unwrap();
+    observe(&hook, &words(), json!({ "message": "hello" }), LONG).await.unwrap();
 
     let [request] = receiver.requests().try_into().unwrap();
     let event: Value = serde_json::from_str(&request.body).unwrap();
@@ -105,7 +105,7 @@ async fn a_get_has_no_body() {
     let receiver = Receiver::answering(200, "").await;
     let hook: Webhook = yaml(&format!("{{ url: '{}', method: GET }}", receiver.url));
 
-    call(&hook, &words(), json!({}), LONG).await.unwrap();
+    observe(&hook, &words(), json!({}), LONG).await.unwrap();
 
     assert_eq!(receiver.requests()[0].body, "");
 }
@@ -139,7 +139,7 @@ async fn each_answer_is_judged_by_what_may_be_done_about_it() {
         let receiver = Receiver::answering(status, body).await;
         let hook: Webhook = yaml(&format!("{{ url: '{}', {settings} }}", receiver.url));
 
-        let failure = call(&hook, &words(), json!({}), LONG).await.err().map(|e| e.of_write("x").failure());
+        let failure = observe(&hook, &words(), json!({}), LONG).await.err().map(|e| e.of_write("x").failure());
 
         assert_eq!(failure, expected, "{status} {body:?} {settings}");
     }
@@ -151,7 +151,7 @@ async fn a_lost_answer_is_unknown_and_a_refused_connection_is_not() {
     let refused: Webhook = yaml(&format!("{{ url: 'http://{}/' }}", nobody().await));
 
     let (lost, refused) =
-        (call(&lost, &words(), json!({}), LONG).await, call(&refused, &words(), json!({}), LONG).await);
+        (observe(&lost, &words(), json!({}), LONG).await, observe(&refused, &words(), json!({}), LONG).await);
 
     assert_eq!(lost.unwrap_err().of_write("x").failure(), Failure::Unknown);
     assert_eq!(refused.unwrap_err().of_write("x").failure(), Failure::Transient);
@@ -165,8 +165,8 @@ async fn a_long_answer_is_no_error_where_its_status_is_enough() {
     let by_field: Webhook =
         yaml(&format!("{{ url: '{}', expect_json: {{ pointer: /ok, equals: true }} }}", receiver.url));
 
-    let answer = call(&plain, &words(), json!({}), LONG).await.unwrap();
-    let error = call(&by_field, &words(), json!({}), LONG).await.unwrap_err();
+    let answer = observe(&plain, &words(), json!({}), LONG).await.unwrap();
+    let error = observe(&by_field, &words(), json!({}), LONG).await.unwrap_err();
 
     assert_eq!(answer.len(), MAX_ANSWER);
     assert_eq!(error.of_write("x").failure(), Failure::Unknown);
@@ -189,7 +189,7 @@ async fn what_cannot_be_sent_is_permanent_and_sends_nothing_and_shows_no_secret(
     for (settings, expected) in table {
         let hook: Webhook = yaml(&format!("{{ url: '{}', {settings} }}", receiver.url));
 
-        let error = call(&hook, &words(), json!({}), LONG).await.unwrap_err().of_write("x");
+        let error = observe(&hook, &words(), json!({}), LONG).await.unwrap_err().of_write("x");
 
         assert_eq!(error.failure(), Failure::Permanent, "{settings}");
         let text = format!("{:?}", error.into_result());
@@ -209,7 +209,7 @@ async fn a_receiver_that_echoes_the_request_puts_no_secret_of_ours_into_a_messag
         "{{ url: 'http://anna:s3cret@{address}/', headers: {{ X-Api-Key: OPEN-KEY }}, secret_headers: {{ X-Token: '{token}' }} }}"
     ));
 
-    let error = call(&hook, &words(), json!({}), LONG).await.unwrap_err();
+    let error = observe(&hook, &words(), json!({}), LONG).await.unwrap_err();
 
     let said = error.of_write("the switch").with_causes();
     assert!(said.contains("400 Bad Request: bad request:") && said.contains("(hidden)"), "{said}");
@@ -224,7 +224,7 @@ async fn a_receiver_that_repeats_the_url_puts_no_secret_of_it_into_a_message() {
     let address = serve(Router::new().fallback(|| async { (StatusCode::NOT_FOUND, SAID) })).await;
     let hook = yaml(&format!("{{ url: 'http://{address}/services/T0/SEGMENT-42?key=VALUE' }}"));
 
-    let error = call(&hook, &words(), json!({}), LONG).await.unwrap_err().to_string();
+    let error = observe(&hook, &words(), json!({}), LONG).await.unwrap_err().to_string();
 
     assert!(!error.contains("SEGMENT") && !error.contains("VALUE"), "{error}");
     assert!(error.contains("404 Not Found: Cannot POST (hidden)"), "{error}");

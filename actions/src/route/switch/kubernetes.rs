@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use http::{Request, header};
+use http::Request;
 use kube::Resource;
 use kube::api::DynamicObject;
 use kube::core::{GroupVersion, GroupVersionKind};
@@ -20,7 +20,8 @@ use serde_json::{Value, json};
 use understudy_clients::text::brief;
 use understudy_config::{Destination, Switch};
 
-use crate::k8s::call::{self, CallFault, FIELD_MANAGER};
+use crate::k8s::call::{self, CallFault};
+use crate::k8s::change::Change;
 use crate::manifests::manifest::Fault;
 use crate::route::backend::{self, Caller, Reading, Route, RouteValue};
 use crate::{Gatekeeper, Permit, ReadContext, StepError};
@@ -220,7 +221,7 @@ impl Object {
     }
 
     /// The request that sets the field to `to` if the object still has what was `seen`.
-    fn patch(&self, seen: &RouteValue, is_dry_run: bool) -> Result<Request<Vec<u8>>, StepError> {
+    fn patch<'a>(&self, client: &'a kube::Client, seen: &'a RouteValue) -> Result<Change<'a, ()>, StepError> {
         let to = &self.switch.to;
         let test = &seen.details["tests"][0];
         let pointer = test["path"].as_str().unwrap_or_default();
@@ -232,12 +233,7 @@ impl Object {
         if let (Some(_), Some(endpoint)) = (&self.with.name, pointer.strip_suffix("/targets")) {
             patch.push(json!({ "op": "replace", "path": format!("{endpoint}/recordType"), "value": record_type(to)? }));
         }
-        let path = seen.details["path"].as_str().unwrap_or_default();
-        let dry_run = if is_dry_run { "&dryRun=All" } else { "" };
-        Request::patch(format!("{path}?fieldManager={FIELD_MANAGER}{dry_run}"))
-            .header(header::CONTENT_TYPE, "application/json-patch+json")
-            .body(Value::from(patch).to_string().into_bytes())
-            .map_err(|why| StepError::permanent(format!("failed to patch {}", self.name())).because(why))
+        Ok(Change::patch_at(client, seen.details["path"].as_str().unwrap_or_default(), patch.into()))
     }
 
     /// The API server answers a failed test as it answers an invalid value, so the object is read again.
@@ -272,8 +268,7 @@ impl Route for Object {
         Box::pin(async move {
             let ctx = caller.direction.ctx();
             let (client, site) = self.cluster(ctx)?;
-            let patch = self.patch(seen, false)?;
-            let Err(fault) = call::send(permit, client.request::<Value>(patch)).await? else { return Ok(()) };
+            let Err(fault) = call::send(permit, self.patch(client, seen)?).await? else { return Ok(()) };
             Err(self.explained(ctx, seen, fault, format!("failed to patch {} at {site}", self.name())).await)
         })
     }
@@ -284,8 +279,8 @@ impl Route for Object {
         seen: &'a RouteValue,
     ) -> BoxFuture<'a, Result<Option<&'static str>, StepError>> {
         Box::pin(async move {
-            let ((client, site), patch) = (self.cluster(ctx)?, self.patch(seen, true)?);
-            let Err(fault) = call::send_once(client.request::<Value>(patch)).await else {
+            let (client, site) = self.cluster(ctx)?;
+            let Err(fault) = call::send_once(self.patch(client, seen)?.dry_run()).await else {
                 return Ok(Some("a dry run of the patch succeeds"));
             };
             Err(self

@@ -19,7 +19,8 @@ use tokio::time::{Instant, timeout_at};
 use understudy_config::VolumeReplication;
 
 use crate::context::verdict::Verdict;
-use crate::k8s::call::{merge_patch, try_write};
+use crate::k8s::call::try_write;
+use crate::k8s::change::Change;
 use crate::k8s::object::{collection, marks};
 use crate::k8s::replication::{Demotion, Replication, resource};
 use crate::k8s::watch::Watched;
@@ -136,7 +137,7 @@ impl Demoter<'_> {
         let change = json!({ "metadata": { "annotations": marks(self.ctx) }, "spec": wanted });
         self.faults.clear();
         for name in names {
-            if let Err(fault) = try_write(&*self.ctx.gate, merge_patch(&self.objects, name, &change)).await? {
+            if let Err(fault) = try_write(&*self.ctx.gate, Change::merge(&self.objects, name, &change)).await? {
                 self.faults.push(format!("failed to change {name}: {fault}"));
             }
         }

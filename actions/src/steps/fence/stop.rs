@@ -6,12 +6,10 @@
 use std::time::Duration;
 
 use kube::ResourceExt;
-use kube::api::DeleteParams;
 use serde_json::json;
 
 use crate::context::verdict::Verdict;
-use crate::k8s::call::send_once;
-use crate::k8s::object::written;
+use crate::k8s::object::{Object, written};
 use crate::nexus::second_instance;
 use crate::workload::stop::{GRACE, Stop};
 use crate::{Context, ReadContext, StepError};
@@ -84,17 +82,13 @@ pub(crate) async fn dry_run_check(ctx: &ReadContext) -> Result<u64, StepError> {
         )));
     }
     ctx.remote().refuse_owned_claims().await?;
-    let dry = DeleteParams::default().dry_run();
     let right = |what: String| {
         format!("the account at {at} needs the right to delete {what} (deploy/kubernetes/primary-fence.yaml)")
     };
-    send_once(workload.nexus.api.delete(&workload.nexus.name, &dry))
-        .await
-        .map_err(|fault| fault.of_read(right(workload.title())))?;
+    workload.nexus.try_delete().await.map_err(|fault| fault.of_read(right(workload.title())))?;
     if let Some(pod) = observed.pods.first() {
-        send_once(workload.pods.delete(&pod.name_any(), &dry))
-            .await
-            .map_err(|fault| fault.of_read(right("pods".into())))?;
+        let pod = Object::core(ctx.primary()?, &workload.resource.namespace, "Pod", &pod.name_any());
+        pod.try_delete().await.map_err(|fault| fault.of_read(right("pods".into())))?;
     }
     workload.nexus.try_apply(at, &written(json!(resource))).await?;
     let periods = observed.pods.iter().filter_map(|pod| pod.spec.as_ref()?.termination_grace_period_seconds);

@@ -114,10 +114,12 @@ enum NotDone {
 async fn call(ctx: &Context, promote: &Webhook, words: &TemplateVars) -> Result<(), NotDone> {
     let permit = ctx.gate.permit().await.map_err(NotDone::NotCalled)?;
     in_time(ctx).map_err(NotDone::NotCalled)?;
-    let left = permit.time_or(hook::NO_TIME).map_err(|expired| NotDone::NotCalled(expired.into()))?;
-    hook::webhook(promote, words, left).await.map(drop).map_err(|error| match error.nothing_was_sent() {
-        true => NotDone::NotCalled(error.of_write(words.message.as_str())),
-        false => NotDone::Unclear(error.of_write(words.message.as_str())),
+    let called = hook::webhook::write(promote, words, hook::event(words), permit).await;
+    called.map_err(|expired| NotDone::NotCalled(expired.into()))?.map(drop).map_err(|error| {
+        match error.nothing_was_sent() {
+            true => NotDone::NotCalled(error.of_write(words.message.as_str())),
+            false => NotDone::Unclear(error.of_write(words.message.as_str())),
+        }
     })
 }
 

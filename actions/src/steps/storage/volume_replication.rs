@@ -22,7 +22,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::Api;
-use kube::api::{DynamicObject, PostParams};
+use kube::api::DynamicObject;
 use serde_json::{Value, json};
 use tokio::time::{self, Instant};
 use understudy_clients::rbd::Cli;
@@ -31,7 +31,8 @@ use understudy_core::{ImageName, Note};
 
 use self::liveness::{Liveness, liveness_of};
 use crate::context::poller::Poller;
-use crate::k8s::call::{CallFault, get, merge_patch, send};
+use crate::k8s::call::{CallFault, get, send};
+use crate::k8s::change::Change;
 use crate::k8s::object::{Object, collection, marks};
 use crate::k8s::replication::{OWNER, Replication, ReportedState, classes, hangs, resource};
 use crate::k8s::watch::Watched;
@@ -390,7 +391,7 @@ impl<'a> Promoter<'a> {
         let name = volume.object;
         let what = format!("failed to create VolumeReplication {}", volume.object);
         let object = primary(self.ctx, self.settings, volume.claim, name);
-        let fault = match self.send(self.objects.create(&PostParams::default(), &object)).await? {
+        let fault = match self.send(Change::create(&self.objects, &object)).await? {
             Ok(_) => return Ok(()),
             Err(fault) if fault.is_conflict() => {
                 let what = format!("VolumeReplication {name} was just created by something else: check it, then retry");
@@ -413,7 +414,7 @@ impl<'a> Promoter<'a> {
                 "metadata": { "resourceVersion": current.version(), "annotations": marks(self.ctx) },
                 "spec": spec,
             });
-            match self.send(merge_patch(&self.objects, name, &change)).await? {
+            match self.send(Change::merge(&self.objects, name, &change)).await? {
                 Ok(_) => return Ok(()),
                 // It was changed since it was read, usually by csi-addons itself.
                 Err(fault) if fault.code() == Some(409) => {}
@@ -424,11 +425,11 @@ impl<'a> Promoter<'a> {
     }
 
     /// Sends one write, unless it is too late: the permit may have taken some time.
-    async fn send<T>(&self, call: impl Future<Output = kube::Result<T>>) -> Result<Result<T, CallFault>, StepError> {
+    async fn send<T>(&self, change: Change<'_, T>) -> Result<Result<T, CallFault>, StepError> {
         let permit = self.ctx.gate.permit().await?;
         in_time(self.ctx)?;
         self.sent.store(true, Ordering::Relaxed);
-        send(permit, call).await
+        send(permit, change).await
     }
 
     /// Checks whether a write without an answer was stored.

@@ -1,11 +1,11 @@
 //! Changes the role of a site's volumes through csi-addons, if their claims have VolumeReplications. Start reading at
 //! [`ask`].
 
-use kube::api::PostParams;
 use serde_json::json;
 use understudy_config::Storage;
 
 use crate::k8s::call::write;
+use crate::k8s::change::Change;
 use crate::k8s::object::{Object, marks};
 use crate::k8s::replication::{ReportedState, resource};
 use crate::rbd::replications::{api, of_claims, primary};
@@ -61,7 +61,7 @@ async fn create_missing(ctx: &Context, site: &Site<'_>) -> Result<(), StepError>
         if !objects.iter().any(|object| object.claim() == Some(&volume.claim)) {
             let object = primary(ctx, settings, &volume.claim, volume.object());
             let what = format!("create VolumeReplication {} at {}", volume.object(), site.name());
-            write(&*ctx.gate, &what, api(site)?.create(&PostParams::default(), &object)).await?;
+            write(&*ctx.gate, &what, Change::create(&api(site)?, &object)).await?;
         }
     }
     Ok(())

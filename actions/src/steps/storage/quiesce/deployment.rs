@@ -7,13 +7,13 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::api::apps::v1::Deployment;
 use kube::Api;
-use kube::api::{Patch, PatchParams};
 use serde_json::json;
 use tokio::time;
 use understudy_config::{DeploymentRef, Quiesce, Rbd};
 use understudy_core::{Note, Step};
 
 use crate::k8s::call::try_write;
+use crate::k8s::change::Change;
 use crate::rbd::quiesce_notes::{REPLICAS, Scaled};
 use crate::{Context, StepError};
 
@@ -122,11 +122,9 @@ async fn replicas(ctx: &Context, settings: &Rbd, deployment: &DeploymentRef) -> 
 async fn scale(ctx: &Context, settings: &Rbd, deployment: &DeploymentRef, to: i32) -> Result<(), StepError> {
     let permit = ctx.gate.permit().await?;
     let what = format!("failed to scale the Deployment {} to {to}", full_name(deployment));
-    let patch = Patch::Merge(json!({ "spec": { "replicas": to } }));
     let api = deployments(ctx, deployment)?;
-    let params = PatchParams::default();
-    let left = permit.time_or(format!("{what}: the lease leaves no time for it"))?;
-    match time::timeout(settings.timeout.0.min(left), api.patch_scale(&deployment.name, &params, &patch)).await {
+    let (call, left) = Change::scale(&api, &deployment.name, to).permitted(permit)?;
+    match time::timeout(settings.timeout.0.min(left), call).await {
         Ok(Ok(_)) => Ok(()),
         Ok(Err(error)) => Err(match code(&error) {
             Some(401 | 403 | 404 | 422) => StepError::permanent(what).because(error),
@@ -218,10 +216,9 @@ async fn labels(ctx: &Context, settings: &Rbd, deployment: &DeploymentRef) -> Re
 
 /// Sets or removes our label; false if we lack the right.
 async fn label(ctx: &Context, deployment: &DeploymentRef, value: Option<&str>) -> Result<bool, StepError> {
-    let patch = Patch::Merge(json!({ "metadata": { "labels": { SKIP_LABEL: value } } }));
+    let patch = json!({ "metadata": { "labels": { SKIP_LABEL: value } } });
     let api = deployments(ctx, deployment)?;
-    let params = PatchParams::default();
-    match try_write(&*ctx.gate, api.patch(&deployment.name, &params, &patch)).await? {
+    match try_write(&*ctx.gate, Change::merge(&api, &deployment.name, &patch)).await? {
         Ok(_) => Ok(true),
         Err(fault) if fault.code() == Some(403) => Ok(false),
         Err(fault) => Err(fault.of_write(format!("failed to label Deployment {}", full_name(deployment)))),
