@@ -23,8 +23,8 @@ use crate::k8s::{lease, node_fit, pods};
 use crate::manifests::bundle::Bundle;
 use crate::manifests::ceph_csi::handle_for_standby;
 use crate::manifests::compare::differences;
-use crate::manifests::custom_resource::CustomResource;
 use crate::manifests::manifest;
+use crate::manifests::workload_objects::WorkloadObjects;
 use crate::route::{dns_update, switch, webhook};
 use crate::steps::storage::hooks;
 use crate::workload::{bound, deploy};
@@ -174,7 +174,7 @@ fn shown(bundle: &Bundle) -> String {
 fn of_deploy(bytes: &[u8]) -> Read {
     let deploy = pair().deploy.as_ref().ok_or("the example deploys nothing")?;
     let resource = manifest::read_bytes("fuzz.yaml", bytes)
-        .and_then(|manifests| CustomResource::of_manifests(manifests, deploy, "nexus-dr"));
+        .and_then(|manifests| WorkloadObjects::of_manifests(manifests, deploy, "nexus-dr"));
     resource.map(|resource| json!([resource.object]).to_string()).map_err(|fault| fault.to_string())
 }
 

@@ -38,7 +38,7 @@ pub use self::{
     context::state_file,
     exports::capture,
     k8s::{external_dns, lease},
-    manifests::{bundle, ceph_csi, custom_resource, manifest, references},
+    manifests::{bundle, ceph_csi, manifest, references, workload_objects},
     promotion::supervisor as promote_supervisor,
     rbd::{compare, demote, images_in_use, recovery_point, repair},
     steps::fence::standing as standing_fence,

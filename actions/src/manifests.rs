@@ -4,7 +4,7 @@ pub mod bundle;
 pub mod ceph_csi;
 pub(crate) mod clean;
 pub(crate) mod compare;
-pub mod custom_resource;
 pub mod manifest;
 pub mod references;
 pub(crate) mod sealed;
+pub mod workload_objects;

@@ -16,8 +16,8 @@ use crate::k8s::object::Object;
 use crate::manifests::bundle::{files_of, namespace_of};
 use crate::manifests::clean::clean;
 use crate::manifests::compare::differences;
-use crate::manifests::custom_resource::CustomResource;
 use crate::manifests::manifest::{Fault, Manifest, read_file};
+use crate::manifests::workload_objects::WorkloadObjects;
 
 /// An object that has changed since it was exported.
 #[derive(Debug, Clone, PartialEq)]
@@ -125,7 +125,7 @@ async fn now(pair: &Pair, active: &kube::Client, manifest: &Manifest) -> Result<
             Object::core(active, manifest.namespace().map_or_else(|| namespace_of(pair), Ok)?, kind, name)
         }
         "Namespace" | "PersistentVolume" | "PersistentVolumeClaim" => return Ok(None),
-        _ => CustomResource::of(pair, None)?.at(active).await.map_err(unanswered)?,
+        _ => WorkloadObjects::of(pair, None)?.at(active).await.map_err(unanswered)?,
     };
     let found = get(&at.api, kind, name).await.map_err(unanswered)?;
     Ok(found.map(|found| {

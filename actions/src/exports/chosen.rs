@@ -13,8 +13,8 @@ use understudy_core::{Note, Step};
 
 use super::store::{Validation, Version, versions, with_version};
 use crate::manifests::bundle::Bundle;
-use crate::manifests::custom_resource::CustomResource;
 use crate::manifests::manifest::Fault;
+use crate::manifests::workload_objects::WorkloadObjects;
 use crate::{Context, StepError};
 
 /// The journal note with the name of the run and that of its version.
@@ -66,7 +66,7 @@ fn proven_by(pair: &Arc<Pair>, state: &Path, end: Timestamp) -> InUse {
 /// Whether the steps can read the files of `pair`.
 pub(super) fn readable(pair: &Pair) -> Result<(), Fault> {
     let bundle = Bundle::of(pair)?;
-    pair.deploy.as_ref().map_or(Ok(()), |_| CustomResource::of(pair, Some(&bundle)).map(drop))
+    pair.deploy.as_ref().map_or(Ok(()), |_| WorkloadObjects::of(pair, Some(&bundle)).map(drop))
 }
 
 /// The context of a step with the objects that its run uses.

@@ -9,7 +9,7 @@ use crate::context::check::at_standby;
 use crate::k8s::object::Object;
 use crate::manifests::bundle::{Bundle, Item};
 use crate::manifests::compare::differences;
-use crate::manifests::custom_resource::CustomResource;
+use crate::manifests::workload_objects::WorkloadObjects;
 use crate::workload::deploy;
 use crate::{ReadContext, StepError, clones};
 
@@ -79,7 +79,7 @@ async fn object(ctx: &ReadContext, client: &kube::Client, namespace: &str, item:
     )))
 }
 
-async fn deployed(ctx: &ReadContext, client: &kube::Client, resource: &CustomResource) -> Result<String, StepError> {
+async fn deployed(ctx: &ReadContext, client: &kube::Client, resource: &WorkloadObjects) -> Result<String, StepError> {
     let at = resource.at(client).await?;
     let exists = at.get().await?.is_some();
     if exists && ctx.uses_clone() {

@@ -17,9 +17,9 @@ use crate::k8s::object::Object;
 use crate::k8s::pods;
 use crate::manifests::bundle::{is_made_by_cluster, namespace_of};
 use crate::manifests::clean::clean;
-use crate::manifests::custom_resource::CustomResource;
 use crate::manifests::manifest::{Fault, Manifest};
 use crate::manifests::references::{References, is_part_of};
+use crate::manifests::workload_objects::WorkloadObjects;
 
 const CLAIM: &str = "PersistentVolumeClaim";
 const VOLUME: &str = "PersistentVolume";
@@ -42,7 +42,7 @@ pub(super) struct Previous {
 pub(super) async fn gather(pair: &Pair, site: &str, active: &kube::Client, known: &Previous) -> Result<Export, Fault> {
     let reader = Reader { site, active, namespace: namespace_of(pair)?, known };
     let resource = match &pair.deploy {
-        Some(_) => Some(reader.resource(&CustomResource::of(pair, None)?).await?),
+        Some(_) => Some(reader.resource(&WorkloadObjects::of(pair, None)?).await?),
         None => None,
     };
     let name = resource.as_ref().map_or(pair.name.as_str(), |resource| resource.name.as_str());
@@ -91,8 +91,8 @@ impl Reader<'_> {
         names
     }
 
-    async fn resource(&self, known: &CustomResource) -> Result<Manifest, Fault> {
-        let CustomResource { kind, name, object, .. } = known;
+    async fn resource(&self, known: &WorkloadObjects) -> Result<Manifest, Fault> {
+        let WorkloadObjects { kind, name, object, .. } = known;
         let at = known.at(self.active).await.map_err(|error| self.unanswered(&error))?;
         let found = at.get().await.map_err(|error| self.unanswered(&error))?;
         let found = found.ok_or_else(|| {

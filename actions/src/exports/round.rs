@@ -16,8 +16,8 @@ use super::store::{Export, Store, Validation, Version, versions, with_version};
 use crate::ReadContext;
 use crate::exports::dry_run;
 use crate::manifests::bundle::read_directory;
-use crate::manifests::custom_resource::read_resource;
 use crate::manifests::manifest::Fault;
+use crate::manifests::workload_objects::read_resource;
 
 /// The result of a round.
 #[derive(Debug)]

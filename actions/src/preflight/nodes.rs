@@ -15,7 +15,7 @@ use crate::exports::dry_run;
 use crate::k8s::watch::Watched;
 use crate::k8s::{node_fit as fit, pods};
 use crate::manifests::bundle::{Bundle, Claim};
-use crate::manifests::custom_resource::{CustomResource, replace_registries};
+use crate::manifests::workload_objects::{WorkloadObjects, replace_registries};
 use crate::steps::on_clone::init_pod::find;
 use crate::workload::deploy;
 
@@ -88,13 +88,13 @@ struct PodRequirements {
     is_patched: bool,
 }
 
-fn of_manifest(resource: &CustomResource) -> Option<PodRequirements> {
+fn of_manifest(resource: &WorkloadObjects) -> Option<PodRequirements> {
     let template = resource.object.pointer("/spec/template/spec").filter(|_| resource.is_workload())?;
     Some(PodRequirements { spec: serde_json::from_value(template.clone()).ok()?, is_guess: false, is_patched: false })
 }
 
 /// Reads the pod at the active site, because only the operator knows which pod a custom resource becomes.
-async fn of_active_site(ctx: &ReadContext, bundle: &Bundle, resource: &CustomResource) -> Option<PodRequirements> {
+async fn of_active_site(ctx: &ReadContext, bundle: &Bundle, resource: &WorkloadObjects) -> Option<PodRequirements> {
     let all = pods::list(ctx.primary.as_ref()?, &bundle.namespace).await.ok()?;
     let of_pod = bundle.pods(&all).next()?.spec.clone()?;
     let is_patched = ctx.pair.deploy.as_ref().is_some_and(|deploy| !deploy.patch.is_empty());

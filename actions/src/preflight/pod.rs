@@ -18,7 +18,7 @@ use crate::k8s::pod_shell::Shell;
 use crate::k8s::pod_template::PodTemplate;
 use crate::k8s::pods;
 use crate::manifests::bundle::Bundle;
-use crate::manifests::custom_resource::{CustomResource, replace_registries};
+use crate::manifests::workload_objects::{WorkloadObjects, replace_registries};
 use crate::steps::on_clone::init_pod::{self, accepted, remove_fields};
 use crate::workload::deploy;
 use crate::{ReadContext, StepError};
@@ -62,7 +62,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
 }
 
 /// A warning if `deploy` waits for a condition that the operator of the active site does not report at all.
-async fn conditions(ctx: &ReadContext, resource: &CustomResource) -> Option<CheckResult> {
+async fn conditions(ctx: &ReadContext, resource: &WorkloadObjects) -> Option<CheckResult> {
     let current = resource.at(ctx.primary.as_ref()?).await.ok()?.get().await.ok()??;
     let reported = current.data["status"]["conditions"].as_array().filter(|_| !resource.is_workload())?;
     let mut wanted = ctx.pair.deploy.as_ref()?.conditions.iter();

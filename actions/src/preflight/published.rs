@@ -12,8 +12,8 @@ use serde_json::{Value, json};
 use understudy_config::CheckResult;
 
 use crate::k8s::watch::Watched;
-use crate::manifests::custom_resource::CustomResource;
 use crate::manifests::references::is_part_of;
+use crate::manifests::workload_objects::WorkloadObjects;
 use crate::workload::deploy;
 use crate::{ReadContext, StepError};
 
@@ -36,7 +36,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
 async fn conflict(
     client: &kube::Client,
     site: &str,
-    nexus: &CustomResource,
+    nexus: &WorkloadObjects,
     wanted: &Published,
 ) -> Result<CheckResult, StepError> {
     let services = Watched::<Service>::all(Api::all(client.clone()), "the services").list().await?.items;
@@ -61,7 +61,7 @@ async fn conflict(
 /// object's name.
 fn taken<K: ResourceExt + serde::Serialize>(
     all: &[K],
-    nexus: &CustomResource,
+    nexus: &WorkloadObjects,
     shared: impl Fn(Published) -> Option<String>,
 ) -> Option<(String, String)> {
     all.iter().find_map(|one| {

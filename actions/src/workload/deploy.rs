@@ -17,7 +17,7 @@ use crate::k8s::call::shortened;
 use crate::k8s::watch::{Watched, read_until};
 use crate::k8s::{events, pods};
 use crate::manifests::bundle::Bundle;
-use crate::manifests::custom_resource::CustomResource;
+use crate::manifests::workload_objects::WorkloadObjects;
 use crate::nexus::log;
 use crate::workload::bound;
 use crate::{Context, ReadContext, StepDone, StepError};
@@ -43,7 +43,7 @@ pub(crate) enum Ready {
 /// Applies `resource`, and waits until it is ready and mounts the claims of `bundle`.
 pub(crate) async fn until_ready(
     ctx: &Context,
-    resource: &CustomResource,
+    resource: &WorkloadObjects,
     bundle: Option<&Bundle>,
     ready: Ready,
 ) -> Result<StepDone, StepError> {
@@ -82,14 +82,14 @@ pub(crate) async fn until_failed(ctx: &Context) -> StepError {
     }
 }
 
-pub(crate) fn load(ctx: &ReadContext, bundle: Option<&Bundle>) -> Result<CustomResource, StepError> {
-    CustomResource::of(&ctx.pair, bundle).map_err(|fault| fault.of_setting("deploy.manifest"))
+pub(crate) fn load(ctx: &ReadContext, bundle: Option<&Bundle>) -> Result<WorkloadObjects, StepError> {
+    WorkloadObjects::of(&ctx.pair, bundle).map_err(|fault| fault.of_setting("deploy.manifest"))
 }
 
 struct Wait<'a> {
     ctx: &'a Context,
     client: &'a kube::Client,
-    resource: &'a CustomResource,
+    resource: &'a WorkloadObjects,
     bundle: Option<&'a Bundle>,
     ready: Ready,
     watched: Watched<DynamicObject>,
@@ -162,7 +162,7 @@ impl Wait<'_> {
     }
 
     async fn read(&self) -> Result<Reading, StepError> {
-        let CustomResource { kind, name, namespace, .. } = self.resource;
+        let WorkloadObjects { kind, name, namespace, .. } = self.resource;
         let seen = self.watched.list().await?;
         let pods = self.pods.list().await?;
         let versions = [seen.version, pods.version];
@@ -183,7 +183,7 @@ impl Wait<'_> {
     }
 
     fn state(&self, current: &Value, pods: &[Pod]) -> State {
-        let CustomResource { kind, name, .. } = self.resource;
+        let WorkloadObjects { kind, name, .. } = self.resource;
         let claims = || self.bundle.iter().flat_map(|bundle| &bundle.claims).map(|pair| pair.claim.name.as_str());
         let pod_of = |claim: &str| pods.iter().find(|pod| pods::is_active(pod) && pods::mounts(pod, claim));
         let is_probed = |claim| {
@@ -233,7 +233,7 @@ fn failure(current: &Value) -> Option<String> {
 }
 
 /// What the `current` state of `resource` still lacks; `None` if it is ready.
-pub(crate) fn not_ready(ctx: &Context, resource: &CustomResource, current: &Value) -> Option<String> {
+pub(crate) fn not_ready(ctx: &Context, resource: &WorkloadObjects, current: &Value) -> Option<String> {
     let wanted = ctx.pair.deploy.as_ref().map_or(&[][..], |deploy| &deploy.conditions);
     if resource.is_workload() { not_running(current) } else { unmet(current, wanted) }
 }

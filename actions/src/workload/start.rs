@@ -13,7 +13,7 @@ use crate::context::poller::Poller;
 use crate::context::state_file::{as_file_name, load, save};
 use crate::k8s::call::get;
 use crate::k8s::object::written;
-use crate::manifests::custom_resource::CustomResource;
+use crate::manifests::workload_objects::WorkloadObjects;
 use crate::rbd::{claims, marks};
 use crate::workload::deploy;
 use crate::workload::stop::copy_path;
@@ -110,7 +110,7 @@ impl Site<'_> {
         if self.has_resource().await? {
             return self.save_resource().await;
         }
-        let exported = || CustomResource::as_exported(&ctx.pair).map_err(|fault| fault.of_setting("deploy.manifest"));
+        let exported = || WorkloadObjects::as_exported(&ctx.pair).map_err(|fault| fault.of_setting("deploy.manifest"));
         let saved = self.load_resource(&copy_path(ctx, fenced_by)).or_else(|_| self.saved_resource());
         self.save(saved.or_else(|_| exported().map(|resource| resource.object))?).await
     }

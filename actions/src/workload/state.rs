@@ -12,7 +12,7 @@ use crate::k8s::node_fit::is_ready;
 use crate::k8s::object::Object;
 use crate::k8s::pods;
 use crate::k8s::watch::Watched;
-use crate::manifests::custom_resource::CustomResource;
+use crate::manifests::workload_objects::WorkloadObjects;
 use crate::workload::deploy;
 use crate::{Site, StepError};
 
@@ -21,7 +21,7 @@ pub(crate) struct Workload {
     pub(crate) nexus: Object,
     pub(crate) pods: Api<Pod>,
     client: kube::Client,
-    pub(crate) resource: CustomResource,
+    pub(crate) resource: WorkloadObjects,
     claims: BTreeSet<String>,
     /// From the bundle; the claims at the site may use other volumes by now.
     volumes: BTreeSet<String>,

@@ -23,7 +23,7 @@ use crate::k8s::pod_template::PodTemplate;
 use crate::k8s::watch::{Watched, read_until};
 use crate::k8s::{events, pods};
 use crate::manifests::bundle::Bundle;
-use crate::manifests::custom_resource::{CustomResource, replace_registries};
+use crate::manifests::workload_objects::{WorkloadObjects, replace_registries};
 use crate::nexus::App;
 use crate::{Context, ReadContext, StepError};
 
@@ -71,7 +71,7 @@ pub(super) async fn run(
     clone: &CloneRef,
     bundle: &Bundle,
     template: &PodTemplate,
-    resource: &CustomResource,
+    resource: &WorkloadObjects,
 ) -> Result<(), StepError> {
     let client = ctx.standby()?;
     let at = Object::core(client, &bundle.namespace, "Pod", &clone.name);
@@ -205,7 +205,7 @@ pub(crate) fn manifest(
     clone: &CloneRef,
     bundle: &Bundle,
     template: &PodTemplate,
-    resource: &CustomResource,
+    resource: &WorkloadObjects,
     targets: &Targets,
 ) -> Value {
     let marker = App::frozen_marker(&clone.run);

@@ -13,7 +13,7 @@ use serde_json::{Map, Value, json};
 
 use crate::StepError;
 use crate::k8s::watch::Watched;
-use crate::manifests::custom_resource::merge;
+use crate::manifests::workload_objects::merge;
 
 /// The keys below which charts describe external access, which `enabled` turns on or off.
 const WAYS_IN: [&str; 4] = ["ingress", "httproute", "gateway", "route"];

@@ -6,10 +6,10 @@
 use std::ffi::OsStr;
 
 use understudy_actions::bundle::Bundle;
-use understudy_actions::custom_resource::CustomResource;
 use understudy_actions::exports::unprotected;
 use understudy_actions::manifest::Fault;
 use understudy_actions::route::switch;
+use understudy_actions::workload_objects::WorkloadObjects;
 use understudy_config::{CheckResult, Key, Pair, RouteTarget, Severity, check_failover_files};
 
 use super::programs;
@@ -40,7 +40,7 @@ pub fn check(pair: &Pair, at: &Key, places: Option<&OsStr>) -> Vec<CheckResult> 
     warn(unprotected(pair), &at.key("restore").key("capture"), &mut results);
     let key = at.key("deploy").key("manifest");
     let resource =
-        pair.deploy.as_ref().and_then(|_| or_report(CustomResource::of(pair, bundle.as_ref()), &key, &mut results));
+        pair.deploy.as_ref().and_then(|_| or_report(WorkloadObjects::of(pair, bundle.as_ref()), &key, &mut results));
     if let (Some(resource), Some(bundle)) = (resource, bundle) {
         warn(resource.warnings(&bundle), &key, &mut results);
     }

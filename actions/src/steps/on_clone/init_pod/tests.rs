@@ -79,7 +79,7 @@ fn the_pod_has_the_labels_resources_and_placement_of_nexus_and_changes_no_owner(
     let patch = "[{ spec: { statefulset: { nodeSelector: { zone: sh } }, tolerations: [] } }]";
     let deploy = format!("deploy: {{ manifest: '{}', patch: {patch} }},", resource_file(files.path()).display());
     let ctx = context(pair(&format!("{settings} {deploy}")), Step::Start, &Arc::default());
-    let resource = CustomResource::of(&ctx.pair, None).unwrap();
+    let resource = WorkloadObjects::of(&ctx.pair, None).unwrap();
 
     let pod = manifest(&ctx, &CloneRef::new(&ctx), &ctx.bundle().unwrap(), &template, &resource, &Targets::default());
 

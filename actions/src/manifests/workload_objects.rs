@@ -2,7 +2,7 @@
 //!
 //! In: the manifest and the settings of `deploy`. Out: the object, ready to be applied, and its API resource, or a
 //! [`Fault`]. `understudy check`, the readiness of a pair and the step call the same function. The active site has the
-//! same resource under the same name. Start reading at [`CustomResource::of`].
+//! same resource under the same name. Start reading at [`WorkloadObjects::of`].
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +21,7 @@ use crate::manifests::manifest::{Fault, Manifest, read_sealed};
 
 /// A custom resource, ready to be applied.
 #[derive(Debug, Clone)]
-pub struct CustomResource {
+pub struct WorkloadObjects {
     pub kind: String,
     pub name: String,
     pub namespace: String,
@@ -33,7 +33,7 @@ pub struct CustomResource {
     shown: String,
 }
 
-impl CustomResource {
+impl WorkloadObjects {
     /// The custom resource of a pair.
     ///
     /// - `bundle`: the objects that are restored before it; its pods must mount their claims.

@@ -107,9 +107,9 @@ async fn where_discovery_is_forbidden_the_plain_plural_is_tried() {
     assert!(found.api.resource_url().ends_with("/nexuses"));
 }
 
-fn read(deploy: &Deploy) -> CustomResource {
+fn read(deploy: &Deploy) -> WorkloadObjects {
     let manifests = read_bytes("nexus.yaml", NEXUS.as_bytes()).unwrap();
-    CustomResource::of_manifests(manifests, deploy, "nexus-dr").unwrap()
+    WorkloadObjects::of_manifests(manifests, deploy, "nexus-dr").unwrap()
 }
 
 fn deploy() -> Deploy {
@@ -124,7 +124,7 @@ fn a_nexus_with_an_external_database_is_not_cloned() {
         .unwrap();
     let settings = format!("namespace: nexus-dr, deploy: {{ manifest: '{}' }},", path.display());
     let of =
-        |takeover: &str| CustomResource::of(&crate::testing::pair(&format!("{settings} takeover: {takeover},")), None);
+        |takeover: &str| WorkloadObjects::of(&crate::testing::pair(&format!("{settings} takeover: {takeover},")), None);
 
     assert!(of("promote").is_ok());
     let Err(fault) = of("clone") else { panic!("two of them would use it") };
