@@ -52,7 +52,7 @@ async fn a_refused_write_says_whether_anything_may_have_happened() {
     ];
     for (code, expected) in cases {
         let api = secrets(Reply::status(code, "X", "no", json!({})));
-        let error = create(api, &Gate::default()).await.unwrap_err();
+        let error = create(&api, &Gate::default()).await.unwrap_err();
         assert_eq!(error.failure(), expected, "{code}");
     }
 }
@@ -133,5 +133,5 @@ fn secrets(reply: Reply) -> Api<Secret> {
 }
 
 async fn create(api: &Api<Secret>, gate: &dyn Gatekeeper) -> Result<Secret, StepError> {
-    write(gate, "create a Secret", Change::create(&api, &Secret::default())).await
+    write(gate, "create a Secret", Change::create(api, &Secret::default())).await
 }
