@@ -38,12 +38,13 @@ pub use self::{
     context::state_file,
     exports::capture,
     k8s::{external_dns, lease},
-    manifests::{bundle, ceph_csi, manifest, references, workload_objects},
+    manifests::{bundle, ceph_csi, helm, manifest, references, related, workload_objects},
     promotion::supervisor as promote_supervisor,
     rbd::{compare, demote, images_in_use, recovery_point, repair},
     steps::fence::standing as standing_fence,
     steps::route::route_check,
     steps::{failback, storage},
+    workload::discover,
 };
 
 #[cfg(test)]

@@ -19,6 +19,7 @@ mod pace;
 mod pod;
 mod published;
 mod receivers;
+mod related;
 mod routes;
 mod volumes;
 mod write_back;
@@ -58,6 +59,7 @@ pub async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
         ("ceph", Box::pin(ceph::all(ctx))),
         ("mirror pace", Box::pin(pace::all(ctx))),
         ("objects", Box::pin(dry_run::all(ctx))),
+        ("related objects", Box::pin(related::all(ctx))),
         ("exports", Box::pin(exports::all(ctx))),
         ("volumes", Box::pin(volumes::all(ctx))),
         ("data loss", Box::pin(data_loss::all(ctx))),

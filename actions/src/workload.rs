@@ -1,8 +1,15 @@
 //! The Kubernetes objects of Nexus at a site: how they are restored, started, read and stopped.
 
+mod apply;
 pub(crate) mod bound;
 pub(crate) mod deploy;
+pub mod discover;
 pub(crate) mod restore;
 pub(crate) mod start;
 pub(crate) mod state;
 pub(crate) mod stop;
+pub(crate) mod uninstall;
+pub(crate) mod way_back;
+
+#[cfg(test)]
+mod tests;

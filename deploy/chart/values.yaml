@@ -12,12 +12,15 @@ install: daemon
 # for the `condition` of the dependency, and `global.imagePullSecrets` may be set too.
 namespaceOverride: ""
 
-# The protected Nexus: its custom resource, and the kind of that.
+# The protected Nexus: its custom resource, StatefulSet or Deployment, and the kind of that.
 nexus:
   namespace: nexus-dr
   name: nexus-ddrs
   apiGroup: operator.alaudadevops.io
   plural: nexuses
+  # For a Nexus from Helm or plain manifests, with `apiGroup: apps` and `plural: statefulsets` or `deployments`: the rights for its
+  # Services, Ingresses and so on.
+  withoutOperator: false
   # Whether the chart creates the namespace at the standby site, and marks it so that Helm, Argo CD and Flux never delete it.
   createNamespace: true
 

@@ -60,13 +60,14 @@ run_init() { # [ARGUMENTS...]
   echo "state: { file: $files/state }" >>"$files/sh/understudy.yaml"
 }
 
-first_outage() { # FILES
+first_outage() { # FILES [COMMAND]: it runs before the approval
   local pod yes
   announce "a is killed"; lap; send_signal KILL a
   soon 240 "an approval is requested" recorded '.record == "requested"'
   lap "from the outage to the approval request"
   soon 600 "Nexus is ready at b" answered
   lap "from then until Nexus is ready at b"
+  "${2:-true}"
   pod=$(pod_identity b) yes=$(now_ms)
   expect "an operator approves" approve_as_shown
   soon 120 "users upload to b" uploads_to b "$yes"
@@ -165,7 +166,7 @@ has_processes() { [ "$(pod_processes "$1")" = "$2" ]; } # SITE COUNT
 # It changes when the pod is replaced or is about to be, and when a container restarts.
 pod_identity() { # SITE
   nexus_pod "$1" -o jsonpath='{.metadata.uid} {.metadata.deletionTimestamp} {.status.containerStatuses[*].containerID} '
-  kubectl_at "$1" -n $namespace get statefulset "$pair-nxrm-ha" -o jsonpath='{.status.updateRevision}'
+  kubectl_at "$1" -n $namespace get "$controller" -o jsonpath='{.spec.template}'
 }
 
 # Empty files of yesterday in the blob store, 500 in a folder.

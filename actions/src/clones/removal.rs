@@ -17,13 +17,15 @@ use super::objects::{delete_and_wait, delete_claim};
 use super::{CloneRef, cli, isolation, provision, serving};
 use crate::context::poller::Poller;
 use crate::k8s::call::is_forbidden;
-use crate::k8s::object::Object;
+use crate::k8s::object::{Object, run_of};
 use crate::k8s::watch::Watched;
+use crate::manifests::bundle::Bundle;
 use crate::rbd::images::exists;
 use crate::rbd::marks;
 use crate::rbd::trash::{self, KEPT_DAYS, Keep};
 use crate::route::current;
 use crate::workload::stop;
+use crate::workload::uninstall::Removed;
 use crate::{Context, StepError};
 
 /// The pod is stopped within seconds, and its volume is released half a minute after that at the latest.
@@ -201,6 +203,7 @@ async fn keep(ctx: &Context, clone: &CloneRef, why: &str) -> Result<String, Step
 async fn remove_workload(ctx: &Context, clone: &CloneRef, fate: Fate) -> Result<usize, StepError> {
     let bundle = clone.bundle(ctx)?;
     let mut gone = usize::from(stop::discard(ctx, &ctx.local(), &clone.run, WITHIN).await?);
+    gone += remove_related(ctx, clone, &bundle, fate).await?;
     let mut poller = Poller::within(WITHIN);
     let init_pod = Object::core(ctx.standby()?, &bundle.namespace, "Pod", &clone.name);
     gone += delete_and_wait(ctx, &init_pod, clone, &mut poller).await?;
@@ -210,6 +213,23 @@ async fn remove_workload(ctx: &Context, clone: &CloneRef, fate: Fate) -> Result<
         gone += delete_claim(ctx, clone, &bundle, claim, is_empty, &mut poller).await?;
     }
     Ok(gone)
+}
+
+/// While Nexus served, `helm upgrade` may have added objects without our mark. They are younger than the claim of the clone.
+async fn remove_related(ctx: &Context, clone: &CloneRef, bundle: &Bundle, fate: Fate) -> Result<usize, StepError> {
+    let workload = ctx.local().workload().await?;
+    let run = clone.run.as_str();
+    let claim =
+        match bundle.claim_names().next().filter(|_| fate != Fate::Unused && workload.resource.release().is_some()) {
+            Some(name) => Object::core(ctx.standby()?, &bundle.namespace, "PersistentVolumeClaim", name).get().await?,
+            None => None,
+        };
+    let created =
+        claim.filter(|claim| run_of(claim) == Some(run)).map(|claim| json!(claim.metadata.creation_timestamp));
+    let since = created.as_ref().and_then(|time| time.as_str());
+    workload
+        .remove_related(ctx, since.map_or(Removed::OfRun(run), |since| Removed::OfRunAndUpgrades { run, since }))
+        .await
 }
 
 /// Deletes the other objects. The NetworkPolicy must outlast the image, because it proves that the image has never served.

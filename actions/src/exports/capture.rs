@@ -10,7 +10,9 @@ use std::path::{Path, PathBuf};
 use serde_json::{Value, json};
 use understudy_config::Pair;
 
-use crate::exports::drift::fields;
+use crate::exports::drift::{between, fields};
+use crate::exports::gather;
+use crate::exports::store::Export;
 use crate::k8s::call::get;
 use crate::k8s::object::Object;
 use crate::manifests::bundle::{files_of, namespace_of};
@@ -98,7 +100,21 @@ fn replace(path: &Path, text: &str, before: &Path) -> std::io::Result<()> {
 async fn compare(pair: &Pair, active: &kube::Client) -> Result<(Vec<Change>, Vec<Renewal>), Fault> {
     let (mut changes, mut renewals) = (Vec::new(), Vec::new());
     let bundle = pair.restore.as_ref().map(|restore| files_of(&restore.bundle)).transpose()?.unwrap_or_default();
-    let manifest = pair.deploy.as_ref().map(|deploy| deploy.manifest.clone());
+    let mut manifest = pair.deploy.as_ref().map(|deploy| deploy.manifest.clone());
+    // An upgrade adds and removes related objects, so they are compared as a whole.
+    if let Some(known) = WorkloadObjects::of(pair, None).ok().filter(|known| !known.related.is_empty())
+        && let Some(path) = manifest.take()
+    {
+        let before = read_file(&path)?.into_iter().map(gather::cleaned).collect();
+        let (now, _) = gather::workload(&known, true, "the active site", active).await?;
+        let objects = now.iter().map(|one| one.object.clone()).collect();
+        let [before, now] = [before, now].map(|workload| Export { objects: Vec::new(), workload });
+        let what = between(&before, &now);
+        if !what.is_empty() {
+            changes.push(Change { object: format!("{} {}", known.kind, known.name), what });
+            renewals.push(Renewal { path, objects });
+        }
+    }
     for path in bundle.into_iter().chain(manifest) {
         let (mut objects, known) = (Vec::new(), changes.len());
         for manifest in read_file(&path)? {

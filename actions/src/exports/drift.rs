@@ -9,10 +9,11 @@ use serde_json::Value;
 use super::store::Export;
 use crate::manifests::compare::data_of;
 use crate::manifests::manifest::Manifest;
+use crate::manifests::related;
 
 /// What has changed from `before` to `now`, a line for each object.
 pub(super) fn between(before: &Export, now: &Export) -> Vec<String> {
-    let all = |export: &Export| -> Vec<Manifest> { export.objects.iter().chain(&export.resource).cloned().collect() };
+    let all = |export: &Export| -> Vec<Manifest> { export.objects.iter().chain(&export.workload).cloned().collect() };
     let (before, now) = (all(before), all(now));
     let same = |one: &Manifest, other: &Manifest| (&one.kind, &one.name) == (&other.kind, &other.name);
     let mut found = Vec::new();
@@ -44,6 +45,12 @@ fn of_objects(kind: &str, before: &Value, now: &Value) -> Vec<String> {
     } else {
         fields("spec", &before["spec"], &now["spec"], &mut found);
     }
+    // They configure an Ingress or a load balancer.
+    let is_related = related::KINDS.iter().any(|(_, related)| *related == kind);
+    if is_related && before["metadata"]["annotations"] != now["metadata"]["annotations"] {
+        found.push("it has other annotations".into());
+    }
+    fields("imagePullSecrets", &before["imagePullSecrets"], &now["imagePullSecrets"], &mut found);
     if before["metadata"]["labels"] != now["metadata"]["labels"] {
         found.push("it has other labels".into());
     }
@@ -84,7 +91,7 @@ mod tests {
     fn secret(data: Value) -> Export {
         let object = json!({ "apiVersion": "v1", "kind": "Secret", "metadata": { "name": "root" }, "data": data });
         let (file, version, kind, name) = (String::new(), "v1".into(), "Secret".into(), "root".into());
-        Export { objects: vec![Manifest { file, api_version: version, kind, name, object }], resource: None }
+        Export { objects: vec![Manifest { file, api_version: version, kind, name, object }], workload: Vec::new() }
     }
 
     #[test]

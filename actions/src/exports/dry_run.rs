@@ -6,9 +6,11 @@ use serde_json::json;
 use understudy_config::CheckResult;
 
 use crate::context::check::at_standby;
-use crate::k8s::object::Object;
+use crate::k8s::object::{Object, run_of};
 use crate::manifests::bundle::{Bundle, Item};
 use crate::manifests::compare::differences;
+use crate::manifests::manifest::Manifest;
+use crate::manifests::related::{self, Stage};
 use crate::manifests::workload_objects::WorkloadObjects;
 use crate::workload::deploy;
 use crate::{ReadContext, StepError, clones};
@@ -29,6 +31,12 @@ pub(crate) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     if let Ok(resource) = deploy::load(ctx, bundle.as_ref()) {
         let tried = deployed(ctx, client, &resource).await;
         results.push(at_standby(format!("{} {}", resource.kind, resource.name), tried));
+        for one in
+            [Stage::BeforePod, Stage::Publish, Stage::Record].into_iter().flat_map(|stage| resource.of_stage(stage))
+        {
+            let tried = of_related(ctx, &related::at(client, &resource.namespace, one), one).await;
+            results.push(at_standby(format!("{} {}", one.kind, one.name), tried));
+        }
     }
     results
 }
@@ -88,4 +96,16 @@ async fn deployed(ctx: &ReadContext, client: &kube::Client, resource: &WorkloadO
     }
     at.try_apply(ctx.standby_site(), &resource.object).await?;
     Ok(if exists { "exists already, and can be changed" } else { "can be created" }.into())
+}
+
+async fn of_related(ctx: &ReadContext, at: &Object, wanted: &Manifest) -> Result<String, StepError> {
+    let site = ctx.standby_site();
+    match at.get().await? {
+        None => at.try_apply(site, &wanted.object).await.map(|()| "can be created".into()),
+        Some(found) if ctx.uses_clone() && related::is_open(&json!(found)) => Err(StepError::permanent(format!(
+            "it exists at {site} already, and would publish a prepared Nexus before the approval: delete it"
+        ))),
+        Some(found) if run_of(&found).is_some() => Ok("exists already, and can be changed".into()),
+        Some(_) => Ok("exists already, and is kept as it is".into()),
+    }
 }

@@ -18,8 +18,10 @@ use crate::k8s::pods;
 use crate::manifests::bundle::{is_made_by_cluster, namespace_of};
 use crate::manifests::clean::clean;
 use crate::manifests::manifest::{Fault, Manifest};
-use crate::manifests::references::{References, is_part_of};
+use crate::manifests::references::{References, is_pod_of};
+use crate::manifests::related::is_of_daemon;
 use crate::manifests::workload_objects::WorkloadObjects;
+use crate::workload::discover::{self, Found};
 
 const CLAIM: &str = "PersistentVolumeClaim";
 const VOLUME: &str = "PersistentVolume";
@@ -29,6 +31,8 @@ const VOLUME: &str = "PersistentVolume";
 pub(super) struct Previous {
     /// Exported by a user or by `understudy init`. An object that the active site lacks is taken from here unchanged.
     pub(super) files: Vec<Manifest>,
+    /// Whether the user's `deploy.manifest` has related objects. If not, none are exported: the user creates them at the standby site.
+    pub(super) has_related: bool,
     /// The newest version.
     pub(super) newest: Option<Export>,
 }
@@ -41,16 +45,20 @@ pub(super) struct Previous {
 /// [`Fault`] if the site does not respond or has no such Nexus. Missing objects mean nothing in that case.
 pub(super) async fn gather(pair: &Pair, site: &str, active: &kube::Client, known: &Previous) -> Result<Export, Fault> {
     let reader = Reader { site, active, namespace: namespace_of(pair)?, known };
-    let resource = match &pair.deploy {
-        Some(_) => Some(reader.resource(&WorkloadObjects::of(pair, None)?).await?),
-        None => None,
+    let (workload, mut named) = match &pair.deploy {
+        Some(_) => {
+            let objects = WorkloadObjects::of(pair, None)?;
+            workload(&objects, known.has_related || !objects.related.is_empty(), site, active).await?
+        }
+        None => Default::default(),
     };
-    let name = resource.as_ref().map_or(pair.name.as_str(), |resource| resource.name.as_str());
-    let pods = pods::list(active, reader.namespace).await.map_err(|error| reader.unanswered(&error))?;
-    let own: Vec<Value> = pods.iter().map(|pod| json!(pod)).filter(|pod| is_part_of(pod, name)).collect();
-    let mut named = References::default();
-    own.iter().map(|pod| &pod["spec"]).for_each(|spec| named.add(spec));
-    resource.iter().for_each(|resource| named.add(&resource.object["spec"]));
+    let by_name = json!({ "metadata": { "name": pair.name } });
+    let resource = workload.first().map_or(&by_name, |resource| &resource.object);
+    let name = resource["metadata"]["name"].as_str().unwrap_or_default();
+    let mut pods = pods::list(active, reader.namespace).await.map_err(|error| unanswered(site, &error))?;
+    pods.retain(|pod| is_pod_of(&json!(pod), resource));
+    pods.iter().for_each(|pod| named.add(&json!(pod.spec)));
+    named.add(&resource["spec"]);
 
     let spaces = known.files.iter().filter(|file| file.kind == "Namespace");
     let mut objects: Vec<Manifest> = spaces.cloned().map(cleaned).collect();
@@ -61,13 +69,34 @@ pub(super) async fn gather(pair: &Pair, site: &str, active: &kube::Client, known
     }
     let mut claims = reader.names(CLAIM);
     if claims.is_empty() {
-        claims
-            .extend(pods.iter().filter(|pod| is_part_of(&json!(pod), name)).flat_map(pods::claims).map(str::to_owned));
+        claims.extend(pods.iter().flat_map(pods::claims).map(str::to_owned));
     }
     for claim in claims {
         objects.extend(reader.claim(&claim).await?);
     }
-    Ok(Export { objects, resource })
+    Ok(Export { objects, workload })
+}
+
+/// The resource of Nexus at the active site, then its related objects; and the Secrets and ConfigMaps that those need.
+pub(super) async fn workload(
+    known: &WorkloadObjects,
+    has_related: bool,
+    site: &str,
+    active: &kube::Client,
+) -> Result<(Vec<Manifest>, References), Fault> {
+    let WorkloadObjects { kind, name, object, .. } = known;
+    let unanswered = |error| unanswered(site, &error);
+    let found = known.at(active).await.map_err(unanswered)?.get().await.map_err(unanswered)?.ok_or_else(|| {
+        let message = format!("{site} has no {kind} {name}, so that nothing is exported from there");
+        Fault::new(message, "create it there, or correct deploy.manifest")
+    })?;
+    let resource = discover::manifest(object["apiVersion"].as_str().unwrap_or_default(), kind, &found);
+    let Found { related, data } = if has_related {
+        discover::related(active, &resource.object).await.map_err(unanswered)?
+    } else {
+        Found::default()
+    };
+    Ok(([resource].into_iter().chain(related).map(cleaned).collect(), data))
 }
 
 struct Reader<'a> {
@@ -91,17 +120,6 @@ impl Reader<'_> {
         names
     }
 
-    async fn resource(&self, known: &WorkloadObjects) -> Result<Manifest, Fault> {
-        let WorkloadObjects { kind, name, object, .. } = known;
-        let at = known.at(self.active).await.map_err(|error| self.unanswered(&error))?;
-        let found = at.get().await.map_err(|error| self.unanswered(&error))?;
-        let found = found.ok_or_else(|| {
-            let message = format!("{} has no {kind} {name}, so that nothing is exported from there", self.site);
-            Fault::new(message, "create it there, or correct deploy.manifest")
-        })?;
-        Ok(exported(kind, object["apiVersion"].as_str().unwrap_or_default(), &found))
-    }
-
     /// A Secret or ConfigMap, if it is to be restored.
     async fn data(&self, kind: &str, name: &str, nexus: &str) -> Result<Option<Manifest>, Fault> {
         let file = self.file(kind, name);
@@ -109,7 +127,7 @@ impl Reader<'_> {
             return Ok(file.filter(|file| !is_foreign(file)).cloned().map(cleaned));
         };
         let of_other = file.is_none() && is_kept_by_other(&found, nexus);
-        let object = exported(kind, "v1", &found);
+        let object = exported(kind, &found);
         Ok(Some(object).filter(|object| !of_other && !is_foreign(object)))
     }
 
@@ -122,7 +140,7 @@ impl Reader<'_> {
     }
 
     async fn read_or_file(&self, kind: &str, name: &str) -> Result<Option<Manifest>, Fault> {
-        let found = self.read(kind, name).await?.map(|found| exported(kind, "v1", &found));
+        let found = self.read(kind, name).await?.map(|found| exported(kind, &found));
         Ok(found.or_else(|| self.file(kind, name).cloned().map(cleaned)))
     }
 
@@ -131,26 +149,21 @@ impl Reader<'_> {
     }
 
     async fn read(&self, kind: &str, name: &str) -> Result<Option<DynamicObject>, Fault> {
-        Object::core(self.active, self.namespace, kind, name).get().await.map_err(|error| self.unanswered(&error))
-    }
-
-    fn unanswered(&self, error: &StepError) -> Fault {
-        let message = format!("the objects of {} cannot be read: {}", self.site, error.with_causes());
-        Fault::new(message, "if a right is missing, apply those of deploy/kubernetes/primary-fence.yaml again")
+        Object::core(self.active, self.namespace, kind, name).get().await.map_err(|error| unanswered(self.site, &error))
     }
 }
 
-fn exported(kind: &str, api_version: &str, found: &DynamicObject) -> Manifest {
-    let mut object = json!(found);
-    // `kube` stores `apiVersion` and `kind` apart from the rest of the object.
-    (object["apiVersion"], object["kind"]) = (json!(api_version), json!(kind));
-    let name = found.metadata.name.clone().unwrap_or_default();
-    let (api_version, kind) = (api_version.to_owned(), kind.to_owned());
-    cleaned(Manifest { file: String::new(), api_version, kind, name, object })
+fn unanswered(site: &str, error: &StepError) -> Fault {
+    let message = format!("the objects of {site} cannot be read: {}", error.with_causes());
+    Fault::new(message, "if a right is missing, apply those of deploy/kubernetes/primary-fence.yaml again")
+}
+
+fn exported(kind: &str, found: &DynamicObject) -> Manifest {
+    cleaned(discover::manifest("v1", kind, found))
 }
 
 /// The object as it is stored, without the fields that belong to its API server.
-fn cleaned(mut manifest: Manifest) -> Manifest {
+pub(super) fn cleaned(mut manifest: Manifest) -> Manifest {
     manifest.object = clean(&manifest);
     // Remove our own annotations, which exist if this site has taken over before.
     if let Some(annotations) = manifest.object.pointer_mut("/metadata/annotations").and_then(Value::as_object_mut) {
@@ -164,9 +177,7 @@ fn cleaned(mut manifest: Manifest) -> Manifest {
 
 /// Whether no failover restores the object: every cluster creates it, or it is the daemon's own.
 fn is_foreign(manifest: &Manifest) -> bool {
-    let of_daemon = manifest.name == "understudy" || manifest.name.starts_with("understudy-");
-    let is_labelled = manifest.object["metadata"]["labels"]["app.kubernetes.io/name"] == "understudy";
-    of_daemon || is_labelled || is_made_by_cluster(manifest)
+    is_of_daemon(manifest) || is_made_by_cluster(manifest)
 }
 
 /// Whether a controller other than Nexus maintains the object, such as cert-manager. It will do so at the standby site

@@ -17,7 +17,7 @@ use crate::ReadContext;
 use crate::exports::dry_run;
 use crate::manifests::bundle::read_directory;
 use crate::manifests::manifest::Fault;
-use crate::manifests::workload_objects::read_resource;
+use crate::manifests::workload_objects::{WorkloadObjects, read_resource};
 
 /// The result of a round.
 #[derive(Debug)]
@@ -84,7 +84,8 @@ async fn compare(ctx: &ReadContext) -> Result<(Option<Export>, Export), Fault> {
     let active = active.ok_or_else(|| Fault::new("the settings name no API server of the active site", "add it"))?;
     // `understudy check` reports unreadable files. Their objects are in the newest version too.
     let files = ctx.pair.restore.as_ref().and_then(|restore| read_directory(restore).ok()).unwrap_or_default();
-    let known = Previous { files, newest: newest(ctx) };
+    let has_related = WorkloadObjects::of(&ctx.pair, None).is_ok_and(|objects| !objects.related.is_empty());
+    let known = Previous { files, has_related, newest: newest(ctx) };
     let used = in_use(&ctx.pair, &ctx.state).pair;
     let now = gather(&used, ctx.active_site(), active, &known).await?;
     Ok((known.newest, now))
@@ -95,11 +96,11 @@ fn newest(ctx: &ReadContext) -> Option<Export> {
     let versions = versions(&ctx.pair, &ctx.state);
     let pair = with_version(&ctx.pair, &ctx.state, &versions.first()?.name);
     let objects = read_directory(pair.restore.as_ref()?).ok()?;
-    let resource = match &pair.deploy {
-        Some(deploy) => Some(read_resource(&pair, deploy).ok()?.pop()?),
-        None => None,
+    let workload = match &pair.deploy {
+        Some(deploy) => read_resource(&pair, deploy).ok()?,
+        None => Vec::new(),
     };
-    Some(Export { objects, resource })
+    Some(Export { objects, workload })
 }
 
 /// Validates a version: reads it as the steps do, and sends it to the standby site's API server as a dry run.

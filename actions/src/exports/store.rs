@@ -1,6 +1,6 @@
 //! Versions of the exported objects on disk.
 //!
-//! `STATE/exports/PAIR/VERSION` has a file for each object in `objects/`, the resource of Nexus in `resource.json`, the
+//! `STATE/exports/PAIR/VERSION` has a file for each object in `objects/`, the workload of Nexus in `resource.json`, the
 //! time and the changes in `version.json`, and the result of its validation in `trial.json`. The first three are
 //! written atomically and never changed. Start reading at [`Store::write`].
 
@@ -34,8 +34,8 @@ const UNNAMED: &str = "new";
 pub(super) struct Export {
     /// Namespace, Secrets, ConfigMaps, claims and volumes.
     pub(super) objects: Vec<Manifest>,
-    /// The resource of Nexus.
-    pub(super) resource: Option<Manifest>,
+    /// The resource of Nexus, and its related objects.
+    pub(super) workload: Vec<Manifest>,
 }
 
 /// A stored export.
@@ -209,11 +209,17 @@ impl Store {
     /// The files of a version, each with its content as it is stored.
     fn files(&self, export: &Export, label: &Metadata) -> Result<Vec<(String, Vec<u8>)>, Fault> {
         let of_object = |n, manifest: &Manifest| format!("{OBJECTS}/{n:03}-{}.json", manifest.kind.to_lowercase());
-        let objects = export.objects.iter().enumerate().map(|(n, manifest)| (of_object(n, manifest), manifest));
-        let resource = export.resource.iter().map(|manifest| (RESOURCE.to_owned(), manifest));
+        let objects = export.objects.iter().enumerate().map(|(n, one)| (of_object(n, one), one.object.clone()));
+        let workload = match &export.workload[..] {
+            [] => None,
+            [resource] => Some(resource.object.clone()),
+            all => Some(
+                json!({ "apiVersion": "v1", "kind": "List", "items": all.iter().map(|one| &one.object).collect::<Vec<_>>() }),
+            ),
+        };
         let mut files = vec![(VERSION.to_owned(), json!(label).to_string().into_bytes())];
-        for (file, manifest) in objects.chain(resource) {
-            let text = manifest.object.to_string().into_bytes();
+        for (file, object) in objects.chain(workload.map(|object| (RESOURCE.to_owned(), object))) {
+            let text = object.to_string().into_bytes();
             let content = match &self.capture.encryption_key {
                 Some(key) => seal(&text, key).map_err(|error: SealError| Fault::new(&error, error.remedy()))?,
                 None => text,

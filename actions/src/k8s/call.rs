@@ -190,6 +190,11 @@ pub(crate) fn is_forbidden(error: &(dyn StdError + 'static)) -> bool {
     matches!(cause(error), Some(CallFault::Refused { code: 403, message, .. }) if message.contains("\" cannot "))
 }
 
+/// Whether a list was answered with 404: the server has no such kind.
+pub(crate) fn is_unknown_kind(error: &(dyn StdError + 'static)) -> bool {
+    matches!(cause(error), Some(CallFault::Refused { code: 404, .. }))
+}
+
 /// Whether the connection was refused: the machine answered, but no server listens. This proves nothing about other
 /// processes there.
 pub(crate) fn is_refused(error: &(dyn StdError + 'static)) -> bool {

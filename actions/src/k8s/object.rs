@@ -16,6 +16,9 @@ use crate::k8s::call::{CallFault, OURS, get, send_once, try_write, write};
 use crate::k8s::change::{Change, FIELD_MANAGER, only};
 use crate::{Context, StepError};
 
+/// The annotation in which Kubernetes counts the rollouts of a Deployment. Applying it would conflict with that count.
+pub(crate) const REVISION: &str = "deployment.kubernetes.io/revision";
+
 /// The collection of a kind, cluster-wide or of one namespace.
 pub(crate) fn collection(client: &kube::Client, resource: &ApiResource, namespace: Option<&str>) -> Api<DynamicObject> {
     match namespace {
@@ -92,6 +95,14 @@ impl Object {
         }
         // Without an answer it may still be stored later: the next attempt reads first.
         Err(error)
+    }
+
+    /// Makes `manager` an owner of the fields of `object`, with their values in it.
+    pub(crate) async fn apply_as(&self, ctx: &Context, manager: &str, object: Value) -> Result<(), StepError> {
+        let change = Change::apply(&self.api, &self.name, PatchParams::apply(manager).force(), object);
+        let Err(fault) = try_write(&*ctx.gate, change).await? else { return Ok(()) };
+        let fault = if self.kind == "Secret" { fault.without_content() } else { fault };
+        Err(fault.of_write(format!("failed to apply {self}")))
     }
 
     /// A server-side dry run of [`Object::apply`].
@@ -186,6 +197,9 @@ pub(crate) fn written(mut object: Value) -> Value {
     }
     if let Some(metadata) = object["metadata"].as_object_mut() {
         metadata.retain(|key, _| ["name", "namespace", "labels", "annotations"].contains(&key.as_str()));
+        if let Some(Value::Object(annotations)) = metadata.get_mut("annotations") {
+            annotations.remove(REVISION);
+        }
     }
     object
 }

@@ -57,6 +57,7 @@ pub(crate) struct Watched<K> {
     /// Completes "failed to list".
     what: String,
     fields: Option<String>,
+    labels: Option<String>,
 }
 
 /// A collection at one moment.
@@ -68,11 +69,16 @@ pub(crate) struct Listing<K> {
 
 impl<K: Clone + DeserializeOwned + Debug> Watched<K> {
     pub(crate) fn all(api: Api<K>, what: impl Into<String>) -> Self {
-        Self { api, what: what.into(), fields: None }
+        Self { api, what: what.into(), fields: None, labels: None }
     }
 
     pub(crate) fn one(api: Api<K>, what: impl Into<String>, name: &str) -> Self {
-        Self { api, what: what.into(), fields: Some(format!("metadata.name={name}")) }
+        Self { fields: Some(format!("metadata.name={name}")), ..Self::all(api, what) }
+    }
+
+    /// Only the objects that a label `selector` matches, if there is one.
+    pub(crate) fn labelled(self, selector: Option<String>) -> Self {
+        Self { labels: selector, ..self }
     }
 
     /// All of a namespace. `what` is their kind, in the plural.
@@ -86,7 +92,12 @@ impl<K: Clone + DeserializeOwned + Debug> Watched<K> {
     /// Every object of the collection, read now.
     pub(crate) async fn list(&self) -> Result<Listing<K>, StepError> {
         let mut items = Vec::new();
-        let mut params = ListParams { field_selector: self.fields.clone(), ..ListParams::default() }.limit(PAGE);
+        let mut params = ListParams {
+            field_selector: self.fields.clone(),
+            label_selector: self.labels.clone(),
+            ..ListParams::default()
+        }
+        .limit(PAGE);
         for _ in 0..MAX_PAGES {
             let page = read(&format!("list {}", self.what), self.api.list(&params)).await?;
             items.extend(page.items);
@@ -110,7 +121,12 @@ impl<K: Clone + DeserializeOwned + Debug> Watched<K> {
     /// Whether there was an event; false if the watch failed or ended.
     async fn event_after(&self, version: &str) -> bool {
         let seconds = u32::try_from(SILENCE.as_secs()).expect("a few seconds");
-        let params = WatchParams { field_selector: self.fields.clone(), ..WatchParams::default() }.timeout(seconds);
+        let params = WatchParams {
+            field_selector: self.fields.clone(),
+            label_selector: self.labels.clone(),
+            ..WatchParams::default()
+        }
+        .timeout(seconds);
         let Ok(events) = self.api.watch(&params, version).await else { return false };
         let mut events = pin!(events);
         while let Some(event) = events.next().await {

@@ -14,6 +14,7 @@ use understudy_config::{Pair, Rbd, Restore, Storage};
 use crate::k8s::pods;
 use crate::manifests::ceph_csi::{handle_of_image, image_of};
 use crate::manifests::clean::{check_texts, clean, volume_for_standby};
+use crate::manifests::helm;
 use crate::manifests::manifest::{Fault, Manifest, read_sealed};
 use crate::{ReadContext, StepError};
 
@@ -22,7 +23,7 @@ const MAX_FILES: usize = 256;
 
 const CLAIM: &str = "PersistentVolumeClaim";
 const VOLUME: &str = "PersistentVolume";
-const KINDS: [&str; 5] = ["Namespace", "Secret", "ConfigMap", VOLUME, CLAIM];
+pub(crate) const KINDS: [&str; 5] = ["Namespace", "Secret", "ConfigMap", VOLUME, CLAIM];
 
 /// Measured on csi-addons 0.12 with Ceph 16, although nothing had diverged.
 pub(crate) const AUTO_RESYNC: &str = "autoResync: true destroys the healthy copy in every planned move: the demoted side \
@@ -256,8 +257,7 @@ pub(crate) fn is_made_by_cluster(manifest: &Manifest) -> bool {
     match manifest.kind.as_str() {
         "ConfigMap" => matches!(manifest.name.as_str(), "kube-root-ca.crt" | "openshift-service-ca.crt"),
         "Secret" => {
-            let of_type = manifest.text("/type");
-            matches!(of_type, Some("kubernetes.io/service-account-token" | "helm.sh/release.v1"))
+            manifest.text("/type") == Some("kubernetes.io/service-account-token") || helm::is_record(&manifest.object)
         }
         _ => false,
     }

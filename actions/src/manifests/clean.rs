@@ -9,6 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value, json};
 use understudy_config::Restore;
 
+use crate::k8s::object::REVISION;
 use crate::manifests::ceph_csi::{handle_for_standby, is_static};
 use crate::manifests::manifest::{Fault, Manifest};
 
@@ -26,6 +27,7 @@ const FOREIGN_ANNOTATIONS: &[&str] = &[
     // Repeats the whole object, including a Secret's data.
     "kubectl.kubernetes.io/last-applied-configuration",
     "volumesnapshot.",
+    REVISION,
 ];
 
 /// The object, ready to be applied at the standby site. It keeps its name, its labels and all other annotations.
@@ -40,11 +42,17 @@ pub fn clean(manifest: &Manifest) -> Value {
         let metadata = clean_metadata(fields.get("metadata"));
         fields.insert("metadata".into(), metadata);
     }
-    if manifest.kind == "PersistentVolumeClaim" {
+    let (parent, keys): (&str, &[&str]) = match manifest.kind.as_str() {
         // The source of the content does not exist at this site, and was copied long ago.
-        remove(&mut object, "/spec", "dataSource");
-        remove(&mut object, "/spec", "dataSourceRef");
-    }
+        "PersistentVolumeClaim" => ("/spec", &["dataSource", "dataSourceRef"]),
+        // Each cluster allocates these itself. Node ports stay, because users may know them.
+        "Service" if object["spec"]["clusterIP"] == "None" => ("/spec", &["clusterIPs", "ipFamilies"]),
+        "Service" => ("/spec", &["clusterIP", "clusterIPs", "ipFamilies", "healthCheckNodePort"]),
+        // The tokens of the old cluster.
+        "ServiceAccount" => ("", &["secrets"]),
+        _ => ("", &[]),
+    };
+    keys.iter().for_each(|key| remove(&mut object, parent, key));
     object
 }
 

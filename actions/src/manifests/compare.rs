@@ -75,7 +75,7 @@ fn of_other_sources(wanted: &Value, current: &Value) -> Vec<String> {
 }
 
 /// Whether `whole` contains all of `part`. The server adds defaults, so they need not be equal.
-fn includes(whole: &Value, part: &Value) -> bool {
+pub(crate) fn includes(whole: &Value, part: &Value) -> bool {
     match (whole, part) {
         (Value::Object(whole), Value::Object(part)) => {
             part.iter().all(|(key, value)| whole.get(key).is_some_and(|now| includes(now, value)))

@@ -55,6 +55,27 @@ pub fn is_part_of(object: &Value, name: &str) -> bool {
     named || label("app.kubernetes.io/instance") || label("release")
 }
 
+/// Whether Kubernetes runs `resource` without an operator.
+#[must_use]
+pub fn is_built_in(resource: &Value) -> bool {
+    resource["apiVersion"] == "apps/v1" && (resource["kind"] == "StatefulSet" || resource["kind"] == "Deployment")
+}
+
+/// Whether `pod` is one of the Nexus with this `resource`. Only for a custom resource that is a guess.
+#[must_use]
+pub fn is_pod_of(pod: &Value, resource: &Value) -> bool {
+    match &resource["spec"]["selector"]["matchLabels"] {
+        selector if is_built_in(resource) && selector.is_object() => has_labels(pod, selector),
+        _ => is_part_of(pod, resource["metadata"]["name"].as_str().unwrap_or_default()),
+    }
+}
+
+/// Whether `object` has all of these `labels`, and there are some.
+pub(crate) fn has_labels(object: &Value, labels: &Value) -> bool {
+    let has = |(key, value): (&String, &Value)| object["metadata"]["labels"][key] == *value;
+    labels.as_object().is_some_and(|labels| !labels.is_empty() && labels.iter().all(has))
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;

@@ -1,8 +1,9 @@
-//! What the step `deploy` sends: the custom resource for the operator of Nexus, or a Kubernetes workload.
+//! The objects that a run creates to start Nexus: a custom resource for its operator, or a StatefulSet or Deployment with its
+//! [related](super::related) objects.
 //!
-//! In: the manifest and the settings of `deploy`. Out: the object, ready to be applied, and its API resource, or a
-//! [`Fault`]. `understudy check`, the readiness of a pair and the step call the same function. The active site has the
-//! same resource under the same name. Start reading at [`WorkloadObjects::of`].
+//! In: the manifest and the settings of `deploy`. Out: the objects, ready to be applied, or a [`Fault`]. `understudy check`, the
+//! readiness of a pair and the steps call the same function. The active site has the same objects under the same names. Start
+//! reading at [`WorkloadObjects::of`].
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,18 +16,23 @@ use understudy_config::{Deploy, Pair, Restore, Takeover};
 use crate::StepError;
 use crate::k8s::call::read;
 use crate::k8s::object::Object;
-use crate::manifests::bundle::{Bundle, check_namespace, namespace_of};
+use crate::manifests::bundle::{self, Bundle, check_namespace, namespace_of};
 use crate::manifests::clean::{check_texts, clean};
+use crate::manifests::helm;
 use crate::manifests::manifest::{Fault, Manifest, read_sealed};
+use crate::manifests::references::is_built_in;
+use crate::manifests::related::{self, Stage};
 
-/// A custom resource, ready to be applied.
+/// The resource of Nexus and its related objects, ready to be applied.
 #[derive(Debug, Clone)]
 pub struct WorkloadObjects {
     pub kind: String,
     pub name: String,
     pub namespace: String,
-    /// The whole object, patched for the standby site.
+    /// The whole resource, patched for the standby site.
     pub object: Value,
+    /// Empty for a custom resource.
+    pub related: Vec<Manifest>,
     api_version: String,
     plural: Option<String>,
     /// File, kind and name.
@@ -34,7 +40,7 @@ pub struct WorkloadObjects {
 }
 
 impl WorkloadObjects {
-    /// The custom resource of a pair.
+    /// The objects of a pair.
     ///
     /// - `bundle`: the objects that are restored before it; its pods must mount their claims.
     ///
@@ -52,13 +58,13 @@ impl WorkloadObjects {
         Ok(resource)
     }
 
-    /// The custom resource of a pair without the changes that are meant for the standby site.
+    /// The objects of a pair without the changes that are meant for the standby site.
     pub(crate) fn as_exported(pair: &Pair) -> Result<Self, Fault> {
         let deploy = settings(pair)?;
         Self::patched(read_resource(pair, deploy)?, deploy, namespace_of(pair)?, (&[], &BTreeMap::new()))
     }
 
-    /// Cleans the object of the file, and patches it for the standby site.
+    /// Cleans the objects of the file, and patches them for the standby site.
     pub(crate) fn of_manifests(manifests: Vec<Manifest>, deploy: &Deploy, namespace: &str) -> Result<Self, Fault> {
         Self::patched(manifests, deploy, namespace, (&deploy.patch, &deploy.image_registry))
     }
@@ -69,28 +75,25 @@ impl WorkloadObjects {
         namespace: &str,
         (patches, registries): (&[Value], &BTreeMap<String, String>),
     ) -> Result<Self, Fault> {
-        let [manifest] = manifests.as_slice() else {
-            let message = format!("{} holds {} objects", deploy.manifest.display(), manifests.len());
-            let remedy = "keep only the custom resource in it; Secrets and volumes belong in restore.bundle";
-            return Err(Fault::new(message, remedy));
-        };
-        check_namespace(manifest, manifest.namespace(), namespace)?;
-        let mut object = clean(manifest);
-        object["metadata"]["namespace"] = json!(namespace);
-        let named = identity(&object);
-        for patch in patches {
-            merge(&mut object, patch);
-        }
-        if identity(&object) != named {
-            let message = format!("{manifest}: deploy.patch changes its apiVersion, kind, name or namespace");
-            return Err(Fault::new(message, "remove them from the patch"));
-        }
+        let (manifest, related) = split(manifests, deploy)?;
+        check_namespace(&manifest, manifest.namespace(), namespace)?;
+        let is_for = |patch: &Value, one: &Manifest| patch["kind"] == one.kind && patch["metadata"]["name"] == one.name;
+        let own = patches.iter().filter(|patch| !related.iter().any(|one| is_for(patch, one)));
+        let mut object = ready(&manifest, namespace, own)?;
         replace_registries(&mut object, registries);
-        check_texts(manifest, &object, false)?;
+        let of_related = |one: &Manifest| {
+            let object = match Stage::of(one, namespace) {
+                Stage::Never => return Ok(related::name_only(one)),
+                _ => ready(one, namespace, patches.iter().filter(|patch| is_for(patch, one)))?,
+            };
+            Ok(Manifest { object, ..one.clone() })
+        };
+        let related = related.iter().map(of_related).collect::<Result<_, Fault>>()?;
         let Manifest { api_version, kind, name, .. } = manifest.clone();
         let namespace = namespace.to_owned();
         let plural = deploy.plural.clone();
-        let resource = Self { kind, name, namespace, object, api_version, plural, shown: manifest.to_string() };
+        let resource =
+            Self { kind, name, namespace, object, related, api_version, plural, shown: manifest.to_string() };
         if resource.is_workload() && resource.object.pointer("/spec/replicas") == Some(&json!(0)) {
             let message = format!("{manifest} has 0 replicas, so Nexus would not start");
             return Err(Fault::new(message, "write replicas: 1"));
@@ -107,7 +110,17 @@ impl WorkloadObjects {
 
     /// Whether Kubernetes runs it without an operator: then replicas show whether it is ready, not conditions.
     pub(crate) fn is_workload(&self) -> bool {
-        self.api_version == "apps/v1" && matches!(self.kind.as_str(), "StatefulSet" | "Deployment")
+        is_built_in(&self.object)
+    }
+
+    /// The related objects that a run creates at this stage.
+    pub(crate) fn of_stage(&self, stage: Stage) -> impl Iterator<Item = &Manifest> {
+        self.related.iter().filter(move |one| Stage::of(one, &self.namespace) == stage)
+    }
+
+    /// The Helm release that installed Nexus. That of an operator is the operator's business.
+    pub(crate) fn release(&self) -> Option<&str> {
+        helm::release_of(&self.object).filter(|_| self.is_workload())
     }
 
     /// Refuses a workload whose pods mount no claim of the bundle: an empty Nexus would start. For a custom resource
@@ -154,8 +167,7 @@ impl WorkloadObjects {
     /// # Errors
     /// [`StepError::Permanent`] if the server does not know the kind.
     pub(crate) async fn at(&self, client: &kube::Client) -> Result<Object, StepError> {
-        let (group, version) = self.api_version.rsplit_once('/').unwrap_or(("", &self.api_version));
-        let kind = GroupVersionKind::gvk(group, version, &self.kind);
+        let kind = related::kind_of(&self.api_version, &self.kind);
         let resource = match &self.plural {
             Some(plural) => ApiResource::from_gvk_with_plural(&kind, plural),
             None => self.discover(client, &kind).await?,
@@ -182,11 +194,40 @@ impl WorkloadObjects {
     }
 }
 
+/// The resource of Nexus, and the other objects of its file.
+fn split(mut manifests: Vec<Manifest>, deploy: &Deploy) -> Result<(Manifest, Vec<Manifest>), Fault> {
+    let count = manifests.len();
+    let is_resource = |one: &mut Manifest| count == 1 || is_built_in(&one.object) && one.object["spec"].is_object();
+    let resources: Vec<Manifest> = manifests.extract_if(.., is_resource).collect();
+    let is_data = |one: &Manifest| bundle::KINDS.contains(&one.kind.as_str()) && !helm::is_record(&one.object);
+    match <[Manifest; 1]>::try_from(resources) {
+        Ok([resource]) if !manifests.iter().any(is_data) => Ok((resource, manifests)),
+        _ => Err(Fault::new(
+            format!("{} holds {count} objects", deploy.manifest.display()),
+            "keep only the custom resource in it, or one StatefulSet or Deployment with its Services, Ingresses and ServiceAccount; \
+             Secrets and volumes belong in restore.bundle",
+        )),
+    }
+}
+
+/// One object, cleaned and patched.
+fn ready<'p>(manifest: &Manifest, namespace: &str, patches: impl Iterator<Item = &'p Value>) -> Result<Value, Fault> {
+    let mut object = clean(manifest);
+    object["metadata"]["namespace"] = json!(namespace);
+    let named = identity(&object);
+    patches.for_each(|patch| merge(&mut object, patch));
+    if identity(&object) != named {
+        let message = format!("{manifest}: deploy.patch changes its apiVersion, kind, name or namespace");
+        return Err(Fault::new(message, "remove them from the patch"));
+    }
+    check_texts(manifest, &object, false).map(|()| object)
+}
+
 fn settings(pair: &Pair) -> Result<&Deploy, Fault> {
     pair.deploy.as_ref().ok_or_else(|| Fault::new("the pair has no deploy.manifest", "add it to the settings"))
 }
 
-/// The custom resource as it was exported.
+/// The objects as they were exported.
 pub(crate) fn read_resource(pair: &Pair, deploy: &Deploy) -> Result<Vec<Manifest>, Fault> {
     read_sealed(&deploy.manifest, pair.restore.as_ref().and_then(Restore::encryption_key))
 }

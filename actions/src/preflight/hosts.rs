@@ -85,6 +85,10 @@ pub(super) async fn of_nexus(ctx: &ReadContext) -> BTreeSet<String> {
     let mut hosts = BTreeSet::new();
     let Ok(nexus) = deploy::load(ctx, None) else { return hosts };
     collect(&nexus.object["spec"], false, &mut hosts);
+    for spec in nexus.related.iter().map(|one| &one.object["spec"]) {
+        collect(spec, true, &mut hosts);
+        hosts.extend(spec["hostnames"].as_array().into_iter().flatten().filter_map(Value::as_str).map(host));
+    }
     if let Some(client) = &ctx.primary {
         let ingresses = Watched::<Ingress>::of_namespace(client, "ingresses", &nexus.namespace).list().await;
         let all: Vec<Value> = ingresses.into_iter().flat_map(|list| list.items).map(|one| json!(one)).collect();

@@ -19,7 +19,8 @@ use crate::{ReadContext, StepError};
 
 pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let (Some(client), Ok(resource)) = (&ctx.standby, deploy::load(ctx, None)) else { return Vec::new() };
-    let wanted = Published::of(&resource.object["spec"]);
+    let mut wanted = Published::of(&resource.object["spec"]);
+    resource.related.iter().for_each(|one| wanted.add(&one.object["spec"]));
     if wanted.ports.is_empty() && wanted.hosts.is_empty() {
         return Vec::new();
     }
@@ -67,7 +68,8 @@ fn taken<K: ResourceExt + serde::Serialize>(
     all.iter().find_map(|one| {
         let object = json!(one);
         let namespace = one.namespace().unwrap_or_default();
-        let is_own = namespace == nexus.namespace && is_part_of(&object, &nexus.name);
+        let is_related = nexus.related.iter().any(|related| related.name == one.name_any());
+        let is_own = namespace == nexus.namespace && (is_related || is_part_of(&object, &nexus.name));
         let shared = shared(Published::of(&object["spec"])).filter(|_| !is_own)?;
         Some((shared, format!("{namespace}/{}", one.name_any())))
     })

@@ -166,13 +166,13 @@ impl Shelf {
             }
             _ => match self.at(&asked.path) {
                 Some(object) => Reply::ok(object),
-                None => self.list(&asked.path).unwrap_or_else(|| Reply::absent(name)),
+                None => self.list(asked).unwrap_or_else(|| Reply::absent(name)),
             },
         }
     }
 
     /// The objects directly below a collection's path.
-    fn list(&self, path: &str) -> Option<Reply> {
+    fn list(&self, Asked { path, query, .. }: &Asked) -> Option<Reply> {
         let is_collection = [
             "pods",
             "nodes",
@@ -185,13 +185,25 @@ impl Shelf {
             "networkpolicies",
             "services",
             "ingresses",
+            "serviceaccounts",
+            "secrets",
+            "configmaps",
+            "rolebindings",
         ];
         if !is_collection.iter().any(|end| path.ends_with(&format!("/{end}"))) {
             return None;
         }
         let shelf = self.0.lock().unwrap();
         let below = shelf.iter().filter(|(key, _)| key.rsplit_once('/').is_some_and(|(parent, _)| parent == path));
-        Some(Reply::list(below.map(|(_, object)| object.clone()).collect()))
+        let selector = url::form_urlencoded::parse(query.as_bytes()).find(|(key, _)| key == "labelSelector");
+        let is_selected = |object: &&Value| {
+            let mut terms =
+                selector.iter().flat_map(|(_, terms)| terms.split(',').filter_map(|term| term.split_once('=')));
+            terms.all(|(key, value)| {
+                (object["metadata"]["labels"][key.trim_end_matches('!')] == value) != key.ends_with('!')
+            })
+        };
+        Some(Reply::list(below.map(|(_, object)| object).filter(is_selected).cloned().collect()))
     }
 }
 

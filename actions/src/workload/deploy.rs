@@ -1,4 +1,4 @@
-//! Applies the custom resource at the standby site, and waits until Nexus is ready.
+//! Creates the objects of Nexus at the standby site, and waits until Nexus is ready.
 //!
 //! In: the pair's manifest, with its patches. Out: every condition true, and a ready pod that mounts each claim of the
 //! bundle: a chart that is not configured for the claim starts an empty, healthy Nexus. Start reading at [`until_ready`].
@@ -34,7 +34,7 @@ const FAILURES: [&str; 2] = ["ReleaseFailed", "Irreconcilable"];
 /// What counts as ready.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Ready {
-    /// The conditions of the settings, and the pod.
+    /// It is published: the conditions of the settings, and the pod.
     Serving,
     /// The pod alone, if it has a probe: an operator that asks Nexus over the network never gets an answer.
     Isolated,
@@ -51,12 +51,16 @@ pub(crate) async fn until_ready(
     if let Some(bundle) = bundle {
         bound::assert(client, bundle).await?;
     }
-    let at = resource.at(client).await?;
+    let workload = ctx.local().workload_of(resource.clone(), bundle).await?;
+    let at = &workload.nexus;
     if at.get().await?.is_some_and(|current| current.metadata.deletion_timestamp.is_some()) {
         return Err(StepError::transient(format!("{at} is still being deleted at {}", ctx.standby_site())));
     }
     ctx.gate.progress(format!("applying {at}"));
-    at.apply(ctx, &resource.object).await?;
+    workload.deploy(ctx, &resource.object).await?;
+    if ready == Ready::Serving {
+        workload.publish(ctx, bundle).await?;
+    }
     let watched = Watched::one(at.api.clone(), at.to_string(), &at.name);
     let pods = Watched::of_namespace(client, "pods", &resource.namespace);
     Wait { ctx, client, resource, bundle, ready, watched, pods }.until_ready().await

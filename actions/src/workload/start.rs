@@ -56,10 +56,14 @@ impl Site<'_> {
         let missing = || async {
             let why = match nexus.get().await? {
                 Some(old) if old.metadata.deletion_timestamp.is_some() => Some("it is still being deleted".into()),
+                Some(current) if workload.is_half_put(&current, owner) => {
+                    workload.put(ctx, owner, &object).await?;
+                    Some("it was applied".into())
+                }
                 Some(current) if until == Until::Ready => deploy::not_ready(ctx, &workload.resource, &json!(current)),
                 Some(_) => None,
                 None => {
-                    nexus.apply_for(ctx, owner, &object).await?;
+                    workload.put(ctx, owner, &object).await?;
                     (until == Until::Ready).then(|| "it was applied".into())
                 }
             };
@@ -104,15 +108,16 @@ impl Site<'_> {
         self.save(json!(current)).await
     }
 
-    /// Like [`Site::save_resource`], for a Nexus that may already be stopped. It then uses the resource that the fence of the run
-    /// `fenced_by` has saved, that of an earlier stop, or the exported one.
-    pub(crate) async fn save_last_resource(&self, ctx: &Context, fenced_by: &str) -> Result<(), StepError> {
-        if self.has_resource().await? {
-            return self.save_resource().await;
+    /// The resource of a Nexus that may already be stopped. It then is the one that the fence of the run `fenced_by` has saved, that of
+    /// an earlier stop, or the exported one.
+    pub(crate) async fn last_resource(&self, fenced_by: &str) -> Result<Value, StepError> {
+        if let Some(current) = self.workload().await?.current().await? {
+            return Ok(json!(current));
         }
-        let exported = || WorkloadObjects::as_exported(&ctx.pair).map_err(|fault| fault.of_setting("deploy.manifest"));
-        let saved = self.load_resource(&copy_path(ctx, fenced_by)).or_else(|_| self.saved_resource());
-        self.save(saved.or_else(|_| exported().map(|resource| resource.object))?).await
+        let exported =
+            || WorkloadObjects::as_exported(&self.ctx.pair).map_err(|fault| fault.of_setting("deploy.manifest"));
+        let saved = self.load_resource(&copy_path(self.ctx, fenced_by)).or_else(|_| self.saved_resource());
+        saved.or_else(|_| exported().map(|resource| resource.object))
     }
 
     /// The resource as it was when a planned move last stopped Nexus at this site.
@@ -133,10 +138,11 @@ impl Site<'_> {
     }
 
     /// Refuses claims that would be deleted with Nexus. A claim from a template outlives its StatefulSet; one that has an
-    /// owner or belongs to a Helm release does not.
+    /// owner does not, nor one of a Helm release that an operator uninstalls.
     pub(crate) async fn refuse_owned_claims(&self) -> Result<(), StepError> {
         let bundle = self.ctx.bundle()?;
         let api: Api<PersistentVolumeClaim> = Api::namespaced(self.kube()?.clone(), &bundle.namespace);
+        let has_operator = !deploy::load(self.ctx, None).is_ok_and(|resource| resource.is_workload());
         for name in bundle.claims.iter().map(|one| &one.claim.name) {
             let Some(claim) = get(&api, "PersistentVolumeClaim", name).await? else { continue };
             let annotation = |key: &str| claim.annotations().get(key).map(String::as_str);
@@ -144,7 +150,7 @@ impl Site<'_> {
                 _ if !claim.owner_references().is_empty() => {
                     "remove its owner (persistentVolumeClaimRetentionPolicy: Retain)"
                 }
-                Some(_) if annotation("helm.sh/resource-policy") != Some("keep") => {
+                Some(_) if has_operator && annotation("helm.sh/resource-policy") != Some("keep") => {
                     "have the chart annotate it with helm.sh/resource-policy: keep"
                 }
                 _ => continue,
@@ -165,7 +171,8 @@ impl Site<'_> {
         }
     }
 
-    async fn save(&self, object: Value) -> Result<(), StepError> {
+    /// Saves `object` as the resource, once the API server has shown that we may apply it.
+    pub(crate) async fn save(&self, object: Value) -> Result<(), StepError> {
         let object = written(object);
         self.workload().await?.nexus.try_apply(self.name(), &object).await?;
         save(&self.resource_path(), &object.to_string())

@@ -12,15 +12,16 @@ use crate::k8s::node_fit::is_ready;
 use crate::k8s::object::Object;
 use crate::k8s::pods;
 use crate::k8s::watch::Watched;
+use crate::manifests::bundle::Bundle;
 use crate::manifests::workload_objects::WorkloadObjects;
 use crate::workload::deploy;
 use crate::{Site, StepError};
 
-/// The custom resource of a pair at one site, with its pods and volumes.
+/// The objects of a pair at one site, with its pods and volumes.
 pub(crate) struct Workload {
     pub(crate) nexus: Object,
     pub(crate) pods: Api<Pod>,
-    client: kube::Client,
+    pub(super) client: kube::Client,
     pub(crate) resource: WorkloadObjects,
     claims: BTreeSet<String>,
     /// From the bundle; the claims at the site may use other volumes by now.
@@ -57,13 +58,22 @@ impl WorkloadState {
 impl Site<'_> {
     /// Where its workload is, whether that exists or not.
     pub(crate) async fn workload(&self) -> Result<Workload, StepError> {
-        let client = self.kube()?.clone();
         let bundle = self.ctx.bundle()?;
-        let resource = deploy::load(self.ctx, Some(&bundle))?;
+        self.workload_of(deploy::load(self.ctx, Some(&bundle))?, Some(&bundle)).await
+    }
+
+    /// The same for objects that were read already.
+    pub(crate) async fn workload_of(
+        &self,
+        resource: WorkloadObjects,
+        bundle: Option<&Bundle>,
+    ) -> Result<Workload, StepError> {
+        let client = self.kube()?.clone();
         let nexus = resource.at(&client).await?;
         let pods = Api::namespaced(client.clone(), &resource.namespace);
-        let claims = bundle.claims.iter().map(|pair| pair.claim.name.clone()).collect();
-        let volumes = bundle.claims.iter().map(|pair| pair.volume.name.clone()).collect();
+        let all = || bundle.iter().flat_map(|bundle| &bundle.claims);
+        let claims = all().map(|pair| pair.claim.name.clone()).collect();
+        let volumes = all().map(|pair| pair.volume.name.clone()).collect();
         Ok(Workload { nexus, pods, client, resource, claims, volumes })
     }
 

@@ -1,4 +1,5 @@
-//! Stops Nexus at a site by deleting its custom resource: the operator restores anything else that is deleted.
+//! Stops Nexus at a site by deleting its resource: the custom resource, whose operator restores anything else that is deleted, or the
+//! StatefulSet or Deployment, whose related objects stay.
 //!
 //! In: the API server of that site. Out: [`Verdict::Confirmed`] once that server reports that the resource does
 //! not exist, that no pod mounts a claim of the pair, and that no volume of the pair is attached to a node. A request
@@ -30,7 +31,7 @@ use crate::k8s::object::{Object, run_of};
 use crate::k8s::pods;
 use crate::manifests::references::is_part_of;
 use crate::workload::state::{Workload, WorkloadState};
-use crate::{Context, Site, StepError};
+use crate::{Context, ReadContext, Site, StepError};
 
 /// A site that gives no answer for this long is not asked any more.
 pub(crate) const GIVE_UP: Duration = Duration::from_secs(4);
@@ -406,6 +407,6 @@ impl Stopping<'_> {
 }
 
 /// Where the copy of the resource that `run` has deleted is kept.
-pub(crate) fn copy_path(ctx: &Context, run: &str) -> PathBuf {
+pub(crate) fn copy_path(ctx: &ReadContext, run: &str) -> PathBuf {
     ctx.folder_of(run).join("fenced-resource.json")
 }

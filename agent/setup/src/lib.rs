@@ -34,6 +34,10 @@ use std::path::PathBuf;
 use anyhow::{Context as _, Result, bail};
 use secrecy::{ExposeSecret as _, SecretString};
 use serde_json::Value;
+use understudy_actions::helm;
+use understudy_actions::manifest::Manifest;
+use understudy_actions::references::is_built_in;
+use understudy_actions::related::Stage;
 use understudy_clients::nexus::{NexusApi, known};
 use understudy_config::{ConnectTo, Credentials, Destination, Place, SecretRef};
 use url::{Host, Url};
@@ -146,13 +150,14 @@ pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, show: &dyn Fn(
         standby.inspect_err(|error| missing.push(format!("{} is out of reach: {error:#}", wanted.standby.name))).ok();
 
     let workload = choose(&active, &wanted, prompter).await?;
-    let resource = format!("{}/{}", workload.namespace, workload.name);
+    let resource = workload.title();
     show(&format!(
         "Nexus        {resource} ({} at {})",
         workload.object["kind"].as_str().unwrap_or_default(),
         active.name
     ));
     let mut parts = workload.parts(&active.cluster).await?;
+    related_lines(&workload, &parts).iter().for_each(|line| show(line));
     for volume in &parts.volumes {
         show(&format!("volume       {}/{} (claim {})", volume.pool, volume.image, volume.claim));
     }
@@ -309,8 +314,8 @@ fn write(folder: &Folder, own: &Settings, wanted: &InitOptions, tsig: Option<&Ke
 }
 
 async fn choose(active: &Site, wanted: &InitOptions, prompter: &Prompter) -> Result<Workload> {
-    let mut all = workload::all(&active.cluster).await?;
-    let names: Vec<String> = all.iter().map(|one| format!("{}/{}", one.namespace, one.name)).collect();
+    let mut all = workload::all(&active.cluster, wanted.nexus.as_deref()).await?;
+    let names: Vec<String> = all.iter().map(Workload::title).collect();
     let chosen = match (&wanted.nexus, &names[..]) {
         (_, []) => bail!(
             "no Nexus was found at {}: neither a resource of that kind, nor a workload with its image and a volume",
@@ -325,7 +330,27 @@ async fn choose(active: &Site, wanted: &InitOptions, prompter: &Prompter) -> Res
             prompter.choice(&format!("{} has several Nexus", active.name), &names, "--nexus NAMESPACE/NAME")?
         }
     };
-    Ok(all.swap_remove(chosen))
+    let workload = all.swap_remove(chosen);
+    workload.refusal().map_or(Ok(workload), |why| bail!("{why}"))
+}
+
+/// A line for the Helm release, and one for each related object.
+fn related_lines(workload: &Workload, parts: &Parts) -> Vec<String> {
+    let release = helm::release_of(&workload.object).filter(|_| is_built_in(&workload.object));
+    let record = parts.related.iter().find(|one| Stage::of(one, &workload.namespace) == Stage::Record);
+    let of_release = release.map(|name| match record.and_then(helm::revision) {
+        Some(revision) => format!("release      {name}, revision {revision} (Helm)"),
+        None => format!("release      {name} has no record in a Secret, so Helm will not list it after a failover"),
+    });
+    let of_object = |one: &Manifest| match Stage::of(one, &workload.namespace) {
+        Stage::BeforePod => Some(format!("object       {} {}", one.kind, one.name)),
+        Stage::Publish => Some(format!("object       {} {} (created after the approval)", one.kind, one.name)),
+        Stage::Never => {
+            Some(format!("object       {} {} (never created: it must exist at the standby)", one.kind, one.name))
+        }
+        Stage::Record => None,
+    };
+    of_release.into_iter().chain(parts.related.iter().filter_map(of_object)).collect()
 }
 
 /// The public URL, at which a Nexus must respond now, and the other host names.
@@ -336,7 +361,7 @@ async fn public_place(
     wanted: &InitOptions,
     show: &dyn Fn(&str),
 ) -> Result<(Place, BTreeSet<String>)> {
-    let published = workload.published(&active.cluster, &parts.pod).await?;
+    let published = workload.published(&active.cluster, parts).await?;
     let (url, from) = match &wanted.url {
         Some(url) => (url.clone(), "as given"),
         None => workload.url(&published).context("what users call Nexus was not found: use --url URL")?,
@@ -438,7 +463,8 @@ fn objects(folder: &Folder, workload: &Workload, parts: &Parts) -> Result<()> {
         }
         Ok(serde_saphyr::to_string(&object)?)
     };
-    folder.renew(&format!("{}.yaml", workload.name), &text(&workload.object)?)?;
+    let all = [&workload.object].into_iter().chain(parts.related.iter().map(|one| &one.object));
+    folder.renew(&format!("{}.yaml", workload.name), &all.map(text).collect::<Result<Vec<_>>>()?.join("---\n"))?;
     for object in &parts.objects {
         let field = |pointer: &str| object.pointer(pointer).and_then(Value::as_str).unwrap_or_default().to_lowercase();
         let name = format!("{}/{}-{}.yaml", workload.name, field("/kind"), field("/metadata/name"));

@@ -10,6 +10,9 @@ use crate::workload::Workload;
 
 const OWN: &str = include_str!("../../../deploy/kubernetes/standby-account.yaml");
 const OTHER: &str = include_str!("../../../deploy/kubernetes/primary-fence.yaml");
+/// What each of them needs in addition for a Nexus without an operator.
+const OWN_RELATED: &str = include_str!("../../../deploy/kubernetes/standby-related.yaml");
+const OTHER_RELATED: &str = include_str!("../../../deploy/kubernetes/primary-related.yaml");
 
 /// A service account, and the Secret with its token, which does not expire.
 pub struct Account {
@@ -57,7 +60,7 @@ fn granted(kind: &str, metadata: &Value, rule: &Value, subjects: &[Value]) -> [V
 /// # Errors
 /// If the manifest cannot be read.
 pub fn own(workload: &Workload, namespaces: &[String]) -> Result<Account> {
-    account(OWN, workload, namespaces)
+    account([OWN, OWN_RELATED], workload, namespaces)
 }
 
 /// The account of the other site's daemon.
@@ -65,12 +68,13 @@ pub fn own(workload: &Workload, namespaces: &[String]) -> Result<Account> {
 /// # Errors
 /// If the manifest cannot be read.
 pub fn other(workload: &Workload, namespaces: &[String]) -> Result<Account> {
-    account(OTHER, workload, namespaces)
+    account([OTHER, OTHER_RELATED], workload, namespaces)
 }
 
 /// `namespaces` are those that exist in the cluster. Permissions in others are left out, because the API server would
 /// refuse them.
-fn account(text: &str, workload: &Workload, namespaces: &[String]) -> Result<Account> {
+fn account([base, related]: [&str; 2], workload: &Workload, namespaces: &[String]) -> Result<Account> {
+    let text = if workload.group == "apps" { format!("{base}---\n{related}") } else { base.to_owned() };
     let shipped = manifest::read_bytes("the shipped manifest", text.as_bytes())?;
     let mut objects: Vec<Value> = shipped.into_iter().map(|one| one.object).collect();
     objects.iter_mut().for_each(|object| rename(object, workload));
@@ -105,6 +109,7 @@ fn rename(value: &mut Value, workload: &Workload) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::pod::items;
 
     fn workload() -> Workload {
         let (namespace, name) = ("tools".into(), "nexus".into());
@@ -119,6 +124,23 @@ mod tests {
             assert!(!text.contains(gone), "{gone} in {text}");
         }
         assert!(text.contains("rook-ceph"), "{text}");
+    }
+
+    #[test]
+    fn only_a_nexus_without_an_operator_gets_rights_for_its_services_and_none_for_roles() {
+        let verbs = |workload: &Workload, resource: &str| {
+            let objects = own(workload, &[]).unwrap().objects;
+            let rules = objects.iter().flat_map(|one| items(&one["rules"]));
+            let of_resource = rules.filter(|rule| items(&rule["resources"]).any(|name| name == resource));
+            of_resource.flat_map(|rule| items(&rule["verbs"]).cloned()).collect::<Vec<Value>>()
+        };
+        let with_operator = Workload { group: "example.org".into(), ..workload() };
+
+        assert!(verbs(&workload(), "services").contains(&json!("create")));
+        assert!(!verbs(&with_operator, "services").contains(&json!("create")));
+        for resource in ["roles", "rolebindings", "clusterroles", "clusterrolebindings"] {
+            assert_eq!(verbs(&workload(), resource), ["get"]);
+        }
     }
 
     #[test]

@@ -53,9 +53,10 @@ pub async fn renew(wanted: InitOptions, show: &dyn Fn(&str)) -> Result<Output> {
         settings.display()
     );
     let (mut active, mut standby) = futures::try_join!(Site::open(&wanted.active), Site::open(&wanted.standby))?;
-    let mut all = workload::all(&active.cluster).await?;
     let mut missing = Vec::new();
     for pair in config.pairs.iter().filter(|pair| pair.purpose().is_failover()) {
+        let title = format!("{}/{}", pair.namespace.as_deref().unwrap_or_default(), pair.name);
+        let mut all = workload::all(&active.cluster, Some(&title)).await?;
         let is_named = |one: &workload::Workload| Some(&one.namespace) == pair.namespace.as_ref();
         let position =
             all.iter().position(|one| is_named(one) && one.name == pair.name).or(all.iter().position(is_named));

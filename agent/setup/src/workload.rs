@@ -7,7 +7,9 @@ use std::collections::BTreeSet;
 use anyhow::{Result, bail};
 use serde_json::Value;
 use understudy_actions::ceph_csi;
-use understudy_actions::references::{References, is_part_of};
+use understudy_actions::discover::{self, Found};
+use understudy_actions::manifest::Manifest;
+use understudy_actions::references::{is_built_in, is_part_of, is_pod_of};
 use url::Url;
 
 use crate::cluster::{Cluster, name_of};
@@ -48,6 +50,8 @@ pub struct Parts {
     pub volumes: Vec<Volume>,
     /// Claims, volumes, Secrets and ConfigMaps, to be restored.
     pub objects: Vec<Value>,
+    /// What belongs to a StatefulSet or Deployment: its Services, Ingresses and so on, and the record of its Helm release.
+    pub related: Vec<Manifest>,
     /// Every Secret of the namespace: one of them may hold the administrator's password.
     pub secrets: Vec<Value>,
 }
@@ -66,11 +70,13 @@ fn text<'v>(object: &'v Value, pointer: &str) -> Option<&'v str> {
     object.pointer(pointer).and_then(Value::as_str).filter(|text| !text.is_empty())
 }
 
-/// Every Nexus in the cluster: custom resources, and workloads that run a Nexus image on their own volume.
+/// Every Nexus in the cluster: custom resources, or else workloads that run a Nexus image on their own volume.
+///
+/// - `wanted`: `NAMESPACE/NAME`. If no custom resource has it, workloads are searched too.
 ///
 /// # Errors
 /// If the API server does not answer.
-pub async fn all(cluster: &Cluster) -> Result<Vec<Workload>> {
+pub async fn all(cluster: &Cluster, wanted: Option<&str>) -> Result<Vec<Workload>> {
     let mut found = Vec::new();
     let groups = cluster.get("/apis").await?.unwrap_or_default();
     for group in groups["groups"].as_array().into_iter().flatten() {
@@ -89,7 +95,7 @@ pub async fn all(cluster: &Cluster) -> Result<Vec<Workload>> {
             found.extend(list.into_iter().filter_map(|object| workload(object, name, version, "Nexus", plural)));
         }
     }
-    if found.is_empty() {
+    if !found.iter().any(|one| wanted.is_none_or(|wanted| wanted == one.title())) {
         for (kind, plural) in [("StatefulSet", "statefulsets"), ("Deployment", "deployments")] {
             let list = cluster.list(&format!("/apis/apps/v1/{plural}")).await?;
             let own = list.into_iter().filter(runs_nexus);
@@ -123,6 +129,37 @@ pub fn claims_of(spec: &Value) -> impl Iterator<Item = String> + '_ {
 }
 
 impl Workload {
+    /// `NAMESPACE/NAME`.
+    pub fn title(&self) -> String {
+        format!("{}/{}", self.namespace, self.name)
+    }
+
+    /// Why a StatefulSet or Deployment cannot be protected, with the alternative.
+    pub fn refusal(&self) -> Option<String> {
+        let spec = Some(&self.object["spec"]).filter(|_| is_built_in(&self.object))?;
+        let owners = self.object["metadata"]["ownerReferences"].as_array().into_iter().flatten();
+        let owner = owners
+            .filter(|owner| owner["controller"] == true)
+            .find_map(|owner| text(owner, "/kind").zip(text(owner, "/name")));
+        let why = match (spec["replicas"].as_u64().unwrap_or(1), owner) {
+            (_, Some((kind, name))) => format!(
+                "belongs to {kind} {name}, whose operator would undo a fence. Write the settings by hand, with that resource as \
+                 deploy.manifest (docs/manual-setup.md)"
+            ),
+            (0, _) => "has 0 replicas: start Nexus first".to_owned(),
+            (replicas @ 2.., _) => format!(
+                "has {replicas} replicas, which share a PostgreSQL database and blob stores that no RBD mirror covers. Run one replica, or \
+                 replicate those yourself and let understudy only switch the name (docs/install.md)"
+            ),
+            _ if spec["persistentVolumeClaimRetentionPolicy"]["whenDeleted"] == "Delete" => {
+                "has persistentVolumeClaimRetentionPolicy.whenDeleted: Delete, so stopping it would delete its data. Set that to Retain"
+                    .to_owned()
+            }
+            _ => return None,
+        };
+        Some(format!("{} {why}", name_of(&self.object)))
+    }
+
     fn is_own(&self, object: &Value) -> bool {
         is_part_of(object, &self.name)
     }
@@ -134,7 +171,7 @@ impl Workload {
     pub async fn parts(&self, cluster: &Cluster) -> Result<Parts> {
         let core = format!("/api/v1/namespaces/{}", self.namespace);
         let pods = cluster.list(&format!("{core}/pods")).await?;
-        let pods: Vec<&Value> = pods.iter().filter(|pod| self.is_own(pod)).collect();
+        let pods: Vec<&Value> = pods.iter().filter(|pod| is_pod_of(pod, &self.object)).collect();
         let mut claims: BTreeSet<String> = pods.iter().flat_map(|pod| claims_of(&pod["spec"])).collect();
         if claims.is_empty() {
             let all = cluster.list(&format!("{core}/persistentvolumeclaims")).await?;
@@ -154,7 +191,11 @@ impl Workload {
             parts.volumes.push(volume_of(&claim, &volume)?);
             parts.objects.extend([claim, volume]);
         }
-        let mut named = References::default();
+        let Found { related, data: mut named } = match is_built_in(&self.object) {
+            true => discover::related(&cluster.client(), &self.object).await?,
+            false => Found::default(),
+        };
+        parts.related = related;
         pods.iter().map(|pod| &pod["spec"]).chain([&self.object["spec"]]).for_each(|spec| named.add(spec));
         for (plural, names) in [("secrets", &named.secrets), ("configmaps", &named.config_maps)] {
             for name in names {
@@ -177,7 +218,14 @@ impl Workload {
     ///
     /// # Errors
     /// If the API server does not answer.
-    pub async fn published<'p>(&self, cluster: &Cluster, pod: &'p Pod) -> Result<Published<'p>> {
+    pub async fn published<'p>(&self, cluster: &Cluster, parts: &'p Parts) -> Result<Published<'p>> {
+        let pod = &parts.pod;
+        if is_built_in(&self.object) {
+            let of_kind = |kind: &str| {
+                parts.related.iter().filter(|one| one.kind == kind).map(|one| one.object.clone()).collect()
+            };
+            return Ok(Published { pod, services: of_kind("Service"), ingresses: of_kind("Ingress") });
+        }
         let own = |one: &Value| self.is_own(one) || text(one, "/metadata/name") == Some(&self.name);
         let mut services = cluster.list(&format!("/api/v1/namespaces/{}/services", self.namespace)).await?;
         services.retain(own);
@@ -254,5 +302,22 @@ mod tests {
         let set = |image: &str| json!({ "spec": { "volumeClaimTemplates": [{}], "template": { "spec": { "containers": [{ "image": image }] } } } });
         assert!(runs_nexus(&set("sonatype/nexus3:3.71.0")));
         assert!(!runs_nexus(&set("postgres:16")));
+    }
+
+    #[test]
+    fn a_workload_that_cannot_be_protected_is_refused_with_its_reason() {
+        let refusal = |metadata: Value, spec: Value| {
+            let mut object = json!({ "metadata": metadata, "spec": spec });
+            object["metadata"]["name"] = json!("nexus");
+            object["metadata"]["namespace"] = json!("tools");
+            workload(object, "apps", "apps/v1", "StatefulSet", "statefulsets").unwrap().refusal()
+        };
+        let owned = json!({ "ownerReferences": [{ "controller": true, "kind": "Repository", "name": "main" }] });
+        let deleting = json!({ "persistentVolumeClaimRetentionPolicy": { "whenDeleted": "Delete" } });
+
+        assert_eq!(refusal(json!({}), json!({ "replicas": 1 })), None);
+        assert!(refusal(json!({}), json!({ "replicas": 3 })).unwrap().contains("3 replicas"));
+        assert!(refusal(owned, json!({})).unwrap().contains("Repository main"));
+        assert!(refusal(json!({}), deleting).unwrap().contains("Retain"));
     }
 }

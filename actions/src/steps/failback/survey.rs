@@ -17,6 +17,7 @@ use crate::k8s::pods;
 use crate::rbd::claims::{image_at, images_of};
 use crate::rbd::{change_again, snapshots};
 use crate::route::current;
+use crate::workload::way_back;
 use crate::{Context, ReadContext, Site, StepDone, StepError};
 
 /// What the last pass, `verify` and the route add to the start of Nexus, in seconds.
@@ -43,6 +44,10 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     users::refuse_unless_here(ctx, users::routed(ctx).await)?;
     let clone = serving::find(ctx).await?;
     let sites = ReturnSites::with(ctx, &clone).await?;
+    let resource = sites.there.last_resource(&clone.run).await?;
+    if let Some(warning) = way_back::check(&ctx.way_back(), &resource).await? {
+        ctx.warn(Some("release"), warning).await?;
+    }
     ctx.gate.progress("reading what has changed at both sites".into());
     let Survey { difference, room, interruption } = survey(ctx, &sites).await?;
     // An empty diff changes nothing.
@@ -55,7 +60,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
             format!("`rbd import-diff` must work at {}; through `kubectl exec` it needs `-i`", sites.there.name());
         StepError::permanent(what).because(error)
     })?;
-    sites.there.save_last_resource(ctx, &clone.run).await?;
+    sites.there.save(resource).await?;
     clone.note(ctx).await?;
     Ok(StepDone::with_detail(format!("{}; {room}; {interruption}", amount(&difference))))
 }
@@ -71,9 +76,12 @@ pub async fn preview(ctx: ReadContext) -> Result<Vec<String>, StepError> {
     let clone = serving::by_claim(&ctx).await?;
     serving::confirm_writable(&ctx).await?;
     let sites = ReturnSites::new(ctx.way_back(), &clone, &images, None).await?;
+    let warning = way_back::check(&ctx.way_back(), &sites.there.last_resource(&clone.run).await?).await?;
     let Survey { difference, room, interruption } = survey(&ctx, &sites).await?;
-    let (here, there, ReturnSites { clone, image, .. }) = (sites.here.name(), sites.there.name(), &sites);
-    Ok(vec![
+    let here = sites.here.name();
+    let there = sites.there.name();
+    let ReturnSites { clone, image, .. } = &sites;
+    let steps = [
         format!("1. Uploads that only {there} has are copied to {here}. Those that cannot be copied are listed."),
         format!("2. Nexus at {there} stops. A snapshot keeps all that {image} has now, until you remove it."),
         format!(
@@ -83,7 +91,8 @@ pub async fn preview(ctx: ReadContext) -> Result<Vec<String>, StepError> {
         "   The same amount is read back for the comparison, and copied once more by rbd-mirror.".into(),
         format!("4. While the last changes are copied and Nexus starts at {there}, {interruption}."),
         format!("5. The route is switched. The clone is deleted when {here} has a recovery point with all its data."),
-    ])
+    ];
+    Ok(steps.into_iter().chain(warning).collect())
 }
 
 async fn survey(ctx: &ReadContext, sites: &ReturnSites<'_>) -> Result<Survey, StepError> {

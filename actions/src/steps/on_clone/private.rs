@@ -2,7 +2,7 @@
 //!
 //! [`unpublished`] changes the chart values that publish Nexus, and none that changes the pod, so reverting them after
 //! the approval restarts nothing. [`published`] reads what the chart has actually created. Anything else must be
-//! handled by `clone.private`.
+//! handled by `clone.private`. A StatefulSet or Deployment needs neither: its Services do not exist yet.
 
 use std::collections::BTreeMap;
 
@@ -13,6 +13,8 @@ use serde_json::{Map, Value, json};
 
 use crate::StepError;
 use crate::k8s::watch::Watched;
+use crate::manifests::references::is_built_in;
+use crate::manifests::related::is_open_type;
 use crate::manifests::workload_objects::merge;
 
 /// The keys below which charts describe external access, which `enabled` turns on or off.
@@ -31,7 +33,9 @@ const NO_HOST: &str = ".understudy.invalid";
 /// `object` as it may run before the approval.
 pub(super) fn unpublished(object: &Value, private: &Value) -> Value {
     let mut object = object.clone();
-    if let Some(spec) = object.get_mut("spec") {
+    if !is_built_in(&object)
+        && let Some(spec) = object.get_mut("spec")
+    {
         hide(spec, false);
     }
     merge(&mut object, private);
@@ -75,15 +79,10 @@ fn hide(value: &mut Value, is_service: bool) {
 /// Without a `type` the default of the chart counts, and that of Alauda's and Sonatype's is NodePort.
 fn publishes_a_service(fields: &Map<String, Value>, is_service: bool) -> bool {
     if let Some(service_type) = fields.get("type").and_then(Value::as_str) {
-        return is_open(service_type);
+        return is_open_type(service_type);
     }
     let is_enabled = fields.get("enabled") == Some(&json!(true));
     (is_service && (is_enabled || fields.contains_key("nodePort"))) || (is_enabled && fields.contains_key("registries"))
-}
-
-/// Whether a Service of this type is reached from outside its cluster.
-fn is_open(service_type: &str) -> bool {
-    matches!(service_type, "NodePort" | "LoadBalancer")
 }
 
 /// The Service or Ingress that publishes a pod with `labels`, if there is one.
@@ -95,7 +94,7 @@ pub(super) async fn published(
     let mut services = Watched::<Service>::of_namespace(client, "services", namespace).list().await?.items;
     services.retain(|service| selects(service, labels));
     let is_outside =
-        |service: &&Service| service.spec.as_ref().and_then(|spec| spec.type_.as_deref()).is_some_and(is_open);
+        |service: &&Service| service.spec.as_ref().and_then(|spec| spec.type_.as_deref()).is_some_and(is_open_type);
     if let Some(service) = services.iter().find(is_outside) {
         return Ok(Some(format!("Service {}", service.name_any())));
     }

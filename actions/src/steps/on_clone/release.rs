@@ -1,7 +1,7 @@
 //! Step `release`: Nexus on the clone takes writes, and may be reached.
 //!
 //! It runs when Nexus is ready and the old site can no longer write. It marks the image, releases the read-only
-//! mode, applies the regular custom resource, and removes the isolation. Each part is safe to repeat. Start reading at [`run`].
+//! mode, creates the related objects, applies the regular resource, and removes the isolation. Each part is safe to repeat. Start reading at [`run`].
 
 use understudy_core::ImageMark;
 
@@ -27,9 +27,12 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let local = ctx.local();
     let (app, ()) = tokio::try_join!(local.isolated_app(&bundle), mark)?;
     app.release(ctx).await?;
-    let publish = async { resource.at(client).await?.apply(ctx, &resource.object).await };
+    let workload = local.workload_of(resource, Some(&bundle)).await?;
     let [policy, _] = isolation::policies(client, &bundle, &clone);
-    tokio::try_join!(publish, objects::delete(ctx, &policy, &clone))?;
+    // The NetworkPolicies of Nexus come before ours goes.
+    workload.publish(ctx, Some(&bundle)).await?;
+    let resource = workload.put(ctx, ctx.input.run.as_str(), &workload.resource.object);
+    tokio::try_join!(resource, objects::delete(ctx, &policy, &clone))?;
     // A run that an earlier release began still has its init pod.
     objects::delete(ctx, &Object::core(client, &bundle.namespace, "Pod", &clone.name), &clone).await?;
     Ok(StepDone::with_detail(format!("Nexus on {} takes writes", clone.image()?)))

@@ -35,7 +35,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let mut resource = deploy::load(ctx, Some(&bundle))?;
     let publish = json!([{ "op": "replace", "path": "/spec", "value": resource.object["spec"] }]);
     resource.object = unpublished(&resource.object, &ctx.pair.clone.private);
-    resource.object["metadata"]["annotations"][PUBLISH] = json!(publish.to_string());
+    if !resource.is_workload() || publish[0]["value"] != resource.object["spec"] {
+        resource.object["metadata"]["annotations"][PUBLISH] = json!(publish.to_string());
+    }
     let nexus = resource.at(client).await?;
     let found = nexus.get().await?;
     if found.as_ref().is_some_and(|found| run_of(found) != Some(&clone.run)) {
@@ -82,9 +84,11 @@ async fn inspect(ctx: &Context, bundle: &Bundle, template: &PodTemplate) -> Resu
         published(client, &bundle.namespace, pod.labels()),
     )?;
     if let Some(what) = exposed {
-        return Err(StepError::permanent(format!(
-            "{what} publishes the prepared Nexus: switch it off by clone.private, a merge patch for deploy.manifest"
-        )));
+        let fix = match deploy::load(ctx, None)?.is_workload() {
+            true => "delete it, because a failover creates it after the approval",
+            false => "switch it off by clone.private, a merge patch for deploy.manifest",
+        };
+        return Err(StepError::permanent(format!("{what} publishes the prepared Nexus: {fix}")));
     }
     let warnings = [("policies", unlisted), ("restart", restart(ctx, pod, template)), ("chown", ownership::cost(pod))];
     for (key, warning) in warnings {

@@ -8,13 +8,14 @@ use std::time::Duration;
 
 use kube::ResourceExt;
 use kube::api::DynamicObject;
+use serde::Serialize;
 use serde_json::json;
 use understudy_clients::rbd::Cli;
 use understudy_core::{ImageName, Routed, Step};
 
 use super::{HERE, image_there, storage};
 use crate::context::poller::Poller;
-use crate::context::state_file::save;
+use crate::context::state_file::{as_file_name, save};
 use crate::context::verdict::Verdict;
 use crate::k8s::object::Object;
 use crate::k8s::replication::{OWNER, resource};
@@ -24,6 +25,7 @@ use crate::rbd::claims::{ExistingObject, claim_and_volume, find, image_at};
 use crate::rbd::images::exists;
 use crate::route::current;
 use crate::workload::stop::Stop;
+use crate::workload::uninstall::Removed;
 use crate::{Context, StepDone, StepError};
 
 /// Nexus is given time to stop, and its node time to release the volume.
@@ -40,6 +42,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let bundle = ctx.bundle()?;
     refuse_if_in_use(ctx, &bundle, &here).await?;
     stop(ctx).await?;
+    remove_related(ctx).await?;
     remove_objects(ctx, &bundle).await?;
     let kept = set_aside(ctx, &here).await?;
     Ok(StepDone::with_detail(format!("Nexus at {} is gone; its data stays on {kept}", ctx.standby_site())))
@@ -67,6 +70,15 @@ async fn stop(ctx: &Context) -> Result<(), StepError> {
             Err(StepError::transient(format!("Nexus at {} is not proven to be stopped: {why}", ctx.standby_site())))
         }
     }
+}
+
+/// The copies are for starting the old Nexus again. Secrets are not stored unencrypted.
+async fn remove_related(ctx: &Context) -> Result<(), StepError> {
+    let workload = ctx.local().workload().await?;
+    for one in workload.related_to_remove(Removed::All).await?.iter().filter(|one| one.kind != "Secret") {
+        keep(ctx, &as_file_name(&format!("{}-{}", one.kind, one.name)), &one.object)?;
+    }
+    workload.remove_related(ctx, Removed::All).await.map(drop)
 }
 
 /// Removes claim and volume. The reclaim policy is set to `Retain` first, so that the image stays.
@@ -112,8 +124,8 @@ async fn replication_of(
 }
 
 /// Saves a copy of an object before it is deleted, so that the old Nexus can be started again.
-fn keep(ctx: &Context, kind: &str, object: &DynamicObject) -> Result<(), StepError> {
-    let path = ctx.folder_of(ctx.input.run.as_str()).join(format!("{kind}.json"));
+fn keep(ctx: &Context, name: &str, object: &impl Serialize) -> Result<(), StepError> {
+    let path = ctx.folder_of(ctx.input.run.as_str()).join(format!("{name}.json"));
     if path.exists() {
         return Ok(());
     }

@@ -2,6 +2,7 @@
 
 use super::roles;
 use crate::rbd::replications::of_claims;
+use crate::workload::way_back;
 use crate::{Context, Move, Site, StepDone, StepError};
 
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
@@ -14,7 +15,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
                 "without `nexus` in the settings nothing can verify {site}: request a switchover from a daemon at {site}"
             )));
         }
-        to.saved_resource()?;
+        if let Some(warning) = way_back::check(&ctx.way_back(), &to.saved_resource()?).await? {
+            ctx.warn(Some("release"), warning).await?;
+        }
     }
     refuse_existing(&to).await?;
     // The promotion will have to read them.

@@ -1,0 +1,138 @@
+//! The objects that belong to a StatefulSet or Deployment of Nexus, and when a run creates each. An operator makes them itself.
+//!
+//! Pure. Start reading at [`Stage`] and [`select`].
+
+use kube::api::{ApiResource, GroupVersionKind};
+use serde_json::{Value, json};
+
+use crate::k8s::object::Object;
+use crate::manifests::helm;
+use crate::manifests::manifest::Manifest;
+use crate::manifests::references::has_labels;
+
+/// The kinds that a run creates beside the resource of Nexus. `deploy/chart/templates/related.yaml` has the rights for them.
+pub(crate) const KINDS: [(&str, &str); 5] = [
+    ("v1", "ServiceAccount"),
+    ("v1", "Service"),
+    ("networking.k8s.io/v1", "Ingress"),
+    ("networking.k8s.io/v1", "NetworkPolicy"),
+    ("gateway.networking.k8s.io/v1", "HTTPRoute"),
+];
+
+/// When a run creates an object.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Stage {
+    /// Before the pod, which needs it.
+    BeforePod,
+    /// After the approval, because it lets traffic in.
+    Publish,
+    /// Last: Helm's record of the release. Until then no `helm upgrade` can publish a prepared Nexus.
+    Record,
+    /// Never: a role, a cluster-wide object, or any other kind. `preflight` names it.
+    Never,
+}
+
+impl Stage {
+    /// That of an object of the Nexus in `namespace`.
+    #[must_use]
+    pub fn of(manifest: &Manifest, namespace: &str) -> Self {
+        let kind = (manifest.api_version.as_str(), manifest.kind.as_str());
+        match kind.1 {
+            _ if manifest.namespace().is_some_and(|own| own != namespace) => Self::Never,
+            _ if helm::is_record(&manifest.object) => Self::Record,
+            _ if !KINDS.contains(&kind) => Self::Never,
+            "ServiceAccount" => Self::BeforePod,
+            _ => Self::Publish,
+        }
+    }
+}
+
+pub(crate) fn kind_of(api_version: &str, kind: &str) -> GroupVersionKind {
+    let (group, version) = api_version.rsplit_once('/').unwrap_or(("", api_version));
+    GroupVersionKind::gvk(group, version, kind)
+}
+
+/// Where an object of one of the [`KINDS`], or of the core API, is at an API server.
+pub(crate) fn at(client: &kube::Client, namespace: &str, manifest: &Manifest) -> Object {
+    let resource = ApiResource::from_gvk(&kind_of(&manifest.api_version, &manifest.kind));
+    Object::new(client, &resource, Some(namespace), &manifest.name)
+}
+
+/// Those of `all` objects of its namespace that belong to `resource`: the objects of its Helm release, the service account of its
+/// pod with its bindings, and what leads to that pod.
+pub(crate) fn select(resource: &Value, mut all: Vec<Manifest>) -> Vec<Manifest> {
+    // A controller that has made an object will do so at the other site too.
+    all.retain(|one| {
+        !is_of_daemon(one)
+            && !items(&one.object["metadata"]["ownerReferences"]).any(|owner| owner["controller"] == true)
+    });
+    let release = helm::release_of(resource);
+    let pod = &resource["spec"]["template"];
+    let account = pod["spec"]["serviceAccountName"].as_str().filter(|name| *name != "default");
+    let services: Vec<String> =
+        all.iter().filter(|one| is_service_of(one, resource)).map(|one| one.name.clone()).collect();
+    all.retain(|one| {
+        let spec = &one.object["spec"];
+        release.is_some() && helm::release_of(&one.object) == release
+            || match one.kind.as_str() {
+                "ServiceAccount" => account == Some(&one.name),
+                "RoleBinding" => items(&one.object["subjects"]).any(|subject| {
+                    subject["kind"] == "ServiceAccount" && account.is_some_and(|name| subject["name"] == name)
+                }),
+                "Service" => services.contains(&one.name),
+                // One that selects every pod belongs to the namespace.
+                "NetworkPolicy" => has_labels(pod, &spec["podSelector"]["matchLabels"]),
+                _ => leads_to(spec, &services),
+            }
+    });
+    all
+}
+
+/// Whether `manifest` is a Service that selects the pods of `resource`.
+pub(crate) fn is_service_of(manifest: &Manifest, resource: &Value) -> bool {
+    manifest.kind == "Service" && has_labels(&resource["spec"]["template"], &manifest.object["spec"]["selector"])
+}
+
+/// Whether it is a Service that is reached from outside its cluster.
+pub(crate) fn is_open(service: &Value) -> bool {
+    service["spec"]["type"].as_str().is_some_and(is_open_type)
+}
+
+/// Whether a Service of this type is reached from outside its cluster.
+pub(crate) fn is_open_type(service_type: &str) -> bool {
+    matches!(service_type, "NodePort" | "LoadBalancer")
+}
+
+pub(crate) fn is_of_daemon(manifest: &Manifest) -> bool {
+    manifest.name == "understudy"
+        || manifest.name.starts_with("understudy-")
+        || manifest.object["metadata"]["labels"]["app.kubernetes.io/name"] == "understudy"
+}
+
+/// Only the kind and the name, for an object that no run creates.
+pub(crate) fn name_only(manifest: &Manifest) -> Manifest {
+    let mut metadata = json!({ "name": manifest.name });
+    if let Some(namespace) = manifest.namespace() {
+        metadata["namespace"] = json!(namespace);
+    }
+    let object = json!({ "apiVersion": manifest.api_version, "kind": manifest.kind, "metadata": metadata });
+    Manifest { object, ..manifest.clone() }
+}
+
+/// Whether the spec of an Ingress or an HTTPRoute has one of `services` as a backend.
+fn leads_to(spec: &Value, services: &[String]) -> bool {
+    let is_one = |backend: &Value| services.iter().any(|name| backend["name"] == **name);
+    match spec {
+        Value::Object(fields) => {
+            is_one(&spec["service"])
+                || items(&spec["backendRefs"]).any(is_one)
+                || fields.values().any(|field| leads_to(field, services))
+        }
+        Value::Array(list) => list.iter().any(|item| leads_to(item, services)),
+        _ => false,
+    }
+}
+
+fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}

@@ -1,0 +1,93 @@
+//! Creates the objects of Nexus at a site. Every start of Nexus goes through [`Workload::put`].
+//!
+//! What lets traffic in is created only by [`Workload::publish`], so a prepared Nexus is unpublished whatever its chart is. An object
+//! of a Helm release is left to Helm, so that `helm upgrade` can change it.
+
+use futures::future::try_join_all;
+use kube::api::DynamicObject;
+use serde_json::{Value, json};
+
+use crate::k8s::object::{Object, run_of, written};
+use crate::manifests::bundle::Bundle;
+use crate::manifests::helm::{self, Shares};
+use crate::manifests::related::{self, Stage};
+use crate::workload::state::Workload;
+use crate::{Context, StepError};
+
+impl Workload {
+    /// Creates or changes the resource of Nexus, and marks it as that of the run `owner`. Safe to repeat.
+    pub(crate) async fn put(&self, ctx: &Context, owner: &str, resource: &Value) -> Result<(), StepError> {
+        self.put_one(ctx, &self.nexus, owner, resource).await
+    }
+
+    /// Creates what the pod needs, and then the exported `resource`.
+    pub(crate) async fn deploy(&self, ctx: &Context, resource: &Value) -> Result<(), StepError> {
+        self.put_stage(ctx, Stage::BeforePod).await?;
+        self.put(ctx, ctx.input.run.as_str(), resource).await
+    }
+
+    /// Creates what leads to Nexus, and completes its Helm release. It changes no pod.
+    pub(crate) async fn publish(&self, ctx: &Context, bundle: Option<&Bundle>) -> Result<(), StepError> {
+        let claims = bundle.iter().flat_map(|bundle| &bundle.claims).map(|pair| &pair.claim);
+        let restored = bundle.iter().flat_map(|bundle| &bundle.before).chain(claims);
+        let of_release = restored.filter(|item| item.kind != "Namespace" && self.is_of_release(&item.object));
+        let objects: Vec<Object> = of_release
+            .map(|item| Object::core(&self.client, &self.resource.namespace, &item.kind, &item.name))
+            .collect();
+        let restored = try_join_all(objects.iter().map(|at| leave_restored_to_helm(ctx, at)));
+        tokio::try_join!(self.put_stage(ctx, Stage::Publish), restored)?;
+        self.put_stage(ctx, Stage::Record).await
+    }
+
+    /// Whether [`Workload::put`] has ended between creating the resource and leaving it to Helm.
+    pub(crate) fn is_half_put(&self, current: &DynamicObject, owner: &str) -> bool {
+        let mut managers =
+            current.metadata.managed_fields.iter().flatten().filter_map(|fields| fields.manager.as_deref());
+        self.is_of_release(&json!(current))
+            && run_of(current) == Some(owner)
+            && !managers.any(|name| name == helm::MANAGER)
+    }
+
+    /// An object that no run has made is kept as it is: it may have been adapted to this site.
+    async fn put_stage(&self, ctx: &Context, stage: Stage) -> Result<(), StepError> {
+        let place = |one| related::at(&self.client, &self.resource.namespace, one);
+        let objects: Vec<(Object, &Value)> =
+            self.resource.of_stage(stage).map(|one| (place(one), &one.object)).collect();
+        try_join_all(objects.iter().map(|(at, object)| self.put_unless_foreign(ctx, at, object))).await.map(drop)
+    }
+
+    async fn put_unless_foreign(&self, ctx: &Context, at: &Object, object: &Value) -> Result<(), StepError> {
+        match at.get().await? {
+            Some(found) if run_of(&found).is_none() => Ok(()),
+            _ => self.put_one(ctx, at, ctx.input.run.as_str(), object).await,
+        }
+    }
+
+    async fn put_one(&self, ctx: &Context, at: &Object, owner: &str, object: &Value) -> Result<(), StepError> {
+        if !self.is_of_release(object) {
+            return at.apply_for(ctx, owner, object).await.map(drop);
+        }
+        // It has our mark from its first moment.
+        if at.get().await?.is_none_or(|found| run_of(&found).is_none()) {
+            at.apply_for(ctx, owner, object).await?;
+        }
+        leave_to_helm(ctx, at, owner, object).await
+    }
+
+    pub(crate) fn is_of_release(&self, object: &Value) -> bool {
+        self.resource.release().is_some_and(|release| helm::release_of(object) == Some(release))
+    }
+}
+
+async fn leave_restored_to_helm(ctx: &Context, at: &Object) -> Result<(), StepError> {
+    let Some(found) = at.get().await? else { return Ok(()) };
+    let Some(owner) = run_of(&found) else { return Ok(()) };
+    leave_to_helm(ctx, at, owner, &written(json!(found))).await
+}
+
+/// Helm becomes an owner of the fields, and then we give them up.
+async fn leave_to_helm(ctx: &Context, at: &Object, owner: &str, object: &Value) -> Result<(), StepError> {
+    let Shares { helm, ours } = helm::shares(object);
+    at.apply_as(ctx, helm::MANAGER, helm).await?;
+    at.apply_for(ctx, owner, &ours).await.map(drop)
+}

@@ -1,0 +1,310 @@
+//! A Nexus without an operator, at two sites whose API servers only store objects.
+
+use std::io::Write as _;
+use std::sync::Arc;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use flate2::write::GzEncoder;
+use serde_json::{Value, json};
+use understudy_core::{Failure, Step};
+
+use super::uninstall::Removed;
+use super::{deploy, discover, way_back};
+use crate::exports::{in_use, round};
+use crate::manifests::manifest::{Manifest, read_bytes, read_file};
+use crate::manifests::related;
+use crate::manifests::workload_objects::WorkloadObjects;
+use crate::testing::kube::{Ledger, Shelf, bundle, server};
+use crate::testing::{Gate, context, pair};
+use crate::{Context, StepError};
+
+const RUN: &str = "nexus-7-failover";
+
+const PLAIN: &str = "
+{ apiVersion: apps/v1, kind: Deployment, metadata: { name: nexus, annotations: { deployment.kubernetes.io/revision: '4' } },
+  spec: { selector: { matchLabels: { app: nexus } }, template: { metadata: { labels: { app: nexus } }, spec: {
+    serviceAccountName: account, containers: [{ image: 'gz.example/sonatype/nexus3:3.76.0' }],
+    volumes: [{ persistentVolumeClaim: { claimName: data } }] } } } }
+---
+{ apiVersion: v1, kind: ServiceAccount, metadata: { name: account }, secrets: [{ name: token }], imagePullSecrets: [{ name: pull }] }
+---
+{ apiVersion: v1, kind: Service, metadata: { name: web }, spec: { type: NodePort, clusterIP: 10.0.0.1, selector: { app: nexus } } }
+---
+{ apiVersion: networking.k8s.io/v1, kind: Ingress, metadata: { name: public },
+  spec: { tls: [{ secretName: tls }], rules: [{ http: { paths: [{ backend: { service: { name: web } } }] } }] } }
+---
+{ apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: { name: rights }, subjects: [{ kind: ServiceAccount, name: account }] }
+";
+
+const OTHERS: &str = "
+{ apiVersion: v1, kind: Service, metadata: { name: nexus-iq }, spec: { selector: { app: iq } } }
+---
+{ apiVersion: v1, kind: Service, metadata: { name: external }, spec: {} }
+---
+{ apiVersion: networking.k8s.io/v1, kind: Ingress, metadata: { name: iq }, spec: { defaultBackend: { service: { name: nexus-iq } } } }
+---
+{ apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: { name: deny-all }, spec: { podSelector: {} } }
+";
+
+/// As a chart renders it: with comments, an empty document, and a key that is written twice.
+const RENDERED: &str = "---
+# Source: empty.yaml
+---
+{ apiVersion: apps/v1, kind: Deployment, metadata: { name: nexus } }
+---
+{ apiVersion: v1, kind: ConfigMap, metadata: { name: scripts, labels: { a: b, a: b } } }
+---
+{ apiVersion: batch/v1, kind: Job, metadata: { name: configure } }
+---
+{ apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: { name: everything }, rules: [{ verbs: ['*'] }] }
+";
+
+#[tokio::test]
+async fn plain_manifests_are_found_by_what_leads_to_the_pod_and_not_by_name() {
+    let sites = Sites::new(false, "");
+
+    let found = sites.discover().await;
+
+    assert_eq!(
+        titles(&found.related),
+        ["ServiceAccount account", "Service web", "Ingress public", "RoleBinding rights"]
+    );
+    assert_eq!(Vec::from_iter(found.data.secrets), ["pull", "tls"]);
+}
+
+#[tokio::test]
+async fn a_release_has_its_deployed_record_its_data_and_the_names_of_what_is_never_created() {
+    let sites = Sites::new(true, "");
+    put(&sites.active, &record(2, "failed"));
+    put(&sites.active, &record(3, "pending-upgrade"));
+
+    let found = sites.discover().await;
+
+    assert_eq!(titles(&found.related[4..]), ["ClusterRole everything", "Secret sh.helm.release.v1.tools.v1"]);
+    assert_eq!(found.related[4].object.get("rules"), None);
+    assert_eq!(Vec::from_iter(found.data.config_maps), ["scripts"]);
+}
+
+#[tokio::test]
+async fn a_record_that_cannot_be_read_is_an_error() {
+    let sites = Sites::new(true, "");
+    let mut damaged = record(1, "deployed");
+    damaged.object["data"]["release"] = json!("bm8=");
+    put(&sites.active, &damaged);
+
+    let error = discover::related(sites.ctx.primary().unwrap(), &sites.objects[0].object).await.unwrap_err();
+
+    assert_eq!(error.failure(), Failure::Permanent);
+}
+
+#[tokio::test]
+async fn objects_lose_what_their_cluster_gave_them_and_take_the_patch_that_names_them() {
+    let sites =
+        Sites::new(false, "patch: [{ kind: Ingress, metadata: { name: public }, spec: { ingressClassName: sh } }]");
+
+    let WorkloadObjects { object, related, .. } = deploy::load(&sites.ctx, None).unwrap();
+
+    assert_eq!((object["metadata"].get("annotations"), object["spec"].get("ingressClassName")), (None, None));
+    assert_eq!(related[0].object.get("secrets"), None);
+    assert_eq!(related[1].object["spec"].get("clusterIP"), None);
+    assert_eq!(related[2].object["spec"]["ingressClassName"], "sh");
+}
+
+#[tokio::test]
+async fn nothing_leads_to_a_deployed_nexus_until_it_is_published() {
+    let sites = Sites::new(false, "");
+    let workload = sites.ctx.local().workload().await.unwrap();
+
+    workload.deploy(&sites.ctx, &workload.resource.object).await.unwrap();
+    let prepared = sites.written();
+    workload.publish(&sites.ctx, None).await.unwrap();
+
+    assert_eq!(prepared, ["account understudy", "nexus understudy"]);
+    assert_eq!(sites.written()[2..], ["web understudy", "public understudy"]);
+}
+
+#[tokio::test]
+async fn an_object_that_no_run_has_made_is_kept() {
+    let sites = Sites::new(false, "");
+    put(&sites.standby, &sites.objects[3]);
+
+    sites.ctx.local().workload().await.unwrap().publish(&sites.ctx, None).await.unwrap();
+
+    assert_eq!(sites.written(), ["web understudy"]);
+}
+
+#[tokio::test]
+async fn helm_gets_the_fields_of_its_objects_but_not_our_marks_and_its_record_comes_last() {
+    let sites = Sites::new(true, "");
+
+    sites.ctx.local().workload().await.unwrap().publish(&sites.ctx, None).await.unwrap();
+
+    let of_service: Vec<_> = sites.ledger.writes().into_iter().filter(|asked| asked.path.ends_with("/web")).collect();
+    let [_created, helm, ours] = &of_service[..] else { panic!("{of_service:?}") };
+    assert!(helm.query.contains("fieldManager=helm") && helm.body["spec"].is_object());
+    assert_eq!(helm.body["metadata"]["annotations"].get("understudy/run"), None);
+    assert_eq!((ours.body.get("spec"), &ours.body["metadata"]["annotations"]["understudy/run"]), (None, &json!(RUN)));
+    assert_eq!(sites.written().last().unwrap(), "sh.helm.release.v1.tools.v1 understudy");
+}
+
+#[tokio::test]
+async fn only_a_clone_that_has_served_takes_what_an_upgrade_has_added_with_it() {
+    let sites = Sites::new(true, "");
+    let workload = sites.ctx.local().workload().await.unwrap();
+    workload.publish(&sites.ctx, None).await.unwrap();
+    for (revision, year) in [(9, 2025), (2, 2027)] {
+        let mut record = record(revision, "deployed");
+        record.object["metadata"]["creationTimestamp"] = json!(format!("{year}-01-01T00:00:00Z"));
+        put(&sites.standby, &record);
+    }
+    objects(OTHERS).iter().for_each(|one| put(&sites.standby, one));
+    let revisions = async |which| {
+        let all = titles(&workload.related_to_remove(which).await.unwrap());
+        assert_eq!(all[..2], ["Service web", "Ingress public"]);
+        all[2..].iter().map(|title| title.rsplit('.').next().unwrap().to_owned()).collect::<Vec<_>>()
+    };
+
+    assert_eq!(revisions(Removed::OfRun(RUN)).await, ["v1"]);
+    assert_eq!(revisions(Removed::OfRunAndUpgrades { run: RUN, since: "2026-01-01T00:00:00Z" }).await, ["v1", "v2"]);
+    assert_eq!(revisions(Removed::All).await, ["v1", "v2", "v9"]);
+    assert_eq!(workload.remove_related(&sites.ctx, Removed::OfRun("another")).await.unwrap(), 0);
+}
+
+#[tokio::test]
+async fn a_return_is_refused_to_an_older_image_and_to_a_site_without_a_service() {
+    let sites = Sites::new(false, "");
+
+    assert_eq!(sites.way_back("sh.example/nexus3:3.76.0", "nexus3:3.76.0").await.unwrap(), None);
+    assert_eq!(sites.way_back("nexus3:3.81.1", "nexus3:3.81.1").await.unwrap(), None);
+    assert_eq!(sites.way_back("nexus3:3.81.1", "nexus3:3.76.0").await.unwrap_err().failure(), Failure::Permanent);
+    sites.active.take("/api/v1/namespaces/nexus-dr/services/web");
+    assert_eq!(sites.way_back("nexus3:3.76.0", "nexus3:3.76.0").await.unwrap_err().failure(), Failure::Permanent);
+}
+
+#[tokio::test]
+async fn the_export_follows_an_upgrade() {
+    let sites = Sites::new(true, "");
+    round(&sites.ctx).await.unwrap();
+    sites.active.take("/apis/networking.k8s.io/v1/namespaces/nexus-dr/ingresses/public");
+    put(&sites.active, &record(1, "superseded"));
+    put(&sites.active, &record(2, "deployed"));
+
+    round(&sites.ctx).await.unwrap();
+
+    let exported = titles(&WorkloadObjects::of(&in_use(&sites.ctx.pair, &sites.ctx.state).pair, None).unwrap().related);
+    assert!(!exported.contains(&"Ingress public".into()), "{exported:?}");
+    assert_eq!(exported.last().unwrap(), "Secret sh.helm.release.v1.tools.v2");
+}
+
+#[tokio::test]
+async fn a_manifest_with_only_the_resource_gets_no_related_objects() {
+    let sites = Sites::new(true, "");
+    std::fs::write(&sites.ctx.pair.deploy.as_ref().unwrap().manifest, sites.objects[0].object.to_string()).unwrap();
+
+    round(&sites.ctx).await.unwrap();
+
+    let used = in_use(&sites.ctx.pair, &sites.ctx.state);
+    assert!(used.version.is_some() && WorkloadObjects::of(&used.pair, None).unwrap().related.is_empty());
+}
+
+struct Sites {
+    _directories: [tempfile::TempDir; 2],
+    /// The content of `deploy.manifest`.
+    objects: Vec<Manifest>,
+    active: Shelf,
+    standby: Shelf,
+    /// The requests to the standby site.
+    ledger: Ledger,
+    ctx: Context,
+}
+
+impl Sites {
+    /// - `deploy`: more settings of `deploy`.
+    fn new(by_helm: bool, deploy: &str) -> Self {
+        let mut objects = objects(PLAIN);
+        if by_helm {
+            objects
+                .iter_mut()
+                .for_each(|one| one.object["metadata"]["annotations"]["meta.helm.sh/release-name"] = json!("tools"));
+            objects.push(record(1, "deployed"));
+        }
+        let (files, settings) = bundle();
+        let state = tempfile::tempdir().unwrap();
+        let manifest = state.path().join("nexus.json");
+        std::fs::write(&manifest, objects.iter().map(|one| one.object.to_string()).collect::<String>()).unwrap();
+        let active = Shelf::default();
+        let restored = read_file(&files.path().join("bundle.json")).unwrap();
+        objects.iter().chain(&self::objects(OTHERS)).chain(&restored).for_each(|one| put(&active, one));
+        let standby = Shelf::default();
+        standby.put("/api/v1/namespaces/nexus-dr", json!({ "metadata": { "name": "nexus-dr" } }));
+        let [(primary, _), (local, ledger)] =
+            [active.clone(), standby.clone()].map(|shelf| server(move |asked| shelf.answer(asked)));
+        let settings = settings.replace("bound_within: 10s", "capture: {}");
+        let pair = pair(&format!(
+            "{settings} deploy: {{ manifest: '{}', plural: deployments, {deploy} }}",
+            manifest.display()
+        ));
+        let ctx = context(pair, Step::Deploy, &Arc::new(Gate::default())).with(|read| {
+            read.state = state.path().to_owned();
+            read.primary = Some(primary);
+            read.standby = Some(local);
+        });
+        Self { _directories: [files, state], objects, active, standby, ledger, ctx }
+    }
+
+    async fn discover(&self) -> discover::Found {
+        discover::related(self.ctx.primary().unwrap(), &self.objects[0].object).await.unwrap()
+    }
+
+    /// The name and the field manager of each write at the standby site.
+    fn written(&self) -> Vec<String> {
+        let manager =
+            |query: &str| query.split('&').find_map(|part| part.strip_prefix("fieldManager=")).unwrap().to_owned();
+        let writes = self.ledger.writes();
+        writes
+            .iter()
+            .map(|asked| format!("{} {}", asked.path.rsplit('/').next().unwrap(), manager(&asked.query)))
+            .collect()
+    }
+
+    /// The check of a return, with these images at the standby and at the old site.
+    async fn way_back(&self, here: &str, there: &str) -> Result<Option<String>, StepError> {
+        let [here, there] = [here, there].map(|image| {
+            let mut resource = self.objects[0].clone();
+            resource.object["spec"]["template"]["spec"]["containers"][0]["image"] = json!(image);
+            resource
+        });
+        put(&self.standby, &here);
+        way_back::check(&self.ctx.way_back(), &there.object).await
+    }
+}
+
+fn objects(text: &str) -> Vec<Manifest> {
+    let mut all = read_bytes("objects", text.as_bytes()).unwrap();
+    all.iter_mut().for_each(|one| one.object["metadata"]["namespace"] = json!("nexus-dr"));
+    all
+}
+
+fn put(site: &Shelf, one: &Manifest) {
+    let plural = kube::api::ApiResource::from_gvk(&related::kind_of(&one.api_version, &one.kind)).plural;
+    let api = if one.api_version == "v1" { "api" } else { "apis" };
+    let namespace = if one.kind == "PersistentVolume" { "" } else { "/namespaces/nexus-dr" };
+    site.put(&format!("/{api}/{}{namespace}/{plural}/{}", one.api_version, one.name), one.object.clone());
+}
+
+fn record(revision: u32, status: &str) -> Manifest {
+    let mut packed = GzEncoder::new(Vec::new(), flate2::Compression::fast());
+    packed.write_all(json!({ "manifest": RENDERED }).to_string().as_bytes()).unwrap();
+    let labels = json!({ "owner": "helm", "name": "tools", "status": status, "version": revision.to_string() });
+    let record: Value = json!({
+        "apiVersion": "v1", "kind": "Secret", "type": "helm.sh/release.v1",
+        "metadata": { "name": format!("sh.helm.release.v1.tools.v{revision}"), "labels": labels },
+        "data": { "release": STANDARD.encode(STANDARD.encode(packed.finish().unwrap())) },
+    });
+    objects(&record.to_string()).remove(0)
+}
+
+fn titles(all: &[Manifest]) -> Vec<String> {
+    all.iter().map(|one| format!("{} {}", one.kind, one.name)).collect()
+}
