@@ -131,8 +131,10 @@ impl Runner {
                 },
                 _ => {
                     // Before the step's limits count: checking years of a journal may take longer than they are.
-                    ctx.gate.progress("waiting until the whole journal has been checked".into());
-                    sound.is_known().await;
+                    if sound.is_known().now_or_never().is_none() {
+                        ctx.gate.progress("waiting until the whole journal has been checked".into());
+                        sound.is_known().await;
+                    }
                     match exports::of_run(ctx, began).await {
                         Ok(ctx) if order.step.spec().limit == StepLimit::Long => {
                             let gate = ctx.gate.clone();

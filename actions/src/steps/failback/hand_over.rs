@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 use understudy_clients::clock::wall_ms;
-use understudy_clients::rbd::blocks::{Detail, SCAN_WITHIN};
+use understudy_clients::rbd::blocks::SCAN_WITHIN;
 use understudy_core::note::FROZEN;
 use understudy_core::{DB_FLUSH_MS, Note, RecoveryPoint, Site, Step};
 
 use super::pass::{Kind, Passes};
-use super::sites::ReturnSites;
+use super::sites::{Of, ReturnSites};
 use super::{preserve, users};
 use crate::context::estimate::size;
 use crate::nexus::App;
@@ -106,7 +106,7 @@ async fn has_changed(ctx: &Context) -> Result<bool, StepError> {
     let Some(last_pass) = Passes::handed_over(ctx)?.equal.filter(|_| has_waited) else { return Ok(false) };
     ctx.may_wait("scan", SCAN_WITHIN).await?;
     let sites = ReturnSites::of(ctx).await?;
-    Ok(!sites.here.rbd()?.changed(sites.clone.as_str(), Some(&last_pass), Detail::Bytes).await?.is_empty())
+    Ok(!sites.changed(Of::Clone, Some(&last_pass), None).await?.is_empty())
 }
 
 /// - `noted`: the reason that it gave before. Earlier releases noted none.

@@ -10,7 +10,7 @@ use understudy_clients::rbd_diff::{Extent, union};
 use understudy_core::{Note, Step};
 
 use super::preserve;
-use super::sites::ReturnSites;
+use super::sites::{Of, ReturnSites};
 use super::transfer::{Reached, Transfer};
 use crate::context::{json_note, under_lease};
 use crate::rbd::{change_again, snapshots};
@@ -186,7 +186,7 @@ impl Passes {
         }
         snapshots::ensure(&local, &sites.clone, &pass.name, &*ctx.gate).await?;
         ctx.gate.progress(format!("pass {}: reading what has changed", self.count + 1));
-        let ranges = self.ranges(sites, &pass, Image { name: &sites.clone, info: &clone }).await?;
+        let ranges = self.ranges(sites, &pass).await?;
         // The claim was expanded here.
         if image.size < clone.size {
             change_again(remote.grow(&sites.image, clone.size), ctx.gate.permit().await?).await?;
@@ -238,12 +238,13 @@ impl Passes {
     }
 
     /// Where the pass must write.
-    async fn ranges(&self, sites: &ReturnSites<'_>, pass: &Pass, clone: Image<'_>) -> Result<Vec<Extent>, StepError> {
+    async fn ranges(&self, sites: &ReturnSites<'_>, pass: &Pass) -> Result<Vec<Extent>, StepError> {
         let Some(equal) = &self.equal else {
             return Ok(sites.difference(Some(&pass.name), Some(&pass.since)).await?.extents);
         };
         let detail = if pass.kind == Kind::Last { Detail::Objects } else { Detail::Bytes };
-        let changed = sites.here.rbd()?.changed_in_clone(clone, Some(&pass.name), equal, detail).await?;
+        let of = if pass.kind == Kind::Full { Of::Clone } else { Of::CloneQuickly(detail) };
+        let changed = sites.changed(of, Some(equal), Some(&pass.name)).await?;
         Ok(union(changed, 0, u64::MAX))
     }
 
@@ -257,14 +258,12 @@ impl Passes {
         since: &str,
         until: &str,
     ) -> Result<Option<u64>, StepError> {
-        let local = sites.here.rbd()?;
-        let remote = sites.there.rbd()?;
         // Pass by pass: an object that was written and discarded again does not show in the changes of several.
         for (from, to) in self.unchecked.iter().zip(self.unchecked.iter().skip(1).chain(&self.equal)) {
-            ours.extend(local.changed(&format!("{}@{to}", sites.clone), Some(from), Detail::Bytes).await?);
+            ours.extend(sites.changed(Of::Clone, Some(from), Some(to)).await?);
         }
-        let theirs = remote.changed(&format!("{}@{until}", sites.image), Some(since), Detail::Bytes).await?;
-        Ok(first_in_only_one(&ours, &theirs, remote.info(&sites.image).await?.object_bytes))
+        let theirs = sites.changed(Of::Image, Some(since), Some(until)).await?;
+        Ok(first_in_only_one(&ours, &theirs, sites.there.rbd()?.info(&sites.image).await?.object_bytes))
     }
 }
 

@@ -3,15 +3,17 @@
 use std::time::Duration;
 
 use tokio::time::sleep;
-use understudy_clients::rbd::blocks::Detail;
+use understudy_clients::rbd::blocks::{Changes, Detail};
+use understudy_clients::rbd::objects::Image;
 use understudy_clients::rbd_diff::{Extent, total, union};
 use understudy_core::note::COPIED_BACK;
 use understudy_core::{ImageName, RecoveryPoint, Step};
 
 use crate::clones::CloneRef;
+use crate::context::estimate::{Estimate, size};
 use crate::rbd::mirror::{Mirror, Room};
 use crate::rbd::snapshots;
-use crate::{Context, Move, Site, StepError};
+use crate::{Context, Gatekeeper, Move, Site, StepError};
 
 /// How long a return waits for a broken link or a stalled mirror while users are served.
 pub(super) const STALLED_WHILE_SERVING: Duration = Duration::from_secs(1800);
@@ -30,6 +32,19 @@ pub(super) struct ReturnSites<'a> {
     pub image: ImageName,
     /// The recovery point that the clone was created from, if that is still known.
     pub point: Option<RecoveryPoint>,
+    /// Shows the progress of a scan. A dry run has none.
+    gate: Option<&'a dyn Gatekeeper>,
+}
+
+/// One of the two images.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Of {
+    /// The clone, with each of its objects asked.
+    Clone,
+    /// The clone, in the quickest way. A later scan of [`Of::Clone`] checks the result.
+    CloneQuickly(Detail),
+    /// That of the old site.
+    Image,
 }
 
 /// Where the image of the old site may differ from the clone.
@@ -55,12 +70,33 @@ impl<'a> ReturnSites<'a> {
             return Err(StepError::permanent("only a pair with one image returns from a clone"));
         };
         let base = snapshots::base(&here.rbd()?, &clone).await?;
-        Ok(Self { here, there, clone, image: image.clone(), point: base.or(noted) })
+        Ok(Self { here, there, clone, image: image.clone(), point: base.or(noted), gate: None })
+    }
+
+    /// What has changed between the snapshots `since` and `at`: from the beginning without the first, until now without the second.
+    pub async fn changed(&self, of: Of, since: Option<&str>, at: Option<&str>) -> Result<Vec<Extent>, StepError> {
+        let (site, name) = if of == Of::Image { (&self.there, &self.image) } else { (&self.here, &self.clone) };
+        let cli = site.rbd()?;
+        let info = cli.info(name).await?;
+        let estimate = Estimate::since(0);
+        let progress = |offset| {
+            let site = site.name();
+            let left = estimate.time_left(offset, info.size);
+            let text = format!("reading what has changed at {site}: {} of {}{left}", size(offset), size(info.size));
+            self.gate.iter().for_each(|gate| gate.progress(text.clone()));
+        };
+        let changes =
+            Changes { image: Image { name, info: &info }, at, since, detail: Detail::Bytes, progress: &progress };
+        Ok(match of {
+            Of::Clone | Of::Image => cli.changed(changes).await?,
+            Of::CloneQuickly(detail) => cli.changed_in_clone(Changes { detail, ..changes }).await?,
+        })
     }
 
     /// The difference between the two images as they are, or as they are in these snapshots.
     pub async fn difference(&self, of_clone: Option<&str>, of_image: Option<&str>) -> Result<Difference, StepError> {
-        let (local, remote) = (self.here.rbd()?, self.there.rbd()?);
+        let local = self.here.rbd()?;
+        let remote = self.there.rbd()?;
         let (at_clone, at_image) =
             tokio::try_join!(snapshots::names(&local, &self.clone), snapshots::names(&remote, &self.image))?;
         let base = self.point.map(snapshots::base_of).filter(|name| at_clone.contains(name));
@@ -70,20 +106,17 @@ impl<'a> ReturnSites<'a> {
             (_, None) => Some(format!("the recovery point of the clone is gone at {}", self.there.name())),
             _ => None,
         };
-        let at =
-            |image: &ImageName, name: Option<&str>| name.map_or(image.to_string(), |name| format!("{image}@{name}"));
-        let (clone, image) = (at(&self.clone, of_clone), at(&self.image, of_image));
         let base = base.filter(|_| is_everything.is_none());
         // Blocks that the old site has not written since the recovery point are equal to the clone's first state.
         let (ours, theirs, info) = tokio::try_join!(
-            local.changed(&clone, base.as_deref(), Detail::Bytes),
-            remote.changed(&image, point.as_deref(), Detail::Bytes),
-            local.info(&self.clone)
+            self.changed(Of::Clone, base.as_deref(), of_clone),
+            self.changed(Of::Image, point.as_deref(), of_image),
+            async { Ok(local.info(&self.clone).await?) }
         )?;
         let written_there = total(&theirs);
         let mut extents = [ours, theirs].concat();
         if is_everything.is_some() && point.is_some() {
-            extents.extend(remote.changed(&image, None, Detail::Bytes).await?);
+            extents.extend(self.changed(Of::Image, None, of_image).await?);
         }
         Ok(Difference { extents: union(extents, 0, info.size), written_there, is_everything })
     }
@@ -94,7 +127,8 @@ impl<'a> ReturnSites<'a> {
     }
 
     pub async fn with(ctx: &'a Context, clone: &CloneRef) -> Result<Self, StepError> {
-        Self::new(ctx.way_back(), clone, &ctx.input.images, CloneRef::noted_point(ctx)?).await
+        let sites = Self::new(ctx.way_back(), clone, &ctx.input.images, CloneRef::noted_point(ctx)?).await?;
+        Ok(Self { gate: Some(&*ctx.gate), ..sites })
     }
 
     /// Refuses if anything at the old site may have its image mounted.
@@ -107,7 +141,7 @@ impl<'a> ReturnSites<'a> {
         )))
     }
 
-    /// Awaits `work` while Ceph at the old site answers. A scan prints nothing, so its silence shows no cut link.
+    /// Awaits `work` while Ceph at the old site answers. A scan by `rbd` prints nothing, so its silence shows no cut link.
     pub async fn while_reachable<T>(&self, work: impl Future<Output = Result<T, StepError>>) -> Result<T, StepError> {
         let remote = self.there.rbd()?;
         let until_silent = async {

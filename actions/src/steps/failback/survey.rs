@@ -9,7 +9,7 @@ use understudy_clients::rbd_diff::{Diff, Extent, total};
 use understudy_core::ImageName;
 use understudy_core::note::WAITS;
 
-use super::sites::{Difference, ReturnSites};
+use super::sites::{Difference, Of, ReturnSites};
 use super::users;
 use crate::clones::serving;
 use crate::context::estimate::size;
@@ -176,16 +176,9 @@ async fn reads_ranges(at: &Site<'_>, name: &ImageName) -> Result<bool, StepError
 
 /// Measures what size and distance add to the last pass, in seconds: a scan of the clone, and the calls over the link.
 async fn last_pass(sites: &ReturnSites<'_>) -> Result<i64, StepError> {
-    let local = sites.here.rbd()?;
-    let mut names = snapshots::names(&local, &sites.clone).await?;
-    let info = local.info(&sites.clone).await?;
+    let newest = snapshots::names(&sites.here.rbd()?, &sites.clone).await?.pop();
     let began = Instant::now();
-    match names.pop() {
-        Some(newest) => {
-            local.changed_in_clone(Image { name: &sites.clone, info: &info }, None, &newest, Detail::Objects).await?
-        }
-        None => local.changed(sites.clone.as_str(), None, Detail::Objects).await?,
-    };
+    sites.changed(Of::CloneQuickly(Detail::Objects), newest.as_deref(), None).await?;
     let scan = began.elapsed();
     sites.there.rbd()?.info(&sites.image).await?;
     let call = began.elapsed().saturating_sub(scan);

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use serde::Deserialize;
 use tokio::time::timeout;
 use understudy_core::{ImageName, ObjectSet};
 
@@ -20,6 +21,8 @@ const OPERATION_WITHIN: Duration = Duration::from_secs(120);
 /// `rbd` asks every object of an image whether it has changed, and prints nothing meanwhile. Enough for 8 TiB at 200 ms.
 pub const SCAN_WITHIN: Duration = Duration::from_secs(3600);
 
+/// A scan in steps reports its progress this often.
+const SCAN_STEP: Duration = Duration::from_secs(15);
 /// Asking fewer objects takes less than a second: 20 GiB.
 pub const MANY_OBJECTS: u64 = 5120;
 /// How many objects a scan asks at once. With Ceph's default of 10, a terabyte takes 13 minutes at 30 ms.
@@ -46,41 +49,85 @@ pub enum Detail {
     Objects,
 }
 
+/// Which changes of an image are listed.
+#[derive(Clone, Copy)]
+pub struct Changes<'a> {
+    pub image: Image<'a>,
+    /// The snapshot until which they count; without one, until now.
+    pub at: Option<&'a str>,
+    /// The snapshot since which they count; without one, all that was ever written.
+    pub since: Option<&'a str>,
+    pub detail: Detail,
+    /// Gets the offset that a long scan has reached.
+    pub progress: &'a (dyn Fn(u64) + Sync),
+}
+
+impl Changes<'_> {
+    fn is_quick(&self) -> bool {
+        self.image.info.objects < MANY_OBJECTS || self.image.info.has_object_map && self.detail == Detail::Objects
+    }
+}
+
+/// The output of one step of a scan.
+#[derive(Deserialize)]
+struct Scanned {
+    extents: Vec<Extent>,
+    /// Where the next step begins.
+    next: Option<u64>,
+}
+
 impl Cli<'_> {
-    /// What has changed in `image`, which may name a snapshot, since the snapshot `since`. Without one: all that was ever written.
-    pub async fn changed(&self, image: &str, since: Option<&str>, detail: Detail) -> Result<Vec<Extent>, RbdError> {
-        let objects = Call { max_bytes: MAX_LIST, ..self.scan_call(image, since, Detail::Objects) };
-        let first = if detail == Detail::Bytes { self.scan_call(image, since, detail) } else { objects.clone() };
+    /// Asks the objects of an image what has changed. A large image is read in steps, so only a step has a time limit.
+    pub async fn changed(&self, changes: Changes<'_>) -> Result<Vec<Extent>, RbdError> {
+        let Changes { image, at, since, progress, .. } = changes;
+        if changes.is_quick() || image.info.is_striped {
+            return self.changed_by_rbd(changes).await;
+        }
+        let mut all = Vec::new();
+        let mut next = Some(0);
+        while let Some(from) = next {
+            progress(from);
+            let call = Call { max_bytes: MAX_LIST, ..self.patient().scan_step(image, at, since, from, SCAN_STEP) };
+            let scanned: Scanned = match answer(call).await {
+                // Python does not run there.
+                Err(error) if from == 0 && !error.is_silence() => return self.changed_by_rbd(changes).await,
+                answered => parse("python3", &answered?.stdout)?,
+            };
+            all.extend(scanned.extents);
+            next = scanned.next;
+        }
+        Ok(all)
+    }
+
+    /// Like [`Cli::changed`], and quicker for a clone.
+    ///
+    /// A clone has only the objects that were written since it was made, and listing their names is far cheaper than asking every object.
+    /// In a pool that is much larger than the clone it is not, so both run side by side, and the first result counts.
+    pub async fn changed_in_clone(&self, changes: Changes<'_>) -> Result<Vec<Extent>, RbdError> {
+        let Changes { image, at, since, .. } = changes;
+        let listed = async {
+            let call = self.patient().changes_call(image, at, since?);
+            let listed = answer(Call { within: SCAN_WITHIN, max_bytes: MAX_LIST, ..call }).await.ok()?;
+            parse("python3", &listed.stdout).ok()
+        };
+        tokio::select! {
+            Some(extents) = listed, if image.info.is_clone && !image.info.is_striped && !changes.is_quick() => Ok(extents),
+            scanned = self.changed(changes) => scanned,
+        }
+    }
+
+    async fn changed_by_rbd(
+        &self,
+        Changes { image, at, since, detail, .. }: Changes<'_>,
+    ) -> Result<Vec<Extent>, RbdError> {
+        let spec = at.map_or(image.name.to_string(), |snapshot| format!("{}@{snapshot}", image.name));
+        let objects = Call { max_bytes: MAX_LIST, ..self.scan_call(&spec, since, Detail::Objects) };
+        let first = if detail == Detail::Bytes { self.scan_call(&spec, since, detail) } else { objects.clone() };
         let listed = match answer(first).await {
             Err(RbdError::Call(CallError::TooMuch { .. })) if detail == Detail::Bytes => answer(objects).await?,
             listed => listed?,
         };
         Ok(parse("rbd diff", &listed.stdout)?)
-    }
-
-    /// Like [`Cli::changed`], for the snapshot `at` of a clone, or else the clone itself.
-    ///
-    /// A clone has only the objects that were written since it was made, and listing their names is far cheaper than asking every object.
-    /// In a pool that is much larger than the clone it is not, so both run side by side, and the first result counts.
-    pub async fn changed_in_clone(
-        &self,
-        clone: Image<'_>,
-        at: Option<&str>,
-        since: &str,
-        detail: Detail,
-    ) -> Result<Vec<Extent>, RbdError> {
-        let Image { name, info } = clone;
-        let is_scan_quick = info.objects < MANY_OBJECTS || info.has_object_map && detail == Detail::Objects;
-        let listed = async {
-            let call = self.patient().changes_call(clone, at, since);
-            let listed = answer(Call { within: SCAN_WITHIN, max_bytes: MAX_LIST, ..call }).await.ok()?;
-            parse("python3", &listed.stdout).ok()
-        };
-        let spec = at.map_or(name.to_string(), |snapshot| format!("{name}@{snapshot}"));
-        tokio::select! {
-            Some(extents) = listed, if info.is_clone && !info.is_striped && !is_scan_quick => Ok(extents),
-            scanned = self.changed(&spec, Some(since), detail) => scanned,
-        }
     }
 
     /// The objects that were written or discarded between two snapshots.

@@ -1,4 +1,4 @@
-"""Checksums, rewrites and exports parts of an RBD image, and lists the changes of a clone, which no program of Ceph can do.
+"""Checksums, rewrites and exports parts of an RBD image, and lists its changes in steps, which no program of Ceph can do.
 
     python3 -c PROGRAM [OPTIONS OF rbd] REQUEST
 
@@ -6,7 +6,7 @@ REQUEST and all answers but an export are JSON; objects.rs has their types. Like
 It needs Python 3.6, librados and librbd, which the program `ceph` needs too.
 """
 # Python 3.6 needs the types of `typing`.
-# ruff: noqa: UP006, UP035
+# ruff: noqa: UP006, UP035, UP045
 import ctypes as c
 import errno
 import json
@@ -17,13 +17,14 @@ import sys
 import time
 from collections import deque
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, Callable, Deque, Dict, Iterable, Iterator, List, Tuple
+from typing import Any, Callable, Deque, Dict, Iterable, Iterator, List, Optional, Tuple
 
 BLOCK = 4096  # The smallest range that a file system discards.
 PIECE = 65536  # Small enough that Nexus seldom writes into it between our read and our write.
 SECTOR = 512  # The client of Ceph 16 compares and writes no more at once.
 ABSENT_COST = 65536  # What a missing object counts as, for the rate limit.
 IN_FLIGHT = 10  # The objects that an export reads at once, as rbd does.
+SLICE = 4096  # The objects that a scan asks in one call of librbd, 128 at a time.
 XXHASH64 = 1
 PRIMES = (0x9E3779B185EBCA87, 0xC2B2AE3D27D4EB4F, 0x165667B19E3779F9, 0x85EBCA77C2B2AE63)
 MASK = 2**64 - 1
@@ -66,7 +67,7 @@ def connect(rados: Any, options: List[str], timeout: int) -> c.c_void_p:
     check(read if conf else 0, "read the configuration")
     rados.rados_conf_parse_env(handle, b"")  # for CEPH_KEYRING
     others += [f"--{key}={timeout}" for key in ("client-mount-timeout", "rados-mon-op-timeout", "rados-osd-op-timeout")]
-    others += ["--rbd-cache=false", "--log-to-stderr=false", "--err-to-stderr=false"]
+    others += ["--rbd-concurrent-management-ops=128", "--rbd-cache=false", "--log-to-stderr=false", "--err-to-stderr=false"]
     argv = (c.c_char_p * len(others))(*map(os.fsencode, others))
     check(rados.rados_conf_parse_argv(handle, len(others), argv), "read the options")
     check(rados.rados_connect(handle), "connect to the cluster")
@@ -199,8 +200,8 @@ def open_to_read(rbd: Any, io: c.c_void_p, request: Request) -> c.c_void_p:
     return image
 
 
-def diff(rbd: Any, image: c.c_void_p, since: str, first: int, end: int) -> List[Tuple[int, int]]:
-    """The ranges of bytes between two offsets that have changed since a snapshot, in order."""
+def diff(rbd: Any, image: c.c_void_p, since: Optional[str], first: int, end: int) -> List[Tuple[int, int]]:
+    """The ranges of bytes between two offsets that have changed since a snapshot, or else were ever written, in order."""
     found: List[Tuple[int, int]] = []
 
     def add(offset: int, length: int, _exists: int, _argument: int) -> int:
@@ -209,7 +210,7 @@ def diff(rbd: Any, image: c.c_void_p, since: str, first: int, end: int) -> List[
 
     callback = c.CFUNCTYPE(c.c_int, c.c_uint64, c.c_size_t, c.c_int, c.c_void_p)(add)
     place = c.c_uint64(first), c.c_uint64(end - first)
-    check(rbd.rbd_diff_iterate2(image, since.encode(), *place, c.c_uint8(1), c.c_uint8(0), callback, None), "list the changes")
+    check(rbd.rbd_diff_iterate2(image, since and since.encode(), *place, c.c_uint8(1), c.c_uint8(0), callback, None), "list the changes")
     return sorted(one for one in found if one[0] < one[1])
 
 
@@ -224,6 +225,30 @@ def merged(ranges: Iterable[Tuple[int, int]], gap: int) -> List[Tuple[int, int]]
     return joined
 
 
+def as_extents(ranges: Iterable[Tuple[int, int]]) -> List[Dict[str, int]]:
+    return [{"offset": start, "length": stop - start} for start, stop in ranges]
+
+
+def scan(io: c.c_void_p, request: Request) -> Dict[str, Any]:
+    """What `rbd diff` would print from an offset on, as far as the time allows."""
+    rbd, size, step, began = c.CDLL("librbd.so.1"), c.c_uint64(), request["object_bytes"], time.monotonic()
+    image, at = open_to_read(rbd, io, request), request["ranges"][0][0]
+    found: List[Tuple[int, int]] = []
+    try:
+        check(rbd.rbd_get_size(image, c.byref(size)), "read the size")
+        while at < size.value and time.monotonic() - began < request["seconds"]:
+            end = min(at + SLICE * step, size.value)
+            some = diff(rbd, image, request["since"], at, end)
+            # Whole objects keep the list short.
+            if len(some) > 2 * SLICE:
+                some = merged(((start - start % step, min(stop + -stop % step, end)) for start, stop in some), 0)
+            found += some
+            at = end
+    finally:
+        rbd.rbd_close(image)
+    return {"extents": as_extents(found), "next": at if at < size.value else None}
+
+
 def has_cache_tier(rados: Any, cluster: c.c_void_p, pool: str) -> bool:
     command = (c.c_char_p * 1)(json.dumps({"prefix": "osd pool ls", "detail": "detail", "format": "json"}).encode())
     out, length = c.c_void_p(), c.c_size_t()
@@ -234,7 +259,8 @@ def has_cache_tier(rados: Any, cluster: c.c_void_p, pool: str) -> bool:
 
 def own_objects(rados: Any, data: c.c_void_p, prefix: bytes) -> List[int]:
     """The numbers of the objects with this prefix. One request lists a thousand names of the pool."""
-    listing, name, found = c.c_void_p(), c.c_char_p(), []
+    listing, name = c.c_void_p(), c.c_char_p()
+    found: List[int] = []
     check(rados.rados_nobjects_list_open(data, c.byref(listing)), "list the objects")
     while True:
         result = rados.rados_nobjects_list_next(listing, c.byref(name), None, None)
@@ -261,7 +287,7 @@ def changes(rados: Any, io: c.c_void_p, data: c.c_void_p, request: Request) -> L
             found = list(threads.map(lambda one: diff(rbd, image, request["since"], *one), owned))
     finally:
         rbd.rbd_close(image)
-    return [{"offset": start, "length": stop - start} for some in found for start, stop in some]
+    return as_extents(one for some in found for one in some)
 
 
 def export(io: c.c_void_p, request: Request) -> None:
@@ -311,6 +337,8 @@ def main() -> None:
             json.dump(rewrite(io, request), sys.stdout)
         elif request["op"] == "export":
             export(io, request)
+        elif request["op"] == "scan":
+            json.dump(scan(io, request), sys.stdout)
         elif request["op"] == "changes":
             if has_cache_tier(rados, cluster, data_pool):
                 raise CephError(errno.ENOTSUP, "list a pool whose cache tier hides objects")

@@ -1,5 +1,5 @@
 //! Checksums of the objects of an image, computed by the OSDs; writing objects again beside a running client; reading ranges; and
-//! listing the changes of a clone.
+//! listing changes in steps.
 //!
 //! No program of Ceph can do these. So `objects.py` calls Ceph's libraries, in place of `rbd` in the same command line: on this
 //! machine or in a toolbox. Start reading at [`Cli::checksums`].
@@ -17,7 +17,7 @@ use crate::rbd_diff::Extent;
 use crate::rbd_output::{Info, parse};
 
 const PROGRAM: &str = include_str!("objects.py");
-/// For calls that always do all of their work.
+/// For calls without a limit of their rate.
 const UNPACED: Pace = Pace { time: Duration::ZERO, bytes_per_second: 0 };
 
 /// What the OSDs compute a checksum of.
@@ -124,6 +124,19 @@ impl Cli<'_> {
     ) -> Call {
         let ranges: Vec<(u64, u64)> = ranges.iter().map(|range| (range.offset, range.end())).collect();
         self.python_call(image, &Request { at, since, ..self.request("export", image, &ranges, UNPACED) })
+    }
+
+    /// Prints the changes from the offset `from` on, as far as it gets in `time`.
+    pub(super) fn scan_step(
+        &self,
+        image: Image<'_>,
+        at: Option<&str>,
+        since: Option<&str>,
+        from: u64,
+        time: Duration,
+    ) -> Call {
+        let rest = [(from, u64::MAX)];
+        self.python_call(image, &Request { at, since, ..self.request("scan", image, &rest, Pace { time, ..UNPACED }) })
     }
 
     /// Prints the changes of a clone since the snapshot `since`, as `rbd diff` does.
