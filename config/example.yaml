@@ -210,7 +210,7 @@ pairs:                                 # the protected pairs; one daemon can hav
       max_mib_per_second: 50           # what the OSDs of each site read for it at most (default)
 
     fence:                             # what is stopped at the active site before the promote; all of it is optional and limited in time
-      workload: true                   # delete the custom resource there and wait until pods and VolumeAttachments are gone (default false)
+      workload: true                   # delete the resource of Nexus there and wait until pods and VolumeAttachments are gone (default false)
       # replication: true              # with volume_replication: then have csi-addons there demote the volumes, so that nothing is lost (default false)
       demote: [rbd, -c, /etc/understudy/ceph/a.conf] # program and first arguments that demote the images there (default none)
       hooks:                           # for power or network: exit 0 or 2xx means fenced (default none)
@@ -230,8 +230,8 @@ pairs:                                 # the protected pairs; one daemon can hav
         every: 10m                     # time between two comparisons with the active site (default)
         keep: 10                       # so many versions are kept, and always the newest proven one (default)
         encryption_key: file:/etc/understudy/secrets/exports # encrypts them: `openssl rand -hex 32` (default: file permissions alone protect them)
-    deploy:                            # the custom resource to deploy at the standby site
-      manifest: /etc/understudy/nexus.yaml # any group, version and kind
+    deploy:                            # what to deploy at the standby site
+      manifest: /etc/understudy/nexus.yaml # a custom resource of any kind, or a StatefulSet or Deployment with its Services (docs/workloads.md)
       plural: nexuses                  # its plural name (default: the lower-case kind with s or es)
       patch: [{ spec: { externalURL: 'https://nexus.example.net' } }] # JSON merge patches, in order (default none)
       image_registry: { registry.a.example.net: registry.b.example.net } # images from that registry come from this one (default none)

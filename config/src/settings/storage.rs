@@ -351,12 +351,12 @@ impl Default for Capture {
 settings! {
     /// The custom resource to deploy at the standby site.
     pub struct Deploy {
-        /// The manifest: any group, version and kind.
+        /// The manifest: a custom resource of any kind, or a StatefulSet or Deployment with its Services, Ingresses and so on.
         pub manifest: PathBuf,
         /// The resource's plural name; lower case kind plus `s` (or `es`) if left out.
         #[serde(default)]
         pub plural: Option<String>,
-        /// JSON merge patches, applied to the manifest in order.
+        /// JSON merge patches, applied in order: each to the object whose kind and name it has, or else to the resource of Nexus.
         #[serde(default)]
         #[schemars(with = "Vec<serde_json::Map<String, serde_json::Value>>")]
         pub patch: Vec<serde_json::Value>,
