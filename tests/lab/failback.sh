@@ -96,7 +96,7 @@ failback_interrupted() {
   expect "the journal verifies" understudy_ journal verify
 }
 # The offset is journaled after 64 MiB.
-has_copied() { understudy_ status --verbose | grep -E 'pass 1: (copied (9[6-9]|[1-9][0-9]{2})\.[0-9] MiB|compared)'; }
+has_copied() { understudy_ status --verbose | grep -E 'pass 1: copied (9[6-9]|[1-9][0-9]{2})\.[0-9] MiB'; }
 
 mirror_is_equal() {
   local snapshot=rbd/$image@compared-$EPOCHSECONDS at_a at_b

@@ -83,10 +83,25 @@ first_outage() { # FILES [COMMAND]: it runs before the approval
 }
 
 first_return() { # FILES
+  expect "objects.py lists the changes of the clone as rbd does" lists_changes
   announce "a is back"; lap
   old_site_is_back
   lap "until a is seen again"
   returns_all "$1"
+}
+# A return falls back to slower ways in silence, so its success does not show that these work.
+lists_changes() {
+  local clone since op expected
+  clone=rbd/$(image_of b)
+  since=$(rbd_at b snap ls "$clone" --format json | jq -er '.[0].name') && rbd_at b snap create "$clone@listed" || return
+  expected=$(rbd_at b diff --format json --rbd-concurrent-management-ops=128 --from-snap "$since" "$clone@listed" |
+    jq -ec 'map({ offset, length }) | sort_by(.offset) | select(. != [])') || return
+  for op in changes scan; do
+    [ "$(at b python3 "$root/agent/clients/src/rbd/objects.py" -c "$LAB/ceph/b/ceph.conf" "$(rbd_at b info "$clone" --format json |
+      jq -c --arg op $op --arg since "$since" '{ $op, $since, at: "listed", pool: "rbd", namespace: "", data_pool, id, prefix: .block_name_prefix,
+        object_bytes: .object_size, ranges: [[0, 0]], seconds: 600, timeout: 60 }')" | jq -c '.extents? // .')" = "$expected" ] || return
+  done
+  rbd_at b snap rm "$clone@listed"
 }
 returns_all() { # FILES; sets refused_ms
   local clone since; clone=$(image_of b)

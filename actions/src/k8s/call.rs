@@ -13,6 +13,7 @@ use std::time::Duration;
 use kube::Api;
 use kube::core::Status;
 use serde::de::DeserializeOwned;
+use serde_json::Value;
 use tokio::time::timeout;
 use understudy_clients::text::cause;
 
@@ -134,6 +135,14 @@ where
         Ok(Err(error)) => Err(CallFault::of(error).of_read(what)),
         Err(_elapsed) => Err(CallFault::TimedOut(READ_WITHIN).of_read(what)),
     }
+}
+
+/// Reads what is at `path`, whose kind need not be known.
+#[expect(clippy::disallowed_methods, reason = "it only reads")]
+pub(crate) async fn get_path(client: &kube::Client, path: &str) -> Result<Value, CallFault> {
+    let request =
+        http::Request::get(path).body(Vec::new()).map_err(kube::Error::HttpError).map_err(CallFault::NotSent)?;
+    send_once(client.request(request)).await
 }
 
 /// Whether the server itself reports that the object `name` does not exist.

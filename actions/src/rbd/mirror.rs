@@ -146,6 +146,11 @@ pub(crate) fn newest_copied(at_copy: &[Snapshot]) -> Option<u64> {
     copies.rfind(|copy| copy.is_copy() && copy.complete)?.primary_snap_id
 }
 
+/// Whether the newest of `snapshots` has no mirror snapshot that carries it.
+pub(crate) fn has_unsent(snapshots: &[Snapshot]) -> bool {
+    snapshots.last().is_some_and(|newest| newest.mirror.is_none())
+}
+
 impl Room<'_> {
     /// Takes the snapshot `name` unless it exists. The next mirror snapshot carries it.
     pub async fn snapshot(self, name: &str) -> Result<(), StepError> {
@@ -166,7 +171,7 @@ impl Room<'_> {
 
     /// Whether the newest snapshot has no mirror snapshot that carries it.
     pub fn has_unsent(&self) -> bool {
-        self.snapshots.last().is_some_and(|newest| newest.mirror.is_none())
+        has_unsent(&self.snapshots)
     }
 
     async fn ensure(&self, name: &str) -> Result<(), StepError> {

@@ -20,7 +20,7 @@ pub async fn of_return(loaded: &Loaded, name: &str, json: bool) -> Outcome {
         eprintln!("{name}: reading what has changed at both sites; nothing is changed");
         let pair = in_use(&Arc::new(pair.clone()), &config.state.file).pair;
         let ctx = clients.context(pair, &policy.pairs[n].sites, &config.state.file);
-        let lines = Box::pin(failback::preview(ctx)).await;
+        let lines = Box::pin(failback::preview(ctx, |text| eprintln!("{name}: {text}"))).await;
         let mut page = Page::default();
         for line in lines.map_err(|error| Failure::new(Exit::Refused, anyhow::anyhow!(error.with_causes())))? {
             page.line(line);

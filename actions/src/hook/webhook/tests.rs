@@ -211,10 +211,10 @@ async fn a_receiver_that_echoes_the_request_puts_no_secret_of_ours_into_a_messag
 
     let error = observe(&hook, &words(), json!({}), LONG).await.unwrap_err();
 
-    let said = error.of_write("the switch").with_causes();
-    assert!(said.contains("400 Bad Request: bad request:") && said.contains("(hidden)"), "{said}");
+    let text = error.of_write("the switch").with_causes();
+    assert!(text.contains("400 Bad Request: bad request:") && text.contains("(hidden)"), "{text}");
     for secret in ["T0KEN", "OPEN-KEY", "s3cret", "YW5uYTpzM2NyZXQ"] {
-        assert!(!said.contains(secret), "{secret}: {said}");
+        assert!(!text.contains(secret), "{secret}: {text}");
     }
 }
 
@@ -233,12 +233,12 @@ async fn a_receiver_that_repeats_the_url_puts_no_secret_of_it_into_a_message() {
 #[test]
 fn what_is_shown_of_an_answer_has_the_words_of_the_url_and_not_its_secrets() {
     let hook = yaml("{ url: 'http://a/v1/hooks/T%2F0KEN%2B42?token=p%40ss&to=b&hidden=hide' }");
-    for (said, shown) in [
+    for (text, shown) in [
         ("no token p@ss, no hidden one", "no token (hidden), no hidden one"),
         ("p%40ss and T/0KEN+42 and T%2F0KEN%2B42: hide", "(hidden) and (hidden) and (hidden): (hidden)"),
         ("the hooks of v1 lead to b", "the hooks of v1 lead to b"),
     ] {
-        assert_eq!(excerpt(&hook, said), shown);
+        assert_eq!(excerpt(&hook, text), shown);
     }
     for url in ["http://a/", "http://a/b?", "http://a/b?a"] {
         assert_eq!(excerpt(&yaml(&format!("{{ url: '{url}' }}")), "a bad call"), "a bad call", "{url}");

@@ -10,7 +10,6 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use http::Request;
 use kube::Resource;
 use kube::api::DynamicObject;
 use kube::core::{GroupVersion, GroupVersionKind};
@@ -110,8 +109,7 @@ pub(super) async fn metadata(ctx: &ReadContext, switch: &Switch, seen: &RouteVal
         Cluster::Standby => ctx.standby(),
         Cluster::Primary => ctx.primary(),
     };
-    let request = Request::get(seen.details["path"].as_str()?).body(Vec::new()).ok()?;
-    Some(call::send_once(client.ok()?.request::<Value>(request)).await.ok()?["metadata"].take())
+    Some(call::get_path(client.ok()?, seen.details["path"].as_str()?).await.ok()?["metadata"].take())
 }
 
 impl Object {
@@ -151,10 +149,10 @@ impl Object {
     }
 
     async fn seen(&self, ctx: &ReadContext) -> Result<RouteValue, StepError> {
-        let ((client, site), path) = (self.cluster(ctx)?, self.path(ctx).await?);
+        let (client, site) = self.cluster(ctx)?;
+        let path = self.path(ctx).await?;
         let what = format!("failed to read {} at {site}", self.name());
-        let request = Request::get(&path).body(Vec::new()).map_err(|why| StepError::permanent(&what).because(why))?;
-        let object = match call::send_once(client.request::<Value>(request)).await {
+        let object = match call::get_path(client, &path).await {
             Ok(object) => object,
             Err(fault) if fault.code() == Some(404) => {
                 return Err(StepError::permanent(format!("{what}: create it, or correct `object`")).because(fault));

@@ -6,7 +6,7 @@
 
 use jiff::Timestamp;
 use understudy_core::note::{FROZEN, WAITS};
-use understudy_core::{ImageMark, Step};
+use understudy_core::{ImageMark, RecoveryPoint, Step};
 
 use super::sites::ReturnSites;
 use super::users;
@@ -26,8 +26,11 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let names = snapshots::names(&sites.there.rbd()?, &sites.image).await?;
     let last_pass = |names: &[String]| names.iter().filter_map(|name| snapshots::time_of_pass(name)).max();
     // If the clone has had no pass, those are from the return of an earlier clone, and the old site has served since.
-    let has_returned = last_pass(&snapshots::names(&sites.here.rbd()?, &sites.clone).await?).is_some();
-    let overwritten_ms = last_pass(&names).filter(|_| has_returned);
+    let overwritten_ms = last_pass(&snapshots::names(&sites.here.rbd()?, &sites.clone).await?).and_then(|of_clone| {
+        // The last pass leaves only the recovery point of `hand-over`, which is dated just before it.
+        let points = names.iter().filter_map(|name| Some(RecoveryPoint::named(name)?.taken_ms));
+        last_pass(&names).map(|pass| points.filter(|taken_ms| *taken_ms <= of_clone).fold(pass, i64::max))
+    });
     let diverged_ms = overwritten_ms.or(sites.point.map(|point| point.taken_ms));
     let is_stopped = !sites.there.has_resource().await?;
     let is_marked = marks::read(&sites.there.rbd()?, &sites.image).await? == Some(ImageMark::Overwriting);

@@ -3,6 +3,7 @@
 
 use tokio::time::{Instant, timeout_at};
 
+use super::replicate;
 use crate::workload::start::{Saved, Until};
 use crate::{Context, StepDone, StepError};
 
@@ -15,7 +16,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let app = there.app().await?;
     let within = there.start_limit();
     let deadline = Instant::now() + within;
-    there.start(ctx, Saved::ByMove, Until::Ready).await?;
+    tokio::try_join!(there.start(ctx, Saved::ByMove, Until::Ready), replicate::check_if_quick(ctx))?;
     // Another attempt would make users wait as long again.
     let late = || StepError::permanent(format!("Nexus at {} took no writes within {within:?}", there.name()));
     match timeout_at(deadline, app.release_once_started(ctx, deadline)).await {

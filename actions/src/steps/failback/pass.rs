@@ -13,7 +13,7 @@ use super::preserve;
 use super::sites::{Of, ReturnSites};
 use super::transfer::{Reached, Transfer};
 use crate::context::{json_note, under_lease};
-use crate::rbd::{change_again, snapshots};
+use crate::rbd::{change_again, marks, snapshots};
 use crate::{Context, StepError};
 
 /// The note of [`Passes`].
@@ -165,15 +165,18 @@ impl Passes {
         let local = sites.here.rbd()?;
         let remote = sites.there.rbd()?;
         // Side by side: over a long link each call takes a second, and uploads may be refused meanwhile.
-        let (stopped, marked, at_image, clone, image) = tokio::join!(
+        let (stopped, mark, at_image, clone, image) = tokio::join!(
             sites.confirm_stopped(),
-            preserve::confirm_marked(ctx, sites),
+            marks::read(&remote, &sites.image),
             snapshots::names(&remote, &sites.image),
             local.info(&sites.clone),
             remote.info(&sites.image)
         );
-        stopped.and(marked)?;
-        let (at_image, clone, image) = (at_image?, clone?, image?);
+        stopped?;
+        preserve::confirm_marked(ctx, sites, mark?).await?;
+        let at_image = at_image?;
+        let clone = clone?;
+        let image = image?;
         if self.equal.is_none() && !at_image.contains(&pass.since) {
             sites.until_room(ctx).await?.snapshot(&pass.since).await?;
         }

@@ -51,9 +51,15 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 }
 
 /// Refuses to write to an image that has lost its mark: Nexus may have run on it since the snapshot was kept (X9).
-pub(super) async fn confirm_marked(ctx: &Context, sites: &ReturnSites<'_>) -> Result<(), StepError> {
+///
+/// - `mark`: what was just read. Nexus must be proven to be stopped, because the mark may be set again.
+pub(super) async fn confirm_marked(
+    ctx: &Context,
+    sites: &ReturnSites<'_>,
+    mark: Option<ImageMark>,
+) -> Result<(), StepError> {
     let remote = sites.there.rbd()?;
-    if marks::read(&remote, &sites.image).await? == Some(ImageMark::Overwriting) {
+    if mark == Some(ImageMark::Overwriting) {
         return Ok(());
     }
     // Earlier releases set no mark.

@@ -2,6 +2,10 @@
 //! From then on the clone is no longer needed (X8). Both visit every object, so they begin after the start of Nexus, and the route
 //! does not wait for them.
 
+use std::time::Duration;
+
+use tokio::time::timeout;
+use understudy_clients::rbd::blocks::MANY_OBJECTS;
 use understudy_clients::rbd_output::recovery_points;
 use understudy_core::{Note, RecoveryPoint, Routed, Step};
 
@@ -10,6 +14,7 @@ use super::pass::{Checked, Passes};
 use super::sites::ReturnSites;
 use super::users;
 use crate::context::under_lease;
+use crate::rbd::mirror::has_unsent;
 use crate::rbd::snapshots;
 use crate::{Context, StepDone, StepError};
 
@@ -18,6 +23,9 @@ pub(super) const REPLICATED: Note<RecoveryPoint> = Note::point("complete");
 
 /// The note that the check of the last passes has failed, or could not be made. The clone is then kept.
 pub(super) const UNPROVEN: Note<bool> = Note::text("unproven");
+
+/// No Nexus starts in less time.
+const QUICK_CHECK_WITHIN: Duration = Duration::from_secs(15);
 
 /// Runs the step.
 ///
@@ -32,9 +40,8 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let point = match arrived.last().filter(|newest| **newest >= handed_over) {
         Some(newest) => *newest,
         None => {
-            let room = sites.until_room(ctx).await?;
-            if room.has_unsent() {
-                room.mirror_snapshot().await?;
+            if has_unsent(&sites.there.rbd()?.snapshots(&sites.image).await?) {
+                sites.until_room(ctx).await?.mirror_snapshot().await?;
             }
             sites.until_point_arrives(ctx, handed_over).await?
         }
@@ -55,8 +62,22 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     )))
 }
 
+/// The check of a small image, beside the start of Nexus: it takes a moment, and a difference then keeps the route from being switched.
+pub(super) async fn check_if_quick(ctx: &Context) -> Result<(), StepError> {
+    let Some(point) = ctx.noted_by(Step::HandOver, POINT)? else { return Ok(()) };
+    let checked = async {
+        let sites = ReturnSites::of(ctx).await?;
+        if sites.here.rbd()?.info(&sites.clone).await?.objects >= MANY_OBJECTS {
+            return Ok(Ok(()));
+        }
+        let checked = Passes::handed_over(ctx)?.check(&sites, &point.to_string()).await?;
+        Ok::<_, StepError>(if let Checked::DiffersAt(offset) = checked { Err(differs(&sites, offset)) } else { Ok(()) })
+    };
+    // The step `replicate` checks again, so what cannot be read need not delay users.
+    timeout(QUICK_CHECK_WITHIN, checked).await.ok().and_then(Result::ok).unwrap_or(Ok(()))
+}
+
 async fn check(ctx: &Context, sites: &ReturnSites<'_>, point: RecoveryPoint) -> Result<(), StepError> {
-    let there = sites.there.name();
     ctx.gate.progress(format!("checking that nothing else has written at {}", sites.there.name()));
     match Passes::handed_over(ctx)?.check(sites, &point.to_string()).await? {
         Checked::Equal => Ok(()),
@@ -67,11 +88,16 @@ async fn check(ctx: &Context, sites: &ReturnSites<'_>, point: RecoveryPoint) -> 
         }
         Checked::DiffersAt(offset) => {
             ctx.note(UNPROVEN, &true).await?;
-            Err(StepError::permanent(format!(
-                "{} at {there} was not equal to the clone at offset {offset} when Nexus started on it, so its file system may be \
-                 damaged. The clone is kept",
-                sites.image
-            )))
+            Err(differs(sites, offset))
         }
     }
+}
+
+fn differs(sites: &ReturnSites<'_>, offset: u64) -> StepError {
+    let there = sites.there.name();
+    StepError::permanent(format!(
+        "{} at {there} was not equal to the clone at offset {offset} when Nexus started on it, so its file system may be \
+         damaged. The clone is kept",
+        sites.image
+    ))
 }

@@ -13,7 +13,7 @@ use crate::clones::CloneRef;
 use crate::context::estimate::{Estimate, size};
 use crate::rbd::mirror::{Mirror, Room};
 use crate::rbd::snapshots;
-use crate::{Context, Gatekeeper, Move, Site, StepError};
+use crate::{Context, Move, Site, StepError};
 
 /// How long a return waits for a broken link or a stalled mirror while users are served.
 pub(super) const STALLED_WHILE_SERVING: Duration = Duration::from_secs(1800);
@@ -32,8 +32,8 @@ pub(super) struct ReturnSites<'a> {
     pub image: ImageName,
     /// The recovery point that the clone was created from, if that is still known.
     pub point: Option<RecoveryPoint>,
-    /// Shows the progress of a scan. A dry run has none.
-    gate: Option<&'a dyn Gatekeeper>,
+    /// Shows the progress of a scan.
+    progress: Box<dyn Fn(String) + Send + Sync + 'a>,
 }
 
 /// One of the two images.
@@ -63,6 +63,7 @@ impl<'a> ReturnSites<'a> {
         clone: &CloneRef,
         images: &[ImageName],
         noted: Option<RecoveryPoint>,
+        progress: impl Fn(String) + Send + Sync + 'a,
     ) -> Result<Self, StepError> {
         let Move { from: here, to: there } = direction.planned()?;
         let clone = clone.image()?.clone();
@@ -70,7 +71,7 @@ impl<'a> ReturnSites<'a> {
             return Err(StepError::permanent("only a pair with one image returns from a clone"));
         };
         let base = snapshots::base(&here.rbd()?, &clone).await?;
-        Ok(Self { here, there, clone, image: image.clone(), point: base.or(noted), gate: None })
+        Ok(Self { here, there, clone, image: image.clone(), point: base.or(noted), progress: Box::new(progress) })
     }
 
     /// What has changed between the snapshots `since` and `at`: from the beginning without the first, until now without the second.
@@ -82,8 +83,11 @@ impl<'a> ReturnSites<'a> {
         let progress = |offset| {
             let site = site.name();
             let left = estimate.time_left(offset, info.size);
-            let text = format!("reading what has changed at {site}: {} of {}{left}", size(offset), size(info.size));
-            self.gate.iter().for_each(|gate| gate.progress(text.clone()));
+            (self.progress)(format!(
+                "reading what has changed at {site}: {} of {}{left}",
+                size(offset),
+                size(info.size)
+            ));
         };
         let changes =
             Changes { image: Image { name, info: &info }, at, since, detail: Detail::Bytes, progress: &progress };
@@ -127,8 +131,8 @@ impl<'a> ReturnSites<'a> {
     }
 
     pub async fn with(ctx: &'a Context, clone: &CloneRef) -> Result<Self, StepError> {
-        let sites = Self::new(ctx.way_back(), clone, &ctx.input.images, CloneRef::noted_point(ctx)?).await?;
-        Ok(Self { gate: Some(&*ctx.gate), ..sites })
+        let progress = |text| ctx.gate.progress(text);
+        Self::new(ctx.way_back(), clone, &ctx.input.images, CloneRef::noted_point(ctx)?, progress).await
     }
 
     /// Refuses if anything at the old site may have its image mounted.

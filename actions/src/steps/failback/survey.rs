@@ -3,11 +3,10 @@
 
 use k8s_openapi::api::core::v1::Pod;
 use tokio::time::Instant;
-use understudy_clients::rbd::blocks::{Detail, SCAN_WITHIN};
+use understudy_clients::rbd::blocks::Detail;
 use understudy_clients::rbd::objects::Image;
 use understudy_clients::rbd_diff::{Diff, Extent, total};
 use understudy_core::ImageName;
-use understudy_core::note::WAITS;
 
 use super::sites::{Difference, Of, ReturnSites};
 use super::users;
@@ -39,7 +38,6 @@ struct Survey {
 /// # Errors
 /// [`StepError::Permanent`] with what an operator has to do first.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    ctx.note(WAITS, &SCAN_WITHIN.as_secs()).await?;
     ctx.way_back().route()?;
     users::refuse_unless_here(ctx, users::routed(ctx).await)?;
     let clone = serving::find(ctx).await?;
@@ -69,13 +67,13 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 ///
 /// # Errors
 /// Why a return is not possible.
-pub async fn preview(ctx: ReadContext) -> Result<Vec<String>, StepError> {
+pub async fn preview(ctx: ReadContext, progress: impl Fn(String) + Send + Sync) -> Result<Vec<String>, StepError> {
     ctx.way_back().route()?;
     users::refuse_unless_here(&ctx, current::now(&ctx).await.routed)?;
     let images = images_of(&ctx);
     let clone = serving::by_claim(&ctx).await?;
     serving::confirm_writable(&ctx).await?;
-    let sites = ReturnSites::new(ctx.way_back(), &clone, &images, None).await?;
+    let sites = ReturnSites::new(ctx.way_back(), &clone, &images, None, progress).await?;
     let warning = way_back::check(&ctx.way_back(), &sites.there.last_resource(&clone.run).await?).await?;
     let Survey { difference, room, interruption } = survey(&ctx, &sites).await?;
     let here = sites.here.name();
@@ -130,7 +128,8 @@ async fn refuse_other_image(ctx: &ReadContext, sites: &ReturnSites<'_>) -> Resul
         None => format!("Nexus has no volume at {there}"),
         Some(used) if used != *image => format!("Nexus at {there} uses {used}, and no longer {image}"),
         Some(_) => {
-            let (local, remote) = (sites.here.rbd()?, sites.there.rbd()?);
+            let local = sites.here.rbd()?;
+            let remote = sites.there.rbd()?;
             let (copy, original) = tokio::try_join!(local.info(image), remote.info(image))?;
             match (original.mirroring, copy.mirroring) {
                 (Some(original), Some(copy))

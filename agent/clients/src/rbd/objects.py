@@ -257,18 +257,19 @@ def has_cache_tier(rados: Any, cluster: c.c_void_p, pool: str) -> bool:
     return any(one["tiers"] for one in json.loads(c.string_at(out, length.value)) if one["pool_name"] == pool)
 
 
-def own_objects(rados: Any, data: c.c_void_p, prefix: bytes) -> List[int]:
+def own_objects(rados: Any, data: c.c_void_p, prefix: bytes, seconds: float) -> List[int]:
     """The numbers of the objects with this prefix. One request lists a thousand names of the pool."""
-    listing, name = c.c_void_p(), c.c_char_p()
+    listing, name, deadline = c.c_void_p(), c.c_char_p(), time.monotonic() + seconds
     found: List[int] = []
     check(rados.rados_nobjects_list_open(data, c.byref(listing)), "list the objects")
-    while True:
+    while time.monotonic() < deadline:
         result = rados.rados_nobjects_list_next(listing, c.byref(name), None, None)
         if result == -errno.ENOENT:
             return sorted(found)
         check(result, "list the objects")
         if name.value and name.value.startswith(prefix):
             found.append(int(name.value[len(prefix):], 16))
+    raise CephError(errno.ETIMEDOUT, "list the objects")
 
 
 def changes(rados: Any, io: c.c_void_p, data: c.c_void_p, request: Request) -> List[Dict[str, int]]:
@@ -281,7 +282,7 @@ def changes(rados: Any, io: c.c_void_p, data: c.c_void_p, request: Request) -> L
         check(rbd.rbd_get_overlap(image, c.byref(overlap)), "read the size of the parent")
         if overlap.value < size.value:
             raise CephError(errno.ENOTSUP, "list a clone that was expanded or flattened")
-        numbers = own_objects(rados, data, request["prefix"].encode() + b".")
+        numbers = own_objects(rados, data, request["prefix"].encode() + b".", request["seconds"])
         owned = merged(((n * step, min((n + 1) * step, size.value)) for n in numbers if n * step < size.value), 0)
         with ThreadPoolExecutor(IN_FLIGHT) as threads:
             found = list(threads.map(lambda one: diff(rbd, image, request["since"], *one), owned))

@@ -141,7 +141,9 @@ impl Cli<'_> {
 
     /// Prints the changes of a clone since the snapshot `since`, as `rbd diff` does.
     pub(super) fn changes_call(&self, clone: Image<'_>, at: Option<&str>, since: &str) -> Call {
-        self.python_call(clone, &Request { at, since: Some(since), ..self.request("changes", clone, &[], UNPACED) })
+        // A scan has ended by then. Through `kubectl exec` nothing else would stop the listing.
+        let pace = Pace { time: Duration::from_secs(clone.info.objects / 1000), ..UNPACED };
+        self.python_call(clone, &Request { at, since: Some(since), ..self.request("changes", clone, &[], pace) })
     }
 
     fn request<'r>(&self, op: &'static str, image: Image<'r>, ranges: &'r [(u64, u64)], pace: Pace) -> Request<'r> {

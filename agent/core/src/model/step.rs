@@ -199,7 +199,7 @@ steps! {
     LastPoint "last-point" [Write, Long, Seconds(6), EXPORTS, TAKEOVER]
         "Take the last recovery point"
         "Takes a recovery point of the fenced Nexus, and waits until it is complete at this site.";
-    Survey "survey" [Preparation, Normal, Seconds(2), EXPORTS, None]
+    Survey "survey" [Preparation, Long, Seconds(2), EXPORTS, None]
         "Compare the images of both sites"
         "Reads which image each site has, and checks that the run can work.";
     Clear "clear" [Write, Normal, Seconds(15), EXPORTS, None]
