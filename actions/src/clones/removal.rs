@@ -215,12 +215,12 @@ async fn remove_workload(ctx: &Context, clone: &CloneRef, fate: Fate) -> Result<
     Ok(gone)
 }
 
-/// While Nexus served, `helm upgrade` may have added objects without our mark. They are younger than the claim of the clone.
+/// While Nexus served, `helm upgrade` or `kubectl apply` may have added objects without our mark. They are younger than the claim of the clone.
 async fn remove_related(ctx: &Context, clone: &CloneRef, bundle: &Bundle, fate: Fate) -> Result<usize, StepError> {
     let workload = ctx.local().workload().await?;
     let run = clone.run.as_str();
     let claim =
-        match bundle.claim_names().next().filter(|_| fate != Fate::Unused && workload.resource.release().is_some()) {
+        match bundle.claim_names().next().filter(|_| fate != Fate::Unused && !workload.resource.related.is_empty()) {
             Some(name) => Object::core(ctx.standby()?, &bundle.namespace, "PersistentVolumeClaim", name).get().await?,
             None => None,
         };

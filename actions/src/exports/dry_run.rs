@@ -9,6 +9,7 @@ use crate::context::check::at_standby;
 use crate::k8s::object::{Object, run_of};
 use crate::manifests::bundle::{Bundle, Item};
 use crate::manifests::compare::differences;
+use crate::manifests::helm;
 use crate::manifests::manifest::Manifest;
 use crate::manifests::related::{self, Stage};
 use crate::manifests::workload_objects::WorkloadObjects;
@@ -102,9 +103,10 @@ async fn of_related(ctx: &ReadContext, at: &Object, wanted: &Manifest) -> Result
     let site = ctx.standby_site();
     match at.get().await? {
         None => at.try_apply(site, &wanted.object).await.map(|()| "can be created".into()),
-        Some(found) if ctx.uses_clone() && related::is_open(&json!(found)) => Err(StepError::permanent(format!(
-            "it exists at {site} already, and would publish a prepared Nexus before the approval: delete it"
-        ))),
+        // What is left to Helm is changed by force.
+        Some(found) if run_of(&found).is_some() && helm::release_of(&wanted.object).is_none() => {
+            at.try_apply(site, &wanted.object).await.map(|()| "exists already, and can be changed".into())
+        }
         Some(found) if run_of(&found).is_some() => Ok("exists already, and can be changed".into()),
         Some(_) => Ok("exists already, and is kept as it is".into()),
     }

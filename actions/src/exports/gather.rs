@@ -31,8 +31,8 @@ const VOLUME: &str = "PersistentVolume";
 pub(super) struct Previous {
     /// Exported by a user or by `understudy init`. An object that the active site lacks is taken from here unchanged.
     pub(super) files: Vec<Manifest>,
-    /// Whether the user's `deploy.manifest` has related objects. If not, none are exported: the user creates them at the standby site.
-    pub(super) has_related: bool,
+    /// The related objects in the user's `deploy.manifest`. Without any, none are exported: the user creates them at the standby site.
+    pub(super) related: Vec<Manifest>,
     /// The newest version.
     pub(super) newest: Option<Export>,
 }
@@ -48,7 +48,8 @@ pub(super) async fn gather(pair: &Pair, site: &str, active: &kube::Client, known
     let (workload, mut named) = match &pair.deploy {
         Some(_) => {
             let objects = WorkloadObjects::of(pair, None)?;
-            workload(&objects, known.has_related || !objects.related.is_empty(), site, active).await?
+            workload(&objects, if known.related.is_empty() { &objects.related } else { &known.related }, site, active)
+                .await?
         }
         None => Default::default(),
     };
@@ -78,9 +79,11 @@ pub(super) async fn gather(pair: &Pair, site: &str, active: &kube::Client, known
 }
 
 /// The resource of Nexus at the active site, then its related objects; and the Secrets and ConfigMaps that those need.
+///
+/// - `had`: the related objects so far.
 pub(super) async fn workload(
     known: &WorkloadObjects,
-    has_related: bool,
+    had: &[Manifest],
     site: &str,
     active: &kube::Client,
 ) -> Result<(Vec<Manifest>, References), Fault> {
@@ -91,11 +94,17 @@ pub(super) async fn workload(
         Fault::new(message, "create it there, or correct deploy.manifest")
     })?;
     let resource = discover::manifest(object["apiVersion"].as_str().unwrap_or_default(), kind, &found);
-    let Found { related, data } = if has_related {
-        discover::related(active, &resource.object).await.map_err(unanswered)?
-    } else {
-        Found::default()
+    let Found { related, data } = match had.is_empty() {
+        true => Found::default(),
+        false => discover::related(active, &resource.object).await.map_err(unanswered)?,
     };
+    let has_service = |all: &[Manifest]| all.iter().any(|one| one.kind == "Service");
+    if has_service(had) && !has_service(&related) {
+        return Err(Fault::new(
+            format!("no Service at {site} leads to {kind} {name}, so the last export is kept"),
+            "create it again",
+        ));
+    }
     Ok(([resource].into_iter().chain(related).map(cleaned).collect(), data))
 }
 

@@ -19,6 +19,9 @@ use crate::{Context, StepError};
 /// The annotation in which Kubernetes counts the rollouts of a Deployment. Applying it would conflict with that count.
 pub(crate) const REVISION: &str = "deployment.kubernetes.io/revision";
 
+/// The annotation with the JSON patch that publishes a prepared Nexus. An operator applies it if the daemon is gone.
+pub(crate) const PUBLISH: &str = "understudy/publish";
+
 /// The collection of a kind, cluster-wide or of one namespace.
 pub(crate) fn collection(client: &kube::Client, resource: &ApiResource, namespace: Option<&str>) -> Api<DynamicObject> {
     match namespace {

@@ -8,21 +8,31 @@ use std::io::Read as _;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use flate2::read::GzDecoder;
+use kube::ResourceExt as _;
+use kube::api::DynamicObject;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::k8s::call::OURS;
+use crate::k8s::change::FIELD_MANAGER;
 use crate::manifests::manifest::Manifest;
 
 /// The field manager of Helm. Helm 4 applies on the server, and fails where it would change a field of another manager.
 pub(crate) const MANAGER: &str = "helm";
+const RELEASE: &str = "meta.helm.sh/release-name";
 /// A record has at most 1 MiB while it is compressed.
 const MAX_RECORD_BYTES: u64 = 32 << 20;
 
 /// The name of the release that `object` is part of.
 #[must_use]
 pub fn release_of(object: &Value) -> Option<&str> {
-    object["metadata"]["annotations"]["meta.helm.sh/release-name"].as_str()
+    object["metadata"]["annotations"][RELEASE].as_str()
+}
+
+/// Whether we have given up the fields of an object of a release.
+pub(crate) fn is_left_to_helm(object: &DynamicObject) -> bool {
+    let mut ours = object.managed_fields().iter().filter(|fields| fields.manager.as_deref() == Some(FIELD_MANAGER));
+    ours.all(|fields| json!(fields.fields_v1)["f:metadata"]["f:annotations"][format!("f:{RELEASE}")].is_null())
 }
 
 /// Whether `helm uninstall` would leave it.

@@ -61,11 +61,7 @@ pub(crate) fn at(client: &kube::Client, namespace: &str, manifest: &Manifest) ->
 /// Those of `all` objects of its namespace that belong to `resource`: the objects of its Helm release, the service account of its
 /// pod with its bindings, and what leads to that pod.
 pub(crate) fn select(resource: &Value, mut all: Vec<Manifest>) -> Vec<Manifest> {
-    // A controller that has made an object will do so at the other site too.
-    all.retain(|one| {
-        !is_of_daemon(one)
-            && !items(&one.object["metadata"]["ownerReferences"]).any(|owner| owner["controller"] == true)
-    });
+    all.retain(|one| !is_of_daemon(one) && !is_generated(one));
     let release = helm::release_of(resource);
     let pod = &resource["spec"]["template"];
     let account = pod["spec"]["serviceAccountName"].as_str().filter(|name| *name != "default");
@@ -79,9 +75,7 @@ pub(crate) fn select(resource: &Value, mut all: Vec<Manifest>) -> Vec<Manifest> 
                 "RoleBinding" => items(&one.object["subjects"]).any(|subject| {
                     subject["kind"] == "ServiceAccount" && account.is_some_and(|name| subject["name"] == name)
                 }),
-                "Service" => services.contains(&one.name),
-                // One that selects every pod belongs to the namespace.
-                "NetworkPolicy" => has_labels(pod, &spec["podSelector"]["matchLabels"]),
+                "Service" | "NetworkPolicy" => lets_traffic_in(one, resource),
                 _ => leads_to(spec, &services),
             }
     });
@@ -93,9 +87,22 @@ pub(crate) fn is_service_of(manifest: &Manifest, resource: &Value) -> bool {
     manifest.kind == "Service" && has_labels(&resource["spec"]["template"], &manifest.object["spec"]["selector"])
 }
 
-/// Whether it is a Service that is reached from outside its cluster.
-pub(crate) fn is_open(service: &Value) -> bool {
-    service["spec"]["type"].as_str().is_some_and(is_open_type)
+/// Whether a controller has made it, and so will at the other site too.
+pub(crate) fn is_generated(manifest: &Manifest) -> bool {
+    items(&manifest.object["metadata"]["ownerReferences"]).any(|owner| owner["controller"] == true)
+}
+
+/// Whether it is a Service or a NetworkPolicy for the pods of `resource`. A policy that selects every pod belongs to the namespace.
+pub(crate) fn lets_traffic_in(manifest: &Manifest, resource: &Value) -> bool {
+    let selector = &manifest.object["spec"]["podSelector"]["matchLabels"];
+    is_service_of(manifest, resource)
+        || manifest.kind == "NetworkPolicy" && has_labels(&resource["spec"]["template"], selector)
+}
+
+/// The first of the related objects that runs pods of its own: the release is then not only that of Nexus.
+#[must_use]
+pub fn other_workload(related: &[Manifest]) -> Option<&Manifest> {
+    related.iter().find(|one| matches!(one.kind.as_str(), "StatefulSet" | "Deployment" | "DaemonSet"))
 }
 
 /// Whether a Service of this type is reached from outside its cluster.

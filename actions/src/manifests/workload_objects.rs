@@ -78,7 +78,8 @@ impl WorkloadObjects {
         let (manifest, related) = split(manifests, deploy)?;
         check_namespace(&manifest, manifest.namespace(), namespace)?;
         let is_for = |patch: &Value, one: &Manifest| patch["kind"] == one.kind && patch["metadata"]["name"] == one.name;
-        let own = patches.iter().filter(|patch| !related.iter().any(|one| is_for(patch, one)));
+        // An upgrade may have removed the object that a patch names.
+        let own = patches.iter().filter(|patch| related::KINDS.iter().all(|(_, kind)| patch["kind"] != *kind));
         let mut object = ready(&manifest, namespace, own)?;
         replace_registries(&mut object, registries);
         let of_related = |one: &Manifest| {

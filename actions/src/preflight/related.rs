@@ -4,13 +4,16 @@ use kube::discovery::{Scope, pinned_kind};
 use serde_json::json;
 use understudy_config::CheckResult;
 
+use super::drills::of_second_nexus;
 use crate::ReadContext;
 use crate::k8s::call::send_once;
 use crate::k8s::object::{Object, run_of};
 use crate::manifests::compare::includes;
+use crate::manifests::helm;
 use crate::manifests::manifest::Manifest;
 use crate::manifests::related::{self, Stage, is_service_of, kind_of};
 use crate::manifests::workload_objects::WorkloadObjects;
+use crate::steps::on_clone::private::published;
 use crate::workload::{deploy, discover};
 
 pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
@@ -20,11 +23,17 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     }
     let site = ctx.standby_site();
     let mut results = Vec::from_iter(unpublished(client, site, &objects).await);
+    if ctx.pair.has_second_nexus() {
+        results.extend(
+            published_early(client, site, &objects).await.map(|found| of_second_nexus(ctx, found).named("isolation")),
+        );
+    }
     for one in &objects.related {
         let found = match Stage::of(one, &objects.namespace) {
             Stage::Never => Some(required(client, site, &objects.namespace, one).await),
             Stage::Publish => misfit(ctx, client, &objects.namespace, one).await,
-            Stage::BeforePod | Stage::Record => None,
+            Stage::Record => stale_release(client, site, &objects, one).await,
+            Stage::BeforePod => None,
         };
         results.extend(found.map(|found| found.named(format!("{} {}", one.kind, one.name))));
     }
@@ -42,6 +51,31 @@ async fn unpublished(client: &kube::Client, site: &str, objects: &WorkloadObject
     let warning =
         format!("no Service would lead to Nexus at {site}: run `understudy init` again, or add it to deploy.manifest");
     Some(CheckResult::warning(warning).named("Service"))
+}
+
+/// An error if something at the standby site would publish a prepared Nexus.
+async fn published_early(client: &kube::Client, site: &str, objects: &WorkloadObjects) -> Option<CheckResult> {
+    let labels = serde_json::from_value(objects.object["spec"]["template"]["metadata"]["labels"].clone()).ok()?;
+    let what = published(client, &objects.namespace, &labels).await.ok()??;
+    Some(CheckResult::error(format!("{what} at {site} would publish a prepared Nexus before the approval: delete it")))
+}
+
+/// A warning if the standby site has a record that Helm would take in place of the exported one.
+async fn stale_release(
+    client: &kube::Client,
+    site: &str,
+    objects: &WorkloadObjects,
+    wanted: &Manifest,
+) -> Option<CheckResult> {
+    let found = discover::record(client, &objects.object).await.ok()??;
+    let is_stale = helm::revision(&found) >= helm::revision(wanted) && found.object["data"] != wanted.object["data"];
+    let release = objects.release()?;
+    is_stale.then(|| {
+        CheckResult::warning(format!(
+            "{site} has another record of release {release}, which Helm would use after a failover: delete the Secrets with the labels {} there",
+            helm::records_of(release)
+        ))
+    })
 }
 
 async fn required(client: &kube::Client, site: &str, namespace: &str, wanted: &Manifest) -> CheckResult {

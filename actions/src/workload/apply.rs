@@ -4,10 +4,11 @@
 //! of a Helm release is left to Helm, so that `helm upgrade` can change it.
 
 use futures::future::try_join_all;
+use kube::ResourceExt;
 use kube::api::DynamicObject;
 use serde_json::{Value, json};
 
-use crate::k8s::object::{Object, run_of, written};
+use crate::k8s::object::{Object, PUBLISH, run_of, written};
 use crate::manifests::bundle::Bundle;
 use crate::manifests::helm::{self, Shares};
 use crate::manifests::related::{self, Stage};
@@ -41,11 +42,7 @@ impl Workload {
 
     /// Whether [`Workload::put`] has ended between creating the resource and leaving it to Helm.
     pub(crate) fn is_half_put(&self, current: &DynamicObject, owner: &str) -> bool {
-        let mut managers =
-            current.metadata.managed_fields.iter().flatten().filter_map(|fields| fields.manager.as_deref());
-        self.is_of_release(&json!(current))
-            && run_of(current) == Some(owner)
-            && !managers.any(|name| name == helm::MANAGER)
+        self.is_of_release(&json!(current)) && run_of(current) == Some(owner) && !helm::is_left_to_helm(current)
     }
 
     /// An object that no run has made is kept as it is: it may have been adapted to this site.
@@ -67,9 +64,14 @@ impl Workload {
         if !self.is_of_release(object) {
             return at.apply_for(ctx, owner, object).await.map(drop);
         }
-        // It has our mark from its first moment.
-        if at.get().await?.is_none_or(|found| run_of(&found).is_none()) {
-            at.apply_for(ctx, owner, object).await?;
+        let is_final =
+            |found: &DynamicObject| helm::is_left_to_helm(found) && !found.annotations().contains_key(PUBLISH);
+        match at.get().await? {
+            // A repeated step must not undo what an operator has changed since, such as by `helm upgrade`.
+            Some(found) if run_of(&found) == Some(owner) && is_final(&found) => return Ok(()),
+            Some(found) if run_of(&found).is_some() => {}
+            // It has our mark from its first moment.
+            _ => drop(at.apply_for(ctx, owner, object).await?),
         }
         leave_to_helm(ctx, at, owner, object).await
     }
@@ -81,7 +83,7 @@ impl Workload {
 
 async fn leave_restored_to_helm(ctx: &Context, at: &Object) -> Result<(), StepError> {
     let Some(found) = at.get().await? else { return Ok(()) };
-    let Some(owner) = run_of(&found) else { return Ok(()) };
+    let Some(owner) = run_of(&found).filter(|_| !helm::is_left_to_helm(&found)) else { return Ok(()) };
     leave_to_helm(ctx, at, owner, &written(json!(found))).await
 }
 

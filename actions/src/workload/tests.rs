@@ -11,15 +11,16 @@ use understudy_core::{Failure, Step};
 
 use super::uninstall::Removed;
 use super::{deploy, discover, way_back};
+use crate::Context;
 use crate::exports::{in_use, round};
 use crate::manifests::manifest::{Manifest, read_bytes, read_file};
 use crate::manifests::related;
 use crate::manifests::workload_objects::WorkloadObjects;
 use crate::testing::kube::{Ledger, Shelf, bundle, server};
 use crate::testing::{Gate, context, pair};
-use crate::{Context, StepError};
 
 const RUN: &str = "nexus-7-failover";
+const IMAGE: &str = "/spec/template/spec/containers/0/image";
 
 const PLAIN: &str = "
 { apiVersion: apps/v1, kind: Deployment, metadata: { name: nexus, annotations: { deployment.kubernetes.io/revision: '4' } },
@@ -172,19 +173,63 @@ async fn only_a_clone_that_has_served_takes_what_an_upgrade_has_added_with_it() 
 }
 
 #[tokio::test]
-async fn a_return_is_refused_to_an_older_image_and_to_a_site_without_a_service() {
+async fn the_old_site_starts_the_version_that_has_written_the_data_from_its_own_registry() {
     let sites = Sites::new(false, "");
 
-    assert_eq!(sites.way_back("sh.example/nexus3:3.76.0", "nexus3:3.76.0").await.unwrap(), None);
-    assert_eq!(sites.way_back("nexus3:3.81.1", "nexus3:3.81.1").await.unwrap(), None);
-    assert_eq!(sites.way_back("nexus3:3.81.1", "nexus3:3.76.0").await.unwrap_err().failure(), Failure::Permanent);
+    for (here, there, started) in [
+        ("sh.example/nexus3:3.76.0", "gz:5000/nexus3:3.76.0", "gz:5000/nexus3:3.76.0"),
+        ("sh.example/nexus3:3.81.1", "gz:5000/nexus3:3.76.0", "gz:5000/nexus3:3.81.1"),
+        // The old site was rolled back.
+        ("sh.example/nexus3:3.76.0", "gz:5000/nexus3", "gz:5000/nexus3:3.76.0"),
+    ] {
+        let saved = sites.with_images(here, there).await;
+        let warning = way_back::check(&sites.ctx.way_back(), &saved).await.unwrap();
+        way_back::follow_image(&sites.ctx.way_back()).await.unwrap();
+
+        assert_eq!(sites.ctx.remote().saved_resource().unwrap().pointer(IMAGE).unwrap(), started);
+        assert_eq!(warning.is_some(), there != started);
+    }
+}
+
+#[tokio::test]
+async fn a_site_without_a_service_is_neither_exported_nor_returned_to() {
+    let sites = Sites::new(false, "");
+    let saved = sites.with_images("nexus3:3.76.0", "nexus3:3.76.0").await;
     sites.active.take("/api/v1/namespaces/nexus-dr/services/web");
-    assert_eq!(sites.way_back("nexus3:3.76.0", "nexus3:3.76.0").await.unwrap_err().failure(), Failure::Permanent);
+
+    assert_eq!(way_back::check(&sites.ctx.way_back(), &saved).await.unwrap_err().failure(), Failure::Permanent);
+    assert!(round(&sites.ctx).await.is_err());
+}
+
+#[tokio::test]
+async fn a_repeated_step_leaves_what_helm_owns_by_then() {
+    let sites = Sites::new(true, "");
+    let workload = sites.ctx.local().workload().await.unwrap();
+    workload.deploy(&sites.ctx, &workload.resource.object).await.unwrap();
+    let before = sites.written();
+
+    workload.deploy(&sites.ctx, &workload.resource.object).await.unwrap();
+
+    assert_eq!(sites.written(), before);
+}
+
+#[tokio::test]
+async fn a_release_with_another_workload_is_never_uninstalled() {
+    let sites = Sites::new(true, "");
+    sites.objects[1..].iter().for_each(|one| put(&sites.standby, one));
+    let mut workload = sites.ctx.local().workload().await.unwrap();
+    workload
+        .resource
+        .related
+        .extend(objects("{ apiVersion: apps/v1, kind: StatefulSet, metadata: { name: jenkins } }"));
+
+    assert_eq!(titles(&workload.related_to_remove(Removed::All).await.unwrap()), ["Service web"]);
 }
 
 #[tokio::test]
 async fn the_export_follows_an_upgrade() {
-    let sites = Sites::new(true, "");
+    let sites =
+        Sites::new(true, "patch: [{ kind: Ingress, metadata: { name: public }, spec: { ingressClassName: sh } }]");
     round(&sites.ctx).await.unwrap();
     sites.active.take("/apis/networking.k8s.io/v1/namespaces/nexus-dr/ingresses/public");
     put(&sites.active, &record(1, "superseded"));
@@ -268,15 +313,16 @@ impl Sites {
             .collect()
     }
 
-    /// The check of a return, with these images at the standby and at the old site.
-    async fn way_back(&self, here: &str, there: &str) -> Result<Option<String>, StepError> {
+    /// Nexus runs at the standby site with the image `here`. Returns the saved resource of the old site, with the image `there`.
+    async fn with_images(&self, here: &str, there: &str) -> Value {
         let [here, there] = [here, there].map(|image| {
             let mut resource = self.objects[0].clone();
-            resource.object["spec"]["template"]["spec"]["containers"][0]["image"] = json!(image);
+            *resource.object.pointer_mut(IMAGE).unwrap() = json!(image);
             resource
         });
         put(&self.standby, &here);
-        way_back::check(&self.ctx.way_back(), &there.object).await
+        self.ctx.remote().save(there.object.clone()).await.unwrap();
+        there.object
     }
 }
 

@@ -18,9 +18,10 @@ use crate::{Context, StepError};
 pub(crate) enum Removed<'a> {
     /// Those with the mark of this run (X3).
     OfRun(&'a str),
-    /// Also those that Helm has added to the release since this time, in RFC 3339.
+    /// Also those of [`Removed::All`] that were created since this time, in RFC 3339.
     OfRunAndUpgrades { run: &'a str, since: &'a str },
-    /// The whole release and the Services of Nexus, whoever made them: they would publish the next prepared Nexus.
+    /// The Services and NetworkPolicies of Nexus, whoever made them: they would publish the next prepared Nexus. Also its release, unless
+    /// that has other workloads.
     All,
 }
 
@@ -62,13 +63,16 @@ impl Workload {
     fn goes(&self, one: &Manifest, which: Removed<'_>) -> bool {
         let object = &one.object;
         let is_marked = |run: &str| object["metadata"]["annotations"][format!("{OURS}run")] == run;
-        let is_uninstalled = helm::is_record(object) || self.is_of_release(object) && !helm::is_kept(object);
+        let owns_release = related::other_workload(&self.resource.related).is_none();
+        let is_uninstalled = owns_release
+            && (helm::is_record(object) || self.is_of_release(object) && !helm::is_kept(object))
+            || related::lets_traffic_in(one, &self.resource.object) && !related::is_generated(one);
         match which {
             Removed::OfRun(run) => is_marked(run),
             Removed::OfRunAndUpgrades { run, since } => {
                 is_marked(run) || is_uninstalled && one.text("/metadata/creationTimestamp") >= Some(since)
             }
-            Removed::All => is_uninstalled || related::is_service_of(one, &self.resource.object),
+            Removed::All => is_uninstalled,
         }
     }
 }

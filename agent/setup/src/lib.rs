@@ -37,7 +37,7 @@ use serde_json::Value;
 use understudy_actions::helm;
 use understudy_actions::manifest::Manifest;
 use understudy_actions::references::is_built_in;
-use understudy_actions::related::Stage;
+use understudy_actions::related::{Stage, other_workload};
 use understudy_clients::nexus::{NexusApi, known};
 use understudy_config::{ConnectTo, Credentials, Destination, Place, SecretRef};
 use url::{Host, Url};
@@ -157,6 +157,12 @@ pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, show: &dyn Fn(
         active.name
     ));
     let mut parts = workload.parts(&active.cluster).await?;
+    if let Some(Manifest { kind, name, .. }) = other_workload(&parts.related) {
+        bail!(
+            "the release of {resource} also has {kind} {name}, which a failover would not move. Install Nexus as a release of its own, or \
+             write the settings by hand (docs/manual-setup.md)"
+        );
+    }
     related_lines(&workload, &parts).iter().for_each(|line| show(line));
     for volume in &parts.volumes {
         show(&format!("volume       {}/{} (claim {})", volume.pool, volume.image, volume.claim));

@@ -77,6 +77,13 @@ fn account([base, related]: [&str; 2], workload: &Workload, namespaces: &[String
     let text = if workload.group == "apps" { format!("{base}---\n{related}") } else { base.to_owned() };
     let shipped = manifest::read_bytes("the shipped manifest", text.as_bytes())?;
     let mut objects: Vec<Value> = shipped.into_iter().map(|one| one.object).collect();
+    if workload.group == "apps" {
+        // The namespace may have other StatefulSets and Deployments. A server-side apply names its object, also when it creates it.
+        let rules = objects.iter_mut().filter_map(|object| object.get_mut("rules")?.as_array_mut()).flatten();
+        rules
+            .filter(|rule| rule["resources"][0] == "nexuses")
+            .for_each(|rule| rule["resourceNames"] = json!([workload.name]));
+    }
     objects.iter_mut().for_each(|object| rename(object, workload));
     let made: Vec<String> = objects.iter().filter(|one| one["kind"] == "Namespace").filter_map(name_of).collect();
     let exists = |object: &Value| {
@@ -112,8 +119,13 @@ mod tests {
     use crate::pod::items;
 
     fn workload() -> Workload {
-        let (namespace, name) = ("tools".into(), "nexus".into());
-        Workload { namespace, name, group: "apps".into(), plural: "statefulsets".into(), object: Value::Null }
+        Workload {
+            namespace: "tools".into(),
+            name: "nexus".into(),
+            group: "apps".into(),
+            plural: "statefulsets".into(),
+            object: Value::Null,
+        }
     }
 
     #[test]

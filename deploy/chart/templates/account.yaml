@@ -34,7 +34,7 @@ rules:
   - { apiGroups: [""], resources: [persistentvolumeclaims], verbs: [get, list, watch, create, patch] }
   - { apiGroups: [""], resources: [pods, events], verbs: [get, list, watch] }
   - { apiGroups: [""], resources: [pods/log], verbs: [get] } # to find out whether the database of Nexus is damaged or its disk is full
-  - { apiGroups: [{{ .apiGroup }}], resources: [{{ .plural }}], verbs: [get, list, watch, create, patch] }
+  - { apiGroups: [{{ .apiGroup }}], resources: [{{ .plural }}]{{ if .withoutOperator }}, resourceNames: [{{ .name }}]{{ end }}, verbs: [get, list, watch, create, patch] }
   # If csi-addons promotes (`storage: { volume_replication: … }`). No right to delete here: that would disable the replication.
   - { apiGroups: [replication.storage.openshift.io], resources: [volumereplications], verbs: [get, list, watch, create, patch] }
 ---
@@ -57,7 +57,7 @@ rules:
   - { apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: [get, list, create, patch, delete] }
   - { apiGroups: [networking.k8s.io], resources: [ingresses], verbs: [list] }
   - { apiGroups: [""], resources: [services], verbs: [list] }
-  - { apiGroups: [{{ .apiGroup }}], resources: [{{ .plural }}], verbs: [delete] }
+  - { apiGroups: [{{ .apiGroup }}], resources: [{{ .plural }}]{{ if .withoutOperator }}, resourceNames: [{{ .name }}]{{ end }}, verbs: [delete] }
   # Only `understudy reprotect` deletes one, for the volume that an operator has named: csi-addons then disables its mirror.
   - { apiGroups: [replication.storage.openshift.io], resources: [volumereplications], verbs: [delete] }
 ---

@@ -17,7 +17,7 @@ rules:
   # Only the custom resource that is fenced, by its name.
   - { apiGroups: [{{ .apiGroup }}], resources: [{{ .plural }}], resourceNames: [{{ .name }}], verbs: [get, delete] }
   # For `understudy return`: it is created again from the copy that the fence has kept.
-  - { apiGroups: [{{ .apiGroup }}], resources: [{{ .plural }}], verbs: [create, patch] }
+  - { apiGroups: [{{ .apiGroup }}], resources: [{{ .plural }}]{{ if .withoutOperator }}, resourceNames: [{{ .name }}]{{ end }}, verbs: [create, patch] }
   - { apiGroups: [""], resources: [pods], verbs: [get, list, watch, delete] }
   - { apiGroups: [""], resources: [persistentvolumeclaims], verbs: [get, list] }
   - { apiGroups: [""], resources: [secrets, configmaps], verbs: [get] } # `understudy capture` compares them with what was exported

@@ -15,6 +15,7 @@ use super::{preserve, users};
 use crate::context::estimate::size;
 use crate::nexus::App;
 use crate::rbd::recovery_point;
+use crate::workload::way_back;
 use crate::{Context, StepDone, StepError};
 
 /// The note that Nexus on the clone is stopped, because it cannot be made read-only.
@@ -45,6 +46,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     if passes.open.is_some() {
         passes.run(ctx, &sites, Kind::Quick).await?;
     }
+    way_back::follow_image(&ctx.way_back()).await?;
     let app = sites.here.app().await?;
     let frozen = stop_writes(ctx, &sites, &app).await?;
     let point = RecoveryPoint { taken_ms: wall_ms() };

@@ -86,7 +86,7 @@ fn publishes_a_service(fields: &Map<String, Value>, is_service: bool) -> bool {
 }
 
 /// The Service or Ingress that publishes a pod with `labels`, if there is one.
-pub(super) async fn published(
+pub(crate) async fn published(
     client: &kube::Client,
     namespace: &str,
     labels: &BTreeMap<String, String>,

@@ -12,16 +12,13 @@ use understudy_core::{RecoveryPoint, Step};
 use super::private::{published, unpublished};
 use super::{init_pod, ownership};
 use crate::clones::{CloneRef, POINT, isolation, serving};
-use crate::k8s::object::run_of;
+use crate::k8s::object::{PUBLISH, run_of};
 use crate::k8s::pod_shell::Shell;
 use crate::k8s::pod_template::{PodTemplate, layout};
 use crate::k8s::pods;
 use crate::manifests::bundle::Bundle;
 use crate::workload::deploy::{self, Ready};
 use crate::{Context, StepDone, StepError};
-
-/// The annotation with the JSON patch that publishes the prepared Nexus. An operator applies it if the daemon is gone.
-const PUBLISH: &str = "understudy/publish";
 
 /// Runs the step.
 ///
@@ -34,10 +31,11 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let template = PodTemplate::read(&ctx.state, &ctx.pair)?;
     let mut resource = deploy::load(ctx, Some(&bundle))?;
     let publish = json!([{ "op": "replace", "path": "/spec", "value": resource.object["spec"] }]);
-    resource.object = unpublished(&resource.object, &ctx.pair.clone.private);
-    if !resource.is_workload() || publish[0]["value"] != resource.object["spec"] {
-        resource.object["metadata"]["annotations"][PUBLISH] = json!(publish.to_string());
+    let mut hidden = unpublished(&resource.object, &ctx.pair.clone.private);
+    if !resource.is_workload() || hidden != resource.object {
+        hidden["metadata"]["annotations"][PUBLISH] = json!(publish.to_string());
     }
+    resource.object = hidden;
     let nexus = resource.at(client).await?;
     let found = nexus.get().await?;
     if found.as_ref().is_some_and(|found| run_of(found) != Some(&clone.run)) {

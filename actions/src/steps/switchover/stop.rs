@@ -4,6 +4,7 @@ use understudy_core::Step;
 
 use super::BEGUN;
 use crate::rbd::claims;
+use crate::workload::way_back;
 use crate::{Context, Move, StepDone, StepError};
 
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
@@ -11,6 +12,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     if !ctx.has_noted(Step::Stop, BEGUN) {
         claims::refuse_unprotected(from.name(), &claims::volume_state(&from).await?)?;
         from.save_resource().await?;
+        if ctx.input.kind.is_return() {
+            way_back::follow_image(&ctx.way_back()).await?;
+        }
         if ctx.pair.nexus.is_some() {
             from.app().await?.upload_last(ctx).await?;
         }
