@@ -88,7 +88,8 @@ pub(crate) async fn list(
     selector: Option<String>,
 ) -> Result<Vec<Manifest>, StepError> {
     let resource = ApiResource::from_gvk(&kind_of(api_version, kind));
-    let what = format!("the {} of namespace {namespace}", resource.plural);
+    let what = &resource.plural;
+    let what = format!("the {what} of namespace {namespace}");
     match Watched::all(collection(client, &resource, Some(namespace)), what).labelled(selector).list().await {
         Ok(listed) => Ok(listed.items.iter().map(|found| manifest(api_version, kind, found)).collect()),
         Err(error) if is_unknown_kind(&error) => Ok(Vec::new()),

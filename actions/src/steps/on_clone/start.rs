@@ -82,11 +82,10 @@ async fn inspect(ctx: &Context, bundle: &Bundle, template: &PodTemplate) -> Resu
         published(client, &bundle.namespace, pod.labels()),
     )?;
     if let Some(what) = exposed {
-        let fix = match deploy::load(ctx, None)?.is_workload() {
-            true => "delete it, because a failover creates it after the approval",
-            false => "switch it off by clone.private, a merge patch for deploy.manifest",
-        };
-        return Err(StepError::permanent(format!("{what} publishes the prepared Nexus: {fix}")));
+        return Err(StepError::permanent(match deploy::load(ctx, None)?.is_workload() {
+            true => format!("{what} publishes the prepared Nexus: delete it, because a failover creates it after the approval"),
+            false => format!("{what} publishes the prepared Nexus: switch it off by clone.private, a merge patch for deploy.manifest"),
+        }));
     }
     let warnings = [("policies", unlisted), ("restart", restart(ctx, pod, template)), ("chown", ownership::cost(pod))];
     for (key, warning) in warnings {
