@@ -99,8 +99,8 @@ pub struct Daemon {
     start: Start,
     inbox: Inbox,
     messages: mpsc::Receiver<Incoming>,
-    core: EventLoop,
-    heart: HeartbeatTask,
+    event_loop: EventLoop,
+    heartbeat: HeartbeatTask,
     /// Signalled at each tick.
     ticked: Arc<Notify>,
     /// Reloads under way, one after the other, so that the last one reads the latest file.
@@ -119,15 +119,15 @@ impl Daemon {
     pub async fn open(start: Start) -> anyhow::Result<Self> {
         descriptors::allow_enough();
         let (inbox, messages) = Inbox::new();
-        let (core, damage) = EventLoop::open(&start, &inbox).await?;
-        let heart = HeartbeatTask::new();
+        let (event_loop, damage) = EventLoop::open(&start, &inbox).await?;
+        let heartbeat = HeartbeatTask::new();
         let ticked = Arc::default();
         Ok(Self {
             start,
             inbox,
             messages,
-            core,
-            heart,
+            event_loop,
+            heartbeat,
             ticked,
             reading: JoinSet::new(),
             wait_for_reading: Vec::new(),
@@ -138,7 +138,7 @@ impl Daemon {
     /// The progress of all running steps.
     #[must_use]
     pub fn progress(&self) -> Progress {
-        self.core.runner.progress()
+        self.event_loop.runner.progress()
     }
 
     /// Runs until it is asked to stop, or the journal has failed and its disk works again.
@@ -146,24 +146,24 @@ impl Daemon {
     /// # Errors
     /// If not even the start can be journaled.
     pub async fn run(mut self) -> anyhow::Result<Ended> {
-        self.heart.turn();
-        self.core.begin()?;
-        self.heart.follow(self.core.loaded.config.heartbeat.as_ref());
-        let mut replicating = self.core.replica.clone().map(|replica| {
+        self.heartbeat.turn();
+        self.event_loop.begin()?;
+        self.heartbeat.follow(self.event_loop.loaded.config.heartbeat.as_ref());
+        let mut replicating = self.event_loop.replica.clone().map(|replica| {
             AbortOnDropHandle::new(tokio::spawn(self.inbox.supervised("replica", replica::run(replica))))
         });
-        let directory = self.core.loaded.config.state.file.clone();
-        let alerts = self.core.notices.local.clone();
-        let testing = disk::watch(directory.clone(), self.ticked.clone(), alerts, self.core.replica.clone());
+        let directory = self.event_loop.loaded.config.state.file.clone();
+        let alerts = self.event_loop.notices.local.clone();
+        let testing = disk::watch(directory.clone(), self.ticked.clone(), alerts, self.event_loop.replica.clone());
         let _testing = AbortOnDropHandle::new(tokio::spawn(self.inbox.supervised("disk", testing)));
-        let ended = if self.core.is_halted() { Ended::JournalBroken } else { self.work().await };
-        self.heart.stop();
+        let ended = if self.event_loop.is_halted() { Ended::JournalBroken } else { self.work().await };
+        self.heartbeat.stop();
         // A new daemon could not start on this disk, and nobody would report an outage.
-        if ended == Ended::JournalBroken && self.core.leads(PairId(0)) {
-            self.core.only_watch();
+        if ended == Ended::JournalBroken && self.event_loop.leads(PairId(0)) {
+            self.event_loop.only_watch();
             drop(replicating.take());
-            self.core.changes = mpsc::channel(1).1;
-            if let Some(replica) = &self.core.replica {
+            self.event_loop.changes = mpsc::channel(1).1;
+            if let Some(replica) = &self.event_loop.replica {
                 replica.resign().await;
             }
             tokio::select! {
@@ -171,30 +171,31 @@ impl Daemon {
                 () = disk::until_usable(directory) => {}
             }
         }
-        self.core.runner.stop();
+        self.event_loop.runner.stop();
         // The next leader continues the leases of the pairs.
-        self.core.monitor.end(self.core.replica.is_none()).await;
-        self.core.end_recording();
-        self.core.notices.settle().await;
-        self.core.share_deliveries();
+        self.event_loop.monitor.end(self.event_loop.replica.is_none()).await;
+        self.event_loop.end_recording();
+        self.event_loop.notices.settle().await;
+        self.event_loop.share_deliveries();
         drop(replicating);
-        self.core.changes.close();
-        if let Some(replica) = &self.core.replica {
+        self.event_loop.changes.close();
+        if let Some(replica) = &self.event_loop.replica {
             replica.resign().await;
         }
-        self.core.notices.close().await;
+        self.event_loop.notices.close().await;
         Ok(ended)
     }
 
     /// These tasks only send, so that the loop would never miss them.
     fn failed_sender(&self) -> Option<&'static str> {
-        let senders = [("heartbeat", self.heart.has_failed()), ("notifications", self.core.notices.has_failed())];
+        let senders =
+            [("heartbeat", self.heartbeat.has_failed()), ("notifications", self.event_loop.notices.has_failed())];
         senders.into_iter().find_map(|(name, has_failed)| has_failed.then_some(name))
     }
 
     async fn work(&mut self) -> Ended {
         let mut asked = Vec::new();
-        let was_halted = self.core.is_halted();
+        let was_halted = self.event_loop.is_halted();
         let mut ticks = tokio::time::interval(TICK);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
         loop {
@@ -204,34 +205,34 @@ impl Daemon {
                 _ = ticks.tick() => match self.failed_sender() {
                     Some(name) => return Ended::TaskFailed(name),
                     None => {
-                        self.core.take(Incoming::Event(Event::Tick));
-                        self.core.share_deliveries();
+                        self.event_loop.take(Incoming::Event(Event::Tick));
+                        self.event_loop.share_deliveries();
                         self.ticked.notify_waiters();
                     }
                 },
-                Some(change) = self.core.changes.recv() => {
-                    if let Err(error) = self.core.take_change(change, &self.start.path) {
+                Some(change) = self.event_loop.changes.recv() => {
+                    if let Err(error) = self.event_loop.take_change(change, &self.start.path) {
                         return Ended::StateUnusable(format!("{error:#}"));
                     }
                 }
-                1.. = self.start.asks.recv_many(&mut asked, TOGETHER) => self.core.answer_all(&mut asked),
-                Ok(damage) = &mut self.damage, if !self.damage.is_terminated() => self.core.halt(&damage.into()),
+                1.. = self.start.asks.recv_many(&mut asked, TOGETHER) => self.event_loop.answer_all(&mut asked),
+                Ok(damage) = &mut self.damage, if !self.damage.is_terminated() => self.event_loop.halt(&damage.into()),
                 Some(message) = self.messages.recv() => match message {
                     Incoming::TaskFailed { name } => return Ended::TaskFailed(name),
-                    message => self.core.take(message),
+                    message => self.event_loop.take(message),
                 },
                 () = self.start.reload.notified(), if self.reading.is_empty() && !was_halted => {
-                    self.wait_for_reading.append(&mut self.core.wait_for_reload);
-                    self.reading.spawn_blocking(self.core.reload_of(&self.start.path));
+                    self.wait_for_reading.append(&mut self.event_loop.wait_for_reload);
+                    self.reading.spawn_blocking(self.event_loop.reload_of(&self.start.path));
                 }
                 Some(read) = self.reading.join_next() => {
-                    let result = self.core.reload(read);
+                    let result = self.event_loop.reload(read);
                     self.wait_for_reading.drain(..).for_each(|reply| give(reply, result.clone()));
-                    self.heart.follow(self.core.loaded.config.heartbeat.as_ref());
+                    self.heartbeat.follow(self.event_loop.loaded.config.heartbeat.as_ref());
                 }
             }
-            self.heart.turn();
-            if self.core.is_halted() && !was_halted {
+            self.heartbeat.turn();
+            if self.event_loop.is_halted() && !was_halted {
                 return Ended::JournalBroken;
             }
         }
@@ -330,7 +331,7 @@ impl EventLoop {
             "credentials",
             credentials::watch(loaded.clone(), monitor.renewal(), notices.local.clone(), versions),
         );
-        let core = Self {
+        let event_loop = Self {
             loaded,
             policy,
             state: Some(state),
@@ -353,7 +354,7 @@ impl EventLoop {
             unshared,
             has_led: false,
         };
-        Ok((core, damage))
+        Ok((event_loop, damage))
     }
 
     fn state(&self) -> &State {

@@ -69,15 +69,15 @@ async fn who_is_about_to_write_has_the_time_judged_that_went_by() {
     });
     let trial = Trial::new("");
     let (mut daemon, _asks) = trial.open(Arc::default(), watcher).await;
-    daemon.core.begin().unwrap();
+    daemon.event_loop.begin().unwrap();
     let up = Observation { reading: Reading::Up, started_ms: clock::now().boot_ms, latency_ms: 1, detail: None };
-    daemon.core.take(Incoming::Event(Event::SelfRead { check: 0, observation: up }));
-    daemon.core.policy.stall = Duration::ZERO;
+    daemon.event_loop.take(Incoming::Event(Event::SelfRead { check: 0, observation: up }));
+    daemon.event_loop.policy.stall = Duration::ZERO;
     let before = clock::now().boot_ms;
     while clock::now().boot_ms == before {}
     let (reply, mut answer) = oneshot::channel();
 
-    daemon.core.take(Incoming::Process { reply });
+    daemon.event_loop.take(Incoming::Process { reply });
 
     assert_eq!(answer.try_recv(), Ok(()));
     let whys: Vec<Option<String>> = doubts.try_iter().collect();
@@ -185,7 +185,7 @@ async fn a_reload_may_mend_a_value_of_an_open_run_and_not_change_its_plan() {
     journal.append(clock::now(), &[started], true).unwrap();
     drop(journal);
     let mut daemon = trial.open(Arc::default(), Watcher::nobody()).await.0;
-    let state = daemon.core.state.as_ref().unwrap();
+    let state = daemon.event_loop.state.as_ref().unwrap();
     assert!(state.durable(PairId(0)).unwrap().open_run().is_some());
 
     for other in ["    route: []".to_owned(), ROUTE.replace("/a", "/c").replace("/b", "/a")] {
@@ -195,7 +195,7 @@ async fn a_reload_may_mend_a_value_of_an_open_run_and_not_change_its_plan() {
     }
     with(&ROUTE.replace("/b", "/mended"));
     reload(&mut daemon, &trial.path()).expect("a value may be mended");
-    daemon.core.monitor.end(true).await;
+    daemon.event_loop.monitor.end(true).await;
 }
 
 /// The settings come through a pipe here: whoever reads them waits until the test writes.
@@ -234,11 +234,11 @@ async fn the_loop_goes_on_while_settings_are_read_and_those_of_the_last_signal_a
 async fn an_order_is_taken_before_the_crowd_that_looks_and_one_view_is_made_for_all_of_it() {
     let trial = Trial::new("");
     let (mut daemon, _asks) = trial.open(Arc::default(), Watcher::nobody()).await;
-    daemon.core.begin().unwrap();
+    daemon.event_loop.begin().unwrap();
     let [(one, mut seen), (other, mut also_seen)] = [(); 2].map(|()| oneshot::channel());
     let (order, mut answer) = oneshot::channel();
 
-    daemon.core.answer_all(&mut vec![
+    daemon.event_loop.answer_all(&mut vec![
         LoopRequest::View { reply: one },
         LoopRequest::View { reply: other },
         pause(order),
@@ -248,7 +248,7 @@ async fn an_order_is_taken_before_the_crowd_that_looks_and_one_view_is_made_for_
     let (view, same) = (seen.try_recv().unwrap(), also_seen.try_recv().unwrap());
     assert!(view.pairs[0].pause.is_some(), "the order came before the look");
     assert!(Arc::ptr_eq(&view, &same), "a view was made for each");
-    daemon.core.monitor.end(true).await;
+    daemon.event_loop.monitor.end(true).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -324,8 +324,8 @@ async fn every_look_is_counted() {
 }
 
 fn reload(daemon: &mut Daemon, path: &Path) -> anyhow::Result<()> {
-    let fresh = block_in_place(daemon.core.reload_of(path))?;
-    daemon.core.follow(fresh)
+    let fresh = block_in_place(daemon.event_loop.reload_of(path))?;
+    daemon.event_loop.follow(fresh)
 }
 
 fn pause(reply: oneshot::Sender<Result<String, Refusal>>) -> LoopRequest {
@@ -434,7 +434,7 @@ notify: [{{ command: [/usr/bin/tee, {pipe:?}] }}]"
 
     async fn run(&self, metrics: Arc<Metrics>, watcher: Watcher) -> Running {
         let (mut daemon, asks) = self.open(metrics, watcher).await;
-        daemon.heart = HeartbeatTask::of_a_loop_that_turns_within(STILL_HERE);
+        daemon.heartbeat = HeartbeatTask::of_a_loop_that_turns_within(STILL_HERE);
         let (reload, stop) = (daemon.start.reload.clone(), daemon.start.stop.clone());
         Running { asks, reload, stop, daemon: tokio::spawn(daemon.run()) }
     }
