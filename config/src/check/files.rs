@@ -52,20 +52,16 @@ impl Files {
 }
 
 pub(super) fn check(lint: &mut Lint<'_>) {
+    let earlier = lint.found.len();
     let mut files = Files::default();
     check_all(&mut files, lint.config());
     files.commands.iter().for_each(|(key, command)| super::trust::program(lint, command, key));
     files.faults.into_iter().for_each(|fault| lint.push(fault));
-    report_once(lint);
-}
-
-/// Reports a missing file once, at the first setting that names it.
-fn report_once(lint: &mut Lint<'_>) {
+    // A file is reported once, at the first setting that names it.
     let mut reported = BTreeSet::new();
-    lint.found.retain(|(_, finding)| {
-        let of_a_file = finding.message.starts_with(SECRET) || finding.message.starts_with(FILE);
-        !of_a_file || reported.insert(finding.message.clone())
-    });
+    let mut of_files = lint.found.split_off(earlier);
+    of_files.retain(|(_, finding)| reported.insert(finding.message.clone()));
+    lint.found.extend(of_files);
 }
 
 fn check_all(files: &mut Files, config: &Config) {
@@ -97,9 +93,6 @@ fn check_all(files: &mut Files, config: &Config) {
         check_pair(files, pair, &at);
     }
 }
-
-const SECRET: &str = "secret ";
-const FILE: &str = "file ";
 
 fn check_pair(files: &mut Files, pair: &Pair, at: &Key) {
     if let Some(nexus) = &pair.nexus {
@@ -153,7 +146,7 @@ fn room(files: &mut Files, room: &ChatRoom, at: &Key) {
         && !found.expose_secret().parse::<url::Url>().is_ok_and(|url| matches!(url.scheme(), "http" | "https"))
     {
         let remedy = "put the full address there that the chat service shows for its webhook";
-        files.error(&url, format!("{SECRET}{} is not an address of a chat room", room.url), remedy);
+        files.error(&url, format!("secret {} is not an address of a chat room", room.url), remedy);
     }
     room.secret.iter().for_each(|reference| secret(files, reference, &at.key("secret")));
     certificates(files, &room.ca, at);
@@ -238,13 +231,13 @@ fn kubeconfig(files: &mut Files, path: &Path, key: &Key) {
     if let Err(error) = Kubeconfig::read(path) {
         files.error(
             key,
-            format!("{FILE}{error}"),
+            format!("file {error}"),
             "write the path of a kubeconfig whose current context is the cluster",
         );
         return;
     }
     if world_accessible(path) {
-        let message = format!("{FILE}{} may be read by everybody on this machine", path.display());
+        let message = format!("file {} may be read by everybody on this machine", path.display());
         files.error(key, message, format!("run chmod o-rwx {}", path.display()));
     }
 }
@@ -253,7 +246,7 @@ fn kubeconfig(files: &mut Files, path: &Path, key: &Key) {
 fn tsig(files: &mut Files, reference: &SecretRef, key: &Key) {
     if read(files, "tsig", reference, key).is_some_and(|secret| !is_base64(secret.expose_secret())) {
         let remedy = "write there only the value of secret that tsig-keygen prints, without its quotes";
-        files.error(key, format!("{SECRET}{reference} is not base64"), remedy);
+        files.error(key, format!("secret {reference} is not base64"), remedy);
     }
 }
 
@@ -262,7 +255,7 @@ fn signing_secret(files: &mut Files, reference: &SecretRef, key: &Key) {
     let Some(secret) = read(files, "signing", reference, key) else { return };
     if secret.expose_secret().strip_prefix("whsec_").is_some_and(|encoded| !is_base64(encoded)) {
         let remedy = "copy the receiver's complete secret again, or write one without whsec_ at both ends";
-        files.error(key, format!("{SECRET}{reference} begins with whsec_ and is not base64 after it"), remedy);
+        files.error(key, format!("secret {reference} begins with whsec_ and is not base64 after it"), remedy);
     }
 }
 
@@ -292,13 +285,13 @@ fn read(files: &mut Files, what: &'static str, reference: &SecretRef, key: &Key)
         SecretError::NoUrl(_) => "put the full address there, with https://".to_owned(),
     };
     let message = match &error {
-        SecretError::Read { path, source } => format!("{SECRET}{path} cannot be read: {source}"),
+        SecretError::Read { path, source } => format!("secret {path} cannot be read: {source}"),
         SecretError::WorldReadable { path, mode } => {
-            format!("{SECRET}{path} may be read by everybody on this machine (mode {mode:o})")
+            format!("secret {path} may be read by everybody on this machine (mode {mode:o})")
         }
-        SecretError::NotSet(name) => format!("{SECRET}env:{name} is not set"),
-        SecretError::Empty(of) => format!("{SECRET}{of} is empty"),
-        SecretError::NoUrl(of) => format!("{SECRET}{of} is not a URL"),
+        SecretError::NotSet(name) => format!("secret env:{name} is not set"),
+        SecretError::Empty(of) => format!("secret {of} is empty"),
+        SecretError::NoUrl(of) => format!("secret {of} is not a URL"),
     };
     files.error(key, message, remedy);
     None
@@ -311,10 +304,10 @@ fn pem(files: &mut Files, path: &Path, what: &'static str, key: &Key) {
     match crate::yaml::text::read_bounded(path, MAX_PEM_BYTES) {
         Ok(text) if text.contains("-----BEGIN ") && text.contains(&format!("{what}-----")) => {}
         Ok(_) => {
-            let message = format!("{FILE}{} holds no {what} in PEM", path.display());
+            let message = format!("file {} holds no {what} in PEM", path.display());
             files.error(key, message, format!("write the path of a file with -----BEGIN {what}-----"));
         }
-        Err(error) => can_not_read(files, path, &error, key),
+        Err(error) => cannot_read(files, path, &error, key),
     }
 }
 
@@ -322,18 +315,18 @@ fn readable(files: &mut Files, path: &Path, key: &Key) {
     if files.is_unchecked("readable", path)
         && let Err(error) = std::fs::File::open(path)
     {
-        can_not_read(files, path, &error, key);
+        cannot_read(files, path, &error, key);
     }
 }
 
-fn can_not_read(files: &mut Files, path: &Path, error: &std::io::Error, key: &Key) {
-    let message = format!("{FILE}{} cannot be read: {error}", path.display());
+fn cannot_read(files: &mut Files, path: &Path, error: &std::io::Error, key: &Key) {
+    let message = format!("file {} cannot be read: {error}", path.display());
     files.error(key, message, "put it there, or correct the path");
 }
 
 fn private(files: &mut Files, path: &Path, key: &Key) {
     if files.is_unchecked("private", path) && world_accessible(path) {
-        let message = format!("{SECRET}{} may be read by everybody on this machine", path.display());
+        let message = format!("secret {} may be read by everybody on this machine", path.display());
         files.error(key, message, format!("run chmod o-rwx {}, and change the key", path.display()));
     }
 }
@@ -355,10 +348,10 @@ fn program(files: &mut Files, command: &[String], key: &Key) {
         Ok(_) => {
             files.error(
                 key,
-                format!("{FILE}{program} is not a program"),
+                format!("file {program} is not a program"),
                 format!("run chmod +x {program}, or correct the path"),
             );
         }
-        Err(error) => can_not_read(files, Path::new(program), &error, key),
+        Err(error) => cannot_read(files, Path::new(program), &error, key),
     }
 }

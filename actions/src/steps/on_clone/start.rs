@@ -83,8 +83,12 @@ async fn inspect(ctx: &Context, bundle: &Bundle, template: &PodTemplate) -> Resu
     )?;
     if let Some(what) = exposed {
         return Err(StepError::permanent(match deploy::load(ctx, None)?.is_workload() {
-            true => format!("{what} publishes the prepared Nexus: delete it, because a failover creates it after the approval"),
-            false => format!("{what} publishes the prepared Nexus: switch it off by clone.private, a merge patch for deploy.manifest"),
+            true => format!(
+                "{what} publishes the prepared Nexus: delete it, because a failover creates it after the approval"
+            ),
+            false => format!(
+                "{what} publishes the prepared Nexus: switch it off by clone.private, a merge patch for deploy.manifest"
+            ),
         }));
     }
     let warnings = [("policies", unlisted), ("restart", restart(ctx, pod, template)), ("chown", ownership::cost(pod))];
