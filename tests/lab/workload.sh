@@ -75,7 +75,7 @@ there_and_back_and_for_good() {
 }
 
 moves_for_good() {
-  slowly 300 "the pair is protected" seen '.protection.state == "protected"'
+  soon 120 "there is a recovery point" is_protected
   expect "the service moves to b" understudy_ switchover "$pair" --reason "for good" --wait
   soon 20 "users upload to b" upload moved/1
   expect "it stays there" understudy_ stay "$pair" --wait

@@ -224,7 +224,15 @@ pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, show: &dyn Fn(
         for site in &sites {
             missing.extend(accounts.write(site, here, folder, wanted.apply).await?);
         }
-        write(folder, &Settings { here: here.clone(), ..settings.clone() }, &wanted, route.key.as_ref(), show)?;
+        let is_active = *here == wanted.active.name;
+        let restore = if is_active { settings.restore.back_to(&parts.volumes[0]) } else { settings.restore.clone() };
+        write(
+            folder,
+            &Settings { here: here.clone(), restore, ..settings.clone() },
+            &wanted,
+            route.key.as_ref(),
+            show,
+        )?;
     }
     if !wanted.apply {
         accounts.leave(&wanted.directory)?;

@@ -10,6 +10,7 @@ use url::Url;
 
 use crate::receivers;
 use crate::takeover::{Takeover, Timing};
+use crate::workload::Volume;
 
 /// The address of Nexus at a site.
 #[derive(Debug, Clone)]
@@ -56,6 +57,17 @@ pub struct Restore {
     pub storage_class: Option<String>,
     pub cluster_id: Option<String>,
     pub pool_id: Option<u64>,
+}
+
+impl Restore {
+    /// The same for the other direction: what was changed for the standby site becomes again that of `volume`.
+    pub fn back_to(&self, volume: &Volume) -> Self {
+        Self {
+            storage_class: self.storage_class.as_ref().and(volume.class.clone()),
+            cluster_id: self.cluster_id.as_ref().and(volume.cluster_id.clone()),
+            pool_id: self.pool_id.and(volume.pool_id),
+        }
+    }
 }
 
 /// The content of a short settings file.
@@ -192,11 +204,7 @@ impl Settings {
     pub fn text(&self) -> String {
         let mut text = String::new();
         let mut line = |line: String| writeln!(text, "{line}").expect("a text takes everything");
-        let differs = match self.route.iter().any(|target| target.values.is_some()) {
-            true => "`here` and the direction of `route` differ",
-            false => "`here` differs",
-        };
-        line(format!("# Written by `understudy init`. The same file serves both sites; only {differs}."));
+        line("# Written by `understudy init`. The files of both sites differ only in `here`, `restore` and the direction of `route`.".into());
         line(
             "# `understudy check --explain` prints all that follows from it; config/example.yaml explains every key."
                 .into(),
