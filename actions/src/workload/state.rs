@@ -58,6 +58,7 @@ impl WorkloadState {
 impl Site<'_> {
     /// Where its workload is, whether that exists or not.
     pub(crate) async fn workload(&self) -> Result<Workload, StepError> {
+        self.kube()?;
         let bundle = self.ctx.bundle()?;
         self.workload_of(deploy::load(self.ctx, Some(&bundle))?, Some(&bundle)).await
     }

@@ -59,7 +59,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     }
     sites.confirm_stopped().await?;
     preserve::clear_mark(ctx, &sites).await?;
-    // The step `replicate` has it copied, once Nexus has started.
+    // The step `replicate` has it copied.
     room.snapshot(&point.to_string()).await?;
     ctx.note(POINT, &point).await?;
     Ok(StepDone::with_detail(format!(

@@ -3,7 +3,6 @@
 
 use tokio::time::{Instant, timeout_at};
 
-use super::replicate;
 use crate::workload::start::{Saved, Until};
 use crate::{Context, StepDone, StepError};
 
@@ -16,7 +15,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let app = there.app().await?;
     let within = there.start_limit();
     let deadline = Instant::now() + within;
-    tokio::try_join!(there.start(ctx, Saved::ByMove, Until::Ready), replicate::check_if_quick(ctx))?;
+    there.start(ctx, Saved::ByMove, Until::Ready).await?;
     // Another attempt would make users wait as long again.
     let late = || StepError::permanent(format!("Nexus at {} took no writes within {within:?}", there.name()));
     match timeout_at(deadline, app.release_once_started(ctx, deadline)).await {

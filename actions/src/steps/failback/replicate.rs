@@ -1,10 +1,6 @@
 //! Step `replicate`: waits until the recovery point with all of the clone's data is mirrored to this site, and checks the last passes.
-//! From then on the clone is no longer needed (X8). Both visit every object, so they begin after the start of Nexus, and the route
-//! does not wait for them.
+//! From then on the clone is no longer needed (X8). Both visit every object, so the route does not wait for them.
 
-use std::time::Duration;
-
-use tokio::time::timeout;
 use understudy_clients::rbd::blocks::MANY_OBJECTS;
 use understudy_clients::rbd_output::recovery_points;
 use understudy_core::{Note, RecoveryPoint, Routed, Step};
@@ -24,9 +20,6 @@ pub(super) const REPLICATED: Note<RecoveryPoint> = Note::point("complete");
 /// The note that the check of the last passes has failed, or could not be made. The clone is then kept.
 pub(super) const UNPROVEN: Note<bool> = Note::text("unproven");
 
-/// No Nexus starts in less time.
-const QUICK_CHECK_WITHIN: Duration = Duration::from_secs(15);
-
 /// Runs the step.
 ///
 /// # Errors
@@ -41,6 +34,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         Some(newest) => *newest,
         None => {
             if has_unsent(&sites.there.rbd()?.snapshots(&sites.image).await?) {
+                yield_to_nexus(ctx, &sites).await?;
                 sites.until_room(ctx).await?.mirror_snapshot().await?;
             }
             sites.until_point_arrives(ctx, handed_over).await?
@@ -62,22 +56,17 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     )))
 }
 
-/// The check of a small image, beside the start of Nexus: it takes a moment, and a difference then keeps the route from being switched.
-pub(super) async fn check_if_quick(ctx: &Context) -> Result<(), StepError> {
-    let Some(point) = ctx.noted_by(Step::HandOver, POINT)? else { return Ok(()) };
-    let checked = async {
-        let sites = ReturnSites::of(ctx).await?;
-        if sites.here.rbd()?.info(&sites.clone).await?.objects >= MANY_OBJECTS {
-            return Ok(Ok(()));
-        }
-        let checked = Passes::handed_over(ctx)?.check(&sites, &point.to_string()).await?;
-        Ok::<_, StepError>(if let Checked::DiffersAt(offset) = checked { Err(differs(&sites, offset)) } else { Ok(()) })
-    };
-    // The step `replicate` checks again, so what cannot be read need not delay users.
-    timeout(QUICK_CHECK_WITHIN, checked).await.ok().and_then(Result::ok).unwrap_or(Ok(()))
+/// The mirror's scan of a large image would slow the start of Nexus, which users are waiting for.
+async fn yield_to_nexus(ctx: &Context, sites: &ReturnSites<'_>) -> Result<(), StepError> {
+    let info = sites.here.rbd()?.info(&sites.image).await?;
+    if info.objects >= MANY_OBJECTS && !info.has_object_map {
+        sites.there.app().await?.has_started(ctx, sites.there.start_limit()).await;
+    }
+    Ok(())
 }
 
 async fn check(ctx: &Context, sites: &ReturnSites<'_>, point: RecoveryPoint) -> Result<(), StepError> {
+    let there = sites.there.name();
     ctx.gate.progress(format!("checking that nothing else has written at {}", sites.there.name()));
     match Passes::handed_over(ctx)?.check(sites, &point.to_string()).await? {
         Checked::Equal => Ok(()),
@@ -88,16 +77,11 @@ async fn check(ctx: &Context, sites: &ReturnSites<'_>, point: RecoveryPoint) -> 
         }
         Checked::DiffersAt(offset) => {
             ctx.note(UNPROVEN, &true).await?;
-            Err(differs(sites, offset))
+            Err(StepError::permanent(format!(
+                "{} at {there} was not equal to the clone at offset {offset} when Nexus started on it, so its file system may be \
+                 damaged. The clone is kept",
+                sites.image
+            )))
         }
     }
-}
-
-fn differs(sites: &ReturnSites<'_>, offset: u64) -> StepError {
-    let there = sites.there.name();
-    StepError::permanent(format!(
-        "{} at {there} was not equal to the clone at offset {offset} when Nexus started on it, so its file system may be \
-         damaged. The clone is kept",
-        sites.image
-    ))
 }

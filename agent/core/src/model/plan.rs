@@ -209,7 +209,7 @@ const RETURN: Plan = Plan {
     row(CopyBack,         moves_data,       &[Preserve],                                   (Commit, Free),       false, None),
     row(HandOver,         moves_data,       &[CopyBack],                                   (Commit, Free),       false, Some(Unfence)),
     row(Home,             moves_data,       &[HandOver],                                   (Commit, Free),       false, None),
-    row(Replicate,        moves_data,       &[HandOver, Home],                             (Commit, Free),       false, None),
+    row(Replicate,        moves_data,       &[HandOver],                                   (Commit, Free),       false, None),
     row(Verify,           |_| true,         &[Home, Replicate],                            (Commit, Free),       false, None),
     row(Route(0),         |_| true,         &[Verify],                                     (Commit, Verified),   true,  None),
     row(RouteCheck,       |p| p.route_check, &[Verify, Route(0)],                          (Commit, Verified),   true,  None),
