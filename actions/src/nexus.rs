@@ -76,12 +76,12 @@ impl App<'_> {
         matches!(self.api.writable().await, Ok(Writable::Yes))
     }
 
-    /// Waits for a Nexus that is starting. Returns whether it has answered `within` this time.
+    /// Waits for a Nexus that is starting. Returns whether it has answered `within` this time, and before the run was cancelled.
     pub(crate) async fn has_started(&self, ctx: &Context, within: Duration) -> bool {
         let mut poller = Poller::within(within);
         ctx.gate.progress(format!("waiting for Nexus at {} to start", self.site.name()));
         while self.api.version().await.is_err() {
-            if !poller.next().await {
+            if ctx.gate.check_cancelled().await.is_err() || !poller.next().await {
                 return false;
             }
         }
