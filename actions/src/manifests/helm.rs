@@ -1,4 +1,4 @@
-//! What Helm stores about a release, and which fields of an object it must own. Pure. Start reading at [`contents`].
+//! What Helm stores about a release, and which fields of an object it must own. Pure. Start reading at `contents`.
 //!
 //! # Source
 //! Helm 3 and 4: `pkg/storage/driver/secrets.go` and `util.go` for the record, `pkg/action/validate.go` for the annotation.

@@ -1,6 +1,6 @@
 //! The objects that belong to a StatefulSet or Deployment of Nexus, and when a run creates each. An operator makes them itself.
 //!
-//! Pure. Start reading at [`Stage`] and [`select`].
+//! Pure. Start reading at [`Stage`] and `select`.
 
 use kube::api::{ApiResource, GroupVersionKind};
 use serde_json::{Value, json};

@@ -1,5 +1,5 @@
 //! The objects that a run creates to start Nexus: a custom resource for its operator, or a StatefulSet or Deployment with its
-//! [related](super::related) objects.
+//! [related] objects.
 //!
 //! In: the manifest and the settings of `deploy`. Out: the objects, ready to be applied, or a [`Fault`]. `understudy check`, the
 //! readiness of a pair and the steps call the same function. The active site has the same objects under the same names. Start
