@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use understudy_clients::rbd::blocks::Detail;
 use understudy_clients::rbd::objects::Image;
 use understudy_clients::rbd_diff::{Extent, union};
+use understudy_clients::rbd_output::Info;
 use understudy_core::{Note, Step};
 
 use super::preserve;
@@ -73,6 +74,33 @@ pub(super) struct Pass {
     compared: Option<u64>,
 }
 
+/// Both images at the start of a pass.
+struct Images {
+    /// The names of the snapshots at the old site.
+    at_image: Vec<String>,
+    clone: Info,
+    image: Info,
+}
+
+impl Images {
+    /// Refuses unless the old site's image may be written.
+    async fn read(ctx: &Context, sites: &ReturnSites<'_>) -> Result<Self, StepError> {
+        let local = sites.here.rbd()?;
+        let remote = sites.there.rbd()?;
+        // Side by side: over a long link each call takes a second, and uploads may be refused meanwhile.
+        let (stopped, mark, at_image, clone, image) = tokio::join!(
+            sites.confirm_stopped(),
+            marks::read(&remote, &sites.image),
+            snapshots::names(&remote, &sites.image),
+            local.info(&sites.clone),
+            remote.info(&sites.image)
+        );
+        stopped?;
+        preserve::confirm_marked(ctx, sites, mark?).await?;
+        Ok(Self { at_image: at_image?, clone: clone?, image: image? })
+    }
+}
+
 impl Passes {
     /// The state that this step has noted, or else the one of `copy-back`.
     pub fn noted(ctx: &Context) -> Result<Self, StepError> {
@@ -112,8 +140,9 @@ impl Passes {
     }
 
     async fn complete(&mut self, ctx: &Context, sites: &ReturnSites<'_>, kind: Kind) -> Result<u64, StepError> {
+        let images = Images::read(ctx, sites).await?;
         let pass = self.begin(ctx, kind).await?;
-        let result = self.copy_and_compare(ctx, sites, pass.clone()).await?;
+        let result = self.copy_and_compare(ctx, sites, images, pass.clone()).await?;
         match result {
             Ok(bytes) => {
                 self.unchecked.extend(self.equal.replace(pass.name));
@@ -160,23 +189,11 @@ impl Passes {
         &mut self,
         ctx: &Context,
         sites: &ReturnSites<'_>,
+        Images { at_image, clone, image }: Images,
         mut pass: Pass,
     ) -> Result<Result<u64, u64>, StepError> {
         let local = sites.here.rbd()?;
         let remote = sites.there.rbd()?;
-        // Side by side: over a long link each call takes a second, and uploads may be refused meanwhile.
-        let (stopped, mark, at_image, clone, image) = tokio::join!(
-            sites.confirm_stopped(),
-            marks::read(&remote, &sites.image),
-            snapshots::names(&remote, &sites.image),
-            local.info(&sites.clone),
-            remote.info(&sites.image)
-        );
-        stopped?;
-        preserve::confirm_marked(ctx, sites, mark?).await?;
-        let at_image = at_image?;
-        let clone = clone?;
-        let image = image?;
         if self.equal.is_none() && !at_image.contains(&pass.since) {
             sites.until_room(ctx).await?.snapshot(&pass.since).await?;
         }
