@@ -19,7 +19,7 @@ fn the_plain_manifests_are_what_the_chart_makes() {
 
     let (made, shipped) = (texts(made.path()), texts(Path::new(&format!("{DEPLOY}/kubernetes"))));
 
-    assert_eq!(made.len(), 4);
+    assert_eq!(made.len(), 6);
     assert!(made == shipped, "run deploy/render and commit what it writes");
     let [rules, copy] = ["alerts.yaml", "chart/alerts.yaml"].map(|file| fs::read(format!("{DEPLOY}/{file}")).unwrap());
     assert!(rules == copy, "run deploy/render, which copies alerts.yaml into the chart");
