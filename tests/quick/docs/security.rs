@@ -35,15 +35,15 @@ fn documented(heading: &str) -> BTreeSet<(String, String)> {
 
 #[test]
 fn the_page_lists_every_right_at_both_sites_and_no_other() {
-    for (heading, manifest) in [
-        ("Kubernetes at the standby site", include_str!("../../../deploy/kubernetes/standby-account.yaml")),
-        ("Kubernetes at the active site", include_str!("../../../deploy/kubernetes/primary-fence.yaml")),
-        ("More at the standby site", include_str!("../../../deploy/kubernetes/standby-related.yaml")),
-        ("More at the active site", include_str!("../../../deploy/kubernetes/primary-related.yaml")),
+    for (heading, manifest, more_than) in [
+        ("Kubernetes at the standby site", include_str!("../../../deploy/kubernetes/standby-account.yaml"), 10),
+        ("Kubernetes at the active site", include_str!("../../../deploy/kubernetes/primary-fence.yaml"), 10),
+        ("More at the standby site", include_str!("../../../deploy/kubernetes/standby-related.yaml"), 5),
+        ("More at the active site", include_str!("../../../deploy/kubernetes/primary-related.yaml"), 5),
     ] {
         let (granted, documented) = (granted(manifest), documented(heading));
 
         let differing: Vec<_> = granted.symmetric_difference(&documented).collect();
-        assert!(granted.len() > 5 && differing.is_empty(), "docs/security.md, {heading}: {differing:?}");
+        assert!(granted.len() > more_than && differing.is_empty(), "docs/security.md, {heading}: {differing:?}");
     }
 }
