@@ -193,7 +193,10 @@ pairs:                                 # the protected pairs; one daemon can hav
     clone:                             # details of takeover: clone
       rbd: [rbd, -c, /etc/understudy/ceph/a.conf] # program and first arguments that take snapshots at the active site (default that of fence.demote)
       every: 1m                        # shortest time between two recovery points (default)
-      keep: 3                          # so many are kept, and at least 2 (default)
+      keep: 3                          # so many of the newest are kept, and at least 2 (default)
+      keep_hourly: 24                  # and the first one of so many hours (default 0)
+      keep_daily: 7                    # and the first one of so many days (default 0)
+      keep_free_percent: 15            # while a pool has less than this free, those are removed, the oldest first (default)
       prepare: true                    # start Nexus on a clone at the first suspicion of an outage (default)
       licensed: false                  # Nexus Pro: Sonatype has confirmed that a second instance may run (default)
       drill_on_copy: false             # with takeover: promote: drills on full copies of the images (default false)

@@ -40,7 +40,7 @@ pub use self::{
     k8s::{external_dns, lease},
     manifests::{bundle, ceph_csi, helm, manifest, references, related, workload_objects},
     promotion::supervisor as promote_supervisor,
-    rbd::{compare, demote, images_in_use, recovery_point, repair},
+    rbd::{compare, demote, history, images_in_use, recovery_point, repair},
     steps::fence::standing as standing_fence,
     steps::route::route_check,
     steps::{failback, storage},

@@ -8,6 +8,7 @@ mod ceph;
 mod clocks;
 mod clone;
 mod data_loss;
+mod deletion;
 mod dependencies;
 mod drills;
 mod exports;
@@ -58,6 +59,7 @@ pub async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
         ("storage", Box::pin(images(ctx))),
         ("ceph", Box::pin(ceph::all(ctx))),
         ("mirror pace", Box::pin(pace::all(ctx))),
+        ("deleted volume", Box::pin(deletion::all(ctx))),
         ("objects", Box::pin(dry_run::all(ctx))),
         ("related objects", Box::pin(related::all(ctx))),
         ("exports", Box::pin(exports::all(ctx))),

@@ -8,6 +8,7 @@ pub(crate) mod claims;
 pub mod compare;
 pub(crate) mod copying;
 pub mod demote;
+pub mod history;
 pub(crate) mod images;
 pub mod images_in_use;
 pub(crate) mod interrupted;
@@ -19,6 +20,7 @@ pub mod recovery_point;
 pub mod repair;
 pub(crate) mod replications;
 pub(crate) mod snapshots;
+pub(crate) mod transfer;
 pub(crate) mod trash;
 
 use understudy_clients::permit::Change;

@@ -4,6 +4,7 @@ pub mod failback;
 pub(crate) mod fence;
 pub(crate) mod on_clone;
 pub(crate) mod reprotect;
+pub(crate) mod restore;
 pub mod route;
 pub mod storage;
 pub(crate) mod switchover;
@@ -88,6 +89,10 @@ fn dispatch(ctx: &Context) -> BoxFuture<'_, Result<StepDone, StepError>> {
         Step::CleanPromote => Box::pin(switchover::clean_promote::run(ctx)),
         Step::RollBack => Box::pin(switchover::roll_back::run(ctx)),
         Step::Home if ctx.input.kind.swaps_roles() => Box::pin(switchover::home::run(ctx)),
+        Step::Survey if ctx.input.kind.is_restore() => Box::pin(restore::survey::run(ctx)),
+        Step::ShutDown => Box::pin(restore::shut_down::run(ctx)),
+        Step::Overwrite => Box::pin(restore::overwrite::run(ctx)),
+        Step::StartUp => Box::pin(restore::start_up::run(ctx)),
         Step::Survey if is_return => Box::pin(failback::survey::run(ctx)),
         Step::Carry if is_return => Box::pin(failback::carry::run(ctx)),
         Step::Preserve => Box::pin(failback::preserve::run(ctx)),

@@ -9,6 +9,7 @@ pub(crate) mod start;
 pub(crate) mod state;
 pub(crate) mod stop;
 pub(crate) mod uninstall;
+pub(crate) mod version;
 pub(crate) mod way_back;
 
 #[cfg(test)]

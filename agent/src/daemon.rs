@@ -570,9 +570,14 @@ impl EventLoop {
             Command::ProbeNow { pair } => self.monitor.probe_now(pair),
             Command::HoldLease { pair } => self.monitor.hold_lease(pair),
             Command::OverlapProbes { pair } => self.monitor.overlap(pair),
-            Command::TakePoint { pair, point, protected, epoch } => {
+            Command::TakePoint { pair, point, protected, history, epoch } => {
                 if let Some(resources) = self.resources.get(pair.at()) {
-                    self.runner.background(pair, epoch, resources).take_point(point, protected);
+                    self.runner.background(pair, epoch, resources).take_point(point, protected, history);
+                }
+            }
+            Command::MeasurePoints { pair, from, to } => {
+                if let Some(resources) = self.resources.get(pair.at()) {
+                    self.runner.background(pair, 0, resources).measure(from, to);
                 }
             }
             Command::CompareCopy { pair, input } => {

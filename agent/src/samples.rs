@@ -196,6 +196,7 @@ pub fn mirror_facts() -> MirrorFacts {
             half_demoted: false,
             id: None,
             recovery: None,
+            points: Vec::new(),
             kept: Vec::new(),
         }],
     }
@@ -376,6 +377,7 @@ pub fn view() -> View {
             run: None,
             takeover: RunKind::Failover,
             point: None,
+            history: None,
             point_problem: None,
             points_every_ms: None,
             drill: None,

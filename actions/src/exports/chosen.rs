@@ -1,5 +1,5 @@
 //! Chooses the objects for a failover: the newest validated version of the export, or else the files that the settings
-//! name.
+//! name. A run on an older snapshot gets the version of that time.
 //!
 //! A run notes its choice in the journal before it does anything, and keeps it. Start reading at [`in_use`] and [`of_run`].
 
@@ -9,12 +9,14 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use understudy_config::Pair;
+use understudy_core::note::SNAPSHOT;
 use understudy_core::{Note, Step};
 
-use super::store::{Validation, Version, versions, with_version};
+use super::store::{Validation, Version, time_of_snapshot, versions, with_version};
 use crate::manifests::bundle::Bundle;
 use crate::manifests::manifest::Fault;
 use crate::manifests::workload_objects::WorkloadObjects;
+use crate::workload::version::OF_ITS_TIME;
 use crate::{Context, StepError};
 
 /// The journal note with the name of the run and that of its version.
@@ -86,6 +88,7 @@ pub async fn of_run(ctx: Context, began: Timestamp) -> Result<Context, StepError
         None => {
             let InUse { version, unusable, .. } = proven_by(&ctx.pair, &ctx.state, began);
             unusable.iter().for_each(|why| tracing::error!(pair = ctx.pair.name, "a failover cannot use {why}"));
+            let version = of_named_snapshot(&ctx).await?.or(version);
             let name = version.map_or(FILES.to_owned(), |version| version.name);
             ctx.note(NOTE, &(ctx.input.run.to_string(), name.clone())).await?;
             name
@@ -96,6 +99,23 @@ pub async fn of_run(ctx: Context, began: Timestamp) -> Result<Context, StepError
     }
     let pair = Arc::new(with_version(&ctx.pair, &ctx.state, &name));
     Ok(ctx.with(|read| read.pair = pair))
+}
+
+/// The version of the snapshot that the run was told to use, if there is one.
+async fn of_named_snapshot(ctx: &Context) -> Result<Option<Version>, StepError> {
+    let Some(snapshot) = ctx.noted_by(Step::Clone, SNAPSHOT)? else { return Ok(None) };
+    let Some(time) = time_of_snapshot(&snapshot) else { return Ok(None) };
+    let mut usable = versions(&ctx.pair, &ctx.state);
+    usable.retain(|version| {
+        version.was_current_at(Timestamp::MAX) && readable(&with_version(&ctx.pair, &ctx.state, &version.name)).is_ok()
+    });
+    if let Some(version) = usable.iter().find(|version| version.was_current_at(time)) {
+        ctx.note(OF_ITS_TIME, &true).await?;
+        return Ok(Some(version.clone()));
+    }
+    let warning = format!("no exported objects are as old as {snapshot}, so a newer Nexus may open its database");
+    ctx.warn(Some("exports"), warning).await?;
+    Ok(usable.pop())
 }
 
 /// The versions that the notes of a run name, each after the run that has chosen it.

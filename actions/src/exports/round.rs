@@ -4,20 +4,30 @@
 //! Neither site is changed. Start reading at [`round`].
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use jiff::Timestamp;
 use tokio::task::spawn_blocking;
+use tokio::time::timeout;
 use understudy_config::Severity;
 
 use super::chosen::{in_use, readable};
 use super::drift::between;
 use super::gather::{Previous, gather};
-use super::store::{Export, Store, Validation, Version, versions, with_version};
+use super::store::{Export, Store, Validation, Version, time_of_snapshot, versions, with_version};
 use crate::ReadContext;
 use crate::exports::dry_run;
-use crate::manifests::bundle::read_directory;
+use crate::k8s::pod_template::PodTemplate;
+use crate::k8s::pods;
+use crate::manifests::bundle::{Bundle, read_directory};
 use crate::manifests::manifest::Fault;
 use crate::manifests::workload_objects::{WorkloadObjects, read_resource};
+use crate::rbd::claims::images_of;
+use crate::rbd::snapshots;
+
+/// A recovery point waits no longer for the pod to be read, and for a round.
+const POD_WITHIN: Duration = Duration::from_secs(3);
+const ROUND_WITHIN: Duration = Duration::from_secs(30);
 
 /// The result of a round.
 #[derive(Debug)]
@@ -53,8 +63,36 @@ pub async fn round(ctx: &ReadContext) -> Result<ExportRound, Fault> {
             store.note(newest)?;
         }
     }
-    store.prune(&mut versions);
+    if versions.len() > store.keep()
+        && let Some(points) = times_of_snapshots(ctx).await
+    {
+        store.prune(&mut versions, &points);
+    }
     Ok(ExportRound { changes, versions })
+}
+
+/// Does a round if the pod of Nexus has another image than at the last recovery point, so that the next point gets the objects of
+/// the upgrade. Returns whether it has. The regular round reports what fails.
+pub async fn follow_pod(ctx: &ReadContext) -> bool {
+    let is_upgraded = async {
+        Store::of(&ctx.pair, &ctx.state)?;
+        let known = PodTemplate::read(&ctx.state, &ctx.pair).ok()?;
+        let bundle = Bundle::of(&in_use(&ctx.pair, &ctx.state).pair).ok()?;
+        let all = pods::list(ctx.primary.as_ref()?, &bundle.namespace).await.ok()?;
+        let (container, _) = pods::container_of(bundle.pods(&all).next()?, bundle.claim_names().next()?)?;
+        Some(container.image.as_ref() != Some(&known.image))
+    };
+    timeout(POD_WITHIN, is_upgraded).await == Ok(Some(true))
+        && matches!(timeout(ROUND_WITHIN, Box::pin(round(ctx))).await, Ok(Ok(_)))
+}
+
+/// The times of the snapshots that Nexus can be started on. None if they cannot be listed, so that no version may go.
+async fn times_of_snapshots(ctx: &ReadContext) -> Option<Vec<Timestamp>> {
+    let (true, [image]) = (ctx.uses_clone(), &images_of(ctx)[..]) else { return Some(Vec::new()) };
+    let names = snapshots::names(&ctx.local().rbd().ok()?, image).await.ok()?;
+    let times: Vec<Timestamp> = names.iter().filter_map(|name| time_of_snapshot(name)).collect();
+    // During a resync only the active site has the points.
+    (!times.is_empty()).then_some(times)
 }
 
 /// What has changed at the active site since the newest version. Nothing is written.

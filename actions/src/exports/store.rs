@@ -13,6 +13,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use understudy_config::{Capture, Pair};
+use understudy_core::{KeptSnapshot, RecoveryPoint};
 
 use crate::context::state_file::{PRIVATE, load, replace};
 use crate::manifests::manifest::{Fault, Manifest};
@@ -47,6 +48,19 @@ pub struct Version {
     /// What was different from the version before, without any value of a Secret.
     pub changes: Vec<String>,
     pub trial: Validation,
+}
+
+impl Version {
+    /// Whether it is validated, and was exported by that time. The newest such version is that of a snapshot.
+    pub(super) fn was_current_at(&self, time: Timestamp) -> bool {
+        self.taken <= time && matches!(self.trial, Validation::Proven { .. })
+    }
+}
+
+/// When a recovery point or a kept snapshot was taken.
+pub(super) fn time_of_snapshot(name: &str) -> Option<Timestamp> {
+    let of_kept = || Timestamp::from_second(KeptSnapshot::named(name)?.taken_s.try_into().ok()?).ok();
+    RecoveryPoint::named(name).map_or_else(of_kept, |point| Timestamp::from_millisecond(point.taken_ms).ok())
 }
 
 /// The result of validating a version at the standby site.
@@ -273,15 +287,22 @@ impl Store {
         written.and_then(|()| self.give_to_daemon(&path)).map_err(|error| unwritable(&path, &error))
     }
 
-    /// Removes old versions. The newest validated version is always kept.
+    /// How many of the newest versions are kept.
+    pub(super) fn keep(&self) -> usize {
+        usize::try_from(self.capture.keep).unwrap_or(usize::MAX)
+    }
+
+    /// Removes old versions. The newest validated version is always kept, and that of each recovery point.
     ///
     /// - `versions`: all, the newest first.
-    pub(super) fn prune(&self, versions: &mut Vec<Version>) {
-        let keep = usize::try_from(self.capture.keep).unwrap_or(usize::MAX);
+    pub(super) fn prune(&self, versions: &mut Vec<Version>, points: &[Timestamp]) {
+        let keep = self.keep();
         let proven = versions.iter().position(|version| matches!(version.trial, Validation::Proven { .. }));
+        let of_point = |point: &Timestamp| versions.iter().position(|version| version.was_current_at(*point));
+        let of_points: Vec<usize> = points.iter().filter_map(of_point).collect();
         let mut at = 0;
         versions.retain(|version| {
-            let stays = at < keep || Some(at) == proven;
+            let stays = at < keep || Some(at) == proven || of_points.contains(&at);
             at += 1;
             // One that cannot be removed now is removed the next time.
             stays || std::fs::remove_dir_all(self.folder.join(&version.name)).is_err()

@@ -93,7 +93,7 @@ pub(crate) async fn volume_state(site: &Site<'_>) -> Result<VolumeState, StepErr
             return Ok(VolumeState::Other { image: image_behind(&volume, &images) });
         }
     }
-    // Only a return from a clone overwrites an image.
+    // Only a return from a clone and a restore overwrite an image.
     if let (Ok(cli), [image], true) = (site.rbd(), &images[..], ctx.uses_clone())
         && marks::read(&cli, image).await? == Some(ImageMark::Overwriting)
     {

@@ -4,12 +4,13 @@
 //! image of another name.
 
 use understudy_clients::rbd::Cli;
-use understudy_core::{ImageMark, ImageName};
+use understudy_core::{ImageMark, ImageName, RecoveryPoint};
 
 use crate::rbd::change_again;
 use crate::{Gatekeeper, StepError};
 
 const KEY: &str = "understudy.state";
+const ORIGIN: &str = "understudy.origin";
 
 /// The mark on `image`, if it exists and has one.
 pub(crate) async fn read(cli: &Cli<'_>, image: &ImageName) -> Result<Option<ImageMark>, StepError> {
@@ -36,6 +37,20 @@ pub(crate) async fn clear(cli: &Cli<'_>, image: &ImageName, gate: &dyn Gatekeepe
     change_again(cli.remove_metadata(image, KEY), gate.permit().await?).await
 }
 
+/// The recovery point that `image` was cloned from, before it was made independent. Copies and clones inherit it.
+pub(crate) async fn origin(cli: &Cli<'_>, image: &ImageName) -> Result<Option<RecoveryPoint>, StepError> {
+    Ok(cli.metadata(image, ORIGIN).await?.as_deref().and_then(RecoveryPoint::named))
+}
+
+pub(crate) async fn set_origin(
+    cli: &Cli<'_>,
+    image: &ImageName,
+    point: RecoveryPoint,
+    gate: &dyn Gatekeeper,
+) -> Result<(), StepError> {
+    change_again(cli.set_metadata(image, ORIGIN, &point.to_string()), gate.permit().await?).await
+}
+
 /// Refuses an image that nothing may start on.
 pub(crate) async fn refuse_overwritten(cli: &Cli<'_>, image: &ImageName, site: &str) -> Result<(), StepError> {
     match read(cli, image).await? {
@@ -46,7 +61,7 @@ pub(crate) async fn refuse_overwritten(cli: &Cli<'_>, image: &ImageName, site: &
 
 pub(crate) fn overwritten(image: &ImageName, site: &str) -> StepError {
     StepError::permanent(format!(
-        "a return has partly overwritten {image} at {site}, so nothing may start on it: see docs/on-call.md, \"An image that is \
+        "a return or a restore has partly overwritten {image} at {site}, so nothing may start on it: see docs/on-call.md, \"An image that is \
          partly overwritten\""
     ))
 }

@@ -15,7 +15,10 @@ use understudy_clients::clock::wall_ms;
 use understudy_clients::rbd::Cli;
 use understudy_clients::rbd_output::{Snapshot, recovery_points};
 use understudy_config::Pair;
-use understudy_core::{ImageName, PointState, RecoveryPoint, Retention, millis, retention, signed};
+use understudy_core::{
+    HistoryInput, HistoryReading, ImageName, OlderPoints, PointState, PoolSpace, RecoveryPoint, Retention, millis,
+    older_points, retention, signed,
+};
 
 use crate::k8s::pod_shell::Shell;
 use crate::k8s::pod_template::PodTemplate;
@@ -23,7 +26,7 @@ use crate::k8s::pods;
 use crate::manifests::bundle::Bundle;
 use crate::nexus::second_instance;
 use crate::rbd::mirror::{Mirror, Room, newest_copied};
-use crate::rbd::{change_again, claims, snapshots};
+use crate::rbd::{change_again, claims, history, snapshots};
 use crate::{Gatekeeper, ReadContext, StepError};
 
 /// After large uploads a sync takes long. The next point waits for it, Nexus does not.
@@ -49,6 +52,7 @@ pub enum Taken {
 /// Removes the recovery points that have expired, and takes a new one if there is room for it.
 ///
 /// - `protected`: points that must not expire.
+/// - `reading`: gets the pins and the space of the pools, also if no point can be taken.
 ///
 /// # Errors
 /// [`StepError`] if a site cannot be read or changed.
@@ -56,6 +60,7 @@ pub async fn take(
     ctx: &ReadContext,
     point: RecoveryPoint,
     protected: &[RecoveryPoint],
+    (input, reading): (&HistoryInput, &mut Option<HistoryReading>),
     gate: &dyn Gatekeeper,
 ) -> Result<Taken, StepError> {
     let pair = &*ctx.pair;
@@ -65,12 +70,26 @@ pub async fn take(
     claims::refuse_unprotected(site, &claims::at_active_site(ctx).await.unwrap_or_default())?;
     refuse_second_instance(ctx, gate).await?;
     let mirror = mirror(ctx, &image, gate)?;
-    if mirror.room().await?.is_none() {
-        return Ok(Taken::Postponed);
-    }
+    let has_room = mirror.room().await?.is_some();
     let Inventory { points, copied, .. } = Inventory::read(ctx).await?;
     let keep = usize::try_from(pair.clone.keep).unwrap_or(usize::MAX);
-    let Retention { expired, may_take } = retention(&points, keep, protected);
+    let exists = |point: &RecoveryPoint| points.iter().any(|(other, _)| other == point);
+    let HistoryReading { pinned, pools, .. } =
+        reading.insert(history::read(ctx, &image, &input.pins, exists, gate).await?);
+    let protected: Vec<RecoveryPoint> = protected.iter().chain(&*pinned).copied().collect();
+    let is_short = pools.iter().any(PoolSpace::is_short);
+    let OlderPoints { kept, given_up } =
+        older_points(&points, pair.clone.keep_older(), input.drilled, &protected, is_short);
+    let Retention { mut expired, may_take } = retention(&points, keep, &kept);
+    // A full pool may be why the mirror lags. rbd-mirror is done with this point, so it can go all the same.
+    if let Some(point) = given_up.filter(|point| expired.contains(point)) {
+        tracing::warn!(pair = pair.name, "{image}@{point} is removed, because a pool is short of room");
+        change_again(cli.remove_snapshot(&format!("{image}@{point}")), gate.permit().await?).await?;
+        expired.retain(|other| *other != point);
+    }
+    if !has_room {
+        return Ok(Taken::Postponed);
+    }
     for (point, _) in points.iter().filter(|(point, state)| *state == PointState::Failed && expired.contains(point)) {
         tracing::warn!(pair = pair.name, "{image}@{point} has not arrived at {}, and is replaced", ctx.standby_site());
     }
@@ -105,13 +124,14 @@ pub(crate) async fn take_last(ctx: &ReadContext, point: RecoveryPoint, gate: &dy
     send(ctx, point, gate).await
 }
 
-/// Where no second Nexus may be started a failover promotes. Its copy must stay fresh, and no old point may be left to clone.
+/// Where no second Nexus may be started a failover promotes. Its copy must stay fresh, and only pinned points stay.
 async fn refuse_second_instance(ctx: &ReadContext, gate: &dyn Gatekeeper) -> Result<(), StepError> {
     let site = ctx.active_site();
     let Some(why) = second_instance::refusal(&ctx.pair, site, ctx.primary()?, &ctx.state).await else { return Ok(()) };
-    let (_, image) = at_active_site(&ctx.pair, site)?;
+    let (cli, image) = at_active_site(&ctx.pair, site)?;
     let mirror = mirror(ctx, &image, gate)?;
-    mirror.remove_copied(|name| RecoveryPoint::named(name).is_some()).await?;
+    let pinned = history::change_pins(&cli, &image, &[], |_| true, gate).await?;
+    mirror.remove_copied(|name| RecoveryPoint::named(name).is_some_and(|point| !pinned.contains(&point))).await?;
     if let Some(room) = mirror.room().await? {
         room.mirror_snapshot().await?;
     }

@@ -4,7 +4,7 @@
 //! survey     finds the clone by its claim, and checks both sites
 //! carry      what only the old site has is uploaded to the clone
 //! preserve   Nexus at the old site stops, and a snapshot keeps all that it had
-//! copy-back  passes of changes while users work, each compared (pass, transfer); a recovery point with their data
+//! copy-back  passes of changes while users work, each compared (pass); a recovery point with their data
 //! hand-over  Nexus on the clone takes no more writes; the last pass, and a recovery point
 //! home       Nexus starts at the old site, on its own claim
 //! replicate  that recovery point is complete at this site; users need not wait for it
@@ -26,7 +26,6 @@ pub(crate) mod refence;
 pub(crate) mod replicate;
 mod sites;
 pub(crate) mod survey;
-mod transfer;
 pub(crate) mod unfence;
 mod users;
 

@@ -1,4 +1,4 @@
-//! The steps for Nexus on a clone of the newest recovery point: they create it, release it to users, and delete it.
+//! The steps for Nexus on a clone of a recovery point: they create it, release it to users, and delete it.
 //!
 //! ```text
 //! full-copy   copies the images in full, for the drill of a pair that promotes
@@ -9,7 +9,7 @@
 //! discard     deletes all of it, if users never had it (serving)
 //! flatten     makes the clone independent of its parent image
 //! last-point  takes a recovery point with every upload, for a planned move
-//! hold        keeps a Nexus on a kept snapshot up for an operator
+//! hold        keeps an isolated Nexus up for an operator
 //! ```
 
 pub(crate) mod check;

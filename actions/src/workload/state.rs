@@ -78,6 +78,16 @@ impl Site<'_> {
         Ok(Workload { nexus, pods, client, resource, claims, volumes })
     }
 
+    /// Refuses if anything at the site may have mounted its image, which is being overwritten.
+    pub(crate) async fn confirm_stopped(&self) -> Result<(), StepError> {
+        let Some(left) = self.remaining_workload().await? else { return Ok(()) };
+        Err(StepError::permanent(format!(
+            "Nexus at {} was started while its image is being overwritten: {left}. Suspend what creates it, such as Argo CD, and \
+             delete it",
+            self.name()
+        )))
+    }
+
     /// What is left of its workload; `None` if nothing there can write to the volumes.
     pub(crate) async fn remaining_workload(&self) -> Result<Option<String>, StepError> {
         let workload = self.workload().await?;

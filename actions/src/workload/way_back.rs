@@ -9,6 +9,7 @@ use crate::manifests::related::{Stage, is_service_of};
 use crate::manifests::workload_objects::WorkloadObjects;
 use crate::workload::discover;
 use crate::workload::state::Workload;
+use crate::workload::version::{image, set_image};
 use crate::{Move, StepError};
 
 /// Refuses a return to a Nexus that could not be reached. Returns a warning if Nexus was upgraded at one site only.
@@ -50,13 +51,7 @@ pub(crate) async fn follow_image(Move { from, to }: &Move<'_>) -> Result<(), Ste
     let Some(current) = running(&workload).await? else { return Ok(()) };
     let mut resource = to.saved_resource()?;
     let Some(needed) = needed_image(&from.ctx.pair, &workload.resource, &current, &resource) else { return Ok(()) };
-    let old = image(&resource).to_owned();
-    for list in ["initContainers", "containers"] {
-        let containers = resource["spec"]["template"]["spec"].get_mut(list).and_then(Value::as_array_mut);
-        for container in containers.into_iter().flatten().filter(|container| container["image"] == old) {
-            container["image"] = json!(needed);
-        }
-    }
+    set_image(&mut resource, &needed);
     to.save(resource).await
 }
 
@@ -76,13 +71,6 @@ fn needed_image(pair: &Pair, deployed: &WorkloadObjects, ours: &Value, theirs: &
         && ours.1.contains('@') != theirs.contains('@')
         && WorkloadObjects::as_exported(pair).is_ok_and(|exported| split(image(&exported.object)).1 == theirs);
     (ours.1 != theirs && !is_alias).then(|| format!("{repository}{}", ours.1))
-}
-
-fn image(resource: &Value) -> &str {
-    let containers = resource["spec"]["template"]["spec"]["containers"].as_array().into_iter().flatten();
-    let images: Vec<&str> = containers.filter_map(|container| container["image"].as_str()).collect();
-    let is_nexus = |image: &&&str| image.rsplit('/').next().is_some_and(|name| name.contains("nexus"));
-    images.iter().find(is_nexus).or(images.first()).copied().unwrap_or_default()
 }
 
 /// The repository of an image, and its tag and digest with their separators. A registry may have a port.

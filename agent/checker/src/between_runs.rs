@@ -25,7 +25,12 @@ impl Pair {
                 self.check_refence(context, *writers)?;
                 self.check_fence_evidence(context, *writers)
             }
-            Record::PointBegun { protected: Some(protected), .. } => self.check_protected(context, protected),
+            Record::PointBegun { protected: Some(protected), .. } => {
+                let is_overwriting = self.open_run().is_some_and(|run| run.was_begun(Step::Overwrite));
+                context
+                    .rule(Invariant::X8, !is_overwriting, || "a recovery point was begun during a restore".into())?;
+                self.check_protected(context, protected)
+            }
             Record::PointsLost { .. } => {
                 self.storage.last_point = None;
                 Ok(())

@@ -48,6 +48,10 @@ impl Pair {
                 self.storage.learn_point(point.taken_ms);
                 Ok(())
             }
+            Record::PointChosen { point, .. } => {
+                self.storage.points.extend(point.map(|point| point.taken_ms));
+                Ok(())
+            }
             Record::Intent { .. }
             | Record::Noted { .. }
             | Record::Outcome { .. }
@@ -135,6 +139,8 @@ impl Pair {
             | Record::Shadow { .. }
             | Record::SwitchoverPlanned { .. }
             | Record::Exported { .. }
+            | Record::HistoryChanged { .. }
+            | Record::PinRequested { .. }
             | Record::RouteConfirmed { .. }
             | Record::RepairEnded { .. }
             | Record::Refused { .. }

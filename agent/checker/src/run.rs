@@ -237,7 +237,8 @@ impl TrackedRun {
     /// Whether the run has passed its point of no return.
     pub fn is_moving(&self) -> bool {
         let by_route = self.returns() || self.reroutes() || self.swaps_roles();
-        let no_return = |step: Step| rule(step).moves_pair || by_route && matches!(step, Step::Route(_));
+        let no_return =
+            |step: Step| rule(step).moves_pair || step == Step::Overwrite || by_route && matches!(step, Step::Route(_));
         self.steps.iter().any(|(step, progress)| progress.begun && no_return(*step))
     }
 

@@ -174,6 +174,11 @@ impl Pair {
             }
             // The copies are of snapshots that the drill has taken, and never serve users.
             (Step::Clone, _) if self.open(id)?.steps.contains_key(&Step::FullCopy) => {}
+            // The clone is of a snapshot that an operator has named, and never serves users.
+            (Step::Clone, _)
+                if [Step::Hold, Step::Overwrite]
+                    .iter()
+                    .any(|step| self.open(id).is_ok_and(|run| run.steps.contains_key(step))) => {}
             (Step::Clone, Finding::Cloned(points)) => {
                 let left = times_of(points);
                 let known = left.values().all(|at| at.is_some_and(|at| self.storage.points.contains(&at)));
@@ -185,8 +190,6 @@ impl Pair {
                 run.left = left;
                 run.bound = Some(run.bound_now(context.at, error));
             }
-            // The clone is of a snapshot that an operator has named, and never serves users.
-            (Step::Clone, _) if self.open(id)?.steps.contains_key(&Step::Hold) => {}
             (Step::Clone, _) => {
                 return context.rule(Invariant::X4, false, || "the recovery point of the clone is unknown".into());
             }

@@ -2,7 +2,7 @@
 
 use understudy_core::{
     Authority, Consent, Evidence, Gate, ImagePoint, LossBound, Mode, PairPolicy, Purpose, RequestId, Role, Run, Step,
-    Verdict,
+    Verdict, note,
 };
 
 use crate::approval::check_accepted;
@@ -78,6 +78,13 @@ impl Pair {
         // The service leaves a healthy site only after a last recovery point, so nothing is lost.
         let takes_over = steps::has(run, |step| step.moves_pair) && run.entry(Step::LastPoint).is_none();
         context.rule(Invariant::S2, !takes_over, || format!("run {id} takes over without approval"))?;
+        if run.entry(Step::Overwrite).is_some() {
+            let age_ms = run.named_point().map(|point| context.at.wall_ms.abs_diff(point.taken_ms));
+            let is_accepted = age_ms.is_some() && age_ms <= run.noted(Step::Survey, &note::ACCEPTED_MS);
+            context.rule(Invariant::S7, is_accepted, || {
+                format!("run {id} would undo more than an operator has accepted")
+            })?;
+        }
         // These steps check the claim themselves: the journal may be new, or may end with an abandoned takeover.
         if run.entry(Step::CopyBack).or(run.entry(Step::Flatten)).is_some() {
             return Ok(());

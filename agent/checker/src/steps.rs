@@ -74,7 +74,7 @@ pub fn rule(step: Step) -> Rule {
     match step {
         LastPoint => Rule { after: &[Fence], with: &[Fence, Clone], ..PLAIN },
         FullCopy => Rule { with: &[Clone, Discard], ..PREPARES },
-        Clone => Rule { after: &[LastPoint, FullCopy], ..PREPARES },
+        Clone => Rule { after: &[LastPoint, FullCopy, Survey], ..PREPARES },
         Start => Rule { after: &[Clone], ..PREPARES },
         Check => Rule { after: &[Start], ..PREPARES },
         Recheck => Rule { after: &[Check], ..RECHECK },
@@ -148,6 +148,9 @@ pub fn rule(step: Step) -> Rule {
         HandOver => {
             Rule { after: &[CopyBack], after_or_without: &[Carry], with: &[Home, Carry, Verify, RouteCheck], ..PLAIN }
         }
+        ShutDown => Rule { after: &[Survey, Check], after_or_without: &[Discard], with: &[Survey, Overwrite], ..PLAIN },
+        Overwrite => Rule { after: &[ShutDown], with: &[ShutDown, StartUp], ..PLAIN },
+        StartUp => Rule { after: &[Overwrite], ..SKIPPABLE },
         Flatten => PLAIN,
         Unfence => SKIPPABLE,
         Discard => {
@@ -167,8 +170,8 @@ pub fn rule(step: Step) -> Rule {
         },
         RouteCheck => Rule { after: &[Promote, Verify], needs: &[Need::Verify], ..SKIPPABLE },
         Report => Rule {
-            after: &[Promote, Verify, Flatten, Copy],
-            after_or_without: &[RouteCheck, MirrorBack, Discard],
+            after: &[Promote, Verify, Flatten, Copy, Overwrite],
+            after_or_without: &[RouteCheck, MirrorBack, Discard, StartUp],
             ..SKIPPABLE
         },
     }
@@ -183,6 +186,7 @@ pub fn undone_by(step: Step, has: impl Fn(Step) -> bool) -> Option<Step> {
         Step::Stop => Some(Step::RollBack),
         Step::FullCopy | Step::Clone => Some(Step::Discard),
         Step::HandOver => Some(Step::Unfence),
+        Step::ShutDown => Some(Step::StartUp),
         // A cancelled run on a clone leaves no change at the old site.
         Step::Fence if has(Step::Clone) => Some(Step::Unfence),
         Step::Survey if has(Step::CopyBack) => Some(Step::Refence),
@@ -233,7 +237,7 @@ pub fn has(run: &Run, is: impl Fn(&Rule) -> bool) -> bool {
 pub fn limit(step: Step, plan: &PlanPolicy) -> Duration {
     match step {
         Step::Promote => plan.promote_overdue,
-        Step::Deploy | Step::Start | Step::Release | Step::Home | Step::Stop => {
+        Step::Deploy | Step::Start | Step::Release | Step::Home | Step::Stop | Step::ShutDown | Step::StartUp => {
             plan.ready_within.saturating_add(plan.step_overdue)
         }
         _ if copies_data(step) => Duration::from_secs(24 * 3600),
@@ -254,6 +258,7 @@ pub fn copies_data(step: Step) -> bool {
             | Step::LastPoint
             | Step::Copy
             | Step::FullCopy
+            | Step::Overwrite
             | Step::CatchUp
             | Step::Demote
             | Step::RollBack

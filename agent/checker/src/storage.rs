@@ -37,6 +37,7 @@ impl Storage {
         };
         let cloned = durable.open_run().filter(|run| run.kind.is_takeover()).into_iter().flat_map(|run| &run.points);
         storage.points.extend(cloned.filter_map(|point| point.source_time_ms));
+        storage.points.extend(durable.chosen.map(|point| point.taken_ms));
         for (image, comparison) in &durable.comparisons {
             storage.points.extend(comparison.proven.map(|point| point.taken_ms));
             storage.learn_comparison(image, comparison);

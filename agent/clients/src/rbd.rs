@@ -230,7 +230,16 @@ impl<'a> Cli<'a> {
 
     /// How much may still be written to the pool of `image`, in bytes, within its quota: `ceph df detail`.
     pub async fn room(&self, image: &ImageName) -> Result<u64, RbdError> {
-        let pool = pool_of(image).split('/').next().unwrap_or_default();
+        Ok(self.space(pool_of(image)).await?.free)
+    }
+
+    /// The space of the pool that holds the data of `image`.
+    pub async fn space_of_data(&self, image: &ImageName) -> Result<output::Space, RbdError> {
+        self.space(self.info(image).await?.data_pool.as_deref().unwrap_or(pool_of(image))).await
+    }
+
+    async fn space(&self, pool: &str) -> Result<output::Space, RbdError> {
+        let pool = pool.split('/').next().unwrap_or_default();
         let call = self.ceph_call(&["df", "detail", "--format", "json"]);
         Ok(output::room(&answer(call).await?.stdout, pool)?)
     }
@@ -289,6 +298,13 @@ impl<'a> Cli<'a> {
             Err(error) if error.code() == Some(ENOENT) => Ok(None),
             found => Ok(Some(String::from_utf8_lossy(&found?.stdout).trim().to_owned())),
         }
+    }
+
+    /// For how many seconds rbd-mirror keeps this copy in the trash once the image is deleted at the other site. It does not see a
+    /// value that is set for rbd-mirror alone.
+    pub async fn delete_delay(&self, image: &ImageName) -> Result<u64, RbdError> {
+        let call = self.rbd_call(&["config", "image", "list", image.as_str(), "--format", "json"]);
+        Ok(output::delete_delay(&answer(call).await?.stdout)?)
     }
 
     /// Sets a key in the metadata of an image. Safe to repeat.

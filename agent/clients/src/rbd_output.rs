@@ -153,6 +153,8 @@ pub struct Snapshot {
     /// Its number in this cluster.
     pub id: u64,
     pub name: String,
+    /// The size that the image had, in bytes.
+    pub size: Option<u64>,
     /// When it was created at this site, in the time zone of `rbd`.
     pub created: Option<DateTime>,
     /// Its role in mirroring; none for a user's snapshot.
@@ -216,11 +218,12 @@ pub fn snapshots(json: &[u8]) -> Result<Vec<Snapshot>, Unreadable> {
     struct Raw {
         id: u64,
         name: String,
+        size: Option<u64>,
         namespace: Value,
         timestamp: Option<String>,
     }
     let mut snapshots = Vec::new();
-    for Raw { id, name, namespace, timestamp } in parse::<Vec<Raw>>(WHAT, json)? {
+    for Raw { id, name, size, namespace, timestamp } in parse::<Vec<Raw>>(WHAT, json)? {
         let unreadable = |why: String| Unreadable { what: WHAT, why: format!("snapshot {id}: {why}") };
         let kind = namespace.get("type").and_then(|kind| kind.as_str()).map(str::to_owned);
         let mirror = match kind.as_deref() {
@@ -230,7 +233,7 @@ pub fn snapshots(json: &[u8]) -> Result<Vec<Snapshot>, Unreadable> {
             Some(_) => None,
             None => return Err(unreadable("its namespace has no type".into())),
         };
-        snapshots.push(Snapshot { id, name, created: local_time(timestamp.as_deref()), mirror });
+        snapshots.push(Snapshot { id, name, size, created: local_time(timestamp.as_deref()), mirror });
     }
     snapshots.sort_by_key(|snapshot| snapshot.id);
     Ok(snapshots)
@@ -441,7 +444,7 @@ pub fn pools(json: &[u8]) -> Result<Vec<Pool>, Unreadable> {
 ///
 /// # Errors
 /// [`Unreadable`], also if there is no such pool.
-pub fn room(json: &[u8], pool: &str) -> Result<u64, Unreadable> {
+pub fn room(json: &[u8], pool: &str) -> Result<Space, Unreadable> {
     const WHAT: &str = "ceph df";
     #[derive(Deserialize)]
     struct Raw {
@@ -463,11 +466,36 @@ pub fn room(json: &[u8], pool: &str) -> Result<u64, Unreadable> {
     }
     let raw: Raw = parse_object(WHAT, json)?;
     let found = raw.pools.into_iter().find(|one| one.name == pool);
-    let free = |Stats { max_avail, stored, quota_bytes }| match quota_bytes {
-        0 => max_avail,
-        quota => max_avail.min(quota.saturating_sub(stored)),
+    let space = |Stats { max_avail, stored, quota_bytes }| match quota_bytes {
+        0 => Space { free: max_avail, stored },
+        quota => Space { free: max_avail.min(quota.saturating_sub(stored)), stored },
     };
-    found.map(|pool| free(pool.stats)).ok_or_else(|| Unreadable { what: WHAT, why: format!("no pool {pool}") })
+    found.map(|pool| space(pool.stats)).ok_or_else(|| Unreadable { what: WHAT, why: format!("no pool {pool}") })
+}
+
+/// Reads `rbd_mirroring_delete_delay` from `rbd config image list`, in seconds.
+///
+/// # Errors
+/// [`Unreadable`].
+pub fn delete_delay(json: &[u8]) -> Result<u64, Unreadable> {
+    const WHAT: &str = "rbd config image list";
+    #[derive(Deserialize)]
+    struct Setting {
+        name: String,
+        value: String,
+    }
+    let found = parse::<Vec<Setting>>(WHAT, json)?.into_iter().find(|one| one.name == "rbd_mirroring_delete_delay");
+    let seconds = found.and_then(|setting| setting.value.parse().ok());
+    seconds.ok_or_else(|| Unreadable { what: WHAT, why: "no rbd_mirroring_delete_delay".into() })
+}
+
+/// The space of a pool, in bytes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Space {
+    /// What may still be written, within its quota.
+    pub free: u64,
+    /// What all its images and their snapshots hold.
+    pub stored: u64,
 }
 
 /// Reads from `rbd du POOL/IMAGE` how many bytes the image and its snapshots take.
@@ -519,6 +547,7 @@ pub fn facts(
         half_demoted: syncing.is_some_and(|copy| copy.state == MirrorState::Demoted),
         id: Some(info.id.clone()).filter(|id| !id.is_empty()),
         recovery: recovery_points(snapshots).last().copied(),
+        points: recovery_points(snapshots),
         kept: snapshots.iter().filter_map(|snapshot| KeptSnapshot::named(&snapshot.name)).collect(),
     })
 }

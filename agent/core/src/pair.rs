@@ -97,6 +97,8 @@ impl Pair<'_> {
             }
             Event::PointTaken { problem, .. } => context.point_taken(problem),
             Event::PointPostponed { .. } => context.point_postponed(),
+            Event::HistoryRead { reading, .. } => context.read_history(reading),
+            Event::PointsMeasured { from, to, bytes, .. } => context.points_measured(from, to, bytes),
             Event::CopyCompared { results, .. } => context.copy_compared(results),
             Event::CopyRepaired { written_bytes, problem, .. } => context.copy_repaired(written_bytes, problem),
             Event::WritersRead { started_ms, writers, .. } => context.read_writers(started_ms, writers),
@@ -123,7 +125,10 @@ impl Pair<'_> {
         self.evaluate();
         self.context.warn_of_old_copy();
         self.context.compare_copy();
+        self.context.record_history();
+        self.context.end_choice();
         self.context.take_points();
+        self.context.measure_points();
         if self.context.leads() {
             self.context.begin_planned();
         }

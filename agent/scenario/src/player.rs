@@ -460,8 +460,11 @@ impl<'a> Player<'a> {
                     let results = equal_copies(*input, self.now());
                     self.soon(Event::CopyCompared { pair, results }, AT_ONCE);
                 }
-                // No copy of a scenario differs.
-                Command::RepairCopy { .. } | Command::Ack { .. } | Command::Withdraw { .. } => {}
+                // No copy of a scenario differs, and it has no older points.
+                Command::RepairCopy { .. }
+                | Command::MeasurePoints { .. }
+                | Command::Ack { .. }
+                | Command::Withdraw { .. } => {}
             }
         }
     }

@@ -398,6 +398,7 @@ impl Image {
             half_demoted: false,
             id: None,
             recovery: self.points[0],
+            points: Vec::new(),
             kept: Vec::new(),
         }
     }

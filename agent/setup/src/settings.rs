@@ -161,9 +161,13 @@ impl Settings {
             return vec![format!("    # There are no drills: {why}.")];
         }
         let on_copy = remarked("      drill_on_copy: true", "it needs room there for a full copy of the data");
+        let older = vec![
+            remarked("      keep_hourly: 24", "older recovery points, for `understudy restore`: a day of hours"),
+            remarked("      keep_daily: 7", "and a week of days"),
+        ];
         [remarked("    clone:", "a drill starts an isolated Nexus at the standby, checks it and removes it")]
             .into_iter()
-            .chain(self.takeover.no_clone.map(|_| on_copy))
+            .chain(if self.takeover.no_clone.is_some() { vec![on_copy] } else { older })
             .chain([
                 remarked(&format!("      first_drill: {}", self.first_drill), "true: as soon as it can"),
                 remarked("      drill_every: 168h", "each week"),
@@ -349,6 +353,7 @@ mod tests {
 
             assert!(settings.text().contains("\nmode: confirm "));
             assert_eq!((clone.drill_every, clone.first_drill), (Some(Span::secs(7 * 24 * 3600)), first_drill));
+            assert_eq!((clone.keep_hourly, clone.keep_daily), (24, 7));
             assert!(clone.drill_on_change && clone.drill_retry.is_some());
         }
     }

@@ -6,8 +6,10 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use tokio_util::sync::CancellationToken;
 use understudy_actions::recovery_point::{self, Taken};
-use understudy_actions::{Context, Gatekeeper, Permit, StepError, compare, repair, standing_fence};
-use understudy_core::{CompareInput, Comparison, Event, ImageName, PairId, RecoveryPoint, RoundResult, StepInput};
+use understudy_actions::{Context, Gatekeeper, Permit, StepError, compare, exports, history, repair, standing_fence};
+use understudy_core::{
+    CompareInput, Comparison, Event, HistoryInput, ImageName, PairId, RecoveryPoint, RoundResult, StepInput,
+};
 use understudy_probes::clock;
 
 use crate::resources::access::Access;
@@ -26,10 +28,18 @@ pub struct Background {
 
 impl Background {
     /// Takes a recovery point, and reports by [`Event::PointTaken`] or [`Event::PointPostponed`].
-    pub fn take_point(self, point: RecoveryPoint, protected: Vec<RecoveryPoint>) {
+    pub fn take_point(self, mut point: RecoveryPoint, protected: Vec<RecoveryPoint>, history: HistoryInput) {
         self.spawn("recovery point", async move |this| {
+            if exports::follow_pod(&this.resources.context()).await {
+                point.taken_ms = clock::now().wall_ms;
+            }
             let ctx = this.resources.with_exports().await.context();
-            let problem = match recovery_point::take(&ctx, point, &protected, &*this).await {
+            let mut reading = None;
+            let taken = recovery_point::take(&ctx, point, &protected, (&history, &mut reading), &*this).await;
+            if let Some(reading) = reading {
+                this.access.inbox.event(Event::HistoryRead { pair: this.pair, reading }).await;
+            }
+            let problem = match taken {
                 Ok(Taken::Postponed) => return Event::PointPostponed { pair: this.pair },
                 Ok(Taken::Synced) => None,
                 Ok(Taken::Unsynced(why)) => Some(format!("the last one was taken without a sync: {why}")),
@@ -39,6 +49,17 @@ impl Background {
                 tracing::warn!(pair = ctx.pair.name, "recovery point: {problem}");
             }
             Event::PointTaken { pair: this.pair, problem }
+        });
+    }
+
+    /// Reads how much has changed between two recovery points, and reports by [`Event::PointsMeasured`].
+    pub fn measure(self, from: RecoveryPoint, to: RecoveryPoint) {
+        self.spawn("space of a recovery point", async move |this| {
+            let ctx = this.resources.context();
+            let bytes = history::measure(&ctx, from, to).await;
+            let warn =
+                |error: &StepError| tracing::warn!(pair = ctx.pair.name, "space of {from}: {}", error.with_causes());
+            Event::PointsMeasured { pair: this.pair, from, to, bytes: bytes.inspect_err(warn).ok() }
         });
     }
 

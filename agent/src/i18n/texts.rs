@@ -41,6 +41,7 @@ messages! {
     run_drill(site): "Drill at {site}", "在 {site} 演练";
     run_return(site): "Return to {site}", "切回 {site}";
     run_switchover(site): "Switchover to {site}", "计划切换到 {site}";
+    run_restore(site): "Restore of {site} to a recovery point", "将 {site} 还原到恢复点";
     run_stay(site): "{site} becomes independent of the old copy", "{site} 脱离旧副本";
     run_reprotect(site): "{site} becomes the standby site again", "{site} 重新成为备用站点";
     run_prepares(site): "Nexus is being prepared at {site}", "正在 {site} 准备 Nexus";
@@ -242,6 +243,7 @@ impl Language {
             RunKind::Drill | RunKind::Inspect => self.run_drill(to),
             RunKind::Return | RunKind::ReturnByPromote => self.run_return(from),
             RunKind::Switchover | RunKind::SwitchoverByPromote => self.run_switchover(to),
+            RunKind::Restore | RunKind::RestoreUnchecked => self.run_restore(from),
             RunKind::Stay => self.run_stay(to),
             RunKind::Reprotect => self.run_reprotect(to),
         }

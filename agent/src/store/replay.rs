@@ -232,6 +232,7 @@ fn is_decision(record: &Record) -> bool {
             | Record::PointBegun { .. }
             | Record::PointArrived { .. }
             | Record::PointsLost { .. }
+            | Record::HistoryChanged { .. }
             | Record::Exported { .. }
             | Record::Alerted { .. }
             | Record::AlertResolved { .. }

@@ -1,8 +1,8 @@
 //! Says in one line what a record means: in `history`, in reports, in scenarios.
 
 use understudy_core::{
-    Answer, Ending, FenceOutcome, FenceProof, Reading, Record, RunKind, SiteNames, StepResult, StepStatus, Verdict,
-    WitnessSays, Writes,
+    Answer, Consent, Ending, FenceOutcome, FenceProof, Reading, Record, RunKind, SiteNames, StepResult, StepStatus,
+    Verdict, WitnessSays, Writes,
 };
 
 use crate::approval;
@@ -56,6 +56,29 @@ pub fn sentence(record: &Record, sites: &SiteNames) -> Option<String> {
         Record::PointBegun { point, .. } => format!("recovery point of {} started", date_time(point.taken_ms)),
         Record::PointArrived { point, .. } => {
             format!("recovery point of {} is complete at {}", date_time(point.taken_ms), to(sites))
+        }
+        Record::HistoryChanged { history, .. } => format!(
+            "older recovery points: {} equal, {} may lack data, {} drilled, {} pinned",
+            history.equal.len(),
+            history.differing.len(),
+            history.drilled.len(),
+            history.pinned.len()
+        ),
+        Record::PinRequested { point, pinned: true, consent, .. } => {
+            format!("{} pins the recovery point of {}: {}", consent.by, date_time(point.taken_ms), consent.reason)
+        }
+        Record::PinRequested { point, pinned: false, consent, .. } => {
+            format!("{} unpins the recovery point of {}: {}", consent.by, date_time(point.taken_ms), consent.reason)
+        }
+        Record::PointChosen { point: None, .. } => "a failover uses the newest recovery point again".into(),
+        Record::PointChosen { point: Some(point), by: None, .. } => {
+            format!(
+                "a failover uses the recovery point of {}: Nexus does not start on a newer one",
+                date_time(point.taken_ms)
+            )
+        }
+        Record::PointChosen { point: Some(point), by: Some(Consent { by, reason }), .. } => {
+            format!("{by} has chosen the recovery point of {} for a failover: {reason}", date_time(point.taken_ms))
         }
         Record::Intent { step, attempt: 1, .. } => format!("{step} started"),
         Record::Intent { step, attempt, .. } => format!("{step} started, try {attempt}"),
@@ -183,6 +206,7 @@ pub fn done_words(kind: RunKind, sites: &SiteNames) -> String {
         RunKind::Return | RunKind::ReturnByPromote => format!("the service is back at {}", from(sites)),
         RunKind::Drill => "a failover would work, and nothing of the drill is left".into(),
         RunKind::Inspect => "the Nexus on the snapshot is removed again".into(),
+        RunKind::Restore | RunKind::RestoreUnchecked => format!("{} is back at the recovery point", from(sites)),
         RunKind::Stay => "the clone needs no other image any more".into(),
         RunKind::Reprotect => format!("{} stands by for {}", to(sites), from(sites)),
     }

@@ -8,6 +8,9 @@ use crate::{Key, Pair, Span, Takeover};
 /// Each recovery point syncs the whole file system first.
 const NOT_SOONER: Span = Span(Duration::from_secs(10));
 
+/// With the pinned points, this stays below the 250 snapshots at which ceph-csi begins to flatten the clones of an image.
+const MAX_OLDER_POINTS: u32 = 180;
+
 pub(super) fn check(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
     if !pair.has_second_nexus() {
         return;
@@ -51,6 +54,21 @@ fn check_points(lint: &mut Lint<'_>, pair: &Pair, at: &Key, takeover: &Key) {
     if clone.keep < 2 {
         let message = "the newest recovery point may not have arrived yet when the previous one is removed";
         lint.error(&at.key("keep"), message, "write at least 2");
+    }
+    if clone.keep_hourly.saturating_add(clone.keep_daily) > MAX_OLDER_POINTS {
+        let message = "the kernel cannot map an image that has more than 510 snapshots, and each one slows Ceph down";
+        lint.error(
+            &at.key("keep_hourly"),
+            message,
+            format!("write at most {MAX_OLDER_POINTS} hours and days together"),
+        );
+    }
+    if !(1..100).contains(&clone.keep_free_percent) {
+        lint.error(
+            &at.key("keep_free_percent"),
+            "it is the share of a pool that older points leave free",
+            "write 1 to 99",
+        );
     }
     if let Err(why) = pair.route_back() {
         lint.warn(takeover, format!("`understudy return` will not work: {why}"), "or switch the route back by hand");
@@ -152,6 +170,8 @@ pairs:
             ("{ rbd: [rbd] }", "{ rbd: [rbd], every: 5s }", "clone.every"),
             ("{ rbd: [rbd] }", "{ rbd: [rbd], drill_retry: 0s }", "clone.drill_retry"),
             ("{ rbd: [rbd] }", "{ rbd: [rbd], keep: 1 }", "clone.keep"),
+            ("{ rbd: [rbd] }", "{ rbd: [rbd], keep_hourly: 168, keep_daily: 30 }", "clone.keep_hourly"),
+            ("{ rbd: [rbd] }", "{ rbd: [rbd], keep_free_percent: 100 }", "clone.keep_free_percent"),
             ("{ rbd: [rbd] }", "{ rbd: [rbd], private: [] }", "clone.private"),
         ] {
             assert_eq!(errors(from, to), [format!("pairs[0].{key}")], "{to}");

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use understudy_core::DrillPolicy;
+use understudy_core::{DrillPolicy, KeepOlder};
 
 use super::{Webhook, defaults};
 use crate::{Key, SecretRef, Span};
@@ -222,8 +222,14 @@ pub struct OnClone {
     pub rbd: Option<Vec<String>>,
     /// Shortest time between two recovery points. They are postponed while the mirror lags.
     pub every: Span,
-    /// How many recovery points are kept.
+    /// How many of the newest recovery points are kept.
     pub keep: u32,
+    /// For so many hours, the first point of each is kept too.
+    pub keep_hourly: u32,
+    /// For so many days in UTC, the first point of each is kept too.
+    pub keep_daily: u32,
+    /// While the pool of either site has less than this share free, such older points are removed, unless they are pinned.
+    pub keep_free_percent: u8,
     /// Whether Nexus is started on a clone as soon as an outage is suspected, before the approval.
     pub prepare: bool,
     /// For Nexus Pro: Sonatype has confirmed that a second instance may run for drills and failovers.
@@ -248,6 +254,13 @@ pub struct OnClone {
 }
 
 impl OnClone {
+    /// How many older recovery points are kept.
+    #[must_use]
+    pub fn keep_older(&self) -> KeepOlder {
+        let count = |count| usize::try_from(count).unwrap_or(usize::MAX);
+        KeepOlder { hours: count(self.keep_hourly), days: count(self.keep_daily) }
+    }
+
     /// When automatic drills start, in addition to `drill_every`.
     #[must_use]
     pub fn drills(&self) -> DrillPolicy {
@@ -262,6 +275,9 @@ impl Default for OnClone {
             rbd: None,
             every: Span::secs(60),
             keep: 3,
+            keep_hourly: 0,
+            keep_daily: 0,
+            keep_free_percent: 15,
             prepare: true,
             licensed: false,
             drill_on_copy: false,

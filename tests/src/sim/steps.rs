@@ -491,6 +491,9 @@ impl Sim<'_> {
             | Step::Replicate
             | Step::Refence
             | Step::Hold
+            | Step::ShutDown
+            | Step::Overwrite
+            | Step::StartUp
             | Step::Flatten
             | Step::Survey
             | Step::Clear

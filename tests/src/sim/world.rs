@@ -163,6 +163,7 @@ impl Image {
             half_demoted: self.is_half_demoted(),
             id: None,
             recovery: self.point.map(|(point, _)| point),
+            points: Vec::new(),
             kept: Vec::new(),
         }
     }

@@ -385,6 +385,7 @@ impl World {
             half_demoted: false,
             id: None,
             recovery: Some(RecoveryPoint { taken_ms: START.wall_ms + source_ms }),
+            points: Vec::new(),
             kept: Vec::new(),
         };
         MirrorFacts { images: vec![image] }

@@ -52,7 +52,7 @@ fn ids(point: Option<RecoveryPoint>, active: &[Snapshot], standby: &[Snapshot]) 
 }
 
 fn user(id: u64) -> Snapshot {
-    Snapshot { id, name: POINT.to_string(), created: None, mirror: None }
+    Snapshot { id, name: POINT.to_string(), size: None, created: None, mirror: None }
 }
 
 fn source(id: u64) -> Snapshot {
@@ -64,7 +64,7 @@ fn source(id: u64) -> Snapshot {
         last_copied_object_number: None,
         mirror_peer_uuids: None,
     };
-    Snapshot { id, name: format!(".mirror.{id}"), created: None, mirror: Some(mirror) }
+    Snapshot { id, name: format!(".mirror.{id}"), size: None, created: None, mirror: Some(mirror) }
 }
 
 fn copy(id: u64, of: u64, complete: bool) -> Snapshot {

@@ -111,7 +111,11 @@ impl Sites {
 
     /// The calls that have changed something at the active site.
     fn changes(&self) -> Vec<String> {
-        self.active.calls("rbd").into_iter().filter(|call| !call.starts_with("rbd snap ls")).collect()
+        self.active
+            .calls("rbd")
+            .into_iter()
+            .filter(|call| !call.starts_with("rbd snap ls") && !call.starts_with("rbd image-meta get"))
+            .collect()
     }
 
     async fn take(&self) -> Result<Taken, StepError> {
@@ -122,7 +126,8 @@ impl Sites {
         let (state, (client, _)) = (tempfile::tempdir().unwrap(), server(|_| Reply::Text(502, "it is down")));
         let ctx = ReadContext::new(Arc::new(pair), SiteNames::default());
         let ctx = ReadContext { primary: Some(client), state: state.path().into(), ..ctx };
-        take(&ctx, RecoveryPoint { taken_ms: 2000 }, &[], &*self.active.gate).await
+        take(&ctx, RecoveryPoint { taken_ms: 2000 }, &[], (&HistoryInput::default(), &mut None), &*self.active.gate)
+            .await
     }
 }
 

@@ -57,7 +57,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     {
         return Err(StepError::transient(format!("the read-only mode was released at {}", sites.here.name())));
     }
-    sites.confirm_stopped().await?;
+    sites.there.confirm_stopped().await?;
     preserve::clear_mark(ctx, &sites).await?;
     // The step `replicate` has it copied.
     room.snapshot(&point.to_string()).await?;

@@ -12,8 +12,8 @@ use understudy_core::{Note, Step};
 
 use super::preserve;
 use super::sites::{Of, ReturnSites};
-use super::transfer::{Reached, Transfer};
 use crate::context::{json_note, under_lease};
+use crate::rbd::transfer::{Reached, Transfer};
 use crate::rbd::{change_again, marks, snapshots};
 use crate::{Context, StepError};
 
@@ -89,7 +89,7 @@ impl Images {
         let remote = sites.there.rbd()?;
         // Side by side: over a long link each call takes a second, and uploads may be refused meanwhile.
         let (stopped, mark, at_image, clone, image) = tokio::join!(
-            sites.confirm_stopped(),
+            sites.there.confirm_stopped(),
             marks::read(&remote, &sites.image),
             snapshots::names(&remote, &sites.image),
             local.info(&sites.clone),
@@ -216,8 +216,9 @@ impl Passes {
         let equal = self.equal.clone();
         let transfer = Transfer {
             ctx,
-            sites,
-            clone: Image { name: &sites.clone, info: &clone },
+            from: &sites.here,
+            to: &sites.there,
+            source: Image { name: &sites.clone, info: &clone },
             image: Image { name: &sites.image, info: &image },
             snapshot: &snapshot,
             equal: equal.as_deref(),

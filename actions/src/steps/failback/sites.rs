@@ -2,25 +2,19 @@
 
 use std::time::Duration;
 
-use tokio::time::sleep;
-use understudy_clients::rbd::blocks::{Changes, Detail};
-use understudy_clients::rbd::objects::Image;
+use understudy_clients::rbd::blocks::Detail;
 use understudy_clients::rbd_diff::{Extent, total, union};
 use understudy_core::note::COPIED_BACK;
 use understudy_core::{ImageName, RecoveryPoint, Step};
 
 use crate::clones::CloneRef;
-use crate::context::estimate::{Estimate, size};
 use crate::rbd::mirror::{Mirror, Room};
 use crate::rbd::snapshots;
+use crate::rbd::transfer::{Scan, while_reachable};
 use crate::{Context, Move, Site, StepError};
 
 /// How long a return waits for a broken link or a stalled mirror while users are served.
 pub(super) const STALLED_WHILE_SERVING: Duration = Duration::from_secs(1800);
-
-/// During long work the old site is asked this often. It counts as unreachable after so many calls in a row without an answer.
-const ASKED_EVERY: Duration = Duration::from_secs(15);
-const MAX_UNANSWERED: u32 = 4;
 
 pub(super) struct ReturnSites<'a> {
     /// The site that serves from the clone.
@@ -77,24 +71,8 @@ impl<'a> ReturnSites<'a> {
     /// What has changed between the snapshots `since` and `at`: from the beginning without the first, until now without the second.
     pub async fn changed(&self, of: Of, since: Option<&str>, at: Option<&str>) -> Result<Vec<Extent>, StepError> {
         let (site, name) = if of == Of::Image { (&self.there, &self.image) } else { (&self.here, &self.clone) };
-        let cli = site.rbd()?;
-        let info = cli.info(name).await?;
-        let estimate = Estimate::since(0);
-        let progress = |offset| {
-            let site = site.name();
-            let left = estimate.time_left(offset, info.size);
-            (self.progress)(format!(
-                "reading what has changed at {site}: {} of {}{left}",
-                size(offset),
-                size(info.size)
-            ));
-        };
-        let changes =
-            Changes { image: Image { name, info: &info }, at, since, detail: Detail::Bytes, progress: &progress };
-        Ok(match of {
-            Of::Clone | Of::Image => cli.changed(changes).await?,
-            Of::CloneQuickly(detail) => cli.changed_in_clone(Changes { detail, ..changes }).await?,
-        })
+        let detail = if let Of::CloneQuickly(detail) = of { detail } else { Detail::Bytes };
+        Scan { site, image: name, since, at, detail }.run(matches!(of, Of::CloneQuickly(_)), &*self.progress).await
     }
 
     /// The difference between the two images as they are, or as they are in these snapshots.
@@ -135,31 +113,9 @@ impl<'a> ReturnSites<'a> {
         Self::new(ctx.way_back(), clone, &ctx.input.images, CloneRef::noted_point(ctx)?, progress).await
     }
 
-    /// Refuses if anything at the old site may have its image mounted.
-    pub async fn confirm_stopped(&self) -> Result<(), StepError> {
-        let Some(left) = self.there.remaining_workload().await? else { return Ok(()) };
-        Err(StepError::permanent(format!(
-            "Nexus at {} was started while its image is being overwritten: {left}. Suspend what creates it, such as Argo CD, and \
-             delete it",
-            self.there.name()
-        )))
-    }
-
-    /// Awaits `work` while Ceph at the old site answers. A scan by `rbd` prints nothing, so its silence shows no cut link.
+    /// Awaits `work` while Ceph at the old site answers.
     pub async fn while_reachable<T>(&self, work: impl Future<Output = Result<T, StepError>>) -> Result<T, StepError> {
-        let remote = self.there.rbd()?;
-        let until_silent = async {
-            let mut unanswered = 0;
-            while unanswered < MAX_UNANSWERED {
-                sleep(ASKED_EVERY).await;
-                let is_silent = remote.info(&self.image).await.is_err_and(|error| error.is_silence());
-                unanswered = if is_silent { unanswered + 1 } else { 0 };
-            }
-        };
-        tokio::select! {
-            ended = Box::pin(work) => ended,
-            () = until_silent => Err(StepError::unknown(format!("Ceph at {} does not answer", self.there.name()))),
-        }
+        while_reachable(&self.there, &self.image, work).await
     }
 
     /// Waits until a snapshot may be taken of the old site's image.

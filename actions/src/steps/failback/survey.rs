@@ -5,7 +5,7 @@ use k8s_openapi::api::core::v1::Pod;
 use tokio::time::Instant;
 use understudy_clients::rbd::blocks::Detail;
 use understudy_clients::rbd::objects::Image;
-use understudy_clients::rbd_diff::{Diff, Extent, total};
+use understudy_clients::rbd_diff::{Extent, total};
 use understudy_core::ImageName;
 
 use super::sites::{Difference, Of, ReturnSites};
@@ -14,7 +14,8 @@ use crate::clones::serving;
 use crate::context::estimate::size;
 use crate::k8s::pods;
 use crate::rbd::claims::{image_at, images_of};
-use crate::rbd::{change_again, snapshots};
+use crate::rbd::snapshots;
+use crate::rbd::transfer::{room_for, try_write};
 use crate::route::current;
 use crate::workload::way_back;
 use crate::{Context, ReadContext, Site, StepDone, StepError};
@@ -48,16 +49,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     }
     ctx.gate.progress("reading what has changed at both sites".into());
     let Survey { difference, room, interruption } = survey(ctx, &sites).await?;
-    // An empty diff changes nothing.
-    let empty = sites.there.rbd()?.write(&sites.image, Diff::default());
-    change_again(empty, ctx.gate.permit().await?).await.map_err(|error| {
-        if matches!(error, StepError::NoLease(_)) {
-            return error;
-        }
-        let what =
-            format!("`rbd import-diff` must work at {}; through `kubectl exec` it needs `-i`", sites.there.name());
-        StepError::permanent(what).because(error)
-    })?;
+    try_write(ctx, &sites.there, &sites.image).await?;
     sites.there.save(resource).await?;
     clone.note(ctx).await?;
     Ok(StepDone::with_detail(format!("{}; {room}; {interruption}", amount(&difference))))
@@ -100,7 +92,7 @@ async fn survey(ctx: &ReadContext, sites: &ReturnSites<'_>) -> Result<Survey, St
     let difference = sites.while_reachable(sites.difference(None, None)).await?;
     let image = &sites.image;
     let bytes = total(&difference.extents);
-    let room = [room(&sites.there, image, bytes).await?, room(&sites.here, image, bytes).await?].join(", ");
+    let room = [room_for(&sites.there, image, bytes).await?, room_for(&sites.here, image, bytes).await?].join(", ");
     let mut interruption = interruption(ctx, last_pass(sites).await?).await?;
     for (site, image) in [(&sites.here, &sites.clone), (&sites.there, &sites.image)] {
         if !reads_ranges(site, image).await? {
@@ -147,22 +139,6 @@ async fn refuse_other_image(ctx: &ReadContext, sites: &ReturnSites<'_>) -> Resul
         "{why}. To go back, run `understudy stay {pair}` at {here}, then `understudy reprotect {pair}` and `understudy switchover {pair}` \
          at {there}"
     )))
-}
-
-/// Both pools keep the old content beside the new one, because of the kept snapshot.
-async fn room(at: &Site<'_>, image: &ImageName, bytes: u64) -> Result<String, StepError> {
-    let site = at.name();
-    let data_pool = at.rbd()?.info(image).await?.data_pool;
-    let in_pool = data_pool.map_or(image.clone(), |pool| format!("{pool}/data").into());
-    match at.rbd()?.room(&in_pool).await {
-        Ok(free) if free < bytes => Err(StepError::permanent(format!(
-            "the pool at {site} has {} free, and the return needs {}: free space there",
-            size(free),
-            size(bytes)
-        ))),
-        Ok(free) => Ok(format!("{} are free at {site}", size(free))),
-        Err(_) => Ok(format!("the free space at {site} is unknown (`ceph df` does not work)")),
-    }
 }
 
 async fn reads_ranges(at: &Site<'_>, name: &ImageName) -> Result<bool, StepError> {

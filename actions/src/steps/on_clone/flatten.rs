@@ -19,7 +19,7 @@ use crate::context::under_lease;
 use crate::k8s::pods;
 use crate::k8s::watch::Watched;
 use crate::manifests::bundle::Bundle;
-use crate::rbd::snapshots;
+use crate::rbd::{marks, snapshots};
 use crate::{Context, Gatekeeper, StepDone, StepError};
 
 /// For one percent of the image. That of a terabyte takes a minute (measured: 6 s for each GiB).
@@ -40,6 +40,10 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     // An abandoned return has left Nexus read-only.
     if ctx.has_noted(Step::HandOver, FROZEN) {
         ctx.local().app().await?.release(ctx).await?;
+    }
+    // `reprotect` at the other site needs it, to find the uploads that only that site has.
+    if let Some(point) = snapshots::base(&cli, image).await? {
+        marks::set_origin(&cli, image, point, &*ctx.gate).await?;
     }
     // A snapshot would still depend on the parent image.
     snapshots::remove(&cli, image, snapshots::is_temporary, &*ctx.gate).await?;

@@ -1,4 +1,4 @@
-//! Step `hold`: the isolated Nexus on a kept snapshot stays up, so that an operator can read from it.
+//! Step `hold`: the isolated Nexus on a recovery point or a kept snapshot stays up, so that an operator can read from it.
 
 use std::time::Duration;
 

@@ -55,17 +55,32 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         deploy::until_ready(ctx, &resource, Some(&bundle), Ready::Isolated).await
     };
     let ready = match started.await {
-        // An older recovery point may be intact.
-        Err(error @ StepError::Damaged(_)) => {
-            if let Some(point) = ctx.noted_by(Step::Clone, POINT)?.as_deref().and_then(RecoveryPoint::named) {
+        Ok(ready) => ready,
+        Err(error) => {
+            // An older recovery point may be intact, or be from before an upgrade that has failed.
+            let is_of_data = match &error {
+                StepError::Damaged(_) => true,
+                StepError::Permanent { .. } => keeps_exiting(client, &bundle).await,
+                _ => false,
+            };
+            let point = ctx.noted_by(Step::Clone, POINT)?.as_deref().and_then(RecoveryPoint::named);
+            if let Some(point) = point.filter(|_| is_of_data) {
                 ctx.note(DAMAGED, &point).await?;
             }
             return Err(error);
         }
-        ready => ready?,
     };
     inspect(ctx, &bundle, &template).await?;
     Ok(StepDone::with_detail(format!("{}; isolated", ready.detail)))
+}
+
+/// Whether Nexus was started and has exited by itself. A lack of memory or of a node is no fault of the recovery point.
+async fn keeps_exiting(client: &kube::Client, bundle: &Bundle) -> bool {
+    let all = pods::list(client, &bundle.namespace).await.unwrap_or_default();
+    let statuses = bundle.pods(&all).filter_map(|pod| pod.status.as_ref()?.container_statuses.as_ref()).flatten();
+    // From 128 on, a signal has ended it, such as that of a failed probe.
+    let mut exits = statuses.filter_map(|status| status.last_state.as_ref()?.terminated.as_ref());
+    exits.any(|exit| exit.exit_code < 128)
 }
 
 /// Checks the pod that the chart has actually created, and notes what an operator should know about it.

@@ -3,10 +3,11 @@
 use jiff::Timestamp;
 use understudy_clients::rbd::Cli;
 use understudy_core::note::FROZEN;
-use understudy_core::{RecoveryPoint, Step};
+use understudy_core::{KeepOlder, RECENT_MS, RecoveryPoint, Step};
 
-use super::{HERE, storage};
+use super::{HERE, THERE, storage};
 use crate::k8s::pods;
+use crate::rbd::marks;
 use crate::{Context, StepDone, StepError};
 
 /// Runs the step.
@@ -31,7 +32,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     app.copy_late_uploads(ctx, &ctx.remote(), diverged).await
 }
 
-/// The time of the oldest recovery point on this site's image. The active site started from that one or a later one.
+/// The time of the recovery point that the active site started from. If its image does not say, it is the oldest recent one.
 ///
 /// # Errors
 /// [`StepError`] if that cannot be read. The inner error says why there is nothing to compare.
@@ -46,7 +47,16 @@ async fn diverged_at(ctx: &Context) -> Result<Result<Timestamp, String>, StepErr
         return Ok(Err(format!("Nexus at {site} does not run, so files that only {here} has were not searched")));
     }
     let snapshots = Cli::of(storage(ctx)?).snapshots(&here).await?;
-    let oldest = snapshots.iter().filter_map(|snapshot| RecoveryPoint::named(&snapshot.name)).min();
+    let points: Vec<_> = snapshots.iter().filter_map(|snapshot| RecoveryPoint::named(&snapshot.name)).collect();
+    let origin = match ctx.noted_by(Step::Survey, THERE)? {
+        Some(there) => marks::origin(&ctx.remote().rbd()?, &there).await?,
+        None => None,
+    };
+    // A search from the oldest point of a week would bring back all that was deleted at the active site since.
+    let keeps_older = ctx.pair.clone.keep_older() != KeepOlder::default();
+    let is_recent = |point: &RecoveryPoint| points.iter().all(|other| other.taken_ms - point.taken_ms <= RECENT_MS);
+    let oldest = points.iter().copied().filter(|point| !keeps_older || is_recent(point)).min();
+    let oldest = origin.filter(|origin| points.contains(origin)).or(oldest);
     let oldest = oldest.and_then(|point| Timestamp::from_millisecond(point.taken_ms).ok());
     Ok(oldest.ok_or_else(|| format!("{here} has no recovery point, so it is unknown which of its files are new")))
 }

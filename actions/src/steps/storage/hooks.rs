@@ -187,6 +187,7 @@ fn copy_as_of(as_of_ms: Option<i64>) -> MirrorFacts {
         half_demoted: false,
         id: None,
         recovery: None,
+        points: Vec::new(),
         kept: Vec::new(),
     };
     MirrorFacts { images: vec![copy] }

@@ -214,7 +214,7 @@ fn a_snapshot_of_a_user_is_none_of_mirroring() {
     let snapshots =
         snapshots(br#"[{"id":6,"name":"u1","size":1,"protected":"false","timestamp":"","namespace":{"type":"user"}}]"#);
 
-    assert_eq!(snapshots.unwrap(), [Snapshot { id: 6, name: "u1".into(), created: None, mirror: None }]);
+    assert_eq!(snapshots.unwrap(), [Snapshot { id: 6, name: "u1".into(), size: None, created: None, mirror: None }]);
 }
 
 #[test]
@@ -339,7 +339,7 @@ fn the_room_of_a_pool_and_what_an_image_takes_are_read() {
     let du = br#"{"images":[{"name":"i","snapshot":"s","provisioned_size":1073741824,"used_size":41943040},
         {"name":"i","provisioned_size":1073741824,"used_size":4194304}],"total_provisioned_size":1073741824,"total_used_size":46137344}"#;
 
-    assert_eq!((room(df, "rbd").unwrap(), used(du).unwrap()), (101_844_656_128, 46_137_344));
+    assert_eq!((room(df, "rbd").unwrap().free, used(du).unwrap()), (101_844_656_128, 46_137_344));
     assert!(room(df, "none").is_err());
 }
 
@@ -349,6 +349,6 @@ fn a_quota_limits_the_room_of_a_pool() {
         let stats = serde_json::json!({ "max_avail": 100, "stored": 20, "quota_bytes": quota });
         let json = serde_json::json!({ "pools": [{ "name": "rbd", "stats": stats }] }).to_string();
 
-        assert_eq!(room(json.as_bytes(), "rbd").unwrap(), expected, "{quota}");
+        assert_eq!(room(json.as_bytes(), "rbd").unwrap().free, expected, "{quota}");
     }
 }

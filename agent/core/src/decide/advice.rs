@@ -20,6 +20,10 @@ pub(crate) fn how_to_continue(rules: &PairPolicy, kind: RunKind) -> String {
         DataEffect::SwapRoles if kind.is_return() => {
             "Nexus runs at the other site: switch the route to it by hand".into()
         }
+        DataEffect::Restore => format!(
+            "the image may be partly overwritten, so do not start Nexus on it. Run `understudy restore` again: `understudy points \
+             {pair}` lists the points, and a pinned one has what Nexus had before"
+        ),
         DataEffect::Clone => format!(
             "the clone may hold uploads, so do not delete its claim. `understudy return {pair}` or `understudy stay {pair}` keeps them. \
              `understudy declare {pair}` shows both sites, and settles which one is active"

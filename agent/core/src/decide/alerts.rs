@@ -42,6 +42,7 @@ impl PairContext<'_> {
             self.review(AlertKind::NotReady, "service", Self::standby_does_not_serve),
             self.review(AlertKind::NotReady, "readiness", Self::standby_lacks_something),
             self.review(AlertKind::NoStandby, "", Self::no_standby),
+            self.review(AlertKind::PoolSpace, "", Self::short_of_space),
             self.review(AlertKind::StaleCopy, "points", Self::failing_points),
             self.review(AlertKind::StaleCopy, DIFFERS, Self::differing_copy),
             self.review(AlertKind::StaleCopy, NOT_COMPARED, Self::failing_comparison),

@@ -17,7 +17,18 @@ impl PairContext<'_> {
         let why = format!("{} is down", self.site(Site::Remote));
         match run.phase {
             Phase::RollingBack { .. } => self.skip_undo(why),
-            Phase::Forward if !run.is_over(Step::LastPoint) => memory.stop(self, &why),
+            // The recovery points at this site are intact, so a takeover on a clone needs nothing of the run.
+            Phase::Forward if run.kind.is_restore() && run.is_past_no_return() => {
+                let point = run.named_point().map(|point| point.to_string()).unwrap_or_default();
+                let message = format!(
+                    "restore {} was ended, because {why}. A failover uses the data from before it, unless you run `understudy \
+                     use-point {} {point}`",
+                    run.id, self.rules.name
+                );
+                self.overrule_run(memory, BY_OUTAGE, why);
+                self.page(PageKind::Warning, message);
+            }
+            Phase::Forward if run.kind.is_restore() || !run.is_over(Step::LastPoint) => memory.stop(self, &why),
             Phase::Forward if run.kind.is_return() && self.durable.role == Role::AtRemote && is_held_up(run) => {
                 let pair = self.name();
                 let id = run.id.clone();
@@ -44,6 +55,7 @@ impl PairContext<'_> {
             Step::Unfence => {
                 format!("If {there} returns without a failover, end the read-only mode of its Nexus, or start it")
             }
+            Step::StartUp => format!("If {there} returns without a failover, start its Nexus"),
             Step::MirrorBack => format!("rbd-mirror at {here} may still be stopped: the next failover starts it again"),
             _ => format!("If {there} returns without a failover, promote its images and start its Nexus"),
         };
@@ -63,7 +75,7 @@ fn is_held_up(run: &Run) -> bool {
 fn should_give_up(run: &Run, step: Step) -> bool {
     match run.entry(step).map(|entry| &entry.status) {
         Some(StepStatus::Stuck { .. }) => true,
-        Some(StepStatus::Waiting { .. }) => matches!(step, Step::Unfence | Step::RollBack),
+        Some(StepStatus::Waiting { .. }) => matches!(step, Step::Unfence | Step::RollBack | Step::StartUp),
         _ => false,
     }
 }

@@ -7,6 +7,7 @@ use super::declare::{cancel_run, declare, is_switching, is_unswitched};
 use super::gates::{Initiator, refuse_if_closed};
 use super::outage::in_words;
 use super::planned;
+use super::restore::restore;
 use super::start::{last_run, start};
 use crate::detect::PairContext;
 use crate::model::{
@@ -135,6 +136,16 @@ impl PairContext<'_> {
             OperatorCommand::Drill { reason } => planned::start_kind(pair, RunKind::Drill, by, reason, Vec::new()),
             OperatorCommand::Inspect { reason, snapshot, for_ms } => {
                 planned::inspect(pair, by, reason, &snapshot, for_ms)
+            }
+            OperatorCommand::Pin { reason, point, pinned } => {
+                pair.pin(point, pinned, Consent { by: by.into(), reason })
+            }
+            OperatorCommand::UsePoint { reason, point } => {
+                pair.use_point(run, point, Consent { by: by.into(), reason })
+            }
+            OperatorCommand::Restore { reason, point, accept_loss_ms, no_check } => {
+                let kind = if no_check { RunKind::RestoreUnchecked } else { RunKind::Restore };
+                restore(pair, (by, reason), kind, point, accept_loss_ms)
             }
             OperatorCommand::Return { reason } => planned::start_kind(pair, RunKind::Return, by, reason, Vec::new()),
             OperatorCommand::Switchover { reason, at_wall_ms: None, promote } => {
@@ -384,6 +395,14 @@ fn abandon(memory: &mut RunState, pair: &mut PairContext<'_>, by: &str, id: &Run
             false => "abandoned: its changes are undone, and the active site stays the same".into(),
         });
     }
+    if kind.is_restore() {
+        let left = match run.is_done(Step::Overwrite) {
+            true => "the image is restored, and Nexus may still have to be started".into(),
+            false => how_to_continue(pair.rules, kind),
+        };
+        pair.overrule_run(memory, by, reason);
+        return Ok(format!("abandoned: {left}"));
+    }
     let ending = Ending::Abandoned { by: by.into(), reason: reason.clone() };
     pair.journal(Record::RunEnded { pair: pair.name(), run: id.clone(), ending });
     if kind.is_return() && pair.durable.role == Role::AtRemote {
@@ -434,6 +453,10 @@ fn name_of(command: &OperatorCommand) -> String {
         OperatorCommand::TrustCopy { image, .. } => format!("trust-copy {image}"),
         OperatorCommand::Drill { .. } => "drill".into(),
         OperatorCommand::Inspect { snapshot, .. } => format!("inspect {snapshot}"),
+        OperatorCommand::Pin { point, pinned: true, .. } => format!("pin {point}"),
+        OperatorCommand::Pin { point, pinned: false, .. } => format!("unpin {point}"),
+        OperatorCommand::UsePoint { point, .. } => format!("use-point {point}"),
+        OperatorCommand::Restore { point, .. } => format!("restore {point}"),
         OperatorCommand::Return { .. } => "return".into(),
         OperatorCommand::Switchover { .. } => "switchover".into(),
         OperatorCommand::CancelSwitchover { .. } => "switchover --cancel".into(),

@@ -40,7 +40,7 @@ impl PairContext<'_> {
         self.out.push(Command::CompareCopy { pair: self.id, input: Box::new(CompareInput { point, images, policy }) });
     }
 
-    fn may_compare(&self) -> bool {
+    pub(super) fn may_compare(&self) -> bool {
         self.leads()
             && self.rules.mode != Mode::Observe
             && self.durable.role == Role::AtRemote

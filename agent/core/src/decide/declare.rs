@@ -2,9 +2,10 @@
 //!
 //! Start reading at [`declare`].
 
+use super::advice::how_to_continue;
 use crate::detect::PairContext;
 use crate::model::{
-    Consent, DataEffect, Phase, Record, Refusal, Role, Run, RunId, Site, Step, StepStatus, VolumeState, Writes,
+    Consent, DataEffect, Phase, Record, Refusal, Role, Run, RunId, RunKind, Site, Step, StepStatus, VolumeState, Writes,
 };
 use crate::run::RunState;
 
@@ -72,9 +73,12 @@ fn left_to_do(pair: &PairContext<'_>, site: Site) -> Vec<String> {
         open_run.is_some_and(|run| run.entry(last).is_some() && run.was_begun(first) && !run.is_done(last))
     };
     let is_marked = pair.sites().is_some_and(|sites| matches!(sites.at(site).volume, VolumeState::Overwritten { .. }));
+    if is_between(Step::Overwrite, Step::Overwrite) && site == Site::Remote {
+        return vec![how_to_continue(pair.rules, RunKind::Restore)];
+    }
     if is_marked || site == Site::Remote && is_between(Step::Preserve, Step::HandOver) {
         return vec![format!(
-            "Do not start Nexus at {active}, and do not stop the one at {other}: a return has partly overwritten its image. See \
+            "Do not start Nexus at {active}, and do not stop the one at {other}: a return or a restore has partly overwritten its image. See \
              docs/on-call.md, \"An image that is partly overwritten\""
         )];
     }

@@ -197,6 +197,9 @@ impl PairContext<'_> {
                 outlook("here", "There is no site to fail over to: repair it there".into(), Some("status"))
             }
             _ if self.durable.moving_run().is_some() => outlook("moving", "A run is moving the service".into(), None),
+            _ if self.durable.open_run().is_some_and(|run| run.kind.is_restore()) => {
+                outlook("restoring", "A restore takes Nexus back to a recovery point".into(), Some("status"))
+            }
             _ if let Some(why) = self.standby_fault() => {
                 outlook("no standby", format!("A failover would not help: {why}"), Some("status"))
             }

@@ -8,8 +8,8 @@ use super::gates::refuse_if_closed;
 use super::start::{begin, last_run};
 use crate::detect::PairContext;
 use crate::model::{
-    Authority, GateState, KeptSnapshot, PageKind, PlannedSwitchover, Purpose, Record, Refusal, Role, Routed, RunKind,
-    Site, Step, Verdict, millis, note, signed,
+    Authority, GateState, KeptSnapshot, PageKind, PlannedSwitchover, Purpose, Record, RecoveryPoint, Refusal, Role,
+    Routed, RunKind, Site, Step, Verdict, millis, note, signed,
 };
 
 /// How long a scheduled switchover waits for an obstacle to clear.
@@ -36,8 +36,15 @@ pub(super) fn start_kind(
     reason: String,
     notes: Vec<(String, String)>,
 ) -> Result<String, Refusal> {
-    let refuse = |why: String| Err(Refusal::new(why));
     let kind = effective_kind(pair, kind);
+    refuse_kind(pair, kind)?;
+    begin(pair, kind, Authority::Commanded { by: by.into(), reason }, notes);
+    Ok(format!("run {} begins", last_run(pair)))
+}
+
+/// Refuses unless a run of this kind may start now.
+pub(super) fn refuse_kind(pair: &PairContext<'_>, kind: RunKind) -> Result<(), Refusal> {
+    let refuse = |why: String| Err(Refusal::new(why));
     let rerouted = pair.rules.plan.purpose == Purpose::Route && pair.durable.role == Role::AtLocal;
     let is_routed_away = pair.durable.role == Role::AtRemote && pair.watch.alarms.routed_to == Some(Site::Remote);
     let may_be_cloned = pair.rules.plan.clone.is_some() && pair.durable.may_run_on_a_clone() && !is_routed_away;
@@ -94,15 +101,13 @@ pub(super) fn start_kind(
     if kind.is_switchover() {
         gates.push(pair.readiness_gate(false));
     }
-    refuse_if_closed(&gates)?;
-    begin(pair, kind, Authority::Commanded { by: by.into(), reason }, notes);
-    Ok(format!("run {} begins", last_run(pair)))
+    refuse_if_closed(&gates)
 }
 
 /// Refuses a run that the last reading of the sites contradicts. Its steps read the sites again (X9).
 fn refuse_by_sites(pair: &PairContext<'_>, kind: RunKind) -> Result<(), Refusal> {
     let needs_copy = kind.is_switchover() || kind.is_drill();
-    let needs_names = kind.is_switchover() || kind.is_isolated();
+    let needs_names = kind.is_switchover() || kind.is_isolated() || kind == RunKind::Restore;
     let obstacle = pair.why_unprotected().filter(|_| needs_copy);
     if let Some(why) = obstacle.or_else(|| pair.why_clone_is_in_the_way().filter(|_| needs_names)) {
         return Err(Refusal::new(why));
@@ -135,7 +140,7 @@ pub(super) fn switchover(promote: bool) -> RunKind {
     if promote { RunKind::SwitchoverByPromote } else { RunKind::Switchover }
 }
 
-/// Opens a snapshot that a return has kept.
+/// Opens a recovery point, or a snapshot that a return has kept.
 pub(super) fn inspect(
     pair: &mut PairContext<'_>,
     by: &str,
@@ -144,9 +149,11 @@ pub(super) fn inspect(
     for_ms: u64,
 ) -> Result<String, Refusal> {
     let snapshot = snapshot.rsplit('@').next().unwrap_or(snapshot);
-    if KeptSnapshot::named(snapshot).is_none() {
+    if let Some(point) = RecoveryPoint::named(snapshot) {
+        pair.refuse_unlisted(point)?;
+    } else if KeptSnapshot::named(snapshot).is_none() {
         return Err(Refusal::new(format!(
-            "{snapshot:?} is not a snapshot that a return has kept: `understudy status` lists them"
+            "{snapshot:?} is neither a recovery point nor a snapshot that a return has kept: `understudy points` lists both"
         )));
     }
     if for_ms > millis(MAX_INSPECTION) {

@@ -3,7 +3,9 @@
 //! Start reading at [`PairContext::take_points`].
 
 use crate::detect::PairContext;
-use crate::model::{ClonePolicy, Command, Domain, Record, RecoveryPoint, Run, Site, Step, Verdict, millis, signed};
+use crate::model::{
+    ClonePolicy, Command, Domain, HistoryInput, Record, RecoveryPoint, Run, Site, Step, Verdict, millis, signed,
+};
 
 /// More than can be on their way to this site at once.
 const MAX_POINTS_IN_TRANSIT: usize = 8;
@@ -16,7 +18,9 @@ impl PairContext<'_> {
         if self.watch.verdict == Verdict::Up {
             points.healthy = self.durable.point;
         }
-        let is_due = !points.under_way && points.requested_ms.is_none_or(|at| self.now.since(at) >= *every);
+        let is_due = !points.under_way
+            && (points.requested_ms.is_none_or(|at| self.now.since(at) >= *every)
+                || !self.watch.history.pins.is_empty());
         if !is_due
             || !self.may_write()
             || !self.durable.open_run().is_none_or(leaves_image_alone)
@@ -30,7 +34,9 @@ impl PairContext<'_> {
         let protected = self.protected_points();
         self.note_health_at(point);
         self.journal(Record::PointBegun { pair: self.name(), point, protected: Some(protected.clone()) });
-        self.out.push(Command::TakePoint { pair: self.id, point, protected, epoch: self.durable.epoch });
+        let drilled = self.durable.history.drilled.last().copied();
+        let history = HistoryInput { drilled, pins: std::mem::take(&mut self.watch.history.pins) };
+        self.out.push(Command::TakePoint { pair: self.id, point, protected, history, epoch: self.durable.epoch });
     }
 
     /// Remembers whether canaries were being written when `point` was requested.
@@ -83,14 +89,20 @@ impl PairContext<'_> {
         let cloned = cloned.chain(self.durable.volumes.local.served_clone().and_then(|clone| clone.point));
         let mut all: Vec<_> = self.durable.point.into_iter().chain(self.watch.points.healthy).chain(cloned).collect();
         all.extend(self.compared_points());
+        all.extend(self.durable.open_run().and_then(Run::named_point).into_iter().chain(self.durable.chosen));
         all.sort_unstable();
         all.dedup();
         all
     }
 }
 
-/// A return that has switched the route only cleans up, once `replicate` no longer reads its snapshots.
+/// A return that has switched the route only cleans up, once `replicate` no longer reads its snapshots. A restore only
+/// reads until its proof is over.
 pub(super) fn leaves_image_alone(run: &Run) -> bool {
     let replicates = run.running().any(|(step, ..)| step == Step::Replicate);
-    run.kind.is_isolated() || run.is_preparing() || run.kind.is_return() && run.is_past_no_return() && !replicates
+    let proves = run.kind.is_restore() && !run.is_over(Step::Discard);
+    run.kind.is_isolated()
+        || run.is_preparing()
+        || proves
+        || run.kind.is_return() && run.is_past_no_return() && !replicates
 }

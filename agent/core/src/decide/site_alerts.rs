@@ -43,6 +43,9 @@ impl PairContext<'_> {
 
     /// Production does not use the image that is mirrored.
     pub(super) fn wrong_volume(&mut self) -> Cause {
+        if self.durable.open_run().is_some_and(|run| run.kind.is_restore()) {
+            return Cause::Undecided;
+        }
         let Some(why) = self.why_unprotected().filter(|_| self.durable.role == Role::AtRemote) else {
             let is_unread = self.durable.volumes.remote == VolumeState::Unknown && self.durable.role == Role::AtRemote;
             return if is_unread { Cause::Undecided } else { Cause::Absent };

@@ -147,14 +147,17 @@ pub(super) fn new_run(pair: &PairContext<'_>, kind: RunKind, authority: Authorit
     let is_taken = pair.durable.volumes.local.as_clone().is_some_and(|clone| clone.run == id_of(next));
     let epoch = next + u64::from(is_taken);
     let mut notes = pair.durable.inherited_notes(kind);
-    if kind.is_takeover() {
+    let chosen = pair.chosen_point().filter(|_| kind.is_takeover());
+    notes.extend(chosen.map(|point| note::SNAPSHOT.entry(Step::Clone, &point.to_string())));
+    if kind.is_takeover() && chosen.is_none() {
         notes.extend(pair.damaged_point().map(|point| note::OLDER_THAN.entry(Step::Clone, &point)));
     }
     // A switchover clones the point that it takes itself.
-    let preference = pair.preference().filter(|_| kind.is_takeover() || kind.is_drill());
+    let preference = pair.preference().filter(|_| kind.is_takeover() && chosen.is_none() || kind.is_drill());
     notes.extend(preference.map(|preference| note::PREFERRED.entry(Step::Clone, &preference)));
     if let Some(newest) = pair.durable.point.filter(|_| kind.serves_from_clone() || kind.is_drill()) {
-        notes.extend(pair.written_until(preference.map_or(newest, |preference| preference.choose(newest))));
+        let cloned = preference.map_or(newest, |preference| preference.choose(newest));
+        notes.extend(pair.written_until(chosen.unwrap_or(cloned)));
     }
     if kind.is_return() && pair.durable.is_declared_against_route(Site::Local) {
         notes.extend([note::ROUTE_IGNORED.entry(Step::Survey, &true)]);

@@ -47,7 +47,9 @@ impl PairContext<'_> {
 
     /// An image whose clone may lack data.
     pub fn damaged_clone(&self) -> Option<&ImageName> {
-        self.differing_images().next().filter(|_| !self.clones_proven_point())
+        let is_suspect = self.chosen_point().is_some_and(|point| self.durable.history.differing.contains(&point));
+        let differing = self.differing_images().next().filter(|_| !self.clones_proven_point());
+        differing.or(self.rules.images.first().filter(|_| is_suspect))
     }
 
     fn clones_proven_point(&self) -> bool {

@@ -4,7 +4,7 @@
 
 use super::context::PairContext;
 use crate::model::{
-    DB_FLUSH_MS, ImageFacts, ImagePoint, LossBound, LossTerms, Site, loss_bound, millis, signed, skew_ms,
+    DB_FLUSH_MS, ImageFacts, ImagePoint, LossBound, LossTerms, RecoveryPoint, Site, loss_bound, millis, signed, skew_ms,
 };
 
 impl PairContext<'_> {
@@ -25,6 +25,12 @@ impl PairContext<'_> {
             true => self.bound_of(&self.cloned_points(), DB_FLUSH_MS),
             false => self.bound_of(&self.promoted_points(), millis(self.rules.writeback_window)),
         }
+    }
+
+    /// What a takeover on the chosen `point` would lose.
+    pub fn bound_on(&self, point: RecoveryPoint) -> LossBound {
+        let points: Vec<_> = self.rules.images.iter().map(|image| ImagePoint::cloned(image.clone(), point)).collect();
+        if self.damaged_clone().is_some() { LossBound::Infinite } else { self.bound_of(&points, DB_FLUSH_MS) }
     }
 
     /// What a takeover on a clone would lose, if a promotion is chosen because it loses less.
@@ -74,7 +80,7 @@ impl PairContext<'_> {
         if !self.rules.plan.mirrored {
             return Some("nothing reports how old the copy is: an `age` hook would".into());
         }
-        if let Some(image) = self.differing_images().next() {
+        if let Some(image) = self.differing_images().next().or(self.damaged_clone()) {
             return Some(format!(
                 "the copy of {image} at {here} lacks data of {there} (docs/on-call.md, \"A copy that differs\")"
             ));

@@ -31,7 +31,8 @@ impl PairContext<'_> {
     /// The recovery point of a clone that is made now.
     pub fn point_to_clone(&self) -> Option<RecoveryPoint> {
         let newest = self.durable.point?;
-        Some(self.preference().map_or(newest, |preference| preference.choose(newest)))
+        let preferred = || self.preference().map_or(newest, |preference| preference.choose(newest));
+        Some(self.chosen_point().unwrap_or_else(preferred))
     }
 
     pub(super) fn proven_point(&self) -> Option<RecoveryPoint> {

@@ -39,6 +39,9 @@ impl PairContext<'_> {
     /// chosen only if the clone would need approval too.
     pub(super) fn does_promotion_lose_less(&self) -> bool {
         let (Some(clone), Some((_, facts))) = (&self.rules.plan.clone, &self.watch.seen.mirror) else { return false };
+        if self.chosen_point().is_some() {
+            return false;
+        }
         // If the image has recovery points, Ceph 16 crashes on a forced promotion in the middle of a copy.
         if facts.images.iter().any(|image| image.syncing.is_some()) || self.tried(RunKind::Failover).is_some() {
             return false;
@@ -75,7 +78,10 @@ impl PairContext<'_> {
         // Nor does a proven point that was abandoned when it was ready: a promotion would use the copy that differs.
         let has_worked = |run: &Run| run.avoids_damage() && run.ready_at().is_some();
         let was_declined = |run: &Run| run.is_preparing() && (is_denied(run) || has_worked(run));
-        self.tried(RunKind::Takeover).is_some_and(|run| !is_outdated(run) && !was_declined(run))
+        let chosen = self.chosen_point();
+        let was_of_another_point = |run: &Run| chosen.is_some() && chosen != run.named_point();
+        self.tried(RunKind::Takeover)
+            .is_some_and(|run| !is_outdated(run) && !was_declined(run) && !was_of_another_point(run))
             && self.damaged_point().is_none()
     }
 
@@ -88,7 +94,8 @@ impl PairContext<'_> {
 
     /// The recovery point that the last takeover found damaged. The next clone must use an older one.
     pub(crate) fn damaged_point(&self) -> Option<RecoveryPoint> {
-        self.tried(RunKind::Takeover)?.noted(Step::Start, &note::DAMAGED)
+        let run = self.tried(RunKind::Takeover)?;
+        run.noted(Step::Start, &note::DAMAGED).or(run.noted(Step::Check, &note::DAMAGED))
     }
 
     /// The contents of the prepared clone, or of a clone that would be made now.
@@ -117,7 +124,8 @@ impl PairContext<'_> {
 
     /// Records a point that was cloned before any probe had seen it.
     pub(crate) fn learn_cloned(&mut self, points: &[ImagePoint]) {
-        if self.durable.open_run().is_some_and(|run| run.noted(Step::Clone, &note::OLDER_THAN).is_some()) {
+        let is_older = |run: &Run| run.noted(Step::Clone, &note::OLDER_THAN).is_some() || run.named_point().is_some();
+        if self.durable.open_run().is_some_and(is_older) {
             return;
         }
         let taken_ms = points.iter().filter_map(|point| point.source_time_ms).min();

@@ -50,7 +50,9 @@ impl PairContext<'_> {
         let there = self.site(Site::Remote);
         let mirrored = self.rules.images.iter().map(|image| image.as_str()).collect::<Vec<_>>().join(", ");
         Some(match self.unprotected_volume()? {
-            VolumeState::Overwritten { image } => format!("a return has partly overwritten {image} at {there}"),
+            VolumeState::Overwritten { image } => {
+                format!("a return or a restore has partly overwritten {image} at {there}")
+            }
             VolumeState::Other { image: Some(image) } => {
                 format!("Nexus at {there} uses {image}, and only {mirrored} is mirrored for this pair")
             }

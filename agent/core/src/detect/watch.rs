@@ -1,11 +1,13 @@
 //! The monitoring state of a pair. A restart resets it (S5).
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use super::alarms::Alarms;
 use super::failure_history::AlertInputs;
 use super::observations::Observations;
-use crate::model::{Now, PairPolicy, RecoveryPoint, RunId, SitesReading, Verdict, Writers};
+use crate::model::{HistoryReading, Now, PairPolicy, RecoveryPoint, RunId, SitesReading, Verdict, Writers};
 
 /// A hold-down that is running.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,6 +44,33 @@ pub(crate) struct Points {
     /// The last three that have arrived, oldest first, each with the time of that in milliseconds since the Unix epoch.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub arrived: Vec<(RecoveryPoint, i64)>,
+}
+
+/// What this process has seen of the older recovery points.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct SeenHistory {
+    /// The points that were found equal at both sites.
+    pub equal: BTreeSet<RecoveryPoint>,
+    /// The points to pin (true) or unpin with the next recovery point.
+    pub pins: Vec<(RecoveryPoint, bool)>,
+    /// The last reading of pins and pools.
+    pub reading: Option<HistoryReading>,
+    /// Since when each reading has lacked a pool.
+    pub unread_since: Option<Now>,
+    pub measured: Vec<Measured>,
+    pub is_measuring: bool,
+}
+
+/// How much has changed between two recovery points.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Measured {
+    pub from: RecoveryPoint,
+    pub to: RecoveryPoint,
+    /// None = the measurement has failed.
+    pub bytes: Option<u64>,
+    /// In milliseconds of `Now::boot_ms`.
+    pub at_ms: u64,
 }
 
 impl Points {
@@ -148,6 +177,9 @@ pub(crate) struct WatchState {
     /// Recovery points that this daemon has taken.
     #[serde(default)]
     pub points: Points,
+    /// The older recovery points.
+    #[serde(default)]
+    pub history: SeenHistory,
     /// The comparison of the copy.
     #[serde(default)]
     pub comparing: Comparing,
@@ -189,6 +221,7 @@ impl WatchState {
             lease_holder: None,
             role_since_ms: now.boot_ms,
             points: Points::default(),
+            history: SeenHistory::default(),
             comparing: Comparing::default(),
             fence: StandingFence::default(),
             sites: SiteReadings::default(),
@@ -202,6 +235,7 @@ impl WatchState {
     /// Resets what a restart resets, except for what the probes have shown. Returns the clock jumps that no clock error includes.
     pub fn begin_leading(&mut self, now: Now) -> u64 {
         self.points = Points { healthy: self.points.healthy, ..Points::default() };
+        self.history = SeenHistory::default();
         (self.fence, self.alarms) = Default::default();
         (self.lease_until_ms, self.lease_holder, self.role_since_ms) = (None, None, now.boot_ms);
         (self.deferred_until, self.denied) = (None, None);

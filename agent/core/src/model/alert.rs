@@ -100,6 +100,8 @@ kinds! {
     NoStandby = "no_standby", Warning, Warning;
     /// The route points to a site that is not the active one.
     RouteMismatch = "route_mismatch", Warning, Warning;
+    /// A pool is too full for older recovery points, or its space is unknown.
+    PoolSpace = "pool_space", Warning, Warning;
     /// A probe found something that will fail soon, such as a certificate.
     ProbeWarning = "probe_warning", Warning, Warning;
     /// Something happened once that an operator should know of, such as a cancelled run. It ends after an hour.

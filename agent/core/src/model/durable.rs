@@ -10,6 +10,7 @@ use super::comparison::Comparison;
 use super::copies::Interrupted;
 use super::drills::Drills;
 use super::fence::OldSite;
+use super::history::History;
 use super::mirror::{Promoted, SourceTimes};
 use super::names::{ImageName, RunId};
 use super::recovery::RecoveryPoint;
@@ -97,6 +98,12 @@ pub struct DurablePair {
     /// The newest recovery point that was seen complete at this site.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub point: Option<RecoveryPoint>,
+    /// What is known of the points at this site.
+    #[serde(default, skip_serializing_if = "History::is_empty")]
+    pub history: History,
+    /// The point that a failover in this outage uses in place of the newest.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub chosen: Option<RecoveryPoint>,
     /// The last drill that has succeeded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drill: Option<Drill>,

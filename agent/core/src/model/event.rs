@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::comparison::{CompareInput, Comparison, RoundResult};
 use super::durable::DurablePair;
 use super::fence::Writers;
+use super::history::{HistoryInput, HistoryReading};
 use super::mirror::MirrorFacts;
 use super::names::{ImageName, PairId, PairName, RunId, Ticket};
 use super::notice::Notice;
@@ -210,6 +211,24 @@ pub enum Event {
         /// The pair.
         pair: PairId,
     },
+    /// The pins and the pools were read, before a recovery point.
+    HistoryRead {
+        /// The pair.
+        pair: PairId,
+        /// What was found.
+        reading: HistoryReading,
+    },
+    /// A measurement of an older recovery point has ended.
+    PointsMeasured {
+        /// The pair.
+        pair: PairId,
+        /// The point.
+        from: RecoveryPoint,
+        /// The next one.
+        to: RecoveryPoint,
+        /// How much has changed between them, in bytes; none = it has failed.
+        bytes: Option<u64>,
+    },
     /// A round of the comparison has ended.
     CopyCompared {
         /// The pair.
@@ -274,6 +293,8 @@ impl Event {
             | Event::RouteRead { pair, .. }
             | Event::PointTaken { pair, .. }
             | Event::PointPostponed { pair }
+            | Event::HistoryRead { pair, .. }
+            | Event::PointsMeasured { pair, .. }
             | Event::CopyCompared { pair, .. }
             | Event::CopyRepaired { pair, .. }
             | Event::WritersRead { pair, .. }
@@ -332,8 +353,19 @@ pub enum Command {
         point: RecoveryPoint,
         /// The points that must not expire (X8).
         protected: Vec<RecoveryPoint>,
+        /// What concerns the older points.
+        history: HistoryInput,
         /// The epoch that each write carries.
         epoch: u64,
+    },
+    /// Read how much has changed between two recovery points at this site, and report by [`Event::PointsMeasured`].
+    MeasurePoints {
+        /// The pair.
+        pair: PairId,
+        /// The older point.
+        from: RecoveryPoint,
+        /// The next one.
+        to: RecoveryPoint,
     },
     /// Compare the copy with the active site for one round, and report by [`Event::CopyCompared`].
     CompareCopy {
@@ -414,6 +446,7 @@ impl Command {
                 | Command::OverlapProbes { .. }
                 | Command::ReadWriters { .. }
                 | Command::CompareCopy { .. }
+                | Command::MeasurePoints { .. }
         )
     }
 }

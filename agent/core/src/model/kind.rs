@@ -27,13 +27,17 @@ pub enum RunKind {
     SwitchoverByPromote,
     /// Reverses a switchover by promotion.
     ReturnByPromote,
-    /// An isolated Nexus runs on a clone of a snapshot that a return has kept.
+    /// An isolated Nexus runs on a clone of a recovery point, or of a snapshot that a return has kept.
     Inspect,
+    /// The active site goes back to a recovery point, after Nexus has started on a clone of it.
+    Restore,
+    /// The same without that proof.
+    RestoreUnchecked,
 }
 
 impl RunKind {
     /// Every kind.
-    pub const ALL: [RunKind; 11] = [
+    pub const ALL: [RunKind; 13] = [
         RunKind::Failover,
         RunKind::Takeover,
         RunKind::Drill,
@@ -45,5 +49,7 @@ impl RunKind {
         RunKind::SwitchoverByPromote,
         RunKind::ReturnByPromote,
         RunKind::Inspect,
+        RunKind::Restore,
+        RunKind::RestoreUnchecked,
     ];
 }

@@ -51,6 +51,9 @@ pub struct ImageFacts {
     /// The newest recovery point that is complete here.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recovery: Option<RecoveryPoint>,
+    /// All of them, oldest first. Earlier releases did not list them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub points: Vec<RecoveryPoint>,
     /// The snapshots that returns have kept, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub kept: Vec<KeptSnapshot>,

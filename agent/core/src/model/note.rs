@@ -23,9 +23,9 @@ pub const MADE_BY: Note<String> = Note::text("run");
 pub const OLDER_THAN: Note<RecoveryPoint> = Note::point("older-than");
 /// Of `clone`: which recovery point it clones, if not the newest.
 pub const PREFERRED: Note<Preference> = Note::new("preferred", Preference::encode, Preference::decode);
-/// Of `clone`: the snapshot to clone instead of a recovery point.
+/// Of `clone`: the snapshot to use instead of the newest recovery point. A restore goes back to it.
 pub const SNAPSHOT: Note<String> = Note::text("snapshot");
-/// Of `start`: Nexus cannot start on this recovery point, because its database or file system is damaged.
+/// Of `start` and `check`: Nexus cannot start on this recovery point, because its database or file system is damaged.
 pub const DAMAGED: Note<RecoveryPoint> = Note::point("damaged");
 /// Of `check`: Nexus took canaries until this time, in milliseconds since the Unix epoch by its own clock. A clone of a later
 /// recovery point must have them.
@@ -44,6 +44,8 @@ pub const PROMOTED_ELSEWHERE: Note<u32> = Note::text("at-other-replica");
 pub const SET_ASIDE: Note<ImageName> = Note::image("set-aside");
 /// Of `survey`: an operator has declared this site active, whatever the route says. A return may then fence the other site.
 pub const ROUTE_IGNORED: Note<bool> = Note::text("route-ignored");
+/// Of `survey`: a restore may undo the changes of so many milliseconds.
+pub const ACCEPTED_MS: Note<u64> = Note::text("accepted-ms");
 /// Of `route-N`, if its switch cannot be read back.
 pub const SENT: Note<SentUnread> = Note::new("sent", ToString::to_string, SentUnread::decode);
 

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::names::{ImageName, RequestId, RunId};
+use super::recovery::RecoveryPoint;
 use super::step::Step;
 
 /// What the journal has for a reason that was left out.
@@ -124,7 +125,7 @@ pub enum OperatorCommand {
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         promote: bool,
     },
-    /// Start an isolated Nexus on a snapshot that a return has kept.
+    /// Start an isolated Nexus on a recovery point, or on a snapshot that a return has kept.
     Inspect {
         /// The reason, for the journal.
         reason: String,
@@ -132,6 +133,35 @@ pub enum OperatorCommand {
         snapshot: String,
         /// For how long, in milliseconds.
         for_ms: u64,
+    },
+    /// Keep a recovery point until it is unpinned, or unpin it.
+    Pin {
+        /// The reason, for the journal.
+        reason: String,
+        /// The recovery point.
+        point: RecoveryPoint,
+        /// False unpins it.
+        pinned: bool,
+    },
+    /// Have a failover in this outage use this recovery point.
+    UsePoint {
+        /// The reason, for the journal.
+        reason: String,
+        /// The recovery point.
+        point: RecoveryPoint,
+    },
+    /// Take the active site back to a recovery point.
+    Restore {
+        /// The reason, for the journal.
+        reason: String,
+        /// The recovery point.
+        point: RecoveryPoint,
+        /// For how long a time the changes may be undone, in milliseconds. Without it the refusal says what a restore would do.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        accept_loss_ms: Option<u64>,
+        /// Do not try Nexus on the point first, and do not wait for it afterwards.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        no_check: bool,
     },
     /// Cancel the scheduled switchover.
     CancelSwitchover {

@@ -12,9 +12,9 @@ use super::purpose::Purpose;
 use super::reading::Site;
 use super::step::Step::{
     self, Bound, Carry, CatchUp, Check, CleanPromote, Clear, Clone, ConsistencyPoint, Copy, CopyBack, Demote, Deploy,
-    Discard, Fence, Flatten, FullCopy, HandOver, Hold, Home, LastPoint, MirrorBack, Preserve, Promote, PromoteRecheck,
-    Quiesce, Recheck, Refence, Release, Replicate, Report, Restore, RollBack, Route, RouteCheck, Start, Stop, Survey,
-    UndoPoint, Unfence, Verify,
+    Discard, Fence, Flatten, FullCopy, HandOver, Hold, Home, LastPoint, MirrorBack, Overwrite, Preserve, Promote,
+    PromoteRecheck, Quiesce, Recheck, Refence, Release, Replicate, Report, Restore, RollBack, Route, RouteCheck,
+    ShutDown, Start, StartUp, Stop, Survey, UndoPoint, Unfence, Verify,
 };
 
 /// What a kind of run does.
@@ -45,7 +45,7 @@ pub enum DataEffect {
     Clone,
     /// Starts an isolated Nexus on a clone of a recovery point, to prove that a takeover would work.
     TrialClone,
-    /// Starts an isolated Nexus on a clone of a kept snapshot, for an operator to read.
+    /// Starts an isolated Nexus on a clone of a recovery point or a kept snapshot, for an operator to read.
     InspectedClone,
     /// Demotes the images at one site, and then promotes them at the other.
     SwapRoles,
@@ -55,6 +55,8 @@ pub enum DataEffect {
     Flatten,
     /// Mirrors another image than before to this site.
     NewMirror,
+    /// Overwrites the image of the active site with one of its recovery points.
+    Restore,
 }
 
 /// How the old site is kept from taking writes.
@@ -185,7 +187,7 @@ const DRILL: Plan = Plan {
     row(Report,           |_| true,         &[Discard],                                    (Settle, Free),       true,  None),
 ]};
 
-/// Opens a snapshot that a return has kept.
+/// Opens a recovery point, or a snapshot that a return has kept.
 #[rustfmt::skip]
 const INSPECT: Plan = Plan {
     destination: None, planned: false, data: DataEffect::InspectedClone, fence: FenceMethod::NotFenced, no_return: None,
@@ -196,6 +198,33 @@ const INSPECT: Plan = Plan {
     row(Discard,          cloned,           &[Hold],                                       (Settle, Free),       true,  None),
     row(Report,           |_| true,         &[Discard],                                    (Settle, Free),       true,  None),
 ]};
+
+/// Takes the active site back to a recovery point. Users have no Nexus from `shut-down` to `start-up`.
+#[rustfmt::skip]
+const RESTORE: Plan = Plan {
+    destination: None, planned: true, data: DataEffect::Restore, fence: FenceMethod::NotFenced, no_return: Some(Overwrite),
+    rows: &[
+    row(Survey,           cloned,           &[],                                           (Prepare, Free),      false, None),
+    row(Clone,            cloned,           &[Survey],                                     (Prepare, Free),      false, Some(Discard)),
+    row(Start,            cloned,           &[Clone],                                      (Prepare, Free),      false, None),
+    row(Check,            cloned,           &[Start],                                      (Prepare, Free),      false, None),
+    row(Discard,          cloned,           &[Check],                                      (Commit, Free),       true,  None),
+    row(ShutDown,         cloned,           &[Survey, Discard],                            (Commit, Free),       false, Some(StartUp)),
+    row(Overwrite,        cloned,           &[ShutDown],                                   (Commit, Free),       false, None),
+    row(StartUp,          cloned,           &[Overwrite],                                  (Commit, Free),       true,  None),
+    row(Report,           |_| true,         &[StartUp],                                    (Settle, Free),       true,  None),
+]};
+
+/// The same without the proof, such as to undo a restore when Nexus did not start before it.
+#[rustfmt::skip]
+const RESTORE_UNCHECKED: Plan = Plan {
+    rows: &[
+    row(Survey,           cloned,           &[],                                           (Prepare, Free),      false, None),
+    row(ShutDown,         cloned,           &[Survey],                                     (Commit, Free),       false, Some(StartUp)),
+    row(Overwrite,        cloned,           &[ShutDown],                                   (Commit, Free),       false, None),
+    row(StartUp,          cloned,           &[Overwrite],                                  (Commit, Free),       true,  None),
+    row(Report,           |_| true,         &[StartUp],                                    (Settle, Free),       true,  None),
+], ..RESTORE };
 
 /// Goes back from a clone. Users cannot upload from `hand-over` to `route-0`. The clone stays until both sites have all of it (X8).
 /// `verify` waits for `replicate` only if this site has no recovery point from `copy-back`: see [`Run::is_ready`](super::Run::is_ready).
@@ -328,6 +357,8 @@ impl RunKind {
             RunKind::Takeover => &TAKEOVER,
             RunKind::Drill => &DRILL,
             RunKind::Inspect => &INSPECT,
+            RunKind::Restore => &RESTORE,
+            RunKind::RestoreUnchecked => &RESTORE_UNCHECKED,
             RunKind::Return => &RETURN,
             RunKind::Switchover => &SWITCHOVER,
             RunKind::Stay => &STAY,
@@ -410,6 +441,12 @@ impl RunKind {
     #[must_use]
     pub fn is_isolated(self) -> bool {
         matches!(self.plan().data, DataEffect::TrialClone | DataEffect::InspectedClone)
+    }
+
+    /// Whether it takes the active site back to a recovery point.
+    #[must_use]
+    pub fn is_restore(self) -> bool {
+        self.plan().data == DataEffect::Restore
     }
 
     /// Whether it works on the clone that an earlier run has made.

@@ -10,6 +10,7 @@ use super::comparison::Comparison;
 use super::durable::{DurablePair, PlannedSwitchover};
 use super::fence::{Writers, Writes};
 use super::gate::GateState;
+use super::history::History;
 use super::loss::LossBound;
 use super::names::{ImageName, PairName, RequestId, RunId};
 use super::notice::PageKind;
@@ -226,6 +227,33 @@ pub enum Record {
         pair: PairName,
         /// The recovery point.
         point: RecoveryPoint,
+    },
+    /// What is known of the recovery points has changed.
+    HistoryChanged {
+        /// The pair.
+        pair: PairName,
+        /// All that is known now.
+        history: Box<History>,
+    },
+    /// An operator pins a recovery point, or unpins it.
+    PinRequested {
+        /// The pair.
+        pair: PairName,
+        /// The recovery point.
+        point: RecoveryPoint,
+        /// Whether it is to be pinned.
+        pinned: bool,
+        /// Who, and why.
+        consent: Consent,
+    },
+    /// A failover uses this point, which is complete at this site.
+    PointChosen {
+        /// The pair.
+        pair: PairName,
+        /// The recovery point; none = the newest again.
+        point: Option<RecoveryPoint>,
+        /// Who has chosen it, and why; none = the daemon.
+        by: Option<Consent>,
     },
     /// A step is about to act.
     Intent {
@@ -698,6 +726,9 @@ impl Record {
             | Record::PointBegun { pair, .. }
             | Record::PointArrived { pair, .. }
             | Record::PointsLost { pair }
+            | Record::HistoryChanged { pair, .. }
+            | Record::PinRequested { pair, .. }
+            | Record::PointChosen { pair, .. }
             | Record::OldSiteRead { pair, .. }
             | Record::RefenceBegun { pair, .. }
             | Record::RefenceEnded { pair, .. }

@@ -125,6 +125,8 @@ impl DurablePair {
             Record::PreparationBegan { run, .. } => (self.epoch, self.run) = (run.epoch, Some((**run).clone())),
             Record::PointArrived { point, .. } => self.point = Some(*point),
             Record::PointsLost { .. } => self.point = None,
+            Record::HistoryChanged { history, .. } => self.history.clone_from(history),
+            Record::PointChosen { point, .. } => self.chosen = *point,
             Record::OldSiteRead { writes, after_wall_ms, .. } => {
                 self.old_site.take(*writes, *after_wall_ms, at.wall_ms)
             }
@@ -283,7 +285,7 @@ impl DurablePair {
     fn forget_volumes(&mut self) {
         self.volumes.local = VolumeState::Unknown;
         let data = self.run.as_ref().map(|run| run.plan().data);
-        if matches!(data, Some(DataEffect::CopyBack | DataEffect::NewMirror)) {
+        if matches!(data, Some(DataEffect::CopyBack | DataEffect::NewMirror | DataEffect::Restore)) {
             self.volumes.remote = VolumeState::Unknown;
         }
     }

@@ -15,6 +15,7 @@ use super::names::{ImageName, RequestId, RunId};
 use super::note::{self, Note, Notes};
 use super::plan::Plan;
 use super::reading::Domain;
+use super::recovery::RecoveryPoint;
 use super::result::FenceOutcome;
 use super::step::Step;
 use super::time::Now;
@@ -112,6 +113,18 @@ impl Run {
     #[must_use]
     pub fn preference(&self) -> Option<Preference> {
         self.noted(Step::Clone, &note::PREFERRED)
+    }
+
+    /// The recovery point that it was told to use in place of the newest.
+    #[must_use]
+    pub fn named_point(&self) -> Option<RecoveryPoint> {
+        RecoveryPoint::named(&self.noted(Step::Clone, &note::SNAPSHOT)?)
+    }
+
+    /// The recovery point that it has cloned.
+    #[must_use]
+    pub fn cloned_point(&self) -> Option<RecoveryPoint> {
+        Some(RecoveryPoint { taken_ms: self.points.first()?.source_time_ms? })
     }
 
     /// The plan of its kind.

@@ -70,7 +70,7 @@ pub enum VolumeState {
     Absent,
     /// To the images of the pair.
     Mirrored,
-    /// To an image of the pair that a return has partly overwritten. Nothing may start on it.
+    /// To an image of the pair that a return or a restore has partly overwritten. Nothing may start on it.
     Overwritten {
         /// The image.
         image: ImageName,
@@ -145,7 +145,7 @@ pub enum ImageMark {
     Prepared,
     /// A clone that may take writes from now on.
     Released,
-    /// An image that a return overwrites.
+    /// An image that a return or a restore overwrites.
     Overwriting,
 }
 

@@ -153,7 +153,7 @@ steps! {
         "Writes the report.";
     Clone "clone" [Preparation, Normal, Seconds(1), EXPORTS, TAKEOVER]
         "Clone the recovery point"
-        "Clones the newest recovery point, or takes the images of `full-copy`, and creates volumes, claims and Secrets.";
+        "Clones a recovery point, or takes the images of `full-copy`, and creates volumes, claims and Secrets.";
     Start "start" [Preparation, NexusStart, AfterStart(0), EXPORTS, TAKEOVER]
         "Start Nexus on the clone"
         "Starts Nexus on the clone: read-only, without tasks, and isolated.";
@@ -226,6 +226,15 @@ steps! {
     FullCopy "full-copy" [Preparation, Long, Unknown, EXPORTS, Some("clone.drill_on_copy")]
         "Copy the images for the drill"
         "Takes a snapshot of each image, and copies it to a new image at this site, if there is room.";
+    ShutDown "shut-down" [Write, NexusStart, Seconds(6), EXPORTS, TAKEOVER]
+        "Stop Nexus at the active site"
+        "Stops Nexus at the active site gracefully, before its image is overwritten.";
+    Overwrite "overwrite" [Write, Long, Unknown, EXPORTS, TAKEOVER]
+        "Take the image back to the recovery point"
+        "Keeps the image in a pinned recovery point, overwrites what has changed since the older one, and compares the result.";
+    StartUp "start-up" [Write, NexusStart, AfterStart(0), EXPORTS, TAKEOVER]
+        "Start Nexus at the active site"
+        "Starts Nexus at the active site again; after `overwrite`, in the version of the recovery point.";
 }
 
 const ROUTE: StepSpec = StepSpec {

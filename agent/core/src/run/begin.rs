@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use super::recheck::Rechecked;
 use crate::detect::PairContext;
-use crate::model::{Authority, Command, Domain, Record, Run, RunId, Step, StepInput, StepStatus, Ticket, millis};
+use crate::model::{
+    Authority, Command, Domain, Record, RecoveryPoint, Run, RunId, Step, StepInput, StepStatus, Ticket, millis, note,
+};
 
 /// Without a confirmed fence, a release must take effect within this time, or else the fence is repeated.
 const RELEASE_DEADLINE: Duration = Duration::from_secs(4);
@@ -28,6 +30,10 @@ impl PairContext<'_> {
             && let Some(proof) = self.fenced(run)
         {
             self.journal(Record::FenceProven { pair: self.name(), run: id.clone(), proof });
+        }
+        if step == Step::Overwrite {
+            // Later points lack the canaries of these.
+            self.watch.points.taken_while_up.clear();
         }
         let (epoch, lease_until_ms) = (self.durable.epoch, self.watch.lease_until_ms);
         self.journal(Record::Intent { pair: self.name(), run: id, step, attempt, key, epoch, lease_until_ms });
@@ -105,7 +111,10 @@ impl PairContext<'_> {
         let running = open.is_some_and(|open| open.running().any(|(s, ..)| s == step));
         let go_on = running && (self.durable.pause.is_none() || step == Step::Promote);
         if go_on {
+            let is_takeover = open.is_some_and(|open| open.kind.is_takeover());
+            let damaged = RecoveryPoint::named(&value).filter(|_| is_takeover && key == note::DAMAGED.key());
             self.journal(Record::Noted { pair: self.name(), run: run.clone(), step, key, value });
+            damaged.into_iter().for_each(|point| self.step_back_from(point));
         }
         self.out.push(Command::Ack { ticket, go_on });
     }

@@ -4,7 +4,9 @@
 use super::recheck::excess_loss;
 use super::state::RunState;
 use crate::detect::PairContext;
-use crate::model::{Command, Ending, Mode, PageKind, Phase, Record, Role, Run, RunId, Site, Step, StepStatus};
+use crate::model::{
+    Command, Ending, Mode, Now, PageKind, Phase, Record, Role, Run, RunId, Site, Step, StepStatus, note,
+};
 
 impl RunState {
     /// Cancels the run at any step before the point of no return: on a sign of life (S4, S2), on a possible loss above
@@ -21,7 +23,7 @@ impl RunState {
             let image = pair.differing_images().next().filter(|_| run.kind.is_switchover())?;
             Some(format!("the copy of {image} lacks data: run `understudy repair {}` first", pair.name()))
         };
-        if let Some(why) = observes.or_else(forbidden).or_else(damaged) {
+        if let Some(why) = observes.or_else(forbidden).or_else(damaged).or_else(|| outdated_consent(run, pair.now)) {
             self.stop(pair, &why);
         }
     }
@@ -163,6 +165,14 @@ impl PairContext<'_> {
             ),
         }
     }
+}
+
+/// Why a restore may not overwrite anything any more: it was delayed, or its journal is old (X9).
+fn outdated_consent(run: &Run, now: Now) -> Option<String> {
+    let point = run.named_point().filter(|_| run.kind.is_restore())?;
+    let accepted_ms = run.noted(Step::Survey, &note::ACCEPTED_MS).unwrap_or(0);
+    (now.wall_ms.abs_diff(point.taken_ms) > accepted_ms)
+        .then(|| "by now it would undo more than was accepted. Run `understudy restore` again".into())
 }
 
 /// Pages that a failover was cancelled: which site is active now, and which copies may be damaged.

@@ -55,6 +55,8 @@ impl RunState {
             && (row.part == Part::Prepare || step == Step::Recheck || run.is_over(Step::Recheck))
             && pair.conflicting_pair(step).is_none()
             && (step != Step::MirrorBack || self.have_calls_settled(pair, run))
+            // A point that is being taken could catch the image half overwritten.
+            && !(step == Step::ShutDown && pair.watch.points.under_way)
             && pair.durable.pause.is_none()
             && pair.holds_lease()
             && !pair.is_held_by_mode()

@@ -54,7 +54,7 @@ impl Run {
     #[must_use]
     pub fn is_cancelled_by(&self, step: Step) -> bool {
         let planned = self.kind.is_switchover() || self.kind.swaps_roles() || self.was_begun(Step::HandOver);
-        step.is_preparation() || planned && !self.is_past_no_return() && !self.undoes(step)
+        step.is_preparation() || step == Step::ShutDown || planned && !self.is_past_no_return() && !self.undoes(step)
     }
 
     /// Why the run cannot continue, if such a step has failed.

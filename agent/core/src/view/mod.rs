@@ -2,12 +2,14 @@
 
 mod assess;
 mod estimate;
+mod history;
 mod next;
 mod past;
 
 use serde::{Deserialize, Serialize};
 
 pub use self::estimate::estimate_recovery;
+pub use self::history::{HistoryView, PointComparison, PointView};
 pub use self::past::JournalView;
 use crate::decide::{DrillStatus, Initiator};
 use crate::detect::{DomainState, MIN_ROUNDS, PairContext, Signal};
@@ -165,6 +167,9 @@ pub struct PairView {
     /// The newest recovery point that is complete at this site.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub point: Option<RecoveryPoint>,
+    /// All recovery points that are complete at this site.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub history: Option<HistoryView>,
     /// Why no recovery point could be taken, the last time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub point_problem: Option<String>,
@@ -322,6 +327,7 @@ impl PairView {
             run: durable.run.clone(),
             takeover: pair.run_kind(),
             point: durable.point.filter(|_| rules.plan.clone.is_some()),
+            history: HistoryView::of(pair),
             point_problem: watch.points.problem.clone(),
             points_every_ms: watch.points.every_ms(),
             drill: durable.drill,

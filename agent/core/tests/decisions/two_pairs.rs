@@ -135,6 +135,7 @@ fn facts() -> MirrorFacts {
         half_demoted: false,
         id: None,
         recovery: None,
+        points: Vec::new(),
         kept: Vec::new(),
     };
     MirrorFacts { images: vec![image] }

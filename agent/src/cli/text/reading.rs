@@ -31,7 +31,7 @@ fn describe(site: &SiteReading) -> String {
         VolumeState::Absent => "there is no claim".into(),
         VolumeState::Mirrored => "its claim leads to the mirrored image".into(),
         VolumeState::Overwritten { image } => {
-            format!("its claim leads to {image}, which a return has partly overwritten")
+            format!("its claim leads to {image}, which a return or a restore has partly overwritten")
         }
         VolumeState::Clone(clone) => {
             let usage = match clone.usage {

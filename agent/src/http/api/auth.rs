@@ -120,6 +120,9 @@ pub fn role_for(command: &OperatorCommand) -> ApiRole {
         OperatorCommand::Failover { .. }
         | OperatorCommand::Drill { .. }
         | OperatorCommand::Inspect { .. }
+        | OperatorCommand::Pin { .. }
+        | OperatorCommand::UsePoint { .. }
+        | OperatorCommand::Restore { .. }
         | OperatorCommand::Return { .. }
         | OperatorCommand::Switchover { .. }
         | OperatorCommand::CancelSwitchover { .. }

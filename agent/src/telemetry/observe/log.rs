@@ -52,6 +52,14 @@ pub fn line(record: &Record, sites: &SiteNames) {
         Record::PreparationBegan { run, .. } => warn!(pair, run = %run.id, epoch = run.epoch, "preparation started"),
         Record::PointBegun { point, .. } => debug!(pair, %point, "recovery point started"),
         Record::PointArrived { point, .. } => debug!(pair, %point, "recovery point complete"),
+        Record::HistoryChanged { .. } => debug!(pair, "older recovery points changed"),
+        Record::PinRequested { point, pinned, consent, .. } => {
+            info!(pair, %point, pinned, by = consent.by, "pin requested")
+        }
+        Record::PointChosen { point: Some(point), .. } => {
+            warn!(pair, %point, "a failover uses an older recovery point")
+        }
+        Record::PointChosen { point: None, .. } => info!(pair, "a failover uses the newest recovery point"),
         Record::Intent { run, step, attempt, .. } => info!(pair, %run, %step, attempt, "step started"),
         Record::Noted { run, step, key, .. } => debug!(pair, %run, %step, key, "noted"),
         Record::Outcome { run, step, attempt, result, again_ms, .. } => match (result, again_ms) {

@@ -228,6 +228,7 @@ impl World {
             half_demoted: false,
             id: None,
             recovery: self.point,
+            points: Vec::new(),
             kept: Vec::new(),
         }
     }

@@ -1,16 +1,20 @@
-//! Copies the changes of one pass to the old site, and reads them back.
+//! Overwrites an image, for a return or a restore: lists changes, copies them from a snapshot, and reads them back.
 //!
-//! Both go by rising offsets, so one number says where to resume. Start reading at [`Transfer::copy`].
+//! Copy and comparison go by rising offsets, so one number says where to resume. Start reading at [`Transfer::copy`].
 
+use std::time::Duration;
+
+use tokio::time::sleep;
 use understudy_clients::rbd::RbdError;
-use understudy_clients::rbd::blocks::Blocks;
+use understudy_clients::rbd::blocks::{Blocks, Changes, Detail};
 use understudy_clients::rbd::objects::Image;
 use understudy_clients::rbd_diff::{Block, Diff, Extent, total, union};
+use understudy_core::ImageName;
 
-use super::sites::ReturnSites;
 use crate::context::estimate::{Estimate, size};
 use crate::context::under_lease;
-use crate::{Context, StepError};
+use crate::rbd::change_again;
+use crate::{Context, Site, StepError};
 
 /// One call of `rbd` writes about this many bytes. They are held in memory.
 const BATCH: u64 = 32 << 20;
@@ -18,22 +22,29 @@ const BATCH: u64 = 32 << 20;
 /// The position is saved at most this many times, which limits both the journal and the work that is repeated.
 const SAVES: u64 = 200;
 
-pub(super) struct Transfer<'a> {
+/// During long work a site is asked this often. It counts as unreachable after so many calls in a row without an answer.
+const ASKED_EVERY: Duration = Duration::from_secs(15);
+const MAX_UNANSWERED: u32 = 4;
+
+pub(crate) struct Transfer<'a> {
     pub ctx: &'a Context,
-    pub sites: &'a ReturnSites<'a>,
-    pub clone: Image<'a>,
+    /// The site of `source`.
+    pub from: &'a Site<'a>,
+    /// The site of `image`, which is overwritten.
+    pub to: &'a Site<'a>,
+    pub source: Image<'a>,
     pub image: Image<'a>,
-    /// The snapshot of the clone that is copied.
+    /// The snapshot of the source that is copied.
     pub snapshot: &'a str,
-    /// An earlier snapshot of the clone that the image equals. Without one, every byte of the ranges is copied.
+    /// An earlier snapshot of the source that the image equals. Without one, every byte of the ranges is copied.
     pub equal: Option<&'a str>,
-    /// A snapshot of the image from before this pass.
+    /// A snapshot of the image from before the copy.
     pub before: &'a str,
     pub ranges: &'a [Extent],
 }
 
 /// A copy or a comparison that is under way.
-pub(super) struct Cursor {
+pub(crate) struct Cursor {
     source: Blocks,
     /// Only a comparison has one.
     target: Option<(Blocks, Option<Block>)>,
@@ -48,7 +59,7 @@ pub(super) struct Cursor {
 
 /// Why [`Transfer::copy`] or [`Transfer::compare`] has returned.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Reached {
+pub(crate) enum Reached {
     /// An offset that is worth saving.
     Checkpoint,
     End,
@@ -62,7 +73,7 @@ impl Transfer<'_> {
         let rest = union(self.ranges.to_vec(), offset, u64::MAX);
         let all = total(self.ranges);
         let done = all - total(&rest);
-        let source = self.sites.here.rbd()?.read_ranges(self.clone, Some(self.snapshot), self.equal, rest);
+        let source = self.from.rbd()?.read_ranges(self.source, Some(self.snapshot), self.equal, rest);
         Ok(Cursor { source, target: None, offset, done, all, what, estimate: Estimate::since(done) })
     }
 
@@ -95,7 +106,7 @@ impl Transfer<'_> {
             Some(target) => target,
             None => {
                 let rest = union(self.ranges.to_vec(), cursor.offset, u64::MAX);
-                (self.sites.there.rbd()?.read_ranges(self.image, None, Some(self.before), rest), None)
+                (self.to.rbd()?.read_ranges(self.image, None, Some(self.before), rest), None)
             }
         };
         while cursor.done < checkpoint {
@@ -118,10 +129,10 @@ impl Transfer<'_> {
     }
 
     async fn write(&self, diff: Diff) -> Result<(), StepError> {
-        let Self { ctx, sites, .. } = self;
-        let change = sites.there.rbd()?.write(&sites.image, diff);
+        let Self { ctx, to, image, .. } = self;
+        let change = to.rbd()?.write(image.name, diff);
         let written = under_lease::run(&*ctx.gate, ctx.gate.permit().await?, change).await?;
-        let failed = |error| StepError::unknown(format!("failed to write to {}", sites.there.name())).because(error);
+        let failed = |error| StepError::unknown(format!("failed to write to {}", to.name())).because(error);
         RbdError::unless_successful("rbd import-diff", written).map(drop).map_err(failed)
     }
 }
@@ -153,6 +164,79 @@ impl Cursor {
             size(*all.max(done)),
             estimate.time_left(*done, *all)
         ));
+    }
+}
+
+/// The changes of an image between the snapshots `since` and `at`: from the beginning without the first, until now without the second.
+pub(crate) struct Scan<'a> {
+    pub site: &'a Site<'a>,
+    pub image: &'a ImageName,
+    pub since: Option<&'a str>,
+    pub at: Option<&'a str>,
+    pub detail: Detail,
+}
+
+impl Scan<'_> {
+    /// - `by_listing`: whether the objects of a clone may be listed, in place of asking each one.
+    pub async fn run(self, by_listing: bool, show: &(dyn Fn(String) + Sync)) -> Result<Vec<Extent>, StepError> {
+        let Self { site, image: name, since, at, detail } = self;
+        let cli = site.rbd()?;
+        let info = cli.info(name).await?;
+        let estimate = Estimate::since(0);
+        let progress = |offset| {
+            let site = site.name();
+            let left = estimate.time_left(offset, info.size);
+            show(format!("reading what has changed at {site}: {} of {}{left}", size(offset), size(info.size)));
+        };
+        let changes = Changes { image: Image { name, info: &info }, at, since, detail, progress: &progress };
+        Ok(if by_listing { cli.changed_in_clone(changes).await? } else { cli.changed(changes).await? })
+    }
+}
+
+/// Awaits `work` while Ceph at `site` answers. A scan by `rbd` prints nothing, so its silence shows no cut link.
+pub(crate) async fn while_reachable<T>(
+    site: &Site<'_>,
+    image: &ImageName,
+    work: impl Future<Output = Result<T, StepError>>,
+) -> Result<T, StepError> {
+    let cli = site.rbd()?;
+    let until_silent = async {
+        let mut unanswered = 0;
+        while unanswered < MAX_UNANSWERED {
+            sleep(ASKED_EVERY).await;
+            let is_silent = cli.info(image).await.is_err_and(|error| error.is_silence());
+            unanswered = if is_silent { unanswered + 1 } else { 0 };
+        }
+    };
+    tokio::select! {
+        ended = Box::pin(work) => ended,
+        () = until_silent => Err(StepError::unknown(format!("Ceph at {} does not answer", site.name()))),
+    }
+}
+
+/// Refuses unless `image` can be written at `site`. It writes an empty diff, which changes nothing.
+pub(crate) async fn try_write(ctx: &Context, site: &Site<'_>, image: &ImageName) -> Result<(), StepError> {
+    let empty = site.rbd()?.write(image, Diff::default());
+    change_again(empty, ctx.gate.permit().await?).await.map_err(|error| {
+        if matches!(error, StepError::NoLease(_)) {
+            return error;
+        }
+        let what = format!("`rbd import-diff` must work at {}; through `kubectl exec` it needs `-i`", site.name());
+        StepError::permanent(what).because(error)
+    })
+}
+
+/// Refuses if the pool lacks room for `bytes`: a snapshot keeps the old content beside the new one. Returns what is known of the room.
+pub(crate) async fn room_for(at: &Site<'_>, image: &ImageName, bytes: u64) -> Result<String, StepError> {
+    let site = at.name();
+    match at.rbd()?.space_of_data(image).await.map(|space| space.free) {
+        Ok(free) if free < bytes => Err(StepError::permanent(format!(
+            "the pool at {site} has {} free, and the copy needs {}: free space there",
+            size(free),
+            size(bytes)
+        ))),
+        Ok(free) => Ok(format!("{} are free at {site}", size(free))),
+        Err(_) => Ok(format!("the free space at {site} is unknown (`ceph df` does not work)")),
     }
 }
 

@@ -1,0 +1,88 @@
+//! The pins of recovery points, and the space of the older ones.
+//!
+//! The pins are in the metadata of the image at the active site, so that they outlive every journal (X9). Start reading at [`read`].
+
+use std::collections::BTreeSet;
+
+use understudy_clients::rbd::Cli;
+use understudy_clients::rbd::blocks::Detail;
+use understudy_clients::rbd_diff::total;
+use understudy_core::{HistoryReading, ImageName, KeepOlder, PoolSpace, RecoveryPoint};
+
+use crate::rbd::transfer::Scan;
+use crate::rbd::{change_again, claims};
+use crate::{Gatekeeper, ReadContext, StepError};
+
+/// Its value has the names of the points, separated by spaces.
+const PINNED: &str = "understudy.pinned";
+
+/// Applies `changes` to the pins, and reads the pools if older points are kept.
+///
+/// - `exists`: whether the active site has a point.
+pub(super) async fn read(
+    ctx: &ReadContext,
+    image: &ImageName,
+    changes: &[(RecoveryPoint, bool)],
+    exists: impl Fn(&RecoveryPoint) -> bool,
+    gate: &dyn Gatekeeper,
+) -> Result<HistoryReading, StepError> {
+    let (active, standby) = (ctx.remote(), ctx.local());
+    let pinned = change_pins(&active.rbd()?, image, changes, exists, gate).await?;
+    let mut reading = HistoryReading { pinned, ..HistoryReading::default() };
+    if reading.pinned.is_empty() && ctx.pair.clone.keep_older() == KeepOlder::default() {
+        return Ok(reading);
+    }
+    for (site, at) in [(understudy_core::Site::Remote, active), (understudy_core::Site::Local, standby)] {
+        match at.rbd()?.space_of_data(image).await {
+            Ok(space) => reading.pools.push(PoolSpace {
+                site,
+                free_bytes: space.free,
+                total_bytes: space.free.saturating_add(space.stored),
+                keep_free_percent: ctx.pair.clone.keep_free_percent,
+            }),
+            Err(error) => reading.problem = Some(format!("the free space at {} is unknown: {error}", at.name())),
+        }
+    }
+    Ok(reading)
+}
+
+/// Pins (true) and unpins points, and forgets those for which `exists` is false. Returns the pins.
+pub(crate) async fn change_pins(
+    cli: &Cli<'_>,
+    image: &ImageName,
+    changes: &[(RecoveryPoint, bool)],
+    exists: impl Fn(&RecoveryPoint) -> bool,
+    gate: &dyn Gatekeeper,
+) -> Result<BTreeSet<RecoveryPoint>, StepError> {
+    let stored = cli.metadata(image, PINNED).await?.unwrap_or_default();
+    let before: BTreeSet<_> = stored.split_whitespace().filter_map(RecoveryPoint::named).collect();
+    let mut pins = before.clone();
+    for (point, is_pinned) in changes {
+        match is_pinned {
+            true => pins.insert(*point),
+            false => pins.remove(point),
+        };
+    }
+    pins.retain(exists);
+    if pins != before {
+        let names: Vec<String> = pins.iter().map(ToString::to_string).collect();
+        let change = match names.is_empty() {
+            true => cli.remove_metadata(image, PINNED),
+            false => cli.set_metadata(image, PINNED, &names.join(" ")),
+        };
+        change_again(change, gate.permit().await?).await?;
+    }
+    Ok(pins)
+}
+
+/// How many bytes have changed between two points. It asks every object of the copy at this site.
+///
+/// # Errors
+/// [`StepError`] if that cannot be read.
+pub async fn measure(ctx: &ReadContext, from: RecoveryPoint, to: RecoveryPoint) -> Result<u64, StepError> {
+    let images = claims::images_of(ctx);
+    let image = images.first().ok_or_else(|| StepError::permanent("the pair has no RBD images"))?;
+    let (since, at) = (from.to_string(), to.to_string());
+    let scan = Scan { site: &ctx.local(), image, since: Some(&since), at: Some(&at), detail: Detail::Bytes };
+    Ok(total(&scan.run(false, &drop).await?))
+}

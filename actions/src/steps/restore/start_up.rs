@@ -1,0 +1,41 @@
+//! Step `start-up`: starts Nexus at the active site after `overwrite`, or again after a cancelled restore.
+
+use tokio::time::Instant;
+use understudy_core::{RunKind, Step};
+
+use super::overwrite::EQUAL;
+use crate::workload::start::{Saved, Until};
+use crate::workload::stop::DELETED;
+use crate::workload::version;
+use crate::{Context, StepDone, StepError};
+
+/// Runs the step.
+///
+/// # Errors
+/// [`StepError`] if Nexus does not start on a point that it has started on at this site.
+pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
+    let site = ctx.takeover().planned()?.from;
+    let there = site.name();
+    let is_restored = ctx.has_noted(Step::Overwrite, EQUAL);
+    if !is_restored && !ctx.has_noted(Step::ShutDown, DELETED) {
+        return Ok(StepDone::with_detail(format!("this run has not stopped Nexus at {there}")));
+    }
+    let mut resource = site.saved_resource()?;
+    if is_restored && version::revert(ctx, &mut resource)?.is_some() {
+        site.save(resource).await?;
+    }
+    let within = site.start_limit();
+    // A Nexus that was not tried may never start, and the run must not keep recovery points and failovers waiting.
+    if !is_restored || ctx.input.kind == RunKind::RestoreUnchecked {
+        site.start(ctx, Saved::ByMove, Until::Created(within)).await?;
+        return Ok(StepDone::with_detail(format!(
+            "Nexus at {there} is starting; `understudy status` shows whether it serves"
+        )));
+    }
+    let deadline = Instant::now() + within;
+    site.start(ctx, Saved::ByMove, Until::Ready).await?;
+    match site.app().await?.release_once_started(ctx, deadline).await? {
+        true => Ok(StepDone::with_detail(format!("Nexus at {there} takes writes"))),
+        false => Err(StepError::permanent(format!("Nexus at {there} took no writes within {within:?}"))),
+    }
+}

@@ -1,0 +1,55 @@
+//! The image that a restore overwrites, and the recovery point that it goes back to. Start reading at [`Target::read`].
+
+use understudy_clients::rbd::blocks::Detail;
+use understudy_clients::rbd_diff::{Extent, union};
+use understudy_clients::rbd_output::Info;
+use understudy_core::note::SNAPSHOT;
+use understudy_core::{ImageName, Step, VolumeState};
+
+use crate::rbd::claims;
+use crate::rbd::transfer::{Scan, while_reachable};
+use crate::{Context, Site, StepError};
+
+pub(super) struct Target<'a> {
+    /// The active site.
+    pub site: Site<'a>,
+    pub image: &'a ImageName,
+    pub info: Info,
+    /// The name of the point's snapshot.
+    pub point: String,
+    /// The size that the image had then.
+    pub size: u64,
+}
+
+impl<'a> Target<'a> {
+    /// Refuses unless Nexus at the active site uses the image, and that still has the point (X9).
+    pub async fn read(ctx: &'a Context) -> Result<Self, StepError> {
+        let site = ctx.takeover().planned()?.from;
+        let there = site.name();
+        let ([image], Some(point)) = (&ctx.input.images[..], ctx.noted_by(Step::Clone, SNAPSHOT)?) else {
+            return Err(StepError::permanent("only a pair with one image and a recovery point can be restored"));
+        };
+        match claims::at_active_site(ctx).await? {
+            VolumeState::Mirrored | VolumeState::Overwritten { .. } => {}
+            _ => return Err(StepError::permanent(format!("Nexus at {there} has no claim that leads to {image}"))),
+        }
+        let cli = site.rbd()?;
+        let (info, snapshots) = tokio::try_join!(cli.info(image), cli.snapshots(image))?;
+        if !info.mirroring.as_ref().is_some_and(|mirroring| mirroring.primary) {
+            return Err(StepError::permanent(format!("{image} is not primary at {there}")));
+        }
+        let Some(snapshot) = snapshots.iter().find(|snapshot| snapshot.name == point) else {
+            return Err(StepError::permanent(format!("{image}@{point} is gone at {there}: choose another point")));
+        };
+        let size = snapshot.size.unwrap_or(info.size).min(info.size);
+        Ok(Self { site, image, info, point, size })
+    }
+
+    /// Where the image may differ from the point. What an expansion has added lies outside the file system of the point.
+    pub async fn changes(&self, ctx: &Context) -> Result<Vec<Extent>, StepError> {
+        let scan =
+            Scan { site: &self.site, image: self.image, since: Some(&self.point), at: None, detail: Detail::Bytes };
+        let progress = |text| ctx.gate.progress(text);
+        Ok(union(while_reachable(&self.site, self.image, scan.run(false, &progress)).await?, 0, self.size))
+    }
+}

@@ -1,0 +1,148 @@
+//! The commands about one recovery point, the space of the older ones, and its alert.
+//!
+//! Start reading at [`PairContext::pin`].
+
+use std::time::Duration;
+
+use super::alerting::Cause;
+use super::gates::refuse_if_closed;
+use super::points::leaves_image_alone;
+use crate::detect::{Measured, PairContext};
+use crate::model::{
+    Alert, AlertKind, Command, Consent, MAX_PINS, Mode, Phase, Record, RecoveryPoint, Refusal, Role, Site, Verdict,
+};
+use crate::run::RunState;
+
+/// A measurement visits every object of the image, so it is repeated for a point no sooner than this.
+const MEASURED_AGAIN: Duration = Duration::from_secs(3600);
+
+impl PairContext<'_> {
+    /// Refuses unless this site stands by, and has `point`.
+    pub(super) fn refuse_unlisted(&self, point: RecoveryPoint) -> Result<(), Refusal> {
+        let here = self.site(Site::Local);
+        if self.durable.role != Role::AtRemote || self.rules.plan.clone.is_none() {
+            return Err(Refusal::new(format!(
+                "recovery points can be used only while {here} stands by with `takeover: clone`"
+            )));
+        }
+        if !self.listed_points().contains(&point) {
+            return Err(Refusal::new(format!(
+                "{here} has no {point}: `understudy points {}` lists them",
+                self.rules.name
+            )));
+        }
+        Ok(())
+    }
+
+    /// Handles `pin` and `unpin`. The pin is written with the next recovery point, which is due at once: nothing expires in between.
+    pub(super) fn pin(&mut self, point: RecoveryPoint, pinned: bool, consent: Consent) -> Result<String, Refusal> {
+        self.refuse_unlisted(point)?;
+        let pins = &self.durable.history.pinned;
+        if pinned && !pins.contains(&point) && pins.len() >= MAX_PINS {
+            return Err(Refusal::new(format!("{MAX_PINS} points are pinned already: unpin one first")));
+        }
+        if let Some(run) = self.durable.open_run().filter(|run| !leaves_image_alone(run)) {
+            return Err(Refusal::new(format!("run {} is open: wait until it has ended", run.id)));
+        }
+        if let Some(why) = self.why_unprotected() {
+            return Err(Refusal::new(why));
+        }
+        let there = self.site(Site::Remote).to_owned();
+        if !self.is_storage_up() {
+            return Err(Refusal::new(format!("the storage of {there} must be up for it: see `understudy why`")));
+        }
+        refuse_if_closed(&[self.mode_gate(false), self.pause_gate(), self.lease_gate()])?;
+        self.journal(Record::PinRequested { pair: self.name(), point, pinned, consent });
+        self.watch.history.pins.push((point, pinned));
+        Ok(if pinned { format!("pinning {point} at {there}") } else { format!("unpinning {point} at {there}") })
+    }
+
+    /// Handles `use-point`. A preparation on another point is discarded, and the next request names the new loss (S8).
+    pub(super) fn use_point(
+        &mut self,
+        memory: &mut RunState,
+        point: RecoveryPoint,
+        consent: Consent,
+    ) -> Result<String, Refusal> {
+        self.refuse_unlisted(point)?;
+        let pair = self.name();
+        if self.watch.verdict == Verdict::Up {
+            let there = self.site(Site::Remote);
+            return Err(Refusal::new(format!(
+                "{there} is up: `understudy restore {pair} {point}` takes it back to that point"
+            )));
+        }
+        match self.durable.open_run() {
+            Some(run) if run.is_moving() => {
+                return Err(Refusal::new(format!("run {} is open: wait until it has ended", run.id)));
+            }
+            Some(run) if run.is_preparing() && run.phase == Phase::Forward && run.cloned_point() != Some(point) => {
+                let why = "an operator chose another recovery point";
+                self.void_request(why);
+                memory.stop(self, why);
+            }
+            _ => {}
+        }
+        self.journal(Record::PointChosen { pair, point: Some(point), by: Some(consent) });
+        Ok(format!("a failover in this outage uses {point}. Its possible loss is {}", self.bound_on(point)))
+    }
+
+    /// Measures one older point at a time: how much has changed between it and the next one. Called on every tick.
+    pub(crate) fn measure_points(&mut self) {
+        if self.watch.history.is_measuring || self.listed_points().is_empty() || !self.may_compare() {
+            return;
+        }
+        let is_due = |from: RecoveryPoint, to: RecoveryPoint| {
+            self.watch.history.measured.iter().find(|known| known.from == from).is_none_or(|known| {
+                (known.to != to || known.bytes.is_none()) && self.now.since(known.at_ms) >= MEASURED_AGAIN
+            })
+        };
+        let mut spans = self.listed_points().windows(2).map(|two| (two[0], two[1]));
+        if let Some((from, to)) = spans.find(|(from, to)| self.is_older(*from) && is_due(*from, *to)) {
+            self.watch.history.is_measuring = true;
+            self.out.push(Command::MeasurePoints { pair: self.id, from, to });
+        }
+    }
+
+    /// A measurement has ended.
+    pub(crate) fn points_measured(&mut self, from: RecoveryPoint, to: RecoveryPoint, bytes: Option<u64>) {
+        let mut measured = std::mem::take(&mut self.watch.history.measured);
+        measured.retain(|known| known.from != from && self.listed_points().contains(&known.from));
+        measured.push(Measured { from, to, bytes, at_ms: self.now.boot_ms });
+        self.watch.history.measured = measured;
+        self.watch.history.is_measuring = false;
+    }
+
+    /// The cause of the alert about a pool that has no room for older points.
+    pub(super) fn short_of_space(&mut self) -> Cause {
+        if self.durable.role != Role::AtRemote || self.rules.plan.clone.is_none() || self.rules.mode == Mode::Observe {
+            return Cause::Absent;
+        }
+        let Some(reading) = &self.watch.history.reading else { return Cause::Undecided };
+        if let Some(pool) = reading.pools.iter().find(|pool| pool.is_short()) {
+            let site = self.site(pool.site);
+            let cause = format!(
+                "The pool at {site} has less than {} % free, so older recovery points are removed, the oldest first",
+                pool.keep_free_percent
+            );
+            let advice = "Pinned points stay. Add space to the pool, or unpin what is no longer needed".into();
+            return Alert {
+                advice,
+                state: site.into(),
+                ..self.draft(AlertKind::PoolSpace, pool.site, cause, "points")
+            }
+            .into();
+        }
+        match (&reading.problem, self.watch.history.unread_since) {
+            (Some(why), Some(since))
+                if self.now.since(since.boot_ms) >= self.policy.blind_page && self.is_storage_up() =>
+            {
+                let cause = format!("Older recovery points may fill a pool unnoticed: {why}");
+                let advice = "`ceph df` must work beside `rbd` at both sites".into();
+                Alert { advice, ..self.draft(AlertKind::PoolSpace, Site::Remote, cause, "points") }.into()
+            }
+            (Some(_), _) => Cause::Undecided,
+            (None, _) => Cause::Absent,
+        }
+    }
+}

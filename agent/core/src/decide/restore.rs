@@ -1,0 +1,62 @@
+//! The command `restore`: the active site goes back to a recovery point, with a consent that names the loss.
+//!
+//! Start reading at [`restore`].
+
+use std::time::Duration;
+
+use super::outage::in_words;
+use super::planned::{refuse_kind, start_kind};
+use crate::detect::PairContext;
+use crate::model::{ANY_LOSS, RecoveryPoint, Refusal, RunKind, Site, Step, millis, note};
+
+/// Starts a restore, or says what it would undo and which command accepts that.
+pub(super) fn restore(
+    pair: &mut PairContext<'_>,
+    (by, reason): (&str, String),
+    kind: RunKind,
+    point: RecoveryPoint,
+    accept_loss_ms: Option<u64>,
+) -> Result<String, Refusal> {
+    pair.refuse_unlisted(point)?;
+    let there = pair.site(Site::Remote);
+    if pair.watch.hold.is_some() || !pair.is_storage_up() {
+        return Err(Refusal::new(format!(
+            "a restore needs Ceph and Kubernetes at {there}. If that site is lost, `understudy use-point {} {point}` has a failover \
+             use the point",
+            pair.rules.name
+        )));
+    }
+    if pair.watch.comparing.repairing {
+        return Err(Refusal::new("a repair is under way"));
+    }
+    refuse_kind(pair, kind)?;
+    let age_ms = pair.now.wall_ms.abs_diff(point.taken_ms);
+    match accept_loss_ms.filter(|accepted| *accepted >= age_ms && *accepted != ANY_LOSS) {
+        None => Err(Refusal::new(what_it_undoes(pair, kind, point, age_ms))),
+        Some(accepted) => {
+            let notes = vec![
+                note::SNAPSHOT.entry(Step::Clone, &point.to_string()),
+                note::ACCEPTED_MS.entry(Step::Survey, &accepted),
+            ];
+            start_kind(pair, kind, by, reason, notes)
+        }
+    }
+}
+
+fn what_it_undoes(pair: &PairContext<'_>, kind: RunKind, point: RecoveryPoint, age_ms: u64) -> String {
+    let there = pair.site(Site::Remote);
+    let age = in_words(Duration::from_millis(age_ms));
+    // Users go on while the operator reads this, Nexus starts on the clone, and Nexus stops at the active site.
+    let until_stopped = pair.rules.approval_ttl + 2 * pair.rules.plan.ready_within;
+    let minutes = age_ms.saturating_add(millis(until_stopped)).div_ceil(60_000);
+    let (proof, flag) = match kind {
+        RunKind::Restore => (format!("First Nexus is tried on that point at {}", pair.site(Site::Local)), ""),
+        _ => ("Nothing checks that Nexus starts on that point".to_owned(), " --no-check"),
+    };
+    format!(
+        "a restore to {point} undoes all that has changed in Nexus at {there} in the last {age}, and until it stops: uploads, \
+         deletions, users, settings and upgrades. {proof}. Then Nexus at {there} is down while the changes are overwritten. A \
+         pinned point keeps what it has now. To accept that, run `understudy restore {} {point} --accept-loss {minutes}m{flag}`",
+        pair.rules.name
+    )
+}

@@ -1,0 +1,107 @@
+//! Tracks the recovery points at this site, and steps back to an older one if Nexus does not start on a newer one.
+//!
+//! Start reading at [`PairContext::record_history`].
+
+use std::collections::BTreeSet;
+
+use super::context::PairContext;
+use crate::model::{
+    Ending, History, HistoryReading, PageKind, Phase, RECENT_MS, Record, RecoveryPoint, Role, Run, Site, Verdict,
+};
+
+impl PairContext<'_> {
+    /// The points that are complete at this site, oldest first.
+    pub fn listed_points(&self) -> &[RecoveryPoint] {
+        let facts = self.watch.seen.mirror.as_ref().filter(|_| self.rules.plan.clone.is_some());
+        facts.and_then(|(_, facts)| facts.images.first()).map_or(&[], |image| &image.points)
+    }
+
+    /// Whether `point` will outlast the next few points.
+    pub fn is_older(&self, point: RecoveryPoint) -> bool {
+        let is_aged = |newest: &RecoveryPoint| newest.taken_ms.saturating_sub(point.taken_ms) > RECENT_MS;
+        self.listed_points().last().is_some_and(is_aged) || self.durable.history.pinned.contains(&point)
+    }
+
+    /// Journals what has become known of the points, and forgets those that are gone. Called on every tick.
+    pub fn record_history(&mut self) {
+        if !self.leads() || self.listed_points().is_empty() {
+            return;
+        }
+        let history = self.history_now();
+        let mut equal = std::mem::take(&mut self.watch.history.equal);
+        equal.retain(|point| self.listed_points().contains(point) && !history.differing.contains(point));
+        equal.retain(|_| history.image_id == self.durable.history.image_id);
+        equal.extend(self.comparison_of_points().and_then(|comparison| comparison.proven));
+        self.watch.history.equal = equal;
+        if history != self.durable.history {
+            self.journal(Record::HistoryChanged { pair: self.name(), history: Box::new(history) });
+        }
+    }
+
+    fn history_now(&self) -> History {
+        let listed = self.listed_points();
+        let known = &self.durable.history;
+        let image_id = self.rules.images.first().and_then(|image| self.durable.image_ids.get(image)).cloned();
+        let pinned = self.watch.history.reading.as_ref().map_or(&known.pinned, |reading| &reading.pinned).clone();
+        if image_id != known.image_id {
+            return History { image_id, pinned, ..History::default() };
+        }
+        let those =
+            |holds: &dyn Fn(&RecoveryPoint) -> bool| -> BTreeSet<_> { listed.iter().copied().filter(holds).collect() };
+
+        // Nothing shows when the copy was damaged, only that it was after the proven point.
+        let difference = self.comparison_of_points().filter(|comparison| !comparison.differing.is_empty());
+        let is_suspect =
+            |point| difference.is_some_and(|found| found.proven < Some(point) && Some(point) <= found.point);
+        let differing = those(&|point| known.differing.contains(point) || is_suspect(*point));
+        let was_equal = |point: &RecoveryPoint| self.watch.history.equal.contains(point) && self.is_older(*point);
+        let equal = those(&|point| (known.equal.contains(point) || was_equal(point)) && !differing.contains(point));
+
+        let has_passed = |run: &&Run| matches!(run.phase, Phase::Ended { ending: Ending::Succeeded, .. });
+        let drill = self.durable.run.as_ref().filter(|run| run.kind.is_drill()).filter(has_passed);
+        let drilled =
+            those(&|point| known.drilled.contains(point) || drill.and_then(Run::cloned_point) == Some(*point));
+        History { image_id, equal, differing, drilled, pinned }
+    }
+
+    /// The pins and the pools were read.
+    pub(crate) fn read_history(&mut self, reading: HistoryReading) {
+        let seen = &mut self.watch.history;
+        seen.unread_since = reading.problem.as_ref().map(|_| seen.unread_since.unwrap_or(self.now));
+        seen.reading = Some(reading);
+        self.record_history();
+    }
+
+    /// The older point that a failover uses, if one was chosen and it still exists.
+    pub fn chosen_point(&self) -> Option<RecoveryPoint> {
+        self.durable.chosen.filter(|point| self.watch.seen.mirror.is_none() || self.listed_points().contains(point))
+    }
+
+    /// Nexus of a takeover does not start on `damaged`. The next clone is made of the point before it.
+    pub(crate) fn step_back_from(&mut self, damaged: RecoveryPoint) {
+        let Some(position) = self.listed_points().iter().position(|point| *point == damaged) else { return };
+        let is_sound = |point: &RecoveryPoint| !self.durable.history.differing.contains(point);
+        let point = self.listed_points()[..position].iter().copied().rfind(is_sound);
+        if point == self.durable.chosen {
+            return;
+        }
+        self.journal(Record::PointChosen { pair: self.name(), point, by: None });
+        if let Some(point) = point {
+            let message = format!(
+                "Nexus at {} does not start on {damaged}. A failover now uses {point}, and loses more: `understudy points {}` lists \
+                 the others",
+                self.site(Site::Local),
+                self.rules.name
+            );
+            self.page(PageKind::Warning, message);
+        }
+    }
+
+    /// A choice ends with the outage that it was made for. Called on every tick.
+    pub fn end_choice(&mut self) {
+        let is_over = self.watch.verdict == Verdict::Up || self.durable.role == Role::AtLocal;
+        if self.durable.chosen.is_some() && is_over && self.leads() && self.durable.open_run().is_none() {
+            self.journal(Record::PointChosen { pair: self.name(), point: None, by: None });
+        }
+    }
+}

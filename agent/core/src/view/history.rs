@@ -1,0 +1,75 @@
+//! The recovery points as people read them.
+
+use serde::{Deserialize, Serialize};
+
+use crate::detect::PairContext;
+use crate::model::{PoolSpace, RecoveryPoint};
+
+/// The recovery points that are complete at this site.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, schemars::JsonSchema)]
+pub struct HistoryView {
+    /// Oldest first.
+    pub points: Vec<PointView>,
+    /// The point that a failover in this outage uses in place of the newest.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub chosen: Option<RecoveryPoint>,
+    /// The pools that hold older points, as they were read with the last recovery point.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub pools: Vec<PoolSpace>,
+}
+
+/// One recovery point.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+pub struct PointView {
+    /// Its time, in milliseconds since the Unix epoch.
+    pub point: RecoveryPoint,
+    /// What the comparison with the active site has found.
+    pub compared: PointComparison,
+    /// Whether it has passed a drill.
+    pub drilled: bool,
+    /// Whether it stays until an operator unpins it.
+    pub pinned: bool,
+    /// What has changed between it and the next point, in bytes; none = not measured. It takes about that much space at each site, or less.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub changed_bytes: Option<u64>,
+}
+
+/// What is known of the copy of one point.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum PointComparison {
+    /// It is equal at both sites.
+    Equal,
+    /// It may lack data.
+    Differs,
+    /// It was not compared, or not completely.
+    NotCompared,
+}
+
+impl HistoryView {
+    /// None without recovery points.
+    pub(super) fn of(pair: &PairContext<'_>) -> Option<Self> {
+        let known = &pair.durable.history;
+        let watch = &pair.watch.history;
+        let view = |point: &RecoveryPoint| PointView {
+            point: *point,
+            compared: match () {
+                () if known.differing.contains(point) => PointComparison::Differs,
+                () if known.equal.contains(point) || watch.equal.contains(point) => PointComparison::Equal,
+                () => PointComparison::NotCompared,
+            },
+            drilled: known.drilled.contains(point),
+            pinned: known.pinned.contains(point),
+            changed_bytes: watch.measured.iter().find(|one| one.from == *point).and_then(|one| one.bytes),
+        };
+        let points: Vec<PointView> = pair.listed_points().iter().map(view).collect();
+        let pools = watch.reading.iter().flat_map(|reading| &reading.pools).copied().collect();
+        (!points.is_empty()).then(|| Self { points, chosen: pair.chosen_point(), pools })
+    }
+
+    /// The space that the measured points take at each site, in bytes: about that much, or less.
+    #[must_use]
+    pub fn changed_bytes(&self) -> Option<u64> {
+        self.points.iter().filter_map(|one| one.changed_bytes).reduce(u64::saturating_add)
+    }
+}
