@@ -6,9 +6,11 @@
 
 use tokio::time::{Instant, timeout_at};
 
+use super::start::note_damaged;
 use crate::clones::CloneRef;
+use crate::k8s::pods;
 use crate::nexus::second_instance::Layout;
-use crate::nexus::{App, last_write};
+use crate::nexus::{App, last_write, log};
 use crate::{Context, StepDone, StepError};
 
 /// Runs the step.
@@ -25,12 +27,24 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         Ok::<_, StepError>((of_nexus(ctx, &app, pod.as_ref(), deadline).await?, app))
     };
     let late = |_| StepError::transient(format!("the clone was not checked within {within:?}"));
-    let (mut detail, app) = timeout_at(deadline, observe).await.map_err(late)??;
+    let checked = timeout_at(deadline, observe).await.map_err(late);
+    refuse_damaged(ctx, &bundle.namespace).await?;
+    let (mut detail, app) = checked??;
     if ctx.input.kind.is_drill() {
         detail = format!("{detail}; {}", app.read_sample(ctx, &bundle).await?);
     }
     last_write::confirm_fenced(ctx).await?;
     Ok(StepDone::with_detail(detail))
+}
+
+/// With a partly damaged database Nexus starts, and most requests succeed. Only its log shows it.
+async fn refuse_damaged(ctx: &Context, namespace: &str) -> Result<(), StepError> {
+    let client = ctx.standby()?;
+    let all = pods::list(client, namespace).await.unwrap_or_default();
+    match log::fault(ctx.standby_site(), client, namespace, &all, log::Nexus::Serves).await {
+        Some(error @ StepError::Damaged(_)) => note_damaged(ctx).await.and(Err(error)),
+        _ => Ok(()),
+    }
 }
 
 /// The checks that a drill and a takeover have in common.

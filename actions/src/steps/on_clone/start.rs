@@ -63,15 +63,22 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
                 StepError::Permanent { .. } => keeps_exiting(client, &bundle).await,
                 _ => false,
             };
-            let point = ctx.noted_by(Step::Clone, POINT)?.as_deref().and_then(RecoveryPoint::named);
-            if let Some(point) = point.filter(|_| is_of_data) {
-                ctx.note(DAMAGED, &point).await?;
+            if is_of_data {
+                note_damaged(ctx).await?;
             }
             return Err(error);
         }
     };
     inspect(ctx, &bundle, &template).await?;
     Ok(StepDone::with_detail(format!("{}; isolated", ready.detail)))
+}
+
+/// Notes that Nexus does not work on the recovery point of the clone.
+pub(super) async fn note_damaged(ctx: &Context) -> Result<(), StepError> {
+    match ctx.noted_by(Step::Clone, POINT)?.as_deref().and_then(RecoveryPoint::named) {
+        Some(point) => ctx.note(DAMAGED, &point).await,
+        None => Ok(()),
+    }
 }
 
 /// Whether Nexus was started and has exited by itself. A lack of memory or of a node is no fault of the recovery point.
