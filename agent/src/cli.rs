@@ -15,6 +15,7 @@ mod notify;
 mod outcome;
 mod peer;
 mod period;
+mod points;
 mod preflight;
 mod records;
 mod remote;
@@ -157,6 +158,7 @@ fn dispatch(arguments: Arguments, watcher: Watcher) -> Outcome {
             if watch { talk(status::watch(&daemon, &options)) } else { talk(status::status(&daemon, &options)) }
         }
         Command::Why { pair, verbose } => talk(status::why(&endpoint(global)?, pair, verbose, json)),
+        Command::Points { pair } => talk(points::list(&endpoint(global)?, pair, json)),
         Command::Reload => talk(reload(&endpoint(global)?, json)),
         Command::Change(arguments::Change::Return { planned, dry_run: true }) => {
             let mut loaded = local_settings(global)?;

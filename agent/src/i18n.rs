@@ -7,6 +7,7 @@ mod actions;
 mod alert;
 mod copy;
 mod diagnostics;
+mod history;
 mod language;
 mod notices;
 mod protection;

@@ -177,6 +177,16 @@ pub enum Command {
         #[arg(long, short)]
         verbose: bool,
     },
+    /// List the recovery points, and the space that they take.
+    ///
+    /// For each point it shows the time, whether its copy was compared with the active site, whether it has passed a drill, whether it is
+    /// pinned, and how much has changed until the next one. The snapshots that `return` has kept follow. Times are in the zone of this
+    /// machine. `inspect`, `pin`, `restore` and `use-point` take a time or a name from this list.
+    #[command(after_help = "Examples:\n  understudy points nexus-ddrs\n  understudy points --json")]
+    Points {
+        /// The pair [default: the only one].
+        pair: Option<String>,
+    },
     #[command(flatten)]
     Change(Change),
     /// List outages, runs, and approval requests with their answers.

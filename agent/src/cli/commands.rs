@@ -7,14 +7,17 @@ use super::client::Endpoint;
 use super::outcome::{Exit, Failure, Outcome, print_json, progress};
 use super::status::named_or_only;
 use super::typed::{Pairs, to_command};
-use super::{arguments, client, repair, wait};
+use super::{arguments, client, points, repair, wait};
 use crate::http::bodies::CommandBody;
 
 /// Sends the command, prints the answer, and follows the run if that was asked for.
-pub async fn send(daemon: &Endpoint, typed: arguments::Change, json: bool) -> Outcome {
+pub async fn send(daemon: &Endpoint, mut typed: arguments::Change, json: bool) -> Outcome {
     let show = |text: &str| progress(json, text);
     let mut answers = Vec::new();
     let waits = typed.waits();
+    if let Some((pair, point)) = typed.point_mut() {
+        points::resolve(daemon, pair, point, json).await?;
+    }
     let (pairs, command) = to_command(typed).map_err(Failure::usage)?;
     let pairs = match pairs {
         Pairs::One(pair) => vec![named_or_only(daemon, pair).await?.into()],
@@ -45,6 +48,18 @@ pub async fn send(daemon: &Endpoint, typed: arguments::Change, json: bool) -> Ou
     if waits && matches!(command, OperatorCommand::Repair { .. }) {
         repair::until_equal(daemon, first, json).await?;
         return finish(daemon, answers, None, json).await;
+    }
+    match command {
+        OperatorCommand::Pin { point, pinned, .. } => {
+            points::until_pinned(daemon, first.as_str(), point, pinned, json).await?;
+        }
+        OperatorCommand::Inspect { .. } if !waits => {
+            show(&format!("Once that Nexus is ready, `understudy status {first}` shows how to reach it.\n"));
+        }
+        OperatorCommand::Restore { .. } if !waits => {
+            show(&format!("`understudy status {first}` shows the progress, and `understudy report` how to undo it.\n"));
+        }
+        _ => {}
     }
     finish(daemon, answers, waits.then_some(first), json).await
 }

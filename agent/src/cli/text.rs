@@ -59,14 +59,14 @@ pub fn status_text(status: &Status, verbose: bool) -> String {
         if used == 1 || view.pairs.len() > 1 || verbose {
             page.line("");
         }
-        page.add(&brief::pair_page(pair, view.now, (!verbose).then(|| MAX_LINES.saturating_sub(above))));
+        let progress = status.progress.get(&PairName::from(pair.name.as_str()));
+        page.add(&brief::pair_page(pair, view.now, progress, (!verbose).then(|| MAX_LINES.saturating_sub(above))));
         if !verbose {
             continue;
         }
         page.table("  ", &signals(pair));
         page.table("  ", &facts(pair, view.now, status.exports.get(&pair.name)));
         if let Some(run) = &pair.run {
-            let progress = status.progress.get(&PairName::from(pair.name.as_str()));
             add_run(&mut page, pair, run, view.now, progress.unwrap_or(&BTreeMap::new()));
         }
     }

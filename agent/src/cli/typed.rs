@@ -1,9 +1,9 @@
 //! Converts parsed arguments into the core's [`OperatorCommand`].
 
 use clap::Parser as _;
-use understudy_core::{OperatorCommand, PairName, RequestId};
+use understudy_core::{OperatorCommand, PairName, RecoveryPoint, RequestId};
 
-use super::arguments::{Accept, Arguments, Change as Typed, Command};
+use super::arguments::{Accept, Arguments, Change as Typed, Command, OnPoint};
 
 /// The pairs that a command is for.
 #[derive(Debug, PartialEq, Eq)]
@@ -33,6 +33,19 @@ pub fn to_command(typed: Typed) -> Result<(Pairs, OperatorCommand), String> {
         Typed::Drill(planned) => (planned.pair, OperatorCommand::Drill { reason: planned.reason }),
         Typed::Inspect { planned, snapshot, for_ms } => {
             (planned.pair, OperatorCommand::Inspect { reason: planned.reason, snapshot, for_ms })
+        }
+        Typed::Restore { planned, point, accept_loss: accept_loss_ms, no_check } => {
+            let point = point_named(&point)?;
+            (planned.pair, OperatorCommand::Restore { reason: planned.reason, point, accept_loss_ms, no_check })
+        }
+        Typed::UsePoint(OnPoint { pair, point, reason }) => {
+            (pair, OperatorCommand::UsePoint { reason, point: point_named(&point)? })
+        }
+        Typed::Pin(OnPoint { pair, point, reason }) => {
+            (pair, OperatorCommand::Pin { reason, point: point_named(&point)?, pinned: true })
+        }
+        Typed::Unpin(OnPoint { pair, point, reason }) => {
+            (pair, OperatorCommand::Pin { reason, point: point_named(&point)?, pinned: false })
         }
         Typed::Return { planned, .. } => (planned.pair, OperatorCommand::Return { reason: planned.reason }),
         Typed::Stay(planned) => (planned.pair, OperatorCommand::Stay { reason: planned.reason }),
@@ -80,6 +93,16 @@ pub fn only_pair<'a>(all: impl Iterator<Item = &'a str>) -> Result<String, Strin
     }
 }
 
+/// The snapshot of `IMAGE@SNAPSHOT`, or all of a text without an image.
+pub fn snapshot_name(text: &str) -> &str {
+    text.rsplit('@').next().unwrap_or(text)
+}
+
+fn point_named(text: &str) -> Result<RecoveryPoint, String> {
+    RecoveryPoint::named(snapshot_name(text))
+        .ok_or_else(|| format!("{text:?} is not the name of a recovery point, such as understudy-point-1798466730120"))
+}
+
 fn pair_of_request(name: &str) -> Result<Option<String>, String> {
     pair_in(name).ok_or_else(|| {
         format!("{name:?} is not the name of an approval request, such as nexus-req3: `understudy status` shows the whole command")
@@ -104,7 +127,7 @@ pub fn parse_commands(line: &str, pairs: &[PairName]) -> Result<Vec<(PairName, O
     let parsed = Arguments::try_parse_from(std::iter::once("understudy".to_owned()).chain(words));
     let Command::Change(change) = parsed.map_err(|error| first_line(&error.to_string()))?.command else {
         return Err(format!(
-            "{line:?} is not an operator command: write approve, deny, failover, drill, return, switchover, stay, reprotect, declare, retry, skip, abandon, unblock, repair, trust-copy, pause, resume or silence"
+            "{line:?} is not an operator command: write approve, deny, failover, drill, inspect, restore, use-point, pin, unpin, return, switchover, stay, reprotect, declare, retry, skip, abandon, unblock, repair, trust-copy, pause, resume or silence"
         ));
     };
     match to_command(change)? {
@@ -192,6 +215,10 @@ mod tests {
         for (short, long) in [
             ("drill", "drill nexus"),
             ("inspect kept", "inspect nexus kept"),
+            ("pin understudy-point-5", "pin nexus rbd/a@understudy-point-5"),
+            ("unpin understudy-point-5", "unpin nexus understudy-point-5"),
+            ("use-point understudy-point-5", "use-point nexus understudy-point-5"),
+            ("restore understudy-point-5 --accept-loss 1h", "restore nexus understudy-point-5 --accept-loss 60m"),
             ("trust-copy rbd/a --reason lost", "trust-copy nexus rbd/a --reason lost"),
         ] {
             assert_eq!(parsed(&format!("understudy {short}")).unwrap(), parsed(&format!("understudy {long}")).unwrap());

@@ -27,13 +27,13 @@ pub async fn until_run_ends(daemon: &Endpoint, pair: &PairName, json: bool) -> R
     let mut shown = Printed::default();
     loop {
         match client::status(daemon).await {
-            Ok(Status { view, .. }) => {
+            Ok(Status { view, progress, .. }) => {
                 let seen = view.pairs.iter().find(|p| p.name == pair.as_str());
                 let Some((seen, run)) = seen.and_then(|pair| Some((pair, pair.run.as_ref()?))) else {
                     return Err(Failure::new(Exit::Failed, anyhow::anyhow!("pair {pair} has no run to wait for")));
                 };
                 shown.silent_since = None;
-                show(&changes(run, &mut shown.steps));
+                show(&changes(run, progress.get(pair).and_then(|steps| steps.get(&Step::Hold)), &mut shown.steps));
                 if let Some((exit, text)) = verdict(run, &seen.sites) {
                     show(&text);
                     return Ok((exit, run.clone()));
@@ -84,12 +84,14 @@ impl Printed {
     }
 }
 
-/// A line for each step that has changed.
-fn changes(run: &Run, shown: &mut BTreeMap<Step, String>) -> Page {
+/// A line for each step that has changed. `access` says how to reach the Nexus of an inspection.
+fn changes(run: &Run, access: Option<&String>, shown: &mut BTreeMap<Step, String>) -> Page {
     let mut page = Page::default();
     for entry in &run.steps {
+        let access = access.filter(|_| entry.step == Step::Hold);
         let line = match &entry.status {
             StepStatus::Pending => continue,
+            StepStatus::Running { .. } if access.is_some() => access.cloned().unwrap_or_default(),
             StepStatus::Running { attempt: 1, .. } => "started".to_owned(),
             StepStatus::Running { attempt, .. } => format!("started, try {attempt}"),
             StepStatus::Waiting { message, .. } => format!("failed and will be tried again: {message}"),
@@ -152,10 +154,10 @@ mod tests {
         pair.apply(&run_started(), at(0));
         pair.apply(&intent(Step::Recheck, 1), at(100));
 
-        let first = changes(pair.run.as_ref().unwrap(), &mut shown);
-        let second = changes(pair.run.as_ref().unwrap(), &mut shown);
+        let first = changes(pair.run.as_ref().unwrap(), None, &mut shown);
+        let second = changes(pair.run.as_ref().unwrap(), None, &mut shown);
         pair.apply(&done(Step::Recheck, 1, Finding::Nothing), at(1600));
-        let third = changes(pair.run.as_ref().unwrap(), &mut shown);
+        let third = changes(pair.run.as_ref().unwrap(), None, &mut shown);
 
         assert_eq!(&*first, "recheck            started\n");
         assert_eq!(&*second, "");

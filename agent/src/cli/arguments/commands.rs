@@ -46,6 +46,8 @@ pub enum Change {
     ///
     /// Without --force this works only if the daemon considers the site down. With --force it also works while the site is
     /// partly or fully up. The active site is still fenced, and the possible loss is still limited.
+    ///
+    /// If the newest data is damaged, choose an older recovery point with `use-point` first.
     #[command(
         after_help = "Examples:\n  understudy failover nexus-ddrs --reason \"ticket 4711\"\n  understudy failover nexus-ddrs --force --reason \"Ceph at gz is lost\" --wait"
     )]
@@ -84,23 +86,73 @@ pub enum Change {
         #[arg(long, conflicts_with = "wait")]
         dry_run: bool,
     },
-    /// Start an isolated, read-only Nexus on a snapshot that `return` has kept.
+    /// Start an isolated, read-only Nexus on a recovery point, to fetch what was lost.
     ///
-    /// `status` lists these snapshots, and shows how to reach that Nexus once it is ready. It is removed after the time, by `abandon`, or
-    /// when an outage is suspected.
+    /// It also opens a snapshot that `return` has kept; `points` lists both. Users and the active site are not affected. Once that Nexus is
+    /// ready, --wait and `status` show how to reach it. It is removed after the time, by `abandon`, or when an outage is suspected.
     #[command(
         allow_missing_positional = true,
-        after_help = "Example:\n  understudy inspect nexus-ddrs understudy-kept-1798254000-12MiB --for 30m --wait"
+        after_help = point_help("  understudy inspect nexus-ddrs \"yesterday 14:05\" --wait\n  understudy inspect nexus-ddrs understudy-kept-1798254000-12MiB --for 30m")
     )]
     Inspect {
         #[command(flatten)]
         planned: Planned,
-        /// The snapshot.
+        /// The recovery point, or the name of a kept snapshot.
+        #[arg(value_name = "POINT")]
         snapshot: String,
         /// For how long it stays open.
         #[arg(long = "for", value_name = "DURATION", value_parser = milliseconds, default_value = "1h")]
         for_ms: u64,
     },
+    /// Take the active site back to a recovery point, while both sites are up.
+    ///
+    /// This undoes all that has changed in Nexus since the point. Without a sufficient --accept-loss nothing is changed: the answer says what
+    /// would be undone, and gives the full command.
+    ///
+    /// First Nexus is tried on the point at the standby site. Then Nexus at the active site is stopped, the changes are overwritten, and it is
+    /// started again. A pinned recovery point keeps what is overwritten: a restore to that point undoes the restore.
+    #[command(
+        allow_missing_positional = true,
+        after_help = point_help("  understudy restore nexus-ddrs \"3h ago\"      shows what it would undo\n  understudy restore nexus-ddrs understudy-point-1798466730120 --accept-loss 4h --wait")
+    )]
+    Restore {
+        #[command(flatten)]
+        planned: Planned,
+        /// The recovery point.
+        point: String,
+        /// Accept that the changes of this much time are undone, such as 4h. It must reach from the point until Nexus stops.
+        #[arg(long, value_name = "DURATION", value_parser = milliseconds)]
+        accept_loss: Option<u64>,
+        /// Do not try Nexus on the point first, and do not wait until it answers afterwards.
+        #[arg(long)]
+        no_check: bool,
+    },
+    /// Have a failover in this outage use an older recovery point.
+    ///
+    /// Use it if the newest data is damaged. It starts no failover: the next approval request names the larger loss. The choice ends with
+    /// the outage, and `use-point newest` takes it back. While the active site is up, use `restore`.
+    #[command(
+        allow_missing_positional = true,
+        after_help = point_help("  understudy use-point nexus-ddrs 14:05 --reason \"the releases were deleted at 14:10\"")
+    )]
+    UsePoint(OnPoint),
+    /// Keep a recovery point until it is unpinned, for example before an upgrade.
+    ///
+    /// A pinned point stays even when a pool gets short of space. The pin is stored at the active site, which must be up. The command waits
+    /// until that is confirmed.
+    #[command(
+        allow_missing_positional = true,
+        after_help = point_help("  understudy pin nexus-ddrs newest --reason \"before the upgrade\"")
+    )]
+    Pin(OnPoint),
+    /// Let a pinned recovery point expire.
+    ///
+    /// It is removed at once, unless it is still kept as a recent, hourly, daily or drilled point. The command waits until the pin is gone.
+    #[command(
+        allow_missing_positional = true,
+        after_help = point_help("  understudy unpin nexus-ddrs understudy-point-1798466730120")
+    )]
+    Unpin(OnPoint),
     /// Move the service here while the active site is up, without losing anything.
     ///
     /// With `takeover: clone` users go on downloading, and cannot upload until Nexus has started here; afterwards the pair has no standby
@@ -320,7 +372,30 @@ pub struct Planned {
     pub follow: Follow,
 }
 
+/// The arguments of a command about one recovery point.
+#[derive(Debug, Args)]
+pub struct OnPoint {
+    /// The pair [default: the only one].
+    pub pair: Option<String>,
+    /// The recovery point.
+    pub point: String,
+    /// Why, for the journal.
+    #[arg(long, default_value = NO_REASON)]
+    pub reason: String,
+}
+
 impl Change {
+    /// The pair and the recovery point as they were typed, if the command takes a point.
+    pub fn point_mut(&mut self) -> Option<(Option<String>, &mut String)> {
+        match self {
+            Change::Inspect { planned, snapshot: point, .. } | Change::Restore { planned, point, .. } => {
+                Some((planned.pair.clone(), point))
+            }
+            Change::UsePoint(on) | Change::Pin(on) | Change::Unpin(on) => Some((on.pair.clone(), &mut on.point)),
+            _ => None,
+        }
+    }
+
     /// Whether the command waits for the run.
     pub fn waits(&self) -> bool {
         match self {
@@ -330,10 +405,18 @@ impl Change {
             Change::Drill(planned) | Change::Stay(planned) => planned.follow.wait,
             Change::Return { planned, .. } | Change::Inspect { planned, .. } => planned.follow.wait,
             Change::Switchover { planned, .. } | Change::Reprotect { planned, .. } => planned.follow.wait,
+            Change::Restore { planned, .. } => planned.follow.wait,
+            Change::UsePoint(_) | Change::Pin(_) | Change::Unpin(_) => false,
             Change::Deny { .. } | Change::Abandon { .. } | Change::Unblock { .. } | Change::TrustCopy { .. } => false,
             Change::Pause { .. } | Change::Resume { .. } | Change::Silence { .. } | Change::Declare { .. } => false,
         }
     }
+}
+
+fn point_help(examples: &str) -> String {
+    format!(
+        "Examples:\n{examples}\n\nPOINT is a name from `understudy points`, newest, or a time: 14:05, \"yesterday 14:05\", \"2026-12-28 14:05:30\", \"3h ago\".\nA time selects the newest point at or before it; a date alone, the newest until that day ends. Times are in the zone\nof this machine, unless they end in one, such as UTC or +08:00."
+    )
 }
 
 fn skip_help() -> String {

@@ -2,12 +2,13 @@
 
 use std::fmt::Write as _;
 
-const GROUPS: [(&str, &[&str]); 6] = [
+const GROUPS: [(&str, &[&str]); 7] = [
     ("In an outage", &["status", "approve", "deny", "why", "failover", "retry", "skip", "abandon"]),
     ("After a failover", &["return", "stay", "reprotect", "report", "history"]),
+    ("Going back to older data", &["points", "inspect", "restore", "use-point", "pin", "unpin"]),
     ("Planned work", &["drill", "switchover", "pause", "resume", "silence", "repair"]),
     ("Setup", &["init", "check", "preflight", "notify", "run", "reload"]),
-    ("Rarely needed", &["declare", "inspect", "trust-copy", "unblock", "capture", "witness", "journal"]),
+    ("Rarely needed", &["declare", "trust-copy", "unblock", "capture", "witness", "journal"]),
     ("Tools", &["test", "replay", "schema", "completions", "man"]),
 ];
 

@@ -1,6 +1,8 @@
 //! `status` without `--verbose`: what is wrong and what to do, on one small screen. Start reading at [`pair_page`].
 
-use understudy_core::{AlertKind, Concern, DIFFERS, Now, PairView, Purpose, Role, Run};
+use std::collections::BTreeMap;
+
+use understudy_core::{AlertKind, Concern, DIFFERS, Now, PairView, Purpose, Role, Run, Step};
 use understudy_words::sites::role;
 use understudy_words::text::{Page, between, date_time, duration};
 
@@ -8,7 +10,12 @@ use super::figures::{figures, phase_words};
 use crate::i18n::Language::English;
 
 /// The description of a pair. Its least important lines are left out if it has more than `max_lines`.
-pub(super) fn pair_page(pair: &PairView, now: Now, max_lines: Option<usize>) -> Page {
+pub(super) fn pair_page(
+    pair: &PairView,
+    now: Now,
+    progress: Option<&BTreeMap<Step, String>>,
+    max_lines: Option<usize>,
+) -> Page {
     let complete = max_lines.is_none();
     let mut lines = vec![headline(pair)];
     lines.extend(English.assurance(pair).map(|text| format!("  {text}")));
@@ -18,6 +25,9 @@ pub(super) fn pair_page(pair: &PairView, now: Now, max_lines: Option<usize>) -> 
     lines.extend(alerts(pair, now, complete));
     if !complete {
         lines.extend(open_run(pair, now));
+        let is_held = pair.run.iter().flat_map(Run::running).any(|(step, ..)| step == Step::Hold);
+        let access = progress.and_then(|steps| steps.get(&Step::Hold)).filter(|_| is_held);
+        lines.extend(access.map(|text| format!("    {text}")));
         lines.extend(summary(pair, now));
     }
     let next = next_lines(pair);

@@ -1,0 +1,57 @@
+//! The recovery points in words: the same in `points`, `status` and the web UI.
+
+use understudy_core::{HistoryView, PairView, PointComparison, PointView, Purpose, Role, Site};
+
+use super::copy::size;
+use super::language::{Language, messages};
+use super::protection::site_name;
+
+messages! {
+    point_equal: "equal", "一致";
+    point_differs: "DIFFERS", "不一致";
+    point_yes: "yes", "是";
+    points_take(size): "The older points take about {size} at each site.", "较早的恢复点在每个站点约占 {size}。";
+    points_not_measured: "Their space is not measured yet: that begins when a point is half an hour old.", "尚未测量其占用的空间：恢复点生成半小时后才开始测量。";
+    pool_has_free(site, free, total): "The pool at {site} has {free} of {total} free.", "{site} 的存储池共 {total}，剩余 {free}。";
+    pool_is_short(percent): "That is less than {percent} %, so the oldest unpinned points are removed.", "剩余空间不足 {percent}%，因此会删除最早的未固定恢复点。";
+    no_points_without_storage(pair): "{pair} has no recovery points: it has no mirrored image.", "{pair} 没有恢复点：它没有镜像的卷。";
+    no_points_while_active(site): "There are no recovery points to use here: they are listed at the standby site, and {site} does not stand by.", "此处没有可用的恢复点：恢复点在备用站点列出，而 {site} 当前不是备用站点。";
+    no_points_by_promote: "There are no recovery points: they are taken only with `takeover: clone`.", "没有恢复点：只有设置 `takeover: clone` 才会生成恢复点。";
+    no_points_yet(site, pair): "No recovery point is complete at {site} yet. If none arrives within minutes, see `understudy status {pair}`.", "{site} 尚无完整的恢复点。若几分钟内仍没有，请查看 `understudy status {pair}`。";
+}
+
+impl Language {
+    /// Whether the point was compared, drilled and pinned, and what has changed until the next one.
+    pub(crate) fn point_cells(self, point: &PointView) -> [String; 4] {
+        let compared = match point.compared {
+            PointComparison::Equal => self.point_equal(),
+            PointComparison::Differs => self.point_differs(),
+            PointComparison::NotCompared => "-",
+        };
+        let yes = |is_so| if is_so { self.point_yes() } else { "-" }.to_owned();
+        [compared.into(), yes(point.drilled), yes(point.pinned), point.changed_bytes.map_or("-".into(), size)]
+    }
+
+    /// A sentence on the space that the points take, and one on each pool.
+    pub(crate) fn space_of_points(self, pair: &PairView, history: &HistoryView) -> Vec<String> {
+        let taken = history.changed_bytes().map(|bytes| self.points_take(size(bytes)));
+        let mut lines = vec![taken.unwrap_or_else(|| self.points_not_measured().into())];
+        for pool in &history.pools {
+            let site = site_name(pair, pool.site, self);
+            lines.push(self.pool_has_free(site, size(pool.free_bytes), size(pool.total_bytes)));
+            lines.extend(pool.is_short().then(|| self.pool_is_short(pool.keep_free_percent)));
+        }
+        lines
+    }
+
+    /// Why `pair` lists no points.
+    pub(crate) fn why_no_points(self, pair: &PairView) -> String {
+        let here = site_name(pair, Site::Local, self);
+        match &pair.drill_status {
+            _ if pair.purpose != Purpose::Failover => self.no_points_without_storage(&pair.name),
+            _ if pair.role != Role::AtRemote => self.no_points_while_active(here),
+            Some(drills) if drills.is_of_promotion() => self.no_points_by_promote().into(),
+            _ => self.no_points_yet(here, &pair.name),
+        }
+    }
+}
