@@ -67,7 +67,8 @@ case "$*" in
     grep -q "\"$name\"" "$from/snaps" || { echo "rbd: failed to open snapshot: (2) No such file or directory" >&2; exit 2; }
     mkdir "$at"; cp "$dir/cloned.info" "$at/info"; echo "[]" > "$at/snaps";;
   "image-meta get "*) cat "$dir/$3/$4" 2> /dev/null || exit 2;;
-  "image-meta set "*) echo "$5" > "$dir/$3/$4";;
+  "image-meta set "*) at="$dir/$3/$4"; shift 4; echo "$*" > "$at";;
+  "config image list "*) exists; cat "$dir/config";;
   "rename "*) mv "$dir/$2" "$dir/$3";;
   "trash mv "*) exists; rm -r "$at"; status="expired at"; [ "$3" != --expires-at ] || status="protected until"
     echo "{\"id\":\"1\",\"name\":\"${image##*/}\",\"status\":\"$status then\"}" >> "$dir/trash";;
@@ -101,7 +102,7 @@ case "$*" in
   "rbd task add trash remove "*) sed -i /expired/d "$dir/trash";;
   "version") cat "$dir/version";;
   "osd pool ls detail") cat "$dir/pools";;
-  "df detail") echo "{\"pools\":[{\"name\":\"rbd\",\"stats\":{\"max_avail\":$(cat "$dir/room")}}]}";;
+  "df detail") echo "{\"pools\":[{\"name\":\"rbd\",\"stats\":{\"max_avail\":$(cat "$dir/room"),\"stored\":$(cat "$dir/stored")}}]}";;
   "osd blocklist ls"*) printf '\n['
     [ -f "$dir/blocklist" ] && sort -u "$dir/blocklist" | awk '{ printf "%s{\"addr\":\"%s\",\"until\":\"\"}", (NR > 1 ? "," : ""), $1 }'
     printf ']['; cat "$dir/ranges" 2> /dev/null; echo ']';;
@@ -184,6 +185,7 @@ impl Site {
         let site = Self { dir, gate: Arc::default(), images: images.iter().map(|image| (*image).to_owned()).collect() };
         site.write("version", "ceph version 16.2.15 (618f440) pacific (stable)\n");
         site.write("pool", POOL);
+        site.write("stored", "0");
         site.write("pools", r#"[{"pool_name":"rbd","flags_names":"hashpspool,selfmanaged_snaps"}]"#);
         site.write("promoted.info", &info(true, true));
         site.write("promoted.snaps", PROMOTED);

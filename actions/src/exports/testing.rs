@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 
 use serde_json::{Value, json};
-use understudy_core::{SiteNames, Step};
+use understudy_core::{RecoveryPoint, SiteNames, Step};
 
 use super::{ExportRound, InUse, in_use, round};
 use crate::manifests::manifest::{Fault, read_file};
@@ -90,6 +90,12 @@ impl Sites {
 
     pub async fn round(&self) -> Result<ExportRound, Fault> {
         round(&self.ctx).await
+    }
+
+    /// Exports a version with this password. Returns a recovery point from right after it.
+    pub async fn point_with(&self, password: &str) -> RecoveryPoint {
+        self.change_password(password);
+        RecoveryPoint { taken_ms: self.round().await.unwrap().versions[0].taken.as_millisecond() + 1 }
     }
 
     pub fn in_use(&self) -> InUse {

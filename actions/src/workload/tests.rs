@@ -10,14 +10,14 @@ use serde_json::{Value, json};
 use understudy_core::{Failure, Step};
 
 use super::uninstall::Removed;
-use super::{deploy, discover, way_back};
+use super::{deploy, discover, version, way_back};
 use crate::Context;
 use crate::exports::{in_use, round};
 use crate::manifests::manifest::{Manifest, read_bytes, read_file};
 use crate::manifests::related;
 use crate::manifests::workload_objects::WorkloadObjects;
 use crate::testing::kube::{Ledger, Shelf, bundle, server};
-use crate::testing::{Gate, context, pair};
+use crate::testing::{Gate, context, pair, secret_file};
 
 const RUN: &str = "nexus-7-failover";
 const IMAGE: &str = "/spec/template/spec/containers/0/image";
@@ -191,6 +191,36 @@ async fn the_old_site_starts_the_version_that_has_written_the_data_from_its_own_
     }
 }
 
+#[test]
+fn a_restore_gives_a_custom_resource_the_spec_of_its_point() {
+    let nexus = |spec: Value| json!({ "apiVersion": "operator.alaudadevops.io/v1alpha1", "kind": "Nexus", "metadata": { "name": "nexus" }, "spec": spec });
+    let old = nexus(json!({ "version": "3.76.0" }));
+    let upgraded = nexus(json!({ "version": "3.81.1", "helmValues": { "image": "nexus3:3.81.1" } }));
+
+    let (resource, change) = reverted(&old, &upgraded, true);
+
+    assert_eq!(resource, old);
+    assert!(change.unwrap().contains("the spec of Nexus nexus"));
+    assert_eq!(reverted(&old, &old, true), (old.clone(), None));
+    assert_eq!(reverted(&old, &upgraded, false), (upgraded, None), "no export is as old as the point");
+}
+
+#[test]
+fn a_restore_gives_a_stateful_set_the_image_of_its_point_and_changes_nothing_else() {
+    let set = |nexus: &str, log: &str| {
+        let pod =
+            json!({ "initContainers": [{ "image": nexus }], "containers": [{ "image": log }, { "image": nexus }] });
+        json!({ "apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": { "name": "nexus" }, "spec": { "template": { "spec": pod } } })
+    };
+    let old = set("gz.example/nexus3:3.76.0", "busybox:1");
+
+    let (resource, change) = reverted(&old, &set("gz.example/nexus3:3.81.1", "busybox:2"), true);
+
+    assert_eq!(resource, set("gz.example/nexus3:3.76.0", "busybox:2"));
+    assert!(change.unwrap().contains("goes back to the image gz.example/nexus3:3.76.0"));
+    assert_eq!(reverted(&old, &resource, true), (resource, None));
+}
+
 #[tokio::test]
 async fn a_site_without_a_service_is_neither_exported_nor_returned_to() {
     let sites = Sites::new(false, "");
@@ -324,6 +354,19 @@ impl Sites {
         self.ctx.remote().save(there.object.clone()).await.unwrap();
         there.object
     }
+}
+
+/// What a restore makes of `current`, and what it says. The changes for the standby site must not reach the active one.
+fn reverted(exported: &Value, current: &Value, is_of_its_time: bool) -> (Value, Option<String>) {
+    let manifest = secret_file(&exported.to_string());
+    let for_standby = "patch: [{ spec: { site: sh } }], image_registry: { gz.example: sh.example }";
+    let deploy = format!("deploy: {{ manifest: '{}', {for_standby} }}", manifest.path().display());
+    let mut ctx = context(pair(&format!("namespace: nexus-dr, {deploy}")), Step::StartUp, &Arc::default());
+    let note = (format!("survey/{}", version::OF_ITS_TIME.key()), "true".to_owned());
+    Arc::make_mut(&mut ctx.input).notes.extend(is_of_its_time.then_some(note));
+    let mut resource = current.clone();
+    let change = version::revert(&ctx, &mut resource).unwrap();
+    (resource, change)
 }
 
 fn objects(text: &str) -> Vec<Manifest> {

@@ -1,6 +1,6 @@
 use std::collections::BTreeMap;
 
-use understudy_core::{RunKind, StepInput, StepResult};
+use understudy_core::{RecoveryPoint, RunKind, StepInput, StepResult};
 
 use super::super::testing::{SECRET, Sites, password};
 use super::*;
@@ -91,4 +91,32 @@ async fn without_the_setting_nothing_is_noted() {
     let same = of_run(ctx.clone(), Timestamp::now()).await.unwrap();
 
     assert_eq!((same.read.pair, gate.notes()), (ctx.read.pair, vec![]));
+}
+
+#[tokio::test]
+async fn a_run_on_a_named_point_gets_the_validated_version_of_its_time_or_the_oldest_with_a_warning() {
+    let sites = Sites::new("");
+    let first = sites.point_with("b25l").await;
+    let second = sites.point_with("dHdv").await;
+    *sites.refuses.lock().unwrap() = Some("/secrets/root");
+    let refused = sites.point_with("dGhyZWU=").await;
+    *sites.refuses.lock().unwrap() = None;
+    sites.point_with("Zm91cg==").await;
+
+    for (point, expected, is_of_its_time) in [
+        (first, "b25l", true),
+        (second, "dHdv", true),
+        (refused, "dHdv", true),
+        (RecoveryPoint { taken_ms: 1 }, "b25l", false),
+    ] {
+        let (ctx, gate) = sites.step(Step::Clone);
+        let named = BTreeMap::from([(format!("clone/{}", SNAPSHOT.key()), point.to_string())]);
+
+        let ctx = of_run(with_notes(ctx, named), Timestamp::now()).await.unwrap();
+
+        assert_eq!(password(&InUse { pair: ctx.pair.clone(), version: None, unusable: vec![] }), expected, "{point}");
+        let notes = gate.notes();
+        assert_eq!(notes.iter().any(|(key, _)| key == OF_ITS_TIME.key()), is_of_its_time, "{notes:?}");
+        assert_eq!(notes.iter().any(|(_, text)| text.contains("a newer Nexus may open")), !is_of_its_time, "{notes:?}");
+    }
 }

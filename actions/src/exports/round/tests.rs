@@ -1,9 +1,12 @@
 use serde_json::json;
+use understudy_config::{Storage, Takeover};
+use understudy_core::RecoveryPoint;
 
 use super::super::testing::{NAMESPACE, SECRET, Sites, password};
 use super::*;
 use crate::manifests::bundle::Bundle;
 use crate::testing::secret_file;
+use crate::testing_rbd::Site as Ceph;
 
 #[tokio::test]
 async fn a_changed_secret_becomes_a_version_that_a_failover_uses_once_it_is_proven() {
@@ -126,6 +129,51 @@ async fn a_round_that_writes_nothing_shows_what_has_changed() {
     assert_eq!(changes(&sites.ctx).await.unwrap(), ["Secret root: key password has another value"]);
     assert_eq!(versions(&sites.ctx.pair, sites.state()).len(), 1);
     assert!(sites.active.at(&format!("{NAMESPACE}/secrets/root")).is_some());
+}
+
+#[tokio::test]
+async fn a_version_stays_while_a_recovery_point_needs_it_or_the_points_are_unknown() {
+    let (mut sites, ceph) = (Sites::new("keep: 1"), Ceph::with(&["rbd/data"]));
+    let pair = Arc::make_mut(&mut sites.ctx.pair);
+    (pair.takeover, pair.storage) = (Takeover::Clone, Storage::Rbd(ceph.settings("")));
+    let first = sites.point_with("b25l").await;
+    sites.point_with("dHdv").await;
+    let third = sites.point_with("dGhyZWU=").await;
+    let only = |point: RecoveryPoint| json!([{ "id": 1, "name": point.to_string(), "namespace": { "type": "user" } }]);
+
+    for (snapshots, kept) in
+        [(json!("unreadable"), &[3, 2, 1][..]), (json!([]), &[3, 2, 1]), (only(first), &[3, 1]), (only(third), &[3])]
+    {
+        ceph.write("rbd/data/snaps", &snapshots.to_string());
+
+        sites.round().await.unwrap();
+
+        let left = versions(&sites.ctx.pair, sites.state());
+        let numbers: Vec<u32> = left.iter().map(|version| version.name[..6].parse().unwrap()).collect();
+        assert_eq!(numbers, kept, "{snapshots}");
+    }
+}
+
+#[tokio::test]
+async fn an_upgrade_of_the_pod_is_exported_before_the_next_recovery_point() {
+    let sites = Sites::new("");
+    sites.round().await.unwrap();
+    PodTemplate { image: "nexus3:3.76.0".into(), ..PodTemplate::default() }
+        .store(sites.state(), &sites.ctx.pair)
+        .unwrap();
+    sites.change_password("bmV3");
+
+    for (image, has_followed, exported) in [("nexus3:3.76.0", false, "eHh4"), ("nexus3:3.81.1", true, "bmV3")] {
+        let container =
+            json!({ "name": "nexus", "image": image, "volumeMounts": [{ "name": "v", "mountPath": "/data" }] });
+        let volume = json!({ "name": "v", "persistentVolumeClaim": { "claimName": "data" } });
+        let spec = json!({ "containers": [{ "name": "log", "image": "busybox" }, container], "volumes": [volume] });
+        let pod = json!({ "metadata": { "name": "nexus-ddrs-0" }, "spec": spec });
+        sites.active.put(&format!("{NAMESPACE}/pods/nexus-ddrs-0"), pod);
+
+        assert_eq!(follow_pod(&sites.ctx).await, has_followed, "{image}");
+        assert_eq!(password(&sites.in_use()), exported);
+    }
 }
 
 /// Every file of the newest version, as text.

@@ -1,3 +1,4 @@
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde_json::{Value, json};
@@ -8,6 +9,8 @@ use crate::testing::kube::{Reply, server};
 use crate::testing::nexus::FakeNexus;
 use crate::testing::pair;
 use crate::testing_rbd::Site;
+
+const PINS: &str = "rbd/data/understudy.pinned";
 
 #[tokio::test]
 async fn while_the_mirror_lags_nothing_that_the_standby_needs_is_removed_and_no_point_is_added() {
@@ -89,11 +92,111 @@ async fn without_a_licence_for_a_second_nexus_the_copy_stays_fresh_and_no_point_
     assert_eq!(sites.active.calls("rbd snap create"), Vec::<String>::new());
 }
 
+#[tokio::test]
+async fn the_first_point_of_each_of_the_last_hours_stays_and_so_does_the_drilled_one() {
+    let sites = Sites::at_minutes(&[0, 1, 2, 60, 61, 120, 121, 122], &[]).await.keeping_hours(2);
+
+    let (_, reading) = sites.take_with(HistoryInput { drilled: Some(at(1)), pins: vec![] }).await;
+
+    assert_eq!(sites.removed(), [0, 2, 61].map(at));
+    assert_eq!(reading.unwrap().pools.len(), 2);
+}
+
+#[tokio::test]
+async fn pins_are_read_back_from_the_image_and_keep_their_points_until_they_are_taken_off() {
+    let sites = Sites::at_minutes(&[0, 1, 2, 3, 4], &[]).await;
+    sites.take_with(pins(&[(0, true), (2, true)])).await.0.unwrap();
+
+    let (_, reading) = sites.take_with(HistoryInput::default()).await;
+
+    assert_eq!(reading.unwrap().pinned, [0, 2].map(at).into());
+    assert_eq!(sites.removed(), [at(1)]);
+    assert_eq!(sites.active.calls("rbd image-meta set").len(), 1);
+
+    sites.take_with(pins(&[(0, false), (2, false)])).await.0.unwrap();
+    assert_eq!(sites.removed(), [0, 1, 2].map(at));
+    assert!(!sites.active.path(PINS).exists());
+}
+
+#[tokio::test]
+async fn the_pin_of_a_point_that_is_gone_is_dropped() {
+    let sites = Sites::at_minutes(&[1, 2], &[]).await;
+    sites.active.write(PINS, &format!("{} {}", at(0), at(1)));
+
+    let (_, reading) = sites.take_with(HistoryInput::default()).await;
+
+    assert_eq!(reading.unwrap().pinned, [at(1)].into());
+    assert_eq!(sites.active.read(PINS).trim(), at(1).to_string());
+}
+
+#[tokio::test]
+async fn nothing_is_removed_while_the_pins_cannot_be_read_or_written() {
+    for call in ["image-meta get", "image-meta set"] {
+        let sites = Sites::at_minutes(&[0, 1, 2, 3, 4], &[]).await;
+        sites.active.break_call(call, "echo '(110) Connection timed out' >&2; exit 110");
+
+        let (taken, reading) = sites.take_with(pins(&[(0, true)])).await;
+
+        assert!(taken.is_err() && reading.is_none(), "{call}: {taken:?}");
+        assert_eq!(sites.removed(), [], "{call}");
+    }
+}
+
+#[tokio::test]
+async fn a_short_pool_at_either_site_costs_the_oldest_point_without_a_pin_also_while_the_mirror_lags() {
+    for (is_active_short, pending) in [(true, &[][..]), (false, &[]), (false, &[301, 302])] {
+        let sites = Sites::at_minutes(&[0, 60, 120, 180, 240, 300], pending).await.keeping_hours(24);
+        sites.active.write(PINS, &at(0).to_string());
+        if is_active_short { &sites.active } else { &sites.standby }.write("room", "10");
+
+        let taken = sites.take().await.unwrap();
+
+        assert_eq!(sites.removed(), [at(60)], "{is_active_short} {pending:?}");
+        assert_eq!(taken == Taken::Postponed, !pending.is_empty());
+    }
+}
+
+#[tokio::test]
+async fn a_short_pool_costs_neither_the_newest_complete_point_nor_a_pending_one() {
+    for pending in [&[60][..], &[60, 120]] {
+        let sites = Sites::at_minutes(&[0], pending).await.keeping_hours(24);
+        sites.active.write("room", "0");
+
+        let (_, reading) = sites.take_with(HistoryInput::default()).await;
+
+        assert!(reading.unwrap().pools[0].is_short());
+        assert_eq!(sites.removed(), [], "{pending:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_pool_whose_space_is_unknown_is_reported_and_stops_no_point() {
+    let sites = Sites::at_minutes(&[0, 60, 120, 180], &[]).await.keeping_hours(24);
+    sites.active.break_call("df", "exit 13");
+
+    let (_, reading) = sites.take_with(HistoryInput::default()).await;
+
+    assert!(reading.unwrap().problem.unwrap().contains("the free space at"));
+    assert_eq!((sites.removed(), sites.active.calls("rbd snap create").len()), (vec![], 1));
+}
+
+#[tokio::test]
+async fn without_a_licence_for_a_second_nexus_a_pinned_point_stays() {
+    let sites = Sites::at_minutes(&[0, 1], &[]).await;
+    sites.active.write(PINS, &at(0).to_string());
+    sites.nexus.inside().server = "Nexus/3.71.0-06 (PRO)";
+
+    sites.take().await.unwrap_err();
+
+    assert_eq!(sites.removed(), [at(1)]);
+}
+
 /// Two sites whose active API server answers only with errors.
 struct Sites {
     active: Site,
     standby: Site,
     nexus: FakeNexus,
+    keep_hourly: u32,
 }
 
 impl Sites {
@@ -101,12 +204,35 @@ impl Sites {
         let [active, standby] = [active, standby].map(|snapshots| {
             let site = Site::with(&["rbd/data"]);
             site.write("rbd/data/snaps", &json!(snapshots).to_string());
+            site.write("stored", "100");
+            site.write("room", "100");
             site
         });
         for call in ["snap rm", "snap create", "mirror image snapshot"] {
             active.break_call(call, "exit 0");
         }
-        Self { active, standby, nexus: FakeNexus::start().await }
+        Self { active, standby, nexus: FakeNexus::start().await, keep_hourly: 0 }
+    }
+
+    /// With the points of these minutes. Each pending one has a mirror snapshot, so that two fill the mirror.
+    async fn at_minutes(complete: &[i64], pending: &[i64]) -> Self {
+        let id = |minute: &i64| at(*minute).taken_ms.unsigned_abs();
+        let copied = complete.last().map_or(0, id) + 1;
+        let points = || complete.iter().map(id).map(point);
+        let sent = pending.iter().map(id).flat_map(|id| [point(id), mirror(id + 1)]);
+        let active: Vec<Value> = points().chain([mirror(copied)]).chain(sent).collect();
+        Self::with(&active, &points().chain([copy(copied, copied)]).collect::<Vec<_>>()).await
+    }
+
+    fn keeping_hours(self, keep_hourly: u32) -> Self {
+        Self { keep_hourly, ..self }
+    }
+
+    /// The points that were removed, oldest first.
+    fn removed(&self) -> Vec<RecoveryPoint> {
+        let calls = self.active.calls("rbd snap rm");
+        let named = calls.iter().map(|call| RecoveryPoint::named(call.rsplit('@').next().unwrap()).unwrap());
+        named.collect::<BTreeSet<_>>().into_iter().collect()
     }
 
     /// The calls that have changed something at the active site.
@@ -119,16 +245,31 @@ impl Sites {
     }
 
     async fn take(&self) -> Result<Taken, StepError> {
+        self.take_with(HistoryInput::default()).await.0
+    }
+
+    /// With an empty state directory each time.
+    async fn take_with(&self, input: HistoryInput) -> (Result<Taken, StepError>, Option<HistoryReading>) {
         let place = format!("{{ url: '{}' }}", self.nexus.url());
         let mut pair = pair(&format!("nexus: {{ primary: {place}, standby: {place}, public: {place} }},"));
         pair.clone.rbd = Some(self.active.settings("").rbd);
+        pair.clone.keep_hourly = self.keep_hourly;
         pair.storage = understudy_config::Storage::Rbd(self.standby.settings(""));
         let (state, (client, _)) = (tempfile::tempdir().unwrap(), server(|_| Reply::Text(502, "it is down")));
         let ctx = ReadContext::new(Arc::new(pair), SiteNames::default());
         let ctx = ReadContext { primary: Some(client), state: state.path().into(), ..ctx };
-        take(&ctx, RecoveryPoint { taken_ms: 2000 }, &[], (&HistoryInput::default(), &mut None), &*self.active.gate)
-            .await
+        let mut reading = None;
+        let taken = take(&ctx, RecoveryPoint { taken_ms: 2000 }, &[], (&input, &mut reading), &*self.active.gate).await;
+        (taken, reading)
     }
+}
+
+fn at(minute: i64) -> RecoveryPoint {
+    RecoveryPoint { taken_ms: minute * 60_000 }
+}
+
+fn pins(changes: &[(i64, bool)]) -> HistoryInput {
+    HistoryInput { drilled: None, pins: changes.iter().map(|(minute, pinned)| (at(*minute), *pinned)).collect() }
 }
 
 /// Its number is its time, too.

@@ -36,7 +36,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 ///
 /// # Errors
 /// [`StepError`] if that cannot be read. The inner error says why there is nothing to compare.
-async fn diverged_at(ctx: &Context) -> Result<Result<Timestamp, String>, StepError> {
+pub(super) async fn diverged_at(ctx: &Context) -> Result<Result<Timestamp, String>, StepError> {
     let site = ctx.standby_site();
     let bundle = ctx.bundle()?;
     let Some(here) = ctx.noted_by(Step::Survey, HERE)? else {

@@ -2,9 +2,9 @@ use std::sync::Arc;
 
 use serde_json::json;
 use understudy_config::Storage;
-use understudy_core::{RunKind, Step, StepInput};
+use understudy_core::{RecoveryPoint, RunKind, Step, StepInput};
 
-use super::{clear, copy, survey};
+use super::{carry, clear, copy, survey};
 use crate::rbd::images_in_use;
 use crate::testing::kube::{Ledger, Shelf, bundle, manifest, server};
 use crate::testing::{context, pair};
@@ -211,4 +211,40 @@ async fn the_image_of_the_active_site_is_copied_and_used_from_then_on() {
     config.pairs.push((*sites.context(Step::Copy, None).pair).clone());
     images_in_use::follow(&mut config).unwrap();
     assert_eq!(config.pairs[0].storage.rbd().unwrap().images, [copy_of]);
+}
+
+#[tokio::test]
+async fn late_uploads_are_searched_from_the_origin_of_the_active_image_or_else_from_the_oldest_recent_point() {
+    const DAY: i64 = 24 * 60;
+    let sites = Sites::with("rbd/data", "rbd/understudy-nexus-5");
+    sites.survey(Some("rbd/data")).await.unwrap();
+    let pod =
+        json!({ "containers": [], "volumes": [{ "name": "v", "persistentVolumeClaim": { "claimName": "data" } }] });
+    sites
+        .shelf
+        .put("/api/v1/namespaces/nexus-dr/pods/nexus-0", json!({ "metadata": { "name": "nexus-0" }, "spec": pod }));
+    let at = |minute: i64| RecoveryPoint { taken_ms: minute * 60_000 };
+    let minutes = (0..7).map(|day| day * DAY).chain([7 * DAY - 60, 7 * DAY - 2, 7 * DAY - 1, 7 * DAY]);
+    let snapshot = |minute| json!({ "id": minute, "name": at(minute).to_string(), "namespace": { "type": "user" } });
+    sites.here.write("rbd/data/snaps", &json!(minutes.map(snapshot).collect::<Vec<_>>()).to_string());
+
+    for (keep_daily, origin, expected) in [
+        (7, None, 7 * DAY - 2),
+        // Without older points, an old one is there because a takeover may have used it.
+        (0, None, 0),
+        (7, Some(3 * DAY), 3 * DAY),
+        (7, Some(7 * DAY), 7 * DAY),
+        // The image has inherited it from an earlier move.
+        (7, Some(5), 7 * DAY - 2),
+    ] {
+        if let Some(minute) = origin {
+            sites.there.write("rbd/understudy-nexus-5/understudy.origin", &at(minute).to_string());
+        }
+        let ctx =
+            sites.context(Step::Carry, None).with(|read| Arc::make_mut(&mut read.pair).clone.keep_daily = keep_daily);
+
+        let diverged = carry::diverged_at(&ctx).await.unwrap().unwrap();
+
+        assert_eq!(diverged.as_millisecond(), at(expected).taken_ms, "{keep_daily} {origin:?}");
+    }
 }

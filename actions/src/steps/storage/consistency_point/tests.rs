@@ -28,7 +28,7 @@ async fn an_image_that_a_return_has_partly_overwritten_is_not_promoted() {
 
     let message = permanent(look_at(&site).await);
 
-    assert!(message.starts_with("a return has partly overwritten rbd/data"), "{message}");
+    assert!(message.starts_with("a return or a restore has partly overwritten rbd/data"), "{message}");
 }
 
 #[tokio::test]
