@@ -12,8 +12,9 @@ fn commands_in(message: &str) -> Vec<String> {
     let Template { literals, .. } = Template::new(message);
     let text = literals.join("{}");
     let commands = text.split('`').skip(1).step_by(2).filter(|quoted| quoted.starts_with("understudy "));
-    // A run is the only argument whose form is checked, except for the step after it.
-    commands.map(|command| command.replace("retry {} {}", "retry {} deploy").replace("{}", "nexus-1")).collect()
+    // A run is the only argument whose form is checked, except for the step after it and the minutes of a loss.
+    let filled = |command: &str| command.replace("retry {} {}", "retry {} deploy").replace("{}m{}", "20m");
+    commands.map(|command| filled(command).replace("{}", "nexus-1")).collect()
 }
 
 #[test]
