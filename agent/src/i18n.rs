@@ -16,7 +16,7 @@ mod request;
 mod texts;
 
 pub use alert::{alert_cause, alert_summary};
-pub(crate) use copy::size;
+pub(crate) use copy::{is_before_proven, size};
 pub use diagnostics::diagnostic;
 pub use language::{Language, capitalized};
 pub use protection::{is_idle, shown_state, site_name};

@@ -391,6 +391,29 @@ pub fn view() -> View {
     }
 }
 
+/// The pair of [`view`] with three recovery points, of which the second is chosen, and a kept snapshot.
+pub fn with_history() -> PairView {
+    let point = |taken_ms, compared, is_first, mib: Option<u64>| PointView {
+        point: RecoveryPoint { taken_ms },
+        compared,
+        drilled: is_first,
+        pinned: is_first,
+        changed_bytes: mib.map(|mib| mib << 20),
+    };
+    let points = vec![
+        point(1_699_992_800_500, PointComparison::Equal, true, Some(300)),
+        point(1_699_996_400_500, PointComparison::Differs, false, Some(12)),
+        point(1_699_999_940_500, PointComparison::NotCompared, false, None),
+    ];
+    let pool =
+        |site, gib: u64| PoolSpace { site, free_bytes: gib << 30, total_bytes: 100 << 30, keep_free_percent: 15 };
+    let pools = vec![pool(Site::Remote, 50), pool(Site::Local, 10)];
+    let history = HistoryView { chosen: Some(points[1].point), points, pools };
+    let mut mirror = mirror_facts();
+    mirror.images[0].kept = vec![KeptSnapshot { taken_s: 1_699_913_600, size_mib: 12 }];
+    PairView { history: Some(history), mirror: Some(mirror), ..view().pairs.remove(0) }
+}
+
 /// Records as entries of a journal, numbered from 1.
 pub fn entries(records: Vec<(Now, Record)>) -> Vec<crate::store::journal::Entry> {
     let entry = |(seq, (at, record))| crate::store::journal::Entry {

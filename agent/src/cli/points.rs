@@ -140,3 +140,55 @@ async fn read(daemon: &Endpoint, pair: &str) -> Result<(PairView, Zoned), Failur
     let now = Timestamp::from_millisecond(view.now.wall_ms).context("failed to read the daemon's time")?;
     Ok((view.pairs.remove(0), now.to_zoned(TimeZone::system())))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::samples::{view, with_history};
+
+    #[test]
+    fn a_time_selects_the_newest_point_at_or_before_it() {
+        let pair = with_history();
+        for (typed, index) in [
+            ("newest", 2),
+            ("2023-11-15 05:13:20 +08:00", 1),
+            ("5:13:19", 0),
+            ("30m ago", 1),
+            ("rbd/a@understudy-point-1699992800500", 0),
+        ] {
+            assert_eq!(choose(&pair, typed, &now()).unwrap(), points(&pair)[index].point, "{typed}");
+        }
+    }
+
+    #[test]
+    fn a_time_without_a_point_is_refused_with_its_remedy() {
+        for (pair, typed, exit, expected) in [
+            (with_history(), "3h", Exit::Usage, "the oldest is of \"2023-11-15 04:13:20 +08:00\""),
+            (with_history(), "today 7:00", Exit::Usage, "it is now 2023-11-15 06:13:21 +08:00"),
+            (with_history(), "noon", Exit::Usage, "write 14:05"),
+            (view().pairs.remove(0), "newest", Exit::Refused, "No recovery point is complete"),
+        ] {
+            let failure = choose(&pair, typed, &now()).unwrap_err();
+
+            assert_eq!(failure.exit, exit, "{typed}");
+            assert!(failure.error.to_string().contains(expected), "{}", failure.error);
+        }
+    }
+
+    #[test]
+    fn a_pin_is_awaited_until_it_shows_or_cannot_come() {
+        let pair = PairView { point_problem: Some("gz is slow".into()), ..with_history() };
+        let (pinned, unpinned, gone) = (points(&pair)[0].point, points(&pair)[1].point, RecoveryPoint { taken_ms: 1 });
+        let at_once = |pair, point, pin| pin_result(pair, point, pin, Duration::ZERO).map(|result| result.is_ok());
+
+        assert_eq!([pinned, unpinned, gone].map(|point| at_once(&pair, point, true)), [Some(true), None, Some(false)]);
+        assert_eq!([pinned, unpinned, gone].map(|point| at_once(&pair, point, false)), [None, Some(true), Some(true)]);
+        assert!(pin_result(&pair, unpinned, true, PINNED_WITHIN).unwrap().unwrap_err().contains("gz is slow"));
+        let unread = view().pairs.remove(0);
+        assert_eq!(at_once(&unread, pinned, false), None);
+    }
+
+    fn now() -> Zoned {
+        "2023-11-15T06:13:21+08:00[+08:00]".parse().unwrap()
+    }
+}

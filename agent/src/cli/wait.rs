@@ -165,6 +165,17 @@ mod tests {
     }
 
     #[test]
+    fn an_inspection_shows_how_to_reach_its_nexus() {
+        let mut run = crate::samples::run();
+        run.steps[0].step = Step::Hold;
+        run.steps[0].status = StepStatus::Running { attempt: 1, since: at(0) };
+
+        let page = changes(&run, Some(&"run kubectl port-forward".into()), &mut BTreeMap::new());
+
+        assert_eq!(&*page, "hold               run kubectl port-forward\n");
+    }
+
+    #[test]
     fn a_question_that_the_run_waits_for_is_told_once_with_the_commands_that_answer_it() {
         let mut pair = view().pairs.remove(0);
         let mut shown = Printed::default();

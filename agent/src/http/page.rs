@@ -14,6 +14,7 @@ mod note;
 mod overview;
 mod pair;
 mod period;
+mod points;
 mod probes;
 mod report;
 mod run;

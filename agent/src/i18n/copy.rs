@@ -1,6 +1,6 @@
 //! What the comparison of the copy has found, in words: the same in `status`, the web UI, approval requests and reports.
 
-use understudy_core::{CopyState, CopyStatus};
+use understudy_core::{CopyState, CopyStatus, RunKind};
 
 use super::language::{Language, messages};
 
@@ -17,6 +17,7 @@ messages! {
     uses_proven_point: "The recovery point that is used is proven equal.", "所用的恢复点已证实与源一致。";
     uses_older_than_unproven(cost): "A proven recovery point is used. It is {cost} older than the newest one, which is not compared.", "使用已证实的恢复点。它比尚未比较的最新恢复点早 {cost}。";
     uses_older_than_damaged(cost): "A proven recovery point is used. It is {cost} older than the newest one, which lacks data.", "使用已证实的恢复点。它比缺少数据的最新恢复点早 {cost}。";
+    data_is_older: "It is an older recovery point, not the newest.", "这是较早的恢复点，而非最新的。";
     uses_unproven: "The newest data is not compared.", "最新的数据尚未比较。";
 }
 
@@ -53,6 +54,11 @@ impl Language {
         };
         format!("{used} {}", self.comparison_words(copy, when))
     }
+}
+
+/// Whether a takeover uses a point before the proven one, so that `copy` does not say whether its data was compared.
+pub(crate) fn is_before_proven(copy: &CopyStatus, kind: RunKind, data_ms: Option<i64>) -> bool {
+    kind.is_takeover() && data_ms.zip(copy.proven).is_some_and(|(data_ms, proven)| data_ms < proven.taken_ms)
 }
 
 /// Rounded up, so that a small amount is not shown as none.

@@ -7,6 +7,16 @@ use super::language::{Language, messages};
 use super::protection::site_name;
 
 messages! {
+    recovery_points: "Recovery points", "恢复点";
+    points_reach(count, age): "{count}, the oldest of {age}", "共 {count} 个，最早的在 {age}";
+    points_in_short(reach, size): "{reach}; about {size} at each site", "{reach}；每个站点约占 {size}";
+    uses_older_point(time): "A failover uses the older recovery point of {time}, and loses what came after it.", "故障切换将使用 {time}的较早恢复点，此后的数据会丢失。";
+    compared_column: "Compared", "比较";
+    drilled_column: "Drilled", "已演练";
+    pinned_column: "Pinned", "已固定";
+    changed_column: "Changed", "变更量";
+    point_chosen: "a failover uses this one", "故障切换将使用此恢复点";
+    kept_snapshots: "Snapshots that a return has kept", "切回时保留的快照";
     point_equal: "equal", "一致";
     point_differs: "DIFFERS", "不一致";
     point_yes: "yes", "是";
@@ -21,6 +31,21 @@ messages! {
 }
 
 impl Language {
+    /// How many points there are, how far back they reach, and their space.
+    pub(crate) fn history_words(self, history: &HistoryView, now_ms: i64) -> String {
+        let oldest_ms = history.points.first().map_or(now_ms, |oldest| oldest.point.taken_ms);
+        let age = self.time_ago(u64::try_from(now_ms.saturating_sub(oldest_ms)).unwrap_or(0));
+        let reach = self.points_reach(history.points.len(), age);
+        history.changed_bytes().map(|bytes| self.points_in_short(&reach, size(bytes))).unwrap_or(reach)
+    }
+
+    /// That a failover would not use the newest point, if that is so.
+    pub(crate) fn choice_words(self, pair: &PairView, now_ms: i64) -> Option<String> {
+        let history = pair.history.as_ref().filter(|_| pair.role == Role::AtRemote)?;
+        let older = history.chosen.filter(|chosen| history.points.iter().any(|other| other.point > *chosen))?;
+        Some(self.uses_older_point(self.moment(older.taken_ms, now_ms)))
+    }
+
     /// Whether the point was compared, drilled and pinned, and what has changed until the next one.
     pub(crate) fn point_cells(self, point: &PointView) -> [String; 4] {
         let compared = match point.compared {

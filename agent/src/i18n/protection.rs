@@ -2,7 +2,7 @@
 
 use understudy_core::{
     Concern, Gate, OperatorCommand, PairView, ProtectionState, Purpose, Reading, Reason, RecoveryEstimate, Role,
-    SignalView, Site, Step, StepStatus,
+    SignalView, Site, Step, StepStatus, VolumeState,
 };
 use understudy_words::text::date_time;
 
@@ -24,6 +24,7 @@ messages! {
     old_site_not_fenced(site): "{site} has confirmed no fence. Users who can still reach it may upload there.", "{site} 的隔离未得到确认。仍能访问它的用户可能继续向其上传。";
     time_and_age(time, age): "{time} ({age} ago)", "{time}（{age}前）";
     wrong_volume(active): "There is no standby: the mirrored image does not hold the data of Nexus at {active}.", "没有备用站点：被镜像的卷不包含 {active} 的 Nexus 的数据。";
+    partly_overwritten(active): "A restore or a return has partly overwritten the image at {active}. Nexus must not start on it.", "还原或切回已部分覆盖 {active} 的镜像。不得在其上启动 Nexus。";
     stray_clone(standby): "No failover can start: an earlier clone is in the way at {standby}. Declare which site is active.", "无法启动故障切换：{standby} 上留有先前的克隆卷。请声明哪个站点是主用站点。";
     users_not_served(site): "Users are not served at {site}.", "{site} 无法为用户提供服务。";
     approval_pending: "An approval request waits for an answer.", "有一项审批请求等待答复。";
@@ -102,6 +103,10 @@ pub fn shown_state(signal: &SignalView) -> Reading {
     if signal.state == Reading::Unknown(Reason::NotYet) { signal.last } else { signal.state }
 }
 
+fn is_overwritten(pair: &PairView) -> bool {
+    pair.reading.iter().any(|reading| matches!(reading.sites.at(Site::Remote).volume, VolumeState::Overwritten { .. }))
+}
+
 impl Language {
     /// The one word.
     pub(crate) fn state(self, state: ProtectionState) -> &'static str {
@@ -142,6 +147,7 @@ impl Language {
             Concern::StandbyWritable => {
                 self.standby_writable(site_name(pair, active.other(), self), site_name(pair, active, self))
             }
+            Concern::WrongVolume if is_overwritten(pair) => self.partly_overwritten(remote),
             Concern::WrongVolume => self.wrong_volume(remote),
             Concern::StrayClone { .. } => self.stray_clone(local),
             Concern::Outage | Concern::ProbesNotUp if let Some(outage) = &pair.protection.outage => {

@@ -97,7 +97,7 @@ messages! {
     time_by_state: "Time by state", "各状态时间";
     loss_chart: "Highest possible loss of each day, while the active site was up", "主用站点正常期间，每日最大的可能丢失量";
     loss_chart_words(worst, days): "The highest value was {worst}. Days above the target: {days}. The loss of a failover is listed with it below.", "最高值为 {worst}。超出目标的天数：{days}。故障切换的丢失量见下方相应条目。";
-    failovers_and_moves: "Failovers and planned moves", "故障切换与计划切换";
+    failovers_and_moves: "Failovers, planned moves and restores", "故障切换、计划切换与还原";
     drills: "Drills", "演练";
     approvals: "Approvals", "审批";
     none_in_period: "None in this period.", "该期间内没有。";

@@ -3,6 +3,7 @@
 
 use understudy_core::{CopyState, FenceOutlook, LossBound, OutageFacts, Request, RequestKind, RunKind, SiteNames};
 
+use super::copy::is_before_proven;
 use super::language::{Language, capitalized, messages};
 
 messages! {
@@ -129,6 +130,7 @@ impl Language {
             (true, CopyState::Differs) => self.data_avoids_damage(),
             (true, _) => self.data_is_proven(),
             (false, CopyState::Differs) => self.data_is_damaged(),
+            (false, _) if is_before_proven(copy, request.kind, request.data_wall_ms()) => self.data_is_older(),
             (false, _) => self.data_is_unproven(),
         });
         let promotion = request.bound_on_clone.map(|loss| self.clone_loses_more(self.loss(loss)));
@@ -177,6 +179,16 @@ mod tests {
         assert!(
             text(&request, Language::Chinese).starts_with("故障: gz 的 Nexus、Kubernetes 和 Ceph 均无应答，开始于")
         );
+    }
+
+    #[test]
+    fn a_point_before_the_proven_one_is_called_older_and_not_unproven() {
+        let proven = Some(understudy_core::RecoveryPoint { taken_ms: 1_700_000_060_000 });
+        let copy = Some(CopyStatus { uses_proven: false, proven, ..copy() });
+
+        let text = text(&Request { kind: RunKind::Takeover, copy, ..request() }, Language::English);
+
+        assert!(text.contains("<1700000000000>. It is an older recovery point, not the newest.\n"), "{text}");
     }
 
     #[test]

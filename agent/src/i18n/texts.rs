@@ -39,6 +39,7 @@ messages! {
     run_failover(site): "Failover to {site}", "故障切换到 {site}";
     run_reroute(site): "Users are routed to {site}", "将用户引导到 {site}";
     run_drill(site): "Drill at {site}", "在 {site} 演练";
+    run_inspect(site): "Inspection of older data at {site}", "在 {site} 查看较早的数据";
     run_return(site): "Return to {site}", "切回 {site}";
     run_switchover(site): "Switchover to {site}", "计划切换到 {site}";
     run_restore(site): "Restore of {site} to a recovery point", "将 {site} 还原到恢复点";
@@ -240,7 +241,8 @@ impl Language {
         match kind {
             RunKind::Failover | RunKind::Takeover => self.run_failover(to),
             RunKind::Reroute => self.run_reroute(to),
-            RunKind::Drill | RunKind::Inspect => self.run_drill(to),
+            RunKind::Drill => self.run_drill(to),
+            RunKind::Inspect => self.run_inspect(to),
             RunKind::Return | RunKind::ReturnByPromote => self.run_return(from),
             RunKind::Switchover | RunKind::SwitchoverByPromote => self.run_switchover(to),
             RunKind::Restore | RunKind::RestoreUnchecked => self.run_restore(from),

@@ -17,7 +17,7 @@ pub fn page(pair: &PairView, now: &Zoned) -> Page {
         let mut rows =
             vec![["time", "age", "compared", "drilled", "pinned", "changed", "name"].map(String::from).into()];
         rows.extend(history.points.iter().map(|listed| {
-            let chosen = (history.chosen == Some(listed.point)).then(|| "<- a failover uses this one".to_owned());
+            let chosen = (history.chosen == Some(listed.point)).then(|| format!("<- {}", English.point_chosen()));
             let cells = when(listed.point.taken_ms).into_iter().chain(English.point_cells(listed));
             cells.chain([listed.point.to_string()]).chain(chosen).collect::<Vec<_>>()
         }));
@@ -34,7 +34,7 @@ pub fn page(pair: &PairView, now: &Zoned) -> Page {
     let rows: Vec<_> = kept(pair).map(row).collect();
     if !rows.is_empty() {
         page.line("");
-        page.line("Snapshots that a return has kept:");
+        page.line(format!("{}:", English.kept_snapshots()));
         page.table("", &rows);
     }
     page
@@ -64,4 +64,59 @@ pub fn points(pair: &PairView) -> &[PointView] {
 
 fn kept(pair: &PairView) -> impl Iterator<Item = &KeptSnapshot> {
     pair.mirror.iter().flat_map(|mirror| &mirror.images).flat_map(|image| &image.kept)
+}
+
+#[cfg(test)]
+mod tests {
+    use understudy_core::{DrillState, DrillStatus, Role};
+
+    use super::*;
+    use crate::samples::{drill_status, view, with_history};
+
+    #[test]
+    fn the_table_has_each_point_the_space_and_the_kept_snapshots() {
+        assert_eq!(
+            &*page(&with_history(), &now()),
+            "\
+time                        age         compared  drilled  pinned  changed  name
+2023-11-15 04:13:20 +08:00  2 h 00 min  equal     yes      yes     300 MiB  understudy-point-1699992800500
+2023-11-15 05:13:20 +08:00  1 h 00 min  DIFFERS   -        -       12 MiB   understudy-point-1699996400500  <- a failover uses this one
+2023-11-15 06:12:20 +08:00  1 min 00 s  -         -        -       -        understudy-point-1699999940500
+
+The older points take about 312 MiB at each site.
+The pool at gz has 50 GiB of 100 GiB free.
+The pool at sh has 10 GiB of 100 GiB free.
+That is less than 15 %, so the oldest unpinned points are removed.
+
+Snapshots that a return has kept:
+2023-11-14 06:13:20 +08:00  1 d 00 h  12 MiB  understudy-kept-1699913600-12MiB
+"
+        );
+    }
+
+    #[test]
+    fn a_program_gets_the_names_that_the_commands_take() {
+        let json = json(&with_history());
+
+        assert_eq!(json["points"][0]["name"], "understudy-point-1699992800500");
+        assert_eq!(json["kept"][0]["name"], "understudy-kept-1699913600-12MiB");
+        assert_eq!(json["chosen"], json["points"][1]["point"]);
+    }
+
+    #[test]
+    fn without_points_it_says_why() {
+        let pair = view().pairs.remove(0);
+        let promotes = Some(DrillStatus { on_copy: true, ..drill_status(DrillState::Passed) });
+        for (pair, expected) in [
+            (PairView { role: Role::AtLocal, ..pair.clone() }, "sh does not stand by"),
+            (PairView { drill_status: promotes, ..pair.clone() }, "only with `takeover: clone`"),
+            (pair, "No recovery point is complete at sh yet"),
+        ] {
+            assert!(page(&pair, &now()).contains(expected), "{expected}");
+        }
+    }
+
+    fn now() -> Zoned {
+        "2023-11-15T06:13:21+08:00[+08:00]".parse().unwrap()
+    }
 }

@@ -20,6 +20,7 @@ pub(super) fn pair_page(
     let mut lines = vec![headline(pair)];
     lines.extend(English.assurance(pair).map(|text| format!("  {text}")));
     lines.extend(reasons(pair, now));
+    lines.extend(English.choice_words(pair, now.wall_ms).map(|text| format!("  {text}")));
     lines.extend(request_lines(pair, now));
     lines.extend(holds(pair));
     lines.extend(alerts(pair, now, complete));

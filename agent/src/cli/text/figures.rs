@@ -41,6 +41,7 @@ fn data_facts(pair: &PairView, now: Now) -> Vec<(&'static str, String)> {
         .unwrap_or_default();
     let pace = pair.points_every_ms.map(|ms| format!(", one every {}", duration(ms))).unwrap_or_default();
     facts.extend(pair.point.map(|point| ("recovery point", format!("{} ago{pace}{used}", ago(point.taken_ms)))));
+    facts.extend(pair.history.iter().map(|history| ("all points", English.history_words(history, now.wall_ms))));
     facts.extend(pair.point_problem.as_ref().map(|why| ("NO NEW POINT", why.clone())));
     if let Some(copy) = &pair.copy {
         facts.push(("copy", English.comparison_words(copy, |at| format!("{} ago", ago(at)))));

@@ -25,6 +25,29 @@ fn a_status_shows_signals_hold_down_loss_witnesses_and_closed_gates() {
 }
 
 #[test]
+fn a_status_says_how_far_the_points_reach_and_that_a_failover_uses_an_older_one() {
+    let mut status = status(|pair| *pair = crate::samples::with_history());
+    let text = status_text(&status, false);
+    let history = status.view.pairs[0].history.as_mut().unwrap();
+    history.chosen = Some(history.points[2].point);
+
+    assert!(text.contains("3, the oldest of 2 h 00 min ago; about 312 MiB at each site"), "{text}");
+    assert!(text.contains("A failover uses the older recovery point of 2023-11-14 21:13:20 UTC"), "{text}");
+    assert!(!status_text(&status, false).contains("older recovery point"));
+}
+
+#[test]
+fn a_short_status_says_how_to_reach_the_nexus_of_an_inspection() {
+    let mut run = crate::samples::run();
+    run.steps[0].step = Step::Hold;
+    run.steps[0].status = StepStatus::Running { attempt: 1, since: at(0) };
+    let mut status = status(|pair| pair.run = Some(run));
+    status.progress.insert("nexus".into(), [(Step::Hold, "run kubectl port-forward".into())].into());
+
+    assert!(status_text(&status, false).contains("run kubectl port-forward"));
+}
+
+#[test]
 fn a_status_says_which_exported_objects_a_failover_would_use() {
     let mut status = status(|_| {});
     assert!(!verbose(&status).contains("exported objects"));

@@ -171,6 +171,9 @@ impl Action {
         match self {
             Self::Retry => language.retry_effect(step),
             Self::Skip => language.skip_effect(step),
+            Self::Abandon if open_run(pair).is_some_and(|run| run.kind.is_restore() && run.is_past_no_return()) => {
+                language.abandon_restore_effect().into()
+            }
             Self::Abandon if open_run(pair).is_some_and(Run::is_past_no_return) => {
                 language.abandon_late_effect().into()
             }

@@ -13,6 +13,7 @@ use super::actions::{Action, buttons};
 use super::days::{Days, recent};
 use super::frame::{Page, Reader};
 use super::overview::notes;
+use super::points::points;
 use super::probes::{Traces, probes};
 use super::sites::sites;
 use super::state::Tone;
@@ -45,6 +46,7 @@ pub fn pair(status: &Status, pair: &PairView, traces: &Traces, days: &Days, read
         ("run", early),
         ("targets", Some(targets(pair, days, now, language))),
         ("sites", moves.then(|| sites(pair, now, language))),
+        ("points", points(pair, now, language)),
         ("actions", actions(pair, reader)),
         ("alerts", alerts(pair, language)),
         ("warnings", warnings(pair, language)),
@@ -91,6 +93,7 @@ fn head(pair: &PairView, now: Now, reader: &Reader) -> Markup {
                     ul.small { @for finding in findings { li { (diagnostic(finding, language)) } } }
                 }
             }
+            @if let Some(choice) = language.choice_words(pair, now.wall_ms) { p { strong { (choice) } } }
             @if let Some(advice) = language.advice(pair) { p.advice { (one_line(&advice)) } }
             (buttons(pair, &remedies, true, reader))
             @if let Some(command) = protection.next.as_ref().filter(|_| !has_button) {

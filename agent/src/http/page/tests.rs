@@ -53,6 +53,21 @@ fn whatever_others_have_said_stays_text_on_every_page() {
 }
 
 #[test]
+fn the_page_of_a_pair_lists_its_points_and_names_an_older_one_that_a_failover_uses() {
+    let status = status(|pair| *pair = crate::samples::with_history());
+    let page = |language| pair(&status, &status.view.pairs[0], &BTreeMap::new(), &Days::new(), &reader(language));
+
+    for (language, parts) in [
+        (Language::English, ["2023-11-14 20:13:20 UTC", "DIFFERS", "uses the older recovery point", "about 312 MiB"]),
+        (Language::Chinese, ["understudy-kept-1699913600-12MiB", "不一致", "较早恢复点", "约占 312 MiB"]),
+    ] {
+        let page = page(language);
+
+        assert!(parts.iter().all(|part| page.contains(part)), "{page}");
+    }
+}
+
+#[test]
 fn a_page_needs_nothing_but_itself() {
     let status = status(|_| {});
     let reader = reader(Language::English);

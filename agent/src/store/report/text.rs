@@ -7,6 +7,7 @@ use understudy_words::text::{Page, date_time, duration, time_of_day};
 use super::content::{OldSiteReport, Outcome, Report, StepReport};
 use super::lost::ArtifactList;
 use crate::i18n::Language::{self, English};
+use crate::i18n::is_before_proven;
 
 /// A line of a report: its name, its value, and a diagnostic text that follows the value and may be empty.
 pub type Fact<'a> = (&'static str, String, &'a str);
@@ -86,7 +87,7 @@ impl Report {
             facts.push((language.loss_accepted(), language.no_loss().into(), ""));
             return facts;
         }
-        // A drill fences nothing, and a planned run needs no consent to a loss.
+        // A drill and a restore fence nothing, and a planned move needs no consent to a loss.
         let is_isolated = self.kind.is_isolated();
         let fence = match &self.fence {
             None => (language.fencing(), language.fence_not_done().into(), ""),
@@ -97,7 +98,7 @@ impl Report {
                 (language.fencing(), language.fence_confirmed(time_of_day(*at_wall_ms)), how.as_str())
             }
         };
-        facts.extend((!is_isolated).then_some(fence));
+        facts.extend((!is_isolated && !self.kind.is_restore()).then_some(fence));
         let is_failover = !is_isolated && !matches!(self.authority, Authority::Commanded { .. });
         facts.extend(is_failover.then(|| (language.loss_accepted(), language.accepted(self.loss.accepted), "")));
         facts.extend(self.loss.bound.map(|bound| language.loss(bound)).map(|loss| {
@@ -105,9 +106,12 @@ impl Report {
             (language.possible_loss(), loss, "")
         }));
         facts.extend(self.loss.points.iter().map(|point| (language.data(), language.data_words(point), "")));
-        facts.extend(
-            self.copy.iter().map(|copy| (language.copy_label(), language.failover_copy_words(copy, date_time), "")),
-        );
+        let data_ms = self.loss.points.first().and_then(|point| point.source_time_ms);
+        let copy = self.copy.iter().map(|copy| match is_before_proven(copy, self.kind, data_ms) {
+            true => format!("{} {}", language.data_is_older(), language.comparison_words(copy, date_time)),
+            false => language.failover_copy_words(copy, date_time),
+        });
+        facts.extend(copy.map(|words| (language.copy_label(), words, "")));
         facts.extend(self.answers.iter().map(|one| {
             let words = language.answer_words(&one.by, one.request.as_str(), &one.answer);
             (language.answer(), format!("{} {words}", time_of_day(one.at_wall_ms)), "")
