@@ -95,7 +95,8 @@ impl Pair {
         if self.open_run().is_some_and(|run| run.steps.contains_key(&Step::CopyBack) && run.was_begun(Step::Carry)) {
             return false;
         }
-        let moving = self.open_run().is_some_and(|run| run.is_moving() && !run.returns());
+        let moving =
+            self.open_run().is_some_and(|run| run.is_moving() && !run.returns() && !run.was_begun(Step::Overwrite));
         self.role == Role::AtLocal && !self.at_home || self.incomplete_run.is_some() || moving
     }
 

@@ -9,7 +9,8 @@ use super::gates::refuse_if_closed;
 use super::points::leaves_image_alone;
 use crate::detect::{Measured, PairContext};
 use crate::model::{
-    Alert, AlertKind, Command, Consent, MAX_PINS, Mode, Phase, Record, RecoveryPoint, Refusal, Role, Site, Verdict,
+    Alert, AlertKind, Command, Consent, MAX_PINS, Mode, Phase, Record, RecoveryPoint, Refusal, Request, Role, Run,
+    Site, Verdict,
 };
 use crate::run::RunState;
 
@@ -53,7 +54,10 @@ impl PairContext<'_> {
         }
         refuse_if_closed(&[self.mode_gate(false), self.pause_gate(), self.lease_gate()])?;
         self.journal(Record::PinRequested { pair: self.name(), point, pinned, consent });
-        self.watch.history.pins.push((point, pinned));
+        let seen = &mut self.watch.history;
+        seen.pins.retain(|(other, _)| *other != point);
+        seen.pins.push((point, pinned));
+        seen.has_new_pins = true;
         Ok(if pinned { format!("pinning {point} at {there}") } else { format!("unpinning {point} at {there}") })
     }
 
@@ -72,17 +76,27 @@ impl PairContext<'_> {
                 "{there} is up: `understudy restore {pair} {point}` takes it back to that point"
             )));
         }
+        let why = "an operator chose another recovery point";
+        let uses_it = |run: &Run| run.named_point().or(run.cloned_point()) == Some(point);
         match self.durable.open_run() {
             Some(run) if run.is_moving() => {
                 return Err(Refusal::new(format!("run {} is open: wait until it has ended", run.id)));
             }
-            Some(run) if run.is_preparing() && run.phase == Phase::Forward && run.cloned_point() != Some(point) => {
-                let why = "an operator chose another recovery point";
+            Some(run) if run.is_preparing() && run.phase == Phase::Forward && !uses_it(run) => {
                 self.void_request(why);
                 memory.stop(self, why);
             }
             _ => {}
         }
+        let names_it = |request: &Request| {
+            request.kind.is_takeover()
+                && request.evidence.points.iter().all(|one| one.source_time_ms == Some(point.taken_ms))
+        };
+        if !self.durable.request.as_ref().is_some_and(names_it) {
+            self.void_request(why);
+        }
+        let given_up = self.durable.run.as_ref().filter(|run| run.phase != Phase::Forward);
+        self.watch.history.superseded = given_up.map(|run| run.id.clone());
         self.journal(Record::PointChosen { pair, point: Some(point), by: Some(consent) });
         Ok(format!("a failover in this outage uses {point}. Its possible loss is {}", self.bound_on(point)))
     }

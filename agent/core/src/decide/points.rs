@@ -19,8 +19,7 @@ impl PairContext<'_> {
             points.healthy = self.durable.point;
         }
         let is_due = !points.under_way
-            && (points.requested_ms.is_none_or(|at| self.now.since(at) >= *every)
-                || !self.watch.history.pins.is_empty());
+            && (points.requested_ms.is_none_or(|at| self.now.since(at) >= *every) || self.watch.history.has_new_pins);
         if !is_due
             || !self.may_write()
             || !self.durable.open_run().is_none_or(leaves_image_alone)
@@ -35,7 +34,8 @@ impl PairContext<'_> {
         self.note_health_at(point);
         self.journal(Record::PointBegun { pair: self.name(), point, protected: Some(protected.clone()) });
         let drilled = self.durable.history.drilled.last().copied();
-        let history = HistoryInput { drilled, pins: std::mem::take(&mut self.watch.history.pins) };
+        let history = HistoryInput { drilled, pins: self.watch.history.pins.clone() };
+        self.watch.history.has_new_pins = false;
         self.out.push(Command::TakePoint { pair: self.id, point, protected, history, epoch: self.durable.epoch });
     }
 

@@ -66,7 +66,12 @@ impl PairContext<'_> {
 
     /// The pins and the pools were read.
     pub(crate) fn read_history(&mut self, reading: HistoryReading) {
+        let listed = self.listed_points().to_vec();
         let seen = &mut self.watch.history;
+        let is_open = |(point, pinned): &(RecoveryPoint, bool)| {
+            listed.contains(point) && reading.pinned.contains(point) != *pinned
+        };
+        seen.pins.retain(is_open);
         seen.unread_since = reading.problem.as_ref().map(|_| seen.unread_since.unwrap_or(self.now));
         seen.reading = Some(reading);
         self.record_history();
@@ -81,7 +86,9 @@ impl PairContext<'_> {
     pub(crate) fn step_back_from(&mut self, damaged: RecoveryPoint) {
         let Some(position) = self.listed_points().iter().position(|point| *point == damaged) else { return };
         let is_sound = |point: &RecoveryPoint| !self.durable.history.differing.contains(point);
-        let point = self.listed_points()[..position].iter().copied().rfind(is_sound);
+        let older = &self.listed_points()[..position];
+        // A point that may lack data is the last resort. It must be chosen too, so that the request calls its loss unknown.
+        let point = older.iter().copied().rfind(is_sound).or(older.last().copied());
         if point == self.durable.chosen {
             return;
         }

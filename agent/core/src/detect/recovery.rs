@@ -78,11 +78,9 @@ impl PairContext<'_> {
         // Nor does a proven point that was abandoned when it was ready: a promotion would use the copy that differs.
         let has_worked = |run: &Run| run.avoids_damage() && run.ready_at().is_some();
         let was_declined = |run: &Run| run.is_preparing() && (is_denied(run) || has_worked(run));
-        let chosen = self.chosen_point();
-        let was_of_another_point = |run: &Run| chosen.is_some() && chosen != run.named_point();
-        self.tried(RunKind::Takeover)
-            .is_some_and(|run| !is_outdated(run) && !was_declined(run) && !was_of_another_point(run))
-            && self.damaged_point().is_none()
+        let is_superseded = |run: &Run| self.watch.history.superseded.as_ref() == Some(&run.id);
+        self.tried(RunKind::Takeover).is_some_and(|run| !is_outdated(run) && !was_declined(run) && !is_superseded(run))
+            && self.damaged_point().is_none_or(|damaged| self.listed_points().first() == Some(&damaged))
     }
 
     /// The last run, if it has this kind, belongs to this outage, and has ended without success.

@@ -52,8 +52,12 @@ pub(crate) struct Points {
 pub(crate) struct SeenHistory {
     /// The points that were found equal at both sites.
     pub equal: BTreeSet<RecoveryPoint>,
-    /// The points to pin (true) or unpin with the next recovery point.
+    /// The points to pin (true) or unpin with each recovery point, until a reading shows that it was done.
     pub pins: Vec<(RecoveryPoint, bool)>,
+    /// Whether one of them was not sent yet.
+    pub has_new_pins: bool,
+    /// The run that was given up before an operator last chose a point. Its failure says nothing against that choice.
+    pub superseded: Option<RunId>,
     /// The last reading of pins and pools.
     pub reading: Option<HistoryReading>,
     /// Since when each reading has lacked a pool.

@@ -4,9 +4,7 @@
 use super::recheck::excess_loss;
 use super::state::RunState;
 use crate::detect::PairContext;
-use crate::model::{
-    Command, Ending, Mode, Now, PageKind, Phase, Record, Role, Run, RunId, Site, Step, StepStatus, note,
-};
+use crate::model::{Command, Ending, Mode, PageKind, Phase, Record, Role, Run, RunId, Site, Step, StepStatus, note};
 
 impl RunState {
     /// Cancels the run at any step before the point of no return: on a sign of life (S4, S2), on a possible loss above
@@ -23,8 +21,19 @@ impl RunState {
             let image = pair.differing_images().next().filter(|_| run.kind.is_switchover())?;
             Some(format!("the copy of {image} lacks data: run `understudy repair {}` first", pair.name()))
         };
-        if let Some(why) = observes.or_else(forbidden).or_else(damaged).or_else(|| outdated_consent(run, pair.now)) {
+        if let Some(why) = observes.or_else(forbidden).or_else(damaged) {
             self.stop(pair, &why);
+        }
+    }
+
+    /// Cancels a restore that would undo more than was accepted: it was delayed, or its journal is old (X9).
+    pub(super) fn stop_outdated_restore(&mut self, pair: &mut PairContext<'_>) {
+        let Some(run) = pair.durable.open_run().filter(|run| run.kind.is_restore() && !run.is_past_no_return()) else {
+            return;
+        };
+        let accepted_ms = run.noted(Step::Survey, &note::ACCEPTED_MS).unwrap_or(0);
+        if run.named_point().is_some_and(|point| pair.now.wall_ms.abs_diff(point.taken_ms) > accepted_ms) {
+            self.stop(pair, "by now it would undo more than was accepted. Run `understudy restore` again");
         }
     }
 
@@ -165,14 +174,6 @@ impl PairContext<'_> {
             ),
         }
     }
-}
-
-/// Why a restore may not overwrite anything any more: it was delayed, or its journal is old (X9).
-fn outdated_consent(run: &Run, now: Now) -> Option<String> {
-    let point = run.named_point().filter(|_| run.kind.is_restore())?;
-    let accepted_ms = run.noted(Step::Survey, &note::ACCEPTED_MS).unwrap_or(0);
-    (now.wall_ms.abs_diff(point.taken_ms) > accepted_ms)
-        .then(|| "by now it would undo more than was accepted. Run `understudy restore` again".into())
 }
 
 /// Pages that a failover was cancelled: which site is active now, and which copies may be damaged.

@@ -9,6 +9,7 @@ impl RunState {
     /// Does whatever the open run requires now. Called after every event.
     pub(crate) fn drive(&mut self, pair: &mut PairContext<'_>) {
         self.stop_return_by_files(pair);
+        self.stop_outdated_restore(pair);
         pair.follow_return();
         self.send_again(pair);
         self.report_waits(pair);
