@@ -17,6 +17,7 @@ mod end_to_end;
 mod failback;
 mod fencing;
 mod following;
+mod history;
 mod incomplete;
 mod invalidated;
 mod loss;

@@ -4,6 +4,7 @@
 //! The core starts the steps, and [`Sites`] applies their effects to the data. No acknowledged upload may disappear
 //! from the site that serves users unless a failover has declared its loss, and each must still exist somewhere (X8).
 
+mod restores;
 mod sites;
 
 use std::collections::BTreeSet;
@@ -26,8 +27,9 @@ fn no_upload_is_lost_beyond_the_loss_that_was_named() {
         interrupted.extend(played.interrupted);
     }
 
-    // The route of a pair without data is the only thing that a reroute moves.
-    for kind in RunKind::ALL.into_iter().filter(|kind| *kind != RunKind::Reroute).map(|kind| format!("{kind:?}")) {
+    // The route of a pair without data is the only thing that a reroute moves. Restores have their own simulation.
+    let is_played = |kind: &RunKind| *kind != RunKind::Reroute && !kind.is_restore();
+    for kind in RunKind::ALL.into_iter().filter(is_played).map(|kind| format!("{kind:?}")) {
         assert!(succeeded.contains(&kind), "no {kind} has succeeded");
         for site in ["Local", "Remote"] {
             assert!(interrupted.contains(&format!("{kind} {site}")), "{site} was never down during a {kind}");

@@ -70,6 +70,8 @@ pub struct World {
     pub advancing: bool,
     /// The newest recovery point that is complete at the standby site.
     pub point: Option<RecoveryPoint>,
+    /// All of them, oldest first. Empty in tests that need only the newest.
+    pub points: Vec<RecoveryPoint>,
     tickets: u64,
 }
 
@@ -96,6 +98,7 @@ impl World {
             primary: false,
             advancing: false,
             point: None,
+            points: vec![],
             tickets: 0,
         };
         world.resume(state);
@@ -117,6 +120,22 @@ impl World {
         world.point = Some(RecoveryPoint { taken_ms: world.now.wall_ms - 5000 });
         world.run(2);
         world
+    }
+
+    /// The pair is healthy, and has recovery points that are so many minutes old. None is being taken.
+    pub fn with_points(policy: Policy, minutes: &[i64]) -> Self {
+        let mut world = Self::healthy(policy);
+        let now_ms = world.now.wall_ms;
+        world.list(minutes.iter().map(|age| RecoveryPoint { taken_ms: now_ms - age * 60_000 }).collect());
+        world.event(Event::PointTaken { pair: PAIR, problem: None });
+        world.run(2);
+        world
+    }
+
+    /// Sets the recovery points that the next readings show.
+    pub fn list(&mut self, points: Vec<RecoveryPoint>) {
+        self.point = points.last().copied();
+        self.points = points;
     }
 
     fn resume(&mut self, state: State) {
@@ -228,7 +247,7 @@ impl World {
             half_demoted: false,
             id: None,
             recovery: self.point,
-            points: Vec::new(),
+            points: self.points.clone(),
             kept: Vec::new(),
         }
     }
@@ -325,6 +344,7 @@ impl World {
             Step::Clone => {
                 let preference = self.run_state().preference();
                 let point = self.point.map(|newest| preference.map_or(newest, |preference| preference.choose(newest)));
+                let point = self.run_state().named_point().or(point);
                 Finding::Cloned(point.map(|point| ImagePoint::cloned("rbd/data".into(), point)).into_iter().collect())
             }
             Step::Verify => Finding::Nonce("dr-canary/nonce".into()),
@@ -464,6 +484,11 @@ pub fn down_and_asked() -> World {
 /// An approval that accepts no extra risk.
 pub fn approve(request: RequestId) -> OperatorCommand {
     OperatorCommand::Approve { request, accept_unfenced: None, accept_loss_ms: None, reason: None }
+}
+
+/// A restore that tries Nexus on `point` first.
+pub fn restore(point: RecoveryPoint, accept_loss_ms: Option<u64>) -> OperatorCommand {
+    OperatorCommand::Restore { reason: "the database is damaged".into(), point, accept_loss_ms, no_check: false }
 }
 
 /// The machine reboots, and its wall clock advances by `wall_ms`.
