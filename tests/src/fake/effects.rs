@@ -26,6 +26,10 @@ pub enum Kind {
     Snapshot,
     /// A clone of an image was made or removed.
     Clone,
+    /// A key in the metadata of an image was set or removed.
+    Metadata,
+    /// Blocks of an image were overwritten by command.
+    Write,
     /// A schedule of mirror snapshots was added or removed.
     Schedule,
     /// An image was flagged for a resync.

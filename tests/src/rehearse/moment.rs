@@ -66,6 +66,7 @@ impl Moment {
             "SourceTime",
             "ClockError",
             "Compared",
+            "HistoryChanged",
             "Recording",
             "Doubt",
             "Round",
@@ -124,8 +125,9 @@ pub fn effect_label(effect: &Effect) -> String {
         return format!("{kind:?} {place}");
     }
     // A uid or a time follows these.
-    let varies_from =
-        ["/pvc-", "@understudy-base-", "csi-vol-"].iter().find_map(|start| Some(target.find(start)? + start.len()));
+    let varies_from = ["/pvc-", "@understudy-base-", "@understudy-point-", "csi-vol-"]
+        .iter()
+        .find_map(|start| Some(target.find(start)? + start.len()));
     format!("{kind:?} {place} {}", &target[..varies_from.unwrap_or(target.len())])
 }
 

@@ -9,6 +9,7 @@ mod no_failover;
 mod on_clone;
 mod planned;
 mod replicas;
+mod restore;
 mod run_faults;
 mod switch;
 mod versions;
@@ -61,6 +62,9 @@ scenarios! {
     "drill", on_clone::drill, "a drill shows that B would serve, and leaves nothing";
     "drill-on-copy", on_clone::drill_on_copy, "a pair that promotes is drilled on a full copy; A goes down in the next drill, and B is promoted";
     "damaged-copy", on_clone::damaged_copy, "rbd-mirror skips an object: the comparison finds it, a drill uses the proven point, and `repair` ends it";
+    "restore", restore::and_undo, "an artifact is deleted; `restore` takes A back to a pinned point, and a second one undoes that";
+    "restore-disturbed", restore::disturbed, "Nexus is started by hand on an image that is being overwritten: the run stops, and a retry or a new restore ends at the point";
+    "restore-killed-everywhere", killed::restore_killed_everywhere, "the daemon is killed after each record and each effect of a restore: the same end each time";
     "published-by-hand", by_hand::published, "the daemon is down, and the prepared Nexus is published by hand: the daemon comes back, keeps it, fences A, and `return` works";
     "old-state", by_hand::old_state, "after a takeover the daemon starts on a backup from before the approval: the same";
     "claim-moved", by_hand::claim_moved, "production's claim is bound to another image: Unprotected, and neither a drill nor a switchover starts";

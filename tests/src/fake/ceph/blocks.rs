@@ -14,6 +14,7 @@ use serde_json::json;
 use super::client::Output;
 use super::command::{Answer, Session, fail, print};
 use super::model::Image;
+use crate::fake::effects::Kind;
 use crate::fake::volume::{Artifact, Content};
 
 /// The unit of changes, in bytes.
@@ -29,7 +30,11 @@ impl Session<'_> {
         if command == "import-diff" {
             self.may_write()?;
             let (name, ()) = self.open(2, |_, _| ()).await?;
-            return self.change(&name, |image| import(image, input)).unwrap_or_else(|| Err(missing()));
+            let answer = self.change(&name, |image| import(image, input)).ok_or_else(missing)??;
+            if input.strip_prefix(HEADER) != Some(b"e") {
+                self.shared.ledger.record(Kind::Write, self.side.name(), &name, None, "");
+            }
+            return Ok(answer);
         }
         let ((_, _, snapshot), since) = (self.line.image(1), self.line.option("from-snap"));
         let (_, read) = self.open(1, |_, image| changes(image, since, snapshot.as_deref())).await?;

@@ -20,6 +20,9 @@ use crate::fake::volume::{Content, Volume};
 
 const VERSION: &str = "ceph version 16.2.15 (618f440892089921c3e944a991122ddc44e60516) pacific (stable)\n";
 
+/// The only one of the settings that the daemon reads.
+const DEFAULT_CONFIG: &str = r#"[{"name":"rbd_mirroring_delete_delay","value":"0","source":"config"}]"#;
+
 /// Runs one call to its end. Dropping the future is SIGKILL to the program.
 pub(super) async fn run(shared: &Shared, call: Call) -> Output {
     // Python's own arguments are `-c PROGRAM`.
@@ -264,6 +267,10 @@ impl Session<'_> {
                 Ok(print(format!("{}\n", serde_json::json!({ "images": [{ "used_size": u8::from(!is_empty) }] }))))
             }
             ["image-meta", rest @ ..] => self.metadata(rest).await,
+            ["config", "image", "list", ..] => {
+                self.open(3, |_, _| ()).await?;
+                Ok(print(DEFAULT_CONFIG))
+            }
             ["rename", ..] => self.rename().await,
             ["trash", "mv", ..] => self.move_to_trash().await,
             ["trash", "ls", ..] => self.list_trash(),

@@ -28,6 +28,9 @@ impl Ceph {
 impl Session<'_> {
     pub(super) async fn metadata(&self, words: &[&str]) -> Answer {
         let (name, metadata) = self.open(2, |_, image| image.metadata.clone()).await?;
+        let record = |key: &str, value: &str| {
+            self.shared.ledger.record(Kind::Metadata, self.side.name(), &format!("{key} of {name}"), None, value);
+        };
         match words {
             ["get", _, key] => match metadata.get(*key) {
                 Some(value) => Ok(print(format!("{value}\n"))),
@@ -36,12 +39,16 @@ impl Session<'_> {
             ["set", _, key, value] => {
                 self.may_write()?;
                 self.change(&name, |image| image.metadata.insert((*key).into(), (*value).into()));
+                if metadata.get(*key).is_none_or(|before| before != value) {
+                    record(key, value);
+                }
                 Ok(print(""))
             }
             ["remove", _, key] => {
                 self.may_write()?;
                 let removed = self.change(&name, |image| image.metadata.remove(*key)).flatten();
                 removed
+                    .inspect(|_| record(key, "removed"))
                     .map(|_| print(""))
                     .ok_or_else(|| fail(2, "rbd: removing metadata failed: (2) No such file or directory\n"))
             }

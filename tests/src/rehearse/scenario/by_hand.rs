@@ -340,7 +340,7 @@ async fn end_read_only_mode(rehearsal: &Rehearsal, side: Side) -> anyhow::Result
 }
 
 /// Deletes the objects of this kind, and waits until they are gone and no Nexus runs.
-async fn delete_and_wait(rehearsal: &Rehearsal, side: Side, kind: &str) -> anyhow::Result<()> {
+pub(super) async fn delete_and_wait(rehearsal: &Rehearsal, side: Side, kind: &str) -> anyhow::Result<()> {
     let world = &rehearsal.testbed.world;
     let kube = &world.site(side).kube;
     let pods = kube.objects().into_iter().filter(|object| object["kind"] == "Pod").collect();
@@ -354,7 +354,7 @@ async fn delete_and_wait(rehearsal: &Rehearsal, side: Side, kind: &str) -> anyho
 }
 
 /// `object` without what the API server has added.
-fn as_manifest(object: &Value) -> Value {
+pub(super) fn as_manifest(object: &Value) -> Value {
     let metadata = &object["metadata"];
     json!({
         "apiVersion": object["apiVersion"], "kind": object["kind"], "spec": object["spec"],
@@ -362,7 +362,7 @@ fn as_manifest(object: &Value) -> Value {
     })
 }
 
-fn apply(rehearsal: &Rehearsal, side: Side, object: &Value) -> anyhow::Result<()> {
+pub(super) fn apply(rehearsal: &Rehearsal, side: Side, object: &Value) -> anyhow::Result<()> {
     rehearsal.testbed.world.site(side).kube.put(object).map(drop).map_err(|refusal| anyhow::anyhow!(refusal.message))
 }
 

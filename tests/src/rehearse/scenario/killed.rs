@@ -10,7 +10,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinSet;
 use understudy_core::{Record, RequestId, Role};
 
-use super::{WORD, b_serves};
+use super::{WORD, b_serves, restore};
 use crate::fake::effects::Kind;
 use crate::proof::{self, Account, Built, Judged, Source};
 use crate::rehearse::console::Console;
@@ -48,17 +48,23 @@ pub async fn switchover_killed_everywhere(directory: PathBuf, console: Console) 
     everywhere(directory, console, Way::Switchover).await
 }
 
-/// How the service gets to B.
+pub async fn restore_killed_everywhere(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    everywhere(directory, console, Way::Restore).await
+}
+
+/// How the service gets to B, or back to a recovery point.
 #[derive(Clone, Copy, PartialEq)]
 enum Way {
     Promote,
     Clone,
     Switchover,
+    Restore,
 }
 
 impl Way {
     fn options(self) -> TestbedOptions {
-        TestbedOptions { takeover: if self == Way::Clone { "clone" } else { "promote" }, ..TestbedOptions::default() }
+        let takeover = if matches!(self, Way::Clone | Way::Restore) { "clone" } else { "promote" };
+        TestbedOptions { takeover, ..TestbedOptions::default() }
     }
 
     fn always_comes_to(self, moment: &Moment) -> bool {
@@ -72,16 +78,28 @@ impl Way {
         match self {
             // The daemon may be killed before it answers.
             Way::Switchover => drop(rehearsal.command(&["switchover", &rehearsal.testbed.world.plan.name]).await?),
+            Way::Restore => restore::begin_unanswered(rehearsal).await?,
             Way::Promote | Way::Clone => rehearsal.kill_a().await,
         }
         Ok(())
+    }
+
+    fn is_over(self, record: &Record) -> bool {
+        match self {
+            Way::Restore => matches!(record, Record::RunEnded { .. }),
+            _ => matches!(record, Record::RoleChanged { role: Role::AtLocal, .. }),
+        }
+    }
+
+    async fn check(self, rehearsal: &mut Rehearsal) -> anyhow::Result<()> {
+        if self == Way::Restore { restore::is_restored(rehearsal).await } else { b_serves(rehearsal).await }
     }
 }
 
 async fn everywhere(directory: PathBuf, console: Console, way: Way) -> anyhow::Result<Table> {
     let began = Instant::now();
     let Undisturbed { moments, wanted, table } = undisturbed(&directory.join("undisturbed"), way, console).await?;
-    let moments = sample(moments, std::env::var(ONE_IN).ok().and_then(|n| n.parse().ok()).unwrap_or(1));
+    let moments = sample(moments, way, std::env::var(ONE_IN).ok().and_then(|n| n.parse().ok()).unwrap_or(1));
     let mut account = Tried::of(way, moments.len(), console);
     console.say(&format!(
         "undisturbed: {} moments; the daemon is killed at each of them now, in a failover of its own, whose end and effects \
@@ -110,9 +128,16 @@ async fn everywhere(directory: PathBuf, console: Console, way: Way) -> anyhow::R
 }
 
 /// One moment in `one_in`. CI always begins with the first, so that it fails only for what was changed. Other runs begin with another
-/// each day.
-fn sample(moments: Vec<Moment>, one_in: usize) -> Vec<Moment> {
+/// each day. Of a restore it is always those that change the active site: a takeover has most of the others.
+fn sample(moments: Vec<Moment>, way: Way, one_in: usize) -> Vec<Moment> {
     let one_in = one_in.max(1);
+    if way == Way::Restore && one_in > 1 {
+        let starts = ["Delete a", "Noted overwrite", "Metadata a", "Write a", "Apply a"];
+        return moments
+            .into_iter()
+            .filter(|moment| starts.iter().any(|start| moment.label.starts_with(start)))
+            .collect();
+    }
     let day = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs() / 86_400);
     let is_ci = std::env::var("CI").is_ok_and(|value| value == "true");
     let first = if is_ci { 0 } else { usize::try_from(day).unwrap_or(0) % one_in };
@@ -174,6 +199,7 @@ impl Tried {
             Way::Promote => name.to_owned(),
             Way::Clone => format!("clone-{name}"),
             Way::Switchover => format!("switchover-{name}"),
+            Way::Restore => format!("restore-{name}"),
         };
         proof::keep(&proof::place(), Source::CrashTest, &name, &account)
     }
@@ -192,18 +218,24 @@ async fn undisturbed(directory: &Path, way: Way, console: Console) -> anyhow::Re
     rehearsal.journal.refresh()?;
     let (records, effects) = (rehearsal.journal.entries().len(), rehearsal.testbed.world.ledger.all().len());
     way.begin(&mut rehearsal).await?;
-    to_the_end(&mut rehearsal).await?;
-    b_serves(&mut rehearsal).await?;
+    to_the_end(&mut rehearsal, way).await?;
+    way.check(&mut rehearsal).await?;
     let wanted = end_of(&mut rehearsal).await?;
     let done = rehearsal.testbed.world.ledger.all();
     ensure!(!done.iter().any(|effect| effect.kind == Kind::Objection), "a fake objects: {done:?}");
     let mut moments = Moment::of_records(rehearsal.journal.entries()[records..].iter().map(|entry| &entry.record));
     moments.extend(Moment::of_effects(done[effects..].iter()));
+    // The probes and the recovery points go on beside a restore.
+    let of_restore = ["Run", "Intent", "Noted", "Outcome", "Apply", "Delete", "Clone", "Snapshot", "Metadata", "Write"];
+    moments.retain(|moment| way != Way::Restore || of_restore.iter().any(|word| moment.label.starts_with(word)));
     Ok(Undisturbed { moments, wanted, table: rehearsal.table() })
 }
 
-/// A clone needs a recovery point.
+/// A clone and a restore need a recovery point.
 async fn ready(rehearsal: &mut Rehearsal, way: Way) -> anyhow::Result<()> {
+    if way == Way::Restore {
+        restore::damage_after_a_point(rehearsal).await?;
+    }
     if way == Way::Clone {
         rehearsal
             .until("a recovery point is complete at B", LIMIT, |r| matches!(r, Record::PointArrived { .. }))
@@ -225,25 +257,25 @@ async fn killed_once(directory: &Path, way: Way, moment: &Moment, wanted: &End) 
     ready(&mut rehearsal, way).await?;
     rehearsal.arm()?;
     way.begin(&mut rehearsal).await?;
-    let mut was_killed = to_the_end(&mut rehearsal).await?;
+    let mut was_killed = to_the_end(&mut rehearsal, way).await?;
     if !was_killed {
         was_killed = last_words(&mut rehearsal).await?;
     }
-    b_serves(&mut rehearsal).await?;
+    way.check(&mut rehearsal).await?;
     let otherwise = end_of(&mut rehearsal).await?.otherwise_than(wanted);
     ensure!(otherwise.is_empty(), "the end is another than undisturbed: {otherwise}");
     Ok((was_killed, rehearsal.judged))
 }
 
-/// Approves every request and restarts the killed daemon until B is active. Returns whether the daemon was killed.
-async fn to_the_end(rehearsal: &mut Rehearsal) -> anyhow::Result<bool> {
+/// Approves every request and restarts the killed daemon until the run is through. Returns whether the daemon was killed.
+async fn to_the_end(rehearsal: &mut Rehearsal, way: Way) -> anyhow::Result<bool> {
     let end = Instant::now() + ACTIVE_WITHIN;
     let mut answered: Option<RequestId> = None;
     let mut was_killed = false;
     loop {
         was_killed |= restarted(rehearsal, was_killed)?;
         rehearsal.journal.refresh()?;
-        if rehearsal.has(|r| matches!(r, Record::RoleChanged { role: Role::AtLocal, .. })) {
+        if rehearsal.has(|r| way.is_over(r)) {
             return Ok(was_killed);
         }
         if let Some(open) = rehearsal.open_request()
@@ -256,7 +288,7 @@ async fn to_the_end(rehearsal: &mut Rehearsal) -> anyhow::Result<bool> {
             }
         }
         if Instant::now() > end {
-            bail!("B is not active after {ACTIVE_WITHIN:?}\n{}", rehearsal.log_tail());
+            bail!("the run is not through after {ACTIVE_WITHIN:?}\n{}", rehearsal.log_tail());
         }
         tokio::time::sleep(Duration::from_millis(50)).await;
     }

@@ -182,7 +182,7 @@ pub async fn damaged_copy(directory: PathBuf, console: Console) -> anyhow::Resul
 }
 
 /// No object at B has the label of a run, except the namespace, which others may use by now.
-fn nothing_is_left(rehearsal: &Rehearsal) -> anyhow::Result<()> {
+pub(super) fn nothing_is_left(rehearsal: &Rehearsal) -> anyhow::Result<()> {
     let objects = rehearsal.testbed.world.b.kube.objects();
     let is_ours = |object: &&serde_json::Value| !object["metadata"]["annotations"]["understudy/run"].is_null();
     let ours = objects.iter().filter(|object| object["kind"] != "Namespace").filter(is_ours);
