@@ -26,5 +26,5 @@ mod testing;
 
 pub(crate) use chosen::noted_versions;
 pub use chosen::{InUse, in_use, of_run};
-pub use round::{ExportRound, changes, follow_pod, round};
+pub use round::{ExportRound, before_snapshot, changes, follow_pod, round};
 pub use store::{Validation, Version, may_read, unprotected, versions};

@@ -131,17 +131,19 @@ history_restore() {
   seen '.run.notes["overwrite/undo-point"]' | jq -r . >"$past/undo"
   announce "steps in milliseconds: $(durations)"
   expect "it was one run" test "$(records '.record == "run_started"' | grep -c .)" = 1
-  expect "it took one undo point" test "$(records '.record == "noted" and .key == "undo-point"' | jq -s 'map(.value) | unique | length')" = 1
 
   soon 120 "Nexus is up, and has a recovery point" is_protected
   expect "a has all $(grep -c . "$past/artifacts") artifacts that are older than the point" has_lasting a
   expect "the later one is gone" is_missing a "repository/releases/$(<"$past/later")"
+  expect_not "the later change of its resource is left" has_later_spec
   upload_lasting restored
   slowly 300 "a new point has arrived, and is equal at both sites" \
     seen "any(.history.points[]; .point > $(($(now_ms) + 2000)) and .compared == \"equal\")"
   expect "the copy does not differ" seen '.copy.state != "differs" and .copy.differing_bytes == 0'
   expect "there was no resync: $identities" test "$(image_identities)" = "$identities"
   expect "the undo point is pinned" is_listed "$(grep -oE '[0-9]+$' "$past/undo")" .pinned
+  # A crash before the image is marked makes the next attempt take another one.
+  expect "and no other one beside the restored point" seen '[.history.points[] | select(.pinned)] | length == 2'
   # Last, so that a step that was missed does not hide the rest.
   for step in start shut-down overwrite start-up; do expect "the daemon was killed in $step" grep -qxF "$step" "$past/hit"; done
 }
@@ -153,6 +155,8 @@ damage_after_a_point() {
   pin_the_present; cp "$past/pinned" "$past/point"; cp "$past/artifacts" "$past/held"
   expect "users upload $later" upload "$later"
   echo "$later" >"$past/later"
+  # The chart ignores this value, so that no pod is replaced.
+  expect "the resource of Nexus is changed" kubectl_at a -n "$namespace" patch nexus "$pair" --type merge -p '{ "spec": { "later": true } }'
 
   announce "Nexus at a hangs, the header of its database is overwritten, and it is killed"
   send_signal STOP a/nexus
@@ -220,9 +224,11 @@ history_undo() {
   announce "steps in milliseconds: $(durations)"
   slowly 180 "the database has the bytes of the damaged one" has_damaged_database
   expect "the blob of the later artifact is back" has_blob "$LAB/users/$(<"$past/later")"
+  expect "and the later change of the resource" has_later_spec
   nexus_fails
 }
 
+has_later_spec() { kubectl_at a -n "$namespace" get nexus "$pair" -o json | jq -e .spec.later; }
 has_blob() { # FILE
   on_volume a "find blobs -name '*.bytes' -size $(wc -c <"$1")c -exec sha256sum {} +" | grep -F "$(sha256sum <"$1" | cut -c1-64)"
 }

@@ -82,8 +82,12 @@ pub async fn follow_pod(ctx: &ReadContext) -> bool {
         let (container, _) = pods::container_of(bundle.pods(&all).next()?, bundle.claim_names().next()?)?;
         Some(container.image.as_ref() != Some(&known.image))
     };
-    timeout(POD_WITHIN, is_upgraded).await == Ok(Some(true))
-        && matches!(timeout(ROUND_WITHIN, Box::pin(round(ctx))).await, Ok(Ok(_)))
+    timeout(POD_WITHIN, is_upgraded).await == Ok(Some(true)) && before_snapshot(ctx).await
+}
+
+/// Does a round for a snapshot that is about to be taken. Returns whether it has succeeded.
+pub async fn before_snapshot(ctx: &ReadContext) -> bool {
+    matches!(timeout(ROUND_WITHIN, Box::pin(round(ctx))).await, Ok(Ok(_)))
 }
 
 /// The times of the snapshots that Nexus can be started on. None if they cannot be listed, so that no version may go.

@@ -16,8 +16,8 @@ use understudy_clients::rbd::Cli;
 use understudy_clients::rbd_output::{Snapshot, recovery_points};
 use understudy_config::Pair;
 use understudy_core::{
-    HistoryInput, HistoryReading, ImageName, OlderPoints, PointState, PoolSpace, RecoveryPoint, Retention, millis,
-    older_points, retention, signed,
+    HistoryInput, HistoryReading, ImageName, OlderPoints, PointState, PoolSpace, RecoveryPoint, Retention, VolumeState,
+    millis, older_points, retention, signed,
 };
 
 use crate::k8s::pod_shell::Shell;
@@ -26,7 +26,7 @@ use crate::k8s::pods;
 use crate::manifests::bundle::Bundle;
 use crate::nexus::second_instance;
 use crate::rbd::mirror::{Mirror, Room, newest_copied};
-use crate::rbd::{change_again, claims, history, snapshots};
+use crate::rbd::{change_again, claims, history, marks, snapshots};
 use crate::{Gatekeeper, ReadContext, StepError};
 
 /// After large uploads a sync takes long. The next point waits for it, Nexus does not.
@@ -66,8 +66,11 @@ pub async fn take(
     let pair = &*ctx.pair;
     let site = ctx.active_site();
     let (cli, image) = at_active_site(pair, site)?;
-    // While the API server is down, no claim can be changed.
-    claims::refuse_unprotected(site, &claims::at_active_site(ctx).await.unwrap_or_default())?;
+    // While the API server is down, no claim can be changed. The image may still be half overwritten.
+    match claims::at_active_site(ctx).await {
+        Ok(VolumeState::Absent) | Err(_) => marks::refuse_overwritten(&cli, &image, site).await?,
+        Ok(volume) => claims::refuse_unprotected(site, &volume)?,
+    }
     refuse_second_instance(ctx, gate).await?;
     let mirror = mirror(ctx, &image, gate)?;
     let has_room = mirror.room().await?.is_some();

@@ -236,7 +236,7 @@ impl Pair {
         })?;
         let is_damaged = |point: &&ImagePoint| {
             let differing = self.storage.differing.get(&point.image);
-            differing.is_some_and(|(_, proven)| !cloned || proven.is_none() || *proven != point.source_time_ms)
+            differing.is_some_and(|(_, proven)| !cloned || proven.is_none() || point.source_time_ms > *proven)
         };
         let damaged = points.iter().find(is_damaged).filter(|_| run.accepted != LossBound::Infinite);
         context.rule(Invariant::X5, damaged.is_none(), || {

@@ -135,6 +135,10 @@ impl Runner {
                         ctx.gate.progress("waiting until the whole journal has been checked".into());
                         sound.is_known().await;
                     }
+                    // The point that undoes a restore needs the objects as they are now.
+                    if order.step == Step::ShutDown {
+                        exports::before_snapshot(&ctx).await;
+                    }
                     match exports::of_run(ctx, began).await {
                         Ok(ctx) if order.step.spec().limit == StepLimit::Long => {
                             let gate = ctx.gate.clone();

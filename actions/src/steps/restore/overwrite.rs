@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use understudy_clients::clock::wall_ms;
 use understudy_clients::rbd::objects::Image;
-use understudy_core::{ImageMark, Note, RecoveryPoint};
+use understudy_core::note::ACCEPTED_MS;
+use understudy_core::{ImageMark, Note, RecoveryPoint, Step};
 
 use super::target::Target;
 use crate::context::estimate::size;
@@ -43,11 +44,15 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         let mut copied = ctx.noted(COPIED)?.unwrap_or(0);
         confirm_stopped(&target, is_marked).await?;
         if !is_marked {
+            refuse_outdated(ctx, point)?;
             undo = Some(keep(ctx, &target).await?);
-            copied = 0;
-            ctx.note(COPIED, &copied).await?;
+            if copied > 0 {
+                copied = 0;
+                ctx.note(COPIED, &copied).await?;
+            }
             marks::set(&cli, image, ImageMark::Overwriting, &*ctx.gate).await?;
         }
+        ctx.note(COPIED, &copied).await?;
         let work = while_reachable(site, image, copy_and_compare(ctx, &target, copied));
         under_lease::hold(&*ctx.gate, "the copy", work).await?;
         ctx.note(EQUAL, &true).await?;
@@ -64,6 +69,17 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
             format!("{image} at {there} equals {point}. It was partly overwritten before, so that state was not kept")
         }
     }))
+}
+
+/// The core no longer cancels the run, but an intact image may have served since an earlier attempt.
+fn refuse_outdated(ctx: &Context, point: &str) -> Result<(), StepError> {
+    let age_ms = RecoveryPoint::named(point).map(|point| wall_ms().abs_diff(point.taken_ms));
+    if !ctx.input.resumed || age_ms <= ctx.noted_by(Step::Survey, ACCEPTED_MS)? {
+        return Ok(());
+    }
+    Err(StepError::permanent(
+        "by now the restore would undo more than was accepted: abandon this run, and run `understudy restore` again",
+    ))
 }
 
 /// Takes the pinned point. The pin comes first, so that the point never exists without it.

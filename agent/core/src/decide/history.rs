@@ -35,7 +35,7 @@ impl PairContext<'_> {
         Ok(())
     }
 
-    /// Handles `pin` and `unpin`. The pin is written with the next recovery point, which is due at once: nothing expires in between.
+    /// Handles `pin` and `unpin`. The pin is written with the next recovery point, which is due at once.
     pub(super) fn pin(&mut self, point: RecoveryPoint, pinned: bool, consent: Consent) -> Result<String, Refusal> {
         self.refuse_unlisted(point)?;
         let pins = &self.durable.history.pinned;

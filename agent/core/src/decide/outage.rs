@@ -10,8 +10,8 @@ use super::alerting::Cause;
 use super::gates::Initiator;
 use crate::detect::{FailureHistory, PairContext};
 use crate::model::{
-    Alert, AlertKind, Domain, Gate, GateState, INTERMITTENT, MISROUTED, Mode, Notice, OutageFacts, ProbeFault, Reason,
-    Run, Site, Step, Verdict, millis,
+    Alert, AlertKind, Domain, Gate, GateState, INTERMITTENT, MISROUTED, Mode, Notice, Now, OutageFacts, ProbeFault,
+    Reason, Run, Site, Step, Verdict, millis,
 };
 
 /// What follows an outage.
@@ -96,11 +96,23 @@ impl PairContext<'_> {
         if !by_verdict && (is_expected || !probes.clone().any(|one| one.failing)) {
             return if probes.all(|one| one.healthy) { Cause::Absent } else { Cause::Undecided };
         }
+        let is_known = self.open_alert(AlertKind::Outage, "").is_some();
+        if self.is_starting_after_restore() && (is_known || self.now.since(since.boot_ms) < self.policy.blind_page) {
+            return Cause::Undecided;
+        }
         let facts = self.read_outage();
         let Outlook { state, advice, verb, .. } = self.outlook();
         let alert = self.draft(AlertKind::Outage, site, facts.cause, verb.unwrap_or("status"));
         let state = if self.is_intermittent() { INTERMITTENT.into() } else { state };
         Alert { since_wall_ms: facts.since_wall_ms, faults: self.faults(), advice, state, ..alert }.into()
+    }
+
+    /// Whether a restore has just started Nexus, so that its probes may not have recovered yet.
+    fn is_starting_after_restore(&self) -> bool {
+        let started =
+            self.durable.run.as_ref().filter(|run| run.kind.is_restore()).and_then(|run| run.done_at(Step::StartUp));
+        let is_recent = |at: Now| self.now.wall_ms.abs_diff(at.wall_ms) < millis(self.policy.blind_page);
+        started.is_some_and(is_recent) && self.watch.hold.is_none() && self.is_storage_up()
     }
 
     /// The probes whose failure means that users are not served.
@@ -199,6 +211,9 @@ impl PairContext<'_> {
             _ if self.durable.moving_run().is_some() => outlook("moving", "A run is moving the service".into(), None),
             _ if self.durable.open_run().is_some_and(|run| run.kind.is_restore()) => {
                 outlook("restoring", "A restore takes Nexus back to a recovery point".into(), Some("status"))
+            }
+            _ if self.is_starting_after_restore() => {
+                outlook("restoring", "Wait: a restore has just started Nexus".into(), None)
             }
             _ if let Some(why) = self.standby_fault() => {
                 outlook("no standby", format!("A failover would not help: {why}"), Some("status"))

@@ -9,6 +9,9 @@ use super::planned::{refuse_kind, start_kind};
 use crate::detect::PairContext;
 use crate::model::{ANY_LOSS, RecoveryPoint, Refusal, RunKind, Site, Step, millis, note};
 
+/// What the offered consent allows for beside the start of Nexus: a scan of several terabytes, and a graceful stop.
+const UNTIL_STOPPED: Duration = Duration::from_secs(1800);
+
 /// Starts a restore, or says what it would undo and which command accepts that.
 pub(super) fn restore(
     pair: &mut PairContext<'_>,
@@ -47,7 +50,8 @@ fn what_it_undoes(pair: &PairContext<'_>, kind: RunKind, point: RecoveryPoint, a
     let there = pair.site(Site::Remote);
     let age = in_words(Duration::from_millis(age_ms));
     // Users go on while the operator reads this, Nexus starts on the clone, and Nexus stops at the active site.
-    let until_stopped = pair.rules.approval_ttl + 2 * pair.rules.plan.ready_within;
+    let of_drill = Duration::from_millis(pair.durable.drill.map_or(0, |drill| drill.ready_after_ms));
+    let until_stopped = UNTIL_STOPPED + of_drill.saturating_mul(2);
     let minutes = age_ms.saturating_add(millis(until_stopped)).div_ceil(60_000);
     let (proof, flag) = match kind {
         RunKind::Restore => (format!("First Nexus is tried on that point at {}", pair.site(Site::Local)), ""),

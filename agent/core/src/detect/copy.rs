@@ -48,7 +48,9 @@ impl PairContext<'_> {
     /// An image whose clone may lack data.
     pub fn damaged_clone(&self) -> Option<&ImageName> {
         let is_suspect = self.chosen_point().is_some_and(|point| self.durable.history.differing.contains(&point));
-        let differing = self.differing_images().next().filter(|_| !self.clones_proven_point());
+        let is_equal = |point| self.was_found_equal(point) && Some(point) <= self.proven_point();
+        let is_sound = self.clones_proven_point() || self.chosen_point().is_some_and(is_equal);
+        let differing = self.differing_images().next().filter(|_| !is_sound);
         differing.or(self.rules.images.first().filter(|_| is_suspect))
     }
 

@@ -64,6 +64,12 @@ impl PairContext<'_> {
         History { image_id, equal, differing, drilled, pinned }
     }
 
+    /// Whether a comparison has found `point` equal at both sites, and no later one casts doubt on that.
+    pub fn was_found_equal(&self, point: RecoveryPoint) -> bool {
+        let known = &self.durable.history;
+        (known.equal.contains(&point) || self.watch.history.equal.contains(&point)) && !known.differing.contains(&point)
+    }
+
     /// The pins and the pools were read.
     pub(crate) fn read_history(&mut self, reading: HistoryReading) {
         let listed = self.listed_points().to_vec();
@@ -80,6 +86,13 @@ impl PairContext<'_> {
     /// The older point that a failover uses, if one was chosen and it still exists.
     pub fn chosen_point(&self) -> Option<RecoveryPoint> {
         self.durable.chosen.filter(|point| self.watch.seen.mirror.is_none() || self.listed_points().contains(point))
+    }
+
+    /// The recovery point of a clone that is made now.
+    pub fn point_to_clone(&self) -> Option<RecoveryPoint> {
+        let newest = self.durable.point?;
+        let preferred = || self.preference().map_or(newest, |preference| preference.choose(newest));
+        Some(self.chosen_point().unwrap_or_else(preferred))
     }
 
     /// Nexus of a takeover does not start on `damaged`. The next clone is made of the point before it.

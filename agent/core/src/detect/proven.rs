@@ -1,6 +1,6 @@
-//! Which recovery point is proven, and which one a clone is made of (X5).
+//! Which recovery point is proven, and when it is preferred to the newest (X5).
 //!
-//! Start reading at [`PairContext::point_to_clone`].
+//! Start reading at [`PairContext::preference`].
 
 use super::context::PairContext;
 use crate::model::{Comparison, ImageName, Preference, RecoveryPoint, millis};
@@ -26,13 +26,6 @@ impl PairContext<'_> {
         let within = (MAX_PERIODS_OLDER * every).min(self.rules.rpo_max / 2);
         let is_sound = self.differing_images().next().is_none();
         Some(Preference { proven: self.proven_point()?, within_ms: is_sound.then(|| millis(within)) })
-    }
-
-    /// The recovery point of a clone that is made now.
-    pub fn point_to_clone(&self) -> Option<RecoveryPoint> {
-        let newest = self.durable.point?;
-        let preferred = || self.preference().map_or(newest, |preference| preference.choose(newest));
-        Some(self.chosen_point().unwrap_or_else(preferred))
     }
 
     pub(super) fn proven_point(&self) -> Option<RecoveryPoint> {

@@ -202,7 +202,7 @@ impl Run {
         self.done_at(Step::Check)
     }
 
-    fn done_at(&self, step: Step) -> Option<Now> {
+    pub(crate) fn done_at(&self, step: Step) -> Option<Now> {
         match self.entry(step).map(|entry| &entry.status) {
             Some(StepStatus::Done { at, .. }) => Some(*at),
             _ => None,

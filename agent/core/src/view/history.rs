@@ -55,7 +55,7 @@ impl HistoryView {
             point: *point,
             compared: match () {
                 () if known.differing.contains(point) => PointComparison::Differs,
-                () if known.equal.contains(point) || watch.equal.contains(point) => PointComparison::Equal,
+                () if pair.was_found_equal(*point) => PointComparison::Equal,
                 () => PointComparison::NotCompared,
             },
             drilled: known.drilled.contains(point),
