@@ -184,9 +184,9 @@ async fn until_detached(ctx: &Context, clone: &CloneRef, poller: &mut Poller) ->
 }
 
 /// Reads again, now that nothing can write to the image any more: somebody may have published it meanwhile. In an outage
-/// people also reach a clone in ways that leave no evidence, so only the clone of a drill or an inspection is proven unused.
+/// people also reach a clone in ways that leave no evidence, so only the clone of a drill, an inspection or a restore is proven unused.
 async fn is_proven_unused(ctx: &Context, clone: &CloneRef, image: &ImageName) -> Result<bool, StepError> {
-    Ok(ctx.input.kind.is_isolated()
+    Ok((ctx.input.kind.is_isolated() || ctx.input.kind.is_restore())
         && clone.run == ctx.input.run.as_str()
         && marks::read(&cli(ctx)?, image).await? == Some(ImageMark::Prepared)
         && serving::usage(ctx, clone).await? == CloneUsage::Prepared)

@@ -115,7 +115,8 @@ async fn of_named_snapshot(ctx: &Context) -> Result<Option<Version>, StepError> 
     }
     let warning = format!("no exported objects are as old as {snapshot}, so a newer Nexus may open its database");
     ctx.warn(Some("exports"), warning).await?;
-    Ok(usable.pop())
+    // A restore then keeps the version of the active site, so that is the one to try.
+    Ok(usable.pop().filter(|_| !ctx.input.kind.is_restore()))
 }
 
 /// The versions that the notes of a run name, each after the run that has chosen it.

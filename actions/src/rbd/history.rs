@@ -75,7 +75,7 @@ pub(crate) async fn change_pins(
     Ok(pins)
 }
 
-/// How many bytes have changed between two points. It asks every object of the copy at this site.
+/// How many bytes have changed between two points. Without `fast-diff` it asks every object of the copy at this site.
 ///
 /// # Errors
 /// [`StepError`] if that cannot be read.
@@ -83,6 +83,8 @@ pub async fn measure(ctx: &ReadContext, from: RecoveryPoint, to: RecoveryPoint) 
     let images = claims::images_of(ctx);
     let image = images.first().ok_or_else(|| StepError::permanent("the pair has no RBD images"))?;
     let (since, at) = (from.to_string(), to.to_string());
-    let scan = Scan { site: &ctx.local(), image, since: Some(&since), at: Some(&at), detail: Detail::Bytes };
+    let site = &ctx.local();
+    let detail = if site.rbd()?.info(image).await?.has_object_map { Detail::Objects } else { Detail::Bytes };
+    let scan = Scan { site, image, since: Some(&since), at: Some(&at), detail };
     Ok(total(&scan.run(false, &drop).await?))
 }

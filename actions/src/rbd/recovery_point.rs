@@ -16,7 +16,7 @@ use understudy_clients::rbd::Cli;
 use understudy_clients::rbd_output::{Snapshot, recovery_points};
 use understudy_config::Pair;
 use understudy_core::{
-    HistoryInput, HistoryReading, ImageName, OlderPoints, PointState, PoolSpace, RecoveryPoint, Retention, VolumeState,
+    HistoryInput, HistoryReading, ImageName, OlderPoints, PointState, RecoveryPoint, Retention, Site, VolumeState,
     millis, older_points, retention, signed,
 };
 
@@ -71,20 +71,31 @@ pub async fn take(
         Ok(VolumeState::Absent) | Err(_) => marks::refuse_overwritten(&cli, &image, site).await?,
         Ok(volume) => claims::refuse_unprotected(site, &volume)?,
     }
-    refuse_second_instance(ctx, gate).await?;
+    let refusal = second_instance::refusal(pair, site, ctx.primary()?, &ctx.state).await;
     let mirror = mirror(ctx, &image, gate)?;
     let has_room = mirror.room().await?.is_some();
     let Inventory { points, copied, .. } = Inventory::read(ctx).await?;
     let keep = usize::try_from(pair.clone.keep).unwrap_or(usize::MAX);
     let exists = |point: &RecoveryPoint| points.iter().any(|(other, _)| other == point);
+    let found = history::read(ctx, &image, &input.pins, exists, gate).await?;
     let HistoryReading { pinned, pools, .. } =
-        reading.insert(history::read(ctx, &image, &input.pins, exists, gate).await?);
-    let protected: Vec<RecoveryPoint> = protected.iter().chain(&*pinned).copied().collect();
-    let is_short = pools.iter().any(PoolSpace::is_short);
+        reading.insert(HistoryReading { is_clone_refused: refusal.is_some(), ..found });
+    let protected: Vec<RecoveryPoint> =
+        protected.iter().filter(|_| refusal.is_none()).chain(&*pinned).copied().collect();
+    // The standby site gets no room from a removal that the mirror does not repeat.
+    let is_short = pools.iter().any(|pool| pool.is_short() && (has_room || pool.site == Site::Remote));
     let OlderPoints { kept, given_up } =
         older_points(&points, pair.clone.keep_older(), input.drilled, &protected, is_short);
+    if let Some(why) = refusal {
+        // A failover promotes then, so the copy must stay fresh. The older points stay for a restore without a check.
+        mirror.remove_copied(|name| RecoveryPoint::named(name).is_some_and(|point| !kept.contains(&point))).await?;
+        if let Some(room) = mirror.room().await? {
+            room.mirror_snapshot().await?;
+        }
+        return Err(StepError::permanent(why));
+    }
     let Retention { mut expired, may_take } = retention(&points, keep, &kept);
-    // A full pool may be why the mirror lags. rbd-mirror is done with this point, so it can go all the same.
+    // rbd-mirror is done with this point, so it can go even while the mirror lags.
     if let Some(point) = given_up.filter(|point| expired.contains(point)) {
         tracing::warn!(pair = pair.name, "{image}@{point} is removed, because a pool is short of room");
         change_again(cli.remove_snapshot(&format!("{image}@{point}")), gate.permit().await?).await?;
@@ -122,23 +133,11 @@ pub async fn take(
 
 /// Takes a recovery point after a sync, as soon as the mirror has room for it: a switchover waits for it.
 pub(crate) async fn take_last(ctx: &ReadContext, point: RecoveryPoint, gate: &dyn Gatekeeper) -> Result<(), StepError> {
-    refuse_second_instance(ctx, gate).await?;
+    if let Some(why) = second_instance::refusal(&ctx.pair, ctx.active_site(), ctx.primary()?, &ctx.state).await {
+        return Err(StepError::permanent(why));
+    }
     sync(ctx).await?;
     send(ctx, point, gate).await
-}
-
-/// Where no second Nexus may be started a failover promotes. Its copy must stay fresh, and only pinned points stay.
-async fn refuse_second_instance(ctx: &ReadContext, gate: &dyn Gatekeeper) -> Result<(), StepError> {
-    let site = ctx.active_site();
-    let Some(why) = second_instance::refusal(&ctx.pair, site, ctx.primary()?, &ctx.state).await else { return Ok(()) };
-    let (cli, image) = at_active_site(&ctx.pair, site)?;
-    let mirror = mirror(ctx, &image, gate)?;
-    let pinned = history::change_pins(&cli, &image, &[], |_| true, gate).await?;
-    mirror.remove_copied(|name| RecoveryPoint::named(name).is_some_and(|point| !pinned.contains(&point))).await?;
-    if let Some(room) = mirror.room().await? {
-        room.mirror_snapshot().await?;
-    }
-    Err(StepError::permanent(why))
 }
 
 /// Waits for room, and takes the snapshots of a recovery point. If the second one fails, the next mirror snapshot carries the point.

@@ -226,6 +226,15 @@ pub(crate) async fn try_write(ctx: &Context, site: &Site<'_>, image: &ImageName)
     })
 }
 
+/// Whether parts of the image can be read at the site. Without Python beside `rbd`, each read visits all of it.
+pub(crate) async fn reads_ranges(at: &Site<'_>, name: &ImageName) -> Result<bool, StepError> {
+    let cli = at.rbd()?;
+    let image = Image { name, info: &cli.info(name).await? };
+    let mut blocks = cli.read_ranges(image, None, None, vec![Extent { offset: 0, length: 512 }]);
+    blocks.next().await?;
+    Ok(!blocks.uses_rbd)
+}
+
 /// Refuses if the pool lacks room for `bytes`: a snapshot keeps the old content beside the new one. Returns what is known of the room.
 pub(crate) async fn room_for(at: &Site<'_>, image: &ImageName, bytes: u64) -> Result<String, StepError> {
     let site = at.name();

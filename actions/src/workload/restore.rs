@@ -7,6 +7,8 @@
 use futures::future::BoxFuture;
 use futures::{StreamExt, stream};
 use serde_json::{Value, json};
+use understudy_core::Step;
+use understudy_core::note::SNAPSHOT;
 
 use crate::k8s::object::Object;
 use crate::manifests::bundle::{Bundle, Claim, Item};
@@ -83,6 +85,15 @@ impl Restorer<'_> {
         let differences = differences(&item.kind, &item.object, &current);
         if differences.is_empty() {
             return Ok((outcome, current));
+        }
+        // The objects of an older point have yesterday's passwords, and this site may have got today's in another way.
+        if matches!(item.kind.as_str(), "Secret" | "ConfigMap") && self.ctx.has_noted(Step::Clone, SNAPSHOT) {
+            let warning = format!("{at} is used as it is, although it was different at the time of the snapshot");
+            return self
+                .ctx
+                .warn(Some(&format!("{}-{}", item.kind, item.name)), warning)
+                .await
+                .map(|_| (outcome, current));
         }
         let text = format!("{at} already exists and differs: {}", differences.join("; "));
         Ok((Outcome::Differs(text), current))

@@ -143,15 +143,16 @@ async fn nothing_is_removed_while_the_pins_cannot_be_read_or_written() {
 }
 
 #[tokio::test]
-async fn a_short_pool_at_either_site_costs_the_oldest_point_without_a_pin_also_while_the_mirror_lags() {
-    for (is_active_short, pending) in [(true, &[][..]), (false, &[]), (false, &[301, 302])] {
+async fn a_short_pool_costs_the_oldest_point_without_a_pin_unless_the_removal_would_not_reach_it() {
+    for (is_active_short, pending) in [(true, &[][..]), (false, &[]), (true, &[301, 302]), (false, &[301, 302])] {
         let sites = Sites::at_minutes(&[0, 60, 120, 180, 240, 300], pending).await.keeping_hours(24);
         sites.active.write(PINS, &at(0).to_string());
         if is_active_short { &sites.active } else { &sites.standby }.write("room", "10");
 
         let taken = sites.take().await.unwrap();
 
-        assert_eq!(sites.removed(), [at(60)], "{is_active_short} {pending:?}");
+        let expected = Vec::from_iter((is_active_short || pending.is_empty()).then(|| at(60)));
+        assert_eq!(sites.removed(), expected, "{is_active_short} {pending:?}");
         assert_eq!(taken == Taken::Postponed, !pending.is_empty());
     }
 }

@@ -34,6 +34,13 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let diverged_ms = overwritten_ms.or(sites.point.map(|point| point.taken_ms));
     let is_stopped = !sites.there.has_resource().await?;
     let is_marked = marks::read(&sites.there.rbd()?, &sites.image).await? == Some(ImageMark::Overwriting);
+    if is_stopped && is_marked && overwritten_ms.is_none() && !is_stopped_by_fence(ctx) {
+        let warning = format!(
+            "a return or a restore has partly overwritten the image at {there}, so its last uploads were not searched: they are in \
+             the snapshot or the pinned point from before that, which `understudy points` lists after the return"
+        );
+        return ctx.warn(None, warning).await.map(StepDone::with_detail);
+    }
     if is_stopped && (is_marked || is_stopped_by_fence(ctx)) {
         return Ok(StepDone::with_detail(format!("Nexus at {there} is stopped, and has nothing that the clone lacks")));
     }

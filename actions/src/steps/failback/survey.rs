@@ -4,9 +4,7 @@
 use k8s_openapi::api::core::v1::Pod;
 use tokio::time::Instant;
 use understudy_clients::rbd::blocks::Detail;
-use understudy_clients::rbd::objects::Image;
-use understudy_clients::rbd_diff::{Extent, total};
-use understudy_core::ImageName;
+use understudy_clients::rbd_diff::total;
 
 use super::sites::{Difference, Of, ReturnSites};
 use super::users;
@@ -15,10 +13,10 @@ use crate::context::estimate::size;
 use crate::k8s::pods;
 use crate::rbd::claims::{image_at, images_of};
 use crate::rbd::snapshots;
-use crate::rbd::transfer::{room_for, try_write};
+use crate::rbd::transfer::{reads_ranges, room_for, try_write};
 use crate::route::current;
 use crate::workload::way_back;
-use crate::{Context, ReadContext, Site, StepDone, StepError};
+use crate::{Context, ReadContext, StepDone, StepError};
 
 /// What the last pass, `verify` and the route add to the start of Nexus, in seconds.
 const BESIDE_START: i64 = 20;
@@ -139,14 +137,6 @@ async fn refuse_other_image(ctx: &ReadContext, sites: &ReturnSites<'_>) -> Resul
         "{why}. To go back, run `understudy stay {pair}` at {here}, then `understudy reprotect {pair}` and `understudy switchover {pair}` \
          at {there}"
     )))
-}
-
-async fn reads_ranges(at: &Site<'_>, name: &ImageName) -> Result<bool, StepError> {
-    let cli = at.rbd()?;
-    let image = Image { name, info: &cli.info(name).await? };
-    let mut blocks = cli.read_ranges(image, None, None, vec![Extent { offset: 0, length: 512 }]);
-    blocks.next().await?;
-    Ok(!blocks.uses_rbd)
 }
 
 /// Measures what size and distance add to the last pass, in seconds: a scan of the clone, and the calls over the link.

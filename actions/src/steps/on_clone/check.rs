@@ -5,8 +5,9 @@
 //! it has such a mode. Nothing is uploaded. Start reading at [`run`].
 
 use tokio::time::{Instant, timeout_at};
+use understudy_core::note::DAMAGED;
 
-use super::start::note_damaged;
+use super::start::note_point;
 use crate::clones::CloneRef;
 use crate::k8s::pods;
 use crate::nexus::second_instance::Layout;
@@ -42,7 +43,7 @@ async fn refuse_damaged(ctx: &Context, namespace: &str) -> Result<(), StepError>
     let client = ctx.standby()?;
     let all = pods::list(client, namespace).await.unwrap_or_default();
     match log::fault(ctx.standby_site(), client, namespace, &all, log::Nexus::Serves).await {
-        Some(error @ StepError::Damaged(_)) => note_damaged(ctx).await.and(Err(error)),
+        Some(error @ StepError::Damaged(_)) => note_point(ctx, DAMAGED).await.and(Err(error)),
         _ => Ok(()),
     }
 }

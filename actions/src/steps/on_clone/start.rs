@@ -6,8 +6,8 @@
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
 use serde_json::json;
-use understudy_core::note::DAMAGED;
-use understudy_core::{RecoveryPoint, Step};
+use understudy_core::note::{DAMAGED, EXITS};
+use understudy_core::{Note, RecoveryPoint, Step};
 
 use super::private::{published, unpublished};
 use super::{init_pod, ownership};
@@ -58,13 +58,10 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         Ok(ready) => ready,
         Err(error) => {
             // An older recovery point may be intact, or be from before an upgrade that has failed.
-            let is_of_data = match &error {
-                StepError::Damaged(_) => true,
-                StepError::Permanent { .. } => keeps_exiting(client, &bundle).await,
-                _ => false,
-            };
-            if is_of_data {
-                note_damaged(ctx).await?;
+            match &error {
+                StepError::Damaged(_) => note_point(ctx, DAMAGED).await?,
+                StepError::Permanent { .. } if keeps_exiting(client, &bundle).await => note_point(ctx, EXITS).await?,
+                _ => {}
             }
             return Err(error);
         }
@@ -74,9 +71,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 }
 
 /// Notes that Nexus does not work on the recovery point of the clone.
-pub(super) async fn note_damaged(ctx: &Context) -> Result<(), StepError> {
+pub(super) async fn note_point(ctx: &Context, how: Note<RecoveryPoint>) -> Result<(), StepError> {
     match ctx.noted_by(Step::Clone, POINT)?.as_deref().and_then(RecoveryPoint::named) {
-        Some(point) => ctx.note(DAMAGED, &point).await,
+        Some(point) => ctx.note(how, &point).await,
         None => Ok(()),
     }
 }
@@ -84,7 +81,10 @@ pub(super) async fn note_damaged(ctx: &Context) -> Result<(), StepError> {
 /// Whether Nexus was started and has exited by itself. A lack of memory or of a node is no fault of the recovery point.
 async fn keeps_exiting(client: &kube::Client, bundle: &Bundle) -> bool {
     let all = pods::list(client, &bundle.namespace).await.unwrap_or_default();
-    let statuses = bundle.pods(&all).filter_map(|pod| pod.status.as_ref()?.container_statuses.as_ref()).flatten();
+    let statuses = bundle.pods(&all).filter_map(|pod| {
+        let (nexus, _) = pods::container_of(pod, bundle.claim_names().next()?)?;
+        pods::containers(pod).find(|status| status.name == nexus.name)
+    });
     // From 128 on, a signal has ended it, such as that of a failed probe.
     let mut exits = statuses.filter_map(|status| status.last_state.as_ref()?.terminated.as_ref());
     exits.any(|exit| exit.exit_code < 128)

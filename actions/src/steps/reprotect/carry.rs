@@ -3,12 +3,15 @@
 use jiff::Timestamp;
 use understudy_clients::rbd::Cli;
 use understudy_core::note::FROZEN;
-use understudy_core::{KeepOlder, RECENT_MS, RecoveryPoint, Step};
+use understudy_core::{RecoveryPoint, Step};
 
 use super::{HERE, THERE, storage};
 use crate::k8s::pods;
-use crate::rbd::marks;
+use crate::rbd::{marks, snapshots};
 use crate::{Context, StepDone, StepError};
+
+/// No copy between two points takes longer.
+const MAX_LAG_MS: u64 = 12 * 3_600_000;
 
 /// Runs the step.
 ///
@@ -32,7 +35,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     app.copy_late_uploads(ctx, &ctx.remote(), diverged).await
 }
 
-/// The time of the recovery point that the active site started from. If its image does not say, it is the oldest recent one.
+/// The time of the recovery point that the active site started from. A clone names it, and a promoted image has the points that had arrived.
 ///
 /// # Errors
 /// [`StepError`] if that cannot be read. The inner error says why there is nothing to compare.
@@ -48,15 +51,23 @@ pub(super) async fn diverged_at(ctx: &Context) -> Result<Result<Timestamp, Strin
     }
     let snapshots = Cli::of(storage(ctx)?).snapshots(&here).await?;
     let points: Vec<_> = snapshots.iter().filter_map(|snapshot| RecoveryPoint::named(&snapshot.name)).collect();
-    let origin = match ctx.noted_by(Step::Survey, THERE)? {
-        Some(there) => marks::origin(&ctx.remote().rbd()?, &there).await?,
-        None => None,
-    };
-    // A search from the oldest point of a week would bring back all that was deleted at the active site since.
-    let keeps_older = ctx.pair.clone.keep_older() != KeepOlder::default();
-    let is_recent = |point: &RecoveryPoint| points.iter().all(|other| other.taken_ms - point.taken_ms <= RECENT_MS);
-    let oldest = points.iter().copied().filter(|point| !keeps_older || is_recent(point)).min();
-    let oldest = origin.filter(|origin| points.contains(origin)).or(oldest);
+    let mut origin = None;
+    let mut shared = Vec::new();
+    if let Some(there) = ctx.noted_by(Step::Survey, THERE)? {
+        let active = ctx.remote();
+        let names = snapshots::names(&active.rbd()?, &there).await?;
+        shared.extend(points.iter().filter(|point| names.contains(&point.to_string())));
+        origin = marks::origin(&active.rbd()?, &there).await?.filter(|origin| points.contains(origin));
+    }
+    let keep = usize::try_from(ctx.pair.clone.keep).unwrap_or(usize::MAX).max(3);
+    let oldest = origin.or_else(|| oldest_recent(if shared.is_empty() { &points } else { &shared }, keep));
     let oldest = oldest.and_then(|point| Timestamp::from_millisecond(point.taken_ms).ok());
     Ok(oldest.ok_or_else(|| format!("{here} has no recovery point, so it is unknown which of its files are new")))
+}
+
+/// The oldest of the last `keep` points: a promotion in the middle of a copy leaves older data than its newest snapshot. A search from
+/// a pinned or daily point would bring back all that was deleted at the active site since.
+fn oldest_recent(points: &[RecoveryPoint], keep: usize) -> Option<RecoveryPoint> {
+    let newest = points.last()?;
+    points.iter().copied().rev().take(keep).filter(|point| newest.taken_ms.abs_diff(point.taken_ms) <= MAX_LAG_MS).min()
 }

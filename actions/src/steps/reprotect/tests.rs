@@ -228,23 +228,18 @@ async fn late_uploads_are_searched_from_the_origin_of_the_active_image_or_else_f
     let snapshot = |minute| json!({ "id": minute, "name": at(minute).to_string(), "namespace": { "type": "user" } });
     sites.here.write("rbd/data/snaps", &json!(minutes.map(snapshot).collect::<Vec<_>>()).to_string());
 
-    for (keep_daily, origin, expected) in [
-        (7, None, 7 * DAY - 2),
-        // Without older points, an old one is there because a takeover may have used it.
-        (0, None, 0),
-        (7, Some(3 * DAY), 3 * DAY),
-        (7, Some(7 * DAY), 7 * DAY),
-        // The image has inherited it from an earlier move.
-        (7, Some(5), 7 * DAY - 2),
-    ] {
-        if let Some(minute) = origin {
-            sites.there.write("rbd/understudy-nexus-5/understudy.origin", &at(minute).to_string());
-        }
-        let ctx =
-            sites.context(Step::Carry, None).with(|read| Arc::make_mut(&mut read.pair).clone.keep_daily = keep_daily);
+    let diverged = async || {
+        carry::diverged_at(&sites.context(Step::Carry, None)).await.unwrap().unwrap().as_millisecond() / 60_000
+    };
+    let origin = |minute| sites.there.write("rbd/understudy-nexus-5/understudy.origin", &at(minute).to_string());
 
-        let diverged = carry::diverged_at(&ctx).await.unwrap().unwrap();
-
-        assert_eq!(diverged.as_millisecond(), at(expected).taken_ms, "{keep_daily} {origin:?}");
-    }
+    assert_eq!(diverged().await, 7 * DAY - 2);
+    // A promoted image has the points that had arrived. A daily one is no candidate.
+    sites.there.write("rbd/understudy-nexus-5/snaps", &json!([6 * DAY, 7 * DAY - 60].map(snapshot)).to_string());
+    assert_eq!(diverged().await, 7 * DAY - 60);
+    origin(3 * DAY);
+    assert_eq!(diverged().await, 3 * DAY);
+    // The image has inherited it from an earlier move.
+    origin(5);
+    assert_eq!(diverged().await, 7 * DAY - 60);
 }

@@ -3,14 +3,13 @@
 //! The image has a mark from before the first write until after the comparison. An image without it is intact, whatever the journal
 //! says, and is kept again before anything is written (X9). Start reading at [`run`].
 
-use std::time::Duration;
-
 use understudy_clients::clock::wall_ms;
 use understudy_clients::rbd::objects::Image;
-use understudy_core::note::ACCEPTED_MS;
-use understudy_core::{ImageMark, Note, RecoveryPoint, Step};
+use understudy_clients::rbd_diff::{Extent, total};
+use understudy_core::note::{ACCEPTED_MS, COPIED};
+use understudy_core::{ImageMark, KeptSnapshot, Note, RecoveryPoint, Step};
 
-use super::target::Target;
+use super::target::{STALL_LIMIT, Target};
 use crate::context::estimate::size;
 use crate::context::under_lease;
 use crate::rbd::mirror::Mirror;
@@ -21,14 +20,11 @@ use crate::{Context, StepDone, StepError};
 /// The note with the point that keeps what is overwritten.
 const UNDO: Note<RecoveryPoint> = Note::point("undo-point");
 
-/// The note with the offset before which all is written. It first appears just before the first write.
-const COPIED: Note<u64> = Note::text("copied");
+/// The note that Nexus was found on the marked image, and no snapshot keeps what it has written.
+const WAS_STARTED: Note<bool> = Note::text("was-started");
 
 /// The note that the image has been equal to the point.
 pub(super) const EQUAL: Note<bool> = Note::text("equal");
-
-/// How long the step waits for a mirror that makes no progress. Users have no Nexus meanwhile.
-const STALL_LIMIT: Duration = Duration::from_secs(120);
 
 /// Runs the step.
 ///
@@ -41,20 +37,8 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let is_marked = marks::read(&cli, image).await? == Some(ImageMark::Overwriting);
     let mut undo = ctx.noted(UNDO)?;
     if is_marked || ctx.noted(EQUAL)? != Some(true) {
-        let mut copied = ctx.noted(COPIED)?.unwrap_or(0);
-        confirm_stopped(&target, is_marked).await?;
-        if !is_marked {
-            refuse_outdated(ctx, point)?;
-            undo = Some(keep(ctx, &target).await?);
-            if copied > 0 {
-                copied = 0;
-                ctx.note(COPIED, &copied).await?;
-            }
-            marks::set(&cli, image, ImageMark::Overwriting, &*ctx.gate).await?;
-        }
-        ctx.note(COPIED, &copied).await?;
-        let work = while_reachable(site, image, copy_and_compare(ctx, &target, copied));
-        under_lease::hold(&*ctx.gate, "the copy", work).await?;
+        let work = while_reachable(site, image, overwrite(ctx, &target, is_marked));
+        undo = under_lease::hold(&*ctx.gate, "the copy", work).await?.or(undo);
         ctx.note(EQUAL, &true).await?;
         marks::clear(&cli, image, &*ctx.gate).await?;
     }
@@ -66,24 +50,64 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
              frees its space"
         ),
         None => {
-            format!("{image} at {there} equals {point}. It was partly overwritten before, so that state was not kept")
+            format!(
+                "{image} at {there} equals {point}. It was partly overwritten before, so this run has no point that undoes it"
+            )
         }
     }))
 }
 
-/// The core no longer cancels the run, but an intact image may have served since an earlier attempt.
-fn refuse_outdated(ctx: &Context, point: &str) -> Result<(), StepError> {
-    let age_ms = RecoveryPoint::named(point).map(|point| wall_ms().abs_diff(point.taken_ms));
-    if !ctx.input.resumed || age_ms <= ctx.noted_by(Step::Survey, ACCEPTED_MS)? {
-        return Ok(());
+/// Returns the undo point, if this attempt has taken one. The scan comes before the mark, because it may take long: a Nexus that is
+/// started meanwhile finds an intact image.
+async fn overwrite(ctx: &Context, target: &Target<'_>, is_marked: bool) -> Result<Option<RecoveryPoint>, StepError> {
+    let Target { site, image, point, .. } = target;
+    let is_outdated = ctx.input.resumed && !is_accepted(ctx, point)?;
+    confirm_stopped(ctx, target, is_marked).await?;
+    if is_outdated && !is_marked {
+        return Err(StepError::permanent(
+            "by now the restore would undo more than was accepted: abandon this run, and run `understudy restore` again",
+        ));
     }
-    Err(StepError::permanent(
-        "by now the restore would undo more than was accepted: abandon this run, and run `understudy restore` again",
-    ))
+    let undo = if is_marked { None } else { Some(keep_intact(ctx, target).await?) };
+    let ranges = target.changes(ctx).await?;
+    confirm_stopped(ctx, target, is_marked).await?;
+
+    let was_started = ctx.noted(WAS_STARTED)? == Some(true);
+    let copied = ctx.noted(COPIED)?.filter(|_| is_marked && !was_started).unwrap_or(0);
+    // Nexus may have run on the marked image: it was seen, or nobody watched for long, or another run has left the mark.
+    if is_marked && (was_started || is_outdated || !ctx.has_noted(ctx.input.step, COPIED)) {
+        keep_marked(ctx, target, total(&ranges)).await?;
+    }
+    ctx.note(COPIED, &copied).await?;
+    if was_started {
+        ctx.note(WAS_STARTED, &false).await?;
+    }
+    if !is_marked {
+        marks::set(&site.rbd()?, image, ImageMark::Overwriting, &*ctx.gate).await?;
+    }
+    copy_and_compare(ctx, target, &ranges, copied).await.map(|()| undo)
+}
+
+/// The core no longer cancels the run when its consent is outdated.
+fn is_accepted(ctx: &Context, point: &str) -> Result<bool, StepError> {
+    let age_ms = RecoveryPoint::named(point).map(|point| wall_ms().abs_diff(point.taken_ms));
+    Ok(age_ms <= ctx.noted_by(Step::Survey, ACCEPTED_MS)?)
+}
+
+/// Keeps an image that may be a mixture, and so must not become a recovery point.
+async fn keep_marked(ctx: &Context, Target { site, image, .. }: &Target<'_>, bytes: u64) -> Result<(), StepError> {
+    let standby = ctx.local();
+    let kept = KeptSnapshot { taken_s: wall_ms().unsigned_abs() / 1000, size_mib: bytes.div_ceil(1 << 20) };
+    Mirror::of(site, &standby, image, &*ctx.gate)?.until_room(STALL_LIMIT).await?.snapshot(&kept.to_string()).await?;
+    let warning = format!(
+        "Nexus may have run on the partly overwritten image. {image}@{kept} at {} keeps that state until you remove it",
+        site.name()
+    );
+    ctx.warn(Some(&kept.taken_s.to_string()), warning).await.map(drop)
 }
 
 /// Takes the pinned point. The pin comes first, so that the point never exists without it.
-async fn keep(ctx: &Context, Target { site, image, .. }: &Target<'_>) -> Result<RecoveryPoint, StepError> {
+async fn keep_intact(ctx: &Context, Target { site, image, .. }: &Target<'_>) -> Result<RecoveryPoint, StepError> {
     let standby = ctx.local();
     let room = Mirror::of(site, &standby, image, &*ctx.gate)?.until_room(STALL_LIMIT).await?;
     let undo = RecoveryPoint { taken_ms: wall_ms() };
@@ -97,9 +121,8 @@ async fn keep(ctx: &Context, Target { site, image, .. }: &Target<'_>) -> Result<
 }
 
 /// The copy resumes at `copied`. The comparison always reads all changes, because Nexus may have run between two attempts.
-async fn copy_and_compare(ctx: &Context, target: &Target<'_>, copied: u64) -> Result<(), StepError> {
+async fn copy_and_compare(ctx: &Context, target: &Target<'_>, ranges: &[Extent], copied: u64) -> Result<(), StepError> {
     let Target { site, image, info, point, .. } = target;
-    let ranges = &target.changes(ctx).await?;
     let image = Image { name: image, info };
     let transfer = Transfer {
         ctx,
@@ -114,7 +137,7 @@ async fn copy_and_compare(ctx: &Context, target: &Target<'_>, copied: u64) -> Re
     };
     let mut cursor = transfer.start("copied".into(), copied)?;
     loop {
-        confirm_stopped(target, true).await?;
+        confirm_stopped(ctx, target, true).await?;
         let reached = transfer.copy(&mut cursor).await?;
         ctx.note(COPIED, &cursor.offset).await?;
         if reached == Reached::End {
@@ -138,12 +161,16 @@ async fn copy_and_compare(ctx: &Context, target: &Target<'_>, copied: u64) -> Re
         }
     }
     ctx.gate.progress(format!("{} copied and compared", size(cursor.done)));
-    confirm_stopped(target, true).await
+    confirm_stopped(ctx, target, true).await
 }
 
-async fn confirm_stopped(Target { site, .. }: &Target<'_>, is_marked: bool) -> Result<(), StepError> {
+async fn confirm_stopped(ctx: &Context, Target { site, .. }: &Target<'_>, is_marked: bool) -> Result<(), StepError> {
     if is_marked {
-        return site.confirm_stopped().await;
+        let stopped = site.confirm_stopped().await;
+        if let Err(StepError::Permanent { .. }) = stopped {
+            ctx.note(WAS_STARTED, &true).await?;
+        }
+        return stopped;
     }
     let Some(left) = site.remaining_workload().await? else { return Ok(()) };
     Err(StepError::permanent(format!(

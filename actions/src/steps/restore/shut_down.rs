@@ -8,8 +8,10 @@ use crate::{Context, StepDone, StepError};
 /// # Errors
 /// [`StepError`] if the point is gone, or Nexus does not stop.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    let site = Target::read(ctx).await?.site;
+    let target = Target::read(ctx).await?;
+    let site = &target.site;
     if site.has_resource().await? {
+        target.until_room(ctx).await?;
         site.save_resource().await?;
     }
     site.stop_for_move(ctx).await.map(StepDone::with_detail)

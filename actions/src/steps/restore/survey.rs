@@ -1,11 +1,12 @@
 //! Step `survey` of a restore: checks all that can be checked before Nexus is stopped. It changes nothing at either site.
 
+use understudy_clients::rbd::blocks::MANY_OBJECTS;
 use understudy_clients::rbd_diff::total;
 
 use super::target::Target;
 use crate::context::estimate::size;
 use crate::k8s::object::written;
-use crate::rbd::transfer::{room_for, try_write};
+use crate::rbd::transfer::{reads_ranges, room_for, try_write};
 use crate::workload::version;
 use crate::{Context, StepDone, StepError};
 
@@ -30,7 +31,16 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         ctx.warn(Some("size"), warning).await?;
     }
     try_write(ctx, site, image).await?;
+    if target.info.objects >= MANY_OBJECTS && !reads_ranges(site, image).await? {
+        return Err(StepError::permanent(format!(
+            "Python does not run beside `rbd` at {}, so all {} of the image would be read twice while Nexus is down: see \
+             docs/comparison.md, \"Requirements and limits\"",
+            site.name(),
+            size(target.size)
+        )));
+    }
     let bytes = total(&target.changes(ctx).await?);
     let room = [room_for(site, image, bytes).await?, room_for(&ctx.local(), image, bytes).await?].join(", ");
+    target.until_room(ctx).await?;
     Ok(StepDone::with_detail(format!("{} have changed since {point}; {room}", size(bytes))))
 }

@@ -1,5 +1,7 @@
 //! The image that a restore overwrites, and the recovery point that it goes back to. Start reading at [`Target::read`].
 
+use std::time::Duration;
+
 use understudy_clients::rbd::blocks::Detail;
 use understudy_clients::rbd_diff::{Extent, union};
 use understudy_clients::rbd_output::Info;
@@ -7,8 +9,12 @@ use understudy_core::note::SNAPSHOT;
 use understudy_core::{ImageName, Step, VolumeState};
 
 use crate::rbd::claims;
+use crate::rbd::mirror::Mirror;
 use crate::rbd::transfer::{Scan, while_reachable};
 use crate::{Context, Site, StepError};
+
+/// How long a restore waits for a mirror that makes no progress.
+pub(super) const STALL_LIMIT: Duration = Duration::from_secs(120);
 
 pub(super) struct Target<'a> {
     /// The active site.
@@ -43,6 +49,11 @@ impl<'a> Target<'a> {
         };
         let size = snapshot.size.unwrap_or(info.size).min(info.size);
         Ok(Self { site, image, info, point, size })
+    }
+
+    /// Waits until the mirror has room for the undo point, so that users do not wait for that without a Nexus.
+    pub async fn until_room(&self, ctx: &Context) -> Result<(), StepError> {
+        Mirror::of(&self.site, &ctx.local(), self.image, &*ctx.gate)?.until_room(STALL_LIMIT).await.map(drop)
     }
 
     /// Where the image may differ from the point. What an expansion has added lies outside the file system of the point.

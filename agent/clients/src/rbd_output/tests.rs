@@ -214,7 +214,7 @@ fn a_snapshot_of_a_user_is_none_of_mirroring() {
     let snapshots =
         snapshots(br#"[{"id":6,"name":"u1","size":1,"protected":"false","timestamp":"","namespace":{"type":"user"}}]"#);
 
-    assert_eq!(snapshots.unwrap(), [Snapshot { id: 6, name: "u1".into(), size: None, created: None, mirror: None }]);
+    assert_eq!(snapshots.unwrap(), [Snapshot { id: 6, name: "u1".into(), size: Some(1), created: None, mirror: None }]);
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Advice for an operator whose run was abandoned after its point of no return.
 
-use crate::model::{DataEffect, PairPolicy, RunKind, Step};
+use crate::detect::PairContext;
+use crate::model::{DataEffect, PairPolicy, Run, RunKind, Step, VolumeState, note};
 
 /// How to continue after such a run.
 pub(crate) fn how_to_continue(rules: &PairPolicy, kind: RunKind) -> String {
@@ -34,6 +35,19 @@ pub(crate) fn how_to_continue(rules: &PairPolicy, kind: RunKind) -> String {
              stays so, for every pair that it serves"
         ),
         _ => format!("only `understudy failover {pair} --force --reason after-abandon` continues from there"),
+    }
+}
+
+/// What a restore leaves if it ends now, without its undo steps.
+pub(super) fn after_restore(pair: &PairContext<'_>, run: &Run) -> String {
+    let was_marked = matches!(pair.durable.volumes.remote, VolumeState::Overwritten { .. });
+    match run.noted(Step::Overwrite, &note::COPIED) {
+        _ if run.is_done(Step::Overwrite) => "the image is restored, and Nexus may still have to be started".into(),
+        copied if copied.is_some() || was_marked => how_to_continue(pair.rules, run.kind),
+        _ => {
+            "this run has overwritten nothing, and may have stopped Nexus: start it, or run `understudy restore` again"
+                .into()
+        }
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::advice::{how_to_continue, no_return};
+use super::advice::{after_restore, how_to_continue, no_return};
 use super::declare::{cancel_run, declare, is_switching, is_unswitched};
 use super::gates::{Initiator, refuse_if_closed};
 use super::outage::in_words;
@@ -396,10 +396,7 @@ fn abandon(memory: &mut RunState, pair: &mut PairContext<'_>, by: &str, id: &Run
         });
     }
     if kind.is_restore() {
-        let left = match run.is_done(Step::Overwrite) {
-            true => "the image is restored, and Nexus may still have to be started".into(),
-            false => how_to_continue(pair.rules, kind),
-        };
+        let left = after_restore(pair, run);
         pair.overrule_run(memory, by, reason);
         return Ok(format!("abandoned: {left}"));
     }

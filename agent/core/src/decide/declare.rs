@@ -2,10 +2,10 @@
 //!
 //! Start reading at [`declare`].
 
-use super::advice::how_to_continue;
+use super::advice::after_restore;
 use crate::detect::PairContext;
 use crate::model::{
-    Consent, DataEffect, Phase, Record, Refusal, Role, Run, RunId, RunKind, Site, Step, StepStatus, VolumeState, Writes,
+    Consent, DataEffect, Phase, Record, Refusal, Role, Run, RunId, Site, Step, StepStatus, VolumeState, Writes,
 };
 use crate::run::RunState;
 
@@ -73,8 +73,8 @@ fn left_to_do(pair: &PairContext<'_>, site: Site) -> Vec<String> {
         open_run.is_some_and(|run| run.entry(last).is_some() && run.was_begun(first) && !run.is_done(last))
     };
     let is_marked = pair.sites().is_some_and(|sites| matches!(sites.at(site).volume, VolumeState::Overwritten { .. }));
-    if is_between(Step::Overwrite, Step::Overwrite) && site == Site::Remote {
-        return vec![how_to_continue(pair.rules, RunKind::Restore)];
+    if let Some(run) = open_run.filter(|run| run.was_begun(Step::ShutDown) && site == Site::Remote) {
+        return vec![after_restore(pair, run)];
     }
     if is_marked || site == Site::Remote && is_between(Step::Preserve, Step::HandOver) {
         return vec![format!(

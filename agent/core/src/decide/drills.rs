@@ -283,7 +283,7 @@ impl PairContext<'_> {
 
     /// A drill on full copies takes its own snapshots.
     pub(super) fn lacks_point_to_drill(&self) -> bool {
-        self.rules.plan.clone.is_some() && self.durable.point.is_none()
+        self.rules.plan.clone.is_some() && (self.durable.point.is_none() || self.durable.history.is_clone_refused)
     }
 
     fn drill_obstacle(&self) -> Option<DrillObstacle> {

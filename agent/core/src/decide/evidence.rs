@@ -40,5 +40,7 @@ impl PairContext<'_> {
             })
             && points.len() == evidence.points.len()
             && points.iter().zip(&evidence.points).all(|(now, named)| now.is_as_good_as(named))
+            // A point without a sync is dated back, so the one before it may have a later time.
+            && (self.chosen_point().is_none() || points == evidence.points)
     }
 }

@@ -17,6 +17,9 @@ use crate::run::RunState;
 /// A measurement visits every object of the image, so it is repeated for a point no sooner than this.
 const MEASURED_AGAIN: Duration = Duration::from_secs(3600);
 
+/// After a measurement, none begins for so many times its duration.
+const PAUSE_FACTOR: u32 = 10;
+
 impl PairContext<'_> {
     /// Refuses unless this site stands by, and has `point`.
     pub(super) fn refuse_unlisted(&self, point: RecoveryPoint) -> Result<(), Refusal> {
@@ -26,7 +29,11 @@ impl PairContext<'_> {
                 "recovery points can be used only while {here} stands by with `takeover: clone`"
             )));
         }
-        if !self.listed_points().contains(&point) {
+        if self.watch.seen.mirror.is_none() {
+            return Err(Refusal::new(format!("the images at {here} were not read yet: try again in a minute")));
+        }
+        // rbd-mirror may have passed over the point that undoes a restore. The steps read the sites again.
+        if !self.listed_points().contains(&point) && !self.durable.history.pinned.contains(&point) {
             return Err(Refusal::new(format!(
                 "{here} has no {point}: `understudy points {}` lists them",
                 self.rules.name
@@ -70,6 +77,10 @@ impl PairContext<'_> {
     ) -> Result<String, Refusal> {
         self.refuse_unlisted(point)?;
         let pair = self.name();
+        if !self.listed_points().contains(&point) || self.durable.history.is_clone_refused {
+            let here = self.site(Site::Local);
+            return Err(Refusal::new(format!("{point} cannot be cloned at {here}: see `understudy status`")));
+        }
         if self.watch.verdict == Verdict::Up {
             let there = self.site(Site::Remote);
             return Err(Refusal::new(format!(
@@ -103,7 +114,11 @@ impl PairContext<'_> {
 
     /// Measures one older point at a time: how much has changed between it and the next one. Called on every tick.
     pub(crate) fn measure_points(&mut self) {
-        if self.watch.history.is_measuring || self.listed_points().is_empty() || !self.may_compare() {
+        if self.watch.history.measuring_since_ms.is_some()
+            || self.now.boot_ms < self.watch.history.measure_from_ms
+            || self.listed_points().is_empty()
+            || !self.may_compare()
+        {
             return;
         }
         let is_due = |from: RecoveryPoint, to: RecoveryPoint| {
@@ -113,7 +128,7 @@ impl PairContext<'_> {
         };
         let mut spans = self.listed_points().windows(2).map(|two| (two[0], two[1]));
         if let Some((from, to)) = spans.find(|(from, to)| self.is_older(*from) && is_due(*from, *to)) {
-            self.watch.history.is_measuring = true;
+            self.watch.history.measuring_since_ms = Some(self.now.boot_ms);
             self.out.push(Command::MeasurePoints { pair: self.id, from, to });
         }
     }
@@ -124,7 +139,8 @@ impl PairContext<'_> {
         measured.retain(|known| known.from != from && self.listed_points().contains(&known.from));
         measured.push(Measured { from, to, bytes, at_ms: self.now.boot_ms });
         self.watch.history.measured = measured;
-        self.watch.history.is_measuring = false;
+        let took = self.watch.history.measuring_since_ms.take().map_or(Duration::ZERO, |since| self.now.since(since));
+        self.watch.history.measure_from_ms = (self.now + PAUSE_FACTOR * took).boot_ms;
     }
 
     /// The cause of the alert about a pool that has no room for older points.

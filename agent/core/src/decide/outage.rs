@@ -11,8 +11,11 @@ use super::gates::Initiator;
 use crate::detect::{FailureHistory, PairContext};
 use crate::model::{
     Alert, AlertKind, Domain, Gate, GateState, INTERMITTENT, MISROUTED, Mode, Notice, Now, OutageFacts, ProbeFault,
-    Reason, Run, Site, Step, Verdict, millis,
+    Reason, Run, RunKind, Site, Step, Verdict, millis,
 };
+
+/// The slowest probe of Nexus needs about this long to notice that it works again.
+const PROBES_RECOVER: Duration = Duration::from_secs(60);
 
 /// What follows an outage.
 pub(crate) struct Outlook {
@@ -96,8 +99,9 @@ impl PairContext<'_> {
         if !by_verdict && (is_expected || !probes.clone().any(|one| one.failing)) {
             return if probes.all(|one| one.healthy) { Cause::Absent } else { Cause::Undecided };
         }
-        let is_known = self.open_alert(AlertKind::Outage, "").is_some();
-        if self.is_starting_after_restore() && (is_known || self.now.since(since.boot_ms) < self.policy.blind_page) {
+        // That step has seen Nexus take writes.
+        let has_restored = |run: &Run| run.kind == RunKind::Restore && run.is_done(Step::Overwrite);
+        if self.durable.run.as_ref().is_some_and(has_restored) && self.was_started_by_restore(PROBES_RECOVER) {
             return Cause::Undecided;
         }
         let facts = self.read_outage();
@@ -107,11 +111,11 @@ impl PairContext<'_> {
         Alert { since_wall_ms: facts.since_wall_ms, faults: self.faults(), advice, state, ..alert }.into()
     }
 
-    /// Whether a restore has just started Nexus, so that its probes may not have recovered yet.
-    fn is_starting_after_restore(&self) -> bool {
+    /// Whether a restore has started Nexus `within` this time, at a site that is still up.
+    fn was_started_by_restore(&self, within: Duration) -> bool {
         let started =
             self.durable.run.as_ref().filter(|run| run.kind.is_restore()).and_then(|run| run.done_at(Step::StartUp));
-        let is_recent = |at: Now| self.now.wall_ms.abs_diff(at.wall_ms) < millis(self.policy.blind_page);
+        let is_recent = |at: Now| self.now.wall_ms.abs_diff(at.wall_ms) < millis(within);
         started.is_some_and(is_recent) && self.watch.hold.is_none() && self.is_storage_up()
     }
 
@@ -212,7 +216,7 @@ impl PairContext<'_> {
             _ if self.durable.open_run().is_some_and(|run| run.kind.is_restore()) => {
                 outlook("restoring", "A restore takes Nexus back to a recovery point".into(), Some("status"))
             }
-            _ if self.is_starting_after_restore() => {
+            _ if self.was_started_by_restore(self.policy.blind_page) => {
                 outlook("restoring", "Wait: a restore has just started Nexus".into(), None)
             }
             _ if let Some(why) = self.standby_fault() => {

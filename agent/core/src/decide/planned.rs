@@ -76,6 +76,9 @@ pub(super) fn refuse_kind(pair: &PairContext<'_>, kind: RunKind) -> Result<(), R
             let why = pair.watch.points.problem.as_deref().unwrap_or("none was taken since the daemon was started");
             return refuse(format!("there is no recovery point at {local} yet: {why}"));
         }
+        RunKind::Inspect | RunKind::Restore if pair.durable.history.is_clone_refused => {
+            return refuse(format!("no second Nexus may be started at {local}: `understudy preflight` says why"));
+        }
         RunKind::Drill | RunKind::Inspect if pair.watch.hold.is_some() => {
             return refuse("an outage is suspected just now".into());
         }

@@ -4,7 +4,7 @@
 
 use crate::detect::PairContext;
 use crate::model::{
-    ClonePolicy, Command, Domain, HistoryInput, Record, RecoveryPoint, Run, Site, Step, Verdict, millis, signed,
+    ClonePolicy, Command, HistoryInput, Record, RecoveryPoint, Run, Site, Step, Verdict, millis, signed,
 };
 
 /// More than can be on their way to this site at once.
@@ -68,16 +68,6 @@ impl PairContext<'_> {
              snapshots leaves it enough time",
             self.site(Site::Local)
         )));
-    }
-
-    /// Without a storage probe, any sign that the site is up is enough.
-    pub(super) fn is_storage_up(&self) -> bool {
-        let seen = &self.watch.seen;
-        let mut storage = seen.remote(self.rules, Domain::Storage).peekable();
-        if storage.peek().is_some() {
-            return storage.any(|(_, signal)| signal.state.is_up());
-        }
-        seen.quorum(self.rules).any(|(_, signal)| signal.state.is_up())
     }
 
     /// The points that must not expire: the newest complete one, the one that was cloned, those of the comparison, and the last one of a healthy

@@ -43,8 +43,10 @@ impl PairContext<'_> {
         let known = &self.durable.history;
         let image_id = self.rules.images.first().and_then(|image| self.durable.image_ids.get(image)).cloned();
         let pinned = self.watch.history.reading.as_ref().map_or(&known.pinned, |reading| &reading.pinned).clone();
+        let is_clone_refused =
+            self.watch.history.reading.as_ref().map_or(known.is_clone_refused, |reading| reading.is_clone_refused);
         if image_id != known.image_id {
-            return History { image_id, pinned, ..History::default() };
+            return History { image_id, pinned, is_clone_refused, ..History::default() };
         }
         let those =
             |holds: &dyn Fn(&RecoveryPoint) -> bool| -> BTreeSet<_> { listed.iter().copied().filter(holds).collect() };
@@ -61,7 +63,7 @@ impl PairContext<'_> {
         let drill = self.durable.run.as_ref().filter(|run| run.kind.is_drill()).filter(has_passed);
         let drilled =
             those(&|point| known.drilled.contains(point) || drill.and_then(Run::cloned_point) == Some(*point));
-        History { image_id, equal, differing, drilled, pinned }
+        History { image_id, equal, differing, drilled, pinned, is_clone_refused }
     }
 
     /// Whether a comparison has found `point` equal at both sites, and no later one casts doubt on that.

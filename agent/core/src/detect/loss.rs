@@ -4,7 +4,8 @@
 
 use super::context::PairContext;
 use crate::model::{
-    DB_FLUSH_MS, ImageFacts, ImagePoint, LossBound, LossTerms, RecoveryPoint, Site, loss_bound, millis, signed, skew_ms,
+    DB_FLUSH_MS, Domain, ImageFacts, ImagePoint, LossBound, LossTerms, RecoveryPoint, Site, loss_bound, millis, signed,
+    skew_ms,
 };
 
 impl PairContext<'_> {
@@ -64,6 +65,16 @@ impl PairContext<'_> {
         let (_, seen_ms) = self.watch.seen.life_source(rules)?;
         let until_ms = down_since_ms.max(seen_ms + slowest);
         Some(now.wall_ms - signed(now.boot_ms.saturating_sub(until_ms)))
+    }
+
+    /// Without a storage probe, any sign that the site is up is enough.
+    pub fn is_storage_up(&self) -> bool {
+        let seen = &self.watch.seen;
+        let mut storage = seen.remote(self.rules, Domain::Storage).peekable();
+        if storage.peek().is_some() {
+            return storage.any(|(_, signal)| signal.state.is_up());
+        }
+        seen.quorum(self.rules).any(|(_, signal)| signal.state.is_up())
     }
 
     /// Whether the quorum says Down by our own probes.

@@ -31,7 +31,10 @@ impl PairContext<'_> {
     }
 
     pub(super) fn can_clone(&self) -> bool {
-        self.rules.plan.clone.is_some() && self.durable.point.is_some() && !self.has_clone_failed()
+        self.rules.plan.clone.is_some()
+            && self.durable.point.is_some()
+            && !self.durable.history.is_clone_refused
+            && !self.has_clone_failed()
     }
 
     /// Whether the mirrored image is much newer than the recovery point. A promotion is slower and harder to undo, so

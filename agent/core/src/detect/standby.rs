@@ -27,9 +27,16 @@ impl PairContext<'_> {
         })
     }
 
-    /// What this daemon could not prove about its settings, if anything. Only an operator may then start a failover (S2).
+    /// What this daemon could not prove about its settings or the data, if anything. Only an operator may then start a failover (S2).
     pub fn unproven(&self) -> Option<String> {
         let site = self.site(Site::Remote);
+        let newest_ms = self.durable.point.map(|point| point.taken_ms);
+        if self.durable.chosen.is_none() && newest_ms.is_some() && newest_ms < self.durable.restored_wall_ms {
+            return Some(format!(
+                "no recovery point has arrived since the restore at {site}, so a failover uses the data from before it. `understudy \
+                 use-point` chooses another point"
+            ));
+        }
         (!self.durable.seen_alive).then(|| {
             format!("{site} was never seen healthy: until every probe of it has succeeded once, a mistake in the settings may look like an outage")
         })

@@ -63,7 +63,10 @@ pub(crate) struct SeenHistory {
     /// Since when each reading has lacked a pool.
     pub unread_since: Option<Now>,
     pub measured: Vec<Measured>,
-    pub is_measuring: bool,
+    /// When the measurement under way began, in milliseconds of `Now::boot_ms`.
+    pub measuring_since_ms: Option<u64>,
+    /// When the next one may begin.
+    pub measure_from_ms: u64,
 }
 
 /// How much has changed between two recovery points.

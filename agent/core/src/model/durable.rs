@@ -104,6 +104,9 @@ pub struct DurablePair {
     /// The point that a failover in this outage uses in place of the newest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub chosen: Option<RecoveryPoint>,
+    /// When the last restore that began to overwrite the image has ended, in milliseconds since the Unix epoch.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restored_wall_ms: Option<i64>,
     /// The last drill that has succeeded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drill: Option<Drill>,

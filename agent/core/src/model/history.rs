@@ -80,6 +80,8 @@ pub struct History {
     pub drilled: BTreeSet<RecoveryPoint>,
     /// The pins, as they were last read at the active site.
     pub pinned: BTreeSet<RecoveryPoint>,
+    /// No second Nexus may be started on any of them, as it was last read there.
+    pub is_clone_refused: bool,
 }
 
 impl History {
@@ -106,6 +108,8 @@ pub struct HistoryReading {
     pub pinned: BTreeSet<RecoveryPoint>,
     /// The pools that hold older points; empty where none are kept.
     pub pools: Vec<PoolSpace>,
+    /// Whether Nexus has something that forbids a second one, such as a blob store that both would write to.
+    pub is_clone_refused: bool,
     /// Why the space of a pool is unknown.
     pub problem: Option<String>,
 }

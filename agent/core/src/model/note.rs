@@ -27,6 +27,8 @@ pub const PREFERRED: Note<Preference> = Note::new("preferred", Preference::encod
 pub const SNAPSHOT: Note<String> = Note::text("snapshot");
 /// Of `start` and `check`: Nexus cannot start on this recovery point, because its database or file system is damaged.
 pub const DAMAGED: Note<RecoveryPoint> = Note::point("damaged");
+/// Of `start`: Nexus keeps exiting on this recovery point, and its log does not say why. The core may take that for damage.
+pub const EXITS: Note<RecoveryPoint> = Note::point("exits");
 /// Of `check`: Nexus took canaries until this time, in milliseconds since the Unix epoch by its own clock. A clone of a later
 /// recovery point must have them.
 pub const WRITTEN_UNTIL: Note<i64> = Note::text("written-until");
@@ -46,6 +48,8 @@ pub const SET_ASIDE: Note<ImageName> = Note::image("set-aside");
 pub const ROUTE_IGNORED: Note<bool> = Note::text("route-ignored");
 /// Of `survey`: a restore may undo the changes of so many milliseconds.
 pub const ACCEPTED_MS: Note<u64> = Note::text("accepted-ms");
+/// Of `overwrite`: the offset before which all is written. Without this note, nothing was.
+pub const COPIED: Note<u64> = Note::text("copied");
 /// Of `route-N`, if its switch cannot be read back.
 pub const SENT: Note<SentUnread> = Note::new("sent", ToString::to_string, SentUnread::decode);
 

@@ -134,6 +134,9 @@ impl DurablePair {
                 self.epoch += 1;
                 self.forget_volumes();
                 self.keep_leftover();
+                if self.run.as_ref().is_some_and(|run| run.was_begun(Step::Overwrite)) {
+                    self.restored_wall_ms = Some(at.wall_ms);
+                }
                 if self.run.as_ref().is_none_or(Run::is_moving) {
                     self.end_move(ending);
                 } else if *ending == Ending::Succeeded {

@@ -23,6 +23,9 @@ use crate::rehearse::testbed::TestbedOptions;
 /// What a user uploads after the point.
 const LATER: &str = "raw/rehearsal/later.bin";
 
+const KEPT: &str = "understudy-kept-";
+const MEANWHILE: &str = "raw/rehearsal/meanwhile.bin";
+
 /// Keys in the metadata of the image.
 const MARK: &str = "understudy.state";
 const PINS: &str = "understudy.pinned";
@@ -60,6 +63,7 @@ async fn retried(directory: PathBuf) -> anyhow::Result<Table> {
     rehearsal.run_cli(&["retry", &rehearsal.run_id()?]).await?;
 
     is_restored(&mut rehearsal).await?;
+    keeps_upload_of_meanwhile(&rehearsal)?;
     Ok(rehearsal.table())
 }
 
@@ -70,7 +74,20 @@ async fn abandoned(directory: PathBuf) -> anyhow::Result<()> {
     let (pair, point) = (rehearsal.testbed.world.plan.name.clone(), first_point(&rehearsal)?.to_string());
     rehearsal.run_cli(&["restore", &pair, &point, "--accept-loss", "1h", "--wait"]).await?;
 
-    is_restored(&mut rehearsal).await
+    is_restored(&mut rehearsal).await?;
+    keeps_upload_of_meanwhile(&rehearsal)
+}
+
+fn keeps_upload_of_meanwhile(rehearsal: &Rehearsal) -> anyhow::Result<()> {
+    let world = &rehearsal.testbed.world;
+    let is_kept = |image: &Image| {
+        image
+            .snaps
+            .iter()
+            .any(|one| one.name.starts_with(KEPT) && uploads(&one.content).iter().any(|path| path == MEANWHILE))
+    };
+    ensure!(world.ceph.inspect(Side::A, &world.plan.image(), is_kept) == Some(true), "no snapshot keeps {MEANWHILE}");
+    Ok(())
 }
 
 /// The daemon is killed after its first write to the image. Nexus is started, and changes the image. The daemon finds that.
@@ -85,7 +102,7 @@ async fn started_by_hand(directory: PathBuf) -> anyhow::Result<Rehearsal> {
 
     apply(&rehearsal, Side::A, &as_manifest(&nexus))?;
     timeout(SOON, rehearsal.testbed.world.until_serving(Side::A)).await.context("Nexus does not start")?;
-    rehearsal.upload("raw/rehearsal/meanwhile.bin", PAYLOAD).await?;
+    rehearsal.upload(MEANWHILE, PAYLOAD).await?;
     rehearsal.journal.refresh()?;
     let seen = rehearsal.journal.newest();
     rehearsal.start_daemon()?;
@@ -152,7 +169,9 @@ async fn has_only(rehearsal: &mut Rehearsal, restored: &str, overwritten: &str) 
     for effect in world.ledger.all().iter().filter(|effect| effect.place == Side::A.name()) {
         match effect.kind {
             Kind::Metadata if effect.target.starts_with(MARK) => is_marked = effect.detail != "removed",
-            Kind::Snapshot => ensure!(!is_marked, "a snapshot of a partly overwritten image: {effect:?}"),
+            Kind::Snapshot if !effect.target.contains(KEPT) => {
+                ensure!(!is_marked, "a point of a partly overwritten image: {effect:?}")
+            }
             Kind::Write => ensure!(is_marked, "a write to an image without a mark: {effect:?}"),
             _ => {}
         }
