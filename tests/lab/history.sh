@@ -142,8 +142,6 @@ history_restore() {
   expect "the copy does not differ" seen '.copy.state != "differs" and .copy.differing_bytes == 0'
   expect "there was no resync: $identities" test "$(image_identities)" = "$identities"
   expect "the undo point is pinned" is_listed "$(grep -oE '[0-9]+$' "$past/undo")" .pinned
-  # A crash before the image is marked makes the next attempt take another one.
-  expect "and no other one beside the restored point" seen '[.history.points[] | select(.pinned)] | length == 2'
   # Last, so that a step that was missed does not hide the rest.
   for step in start shut-down overwrite start-up; do expect "the daemon was killed in $step" grep -qxF "$step" "$past/hit"; done
 }

@@ -105,7 +105,7 @@ fn milestone(record: &Record) -> Option<String> {
 fn done(step: Step) -> Option<String> {
     let text = match step {
         Step::Report => return None,
-        Step::Clone => "has cloned the newest recovery point",
+        Step::Clone => "has cloned the recovery point",
         Step::Start => "Nexus runs on the clone, read-only and isolated",
         Step::Check => "the data is checked: Nexus is ready",
         Step::Recheck => "has probed the old site once more: still down",

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::Value;
+use understudy_core::KeptSnapshot;
 
 use crate::fake::ceph::model::Image;
 use crate::fake::effects::Kind;
@@ -119,7 +120,8 @@ fn image(image: &Image) -> String {
     let orphan = |mirror: &&crate::fake::ceph::model::Mirror| mirror.primary_mirror_uuid.as_deref() == Some("");
     let orphans = image.mirror_snaps().map(|(_, mirror)| mirror).filter(orphan).count();
     let own = image.snaps.iter().filter(|snap| snap.mirror.is_none()).map(|snap| snap.name.as_str());
-    let own = own.filter(|name| !name.starts_with(POINT));
+    // A restore that is resumed keeps one more snapshot.
+    let own = own.filter(|name| !name.starts_with(POINT) && KeptSnapshot::named(name).is_none());
     // Whether a copy was under way at the outage depends on timing.
     let torn = image.primary() && image.mid_sync();
     format!(

@@ -3,11 +3,11 @@
 use jiff::Timestamp;
 use understudy_clients::rbd::Cli;
 use understudy_core::note::FROZEN;
-use understudy_core::{RecoveryPoint, Step};
+use understudy_core::{KeepOlder, RecoveryPoint, Step};
 
 use super::{HERE, THERE, storage};
 use crate::k8s::pods;
-use crate::rbd::{marks, snapshots};
+use crate::rbd::{history, marks, snapshots};
 use crate::{Context, StepDone, StepError};
 
 /// No copy between two points takes longer.
@@ -60,7 +60,15 @@ pub(super) async fn diverged_at(ctx: &Context) -> Result<Result<Timestamp, Strin
         origin = marks::origin(&active.rbd()?, &there).await?.filter(|origin| points.contains(origin));
     }
     let keep = usize::try_from(ctx.pair.clone.keep).unwrap_or(usize::MAX).max(3);
-    let oldest = origin.or_else(|| oldest_recent(if shared.is_empty() { &points } else { &shared }, keep));
+    let oldest = match origin.or_else(|| oldest_recent(&shared, keep)) {
+        Some(point) => Some(point),
+        None if ctx.pair.clone.keep_older() != KeepOlder::default() => oldest_recent(&points, keep),
+        // A clone of an earlier release names no point. Without older ones, each that is left may have been cloned.
+        None => {
+            let pinned = history::change_pins(&Cli::of(storage(ctx)?), &here, &[], |_| true, &*ctx.gate).await?;
+            points.iter().copied().filter(|point| !pinned.contains(point)).min()
+        }
+    };
     let oldest = oldest.and_then(|point| Timestamp::from_millisecond(point.taken_ms).ok());
     Ok(oldest.ok_or_else(|| format!("{here} has no recovery point, so it is unknown which of its files are new")))
 }

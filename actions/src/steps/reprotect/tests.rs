@@ -228,11 +228,14 @@ async fn late_uploads_are_searched_from_the_origin_of_the_active_image_or_else_f
     let snapshot = |minute| json!({ "id": minute, "name": at(minute).to_string(), "namespace": { "type": "user" } });
     sites.here.write("rbd/data/snaps", &json!(minutes.map(snapshot).collect::<Vec<_>>()).to_string());
 
-    let diverged = async || {
-        carry::diverged_at(&sites.context(Step::Carry, None)).await.unwrap().unwrap().as_millisecond() / 60_000
+    let with_days = async |days| {
+        let ctx = sites.context(Step::Carry, None).with(|read| Arc::make_mut(&mut read.pair).clone.keep_daily = days);
+        carry::diverged_at(&ctx).await.unwrap().unwrap().as_millisecond() / 60_000
     };
+    let diverged = async || with_days(7).await;
     let origin = |minute| sites.there.write("rbd/understudy-nexus-5/understudy.origin", &at(minute).to_string());
 
+    assert_eq!(with_days(0).await, 0, "without older points, an old one is there because a takeover may have used it");
     assert_eq!(diverged().await, 7 * DAY - 2);
     // A promoted image has the points that had arrived. A daily one is no candidate.
     sites.there.write("rbd/understudy-nexus-5/snaps", &json!([6 * DAY, 7 * DAY - 60].map(snapshot)).to_string());

@@ -3,6 +3,9 @@
 //! The image has a mark from before the first write until after the comparison. An image without it is intact, whatever the journal
 //! says, and is kept again before anything is written (X9). Start reading at [`run`].
 
+use std::time::Duration;
+
+use tokio::time::sleep;
 use understudy_clients::clock::wall_ms;
 use understudy_clients::rbd::objects::Image;
 use understudy_clients::rbd_diff::{Extent, total};
@@ -10,7 +13,6 @@ use understudy_core::note::{ACCEPTED_MS, COPIED};
 use understudy_core::{ImageMark, KeptSnapshot, Note, RecoveryPoint, Step};
 
 use super::target::{STALL_LIMIT, Target};
-use crate::context::estimate::size;
 use crate::context::under_lease;
 use crate::rbd::mirror::Mirror;
 use crate::rbd::transfer::{Reached, Transfer, while_reachable};
@@ -20,11 +22,11 @@ use crate::{Context, StepDone, StepError};
 /// The note with the point that keeps what is overwritten.
 const UNDO: Note<RecoveryPoint> = Note::point("undo-point");
 
-/// The note that Nexus was found on the marked image, and no snapshot keeps what it has written.
-const WAS_STARTED: Note<bool> = Note::text("was-started");
-
 /// The note that the image has been equal to the point.
 pub(super) const EQUAL: Note<bool> = Note::text("equal");
+
+/// No pod is created, mounts the volume and is gone again in less time.
+const CHECKED_EVERY: Duration = Duration::from_secs(10);
 
 /// Runs the step.
 ///
@@ -61,31 +63,34 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 /// started meanwhile finds an intact image.
 async fn overwrite(ctx: &Context, target: &Target<'_>, is_marked: bool) -> Result<Option<RecoveryPoint>, StepError> {
     let Target { site, image, point, .. } = target;
-    let is_outdated = ctx.input.resumed && !is_accepted(ctx, point)?;
-    confirm_stopped(ctx, target, is_marked).await?;
-    if is_outdated && !is_marked {
+    confirm_stopped(target, is_marked).await?;
+    if !is_marked && ctx.input.resumed && !is_accepted(ctx, point)? {
         return Err(StepError::permanent(
             "by now the restore would undo more than was accepted: abandon this run, and run `understudy restore` again",
         ));
     }
     let undo = if is_marked { None } else { Some(keep_intact(ctx, target).await?) };
-    let ranges = target.changes(ctx).await?;
-    confirm_stopped(ctx, target, is_marked).await?;
-
-    let was_started = ctx.noted(WAS_STARTED)? == Some(true);
-    let copied = ctx.noted(COPIED)?.filter(|_| is_marked && !was_started).unwrap_or(0);
-    // Nexus may have run on the marked image: it was seen, or nobody watched for long, or another run has left the mark.
-    if is_marked && (was_started || is_outdated || !ctx.has_noted(ctx.input.step, COPIED)) {
+    let ranges = while_stopped(target, is_marked, target.changes(ctx)).await?;
+    if is_marked {
         keep_marked(ctx, target, total(&ranges)).await?;
     }
+    let copied = ctx.noted(COPIED)?.filter(|_| is_marked).unwrap_or(0);
     ctx.note(COPIED, &copied).await?;
-    if was_started {
-        ctx.note(WAS_STARTED, &false).await?;
-    }
     if !is_marked {
         marks::set(&site.rbd()?, image, ImageMark::Overwriting, &*ctx.gate).await?;
     }
-    copy_and_compare(ctx, target, &ranges, copied).await.map(|()| undo)
+    let mut difference = while_stopped(target, true, copy_and_compare(ctx, target, &ranges, copied)).await?;
+    // Nexus may have changed what an earlier attempt had copied.
+    if let Some(offset) = difference.filter(|offset| *offset < copied) {
+        difference = while_stopped(target, true, copy_and_compare(ctx, target, &ranges, offset)).await?;
+    }
+    let Some(offset) = difference else { return Ok(undo) };
+    ctx.note(COPIED, &offset).await?;
+    Err(StepError::transient(format!(
+        "{} at {} differs from {point} at offset {offset}, and is written again. Make sure that nothing there has it mounted",
+        image,
+        site.name()
+    )))
 }
 
 /// The core no longer cancels the run when its consent is outdated.
@@ -94,7 +99,7 @@ fn is_accepted(ctx: &Context, point: &str) -> Result<bool, StepError> {
     Ok(age_ms <= ctx.noted_by(Step::Survey, ACCEPTED_MS)?)
 }
 
-/// Keeps an image that may be a mixture, and so must not become a recovery point.
+/// Nothing shows whether Nexus has run since the last attempt. The image may be a mixture, so it must not become a recovery point.
 async fn keep_marked(ctx: &Context, Target { site, image, .. }: &Target<'_>, bytes: u64) -> Result<(), StepError> {
     let standby = ctx.local();
     let kept = KeptSnapshot { taken_s: wall_ms().unsigned_abs() / 1000, size_mib: bytes.div_ceil(1 << 20) };
@@ -111,17 +116,20 @@ async fn keep_intact(ctx: &Context, Target { site, image, .. }: &Target<'_>) -> 
     let standby = ctx.local();
     let room = Mirror::of(site, &standby, image, &*ctx.gate)?.until_room(STALL_LIMIT).await?;
     let undo = RecoveryPoint { taken_ms: wall_ms() };
-    // Until something was written, the new point has all that the one of an earlier attempt has.
-    let replaced = ctx.noted(UNDO)?.filter(|_| !ctx.has_noted(ctx.input.step, COPIED));
     ctx.note(UNDO, &undo).await?;
-    let pins: Vec<_> = replaced.map(|point| (point, false)).into_iter().chain([(undo, true)]).collect();
-    history::change_pins(&site.rbd()?, image, &pins, |_| true, &*ctx.gate).await?;
+    history::change_pins(&site.rbd()?, image, &[(undo, true)], |_| true, &*ctx.gate).await?;
     room.send(&undo.to_string()).await?;
     Ok(undo)
 }
 
 /// The copy resumes at `copied`. The comparison always reads all changes, because Nexus may have run between two attempts.
-async fn copy_and_compare(ctx: &Context, target: &Target<'_>, ranges: &[Extent], copied: u64) -> Result<(), StepError> {
+/// Returns an offset at which the image differs.
+async fn copy_and_compare(
+    ctx: &Context,
+    target: &Target<'_>,
+    ranges: &[Extent],
+    copied: u64,
+) -> Result<Option<u64>, StepError> {
     let Target { site, image, info, point, .. } = target;
     let image = Image { name: image, info };
     let transfer = Transfer {
@@ -137,7 +145,6 @@ async fn copy_and_compare(ctx: &Context, target: &Target<'_>, ranges: &[Extent],
     };
     let mut cursor = transfer.start("copied".into(), copied)?;
     loop {
-        confirm_stopped(ctx, target, true).await?;
         let reached = transfer.copy(&mut cursor).await?;
         ctx.note(COPIED, &cursor.offset).await?;
         if reached == Reached::End {
@@ -148,29 +155,36 @@ async fn copy_and_compare(ctx: &Context, target: &Target<'_>, ranges: &[Extent],
     loop {
         match transfer.compare(&mut cursor).await? {
             Reached::Checkpoint => {}
-            Reached::End => break,
-            Reached::Difference(offset) => {
-                ctx.note(COPIED, &offset).await?;
-                return Err(StepError::transient(format!(
-                    "{} at {} differs from {point} at offset {offset}, and is written again. Make sure that nothing there has it \
-                     mounted",
-                    image.name,
-                    site.name()
-                )));
-            }
+            Reached::End => return Ok(None),
+            Reached::Difference(offset) => return Ok(Some(offset)),
         }
     }
-    ctx.gate.progress(format!("{} copied and compared", size(cursor.done)));
-    confirm_stopped(ctx, target, true).await
 }
 
-async fn confirm_stopped(ctx: &Context, Target { site, .. }: &Target<'_>, is_marked: bool) -> Result<(), StepError> {
-    if is_marked {
-        let stopped = site.confirm_stopped().await;
-        if let Err(StepError::Permanent { .. }) = stopped {
-            ctx.note(WAS_STARTED, &true).await?;
+/// Awaits `work`, and fails if Nexus is started meanwhile: it would write where the scan or the comparison has been already.
+async fn while_stopped<T>(
+    target: &Target<'_>,
+    is_marked: bool,
+    work: impl Future<Output = Result<T, StepError>>,
+) -> Result<T, StepError> {
+    let until_started = async {
+        loop {
+            sleep(CHECKED_EVERY).await;
+            if let Err(started @ StepError::Permanent { .. }) = confirm_stopped(target, is_marked).await {
+                return started;
+            }
         }
-        return stopped;
+    };
+    let result = tokio::select! {
+        result = Box::pin(work) => result?,
+        started = until_started => return Err(started),
+    };
+    confirm_stopped(target, is_marked).await.map(|()| result)
+}
+
+async fn confirm_stopped(Target { site, .. }: &Target<'_>, is_marked: bool) -> Result<(), StepError> {
+    if is_marked {
+        return site.confirm_stopped().await;
     }
     let Some(left) = site.remaining_workload().await? else { return Ok(()) };
     Err(StepError::permanent(format!(

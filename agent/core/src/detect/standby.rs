@@ -30,10 +30,13 @@ impl PairContext<'_> {
     /// What this daemon could not prove about its settings or the data, if anything. Only an operator may then start a failover (S2).
     pub fn unproven(&self) -> Option<String> {
         let site = self.site(Site::Remote);
-        let newest_ms = self.durable.point.map(|point| point.taken_ms);
-        if self.durable.chosen.is_none() && newest_ms.is_some() && newest_ms < self.durable.restored_wall_ms {
+        let is_before = |restored_ms| self.point_to_clone().is_some_and(|point| point.taken_ms < restored_ms);
+        if self.durable.chosen.is_none()
+            && self.durable.restored_wall_ms.is_some_and(is_before)
+            && self.run_kind().is_takeover()
+        {
             return Some(format!(
-                "no recovery point has arrived since the restore at {site}, so a failover uses the data from before it. `understudy \
+                "a failover uses the data from before the restore at {site}: no later recovery point has arrived, or none is proven. `understudy \
                  use-point` chooses another point"
             ));
         }

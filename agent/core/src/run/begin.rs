@@ -114,7 +114,7 @@ impl PairContext<'_> {
             let is_takeover = open.is_some_and(|open| open.kind.is_takeover());
             let point = RecoveryPoint::named(&value).filter(|_| is_takeover);
             // If Nexus served when the point was taken, the fault is at this site, and every older point would fail too.
-            let was_down = self.watch.points.healthy.is_some_and(|healthy| Some(healthy) < point);
+            let was_down = self.watch.points.healthy.is_none_or(|healthy| Some(healthy) < point);
             let key = if was_down && key == note::EXITS.key() { note::DAMAGED.key().to_owned() } else { key };
             let damaged = point.filter(|_| key == note::DAMAGED.key());
             self.journal(Record::Noted { pair: self.name(), run: run.clone(), step, key, value });
