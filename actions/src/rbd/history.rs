@@ -1,6 +1,6 @@
 //! The pins of recovery points, and the space of the older ones.
 //!
-//! The pins are in the metadata of the image at the active site, so that they outlive every journal (X9). Start reading at [`read`].
+//! The pins are in the metadata of the image at the active site, so that they outlive every journal (X9). Start reading at `read`.
 
 use std::collections::BTreeSet;
 
