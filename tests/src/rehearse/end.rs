@@ -51,7 +51,9 @@ pub struct End(BTreeMap<String, String>);
 
 impl End {
     /// The final state of this world. The run's number differs if approval was requested again.
-    pub async fn of(world: &World, run: &str) -> Self {
+    ///
+    /// - `is_restore`: then kept snapshots are not compared, because a resumed restore keeps one more.
+    pub async fn of(world: &World, run: &str, is_restore: bool) -> Self {
         let mut lines = BTreeMap::new();
         for (effect, count) in world.ledger.tally(&COUNTED) {
             // The number of recovery points depends on timing.
@@ -67,7 +69,7 @@ impl End {
             lines.insert(format!("effect {effect}"), count.to_string());
         }
         for side in Side::BOTH {
-            let image = world.ceph.inspect(side, &world.plan.image(), image);
+            let image = world.ceph.inspect(side, &world.plan.image(), |one| image(one, is_restore));
             lines.insert(format!("image at {side}"), image.unwrap_or_default());
             lines.insert(format!("blocklist at {side}"), world.ceph.blocklist(side).join(" "));
         }
@@ -116,12 +118,11 @@ impl End {
 }
 
 /// Role, half copies, orphans and undo points of an image.
-fn image(image: &Image) -> String {
+fn image(image: &Image, is_restore: bool) -> String {
     let orphan = |mirror: &&crate::fake::ceph::model::Mirror| mirror.primary_mirror_uuid.as_deref() == Some("");
     let orphans = image.mirror_snaps().map(|(_, mirror)| mirror).filter(orphan).count();
     let own = image.snaps.iter().filter(|snap| snap.mirror.is_none()).map(|snap| snap.name.as_str());
-    // A restore that is resumed keeps one more snapshot.
-    let own = own.filter(|name| !name.starts_with(POINT) && KeptSnapshot::named(name).is_none());
+    let own = own.filter(|name| !name.starts_with(POINT) && (!is_restore || KeptSnapshot::named(name).is_none()));
     // Whether a copy was under way at the outage depends on timing.
     let torn = image.primary() && image.mid_sync();
     format!(

@@ -220,7 +220,7 @@ async fn undisturbed(directory: &Path, way: Way, console: Console) -> anyhow::Re
     way.begin(&mut rehearsal).await?;
     to_the_end(&mut rehearsal, way).await?;
     way.check(&mut rehearsal).await?;
-    let wanted = end_of(&mut rehearsal).await?;
+    let wanted = end_of(&mut rehearsal, way).await?;
     let done = rehearsal.testbed.world.ledger.all();
     ensure!(!done.iter().any(|effect| effect.kind == Kind::Objection), "a fake objects: {done:?}");
     let mut moments = Moment::of_records(rehearsal.journal.entries()[records..].iter().map(|entry| &entry.record));
@@ -245,9 +245,9 @@ async fn ready(rehearsal: &mut Rehearsal, way: Way) -> anyhow::Result<()> {
 }
 
 /// The final state after the run.
-async fn end_of(rehearsal: &mut Rehearsal) -> anyhow::Result<End> {
+async fn end_of(rehearsal: &mut Rehearsal, way: Way) -> anyhow::Result<End> {
     rehearsal.until("the run is over", LAST_WORDS, |r| matches!(r, Record::RunEnded { .. })).await?;
-    Ok(End::of(&rehearsal.testbed.world, &rehearsal.run_id()?).await)
+    Ok(End::of(&rehearsal.testbed.world, &rehearsal.run_id()?, way == Way::Restore).await)
 }
 
 /// Returns whether the moment was reached, and what was checked in the journal.
@@ -262,7 +262,7 @@ async fn killed_once(directory: &Path, way: Way, moment: &Moment, wanted: &End) 
         was_killed = last_words(&mut rehearsal).await?;
     }
     way.check(&mut rehearsal).await?;
-    let otherwise = end_of(&mut rehearsal).await?.otherwise_than(wanted);
+    let otherwise = end_of(&mut rehearsal, way).await?.otherwise_than(wanted);
     ensure!(otherwise.is_empty(), "the end is another than undisturbed: {otherwise}");
     Ok((was_killed, rehearsal.judged))
 }
