@@ -46,6 +46,12 @@ pub(super) async fn read(
     Ok(reading)
 }
 
+/// The pinned points of `image`.
+pub(crate) async fn pins(cli: &Cli<'_>, image: &ImageName) -> Result<BTreeSet<RecoveryPoint>, StepError> {
+    let stored = cli.metadata(image, PINNED).await?.unwrap_or_default();
+    Ok(stored.split_whitespace().filter_map(RecoveryPoint::named).collect())
+}
+
 /// Pins (true) and unpins points, and forgets those for which `exists` is false. Returns the pins.
 pub(crate) async fn change_pins(
     cli: &Cli<'_>,
@@ -54,8 +60,7 @@ pub(crate) async fn change_pins(
     exists: impl Fn(&RecoveryPoint) -> bool,
     gate: &dyn Gatekeeper,
 ) -> Result<BTreeSet<RecoveryPoint>, StepError> {
-    let stored = cli.metadata(image, PINNED).await?.unwrap_or_default();
-    let before: BTreeSet<_> = stored.split_whitespace().filter_map(RecoveryPoint::named).collect();
+    let before = pins(cli, image).await?;
     let mut pins = before.clone();
     for (point, is_pinned) in changes {
         match is_pinned {

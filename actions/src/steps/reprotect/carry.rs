@@ -10,7 +10,7 @@ use crate::k8s::pods;
 use crate::rbd::{history, marks, snapshots};
 use crate::{Context, StepDone, StepError};
 
-/// No copy between two points takes longer.
+/// A point that is this much older than the newest is taken for an hourly, daily or pinned one.
 const MAX_LAG_MS: u64 = 12 * 3_600_000;
 
 /// Runs the step.
@@ -65,7 +65,7 @@ pub(super) async fn diverged_at(ctx: &Context) -> Result<Result<Timestamp, Strin
         None if ctx.pair.clone.keep_older() != KeepOlder::default() => oldest_recent(&points, keep),
         // A clone of an earlier release names no point. Without older ones, each that is left may have been cloned.
         None => {
-            let pinned = history::change_pins(&Cli::of(storage(ctx)?), &here, &[], |_| true, &*ctx.gate).await?;
+            let pinned = history::pins(&Cli::of(storage(ctx)?), &here).await?;
             points.iter().copied().filter(|point| !pinned.contains(point)).min()
         }
     };
