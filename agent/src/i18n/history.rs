@@ -16,7 +16,7 @@ messages! {
     pinned_column: "Pinned", "已固定";
     changed_column: "Changed", "变更量";
     point_chosen: "a failover uses this one", "故障切换将使用此恢复点";
-    kept_snapshots: "Snapshots that a return has kept", "切回时保留的快照";
+    kept_snapshots: "Snapshots that a return or a restore has kept", "切回或还原时保留的快照";
     point_equal: "equal", "一致";
     point_differs: "DIFFERS", "不一致";
     point_yes: "yes", "是";

@@ -130,7 +130,7 @@ pub enum Change {
     /// Have a failover in this outage use an older recovery point.
     ///
     /// Use it if the newest data is damaged. It starts no failover: the next approval request names the larger loss. The choice ends with
-    /// the outage, and `use-point newest` takes it back. While the active site is up, use `restore`.
+    /// the outage, and another `use-point` replaces it. While the active site is up, use `restore`.
     #[command(
         allow_missing_positional = true,
         after_help = point_help("  understudy use-point nexus-ddrs 14:05 --reason \"the releases were deleted at 14:10\"")

@@ -88,7 +88,7 @@ The pool at gz has 50 GiB of 100 GiB free.
 The pool at sh has 10 GiB of 100 GiB free.
 That is less than 15 %, so the oldest unpinned points are removed.
 
-Snapshots that a return has kept:
+Snapshots that a return or a restore has kept:
 2023-11-14 06:13:20 +08:00  1 d 00 h  12 MiB  understudy-kept-1699913600-12MiB
 "
         );
