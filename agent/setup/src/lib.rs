@@ -38,8 +38,8 @@ use understudy_actions::helm;
 use understudy_actions::manifest::Manifest;
 use understudy_actions::references::is_built_in;
 use understudy_actions::related::{Stage, other_workload};
-use understudy_clients::nexus::{NexusApi, known};
-use understudy_config::{ConnectTo, Credentials, Destination, Place, SecretRef};
+use understudy_clients::nexus::NexusApi;
+use understudy_config::{ConnectTo, Destination, Place};
 use url::{Host, Url};
 
 use self::account::Login;
@@ -111,7 +111,6 @@ impl InitOptions {
             takeover: Takeover::default(),
             first_drill: self.drill.unwrap_or(false),
             restore: settings::Restore::default(),
-            artifact: None,
             route: route.targets.clone(),
             notify: self.notify.clone(),
             rpo_max: self.rpo_max.clone(),
@@ -218,7 +217,6 @@ pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, show: &dyn Fn(
     if let Some(standby) = &standby {
         settings.restore = standby.restore(&parts.volumes[0], &mut missing).await?;
     }
-    settings.artifact = artifact(&place, &folders[1]).await;
     for (folder, here) in folders.iter().zip([&wanted.active.name, &wanted.standby.name]) {
         objects(folder, &workload, &parts)?;
         for site in &sites {
@@ -458,13 +456,6 @@ fn exports_key(folders: &[Folder; 2]) -> Result<()> {
 
 fn new_secret() -> SecretString {
     format!("{}{}", uuid::Uuid::new_v4().simple(), uuid::Uuid::new_v4().simple()).into()
-}
-
-/// An artifact that the standby's copy must contain: an old, uploaded file in a hosted repository.
-async fn artifact(place: &Place, folder: &Folder) -> Option<(String, String)> {
-    let password = SecretRef::File(folder.path.join("secrets/nexus").display().to_string());
-    let nexus = NexusApi::open(place, Some(&Credentials { user: account::USER.into(), password })).await.ok()?;
-    known::choose(&nexus, "dr-canary").await
 }
 
 /// The objects of Nexus, as the API server gave them.

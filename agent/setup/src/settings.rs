@@ -84,8 +84,6 @@ pub struct Settings {
     /// Whether the daemon drills as soon as it has a recovery point.
     pub first_drill: bool,
     pub restore: Restore,
-    /// `REPOSITORY/PATH` and its SHA-256.
-    pub artifact: Option<(String, String)>,
     pub route: Vec<Target>,
     pub notify: Vec<Url>,
     pub rpo_max: String,
@@ -247,9 +245,6 @@ impl Settings {
             ("capture", Some("{ encryption_key: 'file:secrets/exports' }".into())),
         ]);
         restore.into_iter().for_each(|restore| line(format!("    restore: {restore}")));
-        if let Some((path, sha256)) = &self.artifact {
-            line(format!("    verify: {{ artifacts: [{{ path: {}, sha256: {sha256} }}] }}", quoted(path)));
-        }
         line(format!("    rpo_max: {:<27} # the greatest loss that is accepted without an override", self.rpo_max));
         self.route_lines().into_iter().for_each(&mut line);
         let notify: Vec<String> = self.notify.iter().enumerate().map(|(n, url)| receivers::written(n, url)).collect();
@@ -290,7 +285,6 @@ mod tests {
             takeover: Takeover::default(),
             first_drill: false,
             restore: Restore { pool_id: Some(3), ..Restore::default() },
-            artifact: Some(("releases/it's: odd".into(), "ab".repeat(32))),
             route: vec![Target { how: by_update(), name: None, values: None }],
             notify: vec![
                 "http://pager.example.org:9093".parse().unwrap(),
@@ -312,7 +306,7 @@ mod tests {
         let loaded = read(&settings()).unwrap();
         let pair = &loaded.config.pairs[0];
         assert_eq!(pair.name, "nexus-ddrs");
-        assert_eq!(pair.verify.artifacts[0].path, "releases/it's: odd");
+        assert!(pair.verify.artifacts.is_empty());
         assert_eq!(pair.notify.len(), 2);
         let capture = pair.restore.as_ref().unwrap().capture.as_ref().unwrap();
         assert!(capture.encryption_key.as_ref().unwrap().to_string().ends_with("/secrets/exports"));
