@@ -6,6 +6,8 @@
 //! - commit 183042b9: `return-open`, a takeover and a return that has kept a snapshot, with the outbox of a receiver that fails;
 //!   `replica-open`, a follower that was elected during a takeover; `secrets.json`, what its predecessor had stored. The tests of the
 //!   outbox and of the Secrets are beside the code that reads them
+//! - commit dd633f27: `restore-open`, a restore that is overwriting the image; `point-chosen`, an outage in which an operator has
+//!   chosen an older point. The test of marks and pins is beside the code that reads them
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -29,6 +31,8 @@ fn a_journal_of_the_first_release_is_whole_and_keeps_every_rule() {
         ("clone-open", 50),
         ("return-open", 190),
         ("replica-open", 70),
+        ("restore-open", 30),
+        ("point-chosen", 50),
     ] {
         let entries = read_all(&stored(name)).unwrap();
 
@@ -43,7 +47,9 @@ fn a_journal_of_the_first_release_is_whole_and_keeps_every_rule() {
 
 #[test]
 fn a_recording_of_the_first_release_leads_to_the_same_decisions() {
-    for name in ["ended", "open", "clone-ended", "clone-open", "return-open", "replica-open"] {
+    for name in
+        ["ended", "open", "clone-ended", "clone-open", "return-open", "replica-open", "restore-open", "point-chosen"]
+    {
         let replayed = replay(&stored(name), None).unwrap();
 
         assert_eq!(replayed.differences, [], "{name}");
@@ -92,6 +98,23 @@ fn an_open_return_still_knows_the_snapshot_that_it_has_kept() {
     let run = state.durable(PairId(0)).unwrap().open_run().unwrap();
     assert!(run.kind.is_return() && run.is_past_no_return(), "{run:?}");
     assert_eq!(run.notes["preserve/kept"], "understudy-kept-1798314837-1MiB");
+}
+
+#[test]
+fn an_open_restore_still_knows_its_point_and_the_one_that_undoes_it() {
+    let state = opened("restore-open");
+
+    let run = state.durable(PairId(0)).unwrap().open_run().unwrap();
+    assert!(run.kind.is_restore() && run.is_past_no_return() && run.named_point().is_some(), "{run:?}");
+    assert!(run.notes["overwrite/undo-point"].starts_with("understudy-point-"), "{:?}", run.notes);
+}
+
+#[test]
+fn an_older_point_is_still_chosen() {
+    let state = opened("point-chosen");
+
+    let pair = state.durable(PairId(0)).unwrap();
+    assert!(pair.chosen.is_some() && pair.chosen < pair.point, "{pair:?}");
 }
 
 #[test]

@@ -93,3 +93,29 @@ pub async fn measure(ctx: &ReadContext, from: RecoveryPoint, to: RecoveryPoint) 
     let scan = Scan { site, image, since: Some(&since), at: Some(&at), detail };
     Ok(total(&scan.run(false, &drop).await?))
 }
+
+#[cfg(test)]
+mod tests {
+    use understudy_core::ImageMark;
+
+    use super::*;
+    use crate::rbd::marks;
+    use crate::testing_rbd::Site;
+
+    #[tokio::test]
+    async fn the_mark_and_the_pins_that_commit_dd633f27_wrote_are_read() {
+        let site = Site::with(&["myblock/csi-vol-nexus"]);
+        site.write("myblock/csi-vol-nexus/understudy.state", "overwriting:myblock/csi-vol-nexus\n");
+        site.write(
+            "myblock/csi-vol-nexus/understudy.pinned",
+            "understudy-point-1798536711128 understudy-point-1798536733137\n",
+        );
+        let (settings, image) = (site.settings(""), "myblock/csi-vol-nexus".into());
+        let cli = Cli::of(&settings);
+
+        let pinned: Vec<i64> = pins(&cli, &image).await.unwrap().iter().map(|point| point.taken_ms).collect();
+
+        assert_eq!(pinned, [1_798_536_711_128, 1_798_536_733_137]);
+        assert_eq!(marks::read(&cli, &image).await.unwrap(), Some(ImageMark::Overwriting));
+    }
+}
