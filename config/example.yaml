@@ -243,7 +243,7 @@ pairs:                                 # the protected pairs; one daemon can hav
 
     verify:                            # is it the right Nexus with the right data?
       repositories: [maven-releases, dr-canary] # must exist
-      artifacts:                       # must be read back unchanged
+      artifacts:                       # must be read back unchanged; optional, since the daemon keeps a sample of its own
         - path: maven-releases/com/example/app/1.0/app-1.0.jar # REPOSITORY/PATH
           sha256: 9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08 # hexadecimal
       # http: { url: 'http://10.2.0.20:8080/' } # for a service that is no Nexus: a GET at the standby site that must succeed

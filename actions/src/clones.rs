@@ -11,6 +11,7 @@ pub(crate) mod serving;
 
 use understudy_clients::rbd::{Cli, pool_of};
 use understudy_core::note::MADE_BY;
+pub(crate) use understudy_core::note::POINT;
 use understudy_core::{ImageName, Note, Notes, RecoveryPoint, Step};
 
 use self::provision::Provisioned;
@@ -30,9 +31,6 @@ pub(crate) const IMAGE: Note<ImageName> = Note::image("image");
 
 /// The note of a drill on full copies, before [`IMAGE`]: the images of the claims after the first.
 pub(crate) const MORE_IMAGES: Note<Vec<ImageName>> = json_note("more-images");
-
-/// The note of the snapshot that the clone holds: a recovery point, or a kept snapshot.
-pub(crate) const POINT: Note<String> = Note::text("point");
 
 /// A clone, and the run that created it. The full copies of a drill count as a clone with static volumes.
 pub(crate) struct CloneRef {

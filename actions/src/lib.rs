@@ -39,6 +39,7 @@ pub use self::{
     exports::capture,
     k8s::{external_dns, lease},
     manifests::{bundle, ceph_csi, helm, manifest, references, related, workload_objects},
+    nexus::expected,
     promotion::supervisor as promote_supervisor,
     rbd::{compare, demote, history, images_in_use, recovery_point, repair},
     steps::fence::standing as standing_fence,

@@ -2,12 +2,14 @@
 
 pub(crate) mod blobs;
 pub(crate) mod empty_properties;
+pub mod expected;
 pub(crate) mod inside;
 pub(crate) mod last_write;
 mod late_uploads;
 pub(crate) mod log;
 mod maven_metadata;
 pub(crate) mod nonce;
+pub(crate) mod passwords;
 pub(crate) mod read_only;
 mod sample;
 pub(crate) mod second_instance;
@@ -61,6 +63,11 @@ impl<'a> Site<'a> {
 }
 
 impl App<'_> {
+    /// The same Nexus, on data that may be older than the password.
+    pub(crate) fn on_older_data(self) -> Self {
+        Self { api: self.api.with_earlier_passwords(passwords::earlier(self.site.ctx)), ..self }
+    }
+
     /// The same Nexus, with this time limit for each download.
     pub(crate) fn with_downloads_within(self, limit: Duration) -> Self {
         Self { api: self.api.with_downloads_within(limit), ..self }

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use tokio::time::timeout;
-use understudy_core::{SiteReading, SitesReading, VolumeState};
+use understudy_core::{ImageMark, SiteReading, SitesReading, VolumeState};
 
 use super::route::current;
 use crate::clones::{cli, serving};
-use crate::rbd::claims;
+use crate::rbd::{claims, marks};
 use crate::{Move, ReadContext, StepError};
 
 /// A site that is down must not hold up the reading of the other one for long.
@@ -20,7 +20,7 @@ pub async fn read(ctx: &ReadContext) -> (SitesReading, Option<Duration>) {
         current::now(ctx),
         or_unknown(ctx, local_volume(ctx)),
         local.writes(),
-        or_unknown(ctx, claims::at_active_site(ctx)),
+        remote_volume(ctx),
         remote.writes(),
     );
     let sites = SitesReading {
@@ -30,6 +30,22 @@ pub async fn read(ctx: &ReadContext) -> (SitesReading, Option<Duration>) {
         is_route_unanimous: route.leads.is_some(),
     };
     (sites, route.ttl)
+}
+
+/// If the active site cannot be read, its copy here still shows the mark of an overwrite.
+async fn remote_volume(ctx: &ReadContext) -> VolumeState {
+    let of_copy = async {
+        let images = claims::images_of(ctx);
+        let ([image], true) = (&images[..], ctx.uses_clone()) else { return Ok(VolumeState::Unknown) };
+        Ok(match marks::read(&cli(ctx)?, image).await? {
+            Some(ImageMark::Overwriting) => VolumeState::Overwritten { image: image.clone() },
+            _ => VolumeState::Unknown,
+        })
+    };
+    match or_unknown(ctx, claims::at_active_site(ctx)).await {
+        VolumeState::Unknown => or_unknown(ctx, of_copy).await,
+        state => state,
+    }
 }
 
 async fn local_volume(ctx: &ReadContext) -> Result<VolumeState, StepError> {

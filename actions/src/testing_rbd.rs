@@ -290,7 +290,7 @@ pub async fn until(what: &str, mut done: impl FnMut() -> bool) {
 #[track_caller]
 pub fn permanent<T: std::fmt::Debug>(result: Result<T, StepError>) -> String {
     let error = result.unwrap_err();
-    assert!(matches!(error, StepError::Permanent { .. }), "{}", error.with_causes());
+    assert!(error.is_permanent(), "{}", error.with_causes());
     error.with_causes()
 }
 

@@ -90,6 +90,8 @@ pub fn request() -> Request {
             cause: "Nexus, Kubernetes and Ceph at gz do not answer".into(),
         }),
         fence: Some(understudy_core::FenceOutlook::Unreachable),
+        doubts: Vec::new(),
+        why_this_way: None,
     }
 }
 
@@ -127,7 +129,14 @@ pub fn steps() -> Vec<Step> {
 }
 
 pub fn run() -> Run {
-    let entry = |step| StepEntry { step, began: None, unsure: None, unended: false, status: StepStatus::Pending };
+    let entry = |step| StepEntry {
+        step,
+        began: None,
+        unsure: None,
+        unended: false,
+        status: StepStatus::Pending,
+        data_fault: None,
+    };
     Run {
         id: run_id(),
         kind: RunKind::default(),
@@ -155,6 +164,8 @@ pub fn run() -> Run {
         notes: BTreeMap::from([("promote/pid".to_owned(), "4711".to_owned())]),
         recheck_since_ms: None,
         copy: None,
+        accepted_doubts: Vec::new(),
+        doubts: Vec::new(),
     }
 }
 

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use serde_json::Value;
-use understudy_clients::nexus::{NexusApi, NexusError, ReadOnly, Writable, known};
+use understudy_clients::nexus::{NexusApi, NexusError, ReadOnly, Writable};
 use understudy_config::Config;
 use understudy_core::{Reading, Reason, Site};
 use understudy_probes::{Probe, Shared};
@@ -134,8 +134,9 @@ async fn files_of_any_name_are_stored_listed_and_found_in_each_version() {
             assert_eq!(api.content(&format!("files/{name}")).await.unwrap(), name.as_bytes());
         }
         assert_eq!(api.known("files/none").await.unwrap(), None);
-        let (path, sha256) = known::choose(&api, "dr-canary").await.unwrap();
-        assert_eq!(api.download(&path, 100).await.unwrap().sha256, sha256);
+        let asset = api.page_of_assets("files", None).await.unwrap().0.remove(0);
+        let file = api.download(&format!("files/{}", asset.path), 100).await.unwrap();
+        assert_eq!((Some(file.sha256), Some(file.bytes)), (asset.checksum.sha256, asset.file_size));
         let found = api.installation().await.unwrap();
         assert_eq!((found.edition.is_some(), found.uses_postgresql), (true, Some(false)));
     }

@@ -61,24 +61,20 @@ async fn verify_tells_a_sound_real_nexus_from_an_empty_a_frozen_and_a_foreign_on
 
     // A different Nexus, and one that rejects our login.
     let foreign = nexus.settings("NOT-THIS-NODE", "admin123");
-    fails(nexus.step(Step::Verify, &foreign, &Notes::default()).await, Failure::Permanent, "not NOT-THIS-NODE");
+    doubts(nexus.step(Step::Verify, &foreign, &Notes::default()).await, "not NOT-THIS-NODE");
     let locked_out = nexus.settings(&node, "another");
-    fails(
-        nexus.step(Step::Verify, &locked_out, &Notes::default()).await,
-        Failure::Permanent,
-        "the password of \"admin\" is wrong",
-    );
+    doubts(nexus.step(Step::Verify, &locked_out, &Notes::default()).await, "refuses each known password of admin");
 
     // A Nexus that an operator froze, like a copy of a frozen A.
     nexus.send(Method::POST, "service/rest/v1/read-only/freeze", None).await;
     let frozen = nexus.step(Step::Verify, &nexus.settings(&node, "admin123"), &Notes::default()).await;
-    fails(frozen, Failure::Permanent, "the read-only state of gz was replicated");
+    doubts(frozen, "the read-only state of gz was replicated");
     nexus.send(Method::POST, "service/rest/v1/read-only/release", None).await;
 
     // A Nexus without its blobs, as after a block snapshot: 200, the right length, no body.
     nexus.empty_blobs_with(CONTENT);
     let empty = nexus.step(Step::Verify, &nexus.settings(&node, "admin123"), &Notes::default()).await;
-    fails(empty, Failure::Permanent, "came back with 0 bytes and then ended early: its content is lost");
+    fails(empty, Failure::Damaged, "came back with 0 bytes and then ended early: its content is lost");
 }
 
 #[tokio::test]
@@ -131,6 +127,11 @@ async fn the_user_that_the_manual_creates_has_every_right_of_a_failover_and_no_o
     assert_eq!(of_nexus.len(), 5, "{of_nexus:?}");
     assert!(of_nexus.iter().all(|proof| proof.severity == understudy_config::Severity::Ok), "{of_nexus:?}");
     assert_eq!(frozen, StatusCode::FORBIDDEN);
+}
+
+fn doubts(result: StepResult, part: &str) {
+    let StepResult::Doubted { doubts, .. } = result else { panic!("{part}: {result:?}") };
+    assert!(doubts.iter().any(|doubt| doubt.text.contains(part)), "{part}: {doubts:?}");
 }
 
 fn fails(result: StepResult, expected: Failure, part: &str) {

@@ -13,13 +13,13 @@ use understudy_clients::rbd::pool_of;
 use understudy_core::note::MADE_BY;
 use understudy_core::{CloneUsage, ImageMark, ImageName, Step};
 
-use super::objects::{delete_and_wait, delete_claim};
+use super::objects::{delete, delete_and_wait, delete_claim};
 use super::{CloneRef, cli, isolation, provision, serving};
 use crate::context::poller::Poller;
 use crate::k8s::call::is_forbidden;
 use crate::k8s::object::{Object, run_of};
 use crate::k8s::watch::Watched;
-use crate::manifests::bundle::Bundle;
+use crate::manifests::bundle::{Bundle, Item};
 use crate::rbd::images::exists;
 use crate::rbd::marks;
 use crate::rbd::trash::{self, KEPT_DAYS, Keep};
@@ -73,6 +73,35 @@ pub(crate) async fn leftover(ctx: &Context) -> Result<(), StepError> {
         return Ok(());
     }
     keep(ctx, &clone, &error.with_causes()).await.map(drop)
+}
+
+/// Removes the claim, the volume and the Secrets that a cancelled promotion has restored, because a clone needs their names. Does
+/// nothing unless `image` is still a copy, which nothing can have mounted. The image stays.
+pub(crate) async fn of_cancelled_promotion(ctx: &Context, bundle: &Bundle, image: &ImageName) -> Result<(), StepError> {
+    let client = ctx.standby()?;
+    let at = |item: &Item| Object::core(client, &bundle.namespace, &item.kind, &item.name);
+    let mut poller = Poller::within(WITHIN);
+    for claim in &bundle.claims {
+        let Some(found) = at(&claim.claim).get().await? else { continue };
+        let is_restored = found.data["spec"]["volumeName"] == claim.volume.name.as_str();
+        let Some(run) = run_of(&found).filter(|_| is_restored).map(|run| CloneRef::named(ctx, run)) else { continue };
+        let volume = Object::volume(client, &claim.volume.name);
+        let is_copy = cli(ctx)?.info(image).await?.mirroring.is_some_and(|mirroring| !mirroring.primary);
+        let is_retained =
+            volume.get().await?.is_none_or(|one| one.data["spec"]["persistentVolumeReclaimPolicy"] == "Retain");
+        if !is_copy || !is_retained || serving::has_nexus(ctx).await? {
+            continue;
+        }
+        ctx.gate.progress(format!("removing what run {} has left", run.run));
+        for item in bundle.before.iter().filter(|item| item.kind != "Namespace") {
+            delete_and_wait(ctx, &at(item), &run, &mut poller).await?;
+        }
+        // The claim goes last, so that a later attempt finds the run. Its volume exists until then.
+        delete(ctx, &volume, &run).await?;
+        delete_claim(ctx, &run, bundle, claim, false, &mut poller).await?;
+        delete_and_wait(ctx, &volume, &run, &mut poller).await?;
+    }
+    Ok(())
 }
 
 /// Reads the clone that the journal takes for a preparation, and refuses one that may have served.

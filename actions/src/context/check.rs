@@ -13,7 +13,7 @@ pub(crate) fn at_standby(name: impl Into<String>, outcome: Result<String, StepEr
 pub(crate) fn at_active(name: impl Into<String>, outcome: Result<String, StepError>) -> CheckResult {
     let result = match outcome {
         Ok(detail) => CheckResult::ok(detail),
-        Err(error @ StepError::Permanent { .. }) => CheckResult::error(error.with_causes()),
+        Err(error) if error.is_permanent() => CheckResult::error(error.with_causes()),
         Err(error) => CheckResult::skipped(error.with_causes()),
     };
     result.named(name)

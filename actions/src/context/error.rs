@@ -35,7 +35,7 @@ pub enum StepError {
     /// For a promotion: no attempt of the run has started one, and an operator must check what prevents it.
     #[error("nothing was promoted: {0}")]
     Refused(String),
-    /// Nexus cannot start, because its database or its file system is damaged. An older recovery point may be intact.
+    /// The database, the file system, an artifact or the copy of the image is damaged. A recovery point may be intact.
     #[error("{0}")]
     Damaged(String),
     /// Retrying will not help.
@@ -86,8 +86,14 @@ impl StepError {
             StepError::Unknown { .. } => Failure::Unknown,
             StepError::NotBegun(_) => Failure::NotBegun,
             StepError::Refused(_) => Failure::Refused,
-            StepError::Damaged(_) | StepError::Permanent { .. } => Failure::Permanent,
+            StepError::Damaged(_) => Failure::Damaged,
+            StepError::Permanent { .. } => Failure::Permanent,
         }
+    }
+
+    /// Whether waiting does not help.
+    pub(crate) fn is_permanent(&self) -> bool {
+        matches!(self, StepError::Permanent { .. } | StepError::Damaged(_))
     }
 
     /// The error with its causes, on one line of at most `MAX_MESSAGE_CHARS` characters: a cause may contain a complete

@@ -14,7 +14,6 @@ use kube::core::NamespaceResourceScope;
 use kube::{Api, Resource};
 use serde::de::DeserializeOwned;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
-use understudy_core::Failure;
 
 use crate::k8s::call::read;
 use crate::{Context, StepError};
@@ -45,7 +44,7 @@ pub(crate) async fn read_until<T>(
     let late =
         |_| Err(StepError::transient(format!("the API server of {} did not answer in time", ctx.standby_site())));
     match timeout_at(deadline + LAST_READ, observe).await.unwrap_or_else(late) {
-        Err(error) if error.failure() == Failure::Permanent || Instant::now() >= deadline => Err(error),
+        Err(error) if error.is_permanent() || Instant::now() >= deadline => Err(error),
         observe => Ok(observe.map_err(|error| error.to_string())),
     }
 }

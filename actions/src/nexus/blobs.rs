@@ -164,7 +164,7 @@ fn newest(blobs: Vec<Blob>) -> Files {
     let mut files = Files::new();
     for ((repository, path), (created, sha1)) in newest {
         let checksum = Checksum { sha1, sha256: None };
-        let file = Asset { path, checksum, last_modified: None, blob_created: Some(created) };
+        let file = Asset { path, checksum, last_modified: None, blob_created: Some(created), file_size: None };
         files.entry(repository).or_default().push(file);
     }
     files

@@ -40,7 +40,7 @@ impl<'a> Site<'a> {
         let _ = url.set_scheme("http");
         let _ = url.set_port(None);
         let connect_to = Some(ConnectTo { ip: address.ip(), port: Some(address.port()) });
-        let mut app = self.app_at(&Place { url, connect_to, ca: None }).await?;
+        let mut app = self.app_at(&Place { url, connect_to, ca: None }).await?.on_older_data();
         let pods = Api::namespaced(client.clone(), &bundle.namespace);
         app.forward.spawn(forward(listener, pods, pod, port_of(shell.container)));
         Ok(app)

@@ -16,7 +16,7 @@ use crate::context::json_note;
 /// Of `verify`: the artifact.
 pub(crate) const NONCE: Note<Nonce> = json_note("nonce");
 
-/// Of `verify`: why Nexus refused the artifact, which is the limit of its licence.
+/// Of `verify`: why Nexus refused the artifact: the limit of its licence, or a doubt that an operator has accepted.
 pub(crate) const REFUSED: Note<String> = Note::text("nonce-refused");
 
 /// Whether this run has no nonce because Nexus refused it.

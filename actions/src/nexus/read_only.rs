@@ -8,8 +8,11 @@ use understudy_clients::nexus::{Again, NexusError, ReadOnly, Writable};
 use understudy_core::note::FROZEN;
 
 use super::App;
+use super::verify::LOGIN;
 use crate::context::poller::Poller;
 use crate::context::verdict::Verdict;
+use crate::k8s::pod_shell::Shell;
+use crate::k8s::pods;
 use crate::{Context, Failed, Site, StepError};
 
 /// The timeout for reading the state.
@@ -31,12 +34,39 @@ impl App<'_> {
 
     /// Ends the read-only mode, and reads that back. A Nexus without the mode takes writes anyway.
     pub(crate) async fn release(&self, ctx: &Context) -> Result<(), StepError> {
+        if self.site.is_local && ctx.input.accepted_doubts.iter().any(|name| name == LOGIN) {
+            return self.release_by_restart(ctx).await;
+        }
         let sent = self.api.release(ctx.gate.permit().await?).await;
         sent.map_err(|error| of_command("failed to end the read-only mode", error))?;
         match self.frozen_reason().await? {
             Some(_) => Err(StepError::transient("Nexus was released, but is still read-only")),
             None => Ok(()),
         }
+    }
+
+    /// Without a login the mode ends only with a start that finds no marker.
+    async fn release_by_restart(&self, ctx: &Context) -> Result<(), StepError> {
+        if self.api.takes_writes().await.is_ok_and(|takes| takes) {
+            return Ok(());
+        }
+        let (client, bundle, within) = (self.site.kube()?, ctx.bundle()?, self.site.start_limit());
+        let all = pods::list(client, &bundle.namespace).await?;
+        let shell =
+            Shell::of(&all, bundle.claim_names()).ok_or_else(|| StepError::transient("no pod of Nexus runs"))?;
+        ctx.may_wait("restart", within).await?;
+        ctx.gate.check_cancelled().await?;
+        let removed = shell.run(client, r#"rm -f "$1/db/frozen.marker" && sync"#, &[]).await;
+        removed.map_err(|why| StepError::transient(format!("failed to remove db/frozen.marker: {why}")))?;
+        pods::kill(ctx, client, &bundle.namespace, shell.pod).await?;
+        ctx.until(within, || async {
+            let all = pods::list(client, &bundle.namespace).await?;
+            let is_back =
+                bundle.pods(&all).any(|pod| pod.metadata.uid != shell.pod.metadata.uid && pods::is_ready(pod));
+            Ok((!is_back)
+                .then(|| "Nexus restarts, because its read-only mode cannot be ended without the login".into()))
+        })
+        .await
     }
 
     /// Waits until a starting Nexus takes writes, and ends a read-only mode that came with its data. Returns false at `deadline`.
@@ -49,6 +79,8 @@ impl App<'_> {
                     self.release(ctx).await?;
                     poller = Poller::until(deadline);
                 }
+                // Repeating a refused login may lock the user out.
+                Err(error) if error.is_refused_login() => return Err(of_command("Nexus is read-only", error)),
                 Ok(Writable::NotNow) | Err(_) => {
                     ctx.gate.progress(format!("waiting for Nexus at {} to start", self.site.name()));
                 }
@@ -138,6 +170,7 @@ fn of_command(what: &str, error: NexusError) -> StepError {
     match error {
         NexusError::NoPermit(expired) => expired.into(),
         NexusError::Http(error) => error.of_write(what),
+        error if error.is_refused_login() => StepError::permanent(what).because(error),
         error if error.again() == Again::Never => {
             let what = format!("{what}: the login needs the role nx-admin");
             StepError::permanent(what).because(error)

@@ -1,78 +1,40 @@
 //! Checks that a Nexus is the right one, and has the right data.
 //!
 //! It must be the configured node, accept the login, have the repositories, and return known artifacts byte for byte. A status code
-//! proves nothing: a Nexus whose blobs are lost serves 200 with a length and no body. Start reading at [`App::verify`].
+//! proves nothing: a Nexus whose blobs are lost serves 200 with a length and no body. What is wrong with a Nexus that runs is a
+//! doubt, unless its data is damaged (L6). Start reading at [`App::verify`].
 
+mod artifacts;
 mod canary;
+mod checks;
 mod published;
-
-use std::time::Duration;
+mod summary;
 
 use futures::FutureExt;
-use futures::future::BoxFuture;
-use tokio::time::{Instant, timeout};
-use understudy_clients::nexus::{
-    AT_LIMIT, Again, Downloaded, NamedChecks, NexusApi, NexusError, ReadOnly, SystemCheck, Writable, paths,
-};
-use understudy_clients::text::{brief, chain};
-use understudy_config::{Nexus, Place};
-use understudy_core::Finding;
+use tokio::time::Instant;
+use understudy_clients::nexus::{AT_LIMIT, Again, NamedChecks, NexusError, ReadOnly, Writable};
+use understudy_clients::text::brief;
+use understudy_core::note::POINT;
+use understudy_core::{Finding, RecoveryPoint, Step};
 
+use self::artifacts::Faults;
+use self::checks::Checks;
+pub(crate) use self::summary::Summary;
+use self::summary::name;
 use crate::context::poller::Poller;
+use crate::nexus::expected::Expected;
 use crate::nexus::nonce::{NONCE, Nonce, REFUSED};
 use crate::nexus::{App, last_write};
 use crate::{Context, Failed, Gatekeeper, ReadContext, StepError};
 
-/// How often a missing artifact or answer is requested.
-const MAX_REQUESTS: u32 = 4;
-
-/// The limit of a known artifact's length.
-const MAX_ARTIFACT_BYTES: u64 = 64 * 1024 * 1024 * 1024;
-
-/// A file that a proxy repository has in its cache is found within this.
-const CACHED_WITHIN: Duration = Duration::from_secs(2);
-
-/// The results so far.
-#[derive(Debug, Default)]
-pub(crate) struct Summary {
-    /// As text, for the report.
-    pub(crate) results: Vec<String>,
-    /// How many parts of the replicated data were checked and found correct.
-    pub(crate) items: usize,
-    /// How many of them identify this Nexus: known artifacts and canaries.
-    own: usize,
-    /// The node's id is to be compared, and the login may not see it.
-    is_unseen: bool,
-    /// Repositories whose files are left out: Nexus cannot fetch them yet.
-    unreachable: Vec<String>,
-}
-
-impl Summary {
-    /// Takes the results that were added since the last call.
-    pub(crate) fn take_new(&mut self) -> String {
-        std::mem::take(&mut self.results).join("; ")
-    }
-}
-
-/// The checks of one Nexus. Each request is repeated while that makes sense and there is time.
-struct Checks<'a> {
-    ctx: &'a ReadContext,
-    /// The name of its site, and that of the site whose data it must have.
-    site: &'a str,
-    source: &'a str,
-    /// Shows progress; none outside a run.
-    gate: Option<&'a dyn Gatekeeper>,
-    nexus: &'a Nexus,
-    address: &'a Place,
-    api: &'a NexusApi,
-    deadline: Instant,
-}
+/// The name of the doubt about a refused login.
+pub(super) const LOGIN: &str = "login";
 
 impl App<'_> {
     /// Checks a Nexus that is about to serve users: it must also take writes and be healthy. Adds the results to `summary`.
     ///
     /// # Errors
-    /// [`StepError::Permanent`] if something is wrong that waiting does not fix.
+    /// [`StepError::Damaged`] if artifacts are damaged, and [`StepError::Permanent`] if a planned move has lost uploads.
     pub(crate) async fn verify(
         &self,
         ctx: &Context,
@@ -84,7 +46,23 @@ impl App<'_> {
         }
         let checks = self.checks(Some(&*ctx.gate), deadline);
         checks.identity(summary).await?;
-        checks.data(ctx, summary).await
+        if let Some(reason) = checks.until_writable(summary).await? {
+            let Checks { site, source, .. } = checks;
+            let text = format!(
+                "the read-only state of {source} was replicated: Nexus at {site} is read-only{reason}. Accepting this ends that state"
+            );
+            if summary.doubt("read-only".into(), text) && !summary.has_doubts() {
+                self.release(ctx).await?;
+                // That may have restarted Nexus.
+                self.checks(Some(&*ctx.gate), deadline).until_writable(summary).await?;
+            }
+        }
+        checks.data(ctx, summary).await?;
+        if summary.is_locked_out || !self.api.has_login() {
+            return Ok(());
+        }
+        let healthy = checks.until_healthy(summary).await;
+        summary.doubt_failure("checks", healthy)
     }
 
     /// Uploads the random artifact that later proves which site answers.
@@ -94,26 +72,37 @@ impl App<'_> {
         summary: &mut Summary,
         deadline: Instant,
     ) -> Result<Finding, StepError> {
-        self.checks(Some(&*ctx.gate), deadline).plant(ctx, summary).await
+        if summary.is_locked_out {
+            return ctx.note(REFUSED, &"the login is refused".into()).await.map(|()| Finding::Nothing);
+        }
+        self.renew_password(ctx).await?;
+        match self.checks(Some(&*ctx.gate), deadline).plant(ctx, summary).await {
+            Err(error @ StepError::Permanent { .. }) => {
+                if summary.doubt("upload".into(), error.with_causes()) {
+                    ctx.note(REFUSED, &error.with_causes()).await?;
+                }
+                Ok(Finding::Nothing)
+            }
+            planted => planted,
+        }
     }
 
     /// Checks a Nexus that takes no writes yet: everything but what would change it.
     ///
     /// # Errors
-    /// [`StepError::Permanent`] if it is another one, or lacks data.
-    pub(crate) async fn check_prepared(&self, ctx: &Context, deadline: Instant) -> Result<String, StepError> {
+    /// As [`App::verify`].
+    pub(crate) async fn check_prepared(&self, ctx: &Context, deadline: Instant) -> Result<Summary, StepError> {
         let checks = self.checks(Some(&*ctx.gate), deadline);
-        let mut summary = Summary::default();
-        checks.version(&mut summary).await?;
-        checks.login(&mut summary).await?;
-        if !ctx.pair.verify.artifacts.is_empty() {
+        let mut summary = Summary::of(ctx);
+        checks.identity(&mut summary).await?;
+        if !summary.is_locked_out && !ctx.pair.verify.artifacts.is_empty() {
             // A Nexus that is read-only or isolated fails for whatever a proxy repository would have to fetch or refresh.
-            let repositories = checks.ask(|| self.api.repositories().boxed()).await?;
+            let repositories = self.api.repositories().await.unwrap_or_default();
             summary.unreachable =
                 repositories.into_iter().filter(|one| one.is_fetching()).map(|one| one.name).collect();
         }
         checks.data(ctx, &mut summary).await?;
-        Ok(summary.take_new())
+        Ok(summary)
     }
 
     /// Compares the active Nexus with the settings, part by part. Changes nothing.
@@ -133,12 +122,17 @@ impl App<'_> {
         if api.has_login() && !expected.contains(&nexus.canary_repository) {
             expected.push(nexus.canary_repository.clone());
         }
-        parts.push((
-            "nexus repositories",
-            checks.repositories(&expected, &mut summary).await.and(Ok(summary.take_new())),
-        ));
+        let fix = |error| match error {
+            StepError::Permanent { what, source: None } => {
+                StepError::permanent(format!("{what}: create it, or remove it from verify.repositories"))
+            }
+            error => error,
+        };
+        let repositories = checks.repositories(&expected, &mut summary).await.map_err(fix);
+        parts.push(("nexus repositories", repositories.and(Ok(summary.take_new()))));
         if !ctx.pair.verify.artifacts.is_empty() {
-            parts.push(("nexus artifacts", checks.artifacts(&mut summary).await.and(Ok(summary.take_new()))));
+            parts
+                .push(("nexus artifacts", checks.configured_artifacts(&mut summary).await.and(Ok(summary.take_new()))));
         }
         parts
     }
@@ -146,16 +140,7 @@ impl App<'_> {
     fn checks<'a>(&'a self, gate: Option<&'a dyn Gatekeeper>, deadline: Instant) -> Checks<'a> {
         let ctx = self.site.ctx;
         let source = if self.site.is_local { ctx.active_site() } else { ctx.standby_site() };
-        Checks {
-            ctx,
-            site: self.site.name(),
-            source,
-            gate,
-            nexus: self.settings,
-            address: self.site.address(self.settings),
-            api: &self.api,
-            deadline,
-        }
+        Checks { ctx, site: self.site.name(), source, gate, nexus: self.settings, api: &self.api, deadline }
     }
 }
 
@@ -165,18 +150,23 @@ fn folder(ctx: &ReadContext) -> String {
 }
 
 impl Checks<'_> {
-    fn progress(&self, text: String) {
-        if let Some(gate) = self.gate {
-            gate.progress(text);
-        }
-    }
-
-    /// It serves requests, takes writes, is healthy, accepts the login, and is the configured node.
+    /// It serves requests, accepts the login, and is the configured node.
     async fn identity(&self, summary: &mut Summary) -> Result<(), StepError> {
         self.version(summary).await?;
-        self.until_writable().await?;
-        self.login(summary).await?;
-        if self.api.has_login() { self.until_healthy(summary).await } else { Ok(()) }
+        match self.login(summary).await {
+            Err(error) if is_refused_login(&error) => {
+                summary.is_locked_out = true;
+                let user = self.nexus.credentials.as_ref().map_or("", |login| login.user.as_str());
+                let text = format!(
+                    "Nexus at {} refuses each known password of {user}, so its data cannot be checked. Its data may be from \
+                     before or after a change of the password",
+                    self.site
+                );
+                summary.doubt(LOGIN.into(), text);
+                Ok(())
+            }
+            checked => summary.doubt_failure("node", checked),
+        }
     }
 
     async fn version(&self, summary: &mut Summary) -> Result<(), StepError> {
@@ -209,22 +199,77 @@ impl Checks<'_> {
             (_, Some(found)) => format!("login, node {found}"),
             (None, None) => "login".into(),
         });
+        if self.api.uses_earlier_password() {
+            summary.results.push("with an earlier password".into());
+        }
         Ok(())
     }
 
     /// Checks that it has the data, and that it is the right Nexus, by its node id or by content that only it has.
     async fn data(&self, ctx: &Context, summary: &mut Summary) -> Result<(), StepError> {
-        self.repositories(&self.ctx.pair.verify.repositories, summary).await?;
-        self.artifacts(summary).await?;
-        self.canaries(ctx, summary).await?;
         self.last_write(ctx, summary).await?;
+        if summary.is_locked_out {
+            return Ok(());
+        }
+        self.expected(ctx, summary).await?;
+        let canaries = self.canaries(ctx, summary).await;
+        summary.doubt_failure("canaries", canaries)?;
         if summary.is_unseen && summary.own == 0 {
-            return Err(StepError::permanent(
-                "the login may not see the node's id, and there is neither a known artifact nor a canary to identify it by: name one under \
-                 verify.artifacts, or give the login a role with nexus:*",
-            ));
+            let text = "the login may not see the node's id, and there is neither a known artifact nor a canary to identify it by";
+            summary.doubt("identity".into(), text.into());
         }
         Ok(())
+    }
+
+    /// Checks for what production had when the snapshot was taken.
+    async fn expected(&self, ctx: &Context, summary: &mut Summary) -> Result<(), StepError> {
+        let Checks { site, source, .. } = self;
+        let verify = &ctx.pair.verify;
+        let expected = Expected::load(ctx);
+        let point_ms = time_of_data(ctx)?;
+        let configured = verify.repositories.iter().chain(verify.artifacts.iter().map(|one| &one.path));
+        let lost: Vec<&String> = configured.filter(|name| expected.was_lost(name, point_ms)).collect();
+        if !lost.is_empty() {
+            summary.results.push(format!("not expected, because {source} had lost it: {}", list(&lost)));
+        }
+        let repositories: Vec<String> =
+            verify.repositories.iter().filter(|name| !lost.contains(name)).cloned().collect();
+        let found = self.repositories(&repositories, summary).await;
+        summary.doubt_failure("repositories", found)?;
+
+        let mut damaged = Faults::default();
+        let configured = verify.artifacts.iter().filter(|one| !lost.contains(&&one.path));
+        let configured = configured.map(|one| (one.path.as_str(), one.sha256.as_str())).collect();
+        let doubted = self.artifacts("artifacts", configured, &mut damaged, summary).await?;
+        if let Some(faults) = doubted.describe() {
+            summary.doubt(doubted.name("artifacts"), format!("of verify.artifacts at {site}, {faults}"));
+        }
+        // Once a clone is released, its tasks may delete artifacts.
+        if let Some(point_ms) = point_ms.filter(|_| ctx.input.step == Step::Check || !ctx.has_noted(Step::Clone, POINT))
+        {
+            let sample =
+                expected.sample_at(ctx, point_ms).map(|one| (one.path.as_str(), one.sha256.as_str())).collect();
+            let doubted = self.artifacts("sampled artifacts", sample, &mut damaged, summary).await?;
+            if let Some(faults) = doubted.describe() {
+                summary.doubt(
+                    doubted.name("sample"),
+                    format!("of the artifacts that {source} had at that time, {faults}"),
+                );
+            }
+        }
+        self.refuse_damaged(ctx, &damaged, summary).await
+    }
+
+    /// Fails unless the active Nexus serves each artifact of the settings.
+    async fn configured_artifacts(&self, summary: &mut Summary) -> Result<(), StepError> {
+        let mut damaged = Faults::default();
+        let configured = self.ctx.pair.verify.artifacts.iter().map(|one| (one.path.as_str(), one.sha256.as_str()));
+        let doubted = self.artifacts("artifacts", configured.collect(), &mut damaged, summary).await?;
+        let Some(faults) = doubted.describe().or_else(|| damaged.describe()) else { return Ok(()) };
+        Err(StepError::permanent(format!(
+            "at {}, {faults}: remove it from verify.artifacts. The daemon checks a sample of its own",
+            self.site
+        )))
     }
 
     async fn repositories(&self, expected: &[String], summary: &mut Summary) -> Result<(), StepError> {
@@ -244,49 +289,6 @@ impl Checks<'_> {
         summary.items += expected.len();
         summary.results.push(format!("{} repositories", expected.len()));
         Ok(())
-    }
-
-    async fn artifacts(&self, summary: &mut Summary) -> Result<(), StepError> {
-        let mut expected = Vec::new();
-        let mut bytes = 0;
-        for artifact in &self.ctx.pair.verify.artifacts {
-            let repository = artifact.path.split('/').next().unwrap_or_default();
-            let may_be_fetched = summary.unreachable.iter().any(|name| name == repository);
-            if may_be_fetched
-                && !matches!(timeout(CACHED_WITHIN, self.api.known(&artifact.path)).await, Ok(Ok(Some(_))))
-            {
-                summary.results.push(format!("{} is left to `verify`: Nexus would have to fetch it", artifact.path));
-            } else {
-                expected.push(artifact);
-            }
-        }
-        for (number, artifact) in expected.iter().enumerate() {
-            self.progress(format!("artifact {} of {}: {}", number + 1, expected.len(), artifact.path));
-            let found = self.ask(|| self.download(&artifact.path).boxed()).await?;
-            if !found.sha256.eq_ignore_ascii_case(&artifact.sha256) {
-                return Err(StepError::permanent(format!(
-                    "artifact {} came back with {} bytes and sha256 {}, not {}",
-                    artifact.path, found.bytes, found.sha256, artifact.sha256
-                )));
-            }
-            bytes += found.bytes;
-        }
-        if !expected.is_empty() {
-            summary.items += expected.len();
-            summary.own += expected.len();
-            summary.results.push(format!("{} artifacts intact ({bytes} bytes)", expected.len()));
-        }
-        Ok(())
-    }
-
-    /// The settings may name a file as Nexus lists it, or as its URL does.
-    async fn download(&self, path: &str) -> Result<Downloaded, NexusError> {
-        match (self.api.download(path, MAX_ARTIFACT_BYTES).await, paths::decoded(path)) {
-            (Err(NexusError::Status { status, .. }), Some(name)) if status.is_client_error() => {
-                self.api.download(&name, MAX_ARTIFACT_BYTES).await
-            }
-            (found, _) => found,
-        }
     }
 
     /// The newest canary that was replicated completely; its age is compared with the reported loss.
@@ -395,32 +397,17 @@ impl Checks<'_> {
         })
     }
 
-    async fn ask<'a, T>(&self, question: impl Fn() -> BoxFuture<'a, Result<T, NexusError>>) -> Result<T, StepError> {
-        let mut poller = Poller::until(self.deadline);
-        let mut few = MAX_REQUESTS;
-        loop {
-            let error = match question().await {
-                Ok(found) => return Ok(found),
-                Err(error) => error,
-            };
-            few -= u32::from(error.again() == Again::FewTimes);
-            let what = format!("the check of Nexus at {} failed", self.site);
-            if error.again() == Again::Never || few == 0 {
-                return Err(StepError::permanent(what).because(error));
-            }
-            self.progress(chain(&error));
-            if !poller.next().await {
-                return Err(StepError::transient(what).because(error));
-            }
-        }
-    }
-
-    async fn until_writable(&self) -> Result<(), StepError> {
+    /// Returns why it is read-only, if waiting does not end that.
+    async fn until_writable(&self, summary: &Summary) -> Result<Option<String>, StepError> {
         let mut poller = Poller::until(self.deadline);
         loop {
+            if summary.is_locked_out {
+                return Ok((!self.ask(|| self.api.takes_writes().boxed()).await?).then(String::new));
+            }
             match self.ask(|| self.api.writable().boxed()).await? {
-                Writable::Yes => return Ok(()),
-                Writable::Frozen { reason } => return Err(frozen(self, &reason)),
+                Writable::Yes => return Ok(None),
+                Writable::Frozen { reason } if reason.is_empty() => return Ok(Some(reason)),
+                Writable::Frozen { reason } => return Ok(Some(format!(" ({reason})"))),
                 Writable::NotNow => self.progress("Nexus takes no writes yet".into()),
             }
             if !poller.next().await {
@@ -432,49 +419,54 @@ impl Checks<'_> {
         }
     }
 
-    /// Waits until the configured checks are healthy. A required check that this Nexus lacks is named.
+    /// Waits until the configured checks are healthy, for half of the time that is left. A required check that this Nexus lacks is
+    /// named.
     async fn until_healthy(&self, summary: &mut Summary) -> Result<(), StepError> {
-        let mut poller = Poller::until(self.deadline);
+        let mut poller = Poller::within(self.deadline.saturating_duration_since(Instant::now()) / 2);
         loop {
             let Some(checks) = self.ask(|| self.api.checks().boxed()).await? else {
                 summary.results.push("the login may not see the checks (nexus:metrics:read)".into());
                 return Ok(());
             };
             let named = NamedChecks::of(self.nexus);
-            let unhealthy: Vec<String> =
-                named.among(&checks).filter_map(|(name, check)| complaint(name, check)).collect();
-            if unhealthy.is_empty() {
+            let unhealthy = || named.among(&checks).filter(|(_, check)| !check.healthy);
+            if unhealthy().next().is_none() {
                 summary.results.push(format!("{} checks healthy", named.among(&checks).count()));
                 summary.results.extend(named.missing(&checks));
                 return Ok(());
             }
-            let problem = format!("Nexus at {} is unhealthy: {}", self.site, unhealthy.join(", "));
+            let doubt = name("checks", &unhealthy().flat_map(|(name, _)| [name, "\n"]).collect::<String>());
+            let complaints = unhealthy()
+                .map(|(name, check)| format!("{name} ({})", brief(check.message.as_deref().unwrap_or("no message"))));
+            let problem = format!("Nexus at {} is unhealthy: {}", self.site, complaints.collect::<Vec<_>>().join(", "));
             self.progress(problem.clone());
-            if !poller.next().await {
-                return Err(StepError::transient(problem));
+            if summary.is_accepted(&doubt) || !poller.next().await {
+                summary.doubt(doubt, problem);
+                return Ok(());
             }
         }
     }
 }
 
-fn complaint(name: &str, check: &SystemCheck) -> Option<String> {
-    let message = check.message.as_deref().unwrap_or("no message");
-    (!check.healthy).then(|| format!("{name} ({})", brief(message)))
+/// When the snapshot was taken that Nexus runs on, if it is one of the active site.
+fn time_of_data(ctx: &Context) -> Result<Option<i64>, StepError> {
+    if ctx.input.kind.is_return() {
+        return Ok(None);
+    }
+    Ok(match ctx.noted_by(Step::Clone, POINT)? {
+        Some(snapshot) => RecoveryPoint::named(&snapshot).map(|point| point.taken_ms),
+        None => ctx.input.points.iter().map(|point| point.source_time_ms).min().flatten(),
+    })
+}
+
+/// Whether `error` is that of a request whose login was refused.
+fn is_refused_login(error: &StepError) -> bool {
+    let cause = std::error::Error::source(error).and_then(|cause| cause.downcast_ref());
+    cause.is_some_and(NexusError::is_refused_login)
 }
 
 fn list(names: &[&String]) -> String {
     names.iter().map(|name| name.as_str()).collect::<Vec<_>>().join(", ")
-}
-
-fn frozen(Checks { nexus, site, source, address, .. }: &Checks<'_>, reason: &str) -> StepError {
-    let user = nexus.credentials.as_ref().map_or("ADMIN", |credentials| credentials.user.as_str());
-    let url = address.url.as_str().trim_end_matches('/');
-    let reason = if reason.is_empty() { String::new() } else { format!(" ({reason})") };
-    StepError::permanent(format!(
-        "the read-only state of {} was replicated: Nexus at {} is read-only{reason}; release it with \
-         `curl -u {user} -X POST {url}/service/rest/v1/read-only/release` (not force-release, which leaves the marker), then retry",
-        source, site
-    ))
 }
 
 #[cfg(test)]

@@ -135,7 +135,7 @@ pub(crate) fn classify_by_progress(begun: bool, error: StepError) -> StepError {
             "nothing more was promoted: the checks before the promotion failed or expired; a retry probes the active site first",
         ),
         (_, true) => error,
-        (Failure::Permanent | Failure::Refused, false) => StepError::Refused(why),
+        (Failure::Permanent | Failure::Damaged | Failure::Refused, false) => StepError::Refused(why),
         (Failure::Transient | Failure::Unknown | Failure::NotBegun, false) => StepError::NotBegun(why),
     }
 }

@@ -74,6 +74,7 @@ pub(crate) fn all<T>(results: Vec<Result<T, StepError>>) -> Result<Vec<T>, StepE
     let what = errors.iter().map(StepError::with_causes).collect::<Vec<_>>().join("; ");
     let worst = |failure| errors.iter().any(|error| error.failure() == failure);
     Err(match () {
+        () if worst(Failure::Damaged) => StepError::Damaged(what),
         () if worst(Failure::Permanent) || worst(Failure::Refused) => StepError::permanent(what),
         () if worst(Failure::Unknown) => StepError::unknown(what),
         () => StepError::transient(what),

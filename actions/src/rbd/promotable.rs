@@ -32,7 +32,7 @@ pub(crate) async fn check_all(ctx: &Context, cli: &Cli<'_>, images: &[ImageFacts
 /// Checked right before a promotion, by `rbd` or by csi-addons.
 ///
 /// # Errors
-/// [`StepError::Permanent`] if the copy must not be promoted in its current state.
+/// [`StepError::Permanent`] if the copy must not be promoted in its current state, and [`StepError::Damaged`] if it may be empty.
 pub(crate) async fn check(ctx: &Context, cli: &Cli<'_>, facts: &ImageFacts) -> Result<(), StepError> {
     if facts.primary || facts.syncing.is_none() && facts.newest_complete.is_some() {
         return Ok(());
@@ -58,7 +58,7 @@ async fn not_empty(ctx: &Context, cli: &Cli<'_>, facts: &ImageFacts, snapshots: 
     if !is_unproven || !may_roll_back_to_nothing(&with_retries(|| cli.info(image)).await?, snapshots) {
         return Ok(());
     }
-    Err(StepError::permanent(format!(
+    Err(StepError::Damaged(format!(
         "{image} is a new copy, and a promote before its second copy is complete may leave an empty image. If the storage of {site} answers, \
          abandon this run and wait for the copy. If it is lost, see {MANUAL}",
         site = ctx.active_site()

@@ -1,5 +1,5 @@
-//! The files of the state directory that another machine needs to take a pair over: exported objects, the pod of Nexus, saved
-//! resources, and the images in use.
+//! The files of the state directory that another machine needs to take a pair over: exported objects, the pod of Nexus, what is
+//! expected of its data, earlier passwords, saved resources, and the images in use.
 //!
 //! Start reading at [`list`].
 
@@ -16,10 +16,11 @@ use understudy_core::Run;
 
 use crate::context::state_file::{PRIVATE, as_file_name, make_folder, replace};
 use crate::exports::{Validation, noted_versions, versions};
+use crate::nexus::{expected, passwords};
 use crate::rbd::images_in_use::{self, Replacement};
 
 /// The only folders that a replica writes to for another.
-const FOLDERS: [&str; 5] = ["exports", "pods", "runs", "second-nexus", "stopped"];
+const FOLDERS: [&str; 6] = ["exports", "nexus", "pods", "runs", "second-nexus", "stopped"];
 
 /// Names, sizes and times of the files: equal as long as nothing has changed.
 #[derive(Debug, Clone, PartialEq)]
@@ -44,6 +45,7 @@ pub fn list(state: &Path, pair: &Pair, run: Option<&Run>) -> io::Result<Listing>
     let name = &pair.name;
     let mut paths: Vec<PathBuf> = vec![format!("pods/{name}.json").into(), format!("second-nexus/{name}.json").into()];
     paths.extend(["local", "remote"].map(|site| format!("stopped/{}.{site}.json", as_file_name(name)).into()));
+    paths.extend([expected::file(name), passwords::file(name)]);
     let noted: Vec<(&str, &str)> = run.iter().flat_map(|run| noted_versions(&run.notes)).collect();
     let proven = versions(pair, state).into_iter().find(|version| matches!(version.trial, Validation::Proven { .. }));
     for version in proven.iter().map(|version| version.name.as_str()).chain(noted.iter().map(|(_, version)| *version)) {

@@ -13,10 +13,13 @@ use crate::nexus::log;
 use crate::nexus::verify::Summary;
 use crate::{Context, Move, Site, StepDone, StepError};
 
+/// The name of the doubt about `verify.http`.
+const HTTP: &str = "http";
+
 /// Repeats the checks until all pass or the time is over. Safe to repeat: it uploads one artifact for each run.
 ///
 /// # Errors
-/// [`StepError::Permanent`] if something is wrong that waiting does not fix, or if there was nothing to check.
+/// [`StepError::Damaged`] if the data is damaged. Other faults of a Nexus that runs are doubts.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let direction = ctx.direction();
     // A return fails here, while it can still be cancelled, if its route cannot be switched.
@@ -34,36 +37,54 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         Err(_elapsed) => StepError::transient(format!("verify did not end within {within:?}")),
     };
     match timeout_at(deadline + LAST_READ, fault_in_log(&direction.to, log::Nexus::Fails)).await.ok().flatten() {
+        Some(StepError::Damaged(fault)) => Err(StepError::Damaged(format!("{fault}: {}", error.with_causes()))),
         Some(fault) => Err(StepError::permanent(fault.to_string()).because(error)),
         None => Err(error),
     }
 }
 
 async fn check(ctx: &Context, direction: &Move<'_>, deadline: Instant) -> Result<StepDone, StepError> {
-    let mut summary = Summary::default();
+    let mut summary = Summary::of(ctx);
     // If no data moves, none is compared and no login is needed.
     let app = match ctx.pair.nexus.is_some() && ctx.pair.purpose().is_failover() {
-        true => Some(direction.to.app().await?.with_downloads_within(ctx.pair.verify.within.0)),
+        true => Some(direction.to.app().await?.on_older_data().with_downloads_within(ctx.pair.verify.within.0)),
         false => None,
     };
     if let Some(app) = &app {
         app.verify(ctx, &mut summary, deadline).await?;
     }
     if let Some(request) = direction.request_to_destination(ctx.input.kind) {
-        summary.results.push(service::answer(ctx, request, deadline).await?);
-        summary.items += 1;
+        // A doubt needs time to be reported, and one that is accepted is not waited for again.
+        let left = deadline.saturating_duration_since(Instant::now());
+        let until =
+            if app.is_none() { deadline } else { deadline - left / if summary.is_accepted(HTTP) { 1 } else { 2 } };
+        match service::answer(ctx, request, until).await {
+            Ok(answer) => {
+                summary.results.push(answer);
+                summary.items += 1;
+            }
+            Err(error) if app.is_some() => drop(summary.doubt(HTTP.into(), error.with_causes())),
+            Err(error) => return Err(error),
+        }
     }
-    if summary.items == 0 {
-        return Err(StepError::permanent(
-            "no data was checked: name `repositories` or `artifacts` (or `http`) under verify, or let a canary be written",
-        ));
+    let Some(app) = app else {
+        return match summary.items {
+            0 => Err(StepError::permanent("no data was checked: name `http` under verify")),
+            _ => Ok(summary.into_done(Finding::Nothing)),
+        };
+    };
+    if summary.items == 0 && !summary.has_doubts() && ctx.input.accepted_doubts.is_empty() {
+        summary.doubt(
+            "unchecked".into(),
+            "no data was checked, because no artifact is known and no canary was found".into(),
+        );
     }
     // Last, so that it is uploaded only to a Nexus that passed all checks.
-    let finding = match &app {
-        Some(app) => app.plant_nonce(ctx, &mut summary, deadline).await?,
-        None => Finding::Nothing,
+    let finding = match summary.has_doubts() {
+        true => Finding::Nothing,
+        false => app.plant_nonce(ctx, &mut summary, deadline).await?,
     };
-    Ok(StepDone::finding(summary.take_new(), finding))
+    Ok(summary.into_done(finding))
 }
 
 /// The fault in the log of Nexus, if it runs in a pod.

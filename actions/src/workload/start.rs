@@ -2,12 +2,12 @@
 
 use std::path::PathBuf;
 use std::time::Duration;
-use understudy_core::Failure;
 
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::{Api, ResourceExt};
 use serde_json::{Value, json};
-use understudy_core::VolumeState;
+use understudy_core::note::STOPPED_BY;
+use understudy_core::{Failure, Step, VolumeState};
 
 use crate::context::poller::Poller;
 use crate::context::state_file::{as_file_name, load, save};
@@ -22,7 +22,7 @@ use crate::{Context, Site, StepError};
 /// The copy of the resource that Nexus is started from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Saved<'a> {
-    /// The one that the fence of this run has deleted.
+    /// The one that the fence of this run has deleted, or that of the run which a restart cleans up after.
     ByFence,
     /// The one that a planned move has saved at this site.
     ByMove,
@@ -43,7 +43,10 @@ impl Site<'_> {
     /// Creates the resource, unless it exists. Safe to repeat.
     pub(crate) async fn start(&self, ctx: &Context, saved: Saved<'_>, until: Until) -> Result<String, StepError> {
         let object = match saved {
-            Saved::ByFence => self.load_resource(&copy_path(ctx, ctx.input.run.as_str()))?,
+            Saved::ByFence => {
+                let fenced_by = ctx.noted_by(Step::Fence, STOPPED_BY)?;
+                self.load_resource(&copy_path(ctx, fenced_by.as_deref().unwrap_or(ctx.input.run.as_str())))?
+            }
             Saved::ByMove | Saved::OfClone { .. } => {
                 self.refuse_overwritten().await.and_then(|()| self.saved_resource())?
             }

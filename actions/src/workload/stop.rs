@@ -20,6 +20,7 @@ use kube::api::{DeleteParams, PropagationPolicy};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tokio::time::{Instant, sleep_until, timeout_at};
+pub(crate) use understudy_core::note::DELETED;
 use understudy_core::{Note, Step};
 
 use crate::context::poller::Poller;
@@ -46,9 +47,6 @@ const PAUSES: [Duration; 2] = [Duration::from_millis(50), Duration::from_millis(
 
 /// A resource that is restored this often is restored by something else.
 const MAX_DELETES: u32 = 5;
-
-/// The note that the resource was deleted, and a copy kept.
-pub(crate) const DELETED: Note<String> = Note::text("deleted");
 
 /// The note with the grace period of the pod in seconds, which the core adds to the time limit of the step.
 pub(crate) const GRACE: Note<u64> = Note::text("waits-grace");

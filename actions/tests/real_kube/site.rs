@@ -293,21 +293,21 @@ fn signal(signal: &str, pid: &str) {
 pub fn detail(result: StepResult) -> String {
     match result {
         StepResult::Done { detail, .. } => detail,
-        StepResult::Failed { message, .. } => panic!("failed: {message}"),
+        other => panic!("{other:?}"),
     }
 }
 
 pub fn finding(result: StepResult) -> Finding {
     match result {
         StepResult::Done { finding, .. } => finding,
-        StepResult::Failed { message, .. } => panic!("failed: {message}"),
+        other => panic!("{other:?}"),
     }
 }
 
 pub fn failure(result: StepResult) -> (Failure, String) {
     match result {
-        StepResult::Done { detail, .. } => panic!("done: {detail}"),
         StepResult::Failed { failure, message } => (failure, message),
+        other => panic!("{other:?}"),
     }
 }
 

@@ -221,6 +221,7 @@ impl Trial<'_> {
             "killed after {after} ms: primary {primary}, writable {writable}, snapshots {left}\n  {result:?}"
         ));
         match result {
+            StepResult::Doubted { .. } => panic!("{result:?}"),
             StepResult::Done { .. } => assert!(primary && writable && !left.contains("orphan")),
             StepResult::Failed { failure, .. } => {
                 assert_eq!(failure, Failure::Permanent);

@@ -24,6 +24,7 @@ pub fn step_input(run: &str, step: Step) -> StepInput {
         start_before_ms: None,
         other_storage_up: false,
         silent: Vec::new(),
+        accepted_doubts: Vec::new(),
     }
 }
 

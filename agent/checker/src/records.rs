@@ -59,6 +59,7 @@ impl Pair {
             | Record::Retried { .. }
             | Record::Skipped { .. }
             | Record::UnfencedAccepted { .. }
+            | Record::DoubtsAccepted { .. }
             | Record::FenceProven { .. }
             | Record::RunStopping { .. }
             | Record::RunEnded { .. } => self.check_run_event(context, record),

@@ -103,6 +103,8 @@ pub struct TrackedRun {
     pub waits: BTreeMap<String, u64>,
     /// `copy-back` has brought a recovery point with the data of the clone to this site.
     pub is_copied_back: bool,
+    /// The names of the doubts of its last check that nobody has accepted.
+    pub doubts: BTreeSet<String>,
 }
 
 /// The seconds that a note announces, if its key (`STEP/KEY`) marks a wait.
@@ -146,6 +148,7 @@ impl TrackedRun {
             sign_of_life: None,
             unread: false,
             half_demoted: None,
+            doubts: run.doubts.iter().map(|doubt| doubt.name.clone()).collect(),
         }
     }
 

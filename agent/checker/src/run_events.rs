@@ -41,6 +41,11 @@ impl Pair {
             Record::Retried { run, step, by, .. } => self.check_retry(context, run, *step, by),
             Record::Skipped { run, step, by, .. } => self.skip(context, run, *step, by),
             Record::UnfencedAccepted { run, consent, accepted, .. } => self.accept(context, run, consent, *accepted),
+            Record::DoubtsAccepted { run, by, doubts, .. } => {
+                let open = &mut self.open_mut(run)?.doubts;
+                let is_known = !by.is_empty() && doubts.iter().all(|doubt| open.remove(&doubt.name));
+                context.rule(Invariant::S9, is_known, || format!("{by:?} accepted a doubt that no check has named"))
+            }
             Record::FenceProven { run, proof, .. } => {
                 self.check_proof(context, run, proof)?;
                 self.open_mut(run)?.proof = Some(proof.clone());
@@ -146,6 +151,17 @@ impl Pair {
             StepResult::Done { finding, .. } => {
                 self.learn(context, id, step, progress, finding)?;
                 StepState::Done { at: context.at, epoch: self.epoch }
+            }
+            StepResult::Doubted { doubts, .. } => {
+                let run = self.open_mut(id)?;
+                run.doubts = doubts.iter().map(|doubt| doubt.name.clone()).collect();
+                // The approval of a prepared run must accept them.
+                if run.is_preparing() {
+                    StepState::Done { at: context.at, epoch: self.epoch }
+                } else {
+                    self.next_record = Some(NextRecord::Page(PageKind::Stuck, Invariant::L2));
+                    StepState::Stuck
+                }
             }
             StepResult::Failed { failure, .. } => {
                 check_failure(context, step, progress, *failure, again, self.open(id)?.stopping)?;
@@ -469,7 +485,7 @@ fn check_failure(
     })?;
     let repeats = again && moves && !not_begun;
     context.rule(Invariant::S10, !repeats, || format!("a {step} that failed will be repeated"))?;
-    let is_futile = again && matches!(failure, Failure::Permanent | Failure::Refused);
+    let is_futile = again && matches!(failure, Failure::Permanent | Failure::Damaged | Failure::Refused);
     context.rule(Invariant::S11, !is_futile, || format!("{step} will be retried although that cannot help"))?;
     let Some(rules) = context.rules else { return Ok(()) };
     let most = rules.plan.attempts;

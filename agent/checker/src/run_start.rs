@@ -23,6 +23,9 @@ impl Pair {
         let prepared = self.open_run().is_some_and(|open| open.is_preparing() && !open.stopping && open.id == *id);
         let beside = !prepared && self.open_run().is_some();
         context.rule(Invariant::S11, !beside, || format!("run {id} was started while another one is open"))?;
+        let is_doubted = prepared && self.open_run().is_some_and(|open| !open.doubts.is_empty());
+        context
+            .rule(Invariant::S9, !is_doubted, || format!("run {id} goes on with a doubt that nobody has accepted"))?;
         let raised = run.epoch > epoch || prepared && run.epoch == epoch;
         context.rule(Invariant::S1, raised, || format!("run {id} does not raise the epoch"))?;
         let lacks = steps::lacking(run, context.rules.map(|rules| &rules.plan));
@@ -89,8 +92,9 @@ impl Pair {
         if run.entry(Step::CopyBack).or(run.entry(Step::Flatten)).is_some() {
             return Ok(());
         }
-        let from_elsewhere = run.entry(Step::Clone).or(run.entry(Step::Survey)).is_some()
-            || TrackedRun::of(run, run.epoch, context.at).moves_pair();
+        let from_elsewhere =
+            [Step::Clone, Step::Survey, Step::StartUp].into_iter().any(|step| run.entry(step).is_some())
+                || TrackedRun::of(run, run.epoch, context.at).moves_pair();
         let role = if from_elsewhere { Role::AtRemote } else { Role::AtLocal };
         let is = role_name(&self.role);
         let fits = self.role == role;

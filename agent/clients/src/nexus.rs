@@ -13,7 +13,7 @@ pub mod maven;
 pub mod paths;
 mod refusal;
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -123,6 +123,12 @@ pub enum Again {
 }
 
 impl NexusError {
+    /// Whether Nexus has refused the login. Newer releases answer 429 after a few wrong passwords.
+    #[must_use]
+    pub fn is_refused_login(&self) -> bool {
+        matches!(self, Self::WrongPassword { .. } | Self::Status { status: StatusCode::TOO_MANY_REQUESTS, .. })
+    }
+
     pub fn again(&self) -> Again {
         match self {
             NexusError::Http(HttpError::Unusable { .. } | HttpError::TooLong { .. }) => Again::Never,
@@ -144,7 +150,10 @@ pub struct NexusApi {
     endpoint: Endpoint,
     /// The same endpoint with a longer timeout.
     downloads: Endpoint,
-    login: Option<(String, SecretString)>,
+    /// The user, and the passwords to try: that of the settings first.
+    login: Option<(String, Vec<SecretString>)>,
+    /// The position of the password in use.
+    password: AtomicUsize,
     /// Whether the address has given an answer that only Nexus gives.
     recognized: AtomicBool,
 }
@@ -193,6 +202,8 @@ pub struct Asset {
     pub last_modified: Option<jiff::Timestamp>,
     /// When its content was last written. Old versions do not report it.
     pub blob_created: Option<jiff::Timestamp>,
+    /// In bytes. Old versions do not report it.
+    pub file_size: Option<u64>,
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -279,9 +290,38 @@ pub struct Node {
 impl NexusApi {
     /// Reads the password and prepares calls of `place`. Nothing is sent.
     pub async fn open(place: &Place, credentials: Option<&Credentials>) -> Result<Self, OpenError> {
-        let login = credentials.map(|c| Ok::<_, SecretError>((c.user.clone(), c.password.read()?))).transpose()?;
+        let login =
+            credentials.map(|c| Ok::<_, SecretError>((c.user.clone(), vec![c.password.read()?]))).transpose()?;
         let endpoint = Endpoint::open(Reach::from(place), CALL_WITHIN)?;
-        Ok(Self { downloads: endpoint.clone(), endpoint, login, recognized: AtomicBool::new(false) })
+        let (password, recognized) = Default::default();
+        Ok(Self { downloads: endpoint.clone(), endpoint, login, password, recognized })
+    }
+
+    /// Tries each of `earlier` once if the password is refused. Older data holds older passwords.
+    pub fn with_earlier_passwords(mut self, earlier: Vec<SecretString>) -> Self {
+        if let Some((_, passwords)) = &mut self.login {
+            passwords.extend(earlier);
+        }
+        self
+    }
+
+    /// Whether the password of the settings was refused, and an earlier one is in use.
+    pub fn uses_earlier_password(&self) -> bool {
+        self.password.load(Ordering::Relaxed) > 0
+    }
+
+    /// Gives the user the password of the settings, and uses it from then on.
+    pub async fn renew_password(&self, permit: Permit) -> Result<(), NexusError> {
+        let Some((user, passwords)) = &self.login else { return Ok(()) };
+        let left = permit.time_or("the lease leaves no time for a write")?;
+        let path = format!("service/rest/v1/security/users/{}/change-password", paths::encoded(user));
+        let request = self.request(Method::PUT, &path, &[]).header(CONTENT_TYPE, "text/plain");
+        let request = request.body(passwords[0].expose_secret().to_owned());
+        let answer = self.endpoint.clone().at_most(left).call(request, MAX_ANSWER).await?;
+        // The body of a refusal may repeat the password.
+        self.check_status("the change of the password", answer.status, &answer.headers, &[]).await?;
+        self.password.store(0, Ordering::Relaxed);
+        Ok(())
     }
 
     /// Whether there is a login.
@@ -318,8 +358,14 @@ impl NexusApi {
         Ok(time_in(&self.bodiless("status", STATUS).await?.headers, DATE))
     }
 
+    /// Whether it takes writes. This needs no login.
+    pub async fn takes_writes(&self) -> Result<bool, NexusError> {
+        Ok(unless(StatusCode::SERVICE_UNAVAILABLE, self.bodiless("status/writable", WRITABLE).await)?.is_some())
+    }
+
+    /// The same, and why not.
     pub async fn writable(&self) -> Result<Writable, NexusError> {
-        if unless(StatusCode::SERVICE_UNAVAILABLE, self.bodiless("status/writable", WRITABLE).await)?.is_some() {
+        if self.takes_writes().await? {
             return Ok(Writable::Yes);
         }
         Ok(match self.read_only().await? {
@@ -497,9 +543,29 @@ impl NexusApi {
     /// [`Self::read_only`] shows which.
     async fn post_command(&self, what: &str, permit: Permit) -> Result<(), NexusError> {
         let left = permit.time_or("the lease leaves no time for a write")?;
-        let request = self.request(Method::POST, &format!("service/rest/v1/{what}"), &[]);
-        let answer = self.endpoint.clone().at_most(left).call(request, MAX_ANSWER).await?;
-        unless(StatusCode::NOT_FOUND, self.checked(what, answer).await).map(drop)
+        let endpoint = self.endpoint.clone().at_most(left);
+        let request = || self.request(Method::POST, &format!("service/rest/v1/{what}"), &[]);
+        unless(StatusCode::NOT_FOUND, self.with_each_password(what, &endpoint, request, MAX_ANSWER).await).map(drop)
+    }
+
+    /// Repeats a request with the next password while Nexus refuses the one in use.
+    async fn with_each_password(
+        &self,
+        what: &str,
+        endpoint: &Endpoint,
+        request: impl Fn() -> RequestBuilder,
+        limit: usize,
+    ) -> Result<Answer, NexusError> {
+        let known = self.login.as_ref().map_or(0, |(_, passwords)| passwords.len());
+        loop {
+            let next = self.password.load(Ordering::Relaxed) + 1;
+            match self.checked(what, endpoint.call(request(), limit).await?).await {
+                Err(NexusError::WrongPassword { .. }) if next < known => {
+                    self.password.fetch_max(next, Ordering::Relaxed);
+                }
+                answer => return answer,
+            }
+        }
     }
 
     /// A request that Nexus answers with a status and no body. A response with a body comes from another service.
@@ -516,7 +582,8 @@ impl NexusApi {
     }
 
     async fn list<T: DeserializeOwned>(&self, what: &str, path: &str, query: &[(&str, &str)]) -> Result<T, NexusError> {
-        let answer = self.call(what, self.request(Method::GET, path, query), MAX_LIST).await?;
+        let request = || self.request(Method::GET, path, query);
+        let answer = self.with_each_password(what, &self.endpoint, request, MAX_LIST).await?;
         understood(what, &answer.body).map_err(|error| match names_nexus(&answer.headers) {
             true => error,
             false => self.not_nexus(what, answer.status, &answer.headers),
@@ -536,7 +603,9 @@ impl NexusApi {
     fn request(&self, method: Method, path: &str, query: &[(&str, &str)]) -> RequestBuilder {
         let request = self.endpoint.request_below(method, path, query);
         match &self.login {
-            Some((user, password)) => request.basic_auth(user, Some(password.expose_secret())),
+            Some((user, passwords)) => {
+                request.basic_auth(user, Some(passwords[self.password.load(Ordering::Relaxed)].expose_secret()))
+            }
             None => request,
         }
     }

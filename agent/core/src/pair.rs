@@ -150,6 +150,7 @@ impl Pair<'_> {
         self.context.reconcile_drill(self.run);
         self.context.yield_to_outage(self.run);
         self.decision.prepare(self.run, &mut self.context);
+        self.context.restart_nexus();
         let moves = self.context.durable.open_run().is_some_and(|run| !run.is_preparing());
         if self.context.durable.open_run().is_some() {
             self.run.drive(&mut self.context);

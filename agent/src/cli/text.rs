@@ -164,9 +164,6 @@ fn add_run(page: &mut Page, pair: &PairView, run: &Run, now: Now, progress: &BTr
     }
     let steps = run.steps.iter().map(|entry| step_row(entry, now, progress.get(&entry.step)));
     page.table("    ", &steps.collect::<Vec<_>>());
-    if run.stuck().next().is_some() {
-        page.line("    instead of a retry, see `understudy skip --help` and `understudy abandon --help`");
-    }
 }
 
 fn step_row(entry: &StepEntry, now: Now, progress: Option<&String>) -> Vec<String> {

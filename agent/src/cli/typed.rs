@@ -19,16 +19,17 @@ pub fn to_command(typed: Typed) -> Result<(Pairs, OperatorCommand), String> {
     let named_or_all = |pair: Option<String>| pair.map_or(Pairs::Concerned, |pair| Pairs::One(Some(pair)));
     let (pair, command) = match typed {
         Typed::Approve { request, accept, reason, .. } => {
-            let Accept { accept_unfenced, accept_loss: accept_loss_ms } = accept;
+            let Accept { accept_unfenced, accept_loss: accept_loss_ms, accept_doubt: accept_doubts } = accept;
             let pair = pair_of_request(&request)?;
-            (pair, OperatorCommand::Approve { request: request.into(), accept_unfenced, accept_loss_ms, reason })
+            let request = request.into();
+            (pair, OperatorCommand::Approve { request, accept_unfenced, accept_loss_ms, accept_doubts, reason })
         }
         Typed::Deny { request, reason, for_ms } => {
             (pair_of_request(&request)?, OperatorCommand::Deny { request: request.into(), reason, for_ms })
         }
         Typed::Failover { pair, force, reason, accept, .. } => {
-            let Accept { accept_unfenced, accept_loss: accept_loss_ms } = accept;
-            (pair, OperatorCommand::Failover { force, reason, accept_unfenced, accept_loss_ms })
+            let Accept { accept_unfenced, accept_loss: accept_loss_ms, accept_doubt: accept_doubts } = accept;
+            (pair, OperatorCommand::Failover { force, reason, accept_unfenced, accept_loss_ms, accept_doubts })
         }
         Typed::Drill(planned) => (planned.pair, OperatorCommand::Drill { reason: planned.reason }),
         Typed::Inspect { planned, snapshot, for_ms } => {
@@ -58,7 +59,9 @@ pub fn to_command(typed: Typed) -> Result<(Pairs, OperatorCommand), String> {
         Typed::Reprotect { planned, set_aside } => {
             (planned.pair, OperatorCommand::Reprotect { reason: planned.reason, set_aside: set_aside.map(Into::into) })
         }
-        Typed::Retry { run, step, .. } => (pair_of_run(&run)?, OperatorCommand::Retry { run: run.into(), step }),
+        Typed::Retry { run, step, accept_doubt: accept_doubts, .. } => {
+            (pair_of_run(&run)?, OperatorCommand::Retry { run: run.into(), step, accept_doubts })
+        }
         Typed::Skip { run, step, reason, .. } => {
             (pair_of_run(&run)?, OperatorCommand::Skip { run: run.into(), step, reason })
         }

@@ -130,7 +130,10 @@ fn verdict(run: &Run, sites: &SiteNames) -> Option<(Exit, Page)> {
             if run.running().next().is_some() {
                 return None;
             }
-            let hint = format!("to try it again: understudy retry {} {stuck}", run.id);
+            let hint = match run.data_fault(stuck) {
+                Some(_) => "`understudy status` shows the way out".to_owned(),
+                None => format!("to try it again: understudy retry {} {stuck}", run.id),
+            };
             (format!("needs an operator: {stuck} is stuck; {hint}"), Exit::Failed)
         }
     };

@@ -549,6 +549,7 @@ mod tests {
             start_before_ms: None,
             other_storage_up: false,
             silent: vec![],
+            accepted_doubts: Vec::new(),
         };
         StepGate {
             pair: PAIR,

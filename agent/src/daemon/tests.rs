@@ -148,6 +148,7 @@ async fn an_order_for_a_pair_that_there_is_not_is_journaled_before_it_is_refused
         accept_unfenced: None,
         accept_loss_ms: None,
         reason: None,
+        accept_doubts: Vec::new(),
     };
     running
         .asks
@@ -178,7 +179,14 @@ async fn a_reload_may_mend_a_value_of_an_open_run_and_not_change_its_plan() {
     let plan = &crate::daemon::settings::load_checked(&trial.path()).unwrap().policy().pairs[0].plan;
     let steps = possible_steps(plan).into_iter();
     let steps = steps
-        .map(|step| StepEntry { step, began: None, unsure: None, unended: false, status: StepStatus::Pending })
+        .map(|step| StepEntry {
+            step,
+            began: None,
+            unsure: None,
+            unended: false,
+            status: StepStatus::Pending,
+            data_fault: None,
+        })
         .collect();
     let Record::RunStarted { pair, run } = samples::run_started() else { unreachable!("it is one") };
     let started = Record::RunStarted { pair, run: Box::new(Run { steps, ..*run }) };

@@ -1,8 +1,8 @@
 //! The state of a pair, its reasons and its targets in words: the same in `status` and in the web UI.
 
 use understudy_core::{
-    Concern, Gate, OperatorCommand, PairView, ProtectionState, Purpose, Reading, Reason, RecoveryEstimate, Role,
-    SignalView, Site, Step, StepStatus, VolumeState,
+    Concern, Gate, PairView, ProtectionState, Purpose, Reading, Reason, RecoveryEstimate, Role, SignalView, Site, Step,
+    StepStatus, VolumeState,
 };
 use understudy_words::text::date_time;
 
@@ -30,7 +30,6 @@ messages! {
     approval_pending: "An approval request waits for an answer.", "有一项审批请求等待答复。";
     cleanup_is_stuck(site, why): "The Nexus that was prepared at {site} is not needed, and cannot be removed: {why}", "在 {site} 预先准备的 Nexus 已不再需要，但无法删除：{why}";
     step_is_stuck(run, step, why): "{run} is stuck at “{step}”: {why}", "{run}：步骤“{step}”卡住：{why}";
-    fix_then_retry: "Fix the cause, then retry the step.", "请先排除原因，再重试该步骤。";
     abandoned(run): "Run {run} was abandoned, and the move is incomplete.", "运行 {run} 已被放弃，切换未完成。";
     is_running(run): "{run} is under way.", "{run}，正在进行。";
     on_clone(here, there): "Users work at {here}, on a clone that is not copied to {there}: there is no standby.", "用户正在使用 {here} 的克隆卷，数据未复制到 {there}：没有备用站点。";
@@ -201,9 +200,7 @@ impl Language {
 
     /// What to wait for, or to do by hand.
     pub(crate) fn advice(self, pair: &PairView) -> Option<String> {
-        let is_retry = matches!(pair.protection.order, Some(OperatorCommand::Retry { .. }));
-        let advice = pair.protection.advice.as_ref().map(|advice| self.sentence(self.reported(advice)));
-        advice.or_else(|| is_retry.then(|| self.fix_then_retry().into()))
+        pair.protection.advice.as_ref().map(|advice| self.sentence(self.reported(advice)))
     }
 
     /// A point in time with its age, which needs no time zone.

@@ -39,6 +39,8 @@ messages! {
     route_ttl: "DNS caches", "DNS 缓存";
     route_ttl_words(site, time): "Some users are still sent to {site} for {time} after the switch.", "切换之后的 {time}内，部分用户仍会访问 {site}。";
     unproven: "Not proven", "未经验证";
+    doubt: "Doubt", "疑点";
+    way_changed: "Why this way", "为何采用此方式";
     would_fail: "It would fail", "将会失败";
     asked_again: "Asked again", "再次询问";
     to_approve(time, command): "To approve, until {time}: `{command}`", "如批准，请在 {time} 之前执行：`{command}`";
@@ -98,6 +100,8 @@ impl Language {
         }
         request.obstacles.iter().for_each(|obstacle| add(self.would_fail(), self.reported(obstacle), true));
         request.unproven.iter().for_each(|why| add(self.unproven(), self.reported(why), true));
+        request.doubts.iter().for_each(|doubt| add(self.doubt(), self.sentence(self.reported(&doubt.text)), true));
+        request.why_this_way.iter().for_each(|why| add(self.way_changed(), self.sentence(self.reported(why)), true));
         if !request.kind.only_routes() {
             let is_damaged = request.copy.as_ref().is_some_and(|copy| copy.state == CopyState::Differs);
             add(self.data(), self.data_of_request(request, when), is_damaged);

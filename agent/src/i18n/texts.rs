@@ -163,6 +163,9 @@ messages! {
     old_form: "This form is too old", "表单已失效";
     old_form_how: "Nothing was changed. Go back, read the page again, and answer once more.", "没有产生任何影响。请返回，重新阅读页面后再次答复。";
     missing: "Something is missing in your answer", "答复不完整";
+    run_restart(site): "Restart of Nexus at {site}", "重新启动 {site} 的 Nexus";
+    accept_doubts: "I accept the doubts above, and go on with Nexus as it is.", "我接受上述疑点，并按现状继续使用 Nexus。";
+    missing_doubts: "The doubts were not accepted. Nothing was changed.", "疑点未被接受。没有产生任何影响。";
     missing_loss: "The loss that you typed is not the one that is asked for. Nothing was changed.", "输入的丢失量与要求的不一致。没有产生任何影响。";
     missing_reason: "This approval needs a reason. Nothing was changed.", "该批准需要填写原因。没有产生任何影响。";
     refused: "The daemon refused this", "守护进程拒绝了此操作";
@@ -246,6 +249,7 @@ impl Language {
             RunKind::Return | RunKind::ReturnByPromote => self.run_return(from),
             RunKind::Switchover | RunKind::SwitchoverByPromote => self.run_switchover(to),
             RunKind::Restore | RunKind::RestoreUnchecked => self.run_restore(from),
+            RunKind::Restart => self.run_restart(from),
             RunKind::Stay => self.run_stay(to),
             RunKind::Reprotect => self.run_reprotect(to),
         }

@@ -176,10 +176,15 @@ impl Monitor {
             self.after(first, "readiness", look);
             let reading = readiness::sites::watch(id, &now.policy.pairs[n], of_pair.clone(), self.of_settings());
             self.after(first, "sites", reading);
+            let changed = Arc::<tokio::sync::Notify>::default();
+            let hold_down = now.policy.pairs[n].hold_down;
+            let sampling =
+                readiness::sample::follow(id, of_pair.clone(), hold_down, self.of_settings(), changed.clone());
+            self.after(first, "sample", sampling);
             self.after(
                 first + FIRST_TRIAL,
                 "preflight",
-                readiness::trials::renew(id, of_pair.clone(), self.of_settings(), self.preflight.subscribe()),
+                readiness::trials::renew(id, of_pair.clone(), self.of_settings(), self.preflight.subscribe(), changed),
             );
             let exporting = readiness::exports::renew(id, of_pair.clone(), self.of_settings(), self.metrics.clone());
             self.after(first, "exports", exporting);

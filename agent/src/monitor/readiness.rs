@@ -3,6 +3,7 @@
 pub mod exports;
 pub mod files;
 mod programs;
+pub mod sample;
 pub mod sites;
 pub mod trials;
 

@@ -96,6 +96,8 @@ fn request_body(request: &Request, escalated: bool, pair: Option<&Pair>, sites: 
         "why_unknown": request.why_unknown,
         "fences": pair.map(|pair| describe_fence(pair, request.kind, site)).unwrap_or_default(),
         "takeover": request.kind,
+        "why_this_way": request.why_this_way,
+        "doubts": request.doubts,
         "loss_bound_on_clone": request.bound_on_clone.map(|bound| bound.to_string()),
         "ready_since_unix_ms": request.ready_since_wall_ms,
         "obstacles": request.obstacles,

@@ -42,6 +42,8 @@ fn a_question_carries_all_that_whoever_answers_must_know() {
         "loss_in_bytes": "unknown: only gz knows what was written since the last snapshot",
         "needs_loss_consent": true,
         "why_unknown": null,
+        "why_this_way": null,
+        "doubts": [],
         "obstacles": [],
         "unproven": null,
         "copy": null,

@@ -222,7 +222,9 @@ impl Metrics {
                 step(name, "failed");
                 step(name, "stuck")
             }
-            Record::Outcome { step: name, result: StepResult::Failed { .. }, .. } => step(name, "failed"),
+            Record::Outcome { step: name, result: StepResult::Doubted { .. } | StepResult::Failed { .. }, .. } => {
+                step(name, "failed")
+            }
             Record::Stuck { step: name, .. } => step(name, "stuck"),
             _ => 0,
         };

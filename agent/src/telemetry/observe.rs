@@ -94,7 +94,7 @@ impl Observer {
         let Some(open) = self.runs.get_mut(run).and_then(|open| open.steps.get_mut(&step)) else { return };
         let said = match result {
             StepResult::Done { .. } => "done",
-            StepResult::Failed { .. } => "failed",
+            StepResult::Doubted { .. } | StepResult::Failed { .. } => "failed",
         };
         // Dropping the handle is what ends the span; when the step began is kept for its next try.
         std::mem::replace(&mut open.span, Span::none()).record("result", said);

@@ -1,8 +1,8 @@
 //! Says in one line what a record means: in `history`, in reports, in scenarios.
 
 use understudy_core::{
-    Answer, Consent, Ending, FenceOutcome, FenceProof, Reading, Record, RunKind, SiteNames, StepResult, StepStatus,
-    Verdict, WitnessSays, Writes,
+    Answer, Consent, Doubt, Ending, FenceOutcome, FenceProof, Reading, Record, RunKind, SiteNames, StepResult,
+    StepStatus, Verdict, WitnessSays, Writes,
 };
 
 use crate::approval;
@@ -73,7 +73,7 @@ pub fn sentence(record: &Record, sites: &SiteNames) -> Option<String> {
         Record::PointChosen { point: None, .. } => "a failover uses the newest recovery point again".into(),
         Record::PointChosen { point: Some(point), by: None, .. } => {
             format!(
-                "a failover uses the recovery point of {}: Nexus does not start on a newer one",
+                "a failover uses the recovery point of {}: Nexus does not work on a newer one",
                 date_time(point.taken_ms)
             )
         }
@@ -87,6 +87,10 @@ pub fn sentence(record: &Record, sites: &SiteNames) -> Option<String> {
             format!("{step} done")
         }
         Record::Outcome { step, result: StepResult::Done { detail, .. }, .. } => format!("{step} done: {detail}"),
+        Record::Outcome { step, result: StepResult::Doubted { doubts, .. }, .. } => {
+            format!("{step} has doubts: {}", Doubt::describe(doubts))
+        }
+        Record::DoubtsAccepted { by, doubts, .. } => format!("{by} accepted these doubts: {}", Doubt::describe(doubts)),
         Record::Outcome { step, result: StepResult::Failed { message, .. }, again_ms: Some(_), .. } => {
             format!("{step} failed and will be tried again: {message}")
         }
@@ -207,6 +211,7 @@ pub fn done_words(kind: RunKind, sites: &SiteNames) -> String {
         RunKind::Drill => "a failover would work, and nothing of the drill is left".into(),
         RunKind::Inspect => "the Nexus on the snapshot is removed again".into(),
         RunKind::Restore | RunKind::RestoreUnchecked => format!("{} is back at the recovery point", from(sites)),
+        RunKind::Restart => format!("Nexus at {} is started again", from(sites)),
         RunKind::Stay => "the clone needs no other image any more".into(),
         RunKind::Reprotect => format!("{} stands by for {}", to(sites), from(sites)),
     }

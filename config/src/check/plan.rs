@@ -192,8 +192,4 @@ fn check_nexus(lint: &mut Lint<'_>, pair: &Pair, nexus: &Nexus, at: &Key) {
             format!("write the nodeId that `curl -u USER {node}` prints"),
         );
     }
-    if pair.verify.artifacts.is_empty() {
-        let message = "no known artifact is verified, so that lost data may go undetected";
-        lint.warn(&at.key("verify").key("artifacts"), message, "add one with its sha256");
-    }
 }

@@ -116,7 +116,7 @@ impl Site {
         kube.serve_known_custom_resources();
         let nexus = Nexus::new(side.name(), loopback(), plan.nexus, ledger.clone()).await?;
         let nexus = Arc::new(nexus);
-        kube.forward_to(nexus.address());
+        kube.forward_to(nexus.clone());
         let instances = BTreeMap::from([(plan.name.clone(), nexus.clone())]);
         let operator = Arc::new(NexusOperator::new(side, &kube, ceph.clone(), instances));
         let stop = CancellationToken::new();

@@ -11,6 +11,7 @@ mod planned;
 mod replicas;
 mod restore;
 mod run_faults;
+mod served;
 mod switch;
 mod versions;
 mod watchdog;
@@ -64,6 +65,10 @@ scenarios! {
     "damaged-copy", on_clone::damaged_copy, "rbd-mirror skips an object: the comparison finds it, a drill uses the proven point, and `repair` ends it";
     "restore", restore::and_undo, "an artifact is deleted; `restore` takes A back to a pinned point, and a second one undoes that";
     "restore-disturbed", restore::disturbed, "Nexus is started by hand on an image that is being overwritten: the run stops, and a retry or a new restore ends at the point";
+    "cleaned-up", served::cleaned_up, "every artifact is deleted before the outage: the daemon's sample has followed, and one approval is enough";
+    "doubted", served::doubted, "the copy lacks an expected artifact: Nexus keeps running, `next:` accepts that doubt, and the report says who did";
+    "password-changed", served::password_changed, "the recovery point has an older password, or one that the daemon never had: `next:` leads to uploads at B";
+    "promotion-cancelled", served::cancelled_promotion, "a promotion is cancelled after it has made its claim: a takeover on a clone still works";
     "restore-killed-everywhere", killed::restore_killed_everywhere, "the daemon is killed after each record and each effect of a restore: the same end each time";
     "published-by-hand", by_hand::published, "the daemon is down, and the prepared Nexus is published by hand: the daemon comes back, keeps it, fences A, and `return` works";
     "old-state", by_hand::old_state, "after a takeover the daemon starts on a backup from before the approval: the same";

@@ -45,6 +45,8 @@ pub struct TestbedOptions {
     pub drills_on_copy: bool,
     /// How long the fence retries an API server at A that refuses connections.
     pub refused_for: &'static str,
+    /// How long an upload may take to reach the disk.
+    pub writeback_window: &'static str,
     /// Whether the daemon exports the objects of A by itself.
     pub captures: bool,
     /// Whether the daemon serves its page over TLS, to [`OPERATOR`], [`APPROVER`] and [`VIEWER`].
@@ -65,6 +67,7 @@ impl Default for TestbedOptions {
             takeover: "promote",
             drills_on_copy: false,
             refused_for: "500ms",
+            writeback_window: "35s",
             captures: false,
             page: false,
             plan: Plan { ceph, zone: "rehearse.test.".to_owned(), ..Plan::default() },
@@ -193,6 +196,7 @@ impl Testbed {
         let site = if options.page { include_str!("page.yaml.in") } else { "site: standby-b\n" };
         self.filled(&template.replace("@SITE@\n", site), programs)
             .replace("@MODE@", options.mode)
+            .replace("@WRITEBACK@", options.writeback_window)
             .replace("@RPO@", options.rpo_max)
             .replace("@TTL@", options.approval_ttl)
             .replace("@HOLD@", options.hold_down)

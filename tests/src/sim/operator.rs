@@ -78,6 +78,7 @@ impl Sim<'_> {
                             reason: "we know better".into(),
                             accept_unfenced,
                             accept_loss_ms: Some(any),
+                            accept_doubts: Vec::new(),
                         };
                         self.schedule_act(after, Act::Give(command));
                     }
@@ -126,6 +127,7 @@ impl Sim<'_> {
                         accept_unfenced: None,
                         accept_loss_ms: None,
                         reason: None,
+                        accept_doubts: Vec::new(),
                     }),
                 );
                 // The operator forgets to accept the loss.
@@ -134,6 +136,7 @@ impl Sim<'_> {
                     accept_unfenced: (request.request_kind == RequestKind::Unfenced).then(|| "power is cut".to_owned()),
                     accept_loss_ms: None,
                     reason: None,
+                    accept_doubts: Vec::new(),
                 };
                 self.schedule_act(after + 1_000, Act::Give(bare));
                 self.schedule_act(after + 2_000, Act::Give(right));
@@ -192,7 +195,7 @@ impl Sim<'_> {
         let run = run.id.clone();
         if self.pager.retried < self.case.environment.retries {
             self.pager.retried += 1;
-            self.schedule_act(0, Act::Give(OperatorCommand::Retry { run, step: None }));
+            self.schedule_act(0, Act::Give(OperatorCommand::Retry { run, step: None, accept_doubts: Vec::new() }));
         } else {
             self.schedule_act(0, Act::Give(OperatorCommand::Abandon { run, reason: "it does not get on".into() }));
         }
@@ -226,7 +229,13 @@ fn approval(request: &Request, accepts_unfenced: bool, by_hooks: bool) -> Operat
     };
     let accept_unfenced = accepts_unfenced.then(|| "power is cut".to_owned());
     let reason = (accept_loss_ms == Some(ANY_LOSS)).then(|| "the site is lost".to_owned());
-    OperatorCommand::Approve { request: request.id.clone(), accept_unfenced, accept_loss_ms, reason }
+    OperatorCommand::Approve {
+        request: request.id.clone(),
+        accept_unfenced,
+        accept_loss_ms,
+        reason,
+        accept_doubts: Vec::new(),
+    }
 }
 
 /// A notification as text.

@@ -246,11 +246,18 @@ impl World {
                 accept_unfenced: unfenced.then(reason),
                 accept_loss_ms: None,
                 reason: None,
+                accept_doubts: Vec::new(),
             },
             (Act::Deny, Some(request), _) => OperatorCommand::Deny { request, reason: reason(), for_ms: None },
             (Act::Failover | Act::Force, ..) => {
                 let force = one.act == Act::Force;
-                OperatorCommand::Failover { force, reason: reason(), accept_unfenced: None, accept_loss_ms: None }
+                OperatorCommand::Failover {
+                    force,
+                    reason: reason(),
+                    accept_unfenced: None,
+                    accept_loss_ms: None,
+                    accept_doubts: Vec::new(),
+                }
             }
             (Act::Pause | Act::Rest, ..) => {
                 OperatorCommand::Pause { for_ms: (one.act == Act::Rest).then_some(2000), reason: reason() }
@@ -258,7 +265,7 @@ impl World {
             (Act::Resume, ..) => OperatorCommand::Resume,
             (Act::Unblock, ..) => OperatorCommand::Unblock,
             (Act::Abandon, _, Some(run)) => OperatorCommand::Abandon { run, reason: reason() },
-            (Act::Retry, _, Some(run)) => OperatorCommand::Retry { run, step: None },
+            (Act::Retry, _, Some(run)) => OperatorCommand::Retry { run, step: None, accept_doubts: Vec::new() },
             (Act::Skip(step), _, Some(run)) => OperatorCommand::Skip { run, step, reason: reason() },
             (Act::Done(step), ..) => return self.end(scope, one.pair, step, self.done(one.pair, step)),
             (Act::Fenced, ..) => {

@@ -1,7 +1,7 @@
 use std::sync::Arc;
 
 use serde_json::json;
-use understudy_core::{Failure, Step, StepResult};
+use understudy_core::{Doubt, Failure, Step, StepResult};
 
 use super::*;
 use crate::StepDone;
@@ -58,15 +58,14 @@ async fn after_a_planned_move_the_last_upload_before_the_fence_must_be_there() {
 }
 
 #[tokio::test]
-async fn a_damaged_database_is_named_as_the_cause() {
+async fn damage_outranks_a_doubt() {
     let nexus = FakeNexus::start().await;
     let mut try_ = Try::of(&nexus, "repositories: [gone]");
     try_.log = "File corrupted while reading record: \"nexus.mv.db\". [90030-224]";
 
-    let message = try_.run().await.fails(Failure::Permanent);
+    let message = try_.run().await.fails(Failure::Damaged);
 
     assert!(message.starts_with("Nexus at sh: the database is damaged (File corrupted"), "{message}");
-    assert!(message.contains("has no repository gone"), "{message}");
 }
 
 #[tokio::test]
@@ -75,7 +74,7 @@ async fn a_nexus_that_serves_on_a_damaged_database_does_not_pass() {
     let mut try_ = Try::of(&nexus, "repositories: [maven-releases]");
     try_.log = "org.h2.mvstore.MVStoreException: File is corrupted [2.2.224/6]";
 
-    let message = try_.run().await.fails(Failure::Permanent);
+    let message = try_.run().await.fails(Failure::Damaged);
 
     assert!(
         message.starts_with("Nexus at sh: the database is damaged (MVStoreException: File is corrupted"),
@@ -134,15 +133,15 @@ async fn what_is_wrong_with_a_nexus_is_reported_behind_a_proxy_that_hides_its_na
     nexus.inside().server = "nginx";
     let missing = format!("artifacts: [{{ path: maven-releases/missing, sha256: {} }}]", sha256(b"the bytes"));
 
-    let missing = Try::of(&nexus, &missing).run().await.fails(Failure::Permanent);
+    let missing = Try::of(&nexus, &missing).run().await.doubts();
     let mut locked_out = Try::of(&nexus, "repositories: [maven-releases]");
     locked_out.password = "another";
-    let locked_out = locked_out.run().await.fails(Failure::Permanent);
+    let locked_out = locked_out.run().await.doubts();
     nexus.inside().frozen = Some("maintenance at the active site");
-    let frozen = Try::of(&nexus, "repositories: [maven-releases]").run().await.fails(Failure::Permanent);
+    let frozen = Try::of(&nexus, "repositories: [maven-releases]").run().await.doubts();
 
     assert!(missing.contains("404 Not Found"), "{missing}");
-    assert!(locked_out.contains(r#"the password of "admin" is wrong (401)"#), "{locked_out}");
+    assert!(locked_out.contains("refuses each known password of admin"), "{locked_out}");
     assert!(frozen.contains("the read-only state of gz was replicated"), "{frozen}");
 }
 
@@ -161,8 +160,7 @@ async fn checks_that_are_still_ill_are_waited_for() {
 async fn an_unhealthy_check_is_named_only_if_it_is_configured() {
     let nexus = FakeNexus::start().await;
     (nexus.inside().ill, nexus.inside().ill_for) = (Some("Scheduler"), u32::MAX);
-    let message =
-        Try::of(&nexus, "within: 500ms, repositories: [maven-releases]").run().await.fails(Failure::Transient);
+    let message = Try::of(&nexus, "within: 2s, repositories: [maven-releases]").run().await.doubts();
     nexus.inside().ill = Some("Available CPUs");
     let unasked = Try::of(&nexus, "repositories: [maven-releases]").run().await;
 
@@ -171,15 +169,19 @@ async fn an_unhealthy_check_is_named_only_if_it_is_configured() {
 }
 
 #[tokio::test]
-async fn a_frozen_state_that_was_replicated_is_named_with_its_remedy() {
+async fn a_frozen_state_that_was_replicated_ends_once_an_operator_accepts_that() {
     let nexus = FakeNexus::start().await;
     nexus.inside().frozen = Some("maintenance at the active site");
 
-    let message = Try::of(&nexus, "repositories: [maven-releases]").run().await.fails(Failure::Permanent);
+    let message = Try::of(&nexus, "repositories: [maven-releases]").run().await.doubts();
 
     assert!(message.contains("the read-only state of gz was replicated"), "{message}");
     assert!(message.contains("(maintenance at the active site)"), "{message}");
-    assert!(message.contains(&format!("{}/service/rest/v1/read-only/release`", nexus.url())), "{message}");
+    assert!(nexus.inside().frozen.is_some());
+    let accepted = Try { accepted: vec!["read-only".into()], ..Try::of(&nexus, "repositories: [maven-releases]") };
+    assert_eq!(accepted.run().await.result.unwrap().doubts, []);
+    assert_eq!(nexus.inside().frozen, None);
+    assert_eq!(nexus.inside().uploads.len(), 1);
 }
 
 #[tokio::test]
@@ -199,9 +201,9 @@ async fn a_wrong_password_is_named_and_not_shown() {
     let mut try_ = Try::of(&nexus, "repositories: [maven-releases]");
     try_.password = "S3CRET";
 
-    let message = try_.run().await.fails(Failure::Permanent);
+    let message = try_.run().await.doubts();
 
-    assert!(message.contains(r#"the password of "admin" is wrong (401)"#), "{message}");
+    assert!(message.contains("refuses each known password of admin"), "{message}");
     assert!(!message.contains("S3CRET"), "{message}");
 }
 
@@ -212,7 +214,7 @@ async fn another_node_is_another_nexus() {
     try_.nexus = "node_id: NODE-A,";
     nexus.inside().node = "NODE-X".into();
 
-    let message = try_.run().await.fails(Failure::Permanent);
+    let message = try_.run().await.doubts();
 
     assert!(message.contains("is node NODE-X, not NODE-A"), "{message}");
     assert_eq!(nexus.inside().uploads.len(), 0);
@@ -229,7 +231,7 @@ async fn a_node_that_may_not_be_seen_is_known_by_what_only_it_has() {
     };
 
     let free = Try::of(&nexus, "repositories: [maven-releases]").run().await;
-    let message = compared().await.fails(Failure::Permanent);
+    let message = compared().await.doubts();
     nexus.put("dr-canary/understudy/nexus/c1", "canary", 20);
     let by_canary = compared().await;
 
@@ -248,7 +250,7 @@ async fn each_node_of_a_cluster_is_the_right_one() {
     };
 
     assert!(try_("node_id: [NODE-B, NODE-A],").await.result.is_ok());
-    let message = try_("node_id: [NODE-B, NODE-C],").await.fails(Failure::Permanent);
+    let message = try_("node_id: [NODE-B, NODE-C],").await.doubts();
     assert!(message.contains("is node NODE-A, not NODE-B or NODE-C"), "{message}");
 }
 
@@ -269,29 +271,49 @@ async fn a_nexus_at_the_limit_of_its_licence_passes_without_a_nonce() {
 async fn a_missing_repository_is_named() {
     let nexus = FakeNexus::start().await;
 
-    let message = Try::of(&nexus, "repositories: [maven-releases, npm, pypi]").run().await.fails(Failure::Permanent);
+    let message = Try::of(&nexus, "repositories: [maven-releases, npm, pypi]").run().await.doubts();
 
     assert!(message.contains("has no repository npm, pypi"), "{message}");
 }
 
 #[tokio::test]
-async fn an_artifact_that_is_empty_missing_or_another_never_passes() {
+async fn an_artifact_that_differs_from_its_own_checksum_is_damage_and_any_other_fault_is_a_doubt() {
     let nexus = FakeNexus::start().await;
-    nexus.put("maven-releases/other", "other bytes", 10);
+    nexus.put("maven-releases/replaced", "other bytes", 10);
+    nexus.put("maven-releases/corrupt", "other bytes", 10);
+    nexus.inside().tags.insert("maven-releases/replaced".into(), "ccc54cc15249df3ec90bd48997e5dcada11e8fbf");
     nexus.put_broken("maven-releases/empty", 10);
     let digest = sha256(b"the bytes");
-    for (path, expected) in [
-        ("other", "came back with 11 bytes and sha256"),
-        ("empty", "came back with 0 bytes and then ended early: its content is lost"),
-        ("missing", "404 Not Found"),
+    for (path, is_damage, expected) in [
+        ("replaced", false, "was replaced: it came back with 11 bytes and sha256"),
+        ("missing", false, "is missing"),
+        ("forbidden", false, "403 Forbidden"),
+        ("corrupt", true, "came back with 11 bytes and sha256"),
+        ("empty", true, "came back with 0 bytes and then ended early: its content is lost"),
     ] {
         let settings = format!("artifacts: [{{ path: maven-releases/{path}, sha256: {digest} }}]");
 
-        let message = Try::of(&nexus, &settings).run().await.fails(Failure::Permanent);
+        let tried = Try::of(&nexus, &settings).run().await;
 
+        let message = if is_damage { tried.fails(Failure::Damaged) } else { tried.doubts() };
         assert!(message.contains(expected), "{path}: {message}");
     }
     assert_eq!(nexus.inside().uploads.len(), 0);
+}
+
+#[tokio::test]
+async fn an_accepted_doubt_passes_and_covers_no_other_finding() {
+    let nexus = FakeNexus::start().await;
+    let try_ = async |path: &str, accepted: &[String]| {
+        let settings = format!("artifacts: [{{ path: maven-releases/{path}, sha256: {} }}]", sha256(b""));
+        Try { accepted: accepted.to_vec(), ..Try::of(&nexus, &settings) }.run().await.result.unwrap()
+    };
+    let names = Doubt::names(&try_("gone", &[]).await.doubts);
+
+    let (other, same) = (try_("also-gone", &names).await, try_("gone", &names).await);
+
+    assert_eq!((other.doubts.len(), other.finding), (1, Finding::Nothing));
+    assert!(same.doubts.is_empty() && matches!(same.finding, Finding::Nonce(_)), "{same:?}");
 }
 
 #[tokio::test]
@@ -311,11 +333,11 @@ async fn the_newest_intact_canary_is_reported_and_nonces_are_ignored() {
 }
 
 #[tokio::test]
-async fn nothing_checked_is_a_failure() {
+async fn a_step_that_has_checked_nothing_does_not_pass() {
     let nexus = FakeNexus::start().await;
     nexus.put_broken("dr-canary/understudy/nexus/c1", 100);
 
-    let message = Try::of(&nexus, "").run().await.fails(Failure::Permanent);
+    let message = Try::of(&nexus, "").run().await.doubts();
     let without = run(&context(pair(""), Step::Verify, &Arc::default())).await.unwrap_err();
 
     assert!(message.contains("no data was checked"), "{message}");
@@ -343,16 +365,20 @@ async fn a_lost_answer_to_the_upload_is_unknown_and_the_next_attempt_finds_it_th
 async fn each_refusal_of_the_upload_has_its_own_message() {
     let nexus = FakeNexus::start().await;
     for (status, failure, expected) in [
-        (403, Failure::Permanent, "403 Forbidden"),
-        (400, Failure::Permanent, "400 Bad Request"),
-        (500, Failure::Unknown, "500 Internal Server Error"),
-        (503, Failure::Unknown, "503 Service Unavailable"),
-        (404, Failure::Permanent, "there is no repository dr-canary at sh; create a raw hosted repository"),
+        (403, None, "403 Forbidden"),
+        (400, None, "400 Bad Request"),
+        (500, Some(Failure::Unknown), "500 Internal Server Error"),
+        (503, Some(Failure::Unknown), "503 Service Unavailable"),
+        (404, None, "there is no repository dr-canary at sh; create a raw hosted repository"),
     ] {
         nexus.inside().refuse_uploads = Some(http::StatusCode::from_u16(status).unwrap());
 
-        let message = Try::of(&nexus, "repositories: [maven-releases]").run().await.fails(failure);
+        let tried = Try::of(&nexus, "repositories: [maven-releases]").run().await;
 
+        let message = match failure {
+            Some(failure) => tried.fails(failure),
+            None => tried.doubts(),
+        };
         assert!(message.contains(expected), "{status}: {message}");
     }
 }
@@ -399,6 +425,7 @@ struct Try {
     nexus: &'static str,
     password: &'static str,
     notes: Vec<(String, String)>,
+    accepted: Vec<String>,
     /// The log of the pod at the standby site.
     log: &'static str,
 }
@@ -410,7 +437,15 @@ struct Tried {
 
 impl Try {
     fn of(nexus: &FakeNexus, verify: &str) -> Self {
-        Self { url: nexus.url(), verify: verify.into(), nexus: "", password: "right", notes: vec![], log: "" }
+        Self {
+            url: nexus.url(),
+            verify: verify.into(),
+            nexus: "",
+            password: "right",
+            notes: vec![],
+            accepted: vec![],
+            log: "",
+        }
     }
 
     async fn run(self) -> Tried {
@@ -436,12 +471,21 @@ impl Try {
         });
         ctx.standby = Some(client);
         let input = Arc::get_mut(&mut ctx.input).unwrap();
+        input.accepted_doubts = self.accepted;
         input.notes = self.notes.into_iter().map(|(key, value)| (format!("verify/{key}"), value)).collect();
         Tried { result: run(&ctx).await, gate }
     }
 }
 
 impl Tried {
+    /// The texts of its doubts, of which it must have some.
+    fn doubts(self) -> String {
+        match self.result.expect("a doubt is no failure").into() {
+            StepResult::Doubted { doubts, .. } => Doubt::describe(&doubts),
+            other => panic!("{other:?}"),
+        }
+    }
+
     /// The message of the failure, which must be of this class.
     fn fails(self, expected: Failure) -> String {
         match self.result.expect_err("it did not fail").into_result() {

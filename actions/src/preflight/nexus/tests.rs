@@ -335,7 +335,10 @@ impl Site {
     async fn check(&self) -> Result<String, StepError> {
         let ctx = self.context(RunKind::Takeover, Step::Check);
         let app = ctx.local().app().await?;
-        check::of_nexus(&ctx, &app, Some(&layout(json!({}))), Instant::now() + Duration::from_secs(20)).await
+        let summary =
+            check::of_nexus(&ctx, &app, Some(&layout(json!({}))), Instant::now() + Duration::from_secs(20)).await?;
+        assert!(!summary.has_doubts(), "{summary:?}");
+        Ok(summary.results.join("; "))
     }
 
     async fn result(&self, name: &str) -> Option<CheckResult> {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 use understudy_core::note::COPIED_BACK;
-use understudy_core::{Failure, Note, RecoveryPoint, millis, signed};
+use understudy_core::{Note, RecoveryPoint, millis, signed};
 
 use super::pass::{Kind, Passes};
 use super::sites::{ReturnSites, STALLED_WHILE_SERVING as STALL_LIMIT};
@@ -48,7 +48,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
                 let count = passes.count;
                 return Ok(StepDone::with_detail(format!("{bytes} copied and compared, passes: {count}")));
             }
-            Err(error) if error.failure() == Failure::Permanent => return Err(error),
+            Err(error) if error.is_permanent() => return Err(error),
             Err(error) => {
                 // An attempt that made progress for a long time before it failed restarts the timeout.
                 failing_since = failing_since.filter(|_| began.elapsed() < STALL_LIMIT / 2);

@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use understudy_core::Step;
 use understudy_core::note::FROZEN;
+use understudy_core::{ImageName, RunKind, Step};
 
 use super::stop::BEYOND_GRACE;
 use crate::workload::start::{Saved, Until};
@@ -23,6 +23,12 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let site = remote.name();
     let was_frozen = ctx.has_noted(Step::Fence, FROZEN);
     let was_stopped = ctx.has_noted(Step::Fence, DELETED);
+    if ctx.input.kind == RunKind::Restart
+        && let Some(image) = demoted(ctx).await?
+    {
+        let warning = format!("{image} is not primary at {site}: promote it there, then start Nexus");
+        return ctx.warn(None, warning).await.map(StepDone::with_detail);
+    }
     if was_stopped {
         remote.start(ctx, Saved::ByFence, Until::Created(BEYOND_GRACE)).await?;
     } else if !was_frozen {
@@ -36,4 +42,16 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     }
     let state = if was_frozen || is_up { "takes writes again" } else { "is starting again" };
     Ok(StepDone::with_detail(format!("Nexus at {site} {state}")))
+}
+
+/// An image that the fence of a cancelled promotion has demoted. Only one whose `rbd` is at hand can be.
+async fn demoted(ctx: &Context) -> Result<Option<&ImageName>, StepError> {
+    let remote = ctx.remote();
+    let Ok(cli) = remote.rbd() else { return Ok(None) };
+    for image in &ctx.input.images {
+        if cli.info(image).await?.mirroring.is_some_and(|mirroring| !mirroring.primary) {
+            return Ok(Some(image));
+        }
+    }
+    Ok(None)
 }

@@ -5,19 +5,21 @@
 //! it has such a mode. Nothing is uploaded. Start reading at [`run`].
 
 use tokio::time::{Instant, timeout_at};
+use understudy_core::Finding;
 use understudy_core::note::DAMAGED;
 
 use super::start::note_point;
 use crate::clones::CloneRef;
 use crate::k8s::pods;
 use crate::nexus::second_instance::Layout;
+use crate::nexus::verify::Summary;
 use crate::nexus::{App, last_write, log};
 use crate::{Context, StepDone, StepError};
 
 /// Runs the step.
 ///
 /// # Errors
-/// [`StepError::Permanent`] if something is wrong that waiting does not fix.
+/// [`StepError::Damaged`] if the data is damaged, and [`StepError::Permanent`] if this Nexus is no independent, read-only copy.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let within = ctx.pair.verify.within.0;
     let deadline = Instant::now() + within;
@@ -30,12 +32,15 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let late = |_| StepError::transient(format!("the clone was not checked within {within:?}"));
     let checked = timeout_at(deadline, observe).await.map_err(late);
     refuse_damaged(ctx, &bundle.namespace).await?;
-    let (mut detail, app) = checked??;
-    if ctx.input.kind.is_drill() {
-        detail = format!("{detail}; {}", app.read_sample(ctx, &bundle).await?);
+    let (mut summary, app) = match checked? {
+        Err(error @ StepError::Damaged(_)) => return note_point(ctx, DAMAGED).await.and(Err(error)),
+        checked => checked?,
+    };
+    if ctx.input.kind.is_drill() && !summary.has_doubts() {
+        summary.results.push(app.read_sample(ctx, &bundle).await?);
     }
     last_write::confirm_fenced(ctx).await?;
-    Ok(StepDone::with_detail(detail))
+    Ok(summary.into_done(Finding::Nothing))
 }
 
 /// With a partly damaged database Nexus starts, and most requests succeed. Only its log shows it.
@@ -54,8 +59,12 @@ pub(crate) async fn of_nexus(
     app: &App<'_>,
     pod: Option<&Layout>,
     deadline: Instant,
-) -> Result<String, StepError> {
-    let checked = app.check_prepared(ctx, deadline).await?;
-    app.refuse_shared(pod).await?;
-    Ok(format!("{checked}; {}", app.protection().await?))
+) -> Result<Summary, StepError> {
+    let mut summary = app.check_prepared(ctx, deadline).await?;
+    // Both need the login. Without it, what the daemon has last read of production decides whether a clone may start.
+    if !summary.is_locked_out {
+        app.refuse_shared(pod).await?;
+        summary.results.push(app.protection().await?.into());
+    }
+    Ok(summary)
 }

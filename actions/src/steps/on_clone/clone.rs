@@ -49,6 +49,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     };
     let exported = ctx.bundle()?;
     let claim = cloneable(&exported)?;
+    removal::of_cancelled_promotion(ctx, &exported, source).await?;
     refuse_foreign_claim(ctx, &exported, claim).await?;
     let mut clone = match CloneRef::noted(ctx.notes())? {
         Some(clone) => serving::refuse_served(ctx).await.map(|()| clone)?,

@@ -6,7 +6,7 @@
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
 use serde_json::json;
-use understudy_core::note::{DAMAGED, EXITS};
+use understudy_core::note::{DAMAGED, EXITS, NOT_READY};
 use understudy_core::{Note, RecoveryPoint, Step};
 
 use super::private::{published, unpublished};
@@ -52,7 +52,11 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         if found.is_none() {
             init_pod::run(ctx, &clone, &bundle, &template, &resource).await?;
         }
-        deploy::until_ready(ctx, &resource, Some(&bundle), Ready::Isolated).await
+        let ready = deploy::until_ready(ctx, &resource, Some(&bundle), Ready::Isolated).await;
+        if matches!(ready, Err(StepError::Permanent { .. })) {
+            ctx.note(NOT_READY, &true).await?;
+        }
+        ready
     };
     let ready = match started.await {
         Ok(ready) => ready,

@@ -103,11 +103,14 @@ fn is_accepted(ctx: &Context, point: &str) -> Result<bool, StepError> {
 async fn keep_marked(ctx: &Context, Target { site, image, .. }: &Target<'_>, bytes: u64) -> Result<(), StepError> {
     let standby = ctx.local();
     let kept = KeptSnapshot { taken_s: wall_ms().unsigned_abs() / 1000, size_mib: bytes.div_ceil(1 << 20) };
-    Mirror::of(site, &standby, image, &*ctx.gate)?.until_room(STALL_LIMIT).await?.snapshot(&kept.to_string()).await?;
-    let warning = format!(
-        "Nexus may have run on the partly overwritten image. {image}@{kept} at {} keeps that state until you remove it",
-        site.name()
-    );
+    let fate = match Mirror::of(site, &standby, image, &*ctx.gate)?.room().await? {
+        Some(room) => {
+            room.snapshot(&kept.to_string()).await?;
+            format!("{image}@{kept} at {} keeps that state until you remove it", site.name())
+        }
+        None => "No snapshot keeps that state, because the mirror has no room for one".to_owned(),
+    };
+    let warning = format!("Nexus may have run on the partly overwritten image. {fate}");
     ctx.warn(Some(&kept.taken_s.to_string()), warning).await.map(drop)
 }
 

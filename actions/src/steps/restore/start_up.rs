@@ -1,4 +1,4 @@
-//! Step `start-up`: starts Nexus at the active site after `overwrite`, or again after a cancelled restore.
+//! Step `start-up`: starts Nexus at the active site after `overwrite`, or again after a restore that has ended early.
 
 use tokio::time::Instant;
 use understudy_core::{RunKind, Step};
@@ -14,7 +14,7 @@ use crate::{Context, StepDone, StepError};
 /// # Errors
 /// [`StepError`] if Nexus does not start on a point that it has started on at this site.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    let site = ctx.takeover().planned()?.from;
+    let site = ctx.remote();
     let there = site.name();
     let is_restored = ctx.has_noted(Step::Overwrite, EQUAL);
     if !is_restored && !ctx.has_noted(Step::ShutDown, DELETED) {
@@ -26,7 +26,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     }
     let within = site.start_limit();
     // A Nexus that was not tried may never start, and the run must not keep recovery points and failovers waiting.
-    if !is_restored || ctx.input.kind == RunKind::RestoreUnchecked {
+    if !is_restored || ctx.input.kind != RunKind::Restore {
         site.start(ctx, Saved::ByMove, Until::Created(within)).await?;
         return Ok(StepDone::with_detail(format!(
             "Nexus at {there} is starting; `understudy status` shows whether it serves"
@@ -34,8 +34,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     }
     let deadline = Instant::now() + within;
     site.start(ctx, Saved::ByMove, Until::Ready).await?;
-    match site.app().await?.release_once_started(ctx, deadline).await? {
-        true => Ok(StepDone::with_detail(format!("Nexus at {there} takes writes"))),
+    let app = site.app().await?.on_older_data();
+    match app.release_once_started(ctx, deadline).await? {
+        true => app.renew_password(ctx).await.map(|()| StepDone::with_detail(format!("Nexus at {there} takes writes"))),
         false => Err(StepError::permanent(format!("Nexus at {there} took no writes within {within:?}"))),
     }
 }

@@ -6,11 +6,11 @@ use understudy_clients::rbd::blocks::Detail;
 use understudy_clients::rbd_diff::{Extent, union};
 use understudy_clients::rbd_output::Info;
 use understudy_core::note::SNAPSHOT;
-use understudy_core::{ImageName, Step, VolumeState};
+use understudy_core::{ImageMark, ImageName, Step, VolumeState};
 
-use crate::rbd::claims;
 use crate::rbd::mirror::Mirror;
 use crate::rbd::transfer::{Scan, while_reachable};
+use crate::rbd::{claims, marks};
 use crate::{Context, Site, StepError};
 
 /// How long a restore waits for a mirror that makes no progress.
@@ -51,8 +51,12 @@ impl<'a> Target<'a> {
         Ok(Self { site, image, info, point, size })
     }
 
-    /// Waits until the mirror has room for the undo point, so that users do not wait for that without a Nexus.
+    /// Waits until the mirror has room for the undo point, so that users do not wait for that without a Nexus. A partly
+    /// overwritten image gets no such point.
     pub async fn until_room(&self, ctx: &Context) -> Result<(), StepError> {
+        if marks::read(&self.site.rbd()?, self.image).await? == Some(ImageMark::Overwriting) {
+            return Ok(());
+        }
         Mirror::of(&self.site, &ctx.local(), self.image, &*ctx.gate)?.until_room(STALL_LIMIT).await.map(drop)
     }
 

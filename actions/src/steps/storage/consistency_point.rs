@@ -6,7 +6,7 @@
 
 use understudy_clients::rbd::Cli;
 use understudy_config::Rbd;
-use understudy_core::{Finding, ImageFacts, MirrorFacts};
+use understudy_core::{Finding, ImageFacts, ImageMark, MirrorFacts};
 
 use crate::rbd::images::{orphan, read_facts};
 use crate::rbd::{copying, marks, promotable};
@@ -16,6 +16,7 @@ use crate::{Context, StepDone, StepError};
 ///
 /// # Errors
 /// [`StepError::Permanent`] if a forced promotion of an image did not finish, or an answer cannot be parsed.
+/// [`StepError::Damaged`] if the copy is partly overwritten.
 pub(crate) async fn run(ctx: &Context, settings: &Rbd) -> Result<StepDone, StepError> {
     let cli = Cli::of(settings);
     copying::wait(ctx, &cli, copying::Timeouts::of(ctx)).await?;
@@ -26,8 +27,10 @@ pub(crate) async fn run(ctx: &Context, settings: &Rbd) -> Result<StepDone, StepE
     if let Some(orphaned) = images.iter().find(|facts| facts.orphan) {
         return Err(StepError::permanent(orphan(&orphaned.image)));
     }
-    if let [only] = &images[..] {
-        marks::refuse_overwritten(&cli, &only.image, ctx.standby_site()).await?;
+    if let [only] = &images[..]
+        && marks::read(&cli, &only.image).await? == Some(ImageMark::Overwriting)
+    {
+        return Err(StepError::Damaged(marks::overwritten(&only.image, ctx.standby_site()).to_string()));
     }
     promotable::check_all(ctx, &cli, &images).await?;
     let detail = images.iter().map(sentence).collect::<Vec<_>>().join("; ");

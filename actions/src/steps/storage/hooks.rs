@@ -140,7 +140,7 @@ pub(crate) async fn consistency_point(ctx: &Context, hooks: &StorageHooks) -> Re
             Ok(facts) => return Ok(StepDone::finding(sentence(&facts), Finding::Mirror(facts))),
             Err(error) => error,
         };
-        if error.failure() == Failure::Permanent || !poller.next().await {
+        if error.is_permanent() || !poller.next().await {
             let detail = format!("the age of the copy is unknown: {}", error.with_causes());
             return Ok(StepDone::finding(detail, Finding::Mirror(copy_as_of(None))));
         }

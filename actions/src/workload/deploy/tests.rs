@@ -134,7 +134,7 @@ async fn a_nexus_that_ends_on_a_damaged_database_is_not_waited_for() {
 
     let error = run(&site.ctx).await.unwrap_err();
 
-    assert_eq!(error.failure(), Failure::Permanent);
+    assert_eq!(error.failure(), Failure::Damaged);
     assert!(error.to_string().starts_with("Nexus at sh: the database is damaged (File corrupted"), "{error}");
     assert!(began.elapsed() < Duration::from_secs(10), "{:?}", began.elapsed());
 }

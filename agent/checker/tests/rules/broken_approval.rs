@@ -485,7 +485,7 @@ fn an_unreported_second_return_or_one_during_an_incomplete_failover_breaks_s12()
     world.sees = ALIVE;
     world.run(90);
     let run = world.run_state().id;
-    world.command(OperatorCommand::Retry { run, step: None }).expect("it is stuck");
+    world.command(OperatorCommand::Retry { run, step: None, accept_doubts: Vec::new() }).expect("it is stuck");
     breaks(&without(&world.journal, is_told), S12, "serves again, and this was not reported");
 }
 

@@ -115,7 +115,9 @@ fn retried() -> Journal {
         }
         world.second();
     }
-    world.command(OperatorCommand::Retry { run: run.clone(), step: None }).expect("it is stuck");
+    world
+        .command(OperatorCommand::Retry { run: run.clone(), step: None, accept_doubts: Vec::new() })
+        .expect("it is stuck");
     world.fail(Step::UndoPoint, Failure::Permanent);
     world.command(OperatorCommand::Skip { run, step: Step::UndoPoint, reason: "no room".into() }).expect("it is stuck");
     world.play_until(None);

@@ -1,35 +1,6 @@
-//! Chooses known artifacts for `verify`: files that a user uploaded and whose content never changes. Start reading at
-//! [`choose`].
+//! Which files suit a check of the data: those that a user uploaded, and whose content never changes.
 
-use super::{Asset, NexusApi, Repository};
-
-/// At most this many pages of each repository are searched.
-const PAGES: usize = 3;
-
-/// An old file whose content never changes, as `REPOSITORY/PATH` with its SHA-256. The repository `canaries` is
-/// skipped.
-pub async fn choose(api: &NexusApi, canaries: &str) -> Option<(String, String)> {
-    for repository in api.repositories().await.ok()?.iter().filter(|one| one.sort == "hosted" && one.name != canaries) {
-        if let Some(asset) = best_of(api, repository).await {
-            return Some((format!("{}/{}", repository.name, asset.path), asset.checksum.sha256?));
-        }
-    }
-    None
-}
-
-async fn best_of(api: &NexusApi, repository: &Repository) -> Option<Asset> {
-    let mut next = None;
-    for _ in 0..PAGES {
-        let (mut assets, token) = api.page_of_assets(&repository.name, next.as_deref()).await.ok()?;
-        assets.retain(|asset| asset.checksum.sha256.is_some() && objection(repository, &asset.path).is_none());
-        let best = assets.into_iter().min_by_key(|asset| asset.last_modified);
-        if best.is_some() || token.is_none() {
-            return best;
-        }
-        next = token;
-    }
-    None
-}
+use super::Repository;
 
 /// Why the file at `path` of `repository` makes a bad known artifact, if it does.
 #[must_use]

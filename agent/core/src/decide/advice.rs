@@ -42,12 +42,9 @@ pub(crate) fn how_to_continue(rules: &PairPolicy, kind: RunKind) -> String {
 pub(super) fn after_restore(pair: &PairContext<'_>, run: &Run) -> String {
     let was_marked = matches!(pair.durable.volumes.remote, VolumeState::Overwritten { .. });
     match run.noted(Step::Overwrite, &note::COPIED) {
-        _ if run.is_done(Step::Overwrite) => "the image is restored, and Nexus may still have to be started".into(),
+        _ if run.is_done(Step::Overwrite) => "the image is restored, and the daemon starts Nexus on it".into(),
         copied if copied.is_some() || was_marked => how_to_continue(pair.rules, run.kind),
-        _ => {
-            "this run has overwritten nothing, and may have stopped Nexus: start it, or run `understudy restore` again"
-                .into()
-        }
+        _ => "this run has overwritten nothing, and the daemon starts Nexus again if it has stopped it".into(),
     }
 }
 

@@ -49,6 +49,8 @@ impl PairContext<'_> {
             copy: self.durable.moving_run().map_or_else(|| self.copy_status(), |run| run.copy.clone()),
             outage: self.outage_facts(),
             fence: Some(self.fence_outlook(request_kind, kind)),
+            doubts: self.prepared_doubts().to_vec(),
+            why_this_way: self.why_this_way().filter(|_| request_kind == RequestKind::Failover),
         }
     }
 
@@ -114,6 +116,10 @@ impl PairContext<'_> {
                 "a probe was late or inconclusive. The outage is being confirmed again, and a new request follows"
                     .into()
             }
+            None if self.why_no_promotion().is_some() => "no way to fail over is left".into(),
+            None if request.doubts != self.prepared_doubts() => {
+                "the check of Nexus has another result now. A new request follows".into()
+            }
             None => "the probes, or the data that a failover would use, have changed. A new request follows".into(),
         }
     }
@@ -145,7 +151,10 @@ impl DecisionState {
                 run.stop(pair, "the unconfirmed fence was not accepted in time");
             }
         } else if request.request_kind == RequestKind::Failover
-            && (request.kind != pair.run_kind() || !pair.is_evidence_current(&request.evidence))
+            && (request.kind != pair.run_kind()
+                || !pair.is_evidence_current(&request.evidence)
+                || request.doubts != pair.prepared_doubts()
+                || pair.why_no_promotion().is_some())
         {
             let why = pair.why_outdated(request);
             pair.void_request(&why);

@@ -4,7 +4,7 @@
 //! reading at [`PairContext::yield_to_outage`].
 
 use crate::detect::PairContext;
-use crate::model::{BY_OUTAGE, Ending, PageKind, Phase, Record, Role, Run, Site, Step, StepStatus, Verdict};
+use crate::model::{BY_OUTAGE, Ending, PageKind, Phase, Record, Role, Run, RunKind, Site, Step, StepStatus, Verdict};
 use crate::run::RunState;
 
 impl PairContext<'_> {
@@ -17,6 +17,7 @@ impl PairContext<'_> {
         let why = format!("{} is down", self.site(Site::Remote));
         match run.phase {
             Phase::RollingBack { .. } => self.skip_undo(why),
+            Phase::Forward if run.kind == RunKind::Restart => self.overrule_run(memory, BY_OUTAGE, why),
             // The recovery points at this site are intact, so a takeover on a clone needs nothing of the run.
             Phase::Forward if run.kind.is_restore() && run.is_past_no_return() => {
                 let point = run.named_point().map(|point| point.to_string()).unwrap_or_default();
@@ -52,10 +53,9 @@ impl PairContext<'_> {
         let there = self.site(Site::Remote);
         let left = match step {
             Step::Discard => format!("The next failover or drill removes its clone at {here} first"),
-            Step::Unfence => {
-                format!("If {there} returns without a failover, end the read-only mode of its Nexus, or start it")
+            Step::Unfence | Step::StartUp => {
+                format!("If {there} returns without a failover, the daemon has its Nexus serve again")
             }
-            Step::StartUp => format!("If {there} returns without a failover, start its Nexus"),
             Step::MirrorBack => format!("rbd-mirror at {here} may still be stopped: the next failover starts it again"),
             _ => format!("If {there} returns without a failover, promote its images and start its Nexus"),
         };

@@ -11,9 +11,9 @@ use super::restore::restore;
 use super::start::{last_run, start};
 use crate::detect::PairContext;
 use crate::model::{
-    ANY_LOSS, Answer, Authority, Command, Consent, Ending, ImageName, LossBound, Notice, OperatorCommand, PageKind,
-    PairPolicy, Pause, Phase, PlannedSwitchover, Purpose, Record, Refusal, Request, RequestId, RequestKind, Role,
-    Routed, Run, RunId, RunKind, Site, Step, StepStatus, Ticket, millis, note, signed,
+    ANY_LOSS, Answer, Authority, Command, Consent, Doubt, Ending, ImageName, LossBound, Notice, OperatorCommand,
+    PageKind, PairPolicy, Pause, Phase, PlannedSwitchover, Purpose, Record, Refusal, Request, RequestId, RequestKind,
+    Role, Routed, Run, RunId, RunKind, Site, Step, StepStatus, Ticket, millis, note, signed,
 };
 use crate::run::RunState;
 
@@ -27,6 +27,8 @@ struct Accepts {
     loss_ms: Option<u64>,
     /// Why an unknown loss is accepted.
     reason: Option<String>,
+    /// The names of doubts.
+    doubts: Vec<String>,
 }
 
 impl Accepts {
@@ -51,7 +53,7 @@ impl Accepts {
 
     /// The answer that is journaled.
     fn answer(&self) -> Answer {
-        let Accepts { unfenced, loss_ms, reason } = self;
+        let Accepts { unfenced, loss_ms, reason, .. } = self;
         Answer::Approved { accept_unfenced: unfenced.clone(), accept_loss_ms: *loss_ms, reason: reason.clone() }
     }
 }
@@ -97,15 +99,19 @@ impl PairContext<'_> {
             )));
         }
         match command {
-            OperatorCommand::Approve { request, accept_unfenced, accept_loss_ms, reason } => {
-                approve(pair, by, &request, Accepts { unfenced: accept_unfenced, loss_ms: accept_loss_ms, reason })
+            OperatorCommand::Approve { request, accept_unfenced, accept_loss_ms, accept_doubts, reason } => {
+                let accepts =
+                    Accepts { unfenced: accept_unfenced, loss_ms: accept_loss_ms, reason, doubts: accept_doubts };
+                approve(pair, by, &request, accepts)
             }
             OperatorCommand::Deny { request, reason, for_ms } => deny(run, pair, by, &request, reason, for_ms),
-            OperatorCommand::Failover { force, reason, accept_unfenced, accept_loss_ms } => {
-                let accepts = Accepts { unfenced: accept_unfenced, loss_ms: accept_loss_ms, reason: Some(reason) };
+            OperatorCommand::Failover { force, reason, accept_unfenced, accept_loss_ms, accept_doubts } => {
+                let reason = Some(reason);
+                let accepts =
+                    Accepts { unfenced: accept_unfenced, loss_ms: accept_loss_ms, reason, doubts: accept_doubts };
                 failover(pair, by, force, accepts)
             }
-            OperatorCommand::Retry { run, step } => retry(pair, by, &run, step),
+            OperatorCommand::Retry { run, step, accept_doubts } => retry(pair, by, &run, step, &accept_doubts),
             OperatorCommand::Skip { run, step, reason } => skip(pair, by, &run, step, reason),
             OperatorCommand::Abandon { run: id, reason } => abandon(run, pair, by, &id, reason),
             OperatorCommand::Pause { for_ms, reason } => {
@@ -224,6 +230,7 @@ fn approve(pair: &mut PairContext<'_>, by: &str, id: &RequestId, accepts: Accept
             check_loss(pair, &request, &accepts)?;
             let gates = pair.gates(Initiator::Operator { accept_loss_ms });
             refuse_if_closed(&gates)?;
+            accept_doubts(pair, by, &accepts.doubts)?;
             record_answer(pair, by, &request, accepts.answer());
             let accepted = accepts.bound(request.bound_at_expiry, pair.rules);
             let authority = Authority::Approved { request: request.id, by: by.into() };
@@ -242,12 +249,33 @@ fn approve(pair: &mut PairContext<'_>, by: &str, id: &RequestId, accepts: Accept
                 return Err(Refusal::new("the run is over"));
             };
             check_loss(pair, &request, &accepts)?;
+            accept_doubts(pair, by, &accepts.doubts)?;
             record_answer(pair, by, &request, accepts.answer());
             let accepted = accepts.bound(request.bound_at_expiry, pair.rules);
             pair.journal(Record::UnfencedAccepted { pair: pair.name(), run, consent, accepted });
             Ok("accepted: the run continues without a confirmed fence".into())
         }
     }
+}
+
+/// Journals that `by` accepts the open doubts. Refuses unless `names` are exactly theirs.
+fn accept_doubts(pair: &mut PairContext<'_>, by: &str, names: &[String]) -> Result<(), Refusal> {
+    let open = pair.durable.open_run().map(|run| (run.id.clone(), run.doubts.clone()));
+    let doubts = open.as_ref().map_or(&[][..], |(_, doubts)| doubts);
+    if let Some(name) = names.iter().find(|name| doubts.iter().all(|doubt| doubt.name != **name)) {
+        return Err(Refusal::new(format!("no doubt {name:?} is open: `understudy status` shows the whole command")));
+    }
+    if doubts.iter().any(|doubt| !names.contains(&doubt.name)) {
+        return Err(Refusal::new(format!(
+            "Nexus runs, but {}. To go on with it as it is, add `{}`",
+            Doubt::describe(doubts),
+            Doubt::options(doubts).trim_start()
+        )));
+    }
+    if let Some((run, doubts)) = open.filter(|(_, doubts)| !doubts.is_empty()) {
+        pair.journal(Record::DoubtsAccepted { pair: pair.name(), run, by: by.into(), doubts });
+    }
+    Ok(())
 }
 
 fn check_loss(pair: &PairContext<'_>, request: &Request, accepts: &Accepts) -> Result<(), Refusal> {
@@ -314,6 +342,7 @@ fn failover(pair: &mut PairContext<'_>, by: &str, force: bool, accepts: Accepts)
     let gates = pair.gates(asking);
     refuse_if_closed(&gates)?;
     refuse_if_run_is_open(pair)?;
+    accept_doubts(pair, by, &accepts.doubts)?;
     pair.void_request("an operator started a failover");
     let accepted = accepts.bound(pair.bound_at_expiry(), pair.rules);
     let consent = accepts.consent(by);
@@ -348,12 +377,16 @@ fn run_named<'p>(pair: &'p PairContext<'_>, id: &RunId) -> Result<&'p Run, Refus
     }
 }
 
-fn retry(pair: &mut PairContext<'_>, by: &str, id: &RunId, step: Option<Step>) -> Outcome {
+fn retry(pair: &mut PairContext<'_>, by: &str, id: &RunId, step: Option<Step>, doubts: &[String]) -> Outcome {
     let run = run_named(pair, id)?;
     let stuck: Vec<Step> = run.stuck().filter(|s| step.is_none_or(|wanted| wanted == *s)).collect();
     if stuck.is_empty() {
         let which = step.map_or_else(|| "no step is".to_owned(), |s| format!("{s} is not"));
         return Err(Refusal::new(format!("{which} stuck in run {id}: nothing to retry")));
+    }
+    // Without a name the step checks again.
+    if !doubts.is_empty() {
+        accept_doubts(pair, by, doubts)?;
     }
     for step in &stuck {
         pair.journal(Record::Retried { pair: pair.name(), run: id.clone(), step: *step, by: by.into() });
@@ -437,8 +470,8 @@ fn name_of(command: &OperatorCommand) -> String {
         OperatorCommand::Deny { request, .. } => format!("deny {request}"),
         OperatorCommand::Failover { force: true, .. } => "failover --force".into(),
         OperatorCommand::Failover { force: false, .. } => "failover".into(),
-        OperatorCommand::Retry { run, step: Some(step) } => format!("retry {run} {step}"),
-        OperatorCommand::Retry { run, step: None } => format!("retry {run}"),
+        OperatorCommand::Retry { run, step: Some(step), .. } => format!("retry {run} {step}"),
+        OperatorCommand::Retry { run, step: None, .. } => format!("retry {run}"),
         OperatorCommand::Skip { run, step, .. } => format!("skip {run} {step}"),
         OperatorCommand::Abandon { run, .. } => format!("abandon {run}"),
         OperatorCommand::Pause { .. } => "pause".into(),

@@ -3,8 +3,8 @@
 use super::advice::how_to_continue;
 use crate::detect::PairContext;
 use crate::model::{
-    ANY_LOSS, Gate, GateAnswer, GateState, LossBound, Phase, Refusal, Role, RunKind, Step, Verdict, closed, millis,
-    signed,
+    ANY_LOSS, Doubt, Gate, GateAnswer, GateState, LossBound, Phase, Refusal, Role, RunKind, Step, Verdict, closed,
+    millis, signed,
 };
 
 /// Who wants to start a run. The gates differ by this.
@@ -37,6 +37,9 @@ impl PairContext<'_> {
             if automatic { self.preflight_gate() } else { self.readiness_gate(true) },
             self.lease_gate(),
         ];
+        if let Some(why) = self.why_no_promotion().filter(|_| !forced) {
+            gates.push(T::of(Gate::Readiness, false, || why));
+        }
         if self.rules.plan.purpose.is_failover() {
             gates.push(self.rpo_gate(asking));
         }
@@ -52,7 +55,7 @@ impl PairContext<'_> {
     /// The name and the value of one gate, as text.
     pub(super) fn describe_gate(&self, asking: Initiator, gate: Gate) -> String {
         let gates: Vec<GateState> = self.gates(asking);
-        let state = gates.iter().find(|one| one.gate == gate);
+        let state = gates.iter().filter(|one| one.gate == gate).min_by_key(|one| one.open);
         state.map_or_else(|| gate.to_string(), |one| format!("{gate}: {}", one.value))
     }
 
@@ -137,7 +140,9 @@ impl PairContext<'_> {
     /// A promotion costs more than a takeover on a clone, so the policy never falls back to it automatically (X4).
     fn takeover_gate<T: GateAnswer>(&self) -> T {
         let cloned = self.run_kind().is_takeover();
-        T::of(Gate::Approval, cloned, || match cloned {
+        let doubts = self.prepared_doubts();
+        T::of(Gate::Approval, cloned && doubts.is_empty(), || match cloned {
+            true if !doubts.is_empty() => format!("only an operator can accept a doubt: {}", Doubt::describe(doubts)),
             true => "the policy allows a takeover on a clone".into(),
             false => "there is no recent recovery point to clone, and a promotion needs approval".into(),
         })

@@ -20,6 +20,7 @@ mod planned;
 mod points;
 mod prepare;
 mod replica;
+mod restart;
 mod restore;
 mod route;
 mod site_alerts;
@@ -27,6 +28,7 @@ mod sites;
 mod standing_fence;
 mod start;
 mod state;
+mod stopped;
 
 pub use self::drills::{DrillObstacle, DrillState, DrillStatus};
 pub(crate) use self::gates::Initiator;

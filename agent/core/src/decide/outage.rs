@@ -10,8 +10,8 @@ use super::alerting::Cause;
 use super::gates::Initiator;
 use crate::detect::{FailureHistory, PairContext};
 use crate::model::{
-    Alert, AlertKind, Domain, Gate, GateState, INTERMITTENT, MISROUTED, Mode, Notice, Now, OutageFacts, ProbeFault,
-    Reason, Run, RunKind, Site, Step, Verdict, millis,
+    Alert, AlertKind, Domain, Ending, Gate, GateState, INTERMITTENT, MISROUTED, Mode, Notice, Now, OutageFacts, Phase,
+    ProbeFault, Reason, Run, RunKind, Site, Step, Verdict, millis,
 };
 
 /// The slowest probe of Nexus needs about this long to notice that it works again.
@@ -119,6 +119,19 @@ impl PairContext<'_> {
         started.is_some_and(is_recent) && self.watch.hold.is_none() && self.is_storage_up()
     }
 
+    /// Whether a restart is under way, or has just succeeded, at a site that is still up.
+    fn was_restarted(&self) -> bool {
+        let is_recent = |run: &Run| match run.phase {
+            Phase::Forward => true,
+            Phase::Ended { at, ending: Ending::Succeeded } => {
+                self.now.wall_ms.abs_diff(at.wall_ms) < millis(self.policy.blind_page)
+            }
+            Phase::Ended { .. } | Phase::RollingBack { .. } => false,
+        };
+        self.watch.hold.is_none()
+            && self.durable.run.as_ref().is_some_and(|run| run.kind == RunKind::Restart && is_recent(run))
+    }
+
     /// The probes whose failure means that users are not served.
     fn probes_of_users(&self) -> impl Iterator<Item = &FailureHistory> + Clone {
         let site = self.serving_site();
@@ -215,6 +228,15 @@ impl PairContext<'_> {
             _ if self.durable.moving_run().is_some() => outlook("moving", "A run is moving the service".into(), None),
             _ if self.durable.open_run().is_some_and(|run| run.kind.is_restore()) => {
                 outlook("restoring", "A restore takes Nexus back to a recovery point".into(), Some("status"))
+            }
+            _ if self.is_restart_due() || self.was_restarted() => {
+                outlook("restarting", "Wait: the daemon had stopped Nexus, and starts it again".into(), None)
+            }
+            _ if let Some((command, _)) = self.restore_to_finish() => {
+                let advice = format!(
+                    "A restore has stopped Nexus, and has partly overwritten its image. `{command}` finishes it"
+                );
+                outlook("overwritten", advice, None)
             }
             _ if self.was_started_by_restore(self.policy.blind_page) => {
                 outlook("restoring", "Wait: a restore has just started Nexus".into(), None)

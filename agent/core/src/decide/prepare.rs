@@ -54,7 +54,7 @@ impl DecisionState {
                 self.unsuspected = None;
             }
             let over = due(&mut self.unsuspected, pair.now, pair.rules.hold_down).is_some();
-            let well = pair.watch.verdict == Verdict::Up;
+            let well = pair.watch.verdict == Verdict::Up || pair.is_restart_due();
             return (over || well || !self.is_wanted(pair)).then_some("nothing points to an outage any more");
         };
         self.unsuspected = None;

@@ -6,11 +6,9 @@ use std::time::Duration;
 
 use super::outage::in_words;
 use super::planned::{refuse_kind, start_kind};
+use super::stopped::accepted_minutes;
 use crate::detect::PairContext;
-use crate::model::{ANY_LOSS, RecoveryPoint, Refusal, RunKind, Site, Step, millis, note};
-
-/// What the offered consent allows for beside the start of Nexus: a scan of several terabytes, and a graceful stop.
-const UNTIL_STOPPED: Duration = Duration::from_secs(1800);
+use crate::model::{ANY_LOSS, RecoveryPoint, Refusal, RunKind, Site, Step, note};
 
 /// Starts a restore, or says what it would undo and which command accepts that.
 pub(super) fn restore(
@@ -49,10 +47,7 @@ pub(super) fn restore(
 fn what_it_undoes(pair: &PairContext<'_>, kind: RunKind, point: RecoveryPoint, age_ms: u64) -> String {
     let there = pair.site(Site::Remote);
     let age = in_words(Duration::from_millis(age_ms));
-    // Users go on while the operator reads this, Nexus starts on the clone, and Nexus stops at the active site.
-    let of_drill = Duration::from_millis(pair.durable.drill.map_or(0, |drill| drill.ready_after_ms));
-    let until_stopped = UNTIL_STOPPED + of_drill.saturating_mul(2);
-    let minutes = age_ms.saturating_add(millis(until_stopped)).div_ceil(60_000);
+    let minutes = accepted_minutes(pair, point);
     let (proof, flag) = match kind {
         RunKind::Restore => (format!("First Nexus is tried on that point at {}", pair.site(Site::Local)), ""),
         _ => ("Nothing checks that Nexus starts on that point".to_owned(), " --no-check"),

@@ -106,8 +106,8 @@ pub(super) fn start(
     let prepared = pair.durable.open_run().filter(|run| run.is_preparing() && run.kind == begun.kind).cloned();
     let run = match prepared {
         // A prepared run continues now that it is approved.
-        Some(Run { id, epoch, steps, points, bound, notes, .. }) => {
-            Run { id, epoch, steps, points, bound, notes, accepted, unfenced, ..begun }
+        Some(Run { id, epoch, steps, points, bound, notes, accepted_doubts, .. }) => {
+            Run { id, epoch, steps, points, bound, notes, accepted_doubts, accepted, unfenced, ..begun }
         }
         None => Run { accepted, unfenced, ..begun },
     };
@@ -152,6 +152,11 @@ pub(super) fn new_run(pair: &PairContext<'_>, kind: RunKind, authority: Authorit
     if kind.is_takeover() && chosen.is_none() {
         notes.extend(pair.damaged_point().map(|point| note::OLDER_THAN.entry(Step::Clone, &point)));
     }
+    if let Some(why) = pair.why_point_was_given_up().filter(|_| kind.is_takeover()) {
+        let broken = pair.durable.run.as_ref().and_then(|run| run.noted(Step::Check, &note::BROKEN));
+        notes.extend(broken.map(|name| note::BROKEN_BEFORE.entry(Step::Check, &name)));
+        notes.extend([note::GIVEN_UP.entry(Step::Clone, &why)]);
+    }
     // A switchover clones the point that it takes itself.
     let preference = pair.preference().filter(|_| kind.is_takeover() && chosen.is_none() || kind.is_drill());
     notes.extend(preference.map(|preference| note::PREFERRED.entry(Step::Clone, &preference)));
@@ -190,6 +195,8 @@ pub(super) fn new_run(pair: &PairContext<'_>, kind: RunKind, authority: Authorit
         notes,
         recheck_since_ms: None,
         copy: pair.copy_status().filter(|_| kind.is_takeover() || kind.is_failover() || kind.is_drill()),
+        doubts: Vec::new(),
+        accepted_doubts: Vec::new(),
     }
 }
 

@@ -110,7 +110,7 @@ impl PairContext<'_> {
         self.journal(Record::PointChosen { pair: self.name(), point, by: None });
         if let Some(point) = point {
             let message = format!(
-                "Nexus at {} does not start on {damaged}. A failover now uses {point}, and loses more: `understudy points {}` lists \
+                "Nexus at {} does not work on {damaged}. A failover now uses {point}, and loses more: `understudy points {}` lists \
                  the others",
                 self.site(Site::Local),
                 self.rules.name

@@ -26,6 +26,7 @@ mod verdict;
 mod warnings;
 mod watch;
 mod watched;
+mod way;
 mod witness;
 
 pub use self::hold_down::MIN_ROUNDS;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::context::PairContext;
 use crate::model::{
-    ImageFacts, ImagePoint, MirrorFacts, Mode, Purpose, Record, RecoveryPoint, Role, Run, RunKind, Step,
+    ImageFacts, ImagePoint, MirrorFacts, Mode, Purpose, Record, RecoveryPoint, Role, Run, RunKind, Step, VolumeState,
     consistency_point, millis, note, signed,
 };
 
@@ -31,10 +31,21 @@ impl PairContext<'_> {
     }
 
     pub(super) fn can_clone(&self) -> bool {
-        self.rules.plan.clone.is_some()
-            && self.durable.point.is_some()
-            && !self.durable.history.is_clone_refused
-            && !self.has_clone_failed()
+        self.has_point_to_clone() && !self.has_clone_failed()
+    }
+
+    pub(crate) fn has_point_to_clone(&self) -> bool {
+        self.rules.plan.clone.is_some() && self.durable.point.is_some() && !self.durable.history.is_clone_refused
+    }
+
+    /// Whether the mirrored image has the mark of an overwrite, so that its copy may be a mixture.
+    pub(super) fn is_copy_marked(&self) -> bool {
+        matches!(self.durable.volumes.remote, VolumeState::Overwritten { .. })
+    }
+
+    /// The takeover that has failed in this outage, if an older recovery point would not help.
+    pub(crate) fn failed_takeover(&self) -> Option<&Run> {
+        self.tried(RunKind::Takeover).filter(|_| self.has_clone_failed())
     }
 
     /// Whether the mirrored image is much newer than the recovery point. A promotion is slower and harder to undo, so
@@ -42,7 +53,7 @@ impl PairContext<'_> {
     /// chosen only if the clone would need approval too.
     pub(super) fn does_promotion_lose_less(&self) -> bool {
         let (Some(clone), Some((_, facts))) = (&self.rules.plan.clone, &self.watch.seen.mirror) else { return false };
-        if self.chosen_point().is_some() {
+        if self.chosen_point().is_some() || self.is_copy_marked() {
             return false;
         }
         // If the image has recovery points, Ceph 16 crashes on a forced promotion in the middle of a copy.
@@ -87,7 +98,7 @@ impl PairContext<'_> {
     }
 
     /// The last run, if it has this kind, belongs to this outage, and has ended without success.
-    fn tried(&self, kind: RunKind) -> Option<&Run> {
+    pub(crate) fn tried(&self, kind: RunKind) -> Option<&Run> {
         let since = self.watch.hold?.since.wall_ms;
         let run = self.durable.run.as_ref().filter(|run| run.kind == kind && run.has_ended());
         run.filter(|run| run.evidence.down_since_wall_ms == since)

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::comparison::CopyStatus;
+use super::doubt::Doubt;
 use super::evidence::Evidence;
 use super::kind::RunKind;
 use super::loss::{ANY_LOSS, LossBound};
@@ -96,6 +97,12 @@ pub struct Request {
     /// Whether the old site can be fenced. Earlier releases did not say.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fence: Option<FenceOutlook>,
+    /// What the check of the prepared Nexus has doubted. An approval must accept each by its name.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub doubts: Vec<Doubt>,
+    /// Why the failover does not use a clone of the newest recovery point, although the settings ask for that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub why_this_way: Option<String>,
 }
 
 /// What an approval must accept explicitly.
@@ -167,6 +174,7 @@ impl Request {
             request: self.id.clone(),
             accept_unfenced: consents.unfenced.then(|| self.known_reason()),
             accept_loss_ms: consents.loss.map(|loss| loss.as_consent().1),
+            accept_doubts: Doubt::names(&self.doubts),
             reason: (consents.loss == Some(LossBound::Infinite)).then(|| self.known_reason()),
         }
     }
@@ -185,7 +193,7 @@ impl Request {
         if consents.unfenced {
             words.extend(["--accept-unfenced".to_owned(), self.known_reason()]);
         }
-        words.join(" ")
+        words.join(" ") + &Doubt::options(&self.doubts)
     }
 
     /// The command line that denies: for some minutes, where the daemon can ask again.

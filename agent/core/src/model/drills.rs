@@ -5,7 +5,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::names::RunId;
-use super::run::{Run, StepStatus};
+use super::run::Run;
 
 /// The history of a pair's drills. Times are in milliseconds since the Unix epoch.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -40,12 +40,7 @@ impl DrillFailure {
     /// The failure of a drill, if one of its steps is stuck.
     #[must_use]
     pub fn of(run: &Run) -> Option<Self> {
-        run.steps.iter().find_map(|entry| match &entry.status {
-            StepStatus::Stuck { message, .. } => {
-                Some(Self { run: run.id.clone(), why: format!("{}: {message}", entry.step) })
-            }
-            _ => None,
-        })
+        run.failure().map(|(step, message)| Self { run: run.id.clone(), why: format!("{step}: {message}") })
     }
 }
 

@@ -119,6 +119,9 @@ pub struct DurablePair {
     /// The notes of a run that has ended without removing its clone: see [`LEFTOVER`](super::note::LEFTOVER).
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub leftover: BTreeMap<String, String>,
+    /// The notes of a run that has ended while it had Nexus at the active site stopped or read-only.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub stopped: BTreeMap<String, String>,
     /// What is known of the site that the service has left.
     #[serde(default, skip_serializing_if = "OldSite::is_unread")]
     pub old_site: OldSite,

@@ -33,11 +33,13 @@ pub enum RunKind {
     Restore,
     /// The same without that proof.
     RestoreUnchecked,
+    /// Nexus at the active site is started or made writable again, after a run that could not undo its stop.
+    Restart,
 }
 
 impl RunKind {
     /// Every kind.
-    pub const ALL: [RunKind; 13] = [
+    pub const ALL: [RunKind; 14] = [
         RunKind::Failover,
         RunKind::Takeover,
         RunKind::Drill,
@@ -51,5 +53,6 @@ impl RunKind {
         RunKind::Inspect,
         RunKind::Restore,
         RunKind::RestoreUnchecked,
+        RunKind::Restart,
     ];
 }

@@ -25,10 +25,20 @@ pub const OLDER_THAN: Note<RecoveryPoint> = Note::point("older-than");
 pub const PREFERRED: Note<Preference> = Note::new("preferred", Preference::encode, Preference::decode);
 /// Of `clone`: the snapshot to use instead of the newest recovery point. A restore goes back to it.
 pub const SNAPSHOT: Note<String> = Note::text("snapshot");
-/// Of `start` and `check`: Nexus cannot start on this recovery point, because its database or file system is damaged.
+/// Of `clone`: the snapshot that the clone holds: a recovery point, or a kept snapshot.
+pub const POINT: Note<String> = Note::text("point");
+/// Of `start` and `check`: the database, the file system or an artifact of this recovery point is damaged.
 pub const DAMAGED: Note<RecoveryPoint> = Note::point("damaged");
 /// Of `start`: Nexus keeps exiting on this recovery point, and its log does not say why. The core may take that for damage.
 pub const EXITS: Note<RecoveryPoint> = Note::point("exits");
+/// Of `start`: the clone was mounted, and Nexus did not become ready. It would not on a promoted image either.
+pub const NOT_READY: Note<bool> = Note::text("not-ready");
+/// Of `check`: the name of the set of artifacts that are damaged on this recovery point. The next run gets it as [`BROKEN_BEFORE`].
+pub const BROKEN: Note<String> = Note::text("broken");
+/// Of `check`: the same for the newer point that was given up. Artifacts that are damaged on both are no fault of one point.
+pub const BROKEN_BEFORE: Note<String> = Note::text("broken-before");
+/// Of `clone`: why a newer recovery point was given up.
+pub const GIVEN_UP: Note<String> = Note::text("given-up");
 /// Of `check`: Nexus took canaries until this time, in milliseconds since the Unix epoch by its own clock. A clone of a later
 /// recovery point must have them.
 pub const WRITTEN_UNTIL: Note<i64> = Note::text("written-until");
@@ -38,6 +48,10 @@ pub const READ_MS: Note<u64> = Note::text("read-ms");
 pub const PUBLISHED_AFTER_MS: Note<u64> = Note::text("published-after-ms");
 /// Of `fence`, `carry` and `hand-over`: the step has made this Nexus read-only.
 pub const FROZEN: Note<String> = Note::text("frozen");
+/// Of `fence` and `shut-down`: the resource of Nexus was deleted, and a copy kept.
+pub const DELETED: Note<String> = Note::text("deleted");
+/// Of `fence`, in a restart: the run whose folder has that copy.
+pub const STOPPED_BY: Note<String> = Note::text("stopped-by");
 /// Of `copy-back`: this recovery point has the data of the clone as of its time, and is complete at this site.
 pub const COPIED_BACK: Note<RecoveryPoint> = Note::point("copied-back");
 /// Of `promote`: the attempt that was under way at another replica, whose processes cannot be seen here.

@@ -21,6 +21,9 @@ pub enum OperatorCommand {
         accept_unfenced: Option<String>,
         /// The loss accepted, in milliseconds, where the bound is over the limit.
         accept_loss_ms: Option<u64>,
+        /// The names of the doubts that are accepted. Each open one must be named.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        accept_doubts: Vec<String>,
         /// Why. An unknown loss is accepted only with a reason.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         reason: Option<String>,
@@ -45,6 +48,9 @@ pub enum OperatorCommand {
         accept_unfenced: Option<String>,
         /// The loss accepted, in milliseconds, where the bound is over the limit.
         accept_loss_ms: Option<u64>,
+        /// The names of the doubts that are accepted. Each open one must be named.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        accept_doubts: Vec<String>,
     },
     /// Retry a stuck step.
     Retry {
@@ -52,6 +58,9 @@ pub enum OperatorCommand {
         run: RunId,
         /// The step; none = every stuck one.
         step: Option<Step>,
+        /// The names of the doubts that are accepted. Each open one must be named.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        accept_doubts: Vec<String>,
     },
     /// Skip a stuck step.
     Skip {

@@ -57,6 +57,8 @@ pub enum DataEffect {
     NewMirror,
     /// Overwrites the image of the active site with one of its recovery points.
     Restore,
+    /// Nothing: Nexus is started on it again.
+    Restart,
 }
 
 /// How the old site is kept from taking writes.
@@ -226,6 +228,15 @@ const RESTORE_UNCHECKED: Plan = Plan {
     row(Report,           |_| true,         &[StartUp],                                    (Settle, Free),       true,  None),
 ], ..RESTORE };
 
+/// The undo steps that an earlier run has left. Each does nothing unless the notes of that run ask for it.
+#[rustfmt::skip]
+const RESTART: Plan = Plan {
+    destination: None, planned: false, data: DataEffect::Restart, fence: FenceMethod::NotFenced, no_return: None,
+    rows: &[
+    row(StartUp,          |_| true,         &[],                                           (Commit, Free),       true,  None),
+    row(Unfence,          |_| true,         &[StartUp],                                    (Commit, Free),       true,  None),
+]};
+
 /// Goes back from a clone. Users cannot upload from `hand-over` to `route-0`. The clone stays until both sites have all of it (X8).
 /// `verify` waits for `replicate` only if this site has no recovery point from `copy-back`: see [`Run::is_ready`](super::Run::is_ready).
 #[rustfmt::skip]
@@ -359,6 +370,7 @@ impl RunKind {
             RunKind::Inspect => &INSPECT,
             RunKind::Restore => &RESTORE,
             RunKind::RestoreUnchecked => &RESTORE_UNCHECKED,
+            RunKind::Restart => &RESTART,
             RunKind::Return => &RETURN,
             RunKind::Switchover => &SWITCHOVER,
             RunKind::Stay => &STAY,
@@ -489,6 +501,7 @@ pub fn possible_steps(pair: &PlanPolicy) -> Vec<Step> {
     let kinds = RunKind::ALL.into_iter().filter(|kind| match pair.purpose {
         Purpose::Watch => false,
         Purpose::Route => matches!(kind, RunKind::Reroute | RunKind::Return),
+        Purpose::Failover if *kind == RunKind::Restart => pair.kubernetes,
         Purpose::Failover if kind.swaps_roles() => pair.demotes,
         Purpose::Failover if kind.is_drill() => drilled(pair),
         Purpose::Failover => !kind.only_routes() && (kind.is_failover() || pair.clone.is_some()),

@@ -321,7 +321,7 @@ impl Concern {
         let reason = NO_REASON.to_owned();
         Some(match self {
             Self::StepStuck { run, step, .. } | Self::CleanupStuck { run, step } => {
-                OperatorCommand::Retry { run: run.clone(), step: Some(*step) }
+                OperatorCommand::Retry { run: run.clone(), step: Some(*step), accept_doubts: Vec::new() }
             }
             Self::OnClone | Self::Rerouted => OperatorCommand::Return { reason },
             Self::CopyDiffers { .. } => OperatorCommand::Repair { reason, dry_run: false },

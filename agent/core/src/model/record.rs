@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::alert::{Alert, AlertKind};
 use super::approval::{Answer, Consent, Request};
 use super::comparison::Comparison;
+use super::doubt::Doubt;
 use super::durable::{DurablePair, PlannedSwitchover};
 use super::fence::{Writers, Writes};
 use super::gate::GateState;
@@ -345,6 +346,17 @@ pub enum Record {
         consent: Consent,
         /// The loss that was accepted with it.
         accepted: LossBound,
+    },
+    /// An operator has accepted what a check has doubted.
+    DoubtsAccepted {
+        /// The pair.
+        pair: PairName,
+        /// The run.
+        run: RunId,
+        /// The operator.
+        by: String,
+        /// The doubts.
+        doubts: Vec<Doubt>,
     },
     /// A run is cancelled before its point of no return, and its changes will be undone.
     RunStopping {
@@ -739,6 +751,7 @@ impl Record {
             | Record::Retried { pair, .. }
             | Record::Skipped { pair, .. }
             | Record::UnfencedAccepted { pair, .. }
+            | Record::DoubtsAccepted { pair, .. }
             | Record::LeaseTakenOver { pair, .. }
             | Record::Following { pair, .. }
             | Record::Copied { pair, .. }

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use super::approval::{Answer, RequestKind};
 use super::comparison::Comparison;
 use super::copies::Mark;
+use super::doubt::{AcceptedDoubt, DataFault, Doubt};
 use super::drills::{DrillFailure, Drills, ExportChanges};
 use super::durable::{Drill, DurablePair};
 use super::event::Event;
@@ -134,6 +135,7 @@ impl DurablePair {
                 self.epoch += 1;
                 self.forget_volumes();
                 self.keep_leftover();
+                self.keep_stopped(ending);
                 if self.run.as_ref().is_some_and(|run| run.was_begun(Step::Overwrite)) {
                     self.restored_wall_ms = Some(at.wall_ms);
                 }
@@ -150,6 +152,9 @@ impl DurablePair {
                 }
                 if *role == Role::AtRemote {
                     self.old_site = OldSite::default();
+                }
+                if *role == Role::AtLocal {
+                    self.stopped.clear();
                 }
                 self.at_home &= *role == Role::AtLocal;
                 self.role = role.clone();
@@ -222,6 +227,7 @@ impl DurablePair {
             Record::SeenAlive { .. } => self.seen_alive = true,
             Record::Verdict { to: Verdict::Up, .. } => {
                 self.fence_notes.clear();
+                self.stopped.clear();
                 self.denied = false;
             }
             Record::SignOfLife { behind_fence, .. } => {
@@ -288,8 +294,45 @@ impl DurablePair {
     fn forget_volumes(&mut self) {
         self.volumes.local = VolumeState::Unknown;
         let data = self.run.as_ref().map(|run| run.plan().data);
-        if matches!(data, Some(DataEffect::CopyBack | DataEffect::NewMirror | DataEffect::Restore)) {
+        // A site that is down cannot be read again, so the mark stays known until it can.
+        let is_still_marked = matches!(self.volumes.remote, VolumeState::Overwritten { .. })
+            && self.run.as_ref().is_some_and(|run| run.kind.is_restore() && !run.is_done(Step::Overwrite));
+        if matches!(data, Some(DataEffect::CopyBack | DataEffect::NewMirror | DataEffect::Restore)) && !is_still_marked
+        {
             self.volumes.remote = VolumeState::Unknown;
+        }
+    }
+
+    /// Remembers that the run which ends has stopped or fenced Nexus at the active site, and has not undone that.
+    fn keep_stopped(&mut self, ending: &Ending) {
+        let Some(run) = &self.run else { return };
+        let is_undone = |step| match run.entry(step).map(|entry| &entry.status) {
+            Some(StepStatus::Done { .. }) => true,
+            Some(StepStatus::Skipped { by, .. }) => by != BY_OUTAGE,
+            _ => false,
+        };
+        let has_noted = |step, note| run.was_begun(step) && run.noted(step, note).is_some();
+        let is_fenced = [&note::DELETED, &note::FROZEN].into_iter().any(|note| run.noted(Step::Fence, note).is_some());
+        let is_cancelled = matches!(ending, Ending::Stopped { .. }) && self.incomplete_run.is_none();
+        if run.kind == RunKind::Restart {
+            if !matches!(ending, Ending::Abandoned { by, .. } if by == BY_OUTAGE) {
+                self.stopped.clear();
+            }
+        } else if run.kind.is_restore() {
+            let shut_down = note::DELETED.key_of(Step::ShutDown);
+            // Nexus may have been stopped already, by the restore that this one finishes.
+            let was_stopped = has_noted(Step::ShutDown, &note::DELETED) || self.stopped.contains_key(&shut_down);
+            if run.is_done(Step::Overwrite) && is_undone(Step::StartUp) {
+                self.stopped.clear();
+            } else if run.was_begun(Step::ShutDown) && was_stopped && !is_undone(Step::StartUp) {
+                self.stopped = run.notes.iter().filter(|(key, _)| !is_of(key, &[Step::Fence])).map(owned).collect();
+                self.stopped.entry(shut_down).or_default();
+            }
+        } else if is_cancelled && run.was_begun(Step::Fence) && is_fenced && !is_undone(Step::Unfence) {
+            // A later run inherits the notes of a fence, but not the copy of the resource.
+            let (key, id) = note::STOPPED_BY.entry(Step::Fence, &run.id.to_string());
+            self.stopped.entry(key).or_insert(id);
+            self.stopped.extend(run.notes.iter().filter(|(key, _)| is_of(key, &[Step::Fence])).map(owned));
         }
     }
 
@@ -328,7 +371,7 @@ impl DurablePair {
             return;
         }
         let of_clone = run.notes.iter().filter(|(key, _)| is_of(key, &[Step::Clone, Step::Survey, Step::Discard]));
-        self.leftover = of_clone.map(|(key, value)| (key.clone(), value.clone())).collect();
+        self.leftover = of_clone.map(owned).collect();
         self.leftover.insert(LEFT_BY.into(), run.id.to_string());
         if run.kind.is_return() && !run.is_done(Step::Replicate) {
             self.leftover.insert(KEEP_IMAGE.into(), "true".into());
@@ -380,15 +423,18 @@ impl DurablePair {
 
     /// The notes that a new run inherits from earlier runs.
     pub(crate) fn inherited_notes(&self, kind: RunKind) -> BTreeMap<String, String> {
+        if kind == RunKind::Restart {
+            return self.stopped.clone();
+        }
         // If the service runs on a clone, the notes of the run that made it say what to undo or keep.
         if let Some(run) = self.run.as_ref().filter(|_| kind.continues_on_clone()) {
             let frozen = note::FROZEN.key_of(Step::HandOver);
             let notes = run.notes.iter().filter(|(key, _)| is_of(key, &[Step::Clone, Step::Fence]) || **key == frozen);
-            return notes.map(|(key, value)| (key.clone(), value.clone())).collect();
+            return notes.map(owned).collect();
         }
         let left = self.leftover.iter().map(|(key, value)| (format!("{LEFTOVER}{key}"), value.clone()));
         let notes = self.fence_notes.iter().chain(&self.quiesce_notes);
-        notes.map(|(key, value)| (key.clone(), value.clone())).chain(left).collect()
+        notes.map(owned).chain(left).collect()
     }
 
     /// Invalidates the open run's recheck and the end of its loss window. Either the remote site showed a sign of life,
@@ -438,7 +484,11 @@ impl DurablePair {
                 if run.entry(*step).is_none() {
                     run.steps.push(StepEntry::new(*step));
                 }
+                if run.data_fault(*step) == Some(DataFault::Doubt) {
+                    run.doubts.clear();
+                }
                 if let Some(entry) = run.entry_mut(*step) {
+                    entry.data_fault = None;
                     entry.began = entry.began.or(Some(at));
                     entry.status = StepStatus::Running { attempt: *attempt, since: at };
                 }
@@ -482,6 +532,11 @@ impl DurablePair {
                 if accepted.exceeds(run.accepted) {
                     run.accepted = *accepted;
                 }
+            }
+            Record::DoubtsAccepted { by, doubts, .. } => {
+                run.doubts.retain(|open| !doubts.contains(open));
+                run.accepted_doubts
+                    .extend(doubts.iter().map(|doubt| AcceptedDoubt { doubt: doubt.clone(), by: by.clone() }));
             }
             Record::RouteNotSwitched { .. } => {
                 let routes = run.steps.iter_mut().filter(|entry| matches!(entry.step, Step::Route(_)));
@@ -599,6 +654,10 @@ impl DurablePair {
     }
 }
 
+fn owned((key, value): (&String, &String)) -> (String, String) {
+    (key.clone(), value.clone())
+}
+
 /// Whether the note `key` is of one of `steps`.
 fn is_of(key: &str, steps: &[Step]) -> bool {
     key.split_once('/').is_some_and(|(name, _)| steps.iter().any(|step| step.spec().name == name))
@@ -657,14 +716,20 @@ impl Run {
                 Finding::Nonce(path) => self.nonce = Some(path.clone()),
                 Finding::Mirror(_) | Finding::Rechecked(_) | Finding::Cloned(_) | Finding::Nothing => {}
             },
+            StepResult::Doubted { doubts, .. } => self.doubts.clone_from(doubts),
             StepResult::Failed { .. } => {}
         }
+        let is_preparing = self.is_preparing();
         // This applies to any finding: a `verify` that only uses HTTP returns no nonce.
         self.verify_invalid &= step != Step::Verify || !matches!(result, StepResult::Done { .. });
         let Some(entry) = self.entry_mut(step) else { return };
         entry.unended = false;
         match result {
             StepResult::Failed { failure: Failure::NotBegun | Failure::Refused, .. } => entry.began = None,
+            StepResult::Doubted { .. } => entry.data_fault = Some(DataFault::Doubt),
+            StepResult::Failed { failure: Failure::Damaged, .. } => {
+                (entry.data_fault, entry.unsure) = (Some(DataFault::Damage), Some(at));
+            }
             StepResult::Failed { .. }
             | StepResult::Done { finding: Finding::Fence(FenceOutcome::Unconfirmed { .. }), .. } => {
                 entry.unsure = Some(at);
@@ -673,6 +738,10 @@ impl Run {
         }
         entry.status = match (result, again_ms) {
             (StepResult::Done { detail, .. }, _) => StepStatus::Done { at, detail: detail.clone() },
+            (StepResult::Doubted { detail, .. }, _) if is_preparing => StepStatus::Done { at, detail: detail.clone() },
+            (StepResult::Doubted { doubts, .. }, _) => {
+                StepStatus::Stuck { since: at, attempt, message: Doubt::describe(doubts) }
+            }
             (StepResult::Failed { message, .. }, Some(until_ms)) => {
                 StepStatus::Waiting { attempt: attempt + 1, until_ms, message: message.clone() }
             }

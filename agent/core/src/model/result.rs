@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::approval::Consent;
+use super::doubt::Doubt;
 use super::mirror::{ImagePoint, MirrorFacts};
 use super::reading::Reading;
 
@@ -16,6 +17,14 @@ pub enum StepResult {
         detail: String,
         /// For other steps.
         finding: Finding,
+    },
+    /// A check has found no damage, but doubts that nobody has accepted. A preparation goes on to its approval request, which
+    /// names them. Any other run stops at the step.
+    Doubted {
+        /// What was found to be right, for the report.
+        detail: String,
+        /// The doubts.
+        doubts: Vec<Doubt>,
     },
     /// It failed.
     Failed {
@@ -36,6 +45,8 @@ pub enum Failure {
     Unknown,
     /// A retry will not help; an operator must act.
     Permanent,
+    /// The data is damaged. It takes other data, or a repair by hand.
+    Damaged,
     /// For a promotion: no attempt of this run has started one, because a precondition expired first (the recheck, the
     /// lease or a reading). The recheck is repeated before the next attempt.
     NotBegun,

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::approval::Consent;
 use super::comparison::{CopyStatus, Preference};
+use super::doubt::{AcceptedDoubt, DataFault, Doubt};
 use super::evidence::Evidence;
 use super::kind::RunKind;
 use super::loss::LossBound;
@@ -95,6 +96,12 @@ pub struct Run {
     /// How much of the copy had been compared with the active site when a failover or a drill began.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub copy: Option<CopyStatus>,
+    /// The doubts of its last check that nobody has accepted.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub doubts: Vec<Doubt>,
+    /// The doubts that operators have accepted.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub accepted_doubts: Vec<AcceptedDoubt>,
 }
 
 /// The default for runs journaled before this field existed. Only the policy limited their skew.
@@ -323,6 +330,20 @@ impl Run {
         self.steps.iter().filter(|e| matches!(e.status, StepStatus::Stuck { .. })).map(|e| e.step)
     }
 
+    /// What the last attempt of `step` has found in the data.
+    #[must_use]
+    pub fn data_fault(&self, step: Step) -> Option<DataFault> {
+        self.entry(step)?.data_fault
+    }
+
+    /// The first step that is stuck, and its message.
+    pub(crate) fn failure(&self) -> Option<(Step, &str)> {
+        self.steps.iter().find_map(|entry| match &entry.status {
+            StepStatus::Stuck { message, .. } => Some((entry.step, message.as_str())),
+            _ => None,
+        })
+    }
+
     /// The idempotency key of `step`: the same for every attempt and across restarts.
     #[must_use]
     pub fn key(&self, step: Step) -> String {
@@ -429,6 +450,9 @@ pub struct StepEntry {
     /// An attempt was overdue and was not seen to end, so it may still be running.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unended: bool,
+    /// What its last attempt has found in the data.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub data_fault: Option<DataFault>,
     /// The state of the step.
     pub status: StepStatus,
 }
@@ -436,7 +460,7 @@ pub struct StepEntry {
 impl StepEntry {
     /// One that was not begun.
     pub(crate) fn new(step: Step) -> Self {
-        Self { step, began: None, unsure: None, unended: false, status: StepStatus::Pending }
+        Self { step, began: None, unsure: None, unended: false, data_fault: None, status: StepStatus::Pending }
     }
 }
 
@@ -543,4 +567,7 @@ pub struct StepInput {
     /// wait for them; the standing fence takes over when they answer (X7).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub silent: Vec<Domain>,
+    /// The names of the doubts that operators have accepted.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub accepted_doubts: Vec<String>,
 }

@@ -84,7 +84,7 @@ pub(super) fn fence_always_ends(result: StepResult, again_ms: Option<u64>) -> St
             finding: Finding::Fence(FenceOutcome::Unconfirmed { why: message }),
         },
         done @ StepResult::Done { finding: Finding::Fence(_), .. } => done,
-        StepResult::Done { detail, .. } => StepResult::Done {
+        StepResult::Done { detail, .. } | StepResult::Doubted { detail, .. } => StepResult::Done {
             finding: Finding::Fence(FenceOutcome::Unconfirmed { why: "the fence step reported no outcome".into() }),
             detail,
         },

@@ -16,5 +16,6 @@ mod resume;
 mod returning;
 mod state;
 mod waiting;
+mod way_out;
 
 pub(crate) use self::state::RunState;

@@ -1,7 +1,7 @@
 //! The progress of a run through its plan: which steps may start, and which must be undone.
 
 use crate::model::note::COPIED_BACK;
-use crate::model::{Notes, Row, Run, Step, StepStatus};
+use crate::model::{DataFault, Notes, Row, Run, Step, StepStatus};
 
 impl Run {
     /// The row of `step` in the plan of this run.
@@ -50,9 +50,13 @@ impl Run {
     }
 
     /// Whether a permanent failure of `step` cancels the run automatically. Nothing can follow a failed preparation. In
-    /// a planned move, users should not wait for an operator while the old site can serve them.
+    /// a planned move, users should not wait for an operator while the old site can serve them. A doubt cancels only a drill or a
+    /// switchover, which nobody may be watching (L6).
     #[must_use]
     pub fn is_cancelled_by(&self, step: Step) -> bool {
+        if self.data_fault(step) == Some(DataFault::Doubt) && !self.kind.is_drill() && !self.kind.is_switchover() {
+            return false;
+        }
         let planned = self.kind.is_switchover() || self.kind.swaps_roles() || self.was_begun(Step::HandOver);
         step.is_preparation() || step == Step::ShutDown || planned && !self.is_past_no_return() && !self.undoes(step)
     }
@@ -60,12 +64,11 @@ impl Run {
     /// Why the run cannot continue, if such a step has failed.
     pub(crate) fn fatal_failure(&self) -> Option<String> {
         self.steps.iter().find_map(|entry| match &entry.status {
+            StepStatus::Stuck { .. } if !self.is_cancelled_by(entry.step) => None,
             StepStatus::Stuck { .. } if entry.step.is_preparation() && !self.kind.is_return() => {
                 Some("it could not be prepared".into())
             }
-            StepStatus::Stuck { message, .. } if self.is_cancelled_by(entry.step) => {
-                Some(format!("{} failed: {message}", entry.step))
-            }
+            StepStatus::Stuck { message, .. } => Some(format!("{} failed: {message}", entry.step)),
             _ => None,
         })
     }

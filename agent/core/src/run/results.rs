@@ -3,8 +3,8 @@
 use super::fence::fence_always_ends;
 use crate::detect::PairContext;
 use crate::model::{
-    DataEffect, Ending, Failure, FenceOutcome, Finding, Notice, PageKind, Phase, Record, Role, Run, RunId, Site, Step,
-    StepResult, StepStatus, backoff, millis,
+    DataEffect, Doubt, Ending, Failure, FenceOutcome, Finding, Notice, PageKind, Phase, Record, Role, Run, RunId, Site,
+    Step, StepResult, StepStatus, backoff, millis,
 };
 
 impl PairContext<'_> {
@@ -34,7 +34,7 @@ impl PairContext<'_> {
                 self.mark_stuck(
                     step,
                     match result {
-                        StepResult::Done { detail, .. } => {
+                        StepResult::Done { detail, .. } | StepResult::Doubted { detail, .. } => {
                             format!("ended after it was overdue: {detail}; `understudy retry {run}` continues")
                         }
                         StepResult::Failed { message, .. } => format!("ended after it was overdue: {message}"),
@@ -48,7 +48,7 @@ impl PairContext<'_> {
     /// The effective result, and the time of the retry in milliseconds of `Now::boot_ms`; none = no automatic retry.
     pub(super) fn classify_result(&self, step: Step, attempt: u32, result: StepResult) -> (StepResult, Option<u64>) {
         let again = match &result {
-            StepResult::Done { .. } => None,
+            StepResult::Done { .. } | StepResult::Doubted { .. } => None,
             StepResult::Failed { failure, .. } => self.again(step, attempt, *failure),
         };
         (if step == Step::Fence { fence_always_ends(result, again) } else { result }, again)
@@ -69,31 +69,33 @@ impl PairContext<'_> {
             Failure::Transient | Failure::Unknown => {
                 Some(now_ms + millis(backoff(self.rules.plan.retry_after, attempt)))
             }
-            Failure::Permanent | Failure::Refused => None,
+            Failure::Permanent | Failure::Damaged | Failure::Refused => None,
         }
     }
 
     pub(super) fn end_step(&mut self, step: Step, attempt: u32, result: StepResult, again_ms: Option<u64>) {
-        let Some(run) = self.durable.open_run().map(|run| run.id.clone()) else { return };
+        let Some(open) = self.durable.open_run() else { return };
+        let run = open.id.clone();
         let failed = match &result {
             StepResult::Failed { message, .. } if again_ms.is_none() => Some(message.clone()),
+            StepResult::Doubted { doubts, .. } if !open.is_preparing() => Some(Doubt::describe(doubts)),
             _ => None,
         };
         self.journal(Record::Outcome { pair: self.name(), run: run.clone(), step, attempt, result, again_ms });
-        if let Some(message) = failed {
-            if !step.is_preparation() && self.durable.open_run().is_some_and(|open| open.is_cancelled_by(step)) {
+        let (Some(message), Some(open)) = (failed, self.durable.open_run()) else { return };
+        let mut hint = match open.is_cancelled_by(step) {
+            true if step.is_preparation() => "Its changes are undone".to_owned(),
+            true => {
                 return self
                     .page(PageKind::Stuck, format!("run {run}: {step} failed: {message}. The run is rolled back"));
             }
-            let mut hint = match step.is_preparation() {
-                true => "Its changes are undone".to_owned(),
-                false => format!("`understudy retry {run} {step}` tries again; see `understudy status`"),
-            };
-            if step == Step::Promote && attempt > 1 {
-                hint = format!("{hint}. If that starts nothing, {}", self.advice_on_promote(&run));
-            }
-            self.page(PageKind::Stuck, format!("run {run}: an operator must act on {step}: {message}. {hint}"));
+            false if open.data_fault(step).is_some() => self.way_out(open, step).advice,
+            false => format!("`understudy retry {run} {step}` tries again; see `understudy status`"),
+        };
+        if step == Step::Promote && attempt > 1 {
+            hint = format!("{hint}. If that starts nothing, {}", self.advice_on_promote(&run));
         }
+        self.page(PageKind::Stuck, format!("run {run}: an operator must act on {step}: {message}. {hint}"));
     }
 
     /// Advice for a promotion that must not be retried.

@@ -5,7 +5,9 @@
 use super::assess::{Observed, assess, old_site_probes};
 use crate::decide::{how_to_continue, in_words};
 use crate::detect::PairContext;
-use crate::model::{AlertKind, Concern, OperatorCommand, Protection, ProtectionState, Reading, Refusal, Site};
+use crate::model::{
+    AlertKind, Concern, NO_REASON, OperatorCommand, Protection, ProtectionState, Reading, Refusal, Site,
+};
 
 /// Executes a command on a copy of the pair's state.
 pub(super) type Trial<'a> = &'a dyn Fn(&OperatorCommand) -> Result<(), Refusal>;
@@ -20,7 +22,12 @@ struct Next {
 
 impl Next {
     fn advice(advice: impl Into<String>) -> Self {
-        Self { advice: Some(advice.into()), ..Self::default() }
+        Self::of(advice, None)
+    }
+
+    fn of(advice: impl Into<String>, command: Option<(String, OperatorCommand)>) -> Self {
+        let (command, order) = command.unzip();
+        Self { advice: Some(advice.into()), command, order }
     }
 }
 
@@ -65,21 +72,17 @@ fn next_for(pair: &PairContext<'_>, concern: &Concern, trial: Trial<'_>) -> Opti
                 }
             }
         }
+        Concern::ApprovalPending { .. } if let Some(why) = pair.standby_fault() => Next {
+            command: Some(format!("understudy status {name} --verbose")),
+            ..Next::advice(format!("Do not approve yet, because {why}. Repair one of the sites first"))
+        },
         Concern::ApprovalPending { .. } => {
             let request = pair.durable.request.as_ref()?;
             Next { advice: None, command: Some(request.approve_command()), order: Some(request.approval()) }
         }
-        Concern::StepStuck { run: id, step, .. }
-            if let Some(run) = pair.durable.open_run()
-                && run.was_begun(*step)
-                && let Some(why) = pair.why_not_retried(run, *step) =>
-        {
-            let advice = Some(pair.advice_if_not_retried(id, *step, &why));
-            match run.overdue_promote() {
-                // That retry starts nothing either, but it reads the result.
-                Some(_) => Next { advice, command: concern.command(name), order: concern.order() },
-                None => Next { advice, ..Next::default() },
-            }
+        Concern::StepStuck { step, .. } => {
+            let way_out = pair.way_out(pair.durable.open_run()?, *step);
+            Next::of(way_out.advice, way_out.command)
         }
         Concern::RunAbandoned { .. } if pair.durable.pause.is_some() => resume(pair)?,
         Concern::RunAbandoned { .. } => Next {
@@ -126,6 +129,14 @@ fn of_outage(pair: &PairContext<'_>) -> Next {
         };
     }
     let outlook = pair.outlook();
+    if let Some(point) = pair.point_to_try_again() {
+        let command = format!("understudy use-point {name} {point}");
+        let advice = format!("{}. Fix the cause, then `{command}` tries the clone again", outlook.advice);
+        return Next::of(advice, Some((command, OperatorCommand::UsePoint { reason: NO_REASON.into(), point })));
+    }
+    if let Some(restore) = pair.restore_to_finish() {
+        return Next::of(outlook.advice, Some(restore));
+    }
     let advice = Some(outlook.advice).filter(|advice| !advice.is_empty());
     match (outlook.verb, resume(pair)) {
         (Some("why"), Some(resume)) if pair.watch.hold.is_some() => Next { advice, ..resume },

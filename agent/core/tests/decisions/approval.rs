@@ -18,8 +18,13 @@ fn observe_never_writes_and_refuses_even_force() {
     world.sees = DEAD;
     world.run(60);
 
-    let force =
-        OperatorCommand::Failover { force: true, reason: "now".into(), accept_unfenced: None, accept_loss_ms: None };
+    let force = OperatorCommand::Failover {
+        force: true,
+        reason: "now".into(),
+        accept_unfenced: None,
+        accept_loss_ms: None,
+        accept_doubts: Vec::new(),
+    };
     let refusal = world.command(force).expect_err("observe never writes");
 
     assert!(refusal.why.contains("mode: confirm"), "{refusal}");

@@ -73,7 +73,13 @@ fn the_request_names_a_copy_in_doubt_and_an_operator_can_accept_it() {
     world.command(approve(request.id.clone())).expect_err("a plain yes does not accept it");
     let reason = Some("the other site is lost".into());
     let accept_unfenced = Some("power is off, says Bo".into());
-    let yes = OperatorCommand::Approve { request: request.id, accept_unfenced, accept_loss_ms: Some(ANY_LOSS), reason };
+    let yes = OperatorCommand::Approve {
+        request: request.id,
+        accept_unfenced,
+        accept_loss_ms: Some(ANY_LOSS),
+        reason,
+        accept_doubts: Vec::new(),
+    };
     world.command(yes).expect("who and why are known");
     world.play_until(None);
 

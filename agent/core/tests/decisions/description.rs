@@ -129,7 +129,13 @@ fn a_failover_after_a_denial_still_uses_a_clone() {
 
     let reason = "decided after all".to_owned();
     world
-        .command(OperatorCommand::Failover { force: false, reason, accept_unfenced: None, accept_loss_ms: None })
+        .command(OperatorCommand::Failover {
+            force: false,
+            reason,
+            accept_unfenced: None,
+            accept_loss_ms: None,
+            accept_doubts: Vec::new(),
+        })
         .expect("gz is down");
 
     assert_eq!(world.run_state().kind, RunKind::Takeover);

@@ -9,6 +9,7 @@ fn force(accept_unfenced: Option<&str>) -> OperatorCommand {
         reason: "we know better".into(),
         accept_unfenced: accept_unfenced.map(str::to_owned),
         accept_loss_ms: None,
+        accept_doubts: Vec::new(),
     }
 }
 
@@ -19,7 +20,13 @@ fn approved_without_consent(policy: Policy) -> World {
     world.run(20);
     let request = world.request().expect("it is asked").id;
     world
-        .command(OperatorCommand::Approve { request, accept_unfenced: None, accept_loss_ms: None, reason: None })
+        .command(OperatorCommand::Approve {
+            request,
+            accept_unfenced: None,
+            accept_loss_ms: None,
+            reason: None,
+            accept_doubts: Vec::new(),
+        })
         .expect("it is good");
     world.second();
     world

@@ -15,8 +15,13 @@ fn read(probe: u16, reading: Reading) -> impl Fn(&World) -> Event {
 
 /// A forced failover that does not accept an unconfirmed fence.
 fn force(world: &mut World) {
-    let command =
-        OperatorCommand::Failover { force: true, reason: "r".into(), accept_unfenced: None, accept_loss_ms: None };
+    let command = OperatorCommand::Failover {
+        force: true,
+        reason: "r".into(),
+        accept_unfenced: None,
+        accept_loss_ms: None,
+        accept_doubts: Vec::new(),
+    };
     world.command(command).expect("force skips the verdict");
     world.second();
 }
@@ -47,7 +52,7 @@ fn without_a_witness_the_loss_keeps_growing_after_a_recheck() {
         world.run(3600);
 
         let run = world.run_state().id;
-        world.command(OperatorCommand::Retry { run, step: None }).expect("it is stuck");
+        world.command(OperatorCommand::Retry { run, step: None, accept_doubts: Vec::new() }).expect("it is stuck");
         world.run(3);
 
         let last = world.inputs().last().map(|input| input.step);

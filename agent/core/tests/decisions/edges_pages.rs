@@ -35,7 +35,7 @@ fn both_primary(world: &mut World) {
 
 fn tried_again(world: &mut World, step: Step) {
     let run = world.run_state().id;
-    world.command(OperatorCommand::Retry { run, step: None }).expect("it is stuck");
+    world.command(OperatorCommand::Retry { run, step: None, accept_doubts: Vec::new() }).expect("it is stuck");
     world.run(2);
     world.fail(step, Failure::Permanent);
 }

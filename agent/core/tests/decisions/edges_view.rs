@@ -269,7 +269,13 @@ fn a_sign_of_life_during_a_forced_run_is_ignored() {
     let before = lives(&world);
     let reason = "Ceph is gone".to_owned();
     world
-        .command(OperatorCommand::Failover { force: true, reason, accept_unfenced: None, accept_loss_ms: None })
+        .command(OperatorCommand::Failover {
+            force: true,
+            reason,
+            accept_unfenced: None,
+            accept_loss_ms: None,
+            accept_doubts: Vec::new(),
+        })
         .expect("force skips the verdict");
 
     world.run(5);

@@ -327,6 +327,7 @@ fn storage_without_snapshots_accepts_any_loss_without_a_reason() {
         accept_unfenced: Some("power is off".into()),
         accept_loss_ms,
         reason: None,
+        accept_doubts: Vec::new(),
     };
 
     let refusal = world.command(approve(None)).expect_err("nobody knows the loss");
@@ -347,7 +348,13 @@ fn an_unknown_loss_of_images_that_have_snapshots_is_accepted_only_with_a_reason(
 
     let any = |reason: Option<&str>| {
         let (request, reason) = (request.clone(), reason.map(str::to_owned));
-        OperatorCommand::Approve { request, accept_unfenced: None, accept_loss_ms: Some(u64::MAX), reason }
+        OperatorCommand::Approve {
+            request,
+            accept_unfenced: None,
+            accept_loss_ms: Some(u64::MAX),
+            reason,
+            accept_doubts: Vec::new(),
+        }
     };
 
     let refusal = world.command(any(None)).expect_err("no clock was ever compared");

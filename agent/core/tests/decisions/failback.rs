@@ -282,7 +282,14 @@ fn by_files(done: &[Step]) -> World {
     world.journal.truncate(started + 1);
     let Some((at, Record::RunStarted { pair, run })) = world.journal.last_mut() else { unreachable!() };
     run.steps = steps
-        .map(|step| StepEntry { step, began: None, unsure: None, unended: false, status: StepStatus::Pending })
+        .map(|step| StepEntry {
+            step,
+            began: None,
+            unsure: None,
+            unended: false,
+            status: StepStatus::Pending,
+            data_fault: None,
+        })
         .into();
     let (at, pair, id, epoch) = (*at, pair.clone(), run.id.clone(), run.epoch);
     for step in steps.into_iter().take(done.len() + 1) {

@@ -25,6 +25,7 @@ fn an_unconfirmed_fence_without_consent_waits_and_requests_approval() {
         accept_unfenced: None,
         accept_loss_ms: None,
         reason: None,
+        accept_doubts: Vec::new(),
     };
     assert!(world.command(plain).is_err());
     let accepted = OperatorCommand::Approve {
@@ -32,6 +33,7 @@ fn an_unconfirmed_fence_without_consent_waits_and_requests_approval() {
         accept_unfenced: Some("power is off".into()),
         accept_loss_ms: None,
         reason: None,
+        accept_doubts: Vec::new(),
     };
     world.command(accepted).expect("it names the reason");
 
@@ -52,6 +54,7 @@ fn the_second_request_includes_a_loss_that_is_not_yet_accepted() {
         accept_unfenced: Some("power is off".into()),
         accept_loss_ms,
         reason: None,
+        accept_doubts: Vec::new(),
     };
 
     let refusal = world.command(accept(None)).expect_err("the loss was not accepted");
@@ -126,6 +129,7 @@ fn fenced_by_force() -> World {
         reason: "Ceph is gone".into(),
         accept_unfenced: None,
         accept_loss_ms: None,
+        accept_doubts: Vec::new(),
     };
     world.command(force).expect("force skips the verdict");
     world.second();
@@ -295,12 +299,22 @@ fn force_skips_the_verdict_but_a_running_api_must_confirm_the_fence() {
     let mut world = World::healthy(policy());
     world.sees = Sees { web: Reading::Up, api: Reading::Up, ceph: DOWN };
     world.run(20);
-    let plain =
-        OperatorCommand::Failover { force: false, reason: "now".into(), accept_unfenced: None, accept_loss_ms: None };
+    let plain = OperatorCommand::Failover {
+        force: false,
+        reason: "now".into(),
+        accept_unfenced: None,
+        accept_loss_ms: None,
+        accept_doubts: Vec::new(),
+    };
     assert!(world.command(plain).is_err());
     let accept_unfenced = Some("never mind".to_owned());
-    let force =
-        OperatorCommand::Failover { force: true, reason: "Ceph is gone".into(), accept_unfenced, accept_loss_ms: None };
+    let force = OperatorCommand::Failover {
+        force: true,
+        reason: "Ceph is gone".into(),
+        accept_unfenced,
+        accept_loss_ms: None,
+        accept_doubts: Vec::new(),
+    };
     world.command(force).expect("force skips the verdict");
     world.second();
 
@@ -315,8 +329,13 @@ fn fence_notes_pass_to_later_runs_until_the_site_has_fully_recovered() {
     let mut world = World::healthy(policy());
     world.sees = Sees { web: Reading::Up, api: Reading::Up, ceph: DOWN };
     world.run(20);
-    let force =
-        || OperatorCommand::Failover { force: true, reason: "r".into(), accept_unfenced: None, accept_loss_ms: None };
+    let force = || OperatorCommand::Failover {
+        force: true,
+        reason: "r".into(),
+        accept_unfenced: None,
+        accept_loss_ms: None,
+        accept_doubts: Vec::new(),
+    };
     world.command(force()).expect("force skips the verdict");
     world.second();
     let run = world.run_state().id;
@@ -344,8 +363,13 @@ fn snapshots_taken_by_a_fenced_site_keep_the_loss_bounded() {
     let mut world = World::healthy(policy());
     world.sees = Sees { web: DOWN, api: Reading::Up, ceph: Reading::Up };
     world.run(20);
-    let force =
-        OperatorCommand::Failover { force: true, reason: "r".into(), accept_unfenced: None, accept_loss_ms: None };
+    let force = OperatorCommand::Failover {
+        force: true,
+        reason: "r".into(),
+        accept_unfenced: None,
+        accept_loss_ms: None,
+        accept_doubts: Vec::new(),
+    };
     world.command(force).expect("force skips the verdict");
     world.second();
     // One snapshot is seen by the probe, and the one after it by the step alone.
@@ -424,8 +448,13 @@ fn cancelling_a_forced_run_leaves_an_incomplete_failover_incomplete() {
         .expect("it is stuck");
     world.sees.api = Reading::Up;
     world.run(5);
-    let command =
-        OperatorCommand::Failover { force: true, reason: "again".into(), accept_unfenced: None, accept_loss_ms: None };
+    let command = OperatorCommand::Failover {
+        force: true,
+        reason: "again".into(),
+        accept_unfenced: None,
+        accept_loss_ms: None,
+        accept_doubts: Vec::new(),
+    };
     world.command(command).expect("force goes on from half-way");
     world.second();
 
@@ -471,7 +500,13 @@ fn a_copy_whose_age_becomes_unknown_cancels_the_run_unless_any_loss_was_accepted
         world.run(20);
         let (request, accept_unfenced) = (world.request().expect("it is open").id, Some("power is off".into()));
         world
-            .command(OperatorCommand::Approve { request, accept_unfenced, accept_loss_ms, reason: None })
+            .command(OperatorCommand::Approve {
+                request,
+                accept_unfenced,
+                accept_loss_ms,
+                reason: None,
+                accept_doubts: Vec::new(),
+            })
             .expect("it is good");
         world.second();
         world.done(Step::Fence);
@@ -501,7 +536,7 @@ fn a_fence_is_repeated_only_after_the_operator_has_retried() {
     world.run(200);
     assert_eq!(world.records(|r| matches!(r, Record::Retried { .. })), 0);
     let run = world.run_state().id;
-    world.command(OperatorCommand::Retry { run, step: None }).expect("it is stuck");
+    world.command(OperatorCommand::Retry { run, step: None, accept_doubts: Vec::new() }).expect("it is stuck");
     world.second();
 
     assert!(is_running(&world, Step::Fence));
@@ -544,8 +579,13 @@ fn a_forced_run_ignores_the_witness_if_its_own_probes_find_the_site_up() {
     let mut world = World::healthy(policy());
     (world.sees, world.witness) = (Sees { web: Reading::Up, api: DOWN, ceph: DOWN }, Says::Down);
     world.run(20);
-    let command =
-        OperatorCommand::Failover { force: true, reason: "r".into(), accept_unfenced: None, accept_loss_ms: None };
+    let command = OperatorCommand::Failover {
+        force: true,
+        reason: "r".into(),
+        accept_unfenced: None,
+        accept_loss_ms: None,
+        accept_doubts: Vec::new(),
+    };
     world.command(command).expect("force skips the verdict");
     world.second();
 
@@ -586,7 +626,7 @@ fn retried_after_another_outage(world: &mut World) -> StepInput {
     world.run(600);
     world.sent.clear();
     let run = world.run_state().id;
-    world.command(OperatorCommand::Retry { run, step: None }).expect("it is stuck");
+    world.command(OperatorCommand::Retry { run, step: None, accept_doubts: Vec::new() }).expect("it is stuck");
     world.run(5);
     world.inputs().pop().expect("it is sent, if only to read what is done")
 }
@@ -658,7 +698,7 @@ fn a_retried_promote_counts_the_writes_since_the_site_was_seen_up() {
     world.sees.web = Reading::Up;
     world.run(2);
     let run = world.run_state().id;
-    world.command(OperatorCommand::Retry { run, step: None }).expect("it is stuck");
+    world.command(OperatorCommand::Retry { run, step: None, accept_doubts: Vec::new() }).expect("it is stuck");
     world.run(5);
 
     let again = world.inputs().pop().expect("it is sent, to read what is done");

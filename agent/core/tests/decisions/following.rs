@@ -108,7 +108,7 @@ impl Story {
             }
             Some(order) => order,
             None if advises("release is not tried again") && self.is_stopped_by_hand => {
-                OperatorCommand::Retry { run: self.world.run_state().id, step: None }
+                OperatorCommand::Retry { run: self.world.run_state().id, step: None, accept_doubts: Vec::new() }
             }
             None if advises("read-only, or stop it") || advises("read-only or stop it") => {
                 return self.is_stopped_by_hand = true;
@@ -121,7 +121,13 @@ impl Story {
                 OperatorCommand::Return { reason }
             }
             None if advises("--force --reason after-abandon`") && self.has_run_for(SETTLED) => {
-                OperatorCommand::Failover { force: true, reason, accept_unfenced: None, accept_loss_ms: None }
+                OperatorCommand::Failover {
+                    force: true,
+                    reason,
+                    accept_unfenced: None,
+                    accept_loss_ms: None,
+                    accept_doubts: Vec::new(),
+                }
             }
             None => return,
         };

@@ -245,7 +245,7 @@ fn a_restart_does_not_forget_which_points_are_damaged() {
 }
 
 #[test]
-fn a_promotion_is_requested_when_no_point_is_left() {
+fn no_promotion_is_requested_when_every_point_is_damaged() {
     let mut world = in_an_outage();
 
     for point in world.points.clone().into_iter().rev() {
@@ -254,7 +254,10 @@ fn a_promotion_is_requested_when_no_point_is_left() {
         settle(&mut world);
     }
 
-    assert_eq!((offered(&world).0, world.durable().open_run()), (RunKind::Failover, None));
+    assert_eq!((world.request(), world.durable().open_run()), (None, None));
+    let advice = world.view().protection.advice.unwrap();
+    assert!(advice.contains("the same damage") && advice.contains("--force"), "{advice}");
+    world.force(Some(DAY_MS)).expect("an operator may still promote");
 }
 
 #[test]
@@ -302,7 +305,7 @@ fn choosing_the_same_point_again_does_not_lead_to_a_promotion() {
         ("its clone has failed", |world| {
             world.fail(Step::Clone, Failure::Permanent);
             settle(world);
-            assert_eq!(offered(world).0, RunKind::Failover);
+            assert_eq!(world.request(), None);
         }),
     ];
     for (case, before) in cases {
@@ -544,7 +547,13 @@ fn take_over(world: &mut World) {
     let request = world.request().expect("approval is requested").id;
     let accept_unfenced = Some("power is off".into());
     world
-        .command(OperatorCommand::Approve { request, accept_unfenced, accept_loss_ms: Some(DAY_MS), reason: None })
+        .command(OperatorCommand::Approve {
+            request,
+            accept_unfenced,
+            accept_loss_ms: Some(DAY_MS),
+            reason: None,
+            accept_doubts: Vec::new(),
+        })
         .expect("the loss is accepted");
     world.play_until(None);
     world.second();

@@ -217,8 +217,13 @@ fn a_forced_promote_after_a_restart_waits_for_a_reading_of_the_api_that_confirme
     let mut world = World::healthy(policy());
     world.sees = Sees { web: DOWN, api: Reading::Up, ceph: DOWN };
     world.run(20);
-    let command =
-        OperatorCommand::Failover { force: true, reason: "r".into(), accept_unfenced: None, accept_loss_ms: None };
+    let command = OperatorCommand::Failover {
+        force: true,
+        reason: "r".into(),
+        accept_unfenced: None,
+        accept_loss_ms: None,
+        accept_doubts: Vec::new(),
+    };
     world.command(command).expect("A's API fences");
     world.second();
     world.confirm_fence();
@@ -228,7 +233,7 @@ fn a_forced_promote_after_a_restart_waits_for_a_reading_of_the_api_that_confirme
 
     world.restart();
     let run = world.run_state().id;
-    world.command(OperatorCommand::Retry { run, step: None }).expect("it is stuck");
+    world.command(OperatorCommand::Retry { run, step: None, accept_doubts: Vec::new() }).expect("it is stuck");
     for event in [lease(&world, None), Event::Readiness { pair: PAIR, missing: vec![] }] {
         world.event(event);
     }

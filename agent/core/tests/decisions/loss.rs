@@ -21,6 +21,7 @@ fn a_stale_copy_closes_the_gate_and_only_a_named_loss_opens_it() {
         accept_unfenced: None,
         accept_loss_ms: Some(bound - 1),
         reason: None,
+        accept_doubts: Vec::new(),
     };
     assert!(world.command(too_little).is_err());
     let enough = OperatorCommand::Approve {
@@ -28,6 +29,7 @@ fn a_stale_copy_closes_the_gate_and_only_a_named_loss_opens_it() {
         accept_unfenced: None,
         accept_loss_ms: Some(bound),
         reason: None,
+        accept_doubts: Vec::new(),
     };
 
     world.command(enough).expect("the loss is accepted by name");
@@ -40,7 +42,13 @@ fn an_unlimited_loss_never_stands_for_an_unknown_one_of_images_that_have_snapsho
     let accept_unfenced = Some("power is off".into());
 
     world
-        .command(OperatorCommand::Approve { request, accept_unfenced, accept_loss_ms: Some(ANY_LOSS), reason: None })
+        .command(OperatorCommand::Approve {
+            request,
+            accept_unfenced,
+            accept_loss_ms: Some(ANY_LOSS),
+            reason: None,
+            accept_doubts: Vec::new(),
+        })
         .expect("the bound is known");
 
     assert_eq!(world.run_state().accepted, LossBound::AtMost(u64::MAX), "an infinite bound exceeds it");
@@ -55,8 +63,13 @@ fn an_unknown_loss_is_not_accepted_without_a_reason() {
     world.run(20);
     let request = world.request().expect("it is asked").id;
 
-    let command =
-        OperatorCommand::Approve { request, accept_unfenced: None, accept_loss_ms: Some(ANY_LOSS), reason: None };
+    let command = OperatorCommand::Approve {
+        request,
+        accept_unfenced: None,
+        accept_loss_ms: Some(ANY_LOSS),
+        reason: None,
+        accept_doubts: Vec::new(),
+    };
 
     assert!(world.command(command).is_err());
     assert_eq!(world.writes(), 0);
@@ -254,6 +267,7 @@ fn a_wall_clock_that_is_set_back_over_a_reboot_leaves_a_loss_that_no_number_acce
         accept_unfenced: Some("power is off, says Bo".into()),
         accept_loss_ms,
         reason: None,
+        accept_doubts: Vec::new(),
     };
     assert!(world.command(command).expect_err("no number accepts it").why.contains("--accept-loss unknown"));
 }
@@ -379,8 +393,13 @@ fn a_loss_that_is_unknown_for_lack_of_a_clock_comparison_names_cause_and_fix() {
     world.restart();
     world.run(20);
 
-    let command =
-        OperatorCommand::Failover { force: true, reason: "go".into(), accept_unfenced: None, accept_loss_ms: None };
+    let command = OperatorCommand::Failover {
+        force: true,
+        reason: "go".into(),
+        accept_unfenced: None,
+        accept_loss_ms: None,
+        accept_doubts: Vec::new(),
+    };
     let refused = world.command(command).expect_err("the loss is unknown").why;
 
     assert!(refused.contains("another machine") && refused.contains("--accept-loss unknown"), "{refused}");
@@ -389,6 +408,7 @@ fn a_loss_that_is_unknown_for_lack_of_a_clock_comparison_names_cause_and_fix() {
         reason: "the site burns".into(),
         accept_unfenced: None,
         accept_loss_ms: Some(ANY_LOSS),
+        accept_doubts: Vec::new(),
     };
     world.command(command).expect("an operator can always decide");
     world.play_until(Some(Step::Verify));

@@ -41,4 +41,5 @@ mod two_pairs;
 mod uploads;
 mod watched;
 mod watching;
+mod way_to_serve;
 mod witness_identity;

@@ -80,7 +80,7 @@ fn a_failover_goes_from_down_through_moving_to_unprotected_and_two_writers() {
     let (stuck, run) = (protection(&world), world.run_state().id);
     assert_eq!((stuck.state, stuck.next), (Down, Some(format!("understudy retry {run} deploy"))));
 
-    world.command(OperatorCommand::Retry { run, step: None }).expect("it is stuck");
+    world.command(OperatorCommand::Retry { run, step: None, accept_doubts: Vec::new() }).expect("it is stuck");
     world.play_until(None);
     world.standby = Reading::Up;
     world.run(30);

@@ -221,7 +221,7 @@ fn a_promote_refused_before_it_started_can_be_rolled_back() {
     assert!(world.pages().contains(&PageKind::Stuck));
     assert_eq!(world.records(|r| matches!(r, Record::Retried { .. })), 0);
     let run = world.run_state().id;
-    world.command(OperatorCommand::Retry { run, step: None }).expect("it is stuck");
+    world.command(OperatorCommand::Retry { run, step: None, accept_doubts: Vec::new() }).expect("it is stuck");
     world.run(3);
     assert!(is_running(&world, Step::Promote), "rechecked, and begun");
     world.fail(Step::Promote, Failure::Refused);
@@ -298,6 +298,7 @@ fn an_answer_after_the_expiry_is_refused_even_before_the_next_tick() {
         accept_unfenced: Some("power is off".into()),
         accept_loss_ms: None,
         reason: None,
+        accept_doubts: Vec::new(),
     };
     world.command(late).expect_err("it has expired");
 
@@ -440,7 +441,7 @@ fn an_overdue_promote_is_checked_after_a_restart_and_when_a_retry_was_held_back(
     let mut held = overdue();
     held.command(OperatorCommand::Pause { for_ms: None, reason: "wait".into() }).expect("it is not paused");
     let run = held.run_state().id;
-    held.command(OperatorCommand::Retry { run, step: None }).expect("it is stuck");
+    held.command(OperatorCommand::Retry { run, step: None, accept_doubts: Vec::new() }).expect("it is stuck");
     held.end(Step::Promote, 1, StepResult::Failed { failure: Failure::NotBegun, message: "too late".into() });
     held.sees = ALIVE;
     held.sent.clear();
@@ -592,7 +593,7 @@ fn a_switch_that_cannot_be_read_back_is_not_resent_without_an_operator() {
     assert!(!steps_sent(&world).contains(&step));
 
     let run = world.run_state().id;
-    world.command(OperatorCommand::Retry { run, step: Some(step) }).expect("it is stuck");
+    world.command(OperatorCommand::Retry { run, step: Some(step), accept_doubts: Vec::new() }).expect("it is stuck");
     world.run(5);
     world.play_until(Some(step));
 
@@ -618,7 +619,9 @@ fn a_promote_retry_right_after_a_restart_waits_for_a_reading_of_the_site() {
     let run = world.run_state().id;
 
     restart_after(&mut world, 60, ALIVE);
-    world.command(OperatorCommand::Retry { run, step: Some(Step::Promote) }).expect("it is stuck");
+    world
+        .command(OperatorCommand::Retry { run, step: Some(Step::Promote), accept_doubts: Vec::new() })
+        .expect("it is stuck");
     assert_eq!(steps_sent(&world), []);
     world.run(5);
 
@@ -632,7 +635,9 @@ fn a_retried_promote_starts_nothing_new_after_a_restart() {
     world.play_until(Some(Step::Promote));
     world.fail(Step::Promote, Failure::Permanent);
     let run = world.run_state().id;
-    world.command(OperatorCommand::Retry { run, step: Some(Step::Promote) }).expect("it is stuck");
+    world
+        .command(OperatorCommand::Retry { run, step: Some(Step::Promote), accept_doubts: Vec::new() })
+        .expect("it is stuck");
     world.second();
     let input = world.inputs().pop().expect("it is tried again");
     assert!(input.start_before_ms > Some(world.now.boot_ms), "a human ordered it just now");

@@ -116,7 +116,7 @@ fn an_overdue_promote_is_stuck_and_paged_and_its_late_end_waits_for_an_operator(
     world.end(Step::Promote, 1, StepResult::Done { detail: "promoted".into(), finding: Finding::Nothing });
     assert!(is_stuck(&world, Step::Promote));
     let run = world.run_state().id;
-    world.command(OperatorCommand::Retry { run, step: None }).expect("it is stuck");
+    world.command(OperatorCommand::Retry { run, step: None, accept_doubts: Vec::new() }).expect("it is stuck");
     world.second();
 
     let input = world.inputs().pop().expect("it is run again");
@@ -213,7 +213,9 @@ fn a_route_is_not_switched_on_an_old_verification() {
     world.run(90);
     let run = world.run_state().id;
 
-    world.command(OperatorCommand::Retry { run, step: Some(Step::Route(0)) }).expect("it is stuck");
+    world
+        .command(OperatorCommand::Retry { run, step: Some(Step::Route(0)), accept_doubts: Vec::new() })
+        .expect("it is stuck");
     world.second();
 
     assert!(is_running(&world, Step::Verify), "{:?}", world.status(Step::Verify));
@@ -453,8 +455,13 @@ fn after_the_failover_this_site_is_monitored() {
 fn with_this_site_active_even_force_starts_no_other_failover() {
     let mut world = World::failing_over(policy());
     world.play_until(None);
-    let force =
-        OperatorCommand::Failover { force: true, reason: "again".into(), accept_unfenced: None, accept_loss_ms: None };
+    let force = OperatorCommand::Failover {
+        force: true,
+        reason: "again".into(),
+        accept_unfenced: None,
+        accept_loss_ms: None,
+        accept_doubts: Vec::new(),
+    };
 
     let refusal = world.command(force).expect_err("there is nowhere to fail over to");
 
@@ -480,7 +487,7 @@ fn each_step_comes_after_all_that_it_needs() {
     let steps = possible_steps(&policy().pairs[0].plan);
 
     for (n, step) in steps.iter().enumerate() {
-        for need in RunKind::Failover.row(*step).expect("the plan has it").needs {
+        for need in RunKind::Failover.row(*step).or(RunKind::Restart.row(*step)).expect("a plan has it").needs {
             let at = steps.iter().rposition(|s| s == need);
             assert!(at.is_none_or(|at| at < n), "{step} before {need}");
         }
@@ -505,7 +512,7 @@ fn a_retried_promote_pages_and_waits_if_the_site_came_back() {
     let (inputs, pages) = (world.inputs().len(), world.pages().len());
 
     let run = world.run_state().id;
-    world.command(OperatorCommand::Retry { run, step: None }).expect("it is stuck");
+    world.command(OperatorCommand::Retry { run, step: None, accept_doubts: Vec::new() }).expect("it is stuck");
     world.run(5);
 
     assert!(matches!(world.status(Step::Promote), StepStatus::Stuck { .. }), "{:?}", world.status(Step::Promote));
@@ -526,7 +533,7 @@ fn a_retried_promote_pages_and_waits_without_its_witness() {
     world.run(10);
 
     let run = world.run_state().id;
-    world.command(OperatorCommand::Retry { run, step: None }).expect("it is stuck");
+    world.command(OperatorCommand::Retry { run, step: None, accept_doubts: Vec::new() }).expect("it is stuck");
     world.run(5);
 
     assert!(matches!(world.status(Step::Promote), StepStatus::Stuck { .. }), "{:?}", world.status(Step::Promote));
@@ -541,7 +548,7 @@ fn tried_again_after(seconds: u64) -> World {
     world.run(10);
     world.sent.clear();
     let run = world.run_state().id;
-    world.command(OperatorCommand::Retry { run, step: None }).expect("it is stuck");
+    world.command(OperatorCommand::Retry { run, step: None, accept_doubts: Vec::new() }).expect("it is stuck");
     world
 }
 

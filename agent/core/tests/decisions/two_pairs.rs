@@ -31,6 +31,7 @@ impl Two {
                 reason: "both are dead".into(),
                 accept_unfenced: Some("power is off".into()),
                 accept_loss_ms: None,
+                accept_doubts: Vec::new(),
             };
             two.event(Event::Commanded { pair, by: "anna".into(), command: force, ticket: Ticket(1) });
         }
@@ -199,7 +200,7 @@ fn a_pair_stops_the_mirror_again_if_another_pair_has_restored_it() {
         assert!(matches!(two.status(OTHER, Step::Quiesce), StepStatus::Done { .. }), "not while a human is waited for");
 
         let run = two.state.durable(OTHER).and_then(|durable| durable.run.clone()).expect("it runs").id;
-        let retry = OperatorCommand::Retry { run, step: None };
+        let retry = OperatorCommand::Retry { run, step: None, accept_doubts: Vec::new() };
         two.event(Event::Commanded { pair: OTHER, by: "anna".into(), command: retry, ticket: Ticket(2) });
         two.run(1, DEAD);
 

@@ -27,8 +27,8 @@ fn no_upload_is_lost_beyond_the_loss_that_was_named() {
         interrupted.extend(played.interrupted);
     }
 
-    // The route of a pair without data is the only thing that a reroute moves. Restores have their own simulation.
-    let is_played = |kind: &RunKind| *kind != RunKind::Reroute && !kind.is_restore();
+    // The route of a pair without data is the only thing that a reroute moves. Restores and restarts have their own simulation.
+    let is_played = |kind: &RunKind| !matches!(kind, RunKind::Reroute | RunKind::Restart) && !kind.is_restore();
     for kind in RunKind::ALL.into_iter().filter(is_played).map(|kind| format!("{kind:?}")) {
         assert!(succeeded.contains(&kind), "no {kind} has succeeded");
         for site in ["Local", "Remote"] {
@@ -113,9 +113,10 @@ fn operate(world: &mut World, dice: &mut Dice) {
             accept_unfenced: Some(reason()),
             accept_loss_ms: Some(3_600_000),
             reason: None,
+            accept_doubts: Vec::new(),
         },
         (_, Some(run)) if dice.one_in(60) => OperatorCommand::Abandon { run, reason: reason() },
-        (_, Some(run)) if dice.one_in(5) => OperatorCommand::Retry { run, step: None },
+        (_, Some(run)) if dice.one_in(5) => OperatorCommand::Retry { run, step: None, accept_doubts: Vec::new() },
         (_, Some(_)) => return,
         (_, None) => match dice.below(100) {
             0..=1 => OperatorCommand::Drill { reason: reason() },

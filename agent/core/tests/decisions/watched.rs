@@ -52,8 +52,13 @@ fn no_failover_is_shown_or_can_be_started() {
     let mut world = World::healthy(watched());
 
     let view = world.view();
-    let command =
-        OperatorCommand::Failover { force: true, reason: "now".into(), accept_unfenced: None, accept_loss_ms: None };
+    let command = OperatorCommand::Failover {
+        force: true,
+        reason: "now".into(),
+        accept_unfenced: None,
+        accept_loss_ms: None,
+        accept_doubts: Vec::new(),
+    };
     let refusal = world.command(command).expect_err("there is nothing to move");
 
     assert_eq!((view.purpose, view.gates, view.automatic), (Purpose::Watch, vec![], vec![]));

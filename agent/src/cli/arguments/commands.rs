@@ -224,6 +224,9 @@ pub enum Change {
         run: String,
         /// The step [default: all stuck steps].
         step: Option<Step>,
+        /// Accept a doubt of the check of Nexus. `status` names each.
+        #[arg(long, value_name = "NAME")]
+        accept_doubt: Vec<String>,
         #[command(flatten)]
         follow: Follow,
     },
@@ -350,6 +353,9 @@ pub struct Accept {
     /// Accept a possible loss above the limit, such as 20m; `unknown` if it cannot be calculated.
     #[arg(long, value_name = "DURATION", value_parser = loss)]
     pub accept_loss: Option<u64>,
+    /// Accept a doubt of the check of Nexus. The request names each.
+    #[arg(long, value_name = "NAME")]
+    pub accept_doubt: Vec<String>,
 }
 
 /// Whether the command waits for the run.

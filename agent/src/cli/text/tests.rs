@@ -97,7 +97,6 @@ fn a_run_shows_each_step_what_it_says_and_what_moves_it_on() {
         "run nexus-1: stuck [....................] 0 of 15 steps, 800 ms",
         "fence              STUCK           700 ms  fence was refused",
         "deploy             running, try 2  500 ms  2 of 3 pods",
-        "instead of a retry, see `understudy skip --help`",
     ] {
         assert!(text.contains(part), "{part} is not in\n{text}");
     }

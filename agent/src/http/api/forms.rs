@@ -16,7 +16,7 @@ use axum::http::StatusCode;
 use axum::http::header::{LOCATION, SET_COOKIE};
 use axum::response::{IntoResponse, Response};
 use understudy_core::{
-    ASK_AGAIN_MINUTES, Consents, LossBound, NO_REASON, OperatorCommand, PairName, PairView, Request,
+    ASK_AGAIN_MINUTES, Consents, Doubt, LossBound, NO_REASON, OperatorCommand, PairName, PairView, Request,
 };
 use understudy_probes::clock;
 
@@ -104,6 +104,9 @@ fn command_of(fields: &Fields, request: &Request, language: Language) -> Result<
     if consents.needs_reason() && reason.is_empty() {
         return Err(language.missing_reason());
     }
+    if !request.doubts.is_empty() && fields.get("doubts") != "yes" {
+        return Err(language.missing_doubts());
+    }
     let accept_loss_ms = match consents.loss.map(LossBound::as_consent) {
         Some((word, _)) if !fields.get("loss").eq_ignore_ascii_case(&word) => return Err(language.missing_loss()),
         accepted => accepted.map(|(_, ms)| ms),
@@ -112,6 +115,7 @@ fn command_of(fields: &Fields, request: &Request, language: Language) -> Result<
         request: request_id,
         accept_unfenced: consents.unfenced.then(|| reason.clone()),
         accept_loss_ms,
+        accept_doubts: Doubt::names(&request.doubts),
         reason: Some(reason)
             .filter(|reason| !reason.is_empty() && (!consents.unfenced || consents.loss == Some(LossBound::Infinite))),
     })
@@ -186,6 +190,7 @@ mod tests {
             accept_unfenced: unfenced.map(str::to_owned),
             accept_loss_ms: loss_ms,
             reason: reason.map(str::to_owned),
+            accept_doubts: Vec::new(),
         };
 
         assert_eq!(command("answer=approve", &request()), Ok(approve(None, None, None)));

@@ -2,8 +2,8 @@
 
 use maud::{Markup, html};
 use understudy_core::{
-    Concern, DrillState, DrillStatus, Mode, NO_REASON, OperatorCommand, PairView, Phase, Purpose, Role, Run, Step,
-    Verdict,
+    Concern, Doubt, DrillState, DrillStatus, Mode, NO_REASON, OperatorCommand, PairView, Phase, Purpose, Role, Run,
+    Step, Verdict,
 };
 use understudy_words::text::one_line;
 
@@ -18,6 +18,7 @@ const HOURS: [u64; 4] = [1, 2, 8, 24];
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Action {
     Retry,
+    AcceptDoubts,
     Skip,
     Abandon,
     Return,
@@ -35,8 +36,9 @@ pub enum Action {
 }
 
 /// Each action with its name in addresses.
-const NAMES: [(Action, &str); 15] = [
+const NAMES: [(Action, &str); 16] = [
     (Action::Retry, "retry"),
+    (Action::AcceptDoubts, "accept-doubts"),
     (Action::Skip, "skip"),
     (Action::Abandon, "abandon"),
     (Action::Return, "return"),
@@ -65,13 +67,15 @@ impl Action {
 
     /// Whether it belongs to the open run.
     pub(super) fn is_of_run(self) -> bool {
-        matches!(self, Self::Retry | Self::Skip | Self::Abandon)
+        matches!(self, Self::Retry | Self::AcceptDoubts | Self::Skip | Self::Abandon)
     }
 
     /// The action that sends `order`, if the web UI has one.
     pub(super) fn of_order(order: &OperatorCommand) -> Option<Self> {
         Some(match order {
-            OperatorCommand::Retry { .. } => Self::Retry,
+            OperatorCommand::Retry { accept_doubts, .. } if accept_doubts.is_empty() => Self::Retry,
+            OperatorCommand::Retry { .. } => Self::AcceptDoubts,
+            OperatorCommand::Abandon { .. } => Self::Abandon,
             OperatorCommand::Return { .. } => Self::Return,
             OperatorCommand::Repair { .. } => Self::Repair,
             OperatorCommand::Drill { .. } => Self::Drill,
@@ -88,6 +92,7 @@ impl Action {
         let has = |concern| pair.protection.reasons.contains(&concern);
         match self {
             Self::Retry => stuck(pair).is_some(),
+            Self::AcceptDoubts => !doubts(pair).is_empty(),
             Self::Skip => stuck(pair).is_some_and(|(run, step)| run.may_be_skipped(step)),
             Self::Abandon => open_run(pair).is_some_and(|run| run.phase == Phase::Forward && !run.is_preparing()),
             Self::Return => {
@@ -122,16 +127,22 @@ impl Action {
         let reason = if reason.is_empty() { NO_REASON } else { reason }.to_owned();
         let for_ms = hours.map(|hours| hours.saturating_mul(HOUR_MS));
         Some(match self {
-            Self::Retry => {
-                stuck(pair).map(|(run, step)| OperatorCommand::Retry { run: run.id.clone(), step: Some(step) })?
+            Self::Retry | Self::AcceptDoubts => {
+                let accept_doubts = if self == Self::Retry { Vec::new() } else { Doubt::names(doubts(pair)) };
+                let (run, step) = stuck(pair)?;
+                OperatorCommand::Retry { run: run.id.clone(), step: Some(step), accept_doubts }
             }
             Self::Skip => stuck(pair).map(|(run, step)| OperatorCommand::Skip { run: run.id.clone(), step, reason })?,
             Self::Abandon => OperatorCommand::Abandon { run: open_run(pair)?.id.clone(), reason },
             Self::Return => OperatorCommand::Return { reason },
             Self::Stay => OperatorCommand::Stay { reason },
-            Self::Force => {
-                OperatorCommand::Failover { force: true, reason, accept_unfenced: None, accept_loss_ms: None }
-            }
+            Self::Force => OperatorCommand::Failover {
+                force: true,
+                reason,
+                accept_unfenced: None,
+                accept_loss_ms: None,
+                accept_doubts: Vec::new(),
+            },
             Self::LiftDenial => OperatorCommand::Unblock,
             Self::Repair => OperatorCommand::Repair { reason, dry_run: false },
             Self::Drill => OperatorCommand::Drill { reason },
@@ -148,6 +159,7 @@ impl Action {
         let (from, to) = old_and_new_site(pair, language);
         match self {
             Self::Retry => language.do_retry().into(),
+            Self::AcceptDoubts => language.do_accept_doubts().into(),
             Self::Skip => language.do_skip().into(),
             Self::Abandon => language.do_abandon().into(),
             Self::Return => language.do_return(from),
@@ -170,6 +182,7 @@ impl Action {
         let step = stuck(pair).map_or(String::new(), |(_, step)| language.step_name(step));
         match self {
             Self::Retry => language.retry_effect(step),
+            Self::AcceptDoubts => language.accept_doubts_effect(language.reported(&Doubt::describe(doubts(pair)))),
             Self::Skip => language.skip_effect(step),
             Self::Abandon if open_run(pair).is_some_and(|run| run.kind.is_restore() && run.is_past_no_return()) => {
                 language.abandon_restore_effect().into()
@@ -213,6 +226,11 @@ fn stuck(pair: &PairView) -> Option<(&Run, Step)> {
     Some((run, run.stuck().find(|step| !run.is_cancelled_by(*step))?))
 }
 
+/// The doubts that the stuck step has.
+fn doubts(pair: &PairView) -> &[Doubt] {
+    stuck(pair).map_or(&[], |(run, _)| &run.doubts)
+}
+
 /// Whether a planned move by promotion has brought the service here.
 fn has_swapped(pair: &PairView) -> bool {
     pair.role == Role::AtLocal && pair.run.as_ref().is_some_and(|run| run.kind.swaps_roles())
@@ -221,7 +239,8 @@ fn has_swapped(pair: &PairView) -> bool {
 /// Changes whenever a confirmation that was shown before would no longer be true.
 pub fn situation(pair: &PairView) -> String {
     let run = open_run(pair).map(|run| format!("{}/{}", run.id, run.is_past_no_return())).unwrap_or_default();
-    format!("{}/{run}/{}", pair.epoch, stuck(pair).map(|(_, step)| step.to_string()).unwrap_or_default())
+    let step = stuck(pair).map(|(_, step)| step.to_string()).unwrap_or_default();
+    format!("{}/{run}/{step}{}", pair.epoch, Doubt::names(doubts(pair)).concat())
 }
 
 /// A link to the confirmation of each action. With `has_main` the first stands out.
@@ -246,7 +265,10 @@ pub fn confirmation(pair: &PairView, action: Action, reader: &Reader) -> String 
     let path = action.path(pair);
     let back = reader.link(&format!("/pairs/{}", pair.name));
     let title = action.label(pair, language);
-    let takes_reason = !matches!(action, Action::Retry | Action::LiftDenial | Action::Resume | Action::EndSilence);
+    let takes_reason = !matches!(
+        action,
+        Action::Retry | Action::AcceptDoubts | Action::LiftDenial | Action::Resume | Action::EndSilence
+    );
     let card = html! {
         div.card.narrow {
             div.line { strong { (pair.name) } (badge(pair.protection.state, language)) }

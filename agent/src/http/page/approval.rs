@@ -88,6 +88,9 @@ fn form(pair: &PairView, request: &Request, action: &str, reader: &Reader) -> Ma
                     span { (one_line(&language.accept_unfenced(old_and_new_site(pair, language).0))) }
                 }
             }
+            @if !request.doubts.is_empty() {
+                label.check { input type="checkbox" name="doubts" value="yes" required; span { (language.accept_doubts()) } }
+            }
             label { (one_line(&why)) textarea name="reason" rows="1" required[consents.needs_reason()] {} }
             div.buttons {
                 button.main type="submit" name="answer" value="approve" { (language.approve()) }

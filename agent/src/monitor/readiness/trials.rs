@@ -1,8 +1,9 @@
 //! Runs the preflight checks periodically.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::{Notify, Semaphore, watch};
 use understudy_actions::preflight;
 use understudy_config::CheckResult;
 use understudy_core::{Event, PairId};
@@ -20,7 +21,14 @@ static AT_ONCE: Semaphore = Semaphore::const_new(2);
 /// Tries everything of a pair, and tells the loop what a failover would stop at.
 ///
 /// - `asked`: changes when an operator wants a pair with a fault to be tried at once.
-pub async fn renew(pair: PairId, resources: PairResources, inbox: Inbox, mut asked: watch::Receiver<()>) {
+/// - `changed`: is notified when the last result is known to be outdated.
+pub async fn renew(
+    pair: PairId,
+    resources: PairResources,
+    inbox: Inbox,
+    mut asked: watch::Receiver<()>,
+    changed: Arc<Notify>,
+) {
     loop {
         asked.mark_unchanged();
         let broken = broken(&tried(&resources).await);
@@ -29,6 +37,7 @@ pub async fn renew(pair: PairId, resources: PairResources, inbox: Inbox, mut ask
         tokio::select! {
             () = tokio::time::sleep(if is_broken { WHILE_BROKEN } else { EVERY }) => {}
             Ok(()) = asked.changed(), if is_broken => {}
+            () = changed.notified() => {}
         }
     }
 }

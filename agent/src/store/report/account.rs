@@ -254,6 +254,7 @@ impl Account {
             published_after_ms: state.noted(Step::Verify, &understudy_core::note::PUBLISHED_AFTER_MS),
             evidence_sha256: evidence_digest(approved.unwrap_or(&state.evidence)),
             answers: self.answers,
+            accepted_doubts: state.accepted_doubts.clone(),
             timeline: self.timeline,
             sites: self.range.sites,
             pair: self.range.pair,

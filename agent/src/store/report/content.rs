@@ -3,8 +3,8 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 use understudy_core::{
-    Answer, Authority, CopyStatus, FenceOutcome, ImagePoint, LossBound, PairName, RequestId, RunId, RunKind, SiteNames,
-    Step, Writes,
+    AcceptedDoubt, Answer, Authority, CopyStatus, FenceOutcome, ImagePoint, LossBound, PairName, RequestId, RunId,
+    RunKind, SiteNames, Step, Writes,
 };
 
 use super::lost::LostArtifacts;
@@ -62,6 +62,9 @@ pub struct Report {
     pub evidence_sha256: String,
     /// Who answered what.
     pub answers: Vec<Answered>,
+    /// Who accepted which doubt.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub accepted_doubts: Vec<AcceptedDoubt>,
     /// Everything of the pair from the first sign to the end.
     pub timeline: Vec<Moment>,
 }

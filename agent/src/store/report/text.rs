@@ -79,6 +79,9 @@ impl Report {
             (language.began(), date_time(self.started_wall_ms), ""),
             (language.authority(), language.authority_words(&self.authority), ""),
         ];
+        facts.extend(self.accepted_doubts.iter().map(|one| {
+            (language.doubt(), language.doubt_accepted_by(language.person(&one.by)), one.doubt.text.as_str())
+        }));
         facts.extend(self.warnings.iter().map(|warning| (language.warning(), String::new(), warning.as_str())));
         facts.extend(self.old_site.map(|old| (language.state_two_writers(), self.two_writers(old, language), "")));
         let published = self.published_after_ms.map(|ms| language.part_of_verify(language.length(ms)));

@@ -3,7 +3,9 @@
 //! `error`: wake someone. `warn`: look at it today. `info`: what happened. `debug`: what has no consequence by itself.
 
 use tracing::{debug, error, info, warn};
-use understudy_core::{AlertSeverity, Answer, Ending, FenceOutcome, Record, Role, SiteNames, StepResult, Verdict};
+use understudy_core::{
+    AlertSeverity, Answer, Doubt, Ending, FenceOutcome, Record, Role, SiteNames, StepResult, Verdict,
+};
 use understudy_words::records::{proof_words, witness_words};
 use understudy_words::sites::{from, role};
 
@@ -64,6 +66,9 @@ pub fn line(record: &Record, sites: &SiteNames) {
         Record::Noted { run, step, key, .. } => debug!(pair, %run, %step, key, "noted"),
         Record::Outcome { run, step, attempt, result, again_ms, .. } => match (result, again_ms) {
             (StepResult::Done { detail, .. }, _) => info!(pair, %run, %step, attempt, detail, "step done"),
+            (StepResult::Doubted { doubts, .. }, _) => {
+                warn!(pair, %run, %step, attempt, cause = Doubt::describe(doubts), "step has doubts");
+            }
             (StepResult::Failed { message, .. }, Some(_)) => {
                 warn!(pair, %run, %step, attempt, cause = message, "step failed, will be tried again");
             }
@@ -76,6 +81,9 @@ pub fn line(record: &Record, sites: &SiteNames) {
         Record::Skipped { run, step, by, reason, .. } => warn!(pair, %run, %step, by, cause = reason, "step skipped"),
         Record::UnfencedAccepted { run, consent, .. } => {
             warn!(pair, %run, by = consent.by, cause = consent.reason, "unconfirmed fence accepted");
+        }
+        Record::DoubtsAccepted { run, by, doubts, .. } => {
+            warn!(pair, %run, by, cause = Doubt::describe(doubts), "doubts accepted");
         }
         Record::RunStopping { run, why, .. } => warn!(pair, %run, cause = why, "run is cancelled"),
         Record::RunEnded { run, ending, .. } => ended(pair, run.as_str(), ending),

@@ -962,12 +962,6 @@ verify-nothing:
     'route_check: { resolvers: [''192.0.2.53:53''], expect: [10.2.0.20] }': 'route_check: { authoritative: [''10.2.0.53:53''], expect: [10.2.0.20], name: nexus.example.net }'
   says:
     - '27: error: pairs[0].verify: verify has nothing to check; add http, or nexus to the pair'
-verify-without-an-artifact:
-  change:
-    'credentials: { user: admin, password: ''file:@DIR@/secrets/nexus-password'' }': "credentials: { user: admin, password: 'file:@DIR@/secrets/nexus-password' }\n      node_id: NODE-A"
-    'artifacts: [{ path: releases/app.jar, sha256: 9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08 }]': 'repositories: [releases]'
-  says:
-    - '33: warning: pairs[0].verify.artifacts: no known artifact is verified, so that lost data may go undetected; add one with its sha256'
 veto-too-short:
   change:
     'credentials: { user: admin, password: ''file:@DIR@/secrets/nexus-password'' }': "credentials: { user: admin, password: 'file:@DIR@/secrets/nexus-password' }\n      node_id: NODE-A"

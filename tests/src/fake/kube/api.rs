@@ -114,11 +114,14 @@ fn stream(server: &Server, request: &mut Request<Incoming>) -> Answer {
         (Some("portforward"), Some(port)) => Stream::Port(port),
         _ => return Refusal::bad_request("neither exec nor portforward").answer(),
     };
-    let Some(nexus) = *server.nexus.lock().expect("no panic while held") else {
+    let Some(nexus) = server.nexus.lock().expect("no panic while held").clone() else {
         return Refusal::bad_request("no pod has a port").answer();
     };
+    if wanted == Stream::Program && request.uri().query().is_some_and(|query| query.contains("frozen.marker")) {
+        nexus.volume().write(|content| content.frozen_marker = false);
+    }
     let connection = streams::connection(request);
-    streams::open(wanted, connection, request.headers(), nexus)
+    streams::open(wanted, connection, request.headers(), nexus.address())
 }
 
 fn identify(server: &Server, header: &str) -> Result<Identity, Refusal> {

@@ -41,6 +41,7 @@ use self::tls::{Authority, TlsError};
 use super::effects::Ledger;
 use super::port::{Handler, Port};
 use super::web;
+use crate::fake::nexus::Nexus;
 
 /// How long things take. The defaults are shortened; the measured times are in the comments.
 #[derive(Debug, Clone, Copy)]
@@ -108,7 +109,7 @@ pub(super) struct Server {
     running: watch::Sender<bool>,
     booted: Mutex<Instant>,
     /// The target of every port-forward.
-    nexus: Mutex<Option<SocketAddr>>,
+    nexus: Mutex<Option<Arc<Nexus>>>,
 }
 
 impl Server {
@@ -168,7 +169,7 @@ impl Kube {
     }
 
     /// Forwards the ports of every pod to this Nexus.
-    pub fn forward_to(&self, nexus: SocketAddr) {
+    pub fn forward_to(&self, nexus: Arc<Nexus>) {
         *self.server.nexus.lock().expect("no panic while held") = Some(nexus);
     }
 

@@ -144,6 +144,10 @@ async fn route(process: &Process, version: Version, request: Request<Incoming>) 
             Caller::Admin => create_repository(process, request).await,
             _ => forbidden(),
         },
+        ("PUT", "rest/v1/security/users/admin/change-password") => match caller {
+            Caller::Admin => change_password(process, request).await,
+            _ => forbidden(),
+        },
         ("GET", "metrics/ping") => metrics(caller, StatusCode::OK, "pong\n"),
         // At least one check always fails on a small machine.
         ("GET", "metrics/healthcheck") => metrics(caller, StatusCode::INTERNAL_SERVER_ERROR, "{}"),
@@ -339,6 +343,16 @@ fn asset(host: &str, repository: &str, format: &str, path: &str, artifact: &Arti
         "uploader": "admin",
         "fileSize": artifact.length,
     })
+}
+
+async fn change_password(process: &Process, request: Request<Incoming>) -> Answer {
+    let body = web::collect(request.into_body()).await.unwrap_or_default();
+    let state = process.lock();
+    if state.is_frozen() {
+        return empty(StatusCode::INTERNAL_SERVER_ERROR);
+    }
+    state.volume.write(|content| content.admin_password = String::from_utf8_lossy(&body).into_owned());
+    empty(StatusCode::NO_CONTENT)
 }
 
 async fn create_repository(process: &Process, request: Request<Incoming>) -> Answer {

@@ -26,7 +26,7 @@ async fn an_image_that_a_return_has_partly_overwritten_is_not_promoted() {
     let site = Site::with(&["rbd/data"]);
     site.write("rbd/data/understudy.state", "overwriting:rbd/data");
 
-    let message = permanent(look_at(&site).await);
+    let Err(StepError::Damaged(message)) = look_at(&site).await else { panic!("it counts as damage") };
 
     assert!(message.starts_with("a return or a restore has partly overwritten rbd/data"), "{message}");
 }

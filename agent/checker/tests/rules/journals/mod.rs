@@ -67,7 +67,13 @@ pub fn forced() -> Journal {
 }
 
 pub fn force(accept_unfenced: Option<String>) -> OperatorCommand {
-    OperatorCommand::Failover { force: true, reason: "Ceph is lost".into(), accept_unfenced, accept_loss_ms: None }
+    OperatorCommand::Failover {
+        force: true,
+        reason: "Ceph is lost".into(),
+        accept_unfenced,
+        accept_loss_ms: None,
+        accept_doubts: Vec::new(),
+    }
 }
 
 /// A failover that is cancelled after the quiesce, because the active site is up again.

@@ -70,7 +70,7 @@ fn give_command(simulation: &mut Simulation, random: &mut Random, site: Site) {
     let _answer = match (random.below(8), run) {
         (0..=3, _) if simulation.world.request().is_some() => simulation.approve(),
         (0, _) => simulation.declare(site),
-        (1..=3, Some(run)) => simulation.command(OperatorCommand::Retry { run, step: None }),
+        (1..=3, Some(run)) => simulation.command(OperatorCommand::Retry { run, step: None, accept_doubts: Vec::new() }),
         (4 | 5, Some(run)) => simulation.command(OperatorCommand::Abandon { run, reason }),
         (1, None) => simulation.command(OperatorCommand::Drill { reason }),
         (2, None) => simulation.command(OperatorCommand::Switchover { reason, at_wall_ms: None, promote: false }),

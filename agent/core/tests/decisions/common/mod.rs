@@ -276,6 +276,7 @@ impl World {
             accept_unfenced: Some("power is off, says Bo".into()),
             accept_loss_ms: None,
             reason: None,
+            accept_doubts: Vec::new(),
         })
     }
 
@@ -320,7 +321,13 @@ impl World {
     /// Forces a failover, accepting the given loss.
     pub fn force(&mut self, accept_loss_ms: Option<u64>) -> Result<String, Refusal> {
         let accept_unfenced = Some("power is off, says Bo".into());
-        self.command(OperatorCommand::Failover { force: true, reason: "go on".into(), accept_unfenced, accept_loss_ms })
+        self.command(OperatorCommand::Failover {
+            force: true,
+            reason: "go on".into(),
+            accept_unfenced,
+            accept_loss_ms,
+            accept_doubts: Vec::new(),
+        })
     }
 
     /// The steps that the core has started and that have no result yet.
@@ -423,7 +430,13 @@ impl World {
         world.run(20);
         let request = world.request().expect("it is open").id;
         world
-            .command(OperatorCommand::Approve { request, accept_unfenced: None, accept_loss_ms: None, reason: None })
+            .command(OperatorCommand::Approve {
+                request,
+                accept_unfenced: None,
+                accept_loss_ms: None,
+                reason: None,
+                accept_doubts: Vec::new(),
+            })
             .expect("it is good");
         world.second();
         world.done(Step::Fence);
@@ -483,7 +496,13 @@ pub fn down_and_asked() -> World {
 
 /// An approval that accepts no extra risk.
 pub fn approve(request: RequestId) -> OperatorCommand {
-    OperatorCommand::Approve { request, accept_unfenced: None, accept_loss_ms: None, reason: None }
+    OperatorCommand::Approve {
+        request,
+        accept_unfenced: None,
+        accept_loss_ms: None,
+        reason: None,
+        accept_doubts: Vec::new(),
+    }
 }
 
 /// A restore that tries Nexus on `point` first.

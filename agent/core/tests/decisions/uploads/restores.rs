@@ -42,7 +42,17 @@ fn restores_and_takeovers_lose_only_what_was_accepted() {
 
     let mishaps = ["crash", "old journal", "empty journal", "abandoned", "takeover after an outage"];
     let in_each_step = mishaps.iter().flat_map(|what| STEPS.map(|step| format!("{what} in {step}")));
-    let others = ["Restore", "RestoreUnchecked", "undone", "run again", "outdated", "stepped back", "chosen"];
+    let others = [
+        "Restore",
+        "RestoreUnchecked",
+        "undone",
+        "run again",
+        "outdated",
+        "stepped back",
+        "chosen",
+        "Restart",
+        "doubt accepted",
+    ];
     let missing: Vec<_> = in_each_step.chain(others.map(String::from)).filter(|one| !seen.contains(one)).collect();
     assert!(missing.is_empty(), "never played: {missing:?}");
 }
@@ -72,6 +82,8 @@ struct Story {
     /// The active site is lost for good in this step of a restore.
     fatal_step: Option<Step>,
     is_site_lost: bool,
+    /// The journal has never lost a record.
+    knows_all: bool,
     /// The steps and the recovery point that the daemon is working on.
     working: Vec<StepInput>,
     taking: Option<RecoveryPoint>,
@@ -99,6 +111,7 @@ impl Story {
             is_calm: false,
             fatal_step: STEPS.get(usize::try_from(seed % 10).unwrap()).copied(),
             is_site_lost: false,
+            knows_all: true,
             working: Vec::new(),
             taking: None,
             backup: (world.journal.len(), None),
@@ -144,8 +157,13 @@ impl Story {
         match durable.open_run() {
             Some(run) if !self.paged.contains(&run.id) => Err(format!("a run neither ends nor pages: {run:?}")),
             _ if !self.site.serves() && !is_reported => Err("Nexus is down, and nobody is told".into()),
+            None if self.knows_all && self.site.is_stopped_for_nothing() => Err("Nexus is left stopped".into()),
             None if self.site.is_down && durable.role == Role::AtRemote && durable.seen_alive => {
-                durable.request.as_ref().map(drop).ok_or("the site is lost, and no failover is requested".into())
+                let advice = self.world.view().protection.advice.unwrap_or_default();
+                match durable.request.is_some() || advice.contains("no older point is left") {
+                    true => Ok(()),
+                    false => Err(format!("the site is lost, and no failover is requested: {advice}")),
+                }
             }
             _ => Ok(()),
         }
@@ -178,6 +196,7 @@ impl Story {
         if length < self.world.journal.len() {
             self.check_journal()?;
             self.world.journal.truncate(length);
+            self.knows_all = false;
             self.backup.0 = self.backup.0.min(length);
             // Only the journal knows of drills.
             self.site.drilled = None;
@@ -226,11 +245,19 @@ impl Story {
         let open = self.world.durable().open_run().filter(|run| !run.is_preparing()).map(|run| run.id.clone());
         let command = match (self.dice.below(100), request, open) {
             (0..=9, Some(request), _) => return self.approve(request),
+            // After a failed clone, the way to serve is to choose a point again.
+            (10..=40, None, None)
+                if let Some(order @ OperatorCommand::UsePoint { .. }) = self.world.view().protection.order =>
+            {
+                order
+            }
             _ if self.is_calm => return,
             (10..=12, ..) => OperatorCommand::UsePoint { reason: reason(), point },
             (13..=15, ..) => OperatorCommand::Pin { reason: reason(), point, pinned: self.dice.one_in(2) },
             (16..=17, _, Some(run)) => OperatorCommand::Abandon { run, reason: reason() },
-            (18..=40, _, Some(run)) => OperatorCommand::Retry { run, step: None },
+            (18..=40, _, Some(run)) => {
+                OperatorCommand::Retry { run, step: None, accept_doubts: Doubt::names(&self.world.run_state().doubts) }
+            }
             (16..=18, _, None) => OperatorCommand::Drill { reason: reason() },
             (19..=26, _, None) => return self.restore(point),
             _ => return,
@@ -267,6 +294,7 @@ impl Story {
             accept_unfenced: reason.clone(),
             accept_loss_ms,
             reason,
+            accept_doubts: Doubt::names(&request.doubts),
         };
         if self.world.command(command).is_ok() {
             self.approved = Some(request);
@@ -326,6 +354,7 @@ impl Story {
                 }
             }
             Record::RunStopping { why, .. } if why.contains("more than was accepted") => self.saw("outdated"),
+            Record::DoubtsAccepted { .. } => self.saw("doubt accepted"),
             Record::PointChosen { point: Some(_), by: None, .. } => self.saw("stepped back"),
             _ => {}
         }
@@ -382,6 +411,16 @@ impl Story {
             self.site.check_release(self.approved.as_ref().ok_or("nobody has approved")?)?;
         }
         let world = &mut self.world;
+        if step == Step::ShutDown && !self.site.is_down {
+            world.note(step, note::DELETED.key(), "Nexus");
+        }
+        // Each third point lacks an artifact.
+        let is_doubted = run.cloned_point().is_some_and(|point| point.taken_ms / 1000 % 3 == 0);
+        if step == Step::Check && is_doubted && run.accepted_doubts.is_empty() {
+            let doubts = vec![Doubt { name: "sample".into(), text: "an artifact is missing".into() }];
+            world.end(step, world.status(step).attempt(), StepResult::Doubted { detail: String::new(), doubts });
+            return Ok(true);
+        }
         match if mishap == 0 {
             Progress::Failed(Failure::Permanent)
         } else {
@@ -401,7 +440,7 @@ impl Story {
             }
             Progress::Damaged(point) => {
                 world.note(step, note::DAMAGED.key(), &point.to_string());
-                world.fail(step, Failure::Permanent);
+                world.fail(step, Failure::Damaged);
             }
             Progress::Failed(failure) => world.fail(step, failure),
         }

@@ -96,6 +96,7 @@ async fn an_approver_answers_the_question_in_his_own_name() {
         accept_unfenced: Some("no power".into()),
         accept_loss_ms: None,
         reason: None,
+        accept_doubts: Vec::new(),
     };
     assert_eq!(daemon.commands(), [("nexus".into(), "token annie".into(), command)]);
 }

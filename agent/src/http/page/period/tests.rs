@@ -45,7 +45,14 @@ impl Year {
 
     fn run(&mut self, minute: i64, kind: RunKind, by: &str, ending: Ending) {
         let (id, step) = (RunId::from(format!("nexus-{}", self.seq).as_str()), Step::Check);
-        let steps = vec![StepEntry { step, began: None, unsure: None, unended: false, status: StepStatus::Pending }];
+        let steps = vec![StepEntry {
+            step,
+            began: None,
+            unsure: None,
+            unended: false,
+            status: StepStatus::Pending,
+            data_fault: None,
+        }];
         let authority = Authority::Commanded { by: by.into(), reason: "as planned".into() };
         let run = Run { id: id.clone(), kind, authority, steps, started: self.now(minute, 0), ..samples::run() };
         self.add(minute, 0, Record::RunStarted { pair: pair(), run: Box::new(run) });

@@ -99,6 +99,11 @@ impl ActiveSite {
         !self.is_down && !self.is_nexus_stopped && !self.image.is_damaged
     }
 
+    /// Whether Nexus could run, and does not (L6).
+    pub fn is_stopped_for_nothing(&self) -> bool {
+        self.is_nexus_stopped && !self.is_down && !self.is_marked
+    }
+
     pub fn upload(&mut self, now_ms: i64) {
         if self.serves() {
             self.image.uploads.insert(now_ms);

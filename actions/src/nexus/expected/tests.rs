@@ -1,0 +1,127 @@
+use std::sync::Arc;
+
+use secrecy::ExposeSecret;
+use tempfile::{NamedTempFile, TempDir};
+use understudy_core::Step;
+
+use super::*;
+use crate::testing::nexus::{FakeNexus, sha256};
+use crate::testing::{context, pair, secret_file};
+
+const MINUTE: i64 = 60_000;
+
+#[tokio::test]
+async fn a_point_must_have_what_production_had_at_its_time() {
+    let mut site = Production::with("").await;
+    site.nexus.put("maven-releases/a/1/old.jar", "old", 1);
+    site.nexus.put("maven-releases/a/maven-metadata.xml", "generated", 1);
+    site.nexus.put("dr-canary/understudy/nexus/c1", "canary", 1);
+    site.read(10).await;
+    site.read(20).await;
+    site.nexus.inside().files.clear();
+    site.nexus.put("maven-releases/a/2/new.jar", "new", 2);
+
+    site.read(30).await;
+
+    let table: [(i64, &[&str]); 6] =
+        [(10, &[]), (15, &["old.jar"]), (25, &[]), (31, &["new.jar"]), (140, &["new.jar"]), (160, &[])];
+    for (minute, expected) in table {
+        assert_eq!(site.sample_at(minute), expected, "minute {minute}");
+    }
+}
+
+#[tokio::test]
+async fn a_replaced_artifact_is_followed_and_one_that_production_has_broken_is_left_out() {
+    let mut site = Production::with("").await;
+    site.nexus.put("maven-releases/a.jar", "first", 1);
+    site.nexus.put_broken("maven-releases/b.jar", 1);
+    site.read(10).await;
+    site.read(20).await;
+    site.nexus.put("maven-releases/a.jar", "second", 2);
+
+    site.read(30).await;
+
+    let expected = Expected::load(&site.ctx);
+    let digests =
+        |minute| expected.sample_at(&site.ctx, minute * MINUTE).map(|one| one.sha256.clone()).collect::<Vec<_>>();
+    assert_eq!((digests(15), digests(35)), (vec![sha256(b"first")], vec![sha256(b"second")]));
+}
+
+#[tokio::test]
+async fn a_sampled_artifact_is_downloaded_only_once() {
+    let mut site = Production::with("").await;
+    site.nexus.put("maven-releases/a.jar", "first", 1);
+
+    for minute in 0..5 {
+        site.read(minute).await;
+    }
+
+    // Downloads count against the licence, and keep clean-up policies from deleting the file.
+    assert_eq!(site.nexus.inside().asked.iter().filter(|path| path.starts_with("/repository/")).count(), 1);
+}
+
+#[tokio::test]
+async fn the_loss_of_a_configured_artifact_is_reported_once_and_later_points_need_not_have_it() {
+    let path = "maven-releases/a.jar";
+    let mut site = Production::with(&format!("artifacts: [{{ path: {path}, sha256: {} }}]", sha256(b"a"))).await;
+    site.nexus.put(path, "a", 1);
+    assert_eq!(site.read(10).await, Sampling::Unchanged);
+    site.nexus.inside().files.clear();
+
+    assert_eq!([site.read(20).await, site.read(30).await], [Sampling::Changed, Sampling::Unchanged]);
+
+    let expected = Expected::load(&site.ctx);
+    assert_eq!([15, 25].map(|minute| expected.was_lost(path, Some(minute * MINUTE))), [false, true]);
+    site.nexus.put(path, "a", 1);
+    assert_eq!(site.read(40).await, Sampling::Changed);
+}
+
+#[tokio::test]
+async fn only_a_password_that_production_has_accepted_is_kept_and_never_in_plain_text() {
+    let mut site = Production::with("").await;
+    site.read(10).await;
+    assert!(passwords::earlier(&site.ctx).is_empty());
+
+    std::fs::write(site.password.path(), "a typo").unwrap();
+    assert_eq!(site.read(20).await, Sampling::Refused);
+    std::fs::write(site.password.path(), "the new one").unwrap();
+
+    let earlier = passwords::earlier(&site.ctx);
+    assert_eq!(earlier.iter().map(ExposeSecret::expose_secret).collect::<Vec<_>>(), ["right"]);
+    let stored = std::fs::read(site.ctx.state.join(passwords::file("nexus"))).unwrap();
+    assert!(!stored.windows(5).any(|part| part == b"right"));
+}
+
+struct Production {
+    nexus: FakeNexus,
+    ctx: ReadContext,
+    sampler: Sampler,
+    password: NamedTempFile,
+    _files: (NamedTempFile, TempDir),
+}
+
+impl Production {
+    async fn with(verify: &str) -> Self {
+        let nexus = FakeNexus::start().await;
+        let (password, key, state) = (secret_file("right"), secret_file(&"k".repeat(32)), tempfile::tempdir().unwrap());
+        let place = format!("{{ url: '{}' }}", nexus.url());
+        let pair = pair(&format!(
+            "nexus: {{ primary: {place}, standby: {place}, public: {place}, credentials: {{ user: admin, password: 'file:{}' }} }}, \
+             restore: {{ bundle: /nowhere, capture: {{ encryption_key: 'file:{}' }} }}, verify: {{ {verify} }}",
+            password.path().display(),
+            key.path().display()
+        ));
+        let ctx = ReadContext { state: state.path().into(), ..context(pair, Step::Check, &Arc::default()).read };
+        Self { nexus, sampler: Sampler::open(&ctx), ctx, password, _files: (key, state) }
+    }
+
+    async fn read(&mut self, minute: i64) -> Sampling {
+        self.sampler.read(&self.ctx, minute * MINUTE).await.unwrap()
+    }
+
+    /// The names of the files, according to what is stored.
+    fn sample_at(&self, minute: i64) -> Vec<String> {
+        let name = |one: &Sampled| one.path.rsplit('/').next().unwrap().to_owned();
+        Expected::load(&self.ctx).sample_at(&self.ctx, minute * MINUTE).map(name).collect()
+    }
+}

@@ -1,0 +1,52 @@
+//! What follows for a Nexus that a run has left stopped at the active site: a restart, or a restore that finishes its image (L6).
+
+use std::time::Duration;
+
+use crate::detect::PairContext;
+use crate::model::{
+    NO_REASON, Notes, OperatorCommand, RecoveryPoint, Routed, Step, Verdict, VolumeState, Writes, millis, note,
+};
+
+/// What the offered consent allows for beside the start of Nexus: a scan of several terabytes, and a graceful stop.
+const UNTIL_STOPPED: Duration = Duration::from_secs(1800);
+
+impl PairContext<'_> {
+    /// Whether a reading shows that the site answers, that its image has no mark, and that users are not routed here (X9).
+    pub(super) fn is_restart_due(&self) -> bool {
+        if self.durable.stopped.is_empty() || self.watch.hold.is_some() || self.watch.verdict == Verdict::Blind {
+            return false;
+        }
+        // The end of a run makes the volume at this site unknown, until a later reading.
+        let is_after_run = self.durable.volumes.local != VolumeState::Unknown;
+        self.sites().is_some_and(|sites| {
+            is_after_run
+                && sites.remote.volume == VolumeState::Mirrored
+                && sites.route != Routed::Here
+                && sites.local.nexus != Writes::Accepted
+                && self.is_storage_up()
+        })
+    }
+
+    /// The restore that finishes a partly overwritten image at a site that is up, as a command line and as the API takes it.
+    pub(crate) fn restore_to_finish(&self) -> Option<(String, OperatorCommand)> {
+        let is_marked =
+            self.sites().is_some_and(|sites| matches!(sites.remote.volume, VolumeState::Overwritten { .. }));
+        if !is_marked || self.watch.hold.is_some() || !self.is_storage_up() || self.durable.open_run().is_some() {
+            return None;
+        }
+        let snapshot = Notes::of(&self.durable.stopped).get(Step::Clone, &note::SNAPSHOT).ok()??;
+        let point = RecoveryPoint::named(&snapshot)?;
+        let minutes = accepted_minutes(self, point);
+        let line = format!("understudy restore {} {point} --accept-loss {minutes}m --no-check", self.rules.name);
+        let accept_loss_ms = Some(minutes.saturating_mul(60_000));
+        Some((line, OperatorCommand::Restore { reason: NO_REASON.into(), point, accept_loss_ms, no_check: true }))
+    }
+}
+
+/// The value that is offered for `--accept-loss`. Users go on while the operator reads it, Nexus starts on the clone, and Nexus stops at
+/// the active site.
+pub(super) fn accepted_minutes(pair: &PairContext<'_>, point: RecoveryPoint) -> u64 {
+    let of_drill = Duration::from_millis(pair.durable.drill.map_or(0, |drill| drill.ready_after_ms));
+    let until_stopped = UNTIL_STOPPED + of_drill.saturating_mul(2);
+    pair.now.wall_ms.abs_diff(point.taken_ms).saturating_add(millis(until_stopped)).div_ceil(60_000)
+}

@@ -1,0 +1,81 @@
+//! Why a failover leaves its usual way, and when no way is left to offer (L6).
+//!
+//! Start reading at [`PairContext::why_no_promotion`].
+
+use super::context::PairContext;
+use crate::model::{Doubt, Phase, RecoveryPoint, RunKind, Site, Step, note};
+
+impl PairContext<'_> {
+    /// Why the promotion is not offered, where it is the only way that is left. Only a forced failover then promotes.
+    pub fn why_no_promotion(&self) -> Option<String> {
+        if !self.run_kind().is_failover() || self.durable.moving_run().is_some() {
+            return None;
+        }
+        let pair = &self.rules.name;
+        let failed = self.failed_takeover();
+        let force = format!("understudy failover {pair} --force --reason promote-anyway");
+        let why = match failed {
+            _ if self.is_copy_marked() => {
+                format!("the copy at {} is partly overwritten, and must not be promoted", self.site(Site::Local))
+            }
+            Some(_) if self.damaged_point().is_some() => {
+                format!("no older point is left, and a promotion would have the same damage. `{force}` promotes anyway")
+            }
+            Some(_) if self.chosen_point().is_some() => {
+                format!(
+                    "a promotion would not use the chosen recovery point. `{force}` promotes the newest data anyway"
+                )
+            }
+            Some(run) if run.noted(Step::Start, &note::NOT_READY).is_some() => {
+                format!("Nexus would not start after a promotion either. `{force}` promotes anyway")
+            }
+            _ => return None,
+        };
+        Some(self.why_no_clone().map_or(why.clone(), |no_clone| format!("{no_clone}; {why}")))
+    }
+
+    /// The recovery point to try once more, after an operator has fixed what its clone failed for.
+    pub fn point_to_try_again(&self) -> Option<RecoveryPoint> {
+        let is_due = self.why_no_promotion().is_some() && self.has_point_to_clone() && self.damaged_point().is_none();
+        self.point_to_clone().filter(|_| is_due)
+    }
+
+    /// Why a failover does not use a clone of the newest recovery point, although the settings ask for that.
+    pub fn why_this_way(&self) -> Option<String> {
+        if self.run_kind().is_failover() {
+            return self.why_no_clone();
+        }
+        match self.durable.open_run() {
+            Some(run) => run.noted(Step::Clone, &note::GIVEN_UP),
+            None => self.why_point_was_given_up(),
+        }
+    }
+
+    /// What the last takeover of this outage has found to be damaged.
+    pub fn why_point_was_given_up(&self) -> Option<String> {
+        let (_, message) = self.tried(RunKind::Takeover)?.failure()?;
+        self.damaged_point().map(|point| format!("{point} was given up: {message}"))
+    }
+
+    /// The doubts of the prepared Nexus that nobody has accepted.
+    pub fn prepared_doubts(&self) -> &[Doubt] {
+        let prepared = self.durable.open_run().filter(|run| run.is_preparing() && run.phase == Phase::Forward);
+        prepared.map_or(&[], |run| &run.doubts)
+    }
+
+    fn why_no_clone(&self) -> Option<String> {
+        self.rules.plan.clone.as_ref()?;
+        let here = self.site(Site::Local);
+        if self.durable.history.is_clone_refused {
+            return Some(format!("no second Nexus may be started at {here}"));
+        }
+        if self.durable.point.is_none() {
+            return Some(format!("{here} has no recovery point"));
+        }
+        let run = self.failed_takeover()?;
+        Some(match run.failure() {
+            Some((step, message)) => format!("the takeover on a clone has failed at {step}: {message}"),
+            None => format!("the takeover on a clone in run {} was cancelled", run.id),
+        })
+    }
+}

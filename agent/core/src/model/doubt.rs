@@ -1,0 +1,52 @@
+//! What a check can find in a Nexus: damage, or doubts. Only damage gives a recovery point up, and only an operator
+//! accepts a doubt (L6).
+
+use serde::{Deserialize, Serialize};
+
+/// Something that is not as expected in a Nexus that runs, such as a missing artifact.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+pub struct Doubt {
+    /// The word after `--accept-doubt`. Another finding of the same kind has another name.
+    pub name: String,
+    /// What was found.
+    pub text: String,
+}
+
+impl Doubt {
+    /// The texts of `doubts`, on one line.
+    #[must_use]
+    pub fn describe(doubts: &[Self]) -> String {
+        doubts.iter().map(|doubt| doubt.text.as_str()).collect::<Vec<_>>().join("; ")
+    }
+
+    /// The names of `doubts`.
+    #[must_use]
+    pub fn names(doubts: &[Self]) -> Vec<String> {
+        doubts.iter().map(|doubt| doubt.name.clone()).collect()
+    }
+
+    /// The options that accept `doubts`, each after a space.
+    #[must_use]
+    pub fn options(doubts: &[Self]) -> String {
+        doubts.iter().flat_map(|doubt| [" --accept-doubt ", &doubt.name]).collect()
+    }
+}
+
+/// A doubt that no longer holds a run up.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+pub struct AcceptedDoubt {
+    /// The doubt.
+    pub doubt: Doubt,
+    /// The operator who accepted it.
+    pub by: String,
+}
+
+/// What the last attempt of a step has found in the data. A plain retry would find it again.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum DataFault {
+    /// Doubts, which an operator may accept.
+    Doubt,
+    /// Damage, which nobody can accept.
+    Damage,
+}

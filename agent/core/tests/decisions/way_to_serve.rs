@@ -1,0 +1,206 @@
+//! Damage, doubts, and the way out of each (L6).
+
+use understudy_core::*;
+
+use crate::common::*;
+
+#[test]
+fn a_doubt_keeps_the_prepared_nexus_and_only_its_own_name_accepts_it() {
+    let mut world = prepared_with_a_doubt(cloning());
+    let (run, request) = (world.run_state().id, world.request().expect("approval is requested"));
+    assert_eq!((request.kind, &request.doubts), (RunKind::Takeover, &vec![doubt()]));
+    assert!(next(&world).0.ends_with("--accept-doubt sample-1"), "{:?}", next(&world));
+
+    for names in [&[][..], &["sample-2"], &["sample-1", "login"]] {
+        let mut approval = request.approval();
+        let OperatorCommand::Approve { accept_doubts, .. } = &mut approval else { panic!("{approval:?}") };
+        *accept_doubts = names.iter().map(|name| (*name).to_owned()).collect();
+        world.command(approval).expect_err("it does not name exactly that doubt");
+    }
+    world.force(None).expect_err("force accepts no doubt");
+    type_next(&mut world);
+    world.play_until(None);
+
+    assert_eq!((world.run_state().id, &world.durable().role), (run, &Role::AtLocal));
+    assert_eq!(world.run_state().accepted_doubts, [AcceptedDoubt { doubt: doubt(), by: "anna".into() }]);
+    let verify = world.inputs().into_iter().find(|input| input.step == Step::Verify).unwrap();
+    assert_eq!(verify.accepted_doubts, ["sample-1"]);
+}
+
+#[test]
+fn auto_accepts_no_doubt() {
+    let mut policy = cloning();
+    policy.pairs[0].mode = Mode::Auto;
+    let mut world = outage(policy);
+    world.witness = Says::Down;
+    world.play_until(Some(Step::Check));
+
+    find_doubt(&mut world, Step::Check);
+    world.run(30);
+
+    assert!(!world.run_state().was_begun(Step::Release) && !world.run_state().has_ended());
+    assert!(next(&world).0.ends_with("--accept-doubt sample-1"), "{:?}", next(&world));
+}
+
+#[test]
+fn an_approval_before_the_check_does_not_cover_its_doubt() {
+    let mut world = outage(cloning());
+    type_next(&mut world);
+    world.play_until(Some(Step::Check));
+
+    find_doubt(&mut world, Step::Check);
+    world.run(5);
+    assert!(is_stuck(&world, Step::Check) && !world.run_state().was_begun(Step::Release));
+    world.restart();
+    world.run(20);
+    assert_eq!(next(&world).0, format!("understudy retry {} check --accept-doubt sample-1", world.run_state().id));
+}
+
+#[test]
+fn a_doubt_after_a_promotion_is_accepted_by_next_and_damage_offers_no_retry() {
+    let mut world = World::witnessed(Step::Verify);
+    find_doubt(&mut world, Step::Verify);
+    assert!(world.inputs().iter().all(|input| !matches!(input.step, Step::Route(_))));
+    type_next(&mut world);
+    world.play_until(None);
+    assert_eq!(world.durable().role, Role::AtLocal);
+
+    let mut world = World::witnessed(Step::Verify);
+    world.fail(Step::Verify, Failure::Damaged);
+    let protection = world.view().protection;
+    assert_eq!(protection.order, None);
+    assert!(protection.advice.is_some_and(|advice| advice.contains("until the data is repaired")));
+}
+
+#[test]
+fn a_doubt_does_not_cancel_a_restore_and_fails_a_drill() {
+    let mut world = World::with_points(cloning(), &[60, 1]);
+    world.command(restore(world.points[0], Some(86_400_000))).expect("the loss is accepted");
+    world.play_until(Some(Step::Check));
+    find_doubt(&mut world, Step::Check);
+    world.second();
+    type_next(&mut world);
+    world.play_until(None);
+    assert_eq!(ending(&world), Some(Ending::Succeeded));
+
+    world.run(5);
+    world.command(OperatorCommand::Drill { reason: "test".into() }).expect("all is well");
+    world.play_until(Some(Step::Check));
+    find_doubt(&mut world, Step::Check);
+    world.play_until(None);
+    assert!(matches!(ending(&world), Some(Ending::Stopped { .. })));
+}
+
+#[test]
+fn a_promotion_says_why_it_is_offered_and_is_not_offered_if_nexus_would_not_start_on_it() {
+    let mut world = outage(cloning());
+    world.fail(Step::Clone, Failure::Permanent);
+    clean_up(&mut world);
+    let why = world.request().and_then(|request| request.why_this_way).expect("a promotion is offered");
+    assert!(why.contains("failed at clone: it went wrong"), "{why}");
+
+    let mut world = outage(cloning());
+    world.play_until(Some(Step::Start));
+    world.note(Step::Start, note::NOT_READY.key(), "true");
+    world.fail(Step::Start, Failure::Permanent);
+    clean_up(&mut world);
+    assert_eq!(world.request(), None);
+    type_next(&mut world);
+    world.run(20);
+    assert_eq!(world.request().map(|request| request.kind), Some(RunKind::Takeover));
+}
+
+#[test]
+fn a_marked_copy_is_never_promoted_however_old_the_recovery_point_is() {
+    let mut world = World::with_points(cloning(), &[120, 60]);
+    read(&mut world, VolumeState::Overwritten { image: "rbd/data".into() });
+
+    world.sees = DEAD;
+    world.run(20);
+
+    assert_eq!(world.request().map(|request| request.kind), Some(RunKind::Takeover));
+    world.fail(Step::Clone, Failure::Permanent);
+    clean_up(&mut world);
+    assert_eq!(world.request(), None);
+}
+
+#[test]
+fn nexus_is_started_again_when_its_site_answers_unless_its_image_has_a_mark() {
+    for is_marked in [false, true] {
+        let mut world = World::with_points(cloning(), &[60, 1]);
+        world.command(restore(world.points[0], Some(86_400_000))).expect("the loss is accepted");
+        world.play_until(Some(Step::ShutDown));
+        world.note(Step::ShutDown, note::DELETED.key(), "Nexus");
+        world.play_until(Some(Step::Overwrite));
+        world.sees = DEAD;
+        world.run(40);
+        assert_eq!(world.run_state().kind, RunKind::Takeover);
+        world.restart();
+
+        world.sees = Sees { web: DOWN, ..ALIVE };
+        for _ in 0..60 {
+            let image = "rbd/data".into();
+            read(&mut world, if is_marked { VolumeState::Overwritten { image } } else { VolumeState::Mirrored });
+            let running = world.durable().open_run().and_then(|run| run.running().next()).map(|(step, ..)| step);
+            running.into_iter().for_each(|step| world.done(step));
+            world.second();
+        }
+
+        let starts =
+            world.inputs().into_iter().filter(|input| input.step == Step::StartUp && input.kind == RunKind::Restart);
+        assert_eq!(starts.count(), usize::from(!is_marked));
+        if is_marked {
+            assert!(next(&world).0.starts_with(&format!("understudy restore nexus {}", world.points[0])));
+            type_next(&mut world);
+        }
+    }
+}
+
+fn doubt() -> Doubt {
+    Doubt { name: "sample-1".into(), text: "raw/a.jar is missing".into() }
+}
+
+fn outage(policy: Policy) -> World {
+    let mut world = World::with_points(policy, &[60, 1]);
+    world.sees = DEAD;
+    world.run(20);
+    world
+}
+
+fn prepared_with_a_doubt(policy: Policy) -> World {
+    let mut world = outage(policy);
+    world.play_until(Some(Step::Check));
+    find_doubt(&mut world, Step::Check);
+    world.run(2);
+    world
+}
+
+fn find_doubt(world: &mut World, step: Step) {
+    world.end(step, world.status(step).attempt(), StepResult::Doubted { detail: String::new(), doubts: vec![doubt()] });
+}
+
+/// Ends the removal of a clone.
+fn clean_up(world: &mut World) {
+    world.run(world.policy.pairs[0].plan.lease_margin.as_secs() + 1);
+    world.done(Step::Discard);
+    world.run(2);
+}
+
+fn read(world: &mut World, volume: VolumeState) {
+    let sites = SitesReading {
+        local: SiteReading { volume: VolumeState::Absent, nexus: Writes::NoAnswer },
+        remote: SiteReading { volume, nexus: Writes::NoAnswer },
+        route: Routed::There,
+        is_route_unanimous: true,
+    };
+    world.event(Event::SitesRead { pair: PAIR, started_ms: world.now.boot_ms, sites: Box::new(sites), ttl_s: None });
+}
+
+fn next(world: &World) -> (String, OperatorCommand) {
+    let protection = world.view().protection;
+    protection.next.clone().zip(protection.order.clone()).unwrap_or_else(|| panic!("{protection:?}"))
+}
+
+fn type_next(world: &mut World) {
+    world.command(next(world).1).expect("it was offered");
+}

@@ -1,0 +1,210 @@
+//! Ordinary events before an outage. Each ends with users served, for an operator who types only what `next:` shows (L6).
+
+use std::path::PathBuf;
+
+use anyhow::{Context as _, ensure};
+use tokio::time::{Instant, interval};
+use understudy_clients::clock::wall_ms;
+use understudy_core::{Ending, Record, RequestKind, Role, RunKind, Step, StepResult};
+
+use super::{RUN, SOON};
+use crate::fake::side::Side;
+use crate::fake::volume::ADMIN_PASSWORD;
+use crate::rehearse::console::Console;
+use crate::rehearse::driver::{ARTIFACT, PAYLOAD, Rehearsal};
+use crate::rehearse::table::Table;
+use crate::rehearse::testbed::TestbedOptions;
+
+const LATER: &str = "raw/rehearsal/later.bin";
+const NEW_PASSWORD: &str = "changed-just-now";
+
+pub async fn cleaned_up(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let mut rehearsal = begin(directory, "clone", console).await?;
+    rehearsal.say("a clean-up policy deletes every artifact, and a user uploads another");
+    rehearsal.testbed.world.a.nexus.volume().write(|content| content.artifacts.remove(ARTIFACT));
+    rehearsal.upload(LATER, PAYLOAD).await?;
+    until_sampled(&mut rehearsal, LATER).await?;
+    until_copied(&mut rehearsal).await?;
+
+    let typed = lose_a_and_follow_next(&mut rehearsal).await?;
+
+    ensure!(typed.len() == 1 && !typed[0].contains("--accept-doubt"), "{typed:?}");
+    let has_checked = |r: &Record| {
+        matches!(r, Record::Outcome { step: Step::Check, result: StepResult::Done { detail, .. }, .. }
+            if detail.contains("1 sampled artifacts intact"))
+    };
+    ensure!(rehearsal.has(has_checked), "the sample was not checked");
+    Ok(rehearsal.table())
+}
+
+pub async fn doubted(directory: PathBuf, _: Console) -> anyhow::Result<Table> {
+    let of = |takeover| lacks_an_artifact(directory.join(takeover), takeover);
+    Ok(tokio::try_join!(of("clone"), of("promote"))?.0)
+}
+
+/// The daemon does not see production lose the artifact, so the copy lacks something that it is expected to have.
+async fn lacks_an_artifact(directory: PathBuf, takeover: &'static str) -> anyhow::Result<Table> {
+    let mut rehearsal = begin(directory, takeover, Console::new(true)).await?;
+    rehearsal.testbed.world.a.nexus.volume().write(|content| content.admin_password = NEW_PASSWORD.into());
+    until_refused(&mut rehearsal).await?;
+    rehearsal.testbed.world.a.nexus.volume().write(|content| {
+        content.artifacts.remove(ARTIFACT);
+        content.admin_password = ADMIN_PASSWORD.into();
+    });
+    until_copied(&mut rehearsal).await?;
+
+    let typed = lose_a_and_follow_next(&mut rehearsal).await?;
+
+    let verb = if takeover == "clone" { "approve" } else { "retry" };
+    ensure!(
+        typed.last().is_some_and(|last| last.starts_with(verb) && last.contains("--accept-doubt sample-")),
+        "{typed:?}"
+    );
+    let (_, report) = rehearsal.command(&["report", &rehearsal.run_id()?]).await?;
+    ensure!(report.contains("accepted by") && report.contains(ARTIFACT), "{report}");
+    Ok(rehearsal.table())
+}
+
+pub async fn password_changed(directory: PathBuf, _: Console) -> anyhow::Result<Table> {
+    Ok(tokio::try_join!(older_password(directory.join("older")), unknown_password(directory.join("unknown")))?.0)
+}
+
+/// The daemon has the new password, and the recovery point the old one.
+async fn older_password(directory: PathBuf) -> anyhow::Result<Table> {
+    let mut rehearsal = begin(directory, "clone", Console::new(true)).await?;
+    std::fs::write(rehearsal.testbed.directory.join("secrets/nexus"), NEW_PASSWORD)?;
+
+    let typed = lose_a_and_follow_next(&mut rehearsal).await?;
+
+    ensure!(typed.len() == 1 && !typed[0].contains("--accept-doubt"), "{typed:?}");
+    let password = rehearsal.testbed.world.b.nexus.volume().read(|content| content.admin_password.clone());
+    ensure!(password == NEW_PASSWORD, "Nexus at B has kept the old password");
+    Ok(rehearsal.table())
+}
+
+/// The recovery point has a password that the daemon was never given.
+async fn unknown_password(directory: PathBuf) -> anyhow::Result<()> {
+    let mut rehearsal = begin(directory, "clone", Console::new(true)).await?;
+    rehearsal.testbed.world.a.nexus.volume().write(|content| content.admin_password = NEW_PASSWORD.into());
+    until_copied(&mut rehearsal).await?;
+
+    let typed = lose_a_and_follow_next(&mut rehearsal).await?;
+
+    ensure!(typed.len() == 1 && typed[0].ends_with("--accept-doubt login"), "{typed:?}");
+    Ok(())
+}
+
+pub async fn cancelled_promotion(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let mut rehearsal = begin(directory, "clone", console).await?;
+    let pair = rehearsal.testbed.world.plan.name.clone();
+    rehearsal.kill_a().await;
+    rehearsal.approval_request(RequestKind::Failover, SOON).await?;
+    let is_prepared = |r: &Record| matches!(r, Record::Outcome { step: Step::Check, .. });
+    rehearsal.until("a clone is prepared", SOON, is_prepared).await?;
+    rehearsal.run_cli(&["abandon", &format!("{pair}-1"), "--reason", "promote instead"]).await?;
+    let is_promotion = |r: &Record| matches!(r, Record::Requested { request, .. } if request.kind == RunKind::Failover);
+    rehearsal.until("a promotion is offered", RUN, is_promotion).await?;
+    rehearsal.run_cli(&["failover", &pair, "--force", "--reason", "test"]).await?;
+    let is_bound = |r: &Record| matches!(r, Record::Outcome { step: Step::Bound, result: StepResult::Done { .. }, .. });
+    rehearsal.until("its claim is bound", RUN, is_bound).await?;
+    let promotion = rehearsal.run_id()?;
+    rehearsal.run_cli(&["abandon", &promotion, "--reason", "a clone after all"]).await?;
+    let is_cancelled = |r: &Record| matches!(r, Record::RunEnded { run, ending: Ending::Stopped { .. }, .. } if run.as_str() == promotion);
+    rehearsal.until("it is cancelled", RUN, is_cancelled).await?;
+    let points = rehearsal.journal.entries().iter().rev().find_map(|entry| match entry.record {
+        Record::PointArrived { point, .. } => Some(point.to_string()),
+        _ => None,
+    });
+    rehearsal.run_cli(&["use-point", &pair, &points.context("there is no point")?]).await?;
+
+    follow_next(&mut rehearsal).await?;
+
+    let on_clone =
+        |r: &Record| matches!(r, Record::Outcome { step: Step::Release, result: StepResult::Done { .. }, .. });
+    ensure!(rehearsal.has(on_clone), "the takeover did not use a clone");
+    Ok(rehearsal.table())
+}
+
+/// A healthy pair with a sample.
+async fn begin(directory: PathBuf, takeover: &'static str, console: Console) -> anyhow::Result<Rehearsal> {
+    let options = TestbedOptions { takeover, captures: true, writeback_window: "1s", ..TestbedOptions::default() };
+    let mut rehearsal = Rehearsal::begin(&directory, &options, console).await?;
+    until_sampled(&mut rehearsal, ARTIFACT).await?;
+    if takeover == "clone" {
+        rehearsal
+            .until("a recovery point is complete at B", SOON, |r| matches!(r, Record::PointArrived { .. }))
+            .await?;
+    }
+    Ok(rehearsal)
+}
+
+async fn until_sampled(rehearsal: &mut Rehearsal, path: &str) -> anyhow::Result<()> {
+    let file = rehearsal.testbed.state().join(format!("nexus/{}.json", rehearsal.testbed.world.plan.name));
+    poll(&format!("{path} is sampled"), || std::fs::read_to_string(&file).is_ok_and(|text| text.contains(path))).await
+}
+
+async fn until_refused(rehearsal: &mut Rehearsal) -> anyhow::Result<()> {
+    poll("the sample is no longer read", || rehearsal.log_tail().contains("the sample of artifacts is not renewed"))
+        .await
+}
+
+async fn poll(what: &str, is_so: impl Fn() -> bool) -> anyhow::Result<()> {
+    let (deadline, mut ticks) = (Instant::now() + SOON, interval(SOON / 500));
+    while !is_so() {
+        ensure!(ticks.tick().await < deadline, "not in time: {what}");
+    }
+    Ok(())
+}
+
+/// Waits until the data that a failover would use has all that A has now, with the write-back window.
+async fn until_copied(rehearsal: &mut Rehearsal) -> anyhow::Result<()> {
+    let since = wall_ms() + 2_000;
+    let (deadline, mut ticks) = (Instant::now() + RUN, interval(SOON / 50));
+    loop {
+        let status = rehearsal.json(&["status"]).await?;
+        let pair = &status["view"]["pairs"][0];
+        // A takeover on a clone prefers the newest proven point.
+        let data_ms = match pair["point"].is_null() {
+            true => pair["bound"]["at_most"].as_i64().map(|loss_ms| wall_ms() - loss_ms),
+            false => pair["copy"]["proven"].as_i64(),
+        };
+        if data_ms >= Some(since) {
+            return Ok(());
+        }
+        ensure!(ticks.tick().await < deadline, "the copy at B does not advance: {pair}");
+    }
+}
+
+async fn lose_a_and_follow_next(rehearsal: &mut Rehearsal) -> anyhow::Result<Vec<String>> {
+    rehearsal.kill_a().await;
+    follow_next(rehearsal).await
+}
+
+/// Types each approval and retry that `status` offers once Nexus is prepared, until B takes an upload. Returns what was typed.
+async fn follow_next(rehearsal: &mut Rehearsal) -> anyhow::Result<Vec<String>> {
+    let (deadline, mut ticks) = (Instant::now() + 2 * RUN, interval(SOON / 100));
+    let mut typed: Vec<String> = Vec::new();
+    loop {
+        rehearsal.journal.refresh()?;
+        if rehearsal.has(|r| matches!(r, Record::RoleChanged { role: Role::AtLocal, .. })) {
+            break;
+        }
+        let (_, status) = rehearsal.command(&["status"]).await?;
+        ensure!(ticks.tick().await < deadline, "users are not served after {typed:?}:\n{status}");
+        let next = status.lines().find_map(|line| line.trim().strip_prefix("next: understudy "));
+        let is_due = |next: &&str| next.starts_with("approve") || next.starts_with("retry");
+        if let Some(next) = next.filter(is_due).filter(|_| !status.contains("Still starting")) {
+            // A request may be replaced just now.
+            if rehearsal.run_cli(&next.split(' ').collect::<Vec<_>>()).await.is_ok() {
+                typed.push(next.to_owned());
+            }
+        }
+    }
+    rehearsal.route_is_at(Side::B).await?;
+    let nexus = &rehearsal.testbed.world.b.nexus;
+    let password = nexus.volume().read(|content| content.admin_password.clone());
+    let upload = reqwest::Client::new().put(format!("{}/repository/raw/served.bin", nexus.url()));
+    upload.basic_auth("admin", Some(password)).body(PAYLOAD).send().await?.error_for_status()?;
+    rehearsal.verify_journal().await?;
+    Ok(typed)
+}
