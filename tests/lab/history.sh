@@ -37,7 +37,6 @@ up_with_history() {
   LAB_GRACE=15 LAB_TAKEOVER=clone up_sites
   scenario=history
   touch "$LAB/spent"
-  # Before any other upload, so that `verify` names none that is deleted or undone.
   run_init
   local file=$LAB/newcomer/sh/understudy.yaml
   expect "init keeps a day of hours" grep -E 'keep_hourly: 24\b' "$file"
