@@ -5,6 +5,7 @@ pub(crate) mod change;
 pub(crate) mod events;
 pub mod external_dns;
 pub mod lease;
+pub mod nexus_container;
 pub(crate) mod node_fit;
 pub(crate) mod object;
 pub(crate) mod pod_shell;

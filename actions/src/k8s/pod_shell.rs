@@ -18,13 +18,11 @@ pub(crate) struct Shell<'p> {
 }
 
 impl<'p> Shell<'p> {
-    /// The running pod among `all` that mounts one of `claims`, if there is one.
-    pub(crate) fn of<'c>(all: &'p [Pod], mut claims: impl Iterator<Item = &'c str>) -> Option<Self> {
-        claims.find_map(|claim| {
-            let pod = all.iter().find(|pod| pods::is_running(pod) && pods::mounts(pod, claim))?;
-            let (container, path) = pods::container_of(pod, claim)?;
-            Some(Self { pod, container, path })
-        })
+    /// The running pod of Nexus among `all`, which mounts one of `claims`, if there is one.
+    pub(crate) fn of<'c>(all: &'p [Pod], claims: impl Iterator<Item = &'c str>) -> Option<Self> {
+        let running = all.iter().filter(|pod| pods::is_running(pod));
+        let (pod, container, path) = pods::nexus_among(running, &Vec::from_iter(claims))?;
+        Some(Self { pod, container, path })
     }
 
     /// Runs `script`, which must succeed and gets `arguments` from `$2` on, and returns its output.

@@ -2,12 +2,16 @@
 //!
 //! In: a namespace. Out: its pods, read now. Start reading at [`list`].
 
-use k8s_openapi::api::core::v1::{Container, ContainerStatus, Pod, Volume};
+use std::cmp::Reverse;
+
+use k8s_openapi::api::core::v1::{Container, ContainerStatus, Pod};
 use kube::api::DeleteParams;
 use kube::{Api, ResourceExt};
+use serde_json::json;
 
 use crate::k8s::call::{shortened, try_write};
 use crate::k8s::change::{Change, only};
+use crate::k8s::nexus_container::{DATA, evidence};
 use crate::k8s::watch::Watched;
 use crate::{Context, StepError};
 
@@ -66,16 +70,31 @@ pub(crate) async fn kill(ctx: &Context, client: &kube::Client, namespace: &str, 
     }
 }
 
-/// The container that mounts `claim`, and where.
+/// The container of Nexus among those that mount `claim`, and where.
 pub(crate) fn container_of<'a>(pod: &'a Pod, claim: &str) -> Option<(&'a Container, &'a str)> {
-    let spec = pod.spec.as_ref()?;
-    let of_claim =
-        |volume: &&Volume| volume.persistent_volume_claim.as_ref().is_some_and(|source| source.claim_name == claim);
-    let volume = spec.volumes.iter().flatten().find(of_claim)?;
-    spec.containers.iter().find_map(|container| {
-        let mount = container.volume_mounts.iter().flatten().find(|mount| mount.name == volume.name)?;
-        Some((container, mount.mount_path.as_str()))
-    })
+    let (_, container, path) = nexus_among([pod], &[claim])?;
+    Some((container, path))
+}
+
+/// The container of Nexus among those that mount one of `claims`, with its pod and its data directory.
+pub(crate) fn nexus_among<'a>(
+    all: impl IntoIterator<Item = &'a Pod>,
+    claims: &[&str],
+) -> Option<(&'a Pod, &'a Container, &'a str)> {
+    let mut found = Vec::new();
+    for (pod, spec) in all.into_iter().filter_map(|pod| Some((pod, pod.spec.as_ref()?))) {
+        let volume_of = |claim: &&str| {
+            let mut volumes = spec.volumes.iter().flatten();
+            volumes.find(|one| one.persistent_volume_claim.as_ref().is_some_and(|source| source.claim_name == *claim))
+        };
+        for volume in claims.iter().filter_map(volume_of) {
+            for container in &spec.containers {
+                let mounts = container.volume_mounts.iter().flatten().filter(|mount| mount.name == volume.name);
+                found.extend(mounts.map(|mount| (pod, container, mount.mount_path.as_str())));
+            }
+        }
+    }
+    found.into_iter().min_by_key(|(_, container, path)| (Reverse(evidence(&json!(container))), *path != DATA))
 }
 
 pub(crate) fn mounts(pod: &Pod, claim: &str) -> bool {

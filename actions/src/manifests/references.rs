@@ -6,6 +6,8 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
+pub use crate::k8s::nexus_container;
+
 /// Names of objects in the namespace of Nexus.
 #[derive(Debug, Default)]
 pub struct References {

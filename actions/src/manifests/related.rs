@@ -5,6 +5,7 @@
 use kube::api::{ApiResource, GroupVersionKind};
 use serde_json::{Value, json};
 
+use crate::k8s::nexus_container::items;
 use crate::k8s::object::Object;
 use crate::manifests::helm;
 use crate::manifests::manifest::Manifest;
@@ -138,8 +139,4 @@ fn leads_to(spec: &Value, services: &[String]) -> bool {
         Value::Array(list) => list.iter().any(|item| leads_to(item, services)),
         _ => false,
     }
-}
-
-fn items(list: &Value) -> impl Iterator<Item = &Value> {
-    list.as_array().into_iter().flatten()
 }

@@ -15,6 +15,7 @@ use understudy_config::{Deploy, Pair, Restore, Takeover};
 
 use crate::StepError;
 use crate::k8s::call::read;
+use crate::k8s::nexus_container::{self, names_external_database};
 use crate::k8s::object::Object;
 use crate::manifests::bundle::{self, Bundle, check_namespace, namespace_of};
 use crate::manifests::clean::{check_texts, clean};
@@ -106,7 +107,11 @@ impl WorkloadObjects {
     pub(crate) fn has_external_database(&self) -> bool {
         let is_clustered = |values: &Value| values["statefulset"]["clustered"] == true;
         let spec = &self.object["spec"];
-        is_clustered(spec) || is_clustered(&spec["helmValues"]) || self.object.to_string().contains("jdbc:")
+        let pod = &spec["template"]["spec"];
+        // A sidecar may have a database of its own.
+        let of_nexus =
+            if self.is_workload() { &json!([nexus_container::of(pod), pod["initContainers"]]) } else { spec };
+        is_clustered(spec) || is_clustered(&spec["helmValues"]) || names_external_database(&of_nexus.to_string())
     }
 
     /// Whether Kubernetes runs it without an operator: then replicas show whether it is ready, not conditions.

@@ -18,6 +18,8 @@ use serde_json::{Value, json};
 use understudy_clients::tls;
 use url::Url;
 
+use crate::pod::items;
+
 /// The timeout of each request.
 const WITHIN: Duration = Duration::from_secs(15);
 
@@ -32,6 +34,29 @@ pub struct Direct {
     pub server: Url,
     /// The CA certificates of the cluster, as PEM.
     pub authority: String,
+}
+
+/// A kind that an API server serves.
+#[derive(Debug, Clone)]
+pub struct Kind {
+    /// With its group, as in `apiVersion`.
+    pub version: String,
+    pub name: String,
+    pub plural: String,
+    pub has_namespace: bool,
+}
+
+impl Kind {
+    pub fn group(&self) -> &str {
+        self.version.split_once('/').map_or("", |(group, _)| group)
+    }
+
+    /// The path of its objects in one namespace, or in all.
+    pub fn path(&self, namespace: Option<&str>) -> String {
+        let root = if self.group().is_empty() { "api" } else { "apis" };
+        let namespace = namespace.filter(|_| self.has_namespace).map(|name| format!("/namespaces/{name}"));
+        format!("/{root}/{}{}/{}", self.version, namespace.unwrap_or_default(), self.plural)
+    }
 }
 
 /// One of the two clusters.
@@ -120,6 +145,30 @@ impl Cluster {
             // The token is Base64 for URLs.
             page = format!("{first}&continue={token}");
         }
+    }
+
+    /// The kinds that operators and controllers have added. A group whose own server is down is left out.
+    ///
+    /// # Errors
+    /// As [`Self::get`].
+    pub async fn custom_kinds(&self) -> Result<Vec<Kind>> {
+        let groups = self.get("/apis").await?.unwrap_or_default();
+        let mut kinds = Vec::new();
+        for version in items(&groups["groups"]).filter_map(|group| group["preferredVersion"]["groupVersion"].as_str()) {
+            let is_built_in =
+                !version.contains('.') || version.contains(".k8s.io/") && !version.starts_with("gateway.");
+            if is_built_in {
+                continue;
+            }
+            let Ok(Some(served)) = self.get(&format!("/apis/{version}")).await else { continue };
+            // A subresource cannot be listed.
+            let listed = items(&served["resources"]).filter(|one| items(&one["verbs"]).any(|verb| verb == "list"));
+            kinds.extend(listed.filter_map(|one| {
+                let (name, plural) = (one["kind"].as_str()?.into(), one["name"].as_str()?.into());
+                Some(Kind { version: version.into(), name, plural, has_namespace: one["namespaced"] == true })
+            }));
+        }
+        Ok(kinds)
     }
 
     /// Applies `object` with server-side apply. Fields that others have added are kept.

@@ -7,9 +7,7 @@ use std::time::Duration;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use serde_json::Value;
-
-/// The default of Nexus.
-const API_PORT: u64 = 8081;
+use understudy_actions::references::nexus_container::{self, PORT as API_PORT};
 
 /// Time for what no startup probe covers: attaching the volume, pulling images, and init containers.
 const BEFORE_START: Duration = Duration::from_secs(600);
@@ -28,12 +26,9 @@ pub fn items(list: &Value) -> impl Iterator<Item = &Value> {
 }
 
 impl Pod {
-    /// The container of Nexus: sidecars mount its volume too, but have no port or another one.
-    fn nexus(&self) -> &Value {
-        let all = || items(&self.0["spec"]["containers"]);
-        let serves = |one: &&Value| items(&one["ports"]).any(|port| port["containerPort"] == API_PORT);
-        let found = all().find(serves).or_else(|| all().find(|one| one["ports"].is_array()));
-        found.or_else(|| all().next()).unwrap_or(&Value::Null)
+    /// The container of Nexus.
+    pub fn nexus(&self) -> &Value {
+        nexus_container::of(&self.0["spec"])
     }
 
     /// Whether a `targetPort`, a number or a name, is the port of Nexus' API.

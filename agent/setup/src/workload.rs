@@ -2,6 +2,7 @@
 //!
 //! In: a cluster. Out: a [`Workload`]. It reads only. Start reading at [`all`].
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use anyhow::{Result, bail};
@@ -9,12 +10,16 @@ use serde_json::Value;
 use understudy_actions::ceph_csi;
 use understudy_actions::discover::{self, Found};
 use understudy_actions::manifest::Manifest;
+use understudy_actions::references::nexus_container::{self, evidence, is_nexus};
 use understudy_actions::references::{is_built_in, is_part_of, is_pod_of};
 use url::Url;
 
 use crate::cluster::{Cluster, name_of};
-use crate::pod::Pod;
+use crate::pod::{Pod, items};
 use crate::published::Published;
+
+/// Keys that only the `spec` of a custom resource has whose operator starts Nexus.
+const OF_A_POD: [&str; 5] = ["helmValues", "image", "persistence", "replicas", "resources"];
 
 /// A Nexus as its cluster knows it: a custom resource, a StatefulSet or a Deployment.
 #[derive(Debug, Clone)]
@@ -70,39 +75,40 @@ fn text<'v>(object: &'v Value, pointer: &str) -> Option<&'v str> {
     object.pointer(pointer).and_then(Value::as_str).filter(|text| !text.is_empty())
 }
 
-/// Every Nexus in the cluster: custom resources, or else workloads that run a Nexus image on their own volume.
+/// Every Nexus in the cluster: custom resources that run one, or else workloads that run one on their own volume.
 ///
-/// - `wanted`: `NAMESPACE/NAME`. If no custom resource has it, workloads are searched too.
+/// - `wanted`: `NAMESPACE/NAME`. If no custom resource has it, workloads count too, and one of that name needs no sign of Nexus.
 ///
 /// # Errors
 /// If the API server does not answer.
 pub async fn all(cluster: &Cluster, wanted: Option<&str>) -> Result<Vec<Workload>> {
-    let mut found = Vec::new();
-    let groups = cluster.get("/apis").await?.unwrap_or_default();
-    for group in groups["groups"].as_array().into_iter().flatten() {
-        let (Some(name), Some(version)) = (text(group, "/name"), text(group, "/preferredVersion/groupVersion")) else {
-            continue;
-        };
-        if !name.contains('.') || name.ends_with(".k8s.io") {
-            continue;
-        }
-        let kinds = cluster.get(&format!("/apis/{version}")).await?.unwrap_or_default();
-        let kinds = kinds["resources"].as_array().cloned().unwrap_or_default();
-        let of_nexus =
-            |kind: &&Value| kind["kind"] == "Nexus" && !kind["name"].as_str().is_some_and(|name| name.contains('/'));
-        for plural in kinds.iter().filter(of_nexus).filter_map(|kind| text(kind, "/name")) {
-            let list = cluster.list(&format!("/apis/{version}/{plural}")).await?;
-            found.extend(list.into_iter().filter_map(|object| workload(object, name, version, "Nexus", plural)));
-        }
+    let (mut custom, mut built_in) = (Vec::new(), Vec::new());
+    for kind in cluster.custom_kinds().await?.iter().filter(|kind| kind.name == "Nexus") {
+        let list = cluster.list(&kind.path(None)).await?.into_iter();
+        custom.extend(list.filter_map(|object| workload(object, kind.group(), &kind.version, "Nexus", &kind.plural)));
     }
-    if !found.iter().any(|one| wanted.is_none_or(|wanted| wanted == one.title())) {
-        for (kind, plural) in [("StatefulSet", "statefulsets"), ("Deployment", "deployments")] {
-            let list = cluster.list(&format!("/apis/apps/v1/{plural}")).await?;
-            let own = list.into_iter().filter(runs_nexus);
-            found.extend(own.filter_map(|object| workload(object, "apps", "apps/v1", kind, plural)));
-        }
+    for (kind, plural) in [("StatefulSet", "statefulsets"), ("Deployment", "deployments")] {
+        let list = cluster.list(&format!("/apis/apps/v1/{plural}")).await?;
+        built_in.extend(list.into_iter().filter_map(|object| workload(object, "apps", "apps/v1", kind, plural)));
     }
-    Ok(found)
+    Ok(candidates(custom, built_in, wanted))
+}
+
+fn candidates(mut custom: Vec<Workload>, mut built_in: Vec<Workload>, wanted: Option<&str>) -> Vec<Workload> {
+    built_in.retain(|one| {
+        let (spec, pod) = (&one.object["spec"], &one.object["spec"]["template"]["spec"]);
+        let has_volume = items(&spec["volumeClaimTemplates"]).next().is_some() || claims_of(pod).next().is_some();
+        has_volume && (is_nexus(nexus_container::of(pod)) || wanted == Some(one.title().as_str()))
+    });
+    // An operator that only configures a Nexus may have a kind of this name too.
+    custom.retain(|one| {
+        let describes_pod = OF_A_POD.iter().any(|key| !one.object["spec"][key].is_null());
+        describes_pod || built_in.is_empty() || built_in.iter().any(|other| one.owns(&other.object))
+    });
+    if !custom.iter().any(|one| wanted.is_none_or(|wanted| wanted == one.title())) {
+        custom.extend(built_in);
+    }
+    custom
 }
 
 /// Objects of a list lack their kind.
@@ -112,14 +118,6 @@ fn workload(mut object: Value, group: &str, version: &str, kind: &str, plural: &
     let (namespace, name) =
         (text(&object, "/metadata/namespace")?.to_owned(), text(&object, "/metadata/name")?.to_owned());
     Some(Workload { namespace, name, group: group.into(), plural: plural.into(), object })
-}
-
-fn runs_nexus(object: &Value) -> bool {
-    let spec = &object["spec"]["template"]["spec"];
-    let containers = spec["containers"].as_array().into_iter().flatten();
-    let keeps = object["spec"]["volumeClaimTemplates"].as_array().is_some_and(|list| !list.is_empty())
-        || claims_of(spec).next().is_some();
-    keeps && containers.filter_map(|one| text(one, "/image")).any(|image| image.contains("nexus"))
 }
 
 /// The claims that a pod with `spec` mounts.
@@ -164,24 +162,50 @@ impl Workload {
         is_part_of(object, &self.name)
     }
 
+    /// Whether `object` names it as an owner.
+    pub fn owns(&self, object: &Value) -> bool {
+        let is_it = |owner: &Value| owner["kind"] == self.object["kind"] && owner["name"] == self.name;
+        object["metadata"]["namespace"] == self.namespace && items(&object["metadata"]["ownerReferences"]).any(is_it)
+    }
+
+    /// Its pods among `all`, that of Nexus first.
+    fn pods(&self, mut all: Vec<Value>) -> Vec<Value> {
+        all.retain(|pod| is_pod_of(pod, &self.object));
+        // The pod of a job may mount the volume too.
+        all.sort_by_key(|pod| {
+            let (spec, is_running) = (&pod["spec"], pod["status"]["phase"] == "Running");
+            let signs = evidence(nexus_container::of(spec));
+            Reverse((claims_of(spec).next().is_some(), spec["restartPolicy"] == "Always", signs, is_running))
+        });
+        let instance = |pod: &Value| text(pod, "/metadata/labels/app.kubernetes.io~1instance").map(str::to_owned);
+        if is_built_in(&self.object) {
+            all.truncate(1);
+        } else if all.iter().any(|pod| instance(pod).as_ref() == Some(&self.name)) {
+            // The name of another installation may begin with that of this one.
+            all.retain(|pod| instance(pod).is_none_or(|name| name == self.name));
+        }
+        all
+    }
+
     /// Its volumes, and the objects that a failover restores at the standby site.
     ///
     /// # Errors
-    /// If the API server does not answer, or a volume is not a Ceph volume.
+    /// If the API server does not answer, or Nexus may have data on a volume that is no RBD image.
     pub async fn parts(&self, cluster: &Cluster) -> Result<Parts> {
         let core = format!("/api/v1/namespaces/{}", self.namespace);
-        let pods = cluster.list(&format!("{core}/pods")).await?;
-        let pods: Vec<&Value> = pods.iter().filter(|pod| is_pod_of(pod, &self.object)).collect();
+        let pods = self.pods(cluster.list(&format!("{core}/pods")).await?);
         let mut claims: BTreeSet<String> = pods.iter().flat_map(|pod| claims_of(&pod["spec"])).collect();
-        if claims.is_empty() {
+        if claims.is_empty() && is_built_in(&self.object) {
+            let spec = &self.object["spec"];
+            let templates = items(&spec["volumeClaimTemplates"]).filter_map(|one| text(one, "/metadata/name"));
+            claims.extend(templates.map(|name| format!("{name}-{}-0", self.name)));
+            claims.extend(claims_of(&spec["template"]["spec"]));
+        } else if claims.is_empty() {
             let all = cluster.list(&format!("{core}/persistentvolumeclaims")).await?;
             let names = all.iter().filter_map(|claim| text(claim, "/metadata/name"));
             claims.extend(names.filter(|name| name.contains(&self.name)).map(str::to_owned));
         }
-        let mounting = pods.iter().filter(|pod| claims_of(&pod["spec"]).next().is_some());
-        // The pod of a job may mount them too.
-        let pod = mounting.min_by_key(|pod| pod["spec"]["restartPolicy"] != "Always");
-        let mut parts = Parts { pod: pod.map(|pod| Pod((*pod).clone())).unwrap_or_default(), ..Parts::default() };
+        let mut parts = Parts { pod: Pod(pods.first().cloned().unwrap_or_default()), ..Parts::default() };
         for claim in claims {
             let Some(claim) = cluster.get(&format!("{core}/persistentvolumeclaims/{claim}")).await? else { continue };
             let Some(volume) = text(&claim, "/spec/volumeName") else {
@@ -248,8 +272,13 @@ fn volume_of(claim: &Value, volume: &Value) -> Result<Volume> {
     let csi = &volume["spec"]["csi"];
     let is_of_ceph = text(csi, "/driver").is_some_and(|driver| driver.contains("rbd"));
     let Some(image) = ceph_csi::image_of(volume).filter(|_| is_of_ceph) else {
-        let why = "is not a volume of ceph-csi: describe its storage by `hooks`, as config/example.yaml has it";
-        bail!("{} {why}", name_of(volume));
+        bail!(
+            "{} of {} has {}, and only RBD images of ceph-csi are mirrored. Move its data to one, or describe its storage by `hooks`, \
+             as config/example.yaml has it",
+            name_of(volume),
+            name_of(claim),
+            text(csi, "/driver").map_or("no CSI driver".into(), |driver| format!("the driver {driver}"))
+        );
     };
     let attribute = |name: &str| csi["volumeAttributes"][name].as_str().map(str::to_owned);
     let Some(pool) = attribute("pool") else { bail!("{} does not name its pool", name_of(volume)) };
@@ -297,11 +326,50 @@ mod tests {
         assert!(volume_of(&claim, &local).unwrap_err().to_string().contains("hooks"));
     }
 
+    fn set(name: &str, image: &str, owner: Option<&str>) -> Workload {
+        let owners = Vec::from_iter(owner.map(|name| json!({ "kind": "Nexus", "name": name })));
+        let metadata = json!({ "name": name, "namespace": "tools", "ownerReferences": owners });
+        let spec =
+            json!({ "volumeClaimTemplates": [{}], "template": { "spec": { "containers": [{ "image": image }] } } });
+        workload(json!({ "metadata": metadata, "spec": spec }), "apps", "apps/v1", "StatefulSet", "statefulsets")
+            .unwrap()
+    }
+
+    fn custom(spec: Value) -> Workload {
+        let object = json!({ "metadata": { "name": "nexus", "namespace": "tools" }, "spec": spec });
+        workload(object, "example.org", "example.org/v1", "Nexus", "nexuses").unwrap()
+    }
+
     #[test]
-    fn without_an_operator_nexus_is_recognized_by_its_image() {
-        let set = |image: &str| json!({ "spec": { "volumeClaimTemplates": [{}], "template": { "spec": { "containers": [{ "image": image }] } } } });
-        assert!(runs_nexus(&set("sonatype/nexus3:3.71.0")));
-        assert!(!runs_nexus(&set("postgres:16")));
+    fn a_resource_counts_as_nexus_only_if_it_runs_one() {
+        let configures = || json!({ "url": "http://nexus:8081" });
+        for (spec, other, wanted, expected) in [
+            (configures(), set("nexus", "nexus3", None), Some("tools/nexus"), "statefulsets"),
+            (configures(), set("repository", "nexus3", None), None, "statefulsets"),
+            (configures(), set("nexus", "corp/own-image", None), Some("tools/nexus"), "statefulsets"),
+            (json!({}), set("nexus-ha", "nexus3", Some("nexus")), None, "nexuses"),
+            (json!({ "helmValues": {} }), set("nexus-ha", "nexus3", None), None, "nexuses"),
+            (json!({}), set("database", "nexus.example/postgres", None), None, "nexuses"),
+        ] {
+            let found = candidates(vec![custom(spec.clone())], vec![other], wanted);
+
+            assert_eq!(Vec::from_iter(found.iter().map(|one| one.plural.as_str())), [expected], "{spec}");
+        }
+    }
+
+    #[test]
+    fn the_pod_of_nexus_comes_first_and_that_of_another_installation_is_left_out() {
+        let pod = |name: &str, instance: &str, image: &str| {
+            let volumes = json!([{ "persistentVolumeClaim": { "claimName": name } }]);
+            let metadata = json!({ "name": name, "labels": { "app.kubernetes.io/instance": instance } });
+            json!({ "metadata": metadata, "spec": { "volumes": volumes, "containers": [{ "image": image }] } })
+        };
+        let own = [pod("nexus-ha-0", "nexus", "nexus3"), pod("nexus-db-0", "nexus", "postgres")];
+
+        let found =
+            custom(json!({})).pods(vec![pod("nexus-2-ha-0", "nexus-2", "nexus3"), own[1].clone(), own[0].clone()]);
+
+        assert_eq!(found, own);
     }
 
     #[test]

@@ -4,11 +4,9 @@ use std::path::{Component, Path, PathBuf};
 
 use k8s_openapi::api::core::v1::{Container, EnvVar, Pod};
 
+use crate::k8s::nexus_container::{DATA, names_external_database};
 use crate::k8s::pods;
 use crate::manifests::bundle::Bundle;
-
-/// The data directory of the images of Sonatype and Alauda.
-const DATA: &str = "/nexus-data";
 
 /// The container of Nexus.
 pub(crate) struct Layout {
@@ -23,12 +21,12 @@ impl Layout {
     pub(crate) async fn read(client: &kube::Client, bundle: &Bundle) -> Option<Self> {
         let all = pods::list(client, &bundle.namespace).await.ok()?;
         let claims: Vec<&str> = bundle.claims.iter().map(|one| one.claim.name.as_str()).collect();
-        all.iter().filter(|pod| pods::is_running(pod)).find_map(|pod| Self::of(pod, &claims))
+        Self::of(pods::nexus_among(all.iter().filter(|pod| pods::is_running(pod)), &claims)?.0, &claims)
     }
 
     /// None unless `pod` mounts one of `claims`.
     pub(super) fn of(pod: &Pod, claims: &[&str]) -> Option<Self> {
-        let (container, first) = claims.iter().find_map(|claim| pods::container_of(pod, claim))?;
+        let (_, container, first) = pods::nexus_among([pod], claims)?;
         let volumes = pod.spec.as_ref()?.volumes.iter().flatten();
         let ours = volumes.filter(|volume| {
             volume.persistent_volume_claim.as_ref().is_some_and(|source| claims.contains(&source.claim_name.as_str()))
@@ -61,13 +59,12 @@ impl Layout {
 
     /// The setting that configures an external database, if there is one. Never its URL, which may contain a password.
     pub(super) fn external_database(&self) -> Option<String> {
-        let names_one = |text: &str| text.split("jdbc:").skip(1).any(|url| !url.starts_with("h2:"));
         let is_external = |variable: &&EnvVar| match &variable.value {
-            Some(value) => names_one(value),
+            Some(value) => names_external_database(value),
             None => variable.name == "NEXUS_DATASTORE_NEXUS_JDBCURL" && variable.value_from.is_some(),
         };
         let Container { env, command, args, .. } = &self.container;
-        let in_command = command.iter().chain(args).flatten().any(|word| names_one(word));
+        let in_command = command.iter().chain(args).flatten().any(|word| names_external_database(word));
         let variable = env.iter().flatten().find(is_external).map(|variable| format!("the variable {}", variable.name));
         variable.or_else(|| in_command.then(|| "the command".into()))
     }
