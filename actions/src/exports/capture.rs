@@ -106,7 +106,7 @@ async fn compare(pair: &Pair, active: &kube::Client) -> Result<(Vec<Change>, Vec
         && let Some(path) = manifest.take()
     {
         let before = read_file(&path)?.into_iter().map(gather::cleaned).collect();
-        let (now, _) = gather::workload(&known, &known.related, "the active site", active).await?;
+        let (now, _) = gather::workload(pair, &known, &known.related, "the active site", active).await?;
         let objects = now.iter().map(|one| one.object.clone()).collect();
         let [before, now] = [before, now].map(|workload| Export { objects: Vec::new(), workload });
         let what = between(&before, &now);

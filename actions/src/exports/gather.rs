@@ -14,11 +14,11 @@ use super::store::Export;
 use crate::StepError;
 use crate::k8s::call::OURS;
 use crate::k8s::object::Object;
-use crate::k8s::pods;
+use crate::k8s::{nexus_container, pods};
 use crate::manifests::bundle::{is_made_by_cluster, namespace_of};
 use crate::manifests::clean::clean;
 use crate::manifests::manifest::{Fault, Manifest};
-use crate::manifests::references::{References, is_pod_of};
+use crate::manifests::references::{References, is_pod_of, pin_image};
 use crate::manifests::related::is_of_daemon;
 use crate::manifests::workload_objects::WorkloadObjects;
 use crate::workload::discover::{self, Found};
@@ -48,8 +48,14 @@ pub(super) async fn gather(pair: &Pair, site: &str, active: &kube::Client, known
     let (workload, mut named) = match &pair.deploy {
         Some(_) => {
             let objects = WorkloadObjects::of(pair, None)?;
-            workload(&objects, if known.related.is_empty() { &objects.related } else { &known.related }, site, active)
-                .await?
+            workload(
+                pair,
+                &objects,
+                if known.related.is_empty() { &objects.related } else { &known.related },
+                site,
+                active,
+            )
+            .await?
         }
         None => Default::default(),
     };
@@ -82,6 +88,7 @@ pub(super) async fn gather(pair: &Pair, site: &str, active: &kube::Client, known
 ///
 /// - `had`: the related objects so far.
 pub(super) async fn workload(
+    pair: &Pair,
     known: &WorkloadObjects,
     had: &[Manifest],
     site: &str,
@@ -93,7 +100,15 @@ pub(super) async fn workload(
         let message = format!("{site} has no {kind} {name}, so that nothing is exported from there");
         Fault::new(message, "create it there, or correct deploy.manifest")
     })?;
-    let resource = discover::manifest(object["apiVersion"].as_str().unwrap_or_default(), kind, &found);
+    let mut resource = discover::manifest(object["apiVersion"].as_str().unwrap_or_default(), kind, &found);
+    if known.is_workload() {
+        let pods = pods::list(active, &known.namespace).await.map_err(unanswered)?;
+        pin_image(&mut resource.object, &Vec::from_iter(pods.iter().map(|pod| json!(pod))));
+        // While no pod shows a digest, the data is still that of the last one.
+        let last = WorkloadObjects::as_exported(pair)?.object;
+        let last = nexus_container::of(&last["spec"]["template"]["spec"])["image"].as_str().map(str::to_owned);
+        nexus_container::pin(&mut resource.object["spec"]["template"]["spec"], last);
+    }
     let Found { related, data } = match had.is_empty() {
         true => Found::default(),
         false => discover::related(active, &resource.object).await.map_err(unanswered)?,

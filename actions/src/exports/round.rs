@@ -79,8 +79,9 @@ pub async fn follow_pod(ctx: &ReadContext) -> bool {
         let known = PodTemplate::read(&ctx.state, &ctx.pair).ok()?;
         let bundle = Bundle::of(&in_use(&ctx.pair, &ctx.state).pair).ok()?;
         let all = pods::list(ctx.primary.as_ref()?, &bundle.namespace).await.ok()?;
-        let (container, _) = pods::container_of(bundle.pods(&all).next()?, bundle.claim_names().next()?)?;
-        Some(container.image.as_ref() != Some(&known.image))
+        let (pod, container, _) = pods::nexus_among(bundle.pods(&all), &Vec::from_iter(bundle.claim_names()))?;
+        let now = PodTemplate::of(pod, container);
+        Some((now.image, now.pinned_image) != (known.image, known.pinned_image))
     };
     timeout(POD_WITHIN, is_upgraded).await == Ok(Some(true)) && before_snapshot(ctx).await
 }

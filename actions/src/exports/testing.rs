@@ -62,6 +62,24 @@ impl Sites {
         Self { directories: [files, elsewhere], active, standby, ctx, refuses }
     }
 
+    /// Nexus is a Deployment with this image, and `more` objects are in its file.
+    pub fn without_operator(image: &str, more: &[Value]) -> Self {
+        let mut sites = Self::new("");
+        let volumes = json!([{ "name": "v", "persistentVolumeClaim": { "claimName": "data" } }]);
+        let labels = json!({ "app": "nexus" });
+        let pod = json!({ "containers": [{ "name": "nexus", "image": image }], "volumes": volumes });
+        let nexus = json!({
+            "apiVersion": "apps/v1", "kind": "Deployment", "metadata": { "name": "nexus", "namespace": "nexus-dr" },
+            "spec": { "selector": { "matchLabels": labels }, "template": { "metadata": { "labels": labels }, "spec": pod } },
+        });
+        let deploy = Arc::make_mut(&mut sites.ctx.pair).deploy.as_mut().unwrap();
+        deploy.plural = Some("deployments".into());
+        std::fs::write(&deploy.manifest, [&nexus].into_iter().chain(more).map(Value::to_string).collect::<String>())
+            .unwrap();
+        sites.active.put("/apis/apps/v1/namespaces/nexus-dr/deployments/nexus", nexus);
+        sites
+    }
+
     pub fn state(&self) -> &Path {
         &self.ctx.state
     }

@@ -6,6 +6,8 @@ use std::cmp::Reverse;
 
 use serde_json::Value;
 
+use crate::k8s::node_fit::full_name;
+
 /// The data directory of the images of Sonatype and Alauda.
 pub const DATA: &str = "/nexus-data";
 
@@ -43,6 +45,35 @@ fn signs(container: &Value) -> [bool; 4] {
         items(&container["ports"]).any(|port| port["containerPort"] == PORT),
         items(&container["env"]).any(|variable| VARIABLES.iter().any(|name| variable["name"] == *name)),
     ]
+}
+
+/// Whether another version of Nexus may get this name: it has neither a digest nor a tag with three numbers.
+pub(crate) fn has_moving_tag(image: &str) -> bool {
+    let tag = image.rsplit('/').next().and_then(|name| name.split_once(':')).map_or("", |(_, tag)| tag);
+    let numbers = tag.split('.').filter(|part| part.contains(|c: char| c.is_ascii_digit()));
+    !image.contains('@') && numbers.count() < 3
+}
+
+/// The image of Nexus in `pod` with the digest that runs, if its tag moves and its registry has that digest.
+pub(crate) fn pinned_image(pod: &Value) -> Option<String> {
+    let nexus = of(&pod["spec"]);
+    let image = nexus["image"].as_str().filter(|image| has_moving_tag(image) && nexus["imagePullPolicy"] != "Never")?;
+    let status = items(&pod["status"]["containerStatuses"]).find(|status| status["name"] == nexus["name"])?;
+    let running = status["imageID"].as_str()?.trim_start_matches("docker-pullable://");
+    let pinned = format!("{image}@{}", running.split_once('@')?.1);
+    // An image that was imported from a file has no digest, or one under a made-up name.
+    (full_name(&pinned) == full_name(running)).then_some(pinned)
+}
+
+/// Replaces the image of Nexus in the `spec` of a pod by the first of `pinned` that is the same with a digest.
+pub(crate) fn pin(spec: &mut Value, pinned: impl IntoIterator<Item = String>) {
+    let image = of(spec)["image"].clone();
+    let is_same = |one: &String| one.split_once('@').is_some_and(|(name, _)| image == name);
+    let Some(pinned) = pinned.into_iter().find(is_same) else { return };
+    for list in ["initContainers", "containers"] {
+        let containers = spec.get_mut(list).and_then(Value::as_array_mut).into_iter().flatten();
+        containers.filter(|one| one["image"] == image).for_each(|one| one["image"] = pinned.as_str().into());
+    }
 }
 
 /// Whether `text` has the URL of a database other than a file of H2.
@@ -98,6 +129,24 @@ mod tests {
             ("jdbc:h2:./nexus jdbc:postgresql://db/nexus", true),
         ] {
             assert_eq!(names_external_database(text), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn an_image_is_pinned_if_its_tag_moves_and_its_digest_can_be_pulled() {
+        for (image, running, is_pinned) in [
+            ("sonatype/nexus3:latest", "docker.io/sonatype/nexus3@sha256:1", true),
+            ("hub.example:5000/nexus3", "docker-pullable://hub.example:5000/nexus3@sha256:1", true),
+            ("nexus3:3.76", "nexus3@sha256:1", true),
+            ("nexus3:v3.76.0-java17", "nexus3@sha256:1", false),
+            ("nexus3:latest@sha256:1", "nexus3@sha256:1", false),
+            ("lab/nexus:1", "sha256:1", false),
+            ("lab/nexus:1", "docker.io/library/import-2026-01-01@sha256:1", false),
+        ] {
+            let status = json!({ "containerStatuses": [{ "name": "nexus", "imageID": running }] });
+            let pod = json!({ "spec": { "containers": [{ "name": "nexus", "image": image }] }, "status": status });
+
+            assert_eq!(pinned_image(&pod), is_pinned.then(|| format!("{image}@sha256:1")), "{image}");
         }
     }
 }

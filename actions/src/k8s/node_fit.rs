@@ -110,7 +110,7 @@ pub(crate) fn has_image(node: &Node, image: &str) -> bool {
 }
 
 /// `nginx` is `docker.io/library/nginx:latest`. A digest takes precedence over a tag.
-fn full_name(image: &str) -> String {
+pub(crate) fn full_name(image: &str) -> String {
     let (name, digest) = image.split_once('@').map_or((image, None), |(name, digest)| (name, Some(digest)));
     let (registry, path) = match name.split_once('/') {
         Some((first, rest)) if first.contains(['.', ':']) || first == "localhost" => (first, rest.to_owned()),

@@ -14,6 +14,7 @@ use understudy_config::Pair;
 
 use crate::StepError;
 use crate::context::state_file::{load, save};
+use crate::k8s::nexus_container::pinned_image;
 
 /// Controllers find their own pods by these labels. A ReplicaSet would adopt a pod of ours that had them.
 const CONTROLLER_LABELS: [&str; 4] = [
@@ -50,6 +51,9 @@ pub(crate) struct PodTemplate {
     /// See [`layout`].
     #[serde(default)]
     pub(crate) layout: String,
+    /// The image with its digest, if its tag moves.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) pinned_image: Option<String>,
 }
 
 impl PodTemplate {
@@ -73,6 +77,7 @@ impl PodTemplate {
             priority_class: spec.priority_class_name,
             host_network: spec.host_network == Some(true),
             layout: layout(pod),
+            pinned_image: pinned_image(&json!(pod)),
         }
     }
 

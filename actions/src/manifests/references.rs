@@ -72,6 +72,15 @@ pub fn is_pod_of(pod: &Value, resource: &Value) -> bool {
     }
 }
 
+/// Gives a StatefulSet or Deployment the digest of the Nexus that runs in one of `pods`, if its tag moves.
+pub fn pin_image(resource: &mut Value, pods: &[Value]) {
+    let running = pods.iter().filter(|pod| pod["status"]["phase"] == "Running" && is_pod_of(pod, resource));
+    let pinned: Vec<String> = running.filter_map(nexus_container::pinned_image).collect();
+    if is_built_in(resource) {
+        nexus_container::pin(&mut resource["spec"]["template"]["spec"], pinned);
+    }
+}
+
 /// Whether `object` has all of these `labels`, and there are some.
 pub(crate) fn has_labels(object: &Value, labels: &Value) -> bool {
     let has = |(key, value): (&String, &Value)| object["metadata"]["labels"][key] == *value;

@@ -16,7 +16,7 @@ use crate::k8s::call::{is_forbidden, is_silence};
 use crate::k8s::object::Object;
 use crate::k8s::pod_shell::Shell;
 use crate::k8s::pod_template::PodTemplate;
-use crate::k8s::pods;
+use crate::k8s::{nexus_container, pods};
 use crate::manifests::bundle::Bundle;
 use crate::manifests::workload_objects::{WorkloadObjects, replace_registries};
 use crate::steps::on_clone::init_pod::{self, accepted, remove_fields};
@@ -41,6 +41,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     };
     let at = Object::core(client, &bundle.namespace, "Pod", NAME);
     let mut results = vec![admitted(ctx, accepted(ctx, &at, copy_of(ctx, &pod)).await, true).named("pod")];
+    results.extend(moving_tag(ctx, &resource, &template));
     if ctx.pair.has_second_nexus() {
         let clone = CloneRef { name: NAME.into(), ..CloneRef::named(ctx, NO_RUN) };
         let init = init_pod::manifest(ctx, &clone, &bundle, &template, &resource, &Targets::default());
@@ -59,6 +60,19 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
         results.extend(conditions(ctx, &resource).await);
     }
     results
+}
+
+/// A warning if the standby site would pull whatever the tag of Nexus means by then. An export pins it, except in a custom resource.
+fn moving_tag(ctx: &ReadContext, resource: &WorkloadObjects, active: &PodTemplate) -> Option<CheckResult> {
+    let deployed = nexus_container::of(&resource.object["spec"]["template"]["spec"])["image"].as_str();
+    let pinned = active.pinned_image.as_ref().filter(|_| deployed.is_none_or(nexus_container::has_moving_tag))?;
+    let warning = format!(
+        "Nexus at {} runs {pinned}, and {} would get only its tag, so another version may open the database: give it a tag with the \
+         full version",
+        ctx.active_site(),
+        ctx.standby_site()
+    );
+    Some(CheckResult::warning(warning).named("image tag"))
 }
 
 /// A warning if `deploy` waits for a condition that the operator of the active site does not report at all.

@@ -390,6 +390,23 @@ async fn a_policy_that_would_defeat_the_isolation_is_named() {
 }
 
 #[tokio::test]
+async fn a_tag_that_moves_is_named_where_no_export_can_pin_it() {
+    for (image, is_named) in [("nexus3:latest", true), ("nexus3:3.76.0", false)] {
+        let mut nexus = running_nexus(image);
+        nexus["status"]["containerStatuses"] =
+            json!([{ "name": "nexus", "image": "", "imageID": "nexus3@sha256:1", "ready": true, "restartCount": 0 }]);
+        let active = Shelf::default();
+        active.put(&format!("{NAMESPACE}/pods/nexus-0"), nexus);
+        let site = Site::beside(Some(server(move |asked| active.answer(asked)).0), None);
+        site.shelf.put(NAMESPACE, json!({ "metadata": { "name": "nexus-dr" } }));
+
+        let results = pod::all(&site.ctx).await;
+
+        assert_eq!(results.iter().any(|result| result.key == "image tag"), is_named, "{results:?}");
+    }
+}
+
+#[tokio::test]
 async fn a_node_port_that_another_service_has_is_named() {
     let mut site = Site::new(None);
     let patch = json!({ "spec": { "service": { "nodePort": 30081 } } });

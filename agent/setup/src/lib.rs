@@ -36,7 +36,7 @@ use secrecy::{ExposeSecret as _, SecretString};
 use serde_json::Value;
 use understudy_actions::helm;
 use understudy_actions::manifest::Manifest;
-use understudy_actions::references::is_built_in;
+use understudy_actions::references::{is_built_in, pin_image};
 use understudy_actions::related::{Stage, other_workload};
 use understudy_clients::nexus::NexusApi;
 use understudy_config::{ConnectTo, Destination, Place};
@@ -468,7 +468,9 @@ fn objects(folder: &Folder, workload: &Workload, parts: &Parts) -> Result<()> {
         }
         Ok(serde_saphyr::to_string(&object)?)
     };
-    let all = [&workload.object].into_iter().chain(parts.related.iter().map(|one| &one.object));
+    let mut resource = workload.object.clone();
+    pin_image(&mut resource, std::slice::from_ref(&parts.pod.0));
+    let all = [&resource].into_iter().chain(parts.related.iter().map(|one| &one.object));
     folder.renew(&format!("{}.yaml", workload.name), &all.map(text).collect::<Result<Vec<_>>>()?.join("---\n"))?;
     for object in &parts.objects {
         let field = |pointer: &str| object.pointer(pointer).and_then(Value::as_str).unwrap_or_default().to_lowercase();

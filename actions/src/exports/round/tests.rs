@@ -176,6 +176,28 @@ async fn an_upgrade_of_the_pod_is_exported_before_the_next_recovery_point() {
     }
 }
 
+#[tokio::test]
+async fn a_tag_that_moves_is_exported_with_the_digest_that_has_run_last() {
+    let sites = Sites::without_operator("nexus3:latest", &[]);
+
+    for (phase, running, exported) in [("Running", "1", "1"), ("Pending", "2", "1"), ("Running", "2", "2")] {
+        let id = format!("nexus3@sha256:{running}");
+        let status = json!({ "name": "nexus", "image": "", "imageID": id, "ready": true, "restartCount": 0 });
+        let pod = json!({
+            "metadata": { "name": "nexus-1", "labels": { "app": "nexus" } },
+            "spec": { "containers": [{ "name": "nexus", "image": "nexus3:latest" }] },
+            "status": { "phase": phase, "containerStatuses": [status] },
+        });
+        sites.active.put(&format!("{NAMESPACE}/pods/nexus-1"), pod);
+
+        sites.round().await.unwrap();
+
+        let deployed = WorkloadObjects::of(&sites.in_use().pair, None).unwrap().object;
+        let image = &deployed["spec"]["template"]["spec"]["containers"][0]["image"];
+        assert_eq!(*image, format!("nexus3:latest@sha256:{exported}"));
+    }
+}
+
 /// Every file of the newest version, as text.
 fn stored_texts(sites: &Sites) -> Vec<String> {
     let newest = &versions(&sites.ctx.pair, sites.state())[0];
