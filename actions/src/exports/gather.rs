@@ -20,7 +20,7 @@ use crate::manifests::clean::clean;
 use crate::manifests::manifest::{Fault, Manifest};
 use crate::manifests::references::{References, is_pod_of, pin_image};
 use crate::manifests::related::is_of_daemon;
-use crate::manifests::workload_objects::WorkloadObjects;
+use crate::manifests::workload_objects::{WorkloadObjects, merge};
 use crate::workload::discover::{self, Found};
 
 const CLAIM: &str = "PersistentVolumeClaim";
@@ -159,7 +159,11 @@ impl Reader<'_> {
     async fn claim(&self, name: &str) -> Result<Vec<Manifest>, Fault> {
         let Some(claim) = self.read_or_file(CLAIM, name).await? else { return Ok(Vec::new()) };
         let Some(volume) = claim.text("/spec/volumeName") else { return Ok(vec![claim]) };
-        let volume = self.read_or_file(VOLUME, volume).await?;
+        let mut volume = self.read_or_file(VOLUME, volume).await?;
+        let own = self.file(CLAIM, name).and_then(|claim| self.file(VOLUME, claim.text("/spec/volumeName")?));
+        if let Some((volume, own)) = volume.as_mut().zip(own) {
+            keep_corrections(volume, own);
+        }
         Ok([claim].into_iter().chain(volume).collect())
     }
 
@@ -175,6 +179,24 @@ impl Reader<'_> {
     async fn read(&self, kind: &str, name: &str) -> Result<Option<DynamicObject>, Fault> {
         Object::core(self.active, self.namespace, kind, name).get().await.map_err(|error| unanswered(self.site, &error))
     }
+}
+
+/// Kubernetes lets nobody change these fields, so where the user's file differs, it has the values for the standby site.
+fn keep_corrections(volume: &mut Manifest, file: &Manifest) {
+    let own = &file.object["spec"];
+    let (Some(csi), Some(own_csi)) = (volume.object["spec"].get("csi"), own.get("csi")) else { return };
+    let mut change = json!({ "csi": {} });
+    for (key, value) in own_csi.as_object().into_iter().flatten() {
+        // A static volume of a takeover has lost some of them on purpose.
+        if key == "driver" || key == "nodeStageSecretRef" || key.ends_with("SecretRef") && !csi[key].is_null() {
+            change["csi"][key] = value.clone();
+        }
+    }
+    if volume.name == file.name {
+        merge(&mut volume.object["spec"], &json!({ "nodeAffinity": null }));
+        change["nodeAffinity"] = own["nodeAffinity"].clone();
+    }
+    merge(&mut volume.object["spec"], &change);
 }
 
 fn unanswered(site: &str, error: &StepError) -> Fault {

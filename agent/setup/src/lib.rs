@@ -23,6 +23,7 @@ mod runbook;
 mod settings;
 mod site_accounts;
 mod sites;
+mod storage_class;
 mod takeover;
 mod tsig;
 mod workload;
@@ -214,15 +215,17 @@ pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, show: &dyn Fn(
     let mut settings = wanted.settings(resource, place.url.clone(), &route);
     settings.images = parts.volumes.iter().map(|volume| format!("{}/{}", volume.pool, volume.image)).collect();
     settings.takeover = takeover;
+    let mut class = None;
     if let Some(standby) = &standby {
-        settings.restore = standby.restore(&parts.volumes[0], &mut missing).await?;
+        class = standby.class_for(&parts.volumes[0]).await?;
+        settings.restore = standby.restore(&parts.volumes[0], class.as_ref(), &mut missing).await?;
     }
     for (folder, here) in folders.iter().zip([&wanted.active.name, &wanted.standby.name]) {
-        objects(folder, &workload, &parts)?;
+        let is_active = *here == wanted.active.name;
+        objects(folder, &workload, &parts, class.as_ref().filter(|_| !is_active))?;
         for site in &sites {
             missing.extend(accounts.write(site, here, folder, wanted.apply).await?);
         }
-        let is_active = *here == wanted.active.name;
         let restore = if is_active { settings.restore.back_to(&parts.volumes[0]) } else { settings.restore.clone() };
         write(
             folder,
@@ -459,9 +462,14 @@ fn new_secret() -> SecretString {
 }
 
 /// The objects of Nexus, as the API server gave them.
-fn objects(folder: &Folder, workload: &Workload, parts: &Parts) -> Result<()> {
+///
+/// - `class`: the storage class that its volumes are adapted to.
+fn objects(folder: &Folder, workload: &Workload, parts: &Parts, class: Option<&Value>) -> Result<()> {
     let text = |object: &Value| -> Result<String> {
         let mut object = object.clone();
+        if let Some(class) = class.filter(|_| object["kind"] == "PersistentVolume") {
+            storage_class::adapt(&mut object, class);
+        }
         // `managedFields` is as long as the object itself, and of no use to a reader.
         if let Some(metadata) = object["metadata"].as_object_mut() {
             metadata.remove("managedFields");

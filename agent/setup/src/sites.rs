@@ -3,6 +3,7 @@
 //! In: kubeconfig and `ceph.conf`. Out: a [`Site`] that answers. Start reading at [`Site::open`].
 
 use anyhow::{Context as _, Result};
+use serde_json::Value;
 use understudy_actions::external_dns::Instance;
 
 use crate::Access;
@@ -11,6 +12,7 @@ use crate::cluster::{Cluster, Direct};
 use crate::direct;
 use crate::rook;
 use crate::settings::Restore;
+use crate::storage_class;
 use crate::workload::Volume;
 
 /// One of the two sites.
@@ -79,34 +81,32 @@ impl Site {
         }
     }
 
+    /// The storage class at this site for the copy of `volume`.
+    ///
+    /// # Errors
+    /// If the site does not answer.
+    pub async fn class_for(&self, volume: &Volume) -> Result<Option<Value>> {
+        let classes = self.cluster.list("/apis/storage.k8s.io/v1/storageclasses").await?;
+        let namespaces = self.cluster.list("/apis/ceph.rook.io/v1/cephblockpoolradosnamespaces").await?;
+        Ok(storage_class::choose(&classes, &namespaces, self.rook.as_deref(), volume).cloned())
+    }
+
     /// What differs at this site for a restored volume.
     ///
     /// # Errors
     /// If the site does not answer.
-    pub async fn restore(&self, volume: &Volume, missing: &mut Vec<String>) -> Result<Restore> {
+    pub async fn restore(&self, volume: &Volume, class: Option<&Value>, missing: &mut Vec<String>) -> Result<Restore> {
         let pool = volume.pool.split('/').next().unwrap_or_default();
-        let classes = self.cluster.list("/apis/storage.k8s.io/v1/storageclasses").await?;
-        let text = |value: &serde_json::Value| value.as_str().map(str::to_owned);
-        let mut fitting: Vec<_> = classes
-            .iter()
-            .filter(|class| {
-                class["provisioner"].as_str().is_some_and(|name| name.contains("rbd"))
-                    && class["parameters"]["pool"] == pool
-            })
-            .collect();
-        fitting.sort_by_key(|class| {
-            let is_of_other_ceph = self.rook.is_some() && text(&class["parameters"]["clusterID"]) != self.rook;
-            (is_of_other_ceph, text(&class["metadata"]["name"]) != volume.class)
-        });
+        let text = |value: &Value| value.as_str().map(str::to_owned);
         let mut restore = Restore::default();
-        match fitting.first() {
+        match class {
             Some(class) => {
                 restore.storage_class =
                     text(&class["metadata"]["name"]).filter(|name| Some(name) != volume.class.as_ref());
                 restore.cluster_id =
                     text(&class["parameters"]["clusterID"]).filter(|id| Some(id) != volume.cluster_id.as_ref());
             }
-            None => missing.push(format!("a StorageClass of ceph-csi for the pool {pool} at {}", self.name)),
+            None => missing.push(format!("a StorageClass of ceph-csi for {} at {}", volume.pool, self.name)),
         }
         if let Some(ceph) = &self.ceph {
             let id = ceph

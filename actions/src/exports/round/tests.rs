@@ -198,6 +198,27 @@ async fn a_tag_that_moves_is_exported_with_the_digest_that_has_run_last() {
     }
 }
 
+#[tokio::test]
+async fn what_was_corrected_in_the_file_of_a_volume_outlives_an_export() {
+    let sites = Sites::new("");
+    let path = "/api/v1/persistentvolumes/pv-1";
+    let mut volume = sites.active.at(path).unwrap();
+    volume["spec"]["csi"]["driver"] = json!("gz.rbd.csi.ceph.com");
+    volume["spec"]["csi"]["nodeStageSecretRef"] = json!({ "name": "login", "namespace": "gz" });
+    volume["spec"]["nodeAffinity"] = json!({ "required": {} });
+    volume["spec"]["capacity"] = json!({ "storage": "2Gi" });
+    sites.active.put(path, volume);
+    let file = sites.directories[0].path().join("bundle.json");
+    let corrected = r#""nodeStageSecretRef":{"name":"login","namespace":"sh"},"volumeHandle""#;
+    std::fs::write(&file, std::fs::read_to_string(&file).unwrap().replace(r#""volumeHandle""#, corrected)).unwrap();
+
+    sites.round().await.unwrap();
+
+    let spec = Bundle::of(&sites.in_use().pair).unwrap().claims.remove(0).volume.object["spec"].take();
+    assert_eq!([&spec["csi"]["driver"], &spec["csi"]["nodeStageSecretRef"]["namespace"]], ["rbd.csi.ceph.com", "sh"]);
+    assert_eq!((spec.get("nodeAffinity"), &spec["capacity"]["storage"]), (None, &json!("2Gi")));
+}
+
 /// Every file of the newest version, as text.
 fn stored_texts(sites: &Sites) -> Vec<String> {
     let newest = &versions(&sites.ctx.pair, sites.state())[0];
