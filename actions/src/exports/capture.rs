@@ -17,7 +17,7 @@ use crate::k8s::call::get;
 use crate::k8s::object::Object;
 use crate::manifests::bundle::{files_of, namespace_of};
 use crate::manifests::clean::clean;
-use crate::manifests::compare::differences;
+use crate::manifests::compare::of_data;
 use crate::manifests::manifest::{Fault, Manifest, read_file};
 use crate::manifests::workload_objects::WorkloadObjects;
 
@@ -161,7 +161,7 @@ fn unanswered(error: crate::StepError) -> Fault {
 
 fn different(manifest: &Manifest, now: &Value) -> Vec<String> {
     if matches!(manifest.kind.as_str(), "Secret" | "ConfigMap") {
-        return differences(&manifest.kind, now, &manifest.object);
+        return of_data(now, &manifest.object);
     }
     let now = clean(&Manifest { object: now.clone(), ..manifest.clone() });
     let mut found = Vec::new();

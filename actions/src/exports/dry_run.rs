@@ -8,7 +8,7 @@ use understudy_config::CheckResult;
 use crate::context::check::at_standby;
 use crate::k8s::object::{Object, run_of};
 use crate::manifests::bundle::{Bundle, Item};
-use crate::manifests::compare::differences;
+use crate::manifests::compare::{controller_of, differences, is_issued, of_data};
 use crate::manifests::helm;
 use crate::manifests::manifest::Manifest;
 use crate::manifests::related::{self, Stage};
@@ -54,7 +54,10 @@ async fn of_bundle(ctx: &ReadContext, client: &kube::Client, bundle: &Bundle) ->
     for item in bundle.before.iter().chain(volumes) {
         let name = format!("{} {}", item.kind, item.name);
         results.push(if exists || matches!(item.kind.as_str(), "Namespace" | "PersistentVolume") {
-            at_standby(name, object(ctx, client, namespace, item).await)
+            object(ctx, client, namespace, item)
+                .await
+                .unwrap_or_else(|error| CheckResult::error(error.with_causes()))
+                .named(name)
         } else {
             let why = format!("namespace {namespace} does not exist at {site} yet: create it, and this is tried, too");
             CheckResult::skipped(why).named(name)
@@ -63,12 +66,17 @@ async fn of_bundle(ctx: &ReadContext, client: &kube::Client, bundle: &Bundle) ->
     results
 }
 
-async fn object(ctx: &ReadContext, client: &kube::Client, namespace: &str, item: &Item) -> Result<String, StepError> {
+async fn object(
+    ctx: &ReadContext,
+    client: &kube::Client,
+    namespace: &str,
+    item: &Item,
+) -> Result<CheckResult, StepError> {
     let Item { kind, name, object } = item;
     let at = Object::core(client, namespace, kind, name);
     let Some(current) = at.get().await? else {
         at.try_apply(ctx.standby_site(), object).await?;
-        return Ok("can be created".into());
+        return Ok(CheckResult::ok("can be created".into()));
     };
     // A cancelled promotion leaves its claim, and so does a failover by hand.
     if kind == "PersistentVolumeClaim" && ctx.uses_clone() {
@@ -77,11 +85,19 @@ async fn object(ctx: &ReadContext, client: &kube::Client, namespace: &str, item:
             ctx.standby_site()
         )));
     }
-    let differ = differences(kind, object, &json!(current));
+    let (current, site) = (json!(current), ctx.standby_site());
+    let differ = differences(kind, object, &current);
     if differ.is_empty() {
-        return Ok("exists already, and is the same".into());
+        let keys = of_data(object, &current).join("; ");
+        return Ok(match controller_of(&current) {
+            _ if keys.is_empty() => CheckResult::ok("exists already, and is the same".into()),
+            Some(controller) if !is_issued(&current) => CheckResult::warning(format!(
+                "{controller} maintains it at {site}, and a failover keeps it although it differs: {keys}. If Nexus needs the same \
+                 values, correct their source"
+            )),
+            _ => CheckResult::ok(format!("{site} has a certificate of its own, which is kept")),
+        });
     }
-    let site = ctx.standby_site();
     Err(StepError::permanent(format!(
         "it exists at {site} already and differs: {}. Correct the bundle, or delete the object if it is a left-over",
         differ.join("; ")

@@ -163,7 +163,10 @@ async fn refusal(ctx: &ReadContext) -> Option<String> {
     if result.is_empty() {
         return Some("the settings name no API server of the standby site: add it".into());
     }
-    let refused = result.iter().filter(|result| result.severity != Severity::Ok).map(ToString::to_string);
+    let refused = result
+        .iter()
+        .filter(|result| matches!(result.severity, Severity::Error | Severity::Skipped))
+        .map(ToString::to_string);
     Some(refused.collect::<Vec<_>>().join("; ")).filter(|why| !why.is_empty())
 }
 

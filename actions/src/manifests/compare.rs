@@ -8,14 +8,43 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
+use crate::k8s::nexus_container::items;
+
 /// Attributes that identify the Ceph cluster and the image of a volume.
 const IDENTITY: [&str; 3] = ["clusterID", "pool", "imageName"];
 
-/// How `current` differs from `wanted`; empty = it can be used.
+/// The annotations of a certificate that cert-manager or OpenShift has issued.
+const ISSUED: [&str; 2] = ["cert-manager.io/certificate-name", "service.beta.openshift.io/originating-service-name"];
+
+/// The annotations of controllers that write an object without owning it.
+const WRITTEN_BY: [(&str, &str); 3] = [
+    ("reconcile.external-secrets.io/data-hash", "external-secrets"),
+    ("reflector.v1.k8s.emberstack.com/reflects", "reflector"),
+    ("replicator.v1.mittwald.de/replicated-from-version", "kubernetes-replicator"),
+];
+
+/// Whether it is a certificate of which each site gets its own.
+pub(crate) fn is_issued(object: &Value) -> bool {
+    ISSUED.iter().any(|key| object["metadata"]["annotations"][key].is_string())
+}
+
+/// What maintains `object`, and would undo a change or a deletion.
+pub(crate) fn controller_of(object: &Value) -> Option<String> {
+    let metadata = &object["metadata"];
+    match items(&metadata["ownerReferences"]).find(|owner| owner["controller"] == true) {
+        Some(owner) => Some(format!("{} {}", owner["kind"].as_str()?, owner["name"].as_str()?)),
+        None => {
+            WRITTEN_BY.iter().find(|(key, _)| metadata["annotations"][key].is_string()).map(|(_, name)| (*name).into())
+        }
+    }
+}
+
+/// How `current` differs from `wanted`; empty = it can be used. The data of an object that a controller maintains is left to it.
 pub(crate) fn differences(kind: &str, wanted: &Value, current: &Value) -> Vec<String> {
     let mut found = match kind {
         "PersistentVolume" => of_volumes(wanted, current),
         "PersistentVolumeClaim" => of_claims(wanted, current),
+        "Secret" | "ConfigMap" if is_issued(current) || controller_of(current).is_some() => Vec::new(),
         "Secret" | "ConfigMap" => of_data(wanted, current),
         _ => Vec::new(),
     };
@@ -92,7 +121,7 @@ fn of_claims(wanted: &Value, current: &Value) -> Vec<String> {
 }
 
 /// Names the keys, never the values.
-fn of_data(wanted: &Value, current: &Value) -> Vec<String> {
+pub(crate) fn of_data(wanted: &Value, current: &Value) -> Vec<String> {
     let (wanted, current) = (data_of(wanted), data_of(current));
     let differ: Vec<_> = wanted.iter().filter(|(key, value)| current.get(*key) != Some(value)).collect();
     differ.into_iter().map(|(key, _)| format!("key {key} has another value")).collect()

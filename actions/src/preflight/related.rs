@@ -8,7 +8,7 @@ use super::drills::of_second_nexus;
 use crate::ReadContext;
 use crate::k8s::call::send_once;
 use crate::k8s::object::{Object, run_of};
-use crate::manifests::compare::includes;
+use crate::manifests::compare::{controller_of, includes};
 use crate::manifests::helm;
 use crate::manifests::manifest::Manifest;
 use crate::manifests::related::{self, Stage, is_service_of, kind_of};
@@ -57,7 +57,14 @@ async fn unpublished(client: &kube::Client, site: &str, objects: &WorkloadObject
 async fn published_early(client: &kube::Client, site: &str, objects: &WorkloadObjects) -> Option<CheckResult> {
     let labels = serde_json::from_value(objects.object["spec"]["template"]["metadata"]["labels"].clone()).ok()?;
     let what = published(client, &objects.namespace, &labels).await.ok()??;
-    Some(CheckResult::error(format!("{what} at {site} would publish a prepared Nexus before the approval: delete it")))
+    Some(CheckResult::error(match &what.controller {
+        Some(controller) => {
+            format!(
+                "{what} at {site} would publish a prepared Nexus before the approval: turn it off in {controller}, which makes it"
+            )
+        }
+        None => format!("{what} at {site} would publish a prepared Nexus before the approval: delete it"),
+    }))
 }
 
 /// A warning if the standby site has a record that Helm would take in place of the exported one.
@@ -109,7 +116,9 @@ async fn misfit(ctx: &ReadContext, client: &kube::Client, namespace: &str, wante
     {
         let warning =
             format!("it exists at {site} with another spec, and a failover keeps it: delete it if it is a left-over");
-        return (!includes(&json!(found)["spec"], spec)).then(|| CheckResult::warning(warning));
+        let found = json!(found);
+        return (!includes(&found["spec"], spec) && controller_of(&found).is_none())
+            .then(|| CheckResult::warning(warning));
     }
     let exported = WorkloadObjects::as_exported(&ctx.pair).ok()?.related;
     let exported = &exported.iter().find(|one| one.kind == wanted.kind && one.name == wanted.name)?.object["spec"];

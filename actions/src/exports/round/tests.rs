@@ -219,6 +219,25 @@ async fn what_was_corrected_in_the_file_of_a_volume_outlives_an_export() {
     assert_eq!((spec.get("nodeAffinity"), &spec["capacity"]["storage"]), (None, &json!("2Gi")));
 }
 
+#[tokio::test]
+async fn a_secret_that_a_controller_maintains_at_the_standby_is_left_to_it() {
+    let owner = json!([{ "apiVersion": "v1", "kind": "SealedSecret", "name": "root", "uid": "u", "controller": true }]);
+    for (metadata, expected) in [
+        (json!({ "annotations": { "cert-manager.io/certificate-name": "root" } }), Severity::Ok),
+        (json!({ "ownerReferences": owner }), Severity::Warning),
+        (json!({}), Severity::Error),
+    ] {
+        let sites = Sites::new("");
+        sites.standby.put(SECRET, json!({ "metadata": metadata, "data": { "password": "b3du" } }));
+
+        let (results, round) = (dry_run::all(&sites.ctx).await, sites.round().await.unwrap());
+
+        let found = results.iter().find(|result| result.key == "Secret root").unwrap();
+        assert_eq!((found.severity, found.message.contains("delete")), (expected, found.is_error()), "{found}");
+        assert_eq!(matches!(round.versions[0].trial, Validation::Refused { .. }), found.is_error());
+    }
+}
+
 /// Every file of the newest version, as text.
 fn stored_texts(sites: &Sites) -> Vec<String> {
     let newest = &versions(&sites.ctx.pair, sites.state())[0];

@@ -5,6 +5,7 @@
 //! handled by `clone.private`. A StatefulSet or Deployment needs neither: its Services do not exist yet.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::networking::v1::Ingress;
@@ -13,6 +14,7 @@ use serde_json::{Map, Value, json};
 
 use crate::StepError;
 use crate::k8s::watch::Watched;
+use crate::manifests::compare::controller_of;
 use crate::manifests::references::is_built_in;
 use crate::manifests::related::is_open_type;
 use crate::manifests::workload_objects::merge;
@@ -85,23 +87,42 @@ fn publishes_a_service(fields: &Map<String, Value>, is_service: bool) -> bool {
     (is_service && (is_enabled || fields.contains_key("nodePort"))) || (is_enabled && fields.contains_key("registries"))
 }
 
+/// A Service or Ingress.
+pub(crate) struct Publisher {
+    title: String,
+    pub(crate) controller: Option<String>,
+}
+
+impl Publisher {
+    fn of(object: &Value) -> Self {
+        let [kind, name] = [&object["kind"], &object["metadata"]["name"]].map(|text| text.as_str().unwrap_or_default());
+        Self { title: format!("{kind} {name}"), controller: controller_of(object) }
+    }
+}
+
+impl fmt::Display for Publisher {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.title)
+    }
+}
+
 /// The Service or Ingress that publishes a pod with `labels`, if there is one.
 pub(crate) async fn published(
     client: &kube::Client,
     namespace: &str,
     labels: &BTreeMap<String, String>,
-) -> Result<Option<String>, StepError> {
+) -> Result<Option<Publisher>, StepError> {
     let mut services = Watched::<Service>::of_namespace(client, "services", namespace).list().await?.items;
     services.retain(|service| selects(service, labels));
     let is_outside =
         |service: &&Service| service.spec.as_ref().and_then(|spec| spec.type_.as_deref()).is_some_and(is_open_type);
     if let Some(service) = services.iter().find(is_outside) {
-        return Ok(Some(format!("Service {}", service.name_any())));
+        return Ok(Some(Publisher::of(&json!(service))));
     }
     let ingresses = Watched::<Ingress>::of_namespace(client, "ingresses", namespace).list().await?.items;
     let names: Vec<String> = services.iter().map(ResourceExt::name_any).collect();
     let found = ingresses.iter().find(|ingress| routes_to(ingress, &names));
-    Ok(found.map(|ingress| format!("Ingress {}", ingress.name_any())))
+    Ok(found.map(|ingress| Publisher::of(&json!(ingress))))
 }
 
 fn selects(service: &Service, labels: &BTreeMap<String, String>) -> bool {
