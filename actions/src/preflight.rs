@@ -14,6 +14,7 @@ mod drills;
 mod exports;
 mod gitops;
 mod hosts;
+mod network;
 mod nexus;
 mod nodes;
 mod pace;

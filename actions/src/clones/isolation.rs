@@ -1,6 +1,6 @@
 //! Keeps the prepared Nexus off the network, and proves it.
 //!
-//! One NetworkPolicy without rules selects every pod of the namespace. Policies add up, so no other one may allow anything for Nexus.
+//! One NetworkPolicy without rules selects the pods of Nexus, or else all of the namespace. Policies add up, so no other one may allow anything for Nexus.
 //! The proof is a connection to the Service `kubernetes`, which every pod has: it works while a second policy allows it for the init pod,
 //! and fails once that policy is deleted. On a control-plane node, one of the [`Targets`] may take its place. Start reading at [`apply`].
 
@@ -18,12 +18,18 @@ use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use super::{CloneRef, objects};
-use crate::k8s::call::is_forbidden;
+use crate::k8s::call::{is_forbidden, shortened};
 use crate::k8s::object::Object;
 use crate::k8s::pod_shell::Shell;
+use crate::k8s::pod_template::PodTemplate;
+use crate::k8s::pods;
 use crate::k8s::watch::Watched;
 use crate::manifests::bundle::Bundle;
+use crate::manifests::references::{isolated_labels, neighbours};
+use crate::workload::deploy;
 use crate::{Context, ReadContext, StepError};
+
+pub(crate) const DIRECTIONS: [&str; 2] = ["Ingress", "Egress"];
 
 /// Only the init pod has this label.
 pub(crate) const TEST_LABEL: &str = "understudy/isolation-test";
@@ -82,10 +88,43 @@ impl Targets {
 /// The longest time that the test in the pod of Nexus may delay a run.
 const REPEAT_WITHIN: Duration = Duration::from_secs(10);
 
-/// Isolates every pod of the namespace: a second Nexus sends no mail and calls no webhook.
+/// Isolates the pods of Nexus: a second Nexus sends no mail and calls no webhook.
+///
+/// # Errors
+/// [`StepError::Permanent`] if a drill would cut other pods off. An outage is reason enough for that.
 pub(crate) async fn apply(ctx: &Context, clone: &CloneRef, bundle: &Bundle) -> Result<(), StepError> {
+    let resource = deploy::load(ctx, None)?.object;
+    let labels = PodTemplate::read(&ctx.state, &ctx.pair).unwrap_or_default().labels;
+    let selector = isolated_labels(&resource, &json!(labels));
+    if ctx.input.kind.is_drill() {
+        spared_pods(ctx, bundle, &resource, &selector).await?;
+    }
+    let selector = if selector == json!({}) { selector } else { json!({ "matchLabels": selector }) };
     let [isolation, _] = policies(ctx.standby()?, bundle, clone);
-    put(ctx, &isolation, json!({ "podSelector": {}, "policyTypes": ["Ingress", "Egress"] })).await
+    put(ctx, &isolation, json!({ "podSelector": selector, "policyTypes": ["Ingress", "Egress"] })).await
+}
+
+/// The other pods in the namespace at the standby site, which an isolation with the labels `selector` leaves alone.
+///
+/// # Errors
+/// [`StepError::Permanent`] that names those which it would cut off.
+pub(crate) async fn spared_pods(
+    ctx: &ReadContext,
+    bundle: &Bundle,
+    resource: &Value,
+    selector: &Value,
+) -> Result<Vec<String>, StepError> {
+    let all: Vec<Value> = pods::list(ctx.standby()?, &bundle.namespace).await?.iter().map(|pod| json!(pod)).collect();
+    let [cut_off, spared] = neighbours(&all, resource, selector, &Vec::from_iter(bundle.claim_names()));
+    if cut_off.is_empty() {
+        return Ok(spared);
+    }
+    Err(StepError::permanent(format!(
+        "the isolation of a prepared Nexus would cut other pods at {} off the network, so drills are refused: {}. No label tells them \
+         from Nexus: move them to another namespace",
+        ctx.standby_site(),
+        shortened(&cut_off.join(", "))
+    )))
 }
 
 /// Lets the init pod connect to anything.
@@ -156,7 +195,7 @@ pub(crate) async fn check_others(
     }
     Err(StepError::permanent(format!(
         "NetworkPolicy {} in namespace {namespace} at {site} allows traffic of Nexus, so a prepared Nexus would not be isolated: \
-         delete it there, or {way_out}",
+         exclude Nexus in its podSelector there (docs/clone.md, \"Network policies\"), or {way_out}",
         names.join(", ")
     )))
 }
@@ -164,11 +203,15 @@ pub(crate) async fn check_others(
 /// Whether `policy` has a rule for a pod with `labels`.
 fn allows(policy: &NetworkPolicy, labels: &BTreeMap<String, String>) -> bool {
     let spec = json!(policy.spec);
-    let has_rule = |direction: &str, rules: &str| {
-        let applies = spec["policyTypes"].as_array().is_none_or(|types| types.contains(&json!(direction)));
-        applies && spec[rules].as_array().is_some_and(|rules| !rules.is_empty())
-    };
-    selects(&spec["podSelector"], labels) && (has_rule("Ingress", "ingress") || has_rule("Egress", "egress"))
+    DIRECTIONS.iter().any(|direction| opens(&spec, labels, direction) == Some(true))
+}
+
+/// Whether a policy with `spec` allows a pod with `labels` any traffic in one of the [`DIRECTIONS`]; `None` if it does not apply.
+pub(crate) fn opens(spec: &Value, labels: &BTreeMap<String, String>, direction: &str) -> Option<bool> {
+    let has_rule = spec[direction.to_lowercase()].as_array().is_some_and(|rules| !rules.is_empty());
+    let by_default = has_rule || direction == "Ingress";
+    let applies = spec["policyTypes"].as_array().map_or(by_default, |types| types.contains(&json!(direction)));
+    (applies && selects(&spec["podSelector"], labels)).then_some(has_rule)
 }
 
 /// A selector that cannot be read counts as one that selects.

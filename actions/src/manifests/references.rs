@@ -4,9 +4,10 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 pub use crate::k8s::nexus_container;
+use crate::k8s::nexus_container::items;
 
 /// Names of objects in the namespace of Nexus.
 #[derive(Debug, Default)]
@@ -72,6 +73,42 @@ pub fn is_pod_of(pod: &Value, resource: &Value) -> bool {
     }
 }
 
+/// The labels by which the isolation of a prepared Nexus selects its pods. Without any it selects all pods of the namespace.
+///
+/// - `labels`: those of the pod at the active site. They show whether an operator labels what it makes with the name of its resource.
+#[must_use]
+pub fn isolated_labels(resource: &Value, labels: &Value) -> Value {
+    let name = &resource["metadata"]["name"];
+    let candidates = match is_built_in(resource) {
+        true => vec![resource["spec"]["selector"]["matchLabels"].clone()],
+        false => vec![json!({ "app.kubernetes.io/instance": name }), json!({ "release": name })],
+    };
+    let pod = json!({ "metadata": { "labels": labels } });
+    candidates.into_iter().find(|selector| has_labels(&pod, selector)).unwrap_or_else(|| json!({}))
+}
+
+/// The names of the other pods in the namespace of Nexus: those that its isolation would cut off, and those that it spares.
+///
+/// - `selector`: from [`isolated_labels`].
+/// - `claims`: those of Nexus.
+#[must_use]
+pub fn neighbours(pods: &[Value], resource: &Value, selector: &Value, claims: &[&str]) -> [Vec<String>; 2] {
+    let is_own = |pod: &Value| {
+        let mounts = |volume: &Value| claims.iter().any(|claim| volume["persistentVolumeClaim"]["claimName"] == *claim);
+        items(&pod["spec"]["volumes"]).any(mounts) || !is_built_in(resource) && has_labels(pod, selector)
+    };
+    let (mut cut_off, mut spared) = (Vec::new(), Vec::new());
+    for pod in pods.iter().filter(|pod| !is_own(pod)) {
+        if !matches!(pod["status"]["phase"].as_str(), Some("Succeeded" | "Failed")) {
+            let is_selected =
+                pod["spec"]["hostNetwork"] != true && (*selector == json!({}) || has_labels(pod, selector));
+            let list = if is_selected { &mut cut_off } else { &mut spared };
+            list.extend(pod["metadata"]["name"].as_str().map(str::to_owned));
+        }
+    }
+    [cut_off, spared]
+}
+
 /// Gives a StatefulSet or Deployment the digest of the Nexus that runs in one of `pods`, if its tag moves.
 pub fn pin_image(resource: &mut Value, pods: &[Value]) {
     let running = pods.iter().filter(|pod| pod["status"]["phase"] == "Running" && is_pod_of(pod, resource));
@@ -89,8 +126,6 @@ pub(crate) fn has_labels(object: &Value, labels: &Value) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     #[test]
@@ -106,5 +141,28 @@ mod tests {
 
         assert_eq!(found.secrets, BTreeSet::from(["licence", "pull", "root"].map(str::to_owned)));
         assert_eq!(found.config_maps, BTreeSet::from(["env", "settings"].map(str::to_owned)));
+    }
+
+    #[test]
+    fn the_isolation_spares_every_pod_that_labels_tell_from_nexus() {
+        let pod = |name: &str, labels: Value| json!({ "metadata": { "name": name, "labels": labels } });
+        let mut nexus = pod("nexus-0", json!({ "app": "tools" }));
+        nexus["spec"] = json!({ "volumes": [{ "persistentVolumeClaim": { "claimName": "data" } }] });
+        let mut ended = pod("job", json!({ "app": "tools" }));
+        ended["status"] = json!({ "phase": "Succeeded" });
+        let pods = [nexus, ended, pod("build", json!({})), pod("wiki", json!({ "app": "tools" }))];
+        let spec = json!({ "selector": { "matchLabels": { "app": "tools" } } });
+        let built_in = json!({ "apiVersion": "apps/v1", "kind": "Deployment", "spec": spec });
+        let custom = json!({ "kind": "Nexus", "metadata": { "name": "nexus" } });
+        for (resource, labels, expected) in [
+            (&built_in, json!({ "app": "tools", "version": "3" }), ["wiki", "build"]),
+            (&custom, json!({ "app.kubernetes.io/instance": "nexus" }), ["", "build wiki"]),
+            (&custom, json!({ "app": "tools" }), ["build wiki", ""]),
+            (&built_in, json!({}), ["build wiki", ""]),
+        ] {
+            let found = neighbours(&pods, resource, &isolated_labels(resource, &labels), &["data"]);
+
+            assert_eq!(found.map(|names| names.join(" ")), expected, "{labels}");
+        }
     }
 }

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use understudy_config::CheckResult;
 
 use super::drills::of_second_nexus;
+use super::network;
 use crate::clones::CloneRef;
 use crate::clones::isolation::{self, Targets};
 use crate::context::read::NO_RUN;
@@ -56,6 +57,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
         };
         results.push(of_second_nexus(ctx, found).named("isolation"));
     }
+    results.extend(network::all(ctx, &bundle, &resource, &template.labels).await);
     if !ctx.uses_clone() {
         results.extend(conditions(ctx, &resource).await);
     }

@@ -384,7 +384,7 @@ async fn a_policy_that_would_defeat_the_isolation_is_named() {
     let broken = broken(&pod::all(&site.ctx).await);
 
     assert!(
-        matches!(&*broken, [one] if one.starts_with("isolation: NetworkPolicy allow-all in namespace")),
+        matches!(&*broken, [one] if one.starts_with("isolation: NetworkPolicy allow-all in namespace") && !one.contains("delete")),
         "{broken:?}"
     );
 }
@@ -403,6 +403,53 @@ async fn a_tag_that_moves_is_named_where_no_export_can_pin_it() {
         let results = pod::all(&site.ctx).await;
 
         assert_eq!(results.iter().any(|result| result.key == "image tag"), is_named, "{results:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_denial_is_named_unless_a_failover_creates_an_exception() {
+    let site = admitting(None);
+    let denial = json!({ "metadata": { "name": "closed" }, "spec": { "podSelector": {}, "policyTypes": ["Ingress"] } });
+    site.shelf.put("/apis/networking.k8s.io/v1/namespaces/nexus-dr/networkpolicies/closed", denial);
+    let exception = "{ apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: { name: open }, spec: { podSelector: {}, ingress: [{}] } }";
+    let (bundle, mut objects) = (site.ctx.bundle().unwrap(), crate::workload::deploy::load(&site.ctx, None).unwrap());
+
+    let without = network::all(&site.ctx, &bundle, &objects, &Default::default()).await;
+    objects.related = crate::manifest::read_bytes("policy", exception.as_bytes()).unwrap();
+    let with = network::all(&site.ctx, &bundle, &objects, &Default::default()).await;
+
+    assert!(matches!(&*without, [one] if one.message.contains("closed at sh denies Nexus all Ingress")), "{without:?}");
+    assert_eq!(with, []);
+}
+
+#[tokio::test]
+async fn a_drill_isolates_only_nexus_and_is_refused_where_it_would_cut_off_another_pod() {
+    use crate::clones::{CloneRef, isolation};
+    use crate::k8s::pod_template::PodTemplate;
+    for (label, severity) in [("app.kubernetes.io/instance", Severity::Ok), ("app", Severity::Warning)] {
+        let (site, state) = (admitting(None), tempfile::tempdir().unwrap());
+        site.shelf.put(&format!("{NAMESPACE}/pods/build-0"), json!({ "metadata": { "name": "build-0" } }));
+        let template = PodTemplate { labels: [(label.into(), "nexus-ddrs".into())].into(), ..PodTemplate::default() };
+        template.store(state.path(), &site.ctx.pair).unwrap();
+        let mut drill =
+            crate::testing::context((*site.ctx.pair).clone(), understudy_core::Step::Clone, &Arc::default())
+                .with(|read| *read = ReadContext { state: state.path().into(), ..site.ctx.clone() });
+        Arc::make_mut(&mut drill.input).kind = understudy_core::RunKind::Drill;
+        let (bundle, objects) = (site.ctx.bundle().unwrap(), crate::workload::deploy::load(&site.ctx, None).unwrap());
+        let clone = CloneRef::new(&drill);
+
+        let results = network::all(&site.ctx, &bundle, &objects, &template.labels).await;
+        let applied = isolation::apply(&drill, &clone, &bundle).await;
+
+        assert!(
+            matches!(&*results, [one] if one.severity == severity && one.message.contains("build-0")),
+            "{results:?}"
+        );
+        let policy =
+            site.shelf.at(&format!("/apis/networking.k8s.io/v1/namespaces/nexus-dr/networkpolicies/{}", clone.name));
+        let expected = (severity == Severity::Ok).then(|| json!({ "matchLabels": template.labels }));
+        assert_eq!(applied.is_ok(), expected.is_some());
+        assert_eq!(policy.map(|policy| policy["spec"]["podSelector"].clone()), expected);
     }
 }
 

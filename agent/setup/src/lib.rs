@@ -37,7 +37,7 @@ use secrecy::{ExposeSecret as _, SecretString};
 use serde_json::Value;
 use understudy_actions::helm;
 use understudy_actions::manifest::Manifest;
-use understudy_actions::references::{is_built_in, pin_image};
+use understudy_actions::references::{is_built_in, isolated_labels, neighbours, pin_image};
 use understudy_actions::related::{Stage, other_workload};
 use understudy_clients::nexus::NexusApi;
 use understudy_config::{ConnectTo, Destination, Place};
@@ -245,14 +245,24 @@ pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, show: &dyn Fn(
 }
 
 async fn choose_takeover(workload: &Workload, parts: &Parts, standby: Option<&Site>, show: &dyn Fn(&str)) -> Takeover {
-    let nodes = match standby {
-        Some(standby) => standby.cluster.list("/api/v1/nodes").await.unwrap_or_default(),
+    let list = async |path: &str| match standby {
+        Some(standby) => standby.cluster.list(path).await.unwrap_or_default(),
         None => Vec::new(),
     };
-    let takeover = Takeover::of(&workload.object, &parts.pod, &parts.volumes, &nodes);
+    let nodes = list("/api/v1/nodes").await;
+    let pods = list(&format!("/api/v1/namespaces/{}/pods", workload.namespace)).await;
+    let mut takeover = Takeover::of(&workload.object, &parts.pod, &parts.volumes, &nodes);
     show(
         &takeover.no_clone.map_or("takeover     on a clone".into(), |why| format!("takeover     by promotion: {why}")),
     );
+    let selector = isolated_labels(&workload.object, &parts.pod.0["metadata"]["labels"]);
+    let claims: Vec<&str> = parts.volumes.iter().map(|volume| volume.claim.as_str()).collect();
+    let [cut_off, _] = neighbours(&pods, &workload.object, &selector, &claims);
+    if takeover.no_drill.is_none() && !cut_off.is_empty() {
+        show(&format!("drills       none: they would cut {} at the standby off the network", cut_off.join(", ")));
+        takeover.no_drill =
+            Some("they would cut other pods at the standby off the network. Move those, and run init again");
+    }
     takeover
 }
 

@@ -155,14 +155,15 @@ impl Settings {
     }
 
     fn drill_lines(&self) -> Vec<String> {
-        if let Some(why) = self.takeover.no_drill {
-            return vec![format!("    # There are no drills: {why}.")];
-        }
         let on_copy = remarked("      drill_on_copy: true", "it needs room there for a full copy of the data");
         let older = vec![
             remarked("      keep_hourly: 24", "older recovery points, for `understudy restore`: a day of hours"),
             remarked("      keep_daily: 7", "and a week of days"),
         ];
+        if let Some(why) = self.takeover.no_drill {
+            let points = ["    clone:".into()].into_iter().chain(older).filter(|_| self.takeover.no_clone.is_none());
+            return [format!("    # There are no drills: {why}.")].into_iter().chain(points).collect();
+        }
         [remarked("    clone:", "a drill starts an isolated Nexus at the standby, checks it and removes it")]
             .into_iter()
             .chain(if self.takeover.no_clone.is_some() { vec![on_copy] } else { older })
@@ -350,6 +351,16 @@ mod tests {
             assert_eq!((clone.keep_hourly, clone.keep_daily), (24, 7));
             assert!(clone.drill_on_change && clone.drill_retry.is_some());
         }
+    }
+
+    #[test]
+    fn without_drills_older_points_are_still_kept() {
+        let takeover = Takeover { no_drill: Some("other pods"), ..Takeover::default() };
+
+        let clone = read(&Settings { takeover, first_drill: true, ..settings() }).unwrap().config.pairs.remove(0).clone;
+
+        assert_eq!((clone.drill_every, clone.first_drill, clone.drill_on_change), (None, false, false));
+        assert_eq!((clone.keep_hourly, clone.keep_daily), (24, 7));
     }
 
     #[test]
