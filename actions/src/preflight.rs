@@ -24,6 +24,7 @@ mod receivers;
 mod related;
 mod routes;
 mod volumes;
+mod way_in;
 mod write_back;
 
 pub use crate::k8s::node_fit::maps_clones;
@@ -63,6 +64,7 @@ pub async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
         ("deleted volume", Box::pin(deletion::all(ctx))),
         ("objects", Box::pin(dry_run::all(ctx))),
         ("related objects", Box::pin(related::all(ctx))),
+        ("way in", Box::pin(way_in::all(ctx))),
         ("exports", Box::pin(exports::all(ctx))),
         ("volumes", Box::pin(volumes::all(ctx))),
         ("data loss", Box::pin(data_loss::all(ctx))),

@@ -50,6 +50,7 @@ rules:
   - { apiGroups: [""], resources: [namespaces], verbs: [get, create, patch] }
   - { apiGroups: [replication.storage.openshift.io], resources: [volumereplicationclasses], verbs: [get] }
   - { apiGroups: [storage.k8s.io], resources: [storageclasses], verbs: [list] } # they tell whether a volume can be provisioned and mounted
+  - { apiGroups: [networking.k8s.io], resources: [ingressclasses], verbs: [list] } # they tell whether a controller would take the Ingress
   - { apiGroups: [""], resources: [nodes], verbs: [list] } # they tell whether one can run Nexus, and has its images
   # One that calls the active site would refuse a failover.
   - { apiGroups: [admissionregistration.k8s.io], resources: [validatingwebhookconfigurations, mutatingwebhookconfigurations], verbs: [list] }

@@ -19,6 +19,7 @@ use crate::manifests::bundle::{files_of, namespace_of};
 use crate::manifests::clean::clean;
 use crate::manifests::compare::of_data;
 use crate::manifests::manifest::{Fault, Manifest, read_file};
+use crate::manifests::related::Need;
 use crate::manifests::workload_objects::WorkloadObjects;
 
 /// An object that has changed since it was exported.
@@ -105,9 +106,9 @@ async fn compare(pair: &Pair, active: &kube::Client) -> Result<(Vec<Change>, Vec
     if let Some(known) = WorkloadObjects::of(pair, None).ok().filter(|known| !known.related.is_empty())
         && let Some(path) = manifest.take()
     {
-        let before = read_file(&path)?.into_iter().map(gather::cleaned).collect();
+        let before = read_file(&path)?.into_iter().filter(|one| Need::of(one).is_none()).map(gather::cleaned).collect();
         let (now, _) = gather::workload(pair, &known, &known.related, "the active site", active).await?;
-        let objects = now.iter().map(|one| one.object.clone()).collect();
+        let objects = now.iter().chain(&known.required).map(|one| one.object.clone()).collect();
         let [before, now] = [before, now].map(|workload| Export { objects: Vec::new(), workload });
         let what = between(&before, &now);
         if !what.is_empty() {
@@ -137,6 +138,7 @@ async fn compare(pair: &Pair, active: &kube::Client) -> Result<(Vec<Change>, Vec
 async fn now(pair: &Pair, active: &kube::Client, manifest: &Manifest) -> Result<Option<Value>, Fault> {
     let Manifest { kind, name, .. } = manifest;
     let at = match kind.as_str() {
+        _ if Need::of(manifest).is_some() => return Ok(None),
         "Secret" | "ConfigMap" => {
             Object::core(active, manifest.namespace().map_or_else(|| namespace_of(pair), Ok)?, kind, name)
         }

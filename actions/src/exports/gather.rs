@@ -33,6 +33,8 @@ pub(super) struct Previous {
     pub(super) files: Vec<Manifest>,
     /// The related objects in the user's `deploy.manifest`. Without any, none are exported: the user creates them at the standby site.
     pub(super) related: Vec<Manifest>,
+    /// What the user's `deploy.manifest` requires at the standby site. Each version gets it unchanged.
+    pub(super) required: Vec<Manifest>,
     /// The newest version.
     pub(super) newest: Option<Export>,
 }
@@ -81,7 +83,7 @@ pub(super) async fn gather(pair: &Pair, site: &str, active: &kube::Client, known
     for claim in claims {
         objects.extend(reader.claim(&claim).await?);
     }
-    Ok(Export { objects, workload })
+    Ok(Export { objects, workload: [workload, known.required.clone()].concat() })
 }
 
 /// The resource of Nexus at the active site, then its related objects; and the Secrets and ConfigMaps that those need.

@@ -127,8 +127,9 @@ async fn compare(ctx: &ReadContext) -> Result<(Option<Export>, Export), Fault> {
     let active = active.ok_or_else(|| Fault::new("the settings name no API server of the active site", "add it"))?;
     // `understudy check` reports unreadable files. Their objects are in the newest version too.
     let files = ctx.pair.restore.as_ref().and_then(|restore| read_directory(restore).ok()).unwrap_or_default();
-    let related = WorkloadObjects::of(&ctx.pair, None).map(|objects| objects.related).unwrap_or_default();
-    let known = Previous { files, related, newest: newest(ctx) };
+    let (related, required) =
+        WorkloadObjects::of(&ctx.pair, None).map(|own| (own.related, own.required)).unwrap_or_default();
+    let known = Previous { files, related, required, newest: newest(ctx) };
     let used = in_use(&ctx.pair, &ctx.state).pair;
     let now = gather(&used, ctx.active_site(), active, &known).await?;
     Ok((known.newest, now))

@@ -2,10 +2,13 @@
 //!
 //! In: objects as JSON. Out: names. Pure. Start reading at [`References::add`].
 
+mod mention;
+
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
+pub use self::mention::{Mention, mentions};
 pub use crate::k8s::nexus_container;
 use crate::k8s::nexus_container::items;
 
@@ -44,6 +47,18 @@ impl References {
             "configMap" | "configMapRef" | "configMapKeyRef" => self.config_maps.extend(named),
             // A projected volume.
             "secret" => self.secrets.extend(named),
+            // An annotation for an ingress controller. A certificate that is issued for a Service is left to its issuer.
+            _ if key.contains('/') && !key.contains("serving-cert") => {
+                let mut found = Vec::new();
+                mention::walk(key, value, &mut found);
+                for one in found {
+                    if one.is_of_kind("Secret") {
+                        self.secrets.insert(one.name);
+                    } else if one.is_of_kind("ConfigMap") || key.ends_with("-headers") {
+                        self.config_maps.insert(one.name);
+                    }
+                }
+            }
             _ => {}
         }
     }
@@ -119,7 +134,8 @@ pub fn pin_image(resource: &mut Value, pods: &[Value]) {
 }
 
 /// Whether `object` has all of these `labels`, and there are some.
-pub(crate) fn has_labels(object: &Value, labels: &Value) -> bool {
+#[must_use]
+pub fn has_labels(object: &Value, labels: &Value) -> bool {
     let has = |(key, value): (&String, &Value)| object["metadata"]["labels"][key] == *value;
     labels.as_object().is_some_and(|labels| !labels.is_empty() && labels.iter().all(has))
 }
@@ -164,5 +180,19 @@ mod tests {
 
             assert_eq!(found.map(|names| names.join(" ")), expected, "{labels}");
         }
+    }
+
+    #[test]
+    fn what_an_annotation_names_is_found() {
+        let mut found = References::default();
+        let annotations = json!({
+            "example.org/auth-tls-secret": "tools/authority", "example.org/auth-secret": "users", "example.org/auth-secret-type": "map",
+            "example.org/custom-headers": "tools/headers", "example.org/client-secret": "Not a name",
+        });
+
+        found.add(&json!({ "metadata": { "annotations": annotations } }));
+
+        assert_eq!(Vec::from_iter(found.secrets), ["authority", "users"]);
+        assert_eq!(Vec::from_iter(found.config_maps), ["headers"]);
     }
 }

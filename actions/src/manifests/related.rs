@@ -48,6 +48,44 @@ impl Stage {
     }
 }
 
+/// Why an object that no run creates must exist at the standby site. `init` notes it in `deploy.manifest`, and every export keeps the note.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Need {
+    /// An exported object refers to it. The need ends when a patch or an upgrade changes that.
+    Named,
+    /// It is a Service or an Ingress that would publish a prepared Nexus.
+    Publishes,
+    /// Users or the pod need it in another way.
+    Used,
+}
+
+impl Need {
+    const ANNOTATION: &str = "understudy/required";
+
+    fn word(self) -> &'static str {
+        match self {
+            Self::Named => "named",
+            Self::Publishes => "publishes",
+            Self::Used => "used",
+        }
+    }
+
+    /// That with which `manifest` is marked.
+    #[must_use]
+    pub fn of(manifest: &Manifest) -> Option<Self> {
+        let word = manifest.object["metadata"]["annotations"][Self::ANNOTATION].as_str()?;
+        Some([Self::Named, Self::Publishes].into_iter().find(|need| need.word() == word).unwrap_or(Self::Used))
+    }
+
+    /// The kind and the name of `manifest`, with this mark.
+    #[must_use]
+    pub fn mark(self, manifest: &Manifest) -> Manifest {
+        let mut marked = name_only(manifest);
+        marked.object["metadata"]["annotations"] = json!({ Self::ANNOTATION: self.word() });
+        marked
+    }
+}
+
 pub(crate) fn kind_of(api_version: &str, kind: &str) -> GroupVersionKind {
     let (group, version) = api_version.rsplit_once('/').unwrap_or(("", api_version));
     GroupVersionKind::gvk(group, version, kind)
@@ -68,6 +106,11 @@ pub(crate) fn select(resource: &Value, mut all: Vec<Manifest>) -> Vec<Manifest> 
     let account = pod["spec"]["serviceAccountName"].as_str().filter(|name| *name != "default");
     let services: Vec<String> =
         all.iter().filter(|one| is_service_of(one, resource)).map(|one| one.name.clone()).collect();
+    let hosts: Vec<Value> = all
+        .iter()
+        .filter(|one| leads_to(&one.object["spec"], &services))
+        .flat_map(|one| items(&one.object["spec"]["hostnames"]).cloned())
+        .collect();
     all.retain(|one| {
         let spec = &one.object["spec"];
         release.is_some() && helm::release_of(&one.object) == release
@@ -77,6 +120,7 @@ pub(crate) fn select(resource: &Value, mut all: Vec<Manifest>) -> Vec<Manifest> 
                     subject["kind"] == "ServiceAccount" && account.is_some_and(|name| subject["name"] == name)
                 }),
                 "Service" | "NetworkPolicy" => lets_traffic_in(one, resource),
+                "HTTPRoute" if is_redirect(spec) => items(&spec["hostnames"]).any(|host| hosts.contains(host)),
                 _ => leads_to(spec, &services),
             }
     });
@@ -89,7 +133,8 @@ pub(crate) fn is_service_of(manifest: &Manifest, resource: &Value) -> bool {
 }
 
 /// Whether a controller has made it, and so will at the other site too.
-pub(crate) fn is_generated(manifest: &Manifest) -> bool {
+#[must_use]
+pub fn is_generated(manifest: &Manifest) -> bool {
     items(&manifest.object["metadata"]["ownerReferences"]).any(|owner| owner["controller"] == true)
 }
 
@@ -107,7 +152,8 @@ pub fn other_workload(related: &[Manifest]) -> Option<&Manifest> {
 }
 
 /// Whether a Service of this type is reached from outside its cluster.
-pub(crate) fn is_open_type(service_type: &str) -> bool {
+#[must_use]
+pub fn is_open_type(service_type: &str) -> bool {
     matches!(service_type, "NodePort" | "LoadBalancer")
 }
 
@@ -119,12 +165,24 @@ pub(crate) fn is_of_daemon(manifest: &Manifest) -> bool {
 
 /// Only the kind and the name, for an object that no run creates.
 pub(crate) fn name_only(manifest: &Manifest) -> Manifest {
-    let mut metadata = json!({ "name": manifest.name });
-    if let Some(namespace) = manifest.namespace() {
-        metadata["namespace"] = json!(namespace);
+    let Manifest { file, api_version, kind, name, .. } = manifest;
+    Manifest { file: file.clone(), ..named(api_version, kind, manifest.namespace(), name) }
+}
+
+/// An object of which nothing else is known.
+#[must_use]
+pub fn named(api_version: &str, kind: &str, namespace: Option<&str>, name: &str) -> Manifest {
+    let mut object = json!({ "apiVersion": api_version, "kind": kind, "metadata": { "name": name } });
+    if let Some(namespace) = namespace {
+        object["metadata"]["namespace"] = json!(namespace);
     }
-    let object = json!({ "apiVersion": manifest.api_version, "kind": manifest.kind, "metadata": metadata });
-    Manifest { object, ..manifest.clone() }
+    Manifest { file: String::new(), api_version: api_version.into(), kind: kind.into(), name: name.into(), object }
+}
+
+/// Whether the spec of an HTTPRoute has no backend, as one that only redirects to https.
+#[must_use]
+pub fn is_redirect(spec: &Value) -> bool {
+    items(&spec["rules"]).all(|rule| items(&rule["backendRefs"]).next().is_none())
 }
 
 /// Whether the spec of an Ingress or an HTTPRoute has one of `services` as a backend.
@@ -138,5 +196,31 @@ fn leads_to(spec: &Value, services: &[String]) -> bool {
         }
         Value::Array(list) => list.iter().any(|item| leads_to(item, services)),
         _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_route_that_only_redirects_belongs_to_nexus_if_it_has_one_of_its_names() {
+        let with = |kind: &str, name: &str, spec: Value| Manifest {
+            object: json!({ "spec": spec }),
+            ..named("v1", kind, None, name)
+        };
+        let route = |name, host: &str, backends: Value| {
+            with("HTTPRoute", name, json!({ "hostnames": [host], "rules": [{ "backendRefs": backends }] }))
+        };
+        let all = vec![
+            with("Service", "web", json!({ "selector": { "app": "nexus" } })),
+            route("main", "nexus.example.net", json!([{ "name": "web" }])),
+            route("redirect", "nexus.example.net", json!([])),
+            route("of-wiki", "wiki.example.net", json!([])),
+        ];
+
+        let found = select(&json!({ "spec": { "template": { "metadata": { "labels": { "app": "nexus" } } } } }), all);
+
+        assert_eq!(Vec::from_iter(found.into_iter().map(|one| one.name)), ["web", "main", "redirect"]);
     }
 }

@@ -22,7 +22,7 @@ use crate::manifests::clean::{check_texts, clean};
 use crate::manifests::helm;
 use crate::manifests::manifest::{Fault, Manifest, read_sealed};
 use crate::manifests::references::is_built_in;
-use crate::manifests::related::{self, Stage};
+use crate::manifests::related::{self, Need, Stage};
 
 /// The resource of Nexus and its related objects, ready to be applied.
 #[derive(Debug, Clone)]
@@ -34,6 +34,8 @@ pub struct WorkloadObjects {
     pub object: Value,
     /// Empty for a custom resource.
     pub related: Vec<Manifest>,
+    /// The kinds and names of the objects with a [`Need`].
+    pub required: Vec<Manifest>,
     api_version: String,
     plural: Option<String>,
     /// File, kind and name.
@@ -71,11 +73,12 @@ impl WorkloadObjects {
     }
 
     fn patched(
-        manifests: Vec<Manifest>,
+        mut manifests: Vec<Manifest>,
         deploy: &Deploy,
         namespace: &str,
         (patches, registries): (&[Value], &BTreeMap<String, String>),
     ) -> Result<Self, Fault> {
+        let required = manifests.extract_if(.., |one| Need::of(one).is_some()).collect();
         let (manifest, related) = split(manifests, deploy)?;
         check_namespace(&manifest, manifest.namespace(), namespace)?;
         let is_for = |patch: &Value, one: &Manifest| patch["kind"] == one.kind && patch["metadata"]["name"] == one.name;
@@ -95,7 +98,7 @@ impl WorkloadObjects {
         let namespace = namespace.to_owned();
         let plural = deploy.plural.clone();
         let resource =
-            Self { kind, name, namespace, object, related, api_version, plural, shown: manifest.to_string() };
+            Self { kind, name, namespace, object, related, required, api_version, plural, shown: manifest.to_string() };
         if resource.is_workload() && resource.object.pointer("/spec/replicas") == Some(&json!(0)) {
             let message = format!("{manifest} has 0 replicas, so Nexus would not start");
             return Err(Fault::new(message, "write replicas: 1"));

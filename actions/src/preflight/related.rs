@@ -1,7 +1,9 @@
 //! What a Nexus without an operator needs at the standby site, and no run creates there. Start reading at [`all`].
 
+use std::net::IpAddr;
+
 use kube::discovery::{Scope, pinned_kind};
-use serde_json::json;
+use serde_json::{Value, json};
 use understudy_config::CheckResult;
 
 use super::drills::of_second_nexus;
@@ -85,7 +87,8 @@ async fn stale_release(
     })
 }
 
-async fn required(client: &kube::Client, site: &str, namespace: &str, wanted: &Manifest) -> CheckResult {
+/// Whether an object that no run creates exists at the standby site.
+pub(super) async fn required(client: &kube::Client, site: &str, namespace: &str, wanted: &Manifest) -> CheckResult {
     let missing =
         || CheckResult::warning(format!("Nexus has it, and no failover creates it: create it at {site} in advance"));
     let unread = || {
@@ -121,11 +124,44 @@ async fn misfit(ctx: &ReadContext, client: &kube::Client, namespace: &str, wante
             .then(|| CheckResult::warning(warning));
     }
     let exported = WorkloadObjects::as_exported(&ctx.pair).ok()?.related;
-    let exported = &exported.iter().find(|one| one.kind == wanted.kind && one.name == wanted.name)?.object["spec"];
-    let key =
-        ["loadBalancerIP", "externalIPs"].into_iter().find(|key| !spec[key].is_null() && spec[key] == exported[key])?;
+    let exported = &exported.iter().find(|one| one.kind == wanted.kind && one.name == wanted.name)?.object;
+    let unchanged = addresses(exported);
+    let (key, _) = addresses(&wanted.object).into_iter().find(|one| unchanged.contains(one))?;
     let active = ctx.active_site();
     Some(CheckResult::warning(format!(
         "its {key} is that of {active}: unless {site} can use it, change it by deploy.patch"
     )))
+}
+
+/// The fields and annotations that name an address or a load balancer. A list of the clients that are let in holds at any site.
+fn addresses(object: &Value) -> Vec<(&str, &Value)> {
+    let is_address = |(key, value): &(&str, &Value)| {
+        let first = value.as_str().and_then(|text| text.split(',').next()).unwrap_or_default();
+        let is_of_clients = ["source", "list", "allow", "deny"].iter().any(|word| key.contains(word));
+        first.parse::<IpAddr>().is_ok() && !is_of_clients
+            || ["loadbalancer-id", "elb.id", "external-dns.alpha.kubernetes.io/target"]
+                .iter()
+                .any(|end| key.ends_with(end))
+    };
+    let annotations = object["metadata"]["annotations"].as_object().into_iter().flatten();
+    let annotations = annotations.map(|(key, value)| (key.as_str(), value)).filter(is_address);
+    let fields = ["loadBalancerIP", "externalIPs"].into_iter().filter_map(|key| Some((key, object["spec"].get(key)?)));
+    fields.chain(annotations).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_address_is_found_in_an_annotation_too() {
+        let annotations = json!({
+            "metallb.io/loadBalancerIPs": "10.1.0.20,fd00::20", "example.org/whitelist-source-range": "10.9.0.1", "example.org/size": "0",
+        });
+        let service = json!({ "metadata": { "annotations": annotations }, "spec": { "externalIPs": ["10.1.0.21"] } });
+
+        let keys = Vec::from_iter(addresses(&service).into_iter().map(|(key, _)| key));
+
+        assert_eq!(keys, ["externalIPs", "metallb.io/loadBalancerIPs"]);
+    }
 }

@@ -26,6 +26,7 @@ mod sites;
 mod storage_class;
 mod takeover;
 mod tsig;
+mod way_in;
 mod workload;
 
 use std::collections::BTreeSet;
@@ -54,6 +55,7 @@ use self::settings::Settings;
 use self::sites::Site;
 use self::takeover::Takeover;
 use self::tsig::Key;
+use self::way_in::Way;
 use self::workload::{Parts, Workload};
 
 /// How a site is reached by its administrator.
@@ -175,6 +177,9 @@ pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, show: &dyn Fn(
     let takeover = choose_takeover(&workload, &parts, standby.as_ref(), show).await;
     let (place, other_hosts) = public_place(&active, &workload, &parts, &wanted, show).await?;
     let host = place.url.host_str().unwrap_or_default().to_owned();
+    let way = way_in::follow(&active.cluster, &workload, &parts, &host).await?;
+    parts.required.extend(way.required.iter().cloned());
+    way_lines(&host, &way, &parts).iter().for_each(|line| show(line));
     let public = names::addresses(&host).await;
     if wanted.active.address.is_none() {
         wanted.active.address = address_of_active(&place, &public).await;
@@ -188,6 +193,7 @@ pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, show: &dyn Fn(
     let sites: Vec<&Site> = [Some(&active), standby.as_ref()].into_iter().flatten().collect();
     let mut accounts = site_accounts::Accounts::of(&sites, &workload)?;
     accounts.allow_route(&wanted.standby.name, &route.objects());
+    accounts.allow_reading(&workload, &parts.required, &way.kinds);
     let may_remove = wanted.apply;
     wanted.apply = wanted.apply || {
         accounts.lines().iter().for_each(|line| show(line));
@@ -370,12 +376,26 @@ fn related_lines(workload: &Workload, parts: &Parts) -> Vec<String> {
     let of_object = |one: &Manifest| match Stage::of(one, &workload.namespace) {
         Stage::BeforePod => Some(format!("object       {} {}", one.kind, one.name)),
         Stage::Publish => Some(format!("object       {} {} (created after the approval)", one.kind, one.name)),
-        Stage::Never => {
-            Some(format!("object       {} {} (never created: it must exist at the standby)", one.kind, one.name))
-        }
+        Stage::Never => Some(never_created(one)),
         Stage::Record => None,
     };
     of_release.into_iter().chain(parts.related.iter().filter_map(of_object)).collect()
+}
+
+fn never_created(one: &Manifest) -> String {
+    format!("object       {} {} (never created: it must exist at the standby)", one.kind, one.name)
+}
+
+/// A line for the way from the public name to the pod, and one for each object that no failover creates.
+fn way_lines(host: &str, way: &Way, parts: &Parts) -> Vec<String> {
+    let mut lines = vec![match way.objects.is_empty() {
+        true => format!("way in       nothing in the namespace of Nexus publishes {host}: the standby needs what does"),
+        false => format!("way in       {host} by {}", way.objects.join(", ")),
+    }];
+    if !way.unread.is_empty() {
+        lines.push(format!("not searched {}: they cannot be read", way.unread.join(", ")));
+    }
+    lines.into_iter().chain(parts.required.iter().map(never_created)).collect()
 }
 
 /// The public URL, at which a Nexus must respond now, and the other host names.
@@ -488,7 +508,7 @@ fn objects(folder: &Folder, workload: &Workload, parts: &Parts, class: Option<&V
     };
     let mut resource = workload.object.clone();
     pin_image(&mut resource, std::slice::from_ref(&parts.pod.0));
-    let all = [&resource].into_iter().chain(parts.related.iter().map(|one| &one.object));
+    let all = [&resource].into_iter().chain(parts.related.iter().chain(&parts.required).map(|one| &one.object));
     folder.renew(&format!("{}.yaml", workload.name), &all.map(text).collect::<Result<Vec<_>>>()?.join("---\n"))?;
     for object in &parts.objects {
         let field = |pointer: &str| object.pointer(pointer).and_then(Value::as_str).unwrap_or_default().to_lowercase();

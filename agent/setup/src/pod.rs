@@ -40,6 +40,15 @@ impl Pod {
         }
     }
 
+    /// Whether the pod has `claim` only for its sidecars, or for backups.
+    pub fn has_no_data_on(&self, claim: &str) -> bool {
+        let mut volumes = items(&self.0["spec"]["volumes"]);
+        volumes.find(|one| one["persistentVolumeClaim"]["claimName"] == claim).is_some_and(|volume| {
+            let mut mounts = items(&self.nexus()["volumeMounts"]).filter(|mount| mount["name"] == volume["name"]);
+            mounts.all(|mount| mount["mountPath"].as_str().is_some_and(|path| path.contains("backup")))
+        })
+    }
+
     /// The address of its node.
     pub fn node_address(&self) -> Option<IpAddr> {
         self.0["status"]["hostIP"].as_str()?.parse().ok()
@@ -120,6 +129,20 @@ pub mod tests {
         assert_eq!(minutes("2026-01-01T10:19:58Z"), 10 + 30 + 6);
         assert_eq!(minutes("2026-01-01T10:00:00Z"), 80 + 30 + 6);
         assert_eq!(minutes("1970-01-01T00:00:00Z"), 10 + 30 + 6);
+    }
+
+    #[test]
+    fn only_a_claim_for_backups_or_sidecars_has_no_data() {
+        let pod = pod(|pod| {
+            let volume = |name| json!({ "name": name, "persistentVolumeClaim": { "claimName": name } });
+            pod["spec"]["volumes"] = json!(["blobs", "backup", "of-sidecar"].map(volume));
+            let mount = |name| json!({ "name": name, "mountPath": format!("/nexus-data/{name}") });
+            pod["spec"]["containers"][1]["volumeMounts"] = json!(["blobs", "backup"].map(mount));
+        });
+
+        let found = ["blobs", "backup", "of-sidecar", "of-another-pod"].map(|claim| pod.has_no_data_on(claim));
+
+        assert_eq!(found, [false, true, true, false]);
     }
 
     #[test]

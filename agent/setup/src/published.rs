@@ -6,7 +6,8 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use serde_json::Value;
+use serde_json::{Value, json};
+use understudy_actions::related::is_redirect;
 use url::Url;
 
 use crate::pod::{Pod, items};
@@ -16,6 +17,8 @@ pub struct Published<'a> {
     pub pod: &'a Pod,
     pub services: Vec<Value>,
     pub ingresses: Vec<Value>,
+    /// Its HTTPRoutes.
+    pub routes: Vec<Value>,
 }
 
 /// What a Service port points to, best match first.
@@ -29,21 +32,29 @@ enum Target {
 }
 
 impl Published<'_> {
-    /// The URL of Nexus and where it was found: an Ingress, else a load balancer, else a port of the pod's node.
+    /// The URL of Nexus and where it was found: an Ingress, else an HTTPRoute, else a load balancer, else a port of the pod's node.
     pub fn url(&self) -> Option<(Url, &'static str)> {
         let ports = || self.services.iter().flat_map(|one| items(&one["spec"]["ports"]).map(move |port| (one, port)));
         let by_service = |url: &dyn Fn(&Value, &Value) -> Option<Url>| {
             best(ports().filter_map(|(service, port)| Some((self.target(service, port), url(service, port)?))))
         };
         let found = best(self.rules()).map(|url| (url, "Ingress"));
+        let found = found.or_else(|| best(self.route_rules()).map(|url| (url, "HTTPRoute")));
         let found = found.or_else(|| by_service(&balanced).map(|url| (url, "Service")));
         found.or_else(|| by_service(&|_, port| self.on_node(port)).map(|url| (url, "NodePort")))
     }
 
-    /// The host names of its Ingresses other than `public`.
+    /// The host names of its Ingresses and HTTPRoutes other than `public`.
     pub fn other_hosts(&self, public: &str) -> BTreeSet<String> {
         let rules = self.ingresses.iter().flat_map(|ingress| items(&ingress["spec"]["rules"]));
-        rules.filter_map(|rule| rule["host"].as_str()).filter(|host| *host != public).map(str::to_owned).collect()
+        let of_routes = self.routes.iter().flat_map(|route| items(&route["spec"]["hostnames"]));
+        rules
+            .map(|rule| &rule["host"])
+            .chain(of_routes)
+            .filter_map(Value::as_str)
+            .filter(|host| *host != public)
+            .map(str::to_owned)
+            .collect()
     }
 
     /// The URL of each path of each Ingress, with its backend.
@@ -56,6 +67,24 @@ impl Published<'_> {
                     let backend = path.get("backend").unwrap_or(&spec["defaultBackend"]);
                     Some((self.behind(&backend["service"]), url_of_rule(spec, rule, path)?))
                 })
+            })
+        })
+    }
+
+    /// The URL of each HTTPRoute, with each backend. Only its gateway knows the scheme, so that is a guess.
+    fn route_rules(&self) -> impl Iterator<Item = (Target, Url)> {
+        let is_tls = |parent: &Value| {
+            parent["port"] == 443
+                || parent["sectionName"].as_str().is_some_and(|name| name.contains("https") || name.contains("secure"))
+        };
+        let specs = || self.routes.iter().map(|route| &route["spec"]);
+        specs().flat_map(move |spec| {
+            let scheme =
+                if items(&spec["parentRefs"]).any(is_tls) || specs().any(is_redirect) { "https" } else { "http" };
+            let host = items(&spec["hostnames"]).filter_map(Value::as_str).find(|host| !host.starts_with('*'));
+            items(&spec["rules"]).flat_map(|rule| items(&rule["backendRefs"])).filter_map(move |backend| {
+                let target = self.behind(&json!({ "name": backend["name"], "port": { "number": backend["port"] } }));
+                Some((target, Url::parse(&format!("{scheme}://{}", host?)).ok()?))
             })
         })
     }
@@ -120,8 +149,6 @@ fn url_of_port(host: &str, port: &Value, number: &str) -> Option<Url> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
     use crate::pod::tests::pod;
 
@@ -141,7 +168,7 @@ mod tests {
         let services = [service("n-docker-5000", docker), service("n-hl", json!({ "port": 8081 }))];
         let of_docker = ingress("docker.example.net", "n-docker-5000", 5000, &["docker.example.net"]);
         let ingresses = [of_docker].into_iter().chain(ingress_of_main).collect();
-        Published { pod, services: services.into_iter().chain(main).collect(), ingresses }
+        Published { pod, services: services.into_iter().chain(main).collect(), ingresses, routes: Vec::new() }
     }
 
     fn main_service() -> Value {
@@ -175,6 +202,21 @@ mod tests {
         assert_eq!(url(Some(balanced), None).unwrap(), "Service http://[2001:db8::1]/");
         assert_eq!(url(Some(main_service()), Some(wildcard)).unwrap(), "NodePort http://10.1.0.5:30081/");
         assert_eq!(url(None, None), None);
+    }
+
+    #[test]
+    fn an_http_route_is_taken_with_the_scheme_that_its_listener_suggests() {
+        let pod = pod(|_| ());
+        for (listener, scheme) in [("web", "http"), ("websecure", "https")] {
+            let rules = json!([{ "backendRefs": [{ "name": "n", "port": 80 }] }]);
+            let spec = json!({ "parentRefs": [{ "sectionName": listener }], "hostnames": ["nexus.example.net"], "rules": rules });
+            let published =
+                Published { routes: vec![json!({ "spec": spec })], ..published(&pod, Some(main_service()), None) };
+
+            let (url, from) = published.url().unwrap();
+
+            assert_eq!(format!("{from} {url}"), format!("HTTPRoute {scheme}://nexus.example.net/"));
+        }
     }
 
     #[test]

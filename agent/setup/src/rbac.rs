@@ -2,10 +2,13 @@
 //!
 //! In: the manifests of `deploy/kubernetes`. Out: the same objects with the names of the pair. Pure. Start reading at [`own`].
 
+use std::collections::BTreeMap;
+
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
-use understudy_actions::manifest;
+use understudy_actions::manifest::{self, Manifest};
 
+use crate::cluster::Kind;
 use crate::workload::Workload;
 
 const OWN: &str = include_str!("../../../deploy/kubernetes/standby-account.yaml");
@@ -36,21 +39,43 @@ pub fn of_dns_endpoint(object: &str, subjects: &[Value]) -> [Value; 2] {
     let rule = json!({
         "apiGroups": ["externaldns.k8s.io"], "resources": ["dnsendpoints"], "resourceNames": [name], "verbs": ["get", "patch"],
     });
-    granted("Role", &json!({ "name": format!("understudy-route-{name}"), "namespace": namespace }), &rule, subjects)
+    granted("Role", &json!({ "name": format!("understudy-route-{name}"), "namespace": namespace }), &[rule], subjects)
 }
 
 /// The permission that `preflight` needs to find an external-dns that would revert a switch.
 pub fn to_find_external_dns(subject: Value) -> [Value; 2] {
     let rule = json!({ "apiGroups": ["apps"], "resources": ["deployments"], "verbs": ["list"] });
-    granted("ClusterRole", &json!({ "name": "understudy-find-external-dns" }), &rule, &[subject])
+    granted("ClusterRole", &json!({ "name": "understudy-find-external-dns" }), &[rule], &[subject])
+}
+
+/// The permission to see whether each of `required` exists, by its name alone. No Secret outside the namespace of Nexus may be read.
+///
+/// - `namespaces`: those that exist in the cluster.
+pub fn to_read(required: &[Manifest], kinds: &[Kind], own: &str, namespaces: &[String], subject: &Value) -> Vec<Value> {
+    let mut rules: BTreeMap<Option<&str>, Vec<Value>> = BTreeMap::new();
+    for one in required.iter().filter(|one| one.kind != "Secret") {
+        let Some(kind) = kinds.iter().find(|kind| kind.version == one.api_version && kind.name == one.kind) else {
+            continue;
+        };
+        if one.namespace().is_none_or(|name| name == own || namespaces.iter().any(|known| known == name)) {
+            let rule = json!({ "apiGroups": [kind.group()], "resources": [kind.plural], "resourceNames": [one.name], "verbs": ["get"] });
+            rules.entry(one.namespace()).or_default().push(rule);
+        }
+    }
+    let (name, subjects) = (format!("understudy-required-{own}"), std::slice::from_ref(subject));
+    let role = |(namespace, rules): (Option<&str>, Vec<Value>)| match namespace {
+        Some(namespace) => granted("Role", &json!({ "name": name, "namespace": namespace }), &rules, subjects),
+        None => granted("ClusterRole", &json!({ "name": name }), &rules, subjects),
+    };
+    rules.into_iter().flat_map(role).collect()
 }
 
 /// A role of `kind`, and its binding.
-fn granted(kind: &str, metadata: &Value, rule: &Value, subjects: &[Value]) -> [Value; 2] {
+fn granted(kind: &str, metadata: &Value, rules: &[Value], subjects: &[Value]) -> [Value; 2] {
     let (group, version) = ("rbac.authorization.k8s.io", "rbac.authorization.k8s.io/v1");
     let role = json!({ "apiGroup": group, "kind": kind, "name": metadata["name"] });
     [
-        json!({ "apiVersion": version, "kind": kind, "metadata": metadata, "rules": [rule] }),
+        json!({ "apiVersion": version, "kind": kind, "metadata": metadata, "rules": rules }),
         json!({ "apiVersion": version, "kind": format!("{kind}Binding"), "metadata": metadata, "roleRef": role, "subjects": subjects }),
     ]
 }
@@ -153,6 +178,28 @@ mod tests {
         for resource in ["roles", "rolebindings", "clusterroles", "clusterrolebindings"] {
             assert_eq!(verbs(&workload(), resource), ["get"]);
         }
+    }
+
+    #[test]
+    fn a_required_object_may_be_read_by_its_name_unless_it_is_a_secret() {
+        let required =
+            [("Route", Some("tools")), ("Secret", Some("edge")), ("Gateway", Some("absent")), ("Issuer", None)]
+                .map(|(kind, namespace)| understudy_actions::related::named("example.org/v1", kind, namespace, "main"));
+        let kind = |one: &Manifest| Kind {
+            version: one.api_version.clone(),
+            name: one.kind.clone(),
+            plural: one.kind.to_lowercase(),
+            has_namespace: true,
+        };
+
+        let objects = to_read(&required, &required.each_ref().map(kind), "tools", &["edge".into()], &json!({}));
+
+        let rules = |plural: &str| json!([{ "apiGroups": ["example.org"], "resources": [plural], "resourceNames": ["main"], "verbs": ["get"] }]);
+        assert_eq!(
+            Vec::from_iter(objects.iter().map(|one| &one["kind"])),
+            ["ClusterRole", "ClusterRoleBinding", "Role", "RoleBinding"]
+        );
+        assert_eq!([&objects[0]["rules"], &objects[2]["rules"]], [&rules("issuer"), &rules("route")]);
     }
 
     #[test]

@@ -8,9 +8,10 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use anyhow::{Context as _, Result};
+use understudy_actions::manifest::Manifest;
 
 use crate::ceph::{CLIENT, RIGHTS};
-use crate::cluster::name_of;
+use crate::cluster::{Kind, name_of};
 use crate::folder::Folder;
 use crate::rbac::{self, Account};
 use crate::sites::Site;
@@ -49,6 +50,13 @@ impl<'s> Accounts<'s> {
             for object in endpoints.iter().filter(|_| site.name == standby) {
                 other.objects.extend(rbac::of_dns_endpoint(object, &[own.subject(), other.subject()]));
             }
+        }
+    }
+
+    /// Lets the daemon of each site see whether the `required` objects exist there.
+    pub fn allow_reading(&mut self, workload: &Workload, required: &[Manifest], kinds: &[Kind]) {
+        for SiteAccounts { site, own, .. } in &mut self.0 {
+            own.objects.extend(rbac::to_read(required, kinds, &workload.namespace, &site.namespaces, &own.subject()));
         }
     }
 

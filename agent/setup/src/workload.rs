@@ -12,6 +12,7 @@ use understudy_actions::discover::{self, Found};
 use understudy_actions::manifest::Manifest;
 use understudy_actions::references::nexus_container::{self, evidence, is_nexus};
 use understudy_actions::references::{is_built_in, is_part_of, is_pod_of};
+use understudy_actions::related::{self, Need};
 use url::Url;
 
 use crate::cluster::{Cluster, name_of};
@@ -57,6 +58,8 @@ pub struct Parts {
     pub objects: Vec<Value>,
     /// What belongs to a StatefulSet or Deployment: its Services, Ingresses and so on, and the record of its Helm release.
     pub related: Vec<Manifest>,
+    /// The kinds and names of what must exist at the standby site, each with its [`Need`].
+    pub required: Vec<Manifest>,
     /// Every Secret of the namespace: one of them may hold the administrator's password.
     pub secrets: Vec<Value>,
 }
@@ -212,8 +215,21 @@ impl Workload {
                 bail!("{} has no volume yet: start Nexus first", name_of(&claim));
             };
             let Some(volume) = cluster.get(&format!("/api/v1/persistentvolumes/{volume}")).await? else { continue };
-            parts.volumes.push(volume_of(&claim, &volume)?);
-            parts.objects.extend([claim, volume]);
+            let name = text(&claim, "/metadata/name").unwrap_or_default();
+            match volume_of(&claim, &volume) {
+                Err(_) if parts.pod.has_no_data_on(name) => {
+                    parts.required.push(Need::Used.mark(&related::named(
+                        "v1",
+                        "PersistentVolumeClaim",
+                        Some(&self.namespace),
+                        name,
+                    )));
+                }
+                found => {
+                    parts.volumes.push(found?);
+                    parts.objects.extend([claim, volume]);
+                }
+            }
         }
         let Found { related, data: mut named } = match is_built_in(&self.object) {
             true => discover::related(&cluster.client(), &self.object).await?,
@@ -248,7 +264,12 @@ impl Workload {
             let of_kind = |kind: &str| {
                 parts.related.iter().filter(|one| one.kind == kind).map(|one| one.object.clone()).collect()
             };
-            return Ok(Published { pod, services: of_kind("Service"), ingresses: of_kind("Ingress") });
+            return Ok(Published {
+                pod,
+                services: of_kind("Service"),
+                ingresses: of_kind("Ingress"),
+                routes: of_kind("HTTPRoute"),
+            });
         }
         let own = |one: &Value| self.is_own(one) || text(one, "/metadata/name") == Some(&self.name);
         let mut services = cluster.list(&format!("/api/v1/namespaces/{}/services", self.namespace)).await?;
@@ -258,7 +279,7 @@ impl Workload {
         if ingresses.len() > 1 {
             ingresses.retain(own);
         }
-        Ok(Published { pod, services, ingresses })
+        Ok(Published { pod, services, ingresses, routes: Vec::new() })
     }
 
     /// Its public URL, and where that was found.

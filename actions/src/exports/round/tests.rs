@@ -238,6 +238,23 @@ async fn a_secret_that_a_controller_maintains_at_the_standby_is_left_to_it() {
     }
 }
 
+#[tokio::test]
+async fn what_must_exist_at_the_standby_is_part_of_each_version_and_is_never_created() {
+    use crate::related::{Need, named};
+    let noted = [("v1", "Service"), ("apps/v1", "Deployment")]
+        .map(|(version, kind)| Need::Used.mark(&named(version, kind, None, "proxy")).object);
+    let sites = Sites::without_operator("nexus3:3.76.0", &noted);
+
+    sites.round().await.unwrap();
+
+    let used = sites.in_use();
+    let objects = WorkloadObjects::of(&used.pair, None).unwrap();
+    assert!(used.version.is_some() && objects.related.is_empty());
+    assert_eq!(Vec::from_iter(objects.required.into_iter().map(|one| one.object)), noted);
+    assert_eq!(sites.round().await.unwrap().changes, [""; 0]);
+    assert_eq!(crate::capture::changes(&sites.ctx.pair, sites.ctx.primary().unwrap()).await.unwrap(), []);
+}
+
 /// Every file of the newest version, as text.
 fn stored_texts(sites: &Sites) -> Vec<String> {
     let newest = &versions(&sites.ctx.pair, sites.state())[0];
