@@ -357,9 +357,9 @@ mod tests {
     fn without_drills_older_points_are_still_kept() {
         let takeover = Takeover { no_drill: Some("other pods"), ..Takeover::default() };
 
-        let clone = read(&Settings { takeover, first_drill: true, ..settings() }).unwrap().config.pairs.remove(0).clone;
+        let clone = read(&Settings { takeover, ..settings() }).unwrap().config.pairs.remove(0).clone;
 
-        assert_eq!((clone.drill_every, clone.first_drill, clone.drill_on_change), (None, false, false));
+        assert_eq!((clone.drill_every, clone.drill_on_change), (None, false));
         assert_eq!((clone.keep_hourly, clone.keep_daily), (24, 7));
     }
 
