@@ -14,13 +14,13 @@ use super::store::Export;
 use crate::StepError;
 use crate::k8s::call::OURS;
 use crate::k8s::object::Object;
-use crate::k8s::pods;
+use crate::k8s::{nexus_container, pods};
 use crate::manifests::bundle::{is_made_by_cluster, namespace_of};
 use crate::manifests::clean::clean;
 use crate::manifests::manifest::{Fault, Manifest};
-use crate::manifests::references::{References, is_pod_of};
+use crate::manifests::references::{References, is_pod_of, pin_image};
 use crate::manifests::related::is_of_daemon;
-use crate::manifests::workload_objects::WorkloadObjects;
+use crate::manifests::workload_objects::{WorkloadObjects, merge};
 use crate::workload::discover::{self, Found};
 
 const CLAIM: &str = "PersistentVolumeClaim";
@@ -33,6 +33,8 @@ pub(super) struct Previous {
     pub(super) files: Vec<Manifest>,
     /// The related objects in the user's `deploy.manifest`. Without any, none are exported: the user creates them at the standby site.
     pub(super) related: Vec<Manifest>,
+    /// What the user's `deploy.manifest` requires at the standby site. Each version gets it unchanged.
+    pub(super) required: Vec<Manifest>,
     /// The newest version.
     pub(super) newest: Option<Export>,
 }
@@ -48,8 +50,14 @@ pub(super) async fn gather(pair: &Pair, site: &str, active: &kube::Client, known
     let (workload, mut named) = match &pair.deploy {
         Some(_) => {
             let objects = WorkloadObjects::of(pair, None)?;
-            workload(&objects, if known.related.is_empty() { &objects.related } else { &known.related }, site, active)
-                .await?
+            workload(
+                pair,
+                &objects,
+                if known.related.is_empty() { &objects.related } else { &known.related },
+                site,
+                active,
+            )
+            .await?
         }
         None => Default::default(),
     };
@@ -75,13 +83,14 @@ pub(super) async fn gather(pair: &Pair, site: &str, active: &kube::Client, known
     for claim in claims {
         objects.extend(reader.claim(&claim).await?);
     }
-    Ok(Export { objects, workload })
+    Ok(Export { objects, workload: [workload, known.required.clone()].concat() })
 }
 
 /// The resource of Nexus at the active site, then its related objects; and the Secrets and ConfigMaps that those need.
 ///
 /// - `had`: the related objects so far.
 pub(super) async fn workload(
+    pair: &Pair,
     known: &WorkloadObjects,
     had: &[Manifest],
     site: &str,
@@ -93,7 +102,15 @@ pub(super) async fn workload(
         let message = format!("{site} has no {kind} {name}, so that nothing is exported from there");
         Fault::new(message, "create it there, or correct deploy.manifest")
     })?;
-    let resource = discover::manifest(object["apiVersion"].as_str().unwrap_or_default(), kind, &found);
+    let mut resource = discover::manifest(object["apiVersion"].as_str().unwrap_or_default(), kind, &found);
+    if known.is_workload() {
+        let pods = pods::list(active, &known.namespace).await.map_err(unanswered)?;
+        pin_image(&mut resource.object, &Vec::from_iter(pods.iter().map(|pod| json!(pod))));
+        // While no pod shows a digest, the data is still that of the last one.
+        let last = WorkloadObjects::as_exported(pair)?.object;
+        let last = nexus_container::of(&last["spec"]["template"]["spec"])["image"].as_str().map(str::to_owned);
+        nexus_container::pin(&mut resource.object["spec"]["template"]["spec"], last);
+    }
     let Found { related, data } = match had.is_empty() {
         true => Found::default(),
         false => discover::related(active, &resource.object).await.map_err(unanswered)?,
@@ -144,7 +161,11 @@ impl Reader<'_> {
     async fn claim(&self, name: &str) -> Result<Vec<Manifest>, Fault> {
         let Some(claim) = self.read_or_file(CLAIM, name).await? else { return Ok(Vec::new()) };
         let Some(volume) = claim.text("/spec/volumeName") else { return Ok(vec![claim]) };
-        let volume = self.read_or_file(VOLUME, volume).await?;
+        let mut volume = self.read_or_file(VOLUME, volume).await?;
+        let own = self.file(CLAIM, name).and_then(|claim| self.file(VOLUME, claim.text("/spec/volumeName")?));
+        if let Some((volume, own)) = volume.as_mut().zip(own) {
+            keep_corrections(volume, own);
+        }
         Ok([claim].into_iter().chain(volume).collect())
     }
 
@@ -160,6 +181,24 @@ impl Reader<'_> {
     async fn read(&self, kind: &str, name: &str) -> Result<Option<DynamicObject>, Fault> {
         Object::core(self.active, self.namespace, kind, name).get().await.map_err(|error| unanswered(self.site, &error))
     }
+}
+
+/// Kubernetes lets nobody change these fields, so where the user's file differs, it has the values for the standby site.
+fn keep_corrections(volume: &mut Manifest, file: &Manifest) {
+    let own = &file.object["spec"];
+    let (Some(csi), Some(own_csi)) = (volume.object["spec"].get("csi"), own.get("csi")) else { return };
+    let mut change = json!({ "csi": {} });
+    for (key, value) in own_csi.as_object().into_iter().flatten() {
+        // A static volume of a takeover has lost some of them on purpose.
+        if key == "driver" || key == "nodeStageSecretRef" || key.ends_with("SecretRef") && !csi[key].is_null() {
+            change["csi"][key] = value.clone();
+        }
+    }
+    if volume.name == file.name {
+        merge(&mut volume.object["spec"], &json!({ "nodeAffinity": null }));
+        change["nodeAffinity"] = own["nodeAffinity"].clone();
+    }
+    merge(&mut volume.object["spec"], &change);
 }
 
 fn unanswered(site: &str, error: &StepError) -> Fault {

@@ -79,8 +79,9 @@ pub async fn follow_pod(ctx: &ReadContext) -> bool {
         let known = PodTemplate::read(&ctx.state, &ctx.pair).ok()?;
         let bundle = Bundle::of(&in_use(&ctx.pair, &ctx.state).pair).ok()?;
         let all = pods::list(ctx.primary.as_ref()?, &bundle.namespace).await.ok()?;
-        let (container, _) = pods::container_of(bundle.pods(&all).next()?, bundle.claim_names().next()?)?;
-        Some(container.image.as_ref() != Some(&known.image))
+        let (pod, container, _) = pods::nexus_among(bundle.pods(&all), &Vec::from_iter(bundle.claim_names()))?;
+        let now = PodTemplate::of(pod, container);
+        Some((now.image, now.pinned_image) != (known.image, known.pinned_image))
     };
     timeout(POD_WITHIN, is_upgraded).await == Ok(Some(true)) && before_snapshot(ctx).await
 }
@@ -126,8 +127,9 @@ async fn compare(ctx: &ReadContext) -> Result<(Option<Export>, Export), Fault> {
     let active = active.ok_or_else(|| Fault::new("the settings name no API server of the active site", "add it"))?;
     // `understudy check` reports unreadable files. Their objects are in the newest version too.
     let files = ctx.pair.restore.as_ref().and_then(|restore| read_directory(restore).ok()).unwrap_or_default();
-    let related = WorkloadObjects::of(&ctx.pair, None).map(|objects| objects.related).unwrap_or_default();
-    let known = Previous { files, related, newest: newest(ctx) };
+    let (related, required) =
+        WorkloadObjects::of(&ctx.pair, None).map(|own| (own.related, own.required)).unwrap_or_default();
+    let known = Previous { files, related, required, newest: newest(ctx) };
     let used = in_use(&ctx.pair, &ctx.state).pair;
     let now = gather(&used, ctx.active_site(), active, &known).await?;
     Ok((known.newest, now))
@@ -162,7 +164,10 @@ async fn refusal(ctx: &ReadContext) -> Option<String> {
     if result.is_empty() {
         return Some("the settings name no API server of the standby site: add it".into());
     }
-    let refused = result.iter().filter(|result| result.severity != Severity::Ok).map(ToString::to_string);
+    let refused = result
+        .iter()
+        .filter(|result| matches!(result.severity, Severity::Error | Severity::Skipped))
+        .map(ToString::to_string);
     Some(refused.collect::<Vec<_>>().join("; ")).filter(|why| !why.is_empty())
 }
 

@@ -2,9 +2,15 @@
 //!
 //! In: objects as JSON. Out: names. Pure. Start reading at [`References::add`].
 
+mod mention;
+
 use std::collections::BTreeSet;
 
-use serde_json::Value;
+use serde_json::{Value, json};
+
+pub use self::mention::{Mention, mentions};
+pub use crate::k8s::nexus_container;
+use crate::k8s::nexus_container::items;
 
 /// Names of objects in the namespace of Nexus.
 #[derive(Debug, Default)]
@@ -41,6 +47,18 @@ impl References {
             "configMap" | "configMapRef" | "configMapKeyRef" => self.config_maps.extend(named),
             // A projected volume.
             "secret" => self.secrets.extend(named),
+            // An annotation for an ingress controller. A certificate that is issued for a Service is left to its issuer.
+            _ if key.contains('/') && !key.contains("serving-cert") => {
+                let mut found = Vec::new();
+                mention::walk(key, value, &mut found);
+                for one in found {
+                    if one.is_of_kind("Secret") {
+                        self.secrets.insert(one.name);
+                    } else if one.is_of_kind("ConfigMap") || key.ends_with("-headers") {
+                        self.config_maps.insert(one.name);
+                    }
+                }
+            }
             _ => {}
         }
     }
@@ -70,16 +88,60 @@ pub fn is_pod_of(pod: &Value, resource: &Value) -> bool {
     }
 }
 
+/// The labels by which the isolation of a prepared Nexus selects its pods. Without any it selects all pods of the namespace.
+///
+/// - `labels`: those of the pod at the active site. They show whether an operator labels what it makes with the name of its resource.
+#[must_use]
+pub fn isolated_labels(resource: &Value, labels: &Value) -> Value {
+    let name = &resource["metadata"]["name"];
+    let candidates = match is_built_in(resource) {
+        true => vec![resource["spec"]["selector"]["matchLabels"].clone()],
+        false => vec![json!({ "app.kubernetes.io/instance": name }), json!({ "release": name })],
+    };
+    let pod = json!({ "metadata": { "labels": labels } });
+    candidates.into_iter().find(|selector| has_labels(&pod, selector)).unwrap_or_else(|| json!({}))
+}
+
+/// The names of the other pods in the namespace of Nexus: those that its isolation would cut off, and those that it spares.
+///
+/// - `selector`: from [`isolated_labels`].
+/// - `claims`: those of Nexus.
+#[must_use]
+pub fn neighbours(pods: &[Value], resource: &Value, selector: &Value, claims: &[&str]) -> [Vec<String>; 2] {
+    let is_own = |pod: &Value| {
+        let mounts = |volume: &Value| claims.iter().any(|claim| volume["persistentVolumeClaim"]["claimName"] == *claim);
+        items(&pod["spec"]["volumes"]).any(mounts) || !is_built_in(resource) && has_labels(pod, selector)
+    };
+    let (mut cut_off, mut spared) = (Vec::new(), Vec::new());
+    for pod in pods.iter().filter(|pod| !is_own(pod)) {
+        if !matches!(pod["status"]["phase"].as_str(), Some("Succeeded" | "Failed")) {
+            let is_selected =
+                pod["spec"]["hostNetwork"] != true && (*selector == json!({}) || has_labels(pod, selector));
+            let list = if is_selected { &mut cut_off } else { &mut spared };
+            list.extend(pod["metadata"]["name"].as_str().map(str::to_owned));
+        }
+    }
+    [cut_off, spared]
+}
+
+/// Gives a StatefulSet or Deployment the digest of the Nexus that runs in one of `pods`, if its tag moves.
+pub fn pin_image(resource: &mut Value, pods: &[Value]) {
+    let running = pods.iter().filter(|pod| pod["status"]["phase"] == "Running" && is_pod_of(pod, resource));
+    let pinned: Vec<String> = running.filter_map(nexus_container::pinned_image).collect();
+    if is_built_in(resource) {
+        nexus_container::pin(&mut resource["spec"]["template"]["spec"], pinned);
+    }
+}
+
 /// Whether `object` has all of these `labels`, and there are some.
-pub(crate) fn has_labels(object: &Value, labels: &Value) -> bool {
+#[must_use]
+pub fn has_labels(object: &Value, labels: &Value) -> bool {
     let has = |(key, value): (&String, &Value)| object["metadata"]["labels"][key] == *value;
     labels.as_object().is_some_and(|labels| !labels.is_empty() && labels.iter().all(has))
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     #[test]
@@ -95,5 +157,42 @@ mod tests {
 
         assert_eq!(found.secrets, BTreeSet::from(["licence", "pull", "root"].map(str::to_owned)));
         assert_eq!(found.config_maps, BTreeSet::from(["env", "settings"].map(str::to_owned)));
+    }
+
+    #[test]
+    fn the_isolation_spares_every_pod_that_labels_tell_from_nexus() {
+        let pod = |name: &str, labels: Value| json!({ "metadata": { "name": name, "labels": labels } });
+        let mut nexus = pod("nexus-0", json!({ "app": "tools" }));
+        nexus["spec"] = json!({ "volumes": [{ "persistentVolumeClaim": { "claimName": "data" } }] });
+        let mut ended = pod("job", json!({ "app": "tools" }));
+        ended["status"] = json!({ "phase": "Succeeded" });
+        let pods = [nexus, ended, pod("build", json!({})), pod("wiki", json!({ "app": "tools" }))];
+        let spec = json!({ "selector": { "matchLabels": { "app": "tools" } } });
+        let built_in = json!({ "apiVersion": "apps/v1", "kind": "Deployment", "spec": spec });
+        let custom = json!({ "kind": "Nexus", "metadata": { "name": "nexus" } });
+        for (resource, labels, expected) in [
+            (&built_in, json!({ "app": "tools", "version": "3" }), ["wiki", "build"]),
+            (&custom, json!({ "app.kubernetes.io/instance": "nexus" }), ["", "build wiki"]),
+            (&custom, json!({ "app": "tools" }), ["build wiki", ""]),
+            (&built_in, json!({}), ["build wiki", ""]),
+        ] {
+            let found = neighbours(&pods, resource, &isolated_labels(resource, &labels), &["data"]);
+
+            assert_eq!(found.map(|names| names.join(" ")), expected, "{labels}");
+        }
+    }
+
+    #[test]
+    fn what_an_annotation_names_is_found() {
+        let mut found = References::default();
+        let annotations = json!({
+            "example.org/auth-tls-secret": "tools/authority", "example.org/auth-secret": "users", "example.org/auth-secret-type": "map",
+            "example.org/custom-headers": "tools/headers", "example.org/client-secret": "Not a name",
+        });
+
+        found.add(&json!({ "metadata": { "annotations": annotations } }));
+
+        assert_eq!(Vec::from_iter(found.secrets), ["authority", "users"]);
+        assert_eq!(Vec::from_iter(found.config_maps), ["headers"]);
     }
 }

@@ -15,13 +15,14 @@ use understudy_config::{Deploy, Pair, Restore, Takeover};
 
 use crate::StepError;
 use crate::k8s::call::read;
+use crate::k8s::nexus_container::{self, names_external_database};
 use crate::k8s::object::Object;
 use crate::manifests::bundle::{self, Bundle, check_namespace, namespace_of};
 use crate::manifests::clean::{check_texts, clean};
 use crate::manifests::helm;
 use crate::manifests::manifest::{Fault, Manifest, read_sealed};
 use crate::manifests::references::is_built_in;
-use crate::manifests::related::{self, Stage};
+use crate::manifests::related::{self, Need, Stage};
 
 /// The resource of Nexus and its related objects, ready to be applied.
 #[derive(Debug, Clone)]
@@ -33,6 +34,8 @@ pub struct WorkloadObjects {
     pub object: Value,
     /// Empty for a custom resource.
     pub related: Vec<Manifest>,
+    /// The kinds and names of the objects with a [`Need`].
+    pub required: Vec<Manifest>,
     api_version: String,
     plural: Option<String>,
     /// File, kind and name.
@@ -70,11 +73,12 @@ impl WorkloadObjects {
     }
 
     fn patched(
-        manifests: Vec<Manifest>,
+        mut manifests: Vec<Manifest>,
         deploy: &Deploy,
         namespace: &str,
         (patches, registries): (&[Value], &BTreeMap<String, String>),
     ) -> Result<Self, Fault> {
+        let required = manifests.extract_if(.., |one| Need::of(one).is_some()).collect();
         let (manifest, related) = split(manifests, deploy)?;
         check_namespace(&manifest, manifest.namespace(), namespace)?;
         let is_for = |patch: &Value, one: &Manifest| patch["kind"] == one.kind && patch["metadata"]["name"] == one.name;
@@ -94,7 +98,7 @@ impl WorkloadObjects {
         let namespace = namespace.to_owned();
         let plural = deploy.plural.clone();
         let resource =
-            Self { kind, name, namespace, object, related, api_version, plural, shown: manifest.to_string() };
+            Self { kind, name, namespace, object, related, required, api_version, plural, shown: manifest.to_string() };
         if resource.is_workload() && resource.object.pointer("/spec/replicas") == Some(&json!(0)) {
             let message = format!("{manifest} has 0 replicas, so Nexus would not start");
             return Err(Fault::new(message, "write replicas: 1"));
@@ -106,7 +110,11 @@ impl WorkloadObjects {
     pub(crate) fn has_external_database(&self) -> bool {
         let is_clustered = |values: &Value| values["statefulset"]["clustered"] == true;
         let spec = &self.object["spec"];
-        is_clustered(spec) || is_clustered(&spec["helmValues"]) || self.object.to_string().contains("jdbc:")
+        let pod = &spec["template"]["spec"];
+        // A sidecar may have a database of its own.
+        let of_nexus =
+            if self.is_workload() { &json!([nexus_container::of(pod), pod["initContainers"]]) } else { spec };
+        is_clustered(spec) || is_clustered(&spec["helmValues"]) || names_external_database(&of_nexus.to_string())
     }
 
     /// Whether Kubernetes runs it without an operator: then replicas show whether it is ready, not conditions.

@@ -1,14 +1,16 @@
 //! What a Nexus without an operator needs at the standby site, and no run creates there. Start reading at [`all`].
 
+use std::net::IpAddr;
+
 use kube::discovery::{Scope, pinned_kind};
-use serde_json::json;
+use serde_json::{Value, json};
 use understudy_config::CheckResult;
 
 use super::drills::of_second_nexus;
 use crate::ReadContext;
 use crate::k8s::call::send_once;
 use crate::k8s::object::{Object, run_of};
-use crate::manifests::compare::includes;
+use crate::manifests::compare::{controller_of, includes};
 use crate::manifests::helm;
 use crate::manifests::manifest::Manifest;
 use crate::manifests::related::{self, Stage, is_service_of, kind_of};
@@ -57,7 +59,14 @@ async fn unpublished(client: &kube::Client, site: &str, objects: &WorkloadObject
 async fn published_early(client: &kube::Client, site: &str, objects: &WorkloadObjects) -> Option<CheckResult> {
     let labels = serde_json::from_value(objects.object["spec"]["template"]["metadata"]["labels"].clone()).ok()?;
     let what = published(client, &objects.namespace, &labels).await.ok()??;
-    Some(CheckResult::error(format!("{what} at {site} would publish a prepared Nexus before the approval: delete it")))
+    Some(CheckResult::error(match &what.controller {
+        Some(controller) => {
+            format!(
+                "{what} at {site} would publish a prepared Nexus before the approval: turn it off in {controller}, which makes it"
+            )
+        }
+        None => format!("{what} at {site} would publish a prepared Nexus before the approval: delete it"),
+    }))
 }
 
 /// A warning if the standby site has a record that Helm would take in place of the exported one.
@@ -78,7 +87,8 @@ async fn stale_release(
     })
 }
 
-async fn required(client: &kube::Client, site: &str, namespace: &str, wanted: &Manifest) -> CheckResult {
+/// Whether an object that no run creates exists at the standby site.
+pub(super) async fn required(client: &kube::Client, site: &str, namespace: &str, wanted: &Manifest) -> CheckResult {
     let missing =
         || CheckResult::warning(format!("Nexus has it, and no failover creates it: create it at {site} in advance"));
     let unread = || {
@@ -109,14 +119,49 @@ async fn misfit(ctx: &ReadContext, client: &kube::Client, namespace: &str, wante
     {
         let warning =
             format!("it exists at {site} with another spec, and a failover keeps it: delete it if it is a left-over");
-        return (!includes(&json!(found)["spec"], spec)).then(|| CheckResult::warning(warning));
+        let found = json!(found);
+        return (!includes(&found["spec"], spec) && controller_of(&found).is_none())
+            .then(|| CheckResult::warning(warning));
     }
     let exported = WorkloadObjects::as_exported(&ctx.pair).ok()?.related;
-    let exported = &exported.iter().find(|one| one.kind == wanted.kind && one.name == wanted.name)?.object["spec"];
-    let key =
-        ["loadBalancerIP", "externalIPs"].into_iter().find(|key| !spec[key].is_null() && spec[key] == exported[key])?;
+    let exported = &exported.iter().find(|one| one.kind == wanted.kind && one.name == wanted.name)?.object;
+    let unchanged = addresses(exported);
+    let (key, _) = addresses(&wanted.object).into_iter().find(|one| unchanged.contains(one))?;
     let active = ctx.active_site();
     Some(CheckResult::warning(format!(
         "its {key} is that of {active}: unless {site} can use it, change it by deploy.patch"
     )))
+}
+
+/// The fields and annotations that name an address or a load balancer. A list of the clients that are let in holds at any site.
+fn addresses(object: &Value) -> Vec<(&str, &Value)> {
+    let is_address = |(key, value): &(&str, &Value)| {
+        let first = value.as_str().and_then(|text| text.split(',').next()).unwrap_or_default();
+        let is_of_clients = ["source", "list", "allow", "deny"].iter().any(|word| key.contains(word));
+        first.parse::<IpAddr>().is_ok() && !is_of_clients
+            || ["loadbalancer-id", "elb.id", "external-dns.alpha.kubernetes.io/target"]
+                .iter()
+                .any(|end| key.ends_with(end))
+    };
+    let annotations = object["metadata"]["annotations"].as_object().into_iter().flatten();
+    let annotations = annotations.map(|(key, value)| (key.as_str(), value)).filter(is_address);
+    let fields = ["loadBalancerIP", "externalIPs"].into_iter().filter_map(|key| Some((key, object["spec"].get(key)?)));
+    fields.chain(annotations).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_address_is_found_in_an_annotation_too() {
+        let annotations = json!({
+            "metallb.io/loadBalancerIPs": "10.1.0.20,fd00::20", "example.org/whitelist-source-range": "10.9.0.1", "example.org/size": "0",
+        });
+        let service = json!({ "metadata": { "annotations": annotations }, "spec": { "externalIPs": ["10.1.0.21"] } });
+
+        let keys = Vec::from_iter(addresses(&service).into_iter().map(|(key, _)| key));
+
+        assert_eq!(keys, ["externalIPs", "metallb.io/loadBalancerIPs"]);
+    }
 }

@@ -23,8 +23,10 @@ mod runbook;
 mod settings;
 mod site_accounts;
 mod sites;
+mod storage_class;
 mod takeover;
 mod tsig;
+mod way_in;
 mod workload;
 
 use std::collections::BTreeSet;
@@ -36,7 +38,7 @@ use secrecy::{ExposeSecret as _, SecretString};
 use serde_json::Value;
 use understudy_actions::helm;
 use understudy_actions::manifest::Manifest;
-use understudy_actions::references::is_built_in;
+use understudy_actions::references::{is_built_in, isolated_labels, neighbours, pin_image};
 use understudy_actions::related::{Stage, other_workload};
 use understudy_clients::nexus::NexusApi;
 use understudy_config::{ConnectTo, Destination, Place};
@@ -53,6 +55,7 @@ use self::settings::Settings;
 use self::sites::Site;
 use self::takeover::Takeover;
 use self::tsig::Key;
+use self::way_in::Way;
 use self::workload::{Parts, Workload};
 
 /// How a site is reached by its administrator.
@@ -174,6 +177,9 @@ pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, show: &dyn Fn(
     let takeover = choose_takeover(&workload, &parts, standby.as_ref(), show).await;
     let (place, other_hosts) = public_place(&active, &workload, &parts, &wanted, show).await?;
     let host = place.url.host_str().unwrap_or_default().to_owned();
+    let way = way_in::follow(&active.cluster, &workload, &parts, &host).await?;
+    parts.required.extend(way.required.iter().cloned());
+    way_lines(&host, &way, &parts).iter().for_each(|line| show(line));
     let public = names::addresses(&host).await;
     if wanted.active.address.is_none() {
         wanted.active.address = address_of_active(&place, &public).await;
@@ -187,6 +193,7 @@ pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, show: &dyn Fn(
     let sites: Vec<&Site> = [Some(&active), standby.as_ref()].into_iter().flatten().collect();
     let mut accounts = site_accounts::Accounts::of(&sites, &workload)?;
     accounts.allow_route(&wanted.standby.name, &route.objects());
+    accounts.allow_reading(&workload, &parts.required, &way.kinds);
     let may_remove = wanted.apply;
     wanted.apply = wanted.apply || {
         accounts.lines().iter().for_each(|line| show(line));
@@ -214,15 +221,17 @@ pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, show: &dyn Fn(
     let mut settings = wanted.settings(resource, place.url.clone(), &route);
     settings.images = parts.volumes.iter().map(|volume| format!("{}/{}", volume.pool, volume.image)).collect();
     settings.takeover = takeover;
+    let mut class = None;
     if let Some(standby) = &standby {
-        settings.restore = standby.restore(&parts.volumes[0], &mut missing).await?;
+        class = standby.class_for(&parts.volumes[0]).await?;
+        settings.restore = standby.restore(&parts.volumes[0], class.as_ref(), &mut missing).await?;
     }
     for (folder, here) in folders.iter().zip([&wanted.active.name, &wanted.standby.name]) {
-        objects(folder, &workload, &parts)?;
+        let is_active = *here == wanted.active.name;
+        objects(folder, &workload, &parts, class.as_ref().filter(|_| !is_active))?;
         for site in &sites {
             missing.extend(accounts.write(site, here, folder, wanted.apply).await?);
         }
-        let is_active = *here == wanted.active.name;
         let restore = if is_active { settings.restore.back_to(&parts.volumes[0]) } else { settings.restore.clone() };
         write(
             folder,
@@ -242,14 +251,24 @@ pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, show: &dyn Fn(
 }
 
 async fn choose_takeover(workload: &Workload, parts: &Parts, standby: Option<&Site>, show: &dyn Fn(&str)) -> Takeover {
-    let nodes = match standby {
-        Some(standby) => standby.cluster.list("/api/v1/nodes").await.unwrap_or_default(),
+    let list = async |path: &str| match standby {
+        Some(standby) => standby.cluster.list(path).await.unwrap_or_default(),
         None => Vec::new(),
     };
-    let takeover = Takeover::of(&workload.object, &parts.pod, &parts.volumes, &nodes);
+    let nodes = list("/api/v1/nodes").await;
+    let pods = list(&format!("/api/v1/namespaces/{}/pods", workload.namespace)).await;
+    let mut takeover = Takeover::of(&workload.object, &parts.pod, &parts.volumes, &nodes);
     show(
         &takeover.no_clone.map_or("takeover     on a clone".into(), |why| format!("takeover     by promotion: {why}")),
     );
+    let selector = isolated_labels(&workload.object, &parts.pod.0["metadata"]["labels"]);
+    let claims: Vec<&str> = parts.volumes.iter().map(|volume| volume.claim.as_str()).collect();
+    let [cut_off, _] = neighbours(&pods, &workload.object, &selector, &claims);
+    if takeover.no_drill.is_none() && !cut_off.is_empty() {
+        show(&format!("drills       none: they would cut {} at the standby off the network", cut_off.join(", ")));
+        takeover.no_drill =
+            Some("they would cut other pods at the standby off the network. Move those, and run init again");
+    }
     takeover
 }
 
@@ -357,12 +376,26 @@ fn related_lines(workload: &Workload, parts: &Parts) -> Vec<String> {
     let of_object = |one: &Manifest| match Stage::of(one, &workload.namespace) {
         Stage::BeforePod => Some(format!("object       {} {}", one.kind, one.name)),
         Stage::Publish => Some(format!("object       {} {} (created after the approval)", one.kind, one.name)),
-        Stage::Never => {
-            Some(format!("object       {} {} (never created: it must exist at the standby)", one.kind, one.name))
-        }
+        Stage::Never => Some(never_created(one)),
         Stage::Record => None,
     };
     of_release.into_iter().chain(parts.related.iter().filter_map(of_object)).collect()
+}
+
+fn never_created(one: &Manifest) -> String {
+    format!("object       {} {} (never created: it must exist at the standby)", one.kind, one.name)
+}
+
+/// A line for the way from the public name to the pod, and one for each object that no failover creates.
+fn way_lines(host: &str, way: &Way, parts: &Parts) -> Vec<String> {
+    let mut lines = vec![match way.objects.is_empty() {
+        true => format!("way in       nothing in the namespace of Nexus publishes {host}: the standby needs what does"),
+        false => format!("way in       {host} by {}", way.objects.join(", ")),
+    }];
+    if !way.unread.is_empty() {
+        lines.push(format!("not searched {}: they cannot be read", way.unread.join(", ")));
+    }
+    lines.into_iter().chain(parts.required.iter().map(never_created)).collect()
 }
 
 /// The public URL, at which a Nexus must respond now, and the other host names.
@@ -459,16 +492,23 @@ fn new_secret() -> SecretString {
 }
 
 /// The objects of Nexus, as the API server gave them.
-fn objects(folder: &Folder, workload: &Workload, parts: &Parts) -> Result<()> {
+///
+/// - `class`: the storage class that its volumes are adapted to.
+fn objects(folder: &Folder, workload: &Workload, parts: &Parts, class: Option<&Value>) -> Result<()> {
     let text = |object: &Value| -> Result<String> {
         let mut object = object.clone();
+        if let Some(class) = class.filter(|_| object["kind"] == "PersistentVolume") {
+            storage_class::adapt(&mut object, class);
+        }
         // `managedFields` is as long as the object itself, and of no use to a reader.
         if let Some(metadata) = object["metadata"].as_object_mut() {
             metadata.remove("managedFields");
         }
         Ok(serde_saphyr::to_string(&object)?)
     };
-    let all = [&workload.object].into_iter().chain(parts.related.iter().map(|one| &one.object));
+    let mut resource = workload.object.clone();
+    pin_image(&mut resource, std::slice::from_ref(&parts.pod.0));
+    let all = [&resource].into_iter().chain(parts.related.iter().chain(&parts.required).map(|one| &one.object));
     folder.renew(&format!("{}.yaml", workload.name), &all.map(text).collect::<Result<Vec<_>>>()?.join("---\n"))?;
     for object in &parts.objects {
         let field = |pointer: &str| object.pointer(pointer).and_then(Value::as_str).unwrap_or_default().to_lowercase();

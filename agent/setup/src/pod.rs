@@ -7,9 +7,7 @@ use std::time::Duration;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use serde_json::Value;
-
-/// The default of Nexus.
-const API_PORT: u64 = 8081;
+use understudy_actions::references::nexus_container::{self, PORT as API_PORT};
 
 /// Time for what no startup probe covers: attaching the volume, pulling images, and init containers.
 const BEFORE_START: Duration = Duration::from_secs(600);
@@ -28,12 +26,9 @@ pub fn items(list: &Value) -> impl Iterator<Item = &Value> {
 }
 
 impl Pod {
-    /// The container of Nexus: sidecars mount its volume too, but have no port or another one.
-    fn nexus(&self) -> &Value {
-        let all = || items(&self.0["spec"]["containers"]);
-        let serves = |one: &&Value| items(&one["ports"]).any(|port| port["containerPort"] == API_PORT);
-        let found = all().find(serves).or_else(|| all().find(|one| one["ports"].is_array()));
-        found.or_else(|| all().next()).unwrap_or(&Value::Null)
+    /// The container of Nexus.
+    pub fn nexus(&self) -> &Value {
+        nexus_container::of(&self.0["spec"])
     }
 
     /// Whether a `targetPort`, a number or a name, is the port of Nexus' API.
@@ -43,6 +38,15 @@ impl Pod {
             Some(port) => *target == port["containerPort"] || target.is_string() && *target == port["name"],
             None => *target == API_PORT,
         }
+    }
+
+    /// Whether the pod has `claim` only for its sidecars, or for backups.
+    pub fn has_no_data_on(&self, claim: &str) -> bool {
+        let mut volumes = items(&self.0["spec"]["volumes"]);
+        volumes.find(|one| one["persistentVolumeClaim"]["claimName"] == claim).is_some_and(|volume| {
+            let mut mounts = items(&self.nexus()["volumeMounts"]).filter(|mount| mount["name"] == volume["name"]);
+            mounts.all(|mount| mount["mountPath"].as_str().is_some_and(|path| path.contains("backup")))
+        })
     }
 
     /// The address of its node.
@@ -125,6 +129,20 @@ pub mod tests {
         assert_eq!(minutes("2026-01-01T10:19:58Z"), 10 + 30 + 6);
         assert_eq!(minutes("2026-01-01T10:00:00Z"), 80 + 30 + 6);
         assert_eq!(minutes("1970-01-01T00:00:00Z"), 10 + 30 + 6);
+    }
+
+    #[test]
+    fn only_a_claim_for_backups_or_sidecars_has_no_data() {
+        let pod = pod(|pod| {
+            let volume = |name| json!({ "name": name, "persistentVolumeClaim": { "claimName": name } });
+            pod["spec"]["volumes"] = json!(["blobs", "backup", "of-sidecar"].map(volume));
+            let mount = |name| json!({ "name": name, "mountPath": format!("/nexus-data/{name}") });
+            pod["spec"]["containers"][1]["volumeMounts"] = json!(["blobs", "backup"].map(mount));
+        });
+
+        let found = ["blobs", "backup", "of-sidecar", "of-another-pod"].map(|claim| pod.has_no_data_on(claim));
+
+        assert_eq!(found, [false, true, true, false]);
     }
 
     #[test]

@@ -176,6 +176,85 @@ async fn an_upgrade_of_the_pod_is_exported_before_the_next_recovery_point() {
     }
 }
 
+#[tokio::test]
+async fn a_tag_that_moves_is_exported_with_the_digest_that_has_run_last() {
+    let sites = Sites::without_operator("nexus3:latest", &[]);
+
+    for (phase, running, exported) in [("Running", "1", "1"), ("Pending", "2", "1"), ("Running", "2", "2")] {
+        let id = format!("nexus3@sha256:{running}");
+        let status = json!({ "name": "nexus", "image": "", "imageID": id, "ready": true, "restartCount": 0 });
+        let pod = json!({
+            "metadata": { "name": "nexus-1", "labels": { "app": "nexus" } },
+            "spec": { "containers": [{ "name": "nexus", "image": "nexus3:latest" }] },
+            "status": { "phase": phase, "containerStatuses": [status] },
+        });
+        sites.active.put(&format!("{NAMESPACE}/pods/nexus-1"), pod);
+
+        sites.round().await.unwrap();
+
+        let deployed = WorkloadObjects::of(&sites.in_use().pair, None).unwrap().object;
+        let image = &deployed["spec"]["template"]["spec"]["containers"][0]["image"];
+        assert_eq!(*image, format!("nexus3:latest@sha256:{exported}"));
+    }
+}
+
+#[tokio::test]
+async fn what_was_corrected_in_the_file_of_a_volume_outlives_an_export() {
+    let sites = Sites::new("");
+    let path = "/api/v1/persistentvolumes/pv-1";
+    let mut volume = sites.active.at(path).unwrap();
+    volume["spec"]["csi"]["driver"] = json!("gz.rbd.csi.ceph.com");
+    volume["spec"]["csi"]["nodeStageSecretRef"] = json!({ "name": "login", "namespace": "gz" });
+    volume["spec"]["nodeAffinity"] = json!({ "required": {} });
+    volume["spec"]["capacity"] = json!({ "storage": "2Gi" });
+    sites.active.put(path, volume);
+    let file = sites.directories[0].path().join("bundle.json");
+    let corrected = r#""nodeStageSecretRef":{"name":"login","namespace":"sh"},"volumeHandle""#;
+    std::fs::write(&file, std::fs::read_to_string(&file).unwrap().replace(r#""volumeHandle""#, corrected)).unwrap();
+
+    sites.round().await.unwrap();
+
+    let spec = Bundle::of(&sites.in_use().pair).unwrap().claims.remove(0).volume.object["spec"].take();
+    assert_eq!([&spec["csi"]["driver"], &spec["csi"]["nodeStageSecretRef"]["namespace"]], ["rbd.csi.ceph.com", "sh"]);
+    assert_eq!((spec.get("nodeAffinity"), &spec["capacity"]["storage"]), (None, &json!("2Gi")));
+}
+
+#[tokio::test]
+async fn a_secret_that_a_controller_maintains_at_the_standby_is_left_to_it() {
+    let owner = json!([{ "apiVersion": "v1", "kind": "SealedSecret", "name": "root", "uid": "u", "controller": true }]);
+    for (metadata, expected) in [
+        (json!({ "annotations": { "cert-manager.io/certificate-name": "root" } }), Severity::Ok),
+        (json!({ "ownerReferences": owner }), Severity::Warning),
+        (json!({}), Severity::Error),
+    ] {
+        let sites = Sites::new("");
+        sites.standby.put(SECRET, json!({ "metadata": metadata, "data": { "password": "b3du" } }));
+
+        let (results, round) = (dry_run::all(&sites.ctx).await, sites.round().await.unwrap());
+
+        let found = results.iter().find(|result| result.key == "Secret root").unwrap();
+        assert_eq!((found.severity, found.message.contains("delete")), (expected, found.is_error()), "{found}");
+        assert_eq!(matches!(round.versions[0].trial, Validation::Refused { .. }), found.is_error());
+    }
+}
+
+#[tokio::test]
+async fn what_must_exist_at_the_standby_is_part_of_each_version_and_is_never_created() {
+    use crate::related::{Need, named};
+    let noted = [("v1", "Service"), ("apps/v1", "Deployment")]
+        .map(|(version, kind)| Need::Used.mark(&named(version, kind, None, "proxy")).object);
+    let sites = Sites::without_operator("nexus3:3.76.0", &noted);
+
+    sites.round().await.unwrap();
+
+    let used = sites.in_use();
+    let objects = WorkloadObjects::of(&used.pair, None).unwrap();
+    assert!(used.version.is_some() && objects.related.is_empty());
+    assert_eq!(Vec::from_iter(objects.required.into_iter().map(|one| one.object)), noted);
+    assert_eq!(sites.round().await.unwrap().changes, [""; 0]);
+    assert_eq!(crate::capture::changes(&sites.ctx.pair, sites.ctx.primary().unwrap()).await.unwrap(), []);
+}
+
 /// Every file of the newest version, as text.
 fn stored_texts(sites: &Sites) -> Vec<String> {
     let newest = &versions(&sites.ctx.pair, sites.state())[0];
