@@ -1,4 +1,4 @@
-//! Shared by all connections: trusted roots, each read once, and the names in use.
+//! Shared by all connections: trusted roots, each read once, the names in use, and the logins that were refused.
 //!
 //! A thousand probes that trust the system's roots use one copy of them.
 
@@ -7,6 +7,7 @@ pub(crate) mod cluster;
 pub(crate) mod connect;
 pub(crate) mod fault;
 pub(crate) mod http1;
+pub(crate) mod login;
 pub(crate) mod resolve;
 pub(crate) mod tunnel;
 
@@ -18,6 +19,7 @@ use rustls::ClientConfig;
 use rustls::client::Resumption;
 use understudy_clients::tls;
 
+use self::login::Refusals;
 use self::resolve::Name;
 use crate::ProbeError;
 
@@ -30,6 +32,7 @@ struct Cache {
     /// By the file of roots; `None` means the system's.
     trusted: BTreeMap<Option<PathBuf>, Arc<ClientConfig>>,
     names: BTreeMap<Box<str>, Weak<Name>>,
+    refusals: Arc<Refusals>,
 }
 
 impl Net {
@@ -54,6 +57,10 @@ impl Net {
             names.insert(host.into(), Arc::downgrade(&name));
             name
         })
+    }
+
+    pub(crate) fn refusals(&self) -> Arc<Refusals> {
+        self.known().refusals.clone()
     }
 
     fn known(&self) -> MutexGuard<'_, Cache> {

@@ -7,6 +7,7 @@
 //! | such a code, and the text is not in the first 64 KiB of a longer body | Unknown(TooLarge) |
 //! | such a code, and a compression other than gzip and deflate | Unknown(WrongIdentity) |
 //! | 401 | Unknown(Unauthorized) |
+//! | 401 or 429 to a password, and the pause after it ([`crate::net::login`]) | Unknown(Unauthorized) |
 //! | 403 | Unknown(Forbidden) |
 //! | 5xx | Down(ServerError) |
 //! | a redirect whose code is not in `expect` | the reading of its target; see [`Http::follow`] |
@@ -47,7 +48,8 @@ impl Http {
         is_only_watched: bool,
         net: &mut Net,
     ) -> Result<Self, ProbeError> {
-        let target = Target::new(&Reach::from(settings), connect_within, net)?;
+        let mut target = Target::new(&Reach::from(settings), connect_within, net)?;
+        target.refusals.take_if(|_| settings.expect.iter().any(|code| matches!(code, 401 | 429)));
         let mut call = target.call(if settings.contains.is_some() { Keep::Beginning } else { Keep::Nothing })?;
         if settings.contains.is_some() {
             call.headers.insert(ACCEPT_ENCODING, HeaderValue::from_static("identity"));
@@ -130,7 +132,8 @@ impl Http {
 
     fn hop(&self, to: &Url) -> Result<(Target, Call), ProbeError> {
         let reach = Reach { url: to, ..Reach::from(&self.settings) };
-        let target = Target::new(&reach, self.target.connect_within, &mut self.net.clone())?;
+        let mut target = Target::new(&reach, self.target.connect_within, &mut self.net.clone())?;
+        target.refusals.clone_from(&self.target.refusals);
         let mut call = target.call(self.call.keep)?;
         let login = shares_login(&self.settings.url, to).then_some(AUTHORIZATION);
         for name in login.into_iter().chain([ACCEPT_ENCODING]) {
@@ -298,6 +301,21 @@ mod tests {
             let server = Server::saying(Reply::of(200, &[header], body)).await;
 
             assert_eq!(measure(&server, &[], Some("欢迎")).await, reading, "{header:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_refused_password_is_not_sent_again_unless_the_refusal_is_expected() {
+        for (expect, reading, logins) in [(200, Unknown(Reason::Unauthorized), 1), (401, Up, 3)] {
+            let server = Server::saying(Reply::of(401, &[], "")).await;
+            let url = server.url(("http", "/"));
+            let probe = made(json!({ "url": url, "user": "ops", "password": "env:PATH", "expect": [expect] }));
+
+            for _ in 0..3 {
+                assert_eq!(probe.measure().await.reading, reading);
+            }
+
+            assert_eq!(server.asked().iter().filter(|asked| asked.header("authorization").is_some()).count(), logins);
         }
     }
 

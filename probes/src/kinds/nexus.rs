@@ -15,6 +15,7 @@
 //! | 5xx, `Nexus/…` | Down(ServerError) | 503 Down(NotWritable), else Down(ServerError) | Down(ServerError) | PUT Down(CanaryRefused), GET Down(ServerError) |
 //! | 503 or another 5xx, `Jetty(…)` | Down(ServerError) | same | same | same |
 //! | 401 | Unknown(Unauthorized) | same | same | same |
+//! | 401 or 429 to a password, and the pause after it ([`crate::net::login`]) | Unknown(Unauthorized) | same | same | same |
 //! | 403 | Unknown(Forbidden) | same | same | same |
 //! | 402, or 403 with "PAYMENT REQUIRED": the licence allows no more | | | | Up with a warning if the last canary comes back, else Unknown(Forbidden) |
 //! | 5xx, 404 or 410 of another server: a proxy's error page | Down(WrongIdentity) | same | same | same |

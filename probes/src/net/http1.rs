@@ -37,6 +37,7 @@ use crate::ProbeError;
 use crate::net::Net;
 use crate::net::connect::Destination;
 use crate::net::fault::{Fault, Stage};
+use crate::net::login::Refusals;
 use crate::net::tunnel::ProxyRoute;
 
 /// The longest body that is read.
@@ -57,6 +58,10 @@ pub(crate) struct Target {
     path: String,
     query: Option<String>,
     pub(crate) connect_within: Duration,
+    /// Tells it from other servers, also from the other site's one with the same URL.
+    server: Box<str>,
+    /// `None` where a refused login is an answer like any other.
+    pub(crate) refusals: Option<Arc<Refusals>>,
 }
 
 pub(crate) struct Tls {
@@ -154,6 +159,8 @@ impl Target {
             path: url.path().to_owned(),
             query: url.query().map(str::to_owned),
             connect_within,
+            server: format!("{}{:?}", url.origin().ascii_serialization(), reach.connect_to).into(),
+            refusals: Some(net.refusals()),
         })
     }
 
@@ -201,6 +208,38 @@ impl Target {
 
     /// Sends `call` on a new connection and reads the answer.
     pub(crate) async fn send(&self, call: &Call) -> Result<Answer, Fault> {
+        let password = call.headers.get(AUTHORIZATION).filter(|value| value.as_bytes().starts_with(b"Basic"));
+        match self.refusals.as_ref().zip(password) {
+            None => self.send_as_it_is(call).await,
+            // On the heap, because most probes never need it.
+            Some((refusals, password)) => Box::pin(self.log_in(call, refusals, password)).await,
+        }
+    }
+
+    /// Sends a password unless it was refused recently. Then the call goes without it, and counts only if it shows an outage: a
+    /// probe that stayed Unknown would prevent a failover.
+    async fn log_in(&self, call: &Call, refusals: &Refusals, password: &HeaderValue) -> Result<Answer, Fault> {
+        let login = (self.server.clone(), password.clone());
+        let anonymous = async || {
+            let mut call = call.clone();
+            call.headers.remove(AUTHORIZATION);
+            self.send_as_it_is(&call).await
+        };
+        if let Some(fault) = refusals.paused(&login) {
+            let answer = anonymous().await?;
+            return if matches!(answer.status.as_u16(), 404 | 410 | 500..) { Ok(answer) } else { Err(fault) };
+        }
+        let answer = self.send_as_it_is(call).await?;
+        let is_refused = match answer.status {
+            StatusCode::UNAUTHORIZED => true,
+            // A limit on requests of any kind says nothing about the user.
+            StatusCode::TOO_MANY_REQUESTS => !anonymous().await.is_ok_and(|other| other.status == answer.status),
+            _ => false,
+        };
+        if is_refused { Err(refusals.pause(login, answer.status)) } else { Ok(answer) }
+    }
+
+    async fn send_as_it_is(&self, call: &Call) -> Result<Answer, Fault> {
         let stream = self.connect().await?;
         match &self.tls {
             None => exchange(stream, call).await,

@@ -107,7 +107,6 @@ impl Server {
     async fn is_a_nexus(&self, identity: &Identity) -> Result<bool, Measurement> {
         let node = self.target.send(&identity.node).await?;
         match node.status {
-            StatusCode::UNAUTHORIZED => success(&node, Reason::ServerError).map(|()| false),
             StatusCode::FORBIDDEN => {
                 let answer = self.target.send(&identity.checks).await?;
                 let checks = serde_json::from_slice::<BTreeMap<String, SystemCheck>>(&answer.body);

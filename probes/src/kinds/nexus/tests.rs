@@ -474,6 +474,59 @@ fn the_clock_error_covers_offset_rounding_and_round_trip() {
 }
 
 #[tokio::test]
+async fn after_a_refused_login_no_probe_logs_in_until_a_lock_would_have_ended() {
+    for (status, words) in [(401, "not accepted"), (429, "locked")] {
+        let refuses = Arc::new(AtomicBool::new(true));
+        let (is_refused, nexus) = (refuses.clone(), healthy());
+        let server = Server::with(move |asked| match asked.header("authorization") {
+            None => Reply::of(403, &[NEXUS], ""),
+            Some(_) if is_refused.load(Ordering::Relaxed) => Reply::of(status, &[NEXUS], ""),
+            Some(_) => nexus(asked),
+        })
+        .await;
+        let (mut shared, mut probes) = (Shared::new(), Vec::new());
+        for aspect in ["checks", "canary"] {
+            let config = config(server.address, LOGIN, &format!("nexus: {aspect}"));
+            let pair = &config.pairs[0];
+            probes.push(Probe::of_pair(&pair.probes[0], pair, Site::Remote, &config, &mut shared).await.unwrap());
+        }
+
+        for minutes in [7, 7, 21] {
+            for probe in &probes {
+                let seen = probe.measure().await.observation;
+                assert_eq!(seen.reading, Unknown(Reason::Unauthorized));
+                assert!(seen.detail.as_ref().is_some_and(|why| why.contains(words) && !why.ends_with('…')), "{seen:?}");
+            }
+            time::pause();
+            time::advance(Duration::from_secs(minutes * 60)).await;
+            time::resume();
+        }
+        refuses.store(false, Ordering::Relaxed);
+
+        assert_eq!(server.asked().iter().filter(|asked| asked.header("authorization").is_some()).count(), 1);
+        assert_eq!(probes[0].measure().await.observation.reading, Up);
+    }
+}
+
+#[tokio::test]
+async fn an_outage_is_seen_while_logins_pause() {
+    for outage in [Reply::of(503, &[JETTY], ""), Reply::of(404, &[NGINX], ""), Reply::raw("", Then::Close)] {
+        for aspect in ["checks", "canary"] {
+            let (is_first, outage) = (AtomicBool::new(true), outage.clone());
+            let server = Server::with(move |_| match is_first.swap(false, Ordering::Relaxed) {
+                true => Reply::of(401, &[NEXUS], ""),
+                false => outage.clone(),
+            })
+            .await;
+            let probe = probe(&config(server.address, LOGIN, &format!("nexus: {aspect}"))).await.unwrap();
+
+            assert_eq!(probe.measure().await.observation.reading, Unknown(Reason::Unauthorized));
+            assert!(probe.measure().await.observation.reading.is_down(), "{aspect}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn unusable_settings_are_refused() {
     let at = nobody().await;
     for (nexus, aspect, part) in [
