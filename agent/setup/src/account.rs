@@ -1,6 +1,6 @@
 //! Creates the daemon's user in Nexus, and the repository for its canaries.
 //!
-//! The administrator's login is given or found in the cluster, and is never stored. Start reading at [`find_login`].
+//! The administrator's login is given or found in the cluster, and is never stored. Start reading at `find_login`.
 
 use std::time::Duration;
 
@@ -8,9 +8,12 @@ use anyhow::{Context as _, Result, bail};
 use http::{Method, StatusCode};
 use secrecy::{ExposeSecret as _, SecretString};
 use serde_json::{Value, json};
+use understudy_clients::clock::wall_ms;
 use understudy_clients::http::{Endpoint, MAX_ANSWER, Reach};
 use understudy_clients::nexus::NODE;
 use understudy_config::Place;
+
+use crate::folder::Folder;
 
 /// The timeout of one call.
 const WITHIN: Duration = Duration::from_secs(15);
@@ -21,8 +24,14 @@ pub const USER: &str = "understudy";
 /// The default of `nexus.canary_repository`.
 const CANARIES: &str = "dr-canary";
 
-/// Nexus may lock a user out after too many wrong passwords.
-const MAX_TRIES: usize = 4;
+/// Nexus 3.93 and later lock a user at the fourth wrong password in a row. Two guesses leave one try for `--admin`.
+const MAX_GUESSES: usize = 2;
+
+/// A lock ends after this many seconds without a login.
+const LOCK_S: u64 = 15 * 60;
+
+/// The file in which each refused guess has a line: the time in seconds since the Unix epoch, and where the password came from.
+const REFUSED: &str = ".refused-logins";
 
 /// The login of a Nexus administrator.
 #[derive(Clone)]
@@ -33,30 +42,53 @@ pub struct Login {
     pub secret: Option<String>,
 }
 
-/// The administrator's login for `place`: the given one, or else the first in Nexus' Secrets that Nexus accepts.
+/// The administrator's login for `place`: the given one, or else one of the likeliest in Nexus' Secrets.
+///
+/// - `folder`: remembers what was refused, because the failures of several runs add up in Nexus.
 ///
 /// # Errors
 /// If Nexus does not answer, or refuses the given one.
-pub async fn find_login(place: &Place, given: Option<Login>, secrets: &[Value]) -> Result<Option<Login>> {
-    let is_given = given.is_some();
-    let candidates = match given {
-        Some(login) => vec![login],
-        None => secrets.iter().flat_map(logins_in).take(MAX_TRIES).collect(),
-    };
-    for login in candidates {
-        match call(place, &login, Method::GET, NODE, None).await?.0 {
-            status if status.is_success() => return Ok(Some(login)),
-            status if is_given => {
-                bail!("Nexus refuses {} with {status}: it takes the password of an administrator", login.user)
-            }
-            _ => {}
+pub(crate) async fn find_login(
+    place: &Place,
+    given: Option<Login>,
+    secrets: &[Value],
+    folder: &Folder,
+) -> Result<Option<Login>> {
+    if let Some(login) = given {
+        let user = &login.user;
+        return match call(place, &login, Method::GET, NODE, None).await?.0 {
+            status if status.is_success() => Ok(Some(login)),
+            StatusCode::TOO_MANY_REQUESTS => bail!(
+                "Nexus has locked {user} after wrong passwords (429): let nobody log in as {user} for 15 minutes, or name another \
+                 administrator with --admin"
+            ),
+            status => bail!(
+                "Nexus refuses {user} with {status}: it takes the password of an administrator. Check it before you try again, because \
+                 the fourth wrong one may lock that user"
+            ),
+        };
+    }
+    for (source, login) in guesses(secrets) {
+        if refusals(folder, &source).is_empty() && guess(place, &login, folder, &source).await? {
+            return Ok(Some(login));
         }
     }
     Ok(None)
 }
 
-/// The passwords in a Secret. The user is `admin` unless the Secret names one.
-fn logins_in(secret: &Value) -> Vec<Login> {
+/// The logins that are worth a try, each with where it came from.
+fn guesses(secrets: &[Value]) -> Vec<(String, Login)> {
+    let mut all: Vec<_> = secrets.iter().flat_map(logins_in).collect();
+    all.sort_by_key(|(source, login)| {
+        let mentions = |word: &str| source.to_lowercase().contains(word);
+        (!mentions("admin") && !mentions("root"), login.user != "admin", !mentions("nexus"))
+    });
+    all.truncate(MAX_GUESSES);
+    all
+}
+
+/// The passwords in a Secret, each with its key and the version of the Secret. The user is `admin` unless the Secret names one.
+fn logins_in(secret: &Value) -> Vec<(String, Login)> {
     use base64::Engine as _;
     let decoded = |value: &Value| {
         let bytes = base64::engine::general_purpose::STANDARD.decode(value.as_str()?).ok()?;
@@ -64,16 +96,41 @@ fn logins_in(secret: &Value) -> Vec<Login> {
     };
     let Some(data) = secret["data"].as_object().filter(|_| secret["kind"] == "Secret") else { return Vec::new() };
     let user = ["username", "user", "admin-user"].iter().find_map(|key| decoded(data.get(*key)?));
+    let [name, version] = ["name", "resourceVersion"].map(|key| secret["metadata"][key].as_str().unwrap_or_default());
     let passwords = data.iter().filter(|(key, _)| key.to_lowercase().contains("password"));
-    let logins = passwords.filter_map(|(_, value)| {
-        let from = secret["metadata"]["name"].as_str().map(str::to_owned);
-        Some(Login {
-            user: user.clone().unwrap_or_else(|| "admin".into()),
-            password: decoded(value)?.into(),
-            secret: from,
-        })
+    let logins = passwords.filter_map(|(key, value)| {
+        let user = user.clone().unwrap_or_else(|| "admin".into());
+        let login = Login { user, password: decoded(value)?.into(), secret: Some(name.to_owned()) };
+        Some((format!("{name}/{key}@{version}"), login))
     });
     logins.collect()
+}
+
+/// Whether Nexus accepts a password that may well be wrong. A refusal is remembered under `source`.
+async fn guess(place: &Place, login: &Login, folder: &Folder, source: &str) -> Result<bool> {
+    let status = call(place, login, Method::GET, NODE, None).await?.0;
+    if status == StatusCode::UNAUTHORIZED {
+        let known = std::fs::read_to_string(folder.path.join(REFUSED)).unwrap_or_default();
+        folder.renew(REFUSED, &format!("{known}{} {source}\n", now_s()))?;
+    }
+    Ok(status.is_success())
+}
+
+/// When the password from `source` was refused.
+fn refusals(folder: &Folder, source: &str) -> Vec<u64> {
+    let known = std::fs::read_to_string(folder.path.join(REFUSED)).unwrap_or_default();
+    known.lines().filter_map(|line| line.split_once(' ').filter(|(_, of)| *of == source)?.0.parse().ok()).collect()
+}
+
+fn now_s() -> u64 {
+    wall_ms().unsigned_abs() / 1000
+}
+
+/// The blob store for canaries: `default`, or else one of files, which is mirrored with the volume.
+fn blob_store(stores: &Value) -> &str {
+    let all = stores.as_array().into_iter().flatten();
+    let best = all.min_by_key(|store| (store["name"] != "default", store["type"] != "File"));
+    best.and_then(|store| store["name"].as_str()).unwrap_or("default")
 }
 
 /// Creates the repository, and the user with `password`. An existing user is not changed, because a daemon may be using
@@ -82,18 +139,19 @@ fn logins_in(secret: &Value) -> Vec<Login> {
 /// # Errors
 /// If Nexus refuses, or has the user already.
 pub async fn make(place: &Place, admin: &Login, password: &SecretString) -> Result<()> {
-    let repository = json!({
-        "name": CANARIES, "online": true, "raw": { "contentDisposition": "ATTACHMENT" },
-        "storage": { "blobStoreName": "default", "strictContentTypeValidation": false, "writePolicy": "ALLOW" },
-    });
     let known = call(place, admin, Method::GET, &format!("service/rest/v1/repositories/{CANARIES}"), None).await?.0;
     if known == StatusCode::NOT_FOUND {
+        let stores = call(place, admin, Method::GET, "service/rest/v1/blobstores", None).await?.1;
+        let repository = json!({
+            "name": CANARIES, "online": true, "raw": { "contentDisposition": "ATTACHMENT" },
+            "storage": { "blobStoreName": blob_store(&stores), "strictContentTypeValidation": false, "writePolicy": "ALLOW" },
+        });
         post_command(place, admin, "service/rest/v1/repositories/raw/hosted", repository).await?;
     }
     if has_user(place, admin).await? {
         bail!(
-            "Nexus has a user {USER} with another password: copy the daemon's secrets/nexus into both directories, or delete that user, and \
-             run init again. For a daemon that is installed, use --renew"
+            "Nexus has a user {USER} with another password, or has locked it for 15 minutes after wrong ones: copy the daemon's \
+             secrets/nexus into both directories, or delete that user, and run init again. For a daemon that is installed, use --renew"
         );
     }
     let user = json!({
@@ -126,13 +184,23 @@ async fn has_user(place: &Place, admin: &Login) -> Result<bool> {
     Ok(users.as_array().is_some_and(|users| users.iter().any(|user| user["userId"] == USER)))
 }
 
-/// Whether Nexus accepts this password for the daemon's user.
+/// Whether Nexus accepts this password for the daemon's user. Nexus also locks a name that it does not know. So `admin` looks for the
+/// user first, and without one the password counts as refused for a while once it was refused twice.
 ///
 /// # Errors
 /// If Nexus does not answer.
-pub async fn takes(place: &Place, password: &SecretString) -> Result<bool> {
+pub(crate) async fn takes(
+    place: &Place,
+    password: &SecretString,
+    admin: Option<&Login>,
+    folder: &Folder,
+) -> Result<bool> {
+    let may_try = match admin {
+        Some(admin) => has_user(place, admin).await?,
+        None => refusals(folder, USER).iter().filter(|at| now_s().abs_diff(**at) <= LOCK_S).count() < MAX_GUESSES,
+    };
     let login = Login { user: USER.into(), password: password.clone(), secret: None };
-    Ok(call(place, &login, Method::GET, NODE, None).await?.0.is_success())
+    Ok(may_try && guess(place, &login, folder, USER).await?)
 }
 
 async fn post_command(place: &Place, admin: &Login, path: &str, body: Value) -> Result<()> {
@@ -168,15 +236,86 @@ async fn call(
 
 #[cfg(test)]
 mod tests {
+    use std::io::{BufRead as _, BufReader, Write as _};
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
     use super::*;
 
     #[test]
     fn a_secret_holds_logins() {
         let secret = json!({ "kind": "Secret", "metadata": { "name": "root" }, "data": { "password": "YWRtaW4xMjMK", "port": "ODA=" } });
-        let found = logins_in(&secret);
+        let found: Vec<_> = logins_in(&secret).into_iter().map(|(_, login)| login).collect();
         assert_eq!(found.len(), 1);
         assert_eq!((found[0].user.as_str(), found[0].password.expose_secret()), ("admin", "admin123"));
         assert_eq!(found[0].secret.as_deref(), Some("root"));
         assert!(logins_in(&json!({ "kind": "ConfigMap", "data": { "password": "YWRtaW4xMjMK" } })).is_empty());
+    }
+
+    #[test]
+    fn the_likeliest_passwords_are_tried() {
+        let found = guesses(&["keystore", "mail", "nexus-ldap", "nexus-root-password"].map(secret));
+
+        let names: Vec<_> = found.iter().filter_map(|(_, login)| login.secret.as_deref()).collect();
+        assert_eq!(names, ["nexus-root-password", "nexus-ldap"]);
+    }
+
+    #[tokio::test]
+    async fn any_number_of_runs_sends_two_wrong_passwords_for_each_user() {
+        let directory = tempfile::tempdir().unwrap();
+        let folder = Folder::make(directory.path().join("gz")).unwrap();
+        let (place, logins) = nexus(401, "");
+
+        for _ in 0..5 {
+            assert!(find_login(&place, None, &["a", "b", "c", "d"].map(secret), &folder).await.unwrap().is_none());
+        }
+        assert_eq!(logins.swap(0, Ordering::Relaxed), 2);
+        for _ in 0..5 {
+            assert!(!takes(&place, &"new".into(), None, &folder).await.unwrap());
+        }
+        assert_eq!(logins.load(Ordering::Relaxed), 2);
+    }
+
+    #[tokio::test]
+    async fn nobody_logs_in_as_a_user_that_does_not_exist_and_a_lock_is_explained() {
+        let directory = tempfile::tempdir().unwrap();
+        let folder = Folder::make(directory.path().join("gz")).unwrap();
+        let admin = Login { user: "admin".into(), password: "right".into(), secret: None };
+        let (without_users, logins) = nexus(200, "[]");
+
+        assert!(!takes(&without_users, &"new".into(), Some(&admin), &folder).await.unwrap());
+        let locked = find_login(&nexus(429, "").0, Some(admin), &[], &folder).await.err().unwrap();
+
+        assert_eq!(logins.load(Ordering::Relaxed), 1, "that of the administrator");
+        assert!(locked.to_string().contains("15 minutes"), "{locked}");
+    }
+
+    #[test]
+    fn canaries_go_to_a_blob_store_that_exists() {
+        let store = |name: &str, kind: &str| json!({ "name": name, "type": kind });
+
+        assert_eq!(blob_store(&json!([store("a", "File"), store("default", "File")])), "default");
+        assert_eq!(blob_store(&json!([store("a", "S3"), store("b", "File")])), "b");
+        assert_eq!(blob_store(&json!("forbidden")), "default");
+    }
+
+    fn secret(name: &str) -> Value {
+        json!({ "kind": "Secret", "metadata": { "name": name, "resourceVersion": "1" }, "data": { "password": "eA==" } })
+    }
+
+    /// A server that always answers the same, and the number of its requests.
+    fn nexus(status: u16, body: &'static str) -> (Place, Arc<AtomicUsize>) {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("http://{}/", listener.local_addr().unwrap()).parse().unwrap();
+        let requests = Arc::new(AtomicUsize::new(0));
+        let counted = requests.clone();
+        std::thread::spawn(move || {
+            for mut stream in listener.incoming().flatten() {
+                BufReader::new(&stream).lines().map_while(Result::ok).find(String::is_empty);
+                counted.fetch_add(1, Ordering::Relaxed);
+                write!(stream, "HTTP/1.1 {status} X\r\ncontent-length: {}\r\n\r\n{body}", body.len()).unwrap();
+            }
+        });
+        (Place { url, connect_to: None, ca: None }, requests)
     }
 }
