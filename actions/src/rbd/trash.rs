@@ -1,10 +1,11 @@
 //! Removes a clone by way of Ceph's trash, where one that may have taken writes stays for a week (X9).
 //!
 //! The image is renamed first. The name tells our entries from those of others, and hides it from ceph-csi, which empties
-//! the trash of an image whose volume it deletes. Start reading at [`put`].
+//! the trash of an image whose volume it deletes. A newer ceph-csi goes by the id that it has stored, so that is removed before the
+//! volume is given back. Start reading at [`put`].
 //!
 //! # Source
-//! ceph-csi, `ensureImageCleanup` in `internal/rbd/rbd_util.go`.
+//! ceph-csi, `ensureImageCleanup` in `internal/rbd/rbd_util.go`, and pull request 6472.
 
 use jiff::{SignedDuration, Timestamp};
 use understudy_clients::clock::wall_ms;

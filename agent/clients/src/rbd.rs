@@ -6,6 +6,7 @@
 //! permit. Start reading at [`Cli`].
 
 pub mod blocks;
+pub mod monitors;
 pub mod objects;
 pub mod trash;
 
@@ -65,7 +66,8 @@ pub enum RbdError {
     /// It cannot parse its key, so it has done nothing. Its own message is left out, because that shows the key.
     #[error(
         "{name} cannot read its keyring. If the key begins with Ag, it is of the type aes256k and this Ceph client is too old for it: \
-         install 19.2.6, 20.2.4 or later, or use Rook's toolbox. Otherwise the keyring is damaged"
+         install 19.2.6, 20.2.4 or later, or remove the daemon's user with `ceph auth rm` and run `understudy init --renew`, which asks \
+         for the type aes. Otherwise the keyring is damaged"
     )]
     BadKey { name: String },
     #[error("{name} failed with {exit}{}{last_words}", remedy(*exit))]
@@ -98,6 +100,11 @@ impl RbdError {
         if is_io_error || complaint.contains("error setting modifier") {
             return RbdError::BadKey { name };
         }
+        // `kubectl exec` puts the whole command into the URL, and `objects.py` is part of that.
+        let last_words = match complaint.contains("URI Too Large") || complaint.contains("URI Too Long") {
+            true => "a proxy refuses the long URL of `kubectl exec` (414): put the API server's own address into that kubeconfig".into(),
+            false => last_words,
+        };
         let last_words = if last_words.is_empty() { last_words } else { format!(": {last_words}") };
         RbdError::Failed { name, exit: answer.exit, last_words }
     }
@@ -582,5 +589,16 @@ mod tests {
         assert_eq!(by_options(&"rbd/team/data".into()), ["--pool", "rbd", "--namespace", "team", "--image", "data"]);
         assert_eq!(pool_of(&"rbd/team/data".into()), "rbd/team");
         assert_eq!(by_options(&"data".into()), ["--pool", "rbd", "--image", "data"]);
+    }
+
+    #[tokio::test]
+    async fn a_proxy_that_limits_the_url_of_a_toolbox_is_named() {
+        let script =
+            "echo 'error: unable to upgrade connection: <html><title>414 Request-URI Too Large</title>' >&2; exit 1";
+        let rbd = owned(&["/bin/sh", "-c", script]);
+
+        let error = Cli::of_rbd(&rbd, Duration::from_secs(60)).list("rbd").await.unwrap_err();
+
+        assert!(error.to_string().contains("the API server's own address"), "{error}");
     }
 }

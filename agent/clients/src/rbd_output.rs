@@ -28,7 +28,28 @@ pub(crate) fn parse<T: DeserializeOwned>(what: &'static str, json: &[u8]) -> Res
     let unreadable = |why: String| Unreadable { what, why: brief(&why) };
     // For unused keys serde_json skips the bytes without checking them.
     let json = std::str::from_utf8(json).map_err(|error| unreadable(error.to_string()))?;
-    serde_json::from_str(json).map_err(|error| unreadable(error.to_string()))
+    let parsed = serde_json::from_str(json).or_else(|_| serde_json::from_str(&with_null_for_infinity(json)));
+    parsed.map_err(|error| unreadable(error.to_string()))
+}
+
+/// Ceph prints a number that is not finite as C does, which is no JSON: 18.2.0 to 18.2.4 do so for the read balance of a pool.
+fn with_null_for_infinity(json: &str) -> String {
+    let mut text = String::with_capacity(json.len());
+    let (mut rest, mut is_quoted, mut is_escaped) = (json, false, false);
+    while let Some(next) = rest.chars().next() {
+        if !is_quoted
+            && let Some(after) = ["inf", "-inf", "nan", "-nan"].iter().find_map(|word| rest.strip_prefix(word))
+        {
+            text.push_str("null");
+            rest = after;
+            continue;
+        }
+        is_quoted ^= next == '"' && !is_escaped;
+        is_escaped = next == '\\' && !is_escaped;
+        text.push(next);
+        rest = &rest[next.len_utf8()..];
+    }
+    text
 }
 
 /// Like `parse`, but requires a JSON object: serde would also accept a list for a struct.
@@ -625,6 +646,15 @@ pub fn crashes_a_promote(snapshots: &[Snapshot]) -> Option<&Snapshot> {
 pub struct Release(pub u32, pub u32, pub u32);
 
 impl Release {
+    /// Whether it knows keys of the type `aes256k`, and the option `--key-type`.
+    ///
+    /// # Source
+    /// Rook, "CephX Keys and Rotation".
+    #[must_use]
+    pub fn has_key_types(self) -> bool {
+        self >= Release(20, 2, 4) || self.0 == 19 && self >= Release(19, 2, 6)
+    }
+
     /// Whether a promotion by a client of this release works in spite of a snapshot that [`crashes_a_promote`] finds.
     ///
     /// # Source

@@ -11,7 +11,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 use understudy_clients::process::{self, Call, Exit};
-use understudy_clients::rbd::RbdError;
+use understudy_clients::rbd::{EACCES, RbdError};
+use understudy_clients::rbd_output::{self, Release};
 
 use crate::cluster::Cluster;
 use crate::rook::Toolbox;
@@ -68,12 +69,13 @@ impl Ceph {
     pub async fn of_rook(cluster: &Cluster, namespace: &str) -> Result<Option<Self>> {
         let local = Self::of_rook_login(cluster, namespace).await?;
         let Some(toolbox) = Toolbox::find(cluster, namespace).await else { return Ok(local) };
-        if let Some(local) = local
-            && local.short_conf().await.is_ok()
-        {
-            return Ok(Some(local));
+        let mut from = format!("Rook's toolbox in {namespace}");
+        if let Some(local) = local {
+            match local.short_conf().await {
+                Ok(_) => return Ok(Some(local)),
+                Err(error) => from = format!("{from} (on this machine, {error:#})"),
+            }
         }
-        let from = format!("Rook's toolbox in {namespace}");
         Ok(Some(Self { words: vec!["ceph".into()], toolbox: Some(toolbox), from, _found: None }))
     }
 
@@ -106,11 +108,7 @@ impl Ceph {
     /// As [`Self::short_conf`].
     pub async fn keyring(&self, make: bool) -> Result<Option<String>> {
         if make {
-            let made = self.call(&[&["auth", "get-or-create", CLIENT][..], &RIGHTS].concat()).await;
-            // `get-or-create` fails for an existing user with other capabilities.
-            if made.is_err() {
-                self.call(&[&["auth", "caps", CLIENT][..], &RIGHTS].concat()).await?;
-            }
+            self.make_user().await?;
         }
         let answer = self.run("ceph auth get", &["auth", "get", CLIENT]).await?;
         // No such user.
@@ -120,18 +118,29 @@ impl Ceph {
         output_of("auth get", &answer).map(Some)
     }
 
+    /// Where Ceph has several types of keys, a new user gets the one that every client can read, unless the cluster forbids it.
+    async fn make_user(&self) -> Result<()> {
+        let create = [&["auth", "get-or-create", CLIENT][..], &RIGHTS].concat();
+        let version = self.call(&["version"]).await.unwrap_or_default();
+        let has_types = rbd_output::release(version.as_bytes()).is_ok_and(Release::has_key_types);
+        let is_made = has_types && self.call(&[&create[..], &["--key-type", "aes"]].concat()).await.is_ok()
+            || self.call(&create).await.is_ok();
+        // `get-or-create` fails for an existing user with other capabilities.
+        if !is_made {
+            self.call(&[&["auth", "caps", CLIENT][..], &RIGHTS].concat()).await?;
+        }
+        Ok(())
+    }
+
     /// The id of a pool.
     ///
     /// # Errors
     /// As [`Self::short_conf`], or if there is no such pool.
     pub async fn pool_id(&self, pool: &str) -> Result<u64> {
-        let pools: Value =
-            serde_json::from_str(&self.call(&["osd", "pool", "ls", "detail", "--format", "json"]).await?)?;
+        let pools = self.call(&["osd", "pool", "ls", "detail", "--format", "json"]).await?;
         let name = pool.split('/').next().unwrap_or_default();
-        let found = pools.as_array().into_iter().flatten().find(|one| one["pool_name"] == name);
-        found
-            .and_then(|one| one["pool_id"].as_u64())
-            .with_context(|| format!("no pool {name} in the Ceph cluster of {}", self.from))
+        let found = rbd_output::pools(pools.as_bytes())?.into_iter().find(|one| one.name == name);
+        found.and_then(|one| one.id).with_context(|| format!("no pool {name} in the Ceph cluster of {}", self.from))
     }
 
     async fn run(&self, name: &str, words: &[&str]) -> Result<process::Answer> {
@@ -156,7 +165,14 @@ fn output_of(name: &str, answer: &process::Answer) -> Result<String> {
         if let error @ RbdError::BadKey { .. } = RbdError::of(name.into(), answer) {
             return Err(error.into());
         }
-        bail!("{name} failed ({}): {}", answer.exit, process::last_words(&answer.stderr));
+        // For an external cluster Rook has only a user that may read.
+        let fix = match answer.exit {
+            Exit::Code(EACCES) => {
+                ". This login is no administrator of Ceph: use --ceph SITE=CEPH.CONF with the keyring of one"
+            }
+            _ => "",
+        };
+        bail!("{name} failed ({}): {}{fix}", answer.exit, process::last_words(&answer.stderr));
     }
     Ok(String::from_utf8_lossy(&answer.stdout).into_owned())
 }
@@ -188,5 +204,34 @@ mod tests {
         assert!(conf.contains("mon_host = 10.0.0.1:6789,10.0.0.2:6789\n"), "{conf}");
         assert_eq!(keyring, "[client.admin]\nkey = key\n");
         assert_eq!(files_of_rook(&json!({}), &map), None);
+    }
+
+    #[tokio::test]
+    async fn a_new_key_is_of_the_old_type_where_ceph_has_several_and_allows_it() {
+        let table = [("18.2.7", 0, "any\n"), ("19.2.6", 0, "aes\n"), ("20.2.4", 22, "aes\nany\n")];
+        for (release, exit, expected) in table {
+            let log = tempfile::NamedTempFile::new().unwrap();
+            let ceph = scripted(&format!(
+                "case \"$*\" in version) echo 'ceph version {release} (1)';; *'--key-type aes') echo aes >>{0}; exit {exit};; \
+                 *get-or-create*) echo any >>{0};; esac",
+                log.path().display()
+            ));
+
+            ceph.keyring(true).await.unwrap();
+
+            assert_eq!(std::fs::read_to_string(log.path()).unwrap(), expected, "{release}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_login_that_may_only_read_is_answered_with_the_option_for_another() {
+        let refused = scripted("echo 'Error EACCES: access denied' >&2; exit 13").keyring(true).await.unwrap_err();
+
+        assert!(refused.to_string().contains("--ceph"), "{refused}");
+    }
+
+    fn scripted(script: &str) -> Ceph {
+        let words = ["/bin/sh", "-c", script, "ceph"].map(String::from).into();
+        Ceph { words, toolbox: None, from: "a script".into(), _found: None }
     }
 }

@@ -54,7 +54,8 @@ impl Cli<'_> {
 
     /// Moves an image to the trash. Ceph refuses to remove it from there before `protected_until`.
     pub fn move_to_trash(&self, image: &ImageName, protected_until: Option<Timestamp>) -> Change {
-        Change(match protected_until.map(|time| time.strftime("%Y-%m-%d %H:%M:%S").to_string()) {
+        // `rbd` passes the time to `date`, which would otherwise read it in the zone of its machine.
+        Change(match protected_until.map(|time| time.strftime("%Y-%m-%d %H:%M:%S UTC").to_string()) {
             Some(utc) => self.rbd_call(&["trash", "mv", "--expires-at", &utc, image.as_str()]),
             None => self.rbd_call(&["trash", "mv", image.as_str()]),
         })
@@ -101,6 +102,6 @@ mod tests {
 
         let call = Cli::of_rbd(&rbd, Duration::from_secs(5)).move_to_trash(&"rbd/x".into(), until).0;
 
-        assert_eq!(call.words[1..6], ["trash", "mv", "--expires-at", "2027-01-02 19:00:00", "rbd/x"]);
+        assert_eq!(call.words[1..6], ["trash", "mv", "--expires-at", "2027-01-02 19:00:00 UTC", "rbd/x"]);
     }
 }

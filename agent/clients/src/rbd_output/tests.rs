@@ -362,3 +362,11 @@ fn the_delete_delay_of_the_mirror_is_read() {
     assert_eq!((delete_delay(default).unwrap(), delete_delay(week).unwrap()), (0, 604_800));
     assert!(delete_delay(b"[]").is_err());
 }
+
+#[test]
+fn a_number_that_is_not_finite_spoils_only_its_own_field() {
+    let listed = br#"[{"pool_name":"a\"inf\\","flags_names":"nan","read_balance":{"a":inf,"b":[-inf, nan,-nan]}}]"#;
+
+    assert_eq!(pools(listed).unwrap(), [Pool { name: r#"a"inf\"#.into(), id: None, is_full: false }]);
+    assert!(room(br#"{"pools":[{"name":"a","stats":{"max_avail":inf}}]}"#, "a").is_err());
+}
