@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use understudy_clients::rbd::monitors::{Drift, mon_host};
 use understudy_clients::rbd::{Cli, EACCES, ENOENT, RbdError, beside, pool_of};
 use understudy_config::{CheckResult, Rbd};
 use understudy_core::ImageName;
@@ -37,16 +38,49 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
         results.push(there.named("ceph snapshots"));
     }
     results.push(client(&cli, ctx.standby_site()).await.named("ceph client"));
+    results.extend(monitors(&cli, ctx.standby_site()).await);
     if let Some(rbd) = ctx.pair.rbd_to_read_active()
         && let Some(ceph) = beside(&rbd, "ceph")
     {
         let cli = Cli::of_rbd(&rbd, settings.timeout.0).with_ceph(&ceph);
         results.push(client(&cli, ctx.active_site()).await.named("ceph client"));
+        results.extend(monitors(&cli, ctx.active_site()).await);
     }
     if let Some(image) = settings.images.first().filter(|_| ctx.pair.has_second_nexus()) {
         results.extend(leaked(&cli, &image.as_str().into(), ctx.standby_site()).await);
     }
     results
+}
+
+/// Rook replaces a monitor that is down for ten minutes. The first replacement is an error, so that an alert comes while the other
+/// monitors still lead to the cluster.
+async fn monitors(cli: &Cli<'_>, site: &str) -> Option<CheckResult> {
+    let path = cli.conf()?;
+    let (_, listed) = mon_host(&std::fs::read_to_string(path).ok()?)?;
+    let conf = path.display();
+    let current = match cli.monitors().await {
+        Ok(current) => current,
+        Err(error) if error.is_silence() => {
+            let why = format!(
+                "no monitor in {conf} answers. If those of {site} were replaced, run `understudy init --renew`"
+            );
+            return Some(CheckResult::warning(why).named("ceph monitors"));
+        }
+        Err(error) => return Some(CheckResult::skipped(error.to_string()).named("ceph monitors")),
+    };
+    let Drift { known, has_stale } = Drift::between(&listed, &current);
+    let all = current.len();
+    let why = format!(
+        "{conf} has only {known} of the {all} monitors of {site}, and Ceph is out of reach once those are replaced: run `understudy init \
+         --renew`, or correct mon_host by `ceph mon dump`"
+    );
+    let found = match known {
+        0 => CheckResult::skipped(format!("{conf} reaches the monitors of {site} at other addresses than their own")),
+        _ if known == all => CheckResult::ok(format!("{conf} has every monitor of {site}")),
+        _ if has_stale => CheckResult::error(why),
+        _ => CheckResult::warning(why),
+    };
+    Some(found.named("ceph monitors"))
 }
 
 /// Earlier releases killed `rbd rm` of a large image at its time limit.
@@ -62,7 +96,7 @@ async fn client(cli: &Cli<'_>, site: &str) -> CheckResult {
     match tokio::try_join!(cli.release(), cli.cluster_release()) {
         Ok((client, cluster)) if client.0 < OLDEST_CLIENT || client.0 + TESTED_RELEASES < cluster.0 => {
             CheckResult::warning(format!(
-                "rbd {client} is too old for Ceph {cluster} at {site}: install release {} or later, or use Rook's toolbox",
+                "rbd {client} is too old for Ceph {cluster} at {site}: install release {} or later",
                 cluster.0.saturating_sub(TESTED_RELEASES).max(OLDEST_CLIENT)
             ))
         }
@@ -190,5 +224,30 @@ mod tests {
         assert_eq!(images, "the user may only read pool rbd at sh: give it osd 'profile rbd'");
         assert!(blocklist.ends_with("with blocklistop=rm'"), "{blocklist}");
         assert!(snapshots.starts_with("the user may only read pool rbd at gz"), "{snapshots}");
+    }
+
+    #[tokio::test]
+    async fn a_replaced_monitor_is_an_error_while_the_others_still_answer() {
+        let dump = |hosts: &[u8]| {
+            let monitor = |host| serde_json::json!({ "public_addrs": { "addrvec": [{ "addr": format!("10.0.0.{host}:3300") }] } });
+            format!("echo '{}'", serde_json::json!({ "mons": hosts.iter().map(monitor).collect::<Vec<_>>() }))
+        };
+        let conf = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&conf, "[global]\nmon_host = 10.0.0.1,10.0.0.2,10.0.0.3\n").unwrap();
+        let rbd = ["rbd".into(), "--conf".into(), conf.path().display().to_string()];
+        for (script, severity) in [
+            (dump(&[1, 2, 3]), Severity::Ok),
+            (dump(&[1, 2, 3, 4]), Severity::Warning),
+            (dump(&[2, 3, 4]), Severity::Error),
+            ("exit 110".into(), Severity::Warning),
+        ] {
+            let ceph = ["/bin/sh".into(), "-c".into(), script];
+            let cli = Cli::of_rbd(&rbd, std::time::Duration::from_secs(60)).with_ceph(&ceph);
+
+            let found = monitors(&cli, "gz").await.unwrap();
+
+            assert_eq!(found.severity, severity, "{found:?}");
+            assert_eq!(found.detail().contains("init --renew"), severity != Severity::Ok, "{found:?}");
+        }
     }
 }

@@ -1,10 +1,11 @@
 //! `init --renew`: makes the accounts of an installed daemon work again, in its own directory.
 //!
-//! It replaces only the tokens in the kubeconfigs, and the keyrings. Every address, the settings, the exported objects and the files in
-//! `secrets/` stay as they are. Start reading at [`renew`].
+//! It replaces only the tokens in the kubeconfigs, the keyrings, and the addresses of Ceph's monitors. Every other address, the settings,
+//! the exported objects and the files in `secrets/` stay as they are. Start reading at [`renew`].
 
 use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::Value;
+use understudy_clients::rbd::monitors::mon_host;
 use understudy_config::{Cluster, Config, RouteTarget};
 
 use crate::folder::Folder;
@@ -70,7 +71,7 @@ pub async fn renew(wanted: InitOptions, show: &dyn Fn(&str)) -> Result<Output> {
         accounts.make(show).await?;
         for site in [&active, &standby] {
             renew_token(site, &accounts.kubeconfig(site, &config.site).await?, &folder).await?;
-            missing.extend(renew_keyring(site, &folder).await?);
+            missing.extend(renew_ceph(site, &folder, show).await?);
         }
         let Some((nexus, login)) = pair.nexus.as_ref().and_then(|nexus| Some((nexus, nexus.credentials.as_ref()?)))
         else {
@@ -78,11 +79,11 @@ pub async fn renew(wanted: InitOptions, show: &dyn Fn(&str)) -> Result<Output> {
         };
         let password = login.password.read()?;
         let place = if active.name == config.site { &nexus.standby } else { &nexus.primary };
-        if login.user != account::USER || account::takes(place, &password).await? {
+        if login.user != account::USER || account::takes(place, &password, None, &folder).await? {
             continue;
         }
         let secrets = workload.parts(&active.cluster).await?.secrets;
-        match account::find_login(place, wanted.login.clone(), &secrets).await? {
+        match account::find_login(place, wanted.login.clone(), &secrets, &folder).await? {
             Some(admin) => {
                 account::restore(place, &admin, &password).await?;
                 show(&format!("made         user {} in Nexus, with the password that the daemon has", account::USER));
@@ -138,7 +139,7 @@ fn with_token(old: &str, fresh: &str) -> Option<String> {
 }
 
 /// Returns what is missing for it.
-async fn renew_keyring(site: &Site, folder: &Folder) -> Result<Option<String>> {
+async fn renew_ceph(site: &Site, folder: &Folder, show: &dyn Fn(&str)) -> Result<Option<String>> {
     let name = &site.name;
     let Some(ceph) = &site.ceph else {
         return Ok(Some(format!(
@@ -153,12 +154,24 @@ async fn renew_keyring(site: &Site, folder: &Folder) -> Result<Option<String>> {
         Ok(old) if fsid(&old).is_some_and(|old| Some(old) != fsid(&fresh)) => {
             bail!("{} is another Ceph cluster than that of {conf}: name the one of {name}", ceph.from)
         }
-        Ok(_) => {}
+        Ok(old) => {
+            if let Some((renewed, was)) = with_monitors(&old, &fresh) {
+                folder.renew(&conf, &renewed)?;
+                show(&format!("renewed      the monitors in {conf}, which had {}", was.trim()));
+            }
+        }
         Err(_) => folder.renew(&conf, &fresh)?,
     }
     let keyring =
         ceph.keyring(false).await?.with_context(|| format!("Ceph at {name} has not made the daemon's user"))?;
     folder.renew(&format!("{name}.keyring"), &keyring).map(|()| None)
+}
+
+/// The `ceph.conf` `old` with the monitors of `fresh`, and the line that was replaced. `None` if there is nothing to replace.
+fn with_monitors<'a>(old: &'a str, fresh: &str) -> Option<(String, &'a str)> {
+    let ((was, listed), (line, current)) = mon_host(old).zip(mon_host(fresh))?;
+    let lines = old.lines().flat_map(|own| [if own == was { line } else { own }, "\n"]);
+    (listed != current).then(|| (lines.collect(), was))
 }
 
 #[cfg(test)]
@@ -183,5 +196,16 @@ mod tests {
 
         assert_eq!(renewed("server: rancher, certificate-authority-data: other"), expected("own"));
         assert_eq!(renewed("server: direct, certificate-authority-data: next"), expected("next"));
+    }
+
+    #[test]
+    fn only_the_monitors_of_a_ceph_conf_are_renewed_and_host_names_stay() {
+        let conf = |monitors: &str| format!("[global]\nmon_host = {monitors}\nms_client_mode = secure\n");
+        let fresh = "# minimal\n[global]\nmon_host = [v2:10.0.0.4:3300/0]\n";
+        let renewed = |old: &str| with_monitors(&conf(old), fresh).map(|(text, _)| text);
+
+        assert_eq!(renewed("10.0.0.1,10.0.0.2"), Some(conf("[v2:10.0.0.4:3300/0]")));
+        assert_eq!(renewed("10.0.0.4:3300"), None);
+        assert_eq!(renewed("mon.example.org"), None);
     }
 }
