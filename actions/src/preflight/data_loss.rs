@@ -71,7 +71,7 @@ async fn omap(ctx: &ReadContext, volume: &Value) -> Option<CheckResult> {
         Ok(true) => CheckResult::ok(format!("ceph-csi at {site} knows the name of {image}")),
         Ok(false) => CheckResult::warning(format!(
             "ceph-csi at {site} needs the object csi.volume.{uuid} to mount {image}, whose name has a prefix of its own. It is missing: make \
-             sure that Rook's operator there has CSI_ENABLE_OMAP_GENERATOR: \"true\""
+             sure that Rook there has generateOMapInfo: true for its CSI driver, or before Rook 1.20 CSI_ENABLE_OMAP_GENERATOR: \"true\""
         )),
         Err(error) => CheckResult::skipped(error.to_string()),
     };

@@ -13,6 +13,8 @@ use crate::k8s::object::Object;
 use crate::route::switch;
 use crate::workload::deploy;
 
+const DRIFT_DETECTION: &str = "helm.toolkit.fluxcd.io/driftDetection";
+
 /// What a run does to an object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Change {
@@ -90,8 +92,9 @@ fn owner(metadata: &Value, change: Change) -> Option<(&'static str, &'static str
         ));
     }
     if mark("helm.toolkit.fluxcd.io/name").is_some() {
-        let is_exempt = is("helm.toolkit.fluxcd.io/driftDetection", "disabled");
-        let remedy = "annotate it with helm.toolkit.fluxcd.io/driftDetection: disabled, and suspend its HelmRelease while the service has moved";
+        let is_exempt = is(DRIFT_DETECTION, "disabled") && !is_set_by_hand(metadata, DRIFT_DETECTION);
+        let remedy = "give it the annotation helm.toolkit.fluxcd.io/driftDetection: disabled by a post-renderer of its HelmRelease, and \
+                      suspend that while the service has moved";
         return (!is_exempt).then_some(("Flux", remedy));
     }
     mark("kustomize.toolkit.fluxcd.io/name")?;
@@ -101,6 +104,16 @@ fn owner(metadata: &Value, change: Change) -> Option<(&'static str, &'static str
         Change::Whole if is("kustomize.toolkit.fluxcd.io/reconcile", "disabled") => None,
         Change::Whole => Some(("Flux", "annotate it in Git with kustomize.toolkit.fluxcd.io/reconcile: disabled")),
     }
+}
+
+/// Whether the label or annotation `key` is on the live object only. helm-controller looks for it in the manifest of the release.
+fn is_set_by_hand(metadata: &Value, key: &str) -> bool {
+    let field = format!("f:{key}");
+    let has_set = |entry: &&Value| {
+        ["f:annotations", "f:labels"].iter().any(|kind| entry["fieldsV1"]["f:metadata"][kind].get(&field).is_some())
+    };
+    let mut setters = metadata["managedFields"].as_array().into_iter().flatten().filter(has_set).peekable();
+    setters.peek().is_some() && setters.all(|entry| entry["manager"] != "helm-controller")
 }
 
 #[cfg(test)]
@@ -125,6 +138,19 @@ mod tests {
             let metadata = json!({ "labels": labels, "annotations": annotations });
 
             assert_eq!(owner(&metadata, change).map(|(controller, _)| controller), expected, "{metadata}");
+        }
+    }
+
+    #[test]
+    fn only_an_annotation_in_the_release_ends_the_warning_about_drift_detection() {
+        for (manager, is_named) in [("helm-controller", false), ("kubectl-annotate", true)] {
+            let fields = json!({ "f:metadata": { "f:annotations": { format!("f:{DRIFT_DETECTION}"): {} } } });
+            let metadata = json!({
+                "labels": { "helm.toolkit.fluxcd.io/name": "nexus" }, "annotations": { DRIFT_DETECTION: "disabled" },
+                "managedFields": [{ "manager": manager, "fieldsV1": fields }],
+            });
+
+            assert_eq!(owner(&metadata, Change::Whole).is_some(), is_named, "{manager}");
         }
     }
 }
