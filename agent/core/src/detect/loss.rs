@@ -4,8 +4,8 @@
 
 use super::context::PairContext;
 use crate::model::{
-    DB_FLUSH_MS, Domain, ImageFacts, ImagePoint, LossBound, LossTerms, RecoveryPoint, Site, loss_bound, millis, signed,
-    skew_ms,
+    DB_FLUSH_MS, Domain, ImageFacts, ImagePoint, LossBound, LossTerms, Mode, RecoveryPoint, Site, loss_bound, millis,
+    signed, skew_ms,
 };
 
 impl PairContext<'_> {
@@ -21,9 +21,7 @@ impl PairContext<'_> {
             return LossBound::AtMost(0);
         }
         match self.run_kind().is_takeover() {
-            true if self.damaged_clone().is_some() => LossBound::Infinite,
-            // A recovery point was either synced first or backdated.
-            true => self.bound_of(&self.cloned_points(), DB_FLUSH_MS),
+            true => self.bound_of_clone(&self.cloned_points()),
             false => self.bound_of(&self.promoted_points(), millis(self.rules.writeback_window)),
         }
     }
@@ -31,7 +29,31 @@ impl PairContext<'_> {
     /// What a takeover on the chosen `point` would lose.
     pub fn bound_on(&self, point: RecoveryPoint) -> LossBound {
         let points: Vec<_> = self.rules.images.iter().map(|image| ImagePoint::cloned(image.clone(), point)).collect();
-        if self.damaged_clone().is_some() { LossBound::Infinite } else { self.bound_of(&points, DB_FLUSH_MS) }
+        self.bound_of_clone(&points)
+    }
+
+    fn bound_of_clone(&self, points: &[ImagePoint]) -> LossBound {
+        if self.damaged_clone().is_some() || self.is_dated_ahead(points) {
+            return LossBound::Infinite;
+        }
+        // A recovery point was either synced first or backdated.
+        self.bound_of(points, DB_FLUSH_MS)
+    }
+
+    /// Whether a point that was taken after this one has an earlier time, by more than backdating and the clock error explain.
+    fn is_dated_ahead(&self, points: &[ImagePoint]) -> bool {
+        let Some(taken_ms) = points.first().and_then(|point| point.source_time_ms) else { return false };
+        let explained_ms = millis(self.rules.writeback_window).saturating_add(self.durable.clock_error_ms.unwrap_or(0));
+        let mut later = self.listed_points().iter().skip_while(|point| point.taken_ms != taken_ms);
+        later.any(|point| taken_ms.saturating_sub(point.taken_ms) > signed(explained_ms))
+    }
+
+    /// The clock error to record, now that `measured_ms` was measured. In `observe` no new points would ever end a doubt.
+    pub(super) fn clock_error_of_points(&mut self, measured_ms: u64) -> u64 {
+        match self.durable.point.filter(|_| self.can_clone() && self.rules.mode != Mode::Observe) {
+            Some(newest) => self.watch.points.clock.error_ms(self.durable.clock_error_ms, measured_ms, newest),
+            None => measured_ms,
+        }
     }
 
     /// What a takeover on a clone would lose, if a promotion is chosen because it loses less.
@@ -108,6 +130,11 @@ impl PairContext<'_> {
             ));
         }
         let points = self.points();
+        if self.run_kind().is_takeover() && self.is_dated_ahead(&points) {
+            return Some(
+                "the recovery point was taken before a clock was set back, so it is older than its name says".into(),
+            );
+        }
         match (points.iter().find(|point| point.source_time_ms.is_none()), skew_ms(&points)) {
             (Some(point), _) => {
                 Some(format!("it is unknown when {there} took the snapshots of {} that are at {here}", point.image))
