@@ -19,6 +19,7 @@ use understudy_probes::clock;
 
 use crate::notices::LocalAlerts;
 use crate::replica::Replica;
+use crate::store::journal::pack_oldest;
 use crate::store::recording::make_room;
 
 /// The file that is written and flushed.
@@ -28,16 +29,42 @@ const EVERY: Duration = Duration::from_secs(10);
 const EVERY_AS_REPLICA: Duration = Duration::from_secs(2);
 /// A flush takes milliseconds.
 const HANGS_AFTER: Duration = Duration::from_secs(10);
+/// A segment takes days to fill.
+const PACK_EVERY: Duration = Duration::from_secs(600);
 const MIB: u64 = 1 << 20;
 /// Less is an alert. A run with its records, exports and report needs far less.
 const LOW_BYTES: u64 = 32 * MIB;
 /// A file system with fewer free inodes counts as full.
 const LOW_INODES: u64 = 100;
 
-/// Tests the disk again and again. Never ends.
+/// Tests the disk again and again, and packs the journal on it. Never ends.
 ///
 /// - `ticked`: signalled at each tick of the event loop.
 pub async fn watch(directory: PathBuf, ticked: Arc<Notify>, alerts: Arc<LocalAlerts>, replica: Option<Arc<Replica>>) {
+    tokio::join!(keep_packed(directory.clone()), keep_testing(directory, ticked, alerts, replica));
+}
+
+/// One segment at a time, so that a daemon that stops waits for no more.
+async fn keep_packed(directory: PathBuf) {
+    loop {
+        let journal = directory.clone();
+        match spawn_blocking(move || pack_oldest(&journal)).await {
+            Ok(Ok(true)) => continue,
+            Ok(Err(error)) => {
+                tracing::warn!("the journal takes more space than it needs: {:#}", anyhow::Error::from(error))
+            }
+            Ok(Ok(false)) | Err(_) => {}
+        }
+        sleep(PACK_EVERY).await;
+    }
+}
+
+async fn keep_testing(
+    directory: PathBuf,
+    ticked: Arc<Notify>,
+    alerts: Arc<LocalAlerts>,
+    replica: Option<Arc<Replica>>,
+) {
     let report = |fault: Option<(AlertSeverity, String)>| {
         let alert = fault.map(|(severity, cause)| {
             let alert = Alert::new(AlertKind::Disk, clock::now().wall_ms, cause, format!("df {}", directory.display()));

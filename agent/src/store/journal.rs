@@ -8,12 +8,15 @@
 //! damage makes [`Journal::open`] refuse, because a daemon with half of its history must not act. A failed write or flush is
 //! never repeated: what is on disk is unknown after it, so that every later append fails.
 //!
+//! Nothing is ever removed. Old segments are packed instead, by [`pack_oldest`].
+//!
 //! Start reading at [`Journal::open`].
 
 pub mod earlier;
 mod error;
 pub mod line;
 mod lock;
+mod packed;
 pub(crate) mod segment;
 #[cfg(test)]
 mod tests;
@@ -197,6 +200,24 @@ impl Journal {
         }
         result
     }
+}
+
+/// Packs the oldest segment that is not packed yet, apart from the last two, which a start reads. Returns whether there was one. It
+/// takes about a second, and may run beside the open journal and its readers.
+///
+/// # Errors
+/// [`JournalError`]. The segment then stays as it is.
+pub fn pack_oldest(directory: &Path) -> Result<bool, JournalError> {
+    let segments = segment::list(directory)?;
+    let closed = &segments[..segments.len().saturating_sub(2)];
+    let Some(segment) = closed.iter().find(|segment| segment.path.is_file()) else { return Ok(false) };
+    let fail = |source| JournalError::io("pack", &segment.path, source);
+    let content = std::fs::read(&segment.path).and_then(|plain| packed::pack(&plain)).map_err(fail)?;
+    let unnamed = segment.packed_path().with_added_extension("new");
+    write_whole(&unnamed, &content).and_then(|()| std::fs::rename(&unnamed, segment.packed_path())).map_err(fail)?;
+    flush_directory(directory)?;
+    std::fs::remove_file(&segment.path).map_err(fail)?;
+    Ok(true)
 }
 
 fn flush(file: &File) -> io::Result<()> {

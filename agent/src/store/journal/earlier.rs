@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use tokio::sync::{oneshot, watch};
 
-use super::{JournalError, read_some};
+use super::{JournalError, segment};
 
 /// The file in the state directory that says that earlier parts of the journal were found damaged.
 const DAMAGED: &str = "damaged";
@@ -77,9 +77,9 @@ fn read_whole(directory: &Path) -> Result<(), JournalError> {
     let mut left = READINGS;
     loop {
         left -= 1;
-        match read_some(directory, |_| false) {
+        match segment::check(directory) {
             Err(JournalError::Io { source, .. }) if source.kind() == io::ErrorKind::NotFound && left > 0 => {}
-            read => return read.map(drop),
+            read => return read,
         }
     }
 }

@@ -16,10 +16,11 @@ const VERSION: u32 = 1;
 const NOTHING: &str = "0000000000000000000000000000000000000000000000000000000000000000";
 const HASH_KEY: &str = ",\"hash\":\"";
 const END: &str = "\"}\n";
-const HEX_LEN: usize = 64;
+const RECORD_KEY: &str = ",\"record\":";
+pub(super) const HEX_LEN: usize = 64;
 
 /// The end of a chain: what the next line must continue.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Link {
     /// Number of the last line.
     pub seq: u64,
@@ -176,6 +177,23 @@ pub(crate) fn sealed(end: &Link, record: &[u8]) -> (Vec<u8>, Link) {
     seal(end, [head.as_bytes(), record].concat())
 }
 
-fn sha256(bytes: &[u8]) -> String {
+/// A line without version, number and hashes, which follow from its place in the chain: `{"at":{…},"record":{…}}` and a line feed.
+pub(super) fn unchained(line: &[u8]) -> Option<Vec<u8>> {
+    let (head, rest) = str::from_utf8(line).ok()?.split_once(RECORD_KEY)?;
+    let at = head.split_once(",\"at\":")?.1.split_once(",\"prev\":")?.0;
+    let record = rest.get(..rest.len().checked_sub(HASH_KEY.len() + HEX_LEN + END.len())?)?;
+    Some(format!("{{\"at\":{at}{RECORD_KEY}{record}}}\n").into_bytes())
+}
+
+/// The line that [`unchained`] was given, if it continued `end`.
+pub(super) fn chained(end: &Link, unchained: &[u8]) -> Option<(Vec<u8>, Link)> {
+    let (at, record) =
+        str::from_utf8(unchained).ok()?.strip_prefix('{')?.strip_suffix("}\n")?.split_once(RECORD_KEY)?;
+    let line =
+        format!(r#"{{"v":{VERSION},"seq":{},{at},"prev":"{}"{RECORD_KEY}{record}"#, end.seq.checked_add(1)?, end.hash);
+    Some(seal(end, line.into_bytes()))
+}
+
+pub(super) fn sha256(bytes: &[u8]) -> String {
     HEXLOWER.encode(&Sha256::digest(bytes))
 }

@@ -1,5 +1,6 @@
 //! The files of a journal, and how they are read.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
@@ -8,18 +9,20 @@ use understudy_core::Record;
 
 use super::error::JournalError;
 use super::line::{self, BadLine, Entry, Link};
+use super::packed::Unpacked;
 
 const PREFIX: &str = "journal-";
 const SUFFIX: &str = ".jsonl";
+const PACKED: &str = "packed";
 /// No line is longer: a snapshot of thousands of pairs is shorter.
 const LINE_BYTES: u64 = 16 * 1024 * 1024;
 
-/// A file of the journal: `journal-NNNNNN.jsonl`.
+/// A file of the journal: `journal-NNNNNN.jsonl`, or later `journal-NNNNNN.packed`. If both exist, the first counts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Segment {
     /// Its number, from 1.
     pub number: u64,
-    /// Where it lies.
+    /// Where it lies until it is packed.
     pub path: PathBuf,
 }
 
@@ -27,6 +30,20 @@ impl Segment {
     /// The segment `number` of `directory`.
     pub fn numbered(directory: &Path, number: u64) -> Self {
         Self { number, path: directory.join(format!("{PREFIX}{number:06}{SUFFIX}")) }
+    }
+
+    /// Where it lies once it is packed.
+    pub fn packed_path(&self) -> PathBuf {
+        self.path.with_extension(PACKED)
+    }
+
+    fn is_packed(&self) -> bool {
+        !self.path.exists() && self.packed_path().exists()
+    }
+
+    /// The file to name in an error.
+    fn file(&self) -> PathBuf {
+        if self.is_packed() { self.packed_path() } else { self.path.clone() }
     }
 }
 
@@ -61,6 +78,10 @@ pub fn read_needed(directory: &Path) -> Result<(Segment, Held), JournalError> {
     let held = read_chain(&segments[segments.len().saturating_sub(1)..], before, |_| true)?;
     let last = segments.last().cloned().unwrap_or_else(|| Segment::numbered(directory, 1));
     match held.entries.first().map(|entry| &entry.record) {
+        // Only a segment that others follow is packed.
+        _ if last.is_packed() => {
+            Err(damaged(&Segment::numbered(directory, last.number + 1), 1, "the file is missing".into()))
+        }
         Some(Record::Snapshot { .. }) => Ok((last, held)),
         _ if last.number == 1 => Ok((last, held)),
         // Rotation names a segment only when its first line is on disk.
@@ -85,7 +106,23 @@ pub fn read_some(directory: &Path, keep: impl FnMut(&mut Entry) -> bool) -> Resu
     Ok(read_chain(&list(directory)?, None, keep)?.entries)
 }
 
-/// The same, from the segment on that holds record `seq`; it begins with the state that the records before it left.
+/// Checks the whole chain in a time that hardly grows with its age. The lines of a packed segment were checked when it was packed, so its
+/// digest and its two ends are enough.
+pub(super) fn check(directory: &Path) -> Result<(), JournalError> {
+    let segments = list(directory)?;
+    let (packed, plain) = segments.split_at(segments.iter().take_while(|segment| segment.is_packed()).count());
+    let mut end = None;
+    for segment in packed {
+        let head = unpack(segment)?.head;
+        if end.or_else(|| (segment.number == 1).then(Link::start)).is_some_and(|end| end != head.before) {
+            return Err(damaged(segment, 1, "it does not continue the chain of the file before it".into()));
+        }
+        end = Some(head.end);
+    }
+    read_chain(plain, end, |_| false).map(drop)
+}
+
+/// The same as [`read_some`], from the segment on that holds record `seq`; it begins with the state that the records before it left.
 ///
 /// # Errors
 /// [`JournalError`], with file and line.
@@ -142,34 +179,31 @@ fn holding(segments: &[Segment], seq: u64) -> Result<usize, JournalError> {
 }
 
 /// The segments in order. One that is missing in the middle is damage; the oldest may have been archived away.
-fn list(directory: &Path) -> Result<Vec<Segment>, JournalError> {
+pub(super) fn list(directory: &Path) -> Result<Vec<Segment>, JournalError> {
     let fail = |source| JournalError::io("list state directory", directory, source);
-    let mut segments = vec![];
+    let mut numbers = BTreeSet::new();
     for file in std::fs::read_dir(directory).map_err(fail)? {
-        let path = file.map_err(fail)?.path();
-        if let Some(number) = number_of(&path) {
-            segments.push(Segment { number, path });
-        }
+        numbers.extend(number_of(&file.map_err(fail)?.path()));
     }
-    segments.sort_by_key(|segment| segment.number);
-    for pair in segments.windows(2) {
-        let missing = pair[0].number + 1;
-        if pair[1].number != missing {
-            return Err(damaged(&Segment::numbered(directory, missing), 1, "the file is missing".into()));
-        }
-    }
-    Ok(segments)
+    let (Some(first), Some(last)) = (numbers.first(), numbers.last()) else { return Ok(vec![]) };
+    let found = |number| match Segment::numbered(directory, number) {
+        // A listing may miss both names of a segment that is being packed.
+        segment if numbers.contains(&number) || segment.packed_path().exists() => Ok(segment),
+        segment => Err(damaged(&segment, 1, "the file is missing".into())),
+    };
+    (*first..=*last).map(found).collect()
 }
 
 fn number_of(path: &Path) -> Option<u64> {
-    let digits = path.file_name()?.to_str()?.strip_prefix(PREFIX)?.strip_suffix(SUFFIX)?;
+    let name = path.file_name()?.to_str()?.strip_prefix(PREFIX)?;
+    let digits = name.strip_suffix(SUFFIX).or_else(|| name.strip_suffix(PACKED)?.strip_suffix('.'))?;
     let plain = digits.len() >= 6 && digits.bytes().all(|b| b.is_ascii_digit());
     digits.parse().ok().filter(|_| plain)
 }
 
 fn first_entry(segment: &Segment) -> Result<Option<Entry>, JournalError> {
-    let fail = |source| JournalError::io("read", &segment.path, source);
-    let file = File::open(&segment.path).map_err(fail)?;
+    let fail = |source| JournalError::io("read", &segment.file(), source);
+    let file = open(segment)?;
     let mut line = vec![];
     BufReader::new(file.take(LINE_BYTES)).read_until(b'\n', &mut line).map_err(fail)?;
     if !line.ends_with(b"\n") {
@@ -241,7 +275,7 @@ fn each_line(
     let mut line = vec![];
     for number in 1.. {
         line.clear();
-        content.read_until(b'\n', &mut line).map_err(|source| JournalError::io("read", &segment.path, source))?;
+        content.read_until(b'\n', &mut line).map_err(|source| JournalError::io("read", &segment.file(), source))?;
         if line.ends_with(b"\n") {
             see(number, line::decode(&line).map_err(|bad| refuse(segment, number, bad))?)?;
             sizes.bytes += line.len() as u64;
@@ -271,27 +305,42 @@ fn ends_in_garbage(unended: &[u8]) -> bool {
 /// Where the chain ends in a segment that is not needed otherwise.
 fn last_link(segment: &Segment) -> Result<Link, JournalError> {
     let mut content = vec![];
-    open(segment)?.read_to_end(&mut content).map_err(|source| JournalError::io("read", &segment.path, source))?;
+    open(segment)?.read_to_end(&mut content).map_err(|source| JournalError::io("read", &segment.file(), source))?;
     let number = content.split_inclusive(|b| *b == b'\n').count() as u64;
     let line = content.split_inclusive(|b| *b == b'\n').next_back().unwrap_or_default();
     line::decode(line).map(|entry| entry.link()).map_err(|bad| refuse(segment, number, bad))
 }
 
-fn open(segment: &Segment) -> Result<File, JournalError> {
-    let fail = |source: io::Error| JournalError::io("read", &segment.path, source);
+/// The lines of a segment, packed or not. Its packed file is there before the other one goes.
+fn open(segment: &Segment) -> Result<Box<dyn Read>, JournalError> {
+    match open_file(segment, &segment.path) {
+        Ok(file) => Ok(Box::new(file)),
+        Err(_) if segment.is_packed() => Ok(Box::new(unpack(segment)?)),
+        Err(error) => Err(error),
+    }
+}
+
+fn unpack(segment: &Segment) -> Result<Unpacked, JournalError> {
+    let (path, mut content) = (segment.packed_path(), vec![]);
+    open_file(segment, &path)?.read_to_end(&mut content).map_err(|source| JournalError::io("read", &path, source))?;
+    Unpacked::of(content).map_err(|bad| refuse(segment, 1, bad))
+}
+
+fn open_file(segment: &Segment, path: &Path) -> Result<File, JournalError> {
+    let fail = |source: io::Error| JournalError::io("read", path, source);
     // Reading a device or a pipe would never end.
-    if !std::fs::metadata(&segment.path).map_err(fail)?.is_file() {
+    if !std::fs::metadata(path).map_err(fail)?.is_file() {
         return Err(damaged(segment, 1, "it is not a regular file".into()));
     }
-    File::open(&segment.path).map_err(fail)
+    File::open(path).map_err(fail)
 }
 
 fn damaged(segment: &Segment, line: u64, what: String) -> JournalError {
-    JournalError::Damaged { path: segment.path.clone(), line, what }
+    JournalError::Damaged { path: segment.file(), line, what }
 }
 
 fn refuse(segment: &Segment, line: u64, bad: BadLine) -> JournalError {
-    let path = segment.path.clone();
+    let path = segment.file();
     match bad {
         BadLine::Damaged(what) => JournalError::Damaged { path, line, what },
         BadLine::Unknown(what) => JournalError::UnknownVersion { path, line, what },

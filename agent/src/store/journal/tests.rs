@@ -419,3 +419,5 @@ fn no_field_of_a_record_of_an_earlier_release_is_lost() {
         }
     }
 }
+
+mod packing;

@@ -1,0 +1,92 @@
+//! A closed segment in a small fraction of its space. Reading it gives the same lines again, byte for byte.
+//!
+//! Hashes cannot be compressed, but they follow from the content. So the file has only the two ends of its chain: a line with the
+//! SHA-256 of all that follows, a line with the [`Head`], and then gzip of one `{"at":…,"record":…}` for each record. Start reading at
+//! [`pack`].
+
+use std::io::{self, BufRead, BufReader, Cursor, Read, Write};
+
+use flate2::Compression;
+use flate2::bufread::GzDecoder;
+use flate2::write::GzEncoder;
+use serde::{Deserialize, Serialize};
+
+use super::line::{self, BadLine, Link};
+
+/// Version of the file's form. A reader refuses any other.
+const VERSION: u32 = 1;
+
+/// Where a packed segment lies in the chain.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Head {
+    v: u32,
+    /// What its first line continues.
+    pub before: Link,
+    /// Its last line.
+    pub end: Link,
+}
+
+/// The content of the packed file of the segment `plain`.
+///
+/// # Errors
+/// If unpacking would not give `plain` again, as with any line that is damaged.
+pub fn pack(plain: &[u8]) -> io::Result<Vec<u8>> {
+    let damaged = || io::Error::new(io::ErrorKind::InvalidData, "it is damaged: run `understudy journal verify`");
+    let lines = || plain.split_inclusive(|byte| *byte == b'\n');
+    let entry = |line: Option<&[u8]>| line.and_then(|line| line::decode(line).ok()).ok_or_else(damaged);
+    let first = entry(lines().next())?;
+    let before = Link { seq: first.seq.saturating_sub(1), hash: first.prev };
+    let mut rest = serde_json::to_vec(&Head { v: VERSION, before, end: entry(lines().next_back())?.link() })?;
+    rest.push(b'\n');
+    let mut gzip = GzEncoder::new(rest, Compression::default());
+    for line in lines() {
+        gzip.write_all(&line::unchained(line).ok_or_else(damaged)?)?;
+    }
+    let rest = gzip.finish()?;
+    let packed = [line::sha256(&rest).as_bytes(), b"\n", &rest].concat();
+
+    let mut again = Vec::with_capacity(plain.len());
+    Unpacked::of(packed.clone()).map_err(|_| damaged())?.read_to_end(&mut again)?;
+    if again == plain { Ok(packed) } else { Err(damaged()) }
+}
+
+/// Reads as the segment that was packed.
+pub struct Unpacked {
+    pub head: Head,
+    records: BufReader<GzDecoder<Cursor<Vec<u8>>>>,
+    end: Link,
+    line: Cursor<Vec<u8>>,
+}
+
+impl Unpacked {
+    /// Checks the digest of a packed file, without unpacking anything yet.
+    pub fn of(file: Vec<u8>) -> Result<Self, BadLine> {
+        let parts = file.split_at_checked(line::HEX_LEN + 1);
+        let is_intact = |(digest, rest): &(&[u8], &[u8])| *digest == format!("{}\n", line::sha256(rest)).as_bytes();
+        let Some((digest, rest)) = parts.filter(is_intact) else {
+            return Err(BadLine::Damaged("its hash does not match its content".into()));
+        };
+        let text = rest.split_inclusive(|byte| *byte == b'\n').next().unwrap_or_default();
+        let head = serde_json::from_slice::<Head>(text).ok().filter(|head| head.v == VERSION);
+        let head = head.ok_or_else(|| BadLine::Unknown(format!("a packed file of another version than {VERSION}")))?;
+        let gzip_at = digest.len() + text.len();
+        let mut gzip = Cursor::new(file);
+        gzip.set_position(gzip_at as u64);
+        let records = BufReader::new(GzDecoder::new(gzip));
+        Ok(Self { end: head.before.clone(), head, records, line: Cursor::default() })
+    }
+}
+
+impl Read for Unpacked {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        if self.line.fill_buf()?.is_empty() {
+            let mut record = Vec::new();
+            if self.records.read_until(b'\n', &mut record)? == 0 {
+                return Ok(0);
+            }
+            let (line, end) = line::chained(&self.end, &record).ok_or(io::ErrorKind::InvalidData)?;
+            (self.line, self.end) = (Cursor::new(line), end);
+        }
+        self.line.read(buffer)
+    }
+}
