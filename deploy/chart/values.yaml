@@ -65,7 +65,7 @@ secrets:
 # cannot be changed later. Uninstalling keeps the volumes.
 state:
   storageClass: local-path   # empty: the default class of the cluster
-  size: 1Gi                  # a pair with a recovery point each minute fills it in under a year: see docs/operations.md
+  size: 1Gi                  # enough for five years of one pair with a recovery point each minute: see docs/operations.md
   # No volumes: a pod can move to any node, but its journal, and with it the history and the reports, ends with the pod.
   emptyDir: false
 
@@ -74,6 +74,10 @@ state:
 resources:
   cpu: "1"
   memory: 2Gi
+
+# Whether the pods use the network of their node, for a Ceph that pods cannot reach: docs/container.md. `dnsPolicy` is then
+# ClusterFirstWithHostNet unless you set it.
+hostNetwork: false
 
 # As in a pod.
 nodeSelector: {}

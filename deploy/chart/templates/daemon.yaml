@@ -54,6 +54,12 @@ spec:
         - name: {{ if kindIs "string" . }}{{ . }}{{ else }}{{ .name }}{{ end }}
         {{- end }}
       {{- end }}
+      {{- if .Values.hostNetwork }}
+      hostNetwork: true
+      {{- if not .Values.dnsPolicy }}
+      dnsPolicy: ClusterFirstWithHostNet
+      {{- end }}
+      {{- end }}
       {{- range $key := list "nodeSelector" "tolerations" "priorityClassName" "topologySpreadConstraints" "dnsPolicy" "dnsConfig" "hostAliases" "initContainers" }}
       {{- with get $.Values $key }}
       {{ $key }}: {{ toJson . }}
