@@ -178,9 +178,19 @@ pub(crate) async fn vacate(ctx: &Context, cli: &Cli<'_>, volume: &Provisioned) -
     }
     // Removing an image visits every object of its size. The next `discard` leaves that to Ceph's manager.
     trash::put_renamed(cli, &trash::name_of_empty(image), Keep::No, &*ctx.gate).await?;
+    forget_image_id(ctx, cli, &at, volume).await
+}
+
+/// Makes ceph-csi find the image of the volume `at` by its name again.
+pub(crate) async fn forget_image_id(
+    ctx: &Context,
+    cli: &Cli<'_>,
+    at: &Object,
+    volume: &Provisioned,
+) -> Result<(), StepError> {
     let handle = volume.csi["volumeHandle"].as_str().and_then(Handle::read);
     let handle = handle.ok_or_else(|| StepError::permanent(format!("{at} has no handle of ceph-csi")))?;
-    let forget = cli.remove_key(image, &format!("csi.volume.{}", handle.uuid), "csi.imageid");
+    let forget = cli.remove_key(&volume.image, &format!("csi.volume.{}", handle.uuid), "csi.imageid");
     change_again(forget, ctx.gate.permit().await?).await
 }
 

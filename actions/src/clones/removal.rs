@@ -256,6 +256,11 @@ async fn delete_volume(ctx: &Context, clone: &CloneRef) -> Result<String, StepEr
     let mut poller = Poller::within(PROVISIONER_WITHIN);
     while let Some(found) = at.get().await? {
         if found.data["spec"]["persistentVolumeReclaimPolicy"] != "Delete" {
+            // ceph-csi would remove the clone from the trash by its id. A volume without any record has no id either.
+            match provision::forget_image_id(ctx, &cli(ctx)?, &at, volume).await {
+                Err(error) if error.with_causes().contains("(2) No such file or directory") => {}
+                forgotten => forgotten?,
+            }
             provision::give_back(ctx, &at, &json!(found)).await?;
         }
         if !poller.next().await {

@@ -206,10 +206,10 @@ pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, show: &dyn Fn(
     if let Some(standby) = &standby {
         missing.extend(remove_copies(standby, &workload, &parts, may_remove, prompter, show).await?);
     }
-    let admin = account::find_login(&place, wanted.login.take(), &parts.secrets).await?;
+    let admin = account::find_login(&place, wanted.login.take(), &parts.secrets, &folders[0]).await?;
     // A restored Nexus needs this Secret for its password, even if no object refers to it.
     admin.iter().filter_map(|admin| admin.secret.as_deref()).for_each(|name| parts.keep_secret(name));
-    nexus_password(&folders, &place, admin.filter(|_| wanted.apply), &mut missing, show).await?;
+    nexus_password(&folders, &place, admin, wanted.apply, &mut missing, show).await?;
     exports_key(&folders)?;
     let mut settings = wanted.settings(resource, place.url.clone(), &route);
     settings.images = parts.volumes.iter().map(|volume| format!("{}/{}", volume.pool, volume.image)).collect();
@@ -419,27 +419,29 @@ async fn nexus_password(
     folders: &[Folder; 2],
     place: &Place,
     admin: Option<Login>,
+    apply: bool,
     missing: &mut Vec<String>,
     show: &dyn Fn(&str),
 ) -> Result<()> {
     let known = folders.iter().find_map(|folder| std::fs::read_to_string(folder.path.join("secrets/nexus")).ok());
     let known = known.map(SecretString::from);
     if let Some(known) = &known
-        && account::takes(place, known).await?
+        && account::takes(place, known, admin.as_ref(), &folders[0]).await?
     {
         return folders.iter().try_for_each(|folder| folder.renew("secrets/nexus", known.expose_secret()));
     }
     let password = known.unwrap_or_else(new_secret);
     // Save it before sending it: if the response is lost, the next run finds that Nexus accepts it.
     folders.iter().try_for_each(|folder| folder.renew("secrets/nexus", password.expose_secret()))?;
-    match admin {
+    match admin.filter(|_| apply) {
         Some(admin) => {
             account::make(place, &admin, &password).await?;
             let from = admin.secret.map_or(String::new(), |name| format!(", whose password the Secret {name} has"));
             show(&format!("made         user {} and repository dr-canary in Nexus, as {}{from}", account::USER, admin.user));
         }
         None => missing.push(format!(
-            "the user {} in Nexus, with the role nx-admin and the password in secrets/nexus: use --apply with --admin USER=PASSWORD-FILE",
+            "the user {} in Nexus, with the role nx-admin and the password in secrets/nexus: use --apply with --admin USER=PASSWORD-FILE. \
+             Without an administrator, init tries that password at most twice in 15 minutes",
             account::USER
         )),
     }

@@ -1,10 +1,10 @@
 //! `history`, `report` and `journal`. They read the journal's files, so they also work while the daemon is down.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::path::Path;
 
 use serde_json::json;
-use understudy_checker::{Counts, JournalEntry, Violation, check};
+use understudy_checker::{Checker, JournalEntry};
 use understudy_core::{PairName, Record, RunId};
 use understudy_words::records::sentence;
 use understudy_words::sites::Sites;
@@ -22,7 +22,7 @@ const LEAD: usize = 10;
 
 /// `history`.
 pub fn history(directory: &Path, pair: Option<&str>, json: bool) -> Outcome {
-    let decisions = read_some(directory, crate::store::history::is_relevant)?;
+    let decisions = read_some(directory, |entry| crate::store::history::is_relevant(&entry.record))?;
     print(json, &crate::store::history::history(&decisions, pair), |events| crate::store::history::to_text(events))
 }
 
@@ -51,21 +51,31 @@ pub(super) fn exit_of(outcome: RunOutcome) -> Exit {
 
 /// `journal verify`.
 pub fn verify(directory: &Path, as_json: bool) -> Outcome {
-    let entries = match read_some(directory, |_| true) {
+    let (mut checker, mut broken, mut records, mut runs) = (Checker::default(), None, 0_u64, 0_u64);
+    // Years of records do not fit into memory.
+    let read = read_some(directory, |Entry { seq, at, record, .. }| {
+        records += 1;
+        runs += u64::from(matches!(record, Record::RunStarted { .. }));
+        if broken.is_none() {
+            let seen = checker.see(&JournalEntry { seq: *seq, at: *at, record: record.clone() });
+            broken = seen.err().map(|violation| (violation, record.pair().cloned()));
+        }
+        matches!(record, Record::Recording { .. })
+    });
+    let entries = match read {
         Err(Failure { exit: Exit::Failed, error }) if as_json => {
             print_json(&json!({ "sound": false, "chain": error.to_string() }))?;
             return Ok(Exit::Failed);
         }
         read => read?,
     };
-    let checked = check_rules(&entries);
-    let lead = checked.as_ref().err().map(|broken| lead_to(broken.seq, &entries)).unwrap_or_default();
-    let found = checked
+    let lead = broken.as_ref().map(|(broken, pair)| lead_to(broken.seq, pair.as_ref(), directory));
+    let lead = lead.transpose()?.unwrap_or_default();
+    let found = broken
+        .map_or_else(|| Ok(checker.counts()), |(broken, _)| Err(broken))
         .map_err(|broken| format!("{broken}; the rule is that {}", broken.invariant.promise()))
         .and_then(|counts| Ok((counts, compare(directory, &entries).map_err(|altered| altered.to_string())?)));
     let (exit, sound) = if found.is_ok() { (Exit::Done, true) } else { (Exit::Failed, false) };
-    let records = entries.len();
-    let runs = entries.iter().filter(|entry| matches!(entry.record, Record::RunStarted { .. })).count();
     if as_json {
         let violation = found.as_ref().err();
         let checked: BTreeMap<String, u64> =
@@ -92,20 +102,20 @@ pub fn verify(directory: &Path, as_json: bool) -> Outcome {
     Ok(exit)
 }
 
-fn check_rules(entries: &[Entry]) -> Result<Counts, Violation> {
-    check(entries.iter().map(|entry| JournalEntry { seq: entry.seq, at: entry.at, record: entry.record.clone() }))
-}
-
-/// The last records of the pair that record `seq` speaks of, that one included; of all pairs if it speaks of none.
-fn lead_to(seq: u64, entries: &[Entry]) -> Page {
-    let pair = entries.iter().find(|entry| entry.seq == seq).and_then(|entry| entry.record.pair());
-    let of_pair = |entry: &&Entry| entry.seq <= seq && (pair.is_none() || entry.record.pair() == pair);
-    let last: Vec<&Entry> = entries.iter().rev().filter(of_pair).take(LEAD).collect();
+/// The last records of `pair` up to record `seq`, that one included; of all pairs without one.
+fn lead_to(seq: u64, pair: Option<&PairName>, directory: &Path) -> Result<Page, Failure> {
+    let (mut last, mut sites) = (VecDeque::new(), Sites::default());
+    read_some(directory, |entry| {
+        if entry.seq <= seq {
+            sites.learn(&entry.record);
+            last.extend((pair.is_none() || entry.record.pair() == pair).then(|| entry.clone()));
+            last.drain(..last.len().saturating_sub(LEAD));
+        }
+        false
+    })?;
     let mut page = Page::default();
-    let mut sites = Sites::default();
-    entries.iter().take_while(|entry| entry.seq <= seq).for_each(|entry| sites.learn(&entry.record));
-    last.into_iter().rev().for_each(|entry| page.line(in_words(entry, &sites)));
-    page
+    last.iter().for_each(|entry| page.line(in_words(entry, &sites)));
+    Ok(page)
 }
 
 fn in_words(entry: &Entry, sites: &Sites) -> String {
@@ -118,7 +128,8 @@ fn in_words(entry: &Entry, sites: &Sites) -> String {
 /// `journal show`.
 pub fn show(directory: &Path, after: u64, pair: Option<&str>, json: bool) -> Outcome {
     let mut sites = Sites::default();
-    for entry in read_some(directory, |_| true)? {
+    let is_needed = |entry: &Entry| entry.seq > after || entry.record.pair().is_none();
+    for entry in read_some(directory, is_needed)? {
         sites.learn(&entry.record);
         if entry.seq <= after || pair.is_some() && entry.record.pair().map(PairName::as_str) != pair {
             continue;
@@ -167,12 +178,12 @@ fn bookkeeping(record: &Record) -> String {
     }
 }
 
-/// The entries whose record `keep` accepts.
-fn read_some(directory: &Path, keep: impl Fn(&Record) -> bool) -> Result<Vec<Entry>, Failure> {
+/// The entries that `keep` accepts.
+fn read_some(directory: &Path, mut keep: impl FnMut(&Entry) -> bool) -> Result<Vec<Entry>, Failure> {
     let mut is_empty = true;
     let kept = journal::read_some(directory, |entry| {
         is_empty = false;
-        keep(&entry.record)
+        keep(entry)
     });
     let entries = kept.map_err(failed)?;
     if is_empty {

@@ -278,6 +278,7 @@ async fn a_provisioned_volume_is_given_back_only_after_its_pod_and_its_image_are
         format!("PATCH {NEW_VOLUME}"),
     ];
     assert_eq!(site.asked.write_lines()[before..], expected);
+    assert_eq!(site.ceph.calls("rados --pool rbd rmomapkey").len(), 2, "the ids of the empty image and of the clone");
     assert_eq!(site.asked.writes()[before].body["gracePeriodSeconds"], 1);
     assert!(site.shelf.at(NEW_VOLUME).is_none() && !site.ceph.path(NEW_IMAGE).exists());
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::clock::{ClockDoubt, NOISE_MS};
 use super::context::PairContext;
 use super::signal::fresh_ms;
 use super::third_site::NotThird;
@@ -184,10 +185,10 @@ impl PairContext<'_> {
 
     /// Records the clock error that was measured while the remote site was up, ignoring small decreases. A pair with an
     /// incomplete failover records it too, because a later run needs it to compute its loss.
-    pub fn compare_clock(&mut self, error_ms: u64) {
-        const WORTH_MS: u64 = 1000;
+    pub fn compare_clock(&mut self, measured_ms: u64) {
+        let error_ms = self.clock_error_of_points(measured_ms);
         let known = self.durable.clock_error_ms;
-        let is_worth_recording = known.is_none_or(|known| error_ms > known || known - error_ms > WORTH_MS);
+        let is_worth_recording = known.is_none_or(|known| error_ms > known || known - error_ms > NOISE_MS);
         let lacks = known.is_none() && self.durable.incomplete_run.is_some() && self.durable.open_run().is_none();
         if is_worth_recording && (self.durable.role == Role::AtRemote || lacks) {
             self.journal(Record::ClockError { pair: self.name(), error_ms: Some(error_ms) });
@@ -203,6 +204,7 @@ impl PairContext<'_> {
         }
         let Some(known) = self.durable.clock_error_ms else { return };
         if clock_jump_ms > MIN_CLOCK_JUMP_MS && self.durable.role != Role::AtLocal {
+            self.watch.points.clock = ClockDoubt::since(known);
             let error_ms = (clock_jump_ms != UNKNOWN_MS).then(|| known.saturating_add(clock_jump_ms));
             self.journal(Record::ClockError { pair: self.name(), error_ms });
         }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use super::alarms::Alarms;
+use super::clock::ClockDoubt;
 use super::failure_history::AlertInputs;
 use super::observations::Observations;
 use crate::model::{HistoryReading, Now, PairPolicy, RecoveryPoint, RunId, SitesReading, Verdict, Writers};
@@ -44,6 +45,9 @@ pub(crate) struct Points {
     /// The last three that have arrived, oldest first, each with the time of that in milliseconds since the Unix epoch.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub arrived: Vec<(RecoveryPoint, i64)>,
+    /// Whether their times may come from a clock that was corrected since.
+    #[serde(default)]
+    pub clock: ClockDoubt,
 }
 
 /// What this process has seen of the older recovery points.

@@ -32,6 +32,16 @@ fn a_start_a_restart_and_single_failed_readings_open_no_alert() {
 }
 
 #[test]
+fn a_refused_login_of_every_probe_is_no_outage() {
+    let mut world = World::healthy(policy());
+
+    world.sees.web = Reading::Unknown(Reason::Unauthorized);
+    world.run(600);
+
+    assert_eq!(open(&world, AlertKind::Outage), None);
+}
+
+#[test]
 fn an_outage_stays_the_same_alert_across_a_restart_and_ends_with_the_first_readings_after_one() {
     let mut world = World::healthy(watched());
     world.sees = DEAD;

@@ -1,13 +1,17 @@
 //! What the short and the verbose `status` both show: the figures of a standby, and the phase of a run.
 
-use understudy_core::{HoldView, Now, PairView, Phase, Run, Targets};
+use understudy_core::{HoldView, Now, PairView, Phase, Run, Site, Targets};
 use understudy_words::records::ending_words;
+use understudy_words::sites::short;
 use understudy_words::text::{bar, date_time, duration};
 
 use crate::i18n::Language::English;
 
 /// Width of a progress bar.
 pub(super) const BAR: usize = 20;
+
+/// A slow answer alone makes the clock error up to this large.
+const CLOCK_NOISE_MS: u64 = 10_000;
 
 /// What a failover would lose and how long it would take, and what proves that it works.
 pub(super) fn figures(pair: &PairView, now: Now) -> Vec<(&'static str, String)> {
@@ -20,6 +24,10 @@ pub(super) fn figures(pair: &PairView, now: Now) -> Vec<(&'static str, String)> 
     if pair.purpose.is_failover() {
         let bound = pair.request.as_ref().map_or(pair.bound, |request| request.bound);
         facts.push(("possible loss", format!("{} ({})", English.loss(bound), English.target_or_none(rpo_max_ms))));
+        facts.extend(pair.clock_error_ms.filter(|ms| *ms > CLOCK_NOISE_MS).map(|ms| {
+            let (by, site) = (duration(ms), short(&pair.sites, &pair.role, Site::Remote));
+            ("CLOCK", format!("this machine's and that of {site} are, or recently were, up to {by} apart: check NTP"))
+        }));
     }
     if let Some(estimate) = recovery {
         let time = English.about(English.rounded(estimate.total_ms));

@@ -25,6 +25,14 @@ fn a_status_shows_signals_hold_down_loss_witnesses_and_closed_gates() {
 }
 
 #[test]
+fn a_status_names_a_clock_that_is_off() {
+    let text = |ms| status_text(&status(|pair| pair.clock_error_ms = Some(ms)), false);
+
+    assert!(text(3_600_000).contains("that of gz are, or recently were, up to 1 h"), "{}", text(3_600_000));
+    assert!(!text(2000).contains("CLOCK"));
+}
+
+#[test]
 fn a_status_says_how_far_the_points_reach_and_that_a_failover_uses_an_older_one() {
     let mut status = status(|pair| *pair = crate::samples::with_history());
     let text = status_text(&status, false);
