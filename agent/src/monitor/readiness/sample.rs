@@ -9,6 +9,7 @@ use tokio::time::Instant;
 use understudy_actions::expected::{Sampler, Sampling};
 use understudy_clients::clock::wall_ms;
 use understudy_core::PairId;
+use understudy_probes::login_pause;
 
 use crate::resources::inbox::Inbox;
 use crate::resources::pair::PairResources;
@@ -16,9 +17,6 @@ use crate::resources::pair::PairResources;
 /// Between two readings, unless the hold-down is shorter.
 const EVERY: Duration = Duration::from_secs(30);
 const AT_LEAST: Duration = Duration::from_secs(1);
-
-/// After a refused login, unless the password is changed. Newer releases of Nexus lock a user out after repeated failures.
-const AFTER_REFUSAL: Duration = Duration::from_secs(900);
 
 /// Reads production while the pair stands by.
 ///
@@ -30,7 +28,7 @@ pub async fn follow(pair: PairId, resources: PairResources, hold_down: Duration,
     let mut sampler = Sampler::open(&ctx);
     let mut refused: Option<(Instant, _)> = None;
     loop {
-        let waits = refused.as_ref().is_some_and(|(at, wrong)| at.elapsed() < AFTER_REFUSAL && *wrong == password());
+        let waits = refused.as_ref().is_some_and(|(until, wrong)| Instant::now() < *until && *wrong == password());
         if !waits && inbox.stands_by(pair).await {
             let used = password();
             match sampler.read(&ctx, wall_ms()).await {
@@ -41,7 +39,7 @@ pub async fn follow(pair: PairId, resources: PairResources, hold_down: Duration,
                         pair = ctx.pair.name,
                         "the sample of artifacts is not renewed, because Nexus refuses the login"
                     );
-                    refused = Some((Instant::now(), used));
+                    refused = Some((Instant::now() + login_pause(wall_ms().unsigned_abs()), used));
                 }
                 Err(error) => tracing::debug!(pair = ctx.pair.name, "{}", error.with_causes()),
             }
