@@ -105,6 +105,8 @@ pub struct Sampler {
     turn: usize,
     /// Artifacts that production itself does not serve intact.
     unfit: BTreeSet<String>,
+    /// The checksum that Nexus last reported for each artifact under `verify`.
+    checksums: BTreeMap<String, Option<String>>,
 }
 
 /// What a reading has come to.
@@ -112,7 +114,7 @@ pub struct Sampler {
 pub enum Sampling {
     /// Nothing new about the repositories and artifacts under `verify`.
     Unchanged,
-    /// Production has lost one of them, or has it again.
+    /// Production has lost or replaced one of them, or has it again.
     Changed,
     /// The login is refused. Repeating it soon may lock the user out.
     Refused,
@@ -123,7 +125,7 @@ impl Sampler {
     #[must_use]
     pub fn open(ctx: &ReadContext) -> Self {
         let expected = Expected::load(ctx);
-        Self { stored: expected.clone(), expected, turn: 0, unfit: BTreeSet::new() }
+        Self { stored: expected.clone(), expected, turn: 0, unfit: BTreeSet::new(), checksums: BTreeMap::new() }
     }
 
     /// Reads production once, and stores what has changed. Call it only while the other site is the active one.
@@ -138,7 +140,7 @@ impl Sampler {
         if stored.read_ms > self.expected.read_ms {
             (self.expected, self.stored) = (stored.clone(), stored);
         }
-        let lost = self.expected.lost.clone();
+        let (lost, checksums) = (self.expected.lost.clone(), self.checksums.clone());
         self.turn += 1;
         match self.follow(ctx, &api, &nexus.canary_repository, now_ms).await {
             Ok(()) => self.expected.read_ms = now_ms,
@@ -150,7 +152,8 @@ impl Sampler {
             save(&ctx.state.join(file(&ctx.pair.name)), &serde_json::json!(now).to_string())?;
             self.stored = now.clone();
         }
-        Ok(if self.expected.lost == lost { Sampling::Unchanged } else { Sampling::Changed })
+        let is_same = checksums.iter().all(|(path, checksum)| self.checksums.get(path) == Some(checksum));
+        Ok(if is_same && self.expected.lost == lost { Sampling::Unchanged } else { Sampling::Changed })
     }
 
     async fn follow(
@@ -204,7 +207,10 @@ impl Sampler {
                 (found, _) => found,
             };
             match found {
-                Ok(found) => self.expected.set_lost(&artifact.path, found.is_none(), now_ms),
+                Ok(found) => {
+                    self.expected.set_lost(&artifact.path, found.is_none(), now_ms);
+                    self.checksums.insert(artifact.path.clone(), found.and_then(|file| file.sha1));
+                }
                 Err(error) if error.is_refused_login() => return Err(error),
                 // The preflight checks report it.
                 Err(_) => {}

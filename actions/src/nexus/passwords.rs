@@ -3,6 +3,7 @@
 //! They are stored only encrypted, with `restore.capture.encryption_key`. Start reading at [`remember`].
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use secrecy::{ExposeSecret, SecretString};
 use understudy_clients::nexus::NexusError;
@@ -62,6 +63,43 @@ fn load(ctx: &ReadContext, key: &SecretRef) -> Vec<Login> {
 }
 
 impl App<'_> {
+    /// [`Self::renew_password`] for a Nexus that is starting. It is waited for only if the password was ever changed.
+    pub(crate) async fn renew_password_once_started(&self, ctx: &Context, within: Duration) -> Result<(), StepError> {
+        if earlier(ctx).is_empty() {
+            return Ok(());
+        }
+        if self.has_started(ctx, within).await {
+            return self.renew_password(ctx).await;
+        }
+        self.warn_of_password(ctx).await
+    }
+
+    /// Warns that this Nexus may refuse the daemon.
+    pub(super) async fn warn_of_password(&self, ctx: &Context) -> Result<(), StepError> {
+        let warning = format!(
+            "if Nexus at {} refuses the daemon's login, give {} the password of `credentials` there. Probes and `return` need it",
+            self.site.name(),
+            self.user()
+        );
+        ctx.warn(Some("password"), warning).await.map(drop)
+    }
+
+    /// Fails if Nexus refuses the login, which a planned move would otherwise find only halfway.
+    pub(crate) async fn refuse_wrong_login(&self) -> Result<(), StepError> {
+        match self.api.node().await {
+            Err(error) if error.is_refused_login() => Err(StepError::permanent(format!(
+                "Nexus at {} refuses the daemon's login: give {} the password of `credentials` there",
+                self.site.name(),
+                self.user()
+            ))),
+            _ => Ok(()),
+        }
+    }
+
+    fn user(&self) -> &str {
+        self.settings.credentials.as_ref().map_or("", |login| login.user.as_str())
+    }
+
     /// If Nexus has accepted only an earlier password, sets the current one. The probes know no other.
     ///
     /// # Errors
@@ -70,7 +108,7 @@ impl App<'_> {
         if self.api.node().await.is_err() || !self.api.uses_earlier_password() {
             return Ok(());
         }
-        let user = self.settings.credentials.as_ref().map_or("", |login| login.user.as_str());
+        let user = self.user();
         let outcome = match self.api.renew_password(ctx.gate.permit().await?).await {
             Ok(()) => "It now has that of `credentials`".to_owned(),
             Err(NexusError::NoPermit(expired)) => return Err(expired.into()),

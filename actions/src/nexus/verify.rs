@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use understudy_clients::nexus::{AT_LIMIT, Again, NamedChecks, NexusError, ReadOnly, Writable};
 use understudy_clients::text::brief;
 use understudy_core::note::POINT;
-use understudy_core::{Finding, RecoveryPoint, Step};
+use understudy_core::{ARTIFACTS_CHECK, Finding, REPOSITORIES_CHECK, RecoveryPoint, Step};
 
 use self::artifacts::Faults;
 use self::checks::Checks;
@@ -73,6 +73,7 @@ impl App<'_> {
         deadline: Instant,
     ) -> Result<Finding, StepError> {
         if summary.is_locked_out {
+            self.warn_of_password(ctx).await?;
             return ctx.note(REFUSED, &"the login is refused".into()).await.map(|()| Finding::Nothing);
         }
         self.renew_password(ctx).await?;
@@ -129,10 +130,9 @@ impl App<'_> {
             error => error,
         };
         let repositories = checks.repositories(&expected, &mut summary).await.map_err(fix);
-        parts.push(("nexus repositories", repositories.and(Ok(summary.take_new()))));
+        parts.push((REPOSITORIES_CHECK, repositories.and(Ok(summary.take_new()))));
         if !ctx.pair.verify.artifacts.is_empty() {
-            parts
-                .push(("nexus artifacts", checks.configured_artifacts(&mut summary).await.and(Ok(summary.take_new()))));
+            parts.push((ARTIFACTS_CHECK, checks.configured_artifacts(&mut summary).await.and(Ok(summary.take_new()))));
         }
         parts
     }

@@ -73,7 +73,7 @@ async fn check(ctx: &Context, direction: &Move<'_>, deadline: Instant) -> Result
             _ => Ok(summary.into_done(Finding::Nothing)),
         };
     };
-    if summary.items == 0 && !summary.has_doubts() && ctx.input.accepted_doubts.is_empty() {
+    if summary.items == 0 && !summary.is_locked_out {
         summary.doubt(
             "unchecked".into(),
             "no data was checked, because no artifact is known and no canary was found".into(),

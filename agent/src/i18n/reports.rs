@@ -70,7 +70,7 @@ messages! {
     by_nobody: "nobody yet: the run only prepares", "尚无：运行仅在准备";
     accepting_unfenced(reason): ", accepting an unconfirmed fence: {reason}", "，并接受未确认的隔离：{reason}";
     accepting_loss(loss): ", accepting a loss of {loss}", "，并接受丢失量：{loss}";
-    doubt_accepted_by(by): "accepted by {by}: ", "由 {by} 接受：";
+    doubt_accepted_by(by): "accepted by {by}", "由 {by} 接受";
     no_reason: "no reason given", "未填写原因";
 
     lost_artifacts: "What was lost", "丢失的内容";

@@ -74,6 +74,8 @@ async fn the_loss_of_a_configured_artifact_is_reported_once_and_later_points_nee
     assert_eq!([15, 25].map(|minute| expected.was_lost(path, Some(minute * MINUTE))), [false, true]);
     site.nexus.put(path, "a", 1);
     assert_eq!(site.read(40).await, Sampling::Changed);
+    site.nexus.put(path, "replaced", 2);
+    assert_eq!(site.read(50).await, Sampling::Changed);
 }
 
 #[tokio::test]

@@ -36,7 +36,10 @@ impl Faults {
     }
 
     pub(super) fn name(&self, kind: &str) -> String {
-        name(kind, &self.0.iter().flat_map(|(path, _)| [path, "\n"]).collect::<String>())
+        // The first word tells the faults apart. The rest may name an address, which differs between `check` and `verify`.
+        let lines =
+            self.0.iter().flat_map(|(path, fault)| [path, " ", fault.split(' ').next().unwrap_or_default(), "\n"]);
+        name(kind, &lines.collect::<String>())
     }
 }
 

@@ -305,7 +305,10 @@ async fn an_artifact_that_differs_from_its_own_checksum_is_damage_and_any_other_
 async fn an_accepted_doubt_passes_and_covers_no_other_finding() {
     let nexus = FakeNexus::start().await;
     let try_ = async |path: &str, accepted: &[String]| {
-        let settings = format!("artifacts: [{{ path: maven-releases/{path}, sha256: {} }}]", sha256(b""));
+        let settings = format!(
+            "repositories: [maven-releases], artifacts: [{{ path: maven-releases/{path}, sha256: {} }}]",
+            sha256(b"")
+        );
         Try { accepted: accepted.to_vec(), ..Try::of(&nexus, &settings) }.run().await.result.unwrap()
     };
     let names = Doubt::names(&try_("gone", &[]).await.doubts);
@@ -340,7 +343,8 @@ async fn a_step_that_has_checked_nothing_does_not_pass() {
     let message = Try::of(&nexus, "").run().await.doubts();
     let without = run(&context(pair(""), Step::Verify, &Arc::default())).await.unwrap_err();
 
-    assert!(message.contains("no data was checked"), "{message}");
+    let beside_another = Try { accepted: vec!["read-only".into()], ..Try::of(&nexus, "") }.run().await.doubts();
+    assert!(message.contains("no data was checked") && beside_another == message, "{message}");
     assert!(without.to_string().contains("no data was checked"), "{without}");
     assert_eq!(nexus.inside().uploads.len(), 0);
 }

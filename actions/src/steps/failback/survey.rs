@@ -39,6 +39,7 @@ struct Survey {
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     ctx.way_back().route()?;
     users::refuse_unless_here(ctx, users::routed(ctx).await)?;
+    ctx.local().app().await?.refuse_wrong_login().await?;
     let clone = serving::find(ctx).await?;
     let sites = ReturnSites::with(ctx, &clone).await?;
     let resource = sites.there.last_resource(&clone.run).await?;

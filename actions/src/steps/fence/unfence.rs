@@ -26,8 +26,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     if ctx.input.kind == RunKind::Restart
         && let Some(image) = demoted(ctx).await?
     {
-        let warning = format!("{image} is not primary at {site}: promote it there, then start Nexus");
-        return ctx.warn(None, warning).await.map(StepDone::with_detail);
+        return Err(StepError::permanent(format!("{image} is not primary at {site}: promote it there")));
     }
     if was_stopped {
         remote.start(ctx, Saved::ByFence, Until::Created(BEYOND_GRACE)).await?;

@@ -3,7 +3,7 @@
 //! Afterwards the pod of Nexus is ready, and cannot be reached from outside. Someone else's object with the same name
 //! is never changed. Start reading at [`run`].
 
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
 use kube::ResourceExt;
 use serde_json::json;
 use understudy_core::note::{DAMAGED, EXITS, NOT_READY};
@@ -53,7 +53,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
             init_pod::run(ctx, &clone, &bundle, &template, &resource).await?;
         }
         let ready = deploy::until_ready(ctx, &resource, Some(&bundle), Ready::Isolated).await;
-        if matches!(ready, Err(StepError::Permanent { .. })) {
+        if matches!(ready, Err(StepError::Permanent { .. })) && containers(client, &bundle).await.iter().any(has_run) {
             ctx.note(NOT_READY, &true).await?;
         }
         ready
@@ -84,14 +84,25 @@ pub(super) async fn note_point(ctx: &Context, how: Note<RecoveryPoint>) -> Resul
 
 /// Whether Nexus was started and has exited by itself. A lack of memory or of a node is no fault of the recovery point.
 async fn keeps_exiting(client: &kube::Client, bundle: &Bundle) -> bool {
-    let all = pods::list(client, &bundle.namespace).await.unwrap_or_default();
-    let statuses = bundle.pods(&all).filter_map(|pod| {
-        let (nexus, _) = pods::container_of(pod, bundle.claim_names().next()?)?;
-        pods::containers(pod).find(|status| status.name == nexus.name)
-    });
+    let statuses = containers(client, bundle).await;
     // From 128 on, a signal has ended it, such as that of a failed probe.
-    let mut exits = statuses.filter_map(|status| status.last_state.as_ref()?.terminated.as_ref());
+    let mut exits = statuses.iter().filter_map(|status| status.last_state.as_ref()?.terminated.as_ref());
     exits.any(|exit| exit.exit_code < 128)
+}
+
+/// A container that was never started may have a fault of clones only, such as a failed mount.
+fn has_run(status: &ContainerStatus) -> bool {
+    status.restart_count > 0 || status.state.as_ref().is_some_and(|state| state.waiting.is_none())
+}
+
+/// The state of the container of Nexus in each of its pods.
+async fn containers(client: &kube::Client, bundle: &Bundle) -> Vec<ContainerStatus> {
+    let all = pods::list(client, &bundle.namespace).await.unwrap_or_default();
+    let of = |pod| {
+        let (nexus, _) = pods::container_of(pod, bundle.claim_names().next()?)?;
+        pods::containers(pod).find(|status| status.name == nexus.name).cloned()
+    };
+    bundle.pods(&all).filter_map(of).collect()
 }
 
 /// Checks the pod that the chart has actually created, and notes what an operator should know about it.

@@ -1,5 +1,7 @@
 //! Step `start-up`: starts Nexus at the active site after `overwrite`, or again after a restore that has ended early.
 
+use std::time::Duration;
+
 use tokio::time::Instant;
 use understudy_core::{RunKind, Step};
 
@@ -8,6 +10,9 @@ use crate::workload::start::{Saved, Until};
 use crate::workload::stop::DELETED;
 use crate::workload::version;
 use crate::{Context, StepDone, StepError};
+
+/// How long the step waits for a Nexus that may never start, if it may have an earlier password.
+const UNTRIED_START: Duration = Duration::from_secs(300);
 
 /// Runs the step.
 ///
@@ -28,6 +33,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     // A Nexus that was not tried may never start, and the run must not keep recovery points and failovers waiting.
     if !is_restored || ctx.input.kind != RunKind::Restore {
         site.start(ctx, Saved::ByMove, Until::Created(within)).await?;
+        if is_restored {
+            site.app().await?.on_older_data().renew_password_once_started(ctx, within.min(UNTRIED_START)).await?;
+        }
         return Ok(StepDone::with_detail(format!(
             "Nexus at {there} is starting; `understudy status` shows whether it serves"
         )));

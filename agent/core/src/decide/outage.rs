@@ -229,7 +229,7 @@ impl PairContext<'_> {
             _ if self.durable.open_run().is_some_and(|run| run.kind.is_restore()) => {
                 outlook("restoring", "A restore takes Nexus back to a recovery point".into(), Some("status"))
             }
-            _ if self.is_restart_due() || self.was_restarted() => {
+            _ if self.is_restart_due() && self.durable.pause.is_none() || self.was_restarted() => {
                 outlook("restarting", "Wait: the daemon had stopped Nexus, and starts it again".into(), None)
             }
             _ if let Some((command, _)) = self.restore_to_finish() => {

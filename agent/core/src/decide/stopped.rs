@@ -21,7 +21,8 @@ impl PairContext<'_> {
         self.sites().is_some_and(|sites| {
             is_after_run
                 && sites.remote.volume == VolumeState::Mirrored
-                && sites.route != Routed::Here
+                && (sites.route == Routed::There
+                    || sites.route != Routed::Here && sites.local.volume == VolumeState::Absent)
                 && sites.local.nexus != Writes::Accepted
                 && self.is_storage_up()
         })

@@ -92,9 +92,13 @@ impl PairContext<'_> {
 
     /// The recovery point of a clone that is made now.
     pub fn point_to_clone(&self) -> Option<RecoveryPoint> {
+        self.usual_point().map(|usual| self.chosen_point().unwrap_or(usual))
+    }
+
+    /// The same if nobody has chosen one.
+    pub(super) fn usual_point(&self) -> Option<RecoveryPoint> {
         let newest = self.durable.point?;
-        let preferred = || self.preference().map_or(newest, |preference| preference.choose(newest));
-        Some(self.chosen_point().unwrap_or_else(preferred))
+        Some(self.preference().map_or(newest, |preference| preference.choose(newest)))
     }
 
     /// Nexus of a takeover does not start on `damaged`. The next clone is made of the point before it.

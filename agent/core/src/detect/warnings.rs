@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::alarms::due;
 use super::context::PairContext;
 use super::quorum::Assessment;
-use crate::model::{ImageName, LossBound, PageKind, Phase, Record, Role, Run, Site, millis};
+use crate::model::{ImageName, LossBound, PageKind, Phase, Record, Role, Run, Site, is_lost_by_production, millis};
 
 /// An unresolved warning is paged again after this time.
 const WARN_AGAIN: Duration = Duration::from_secs(7 * 24 * 3600);
@@ -34,13 +34,15 @@ impl PairContext<'_> {
     }
 
     /// Applies the result of a preflight. Its failures are paged once, and repeated while they are not fixed.
-    pub fn take_preflight(&mut self, broken: Vec<String>) {
+    pub fn take_preflight(&mut self, mut broken: Vec<String>) {
         let busy = |run: &Run| match &run.phase {
             Phase::Ended { at, .. } => self.now.since(at.boot_ms) < SETTLES_WITHIN,
             _ => true,
         };
-        // Ignore the result while the objects of a run may still be in the way, or if the service already runs here.
-        if self.durable.role != Role::AtRemote || self.durable.run.as_ref().is_some_and(busy) {
+        // While the objects of a run may still be in the way, only what production has lost counts.
+        let is_busy = self.durable.run.as_ref().is_some_and(busy);
+        broken.retain(|fault| !is_busy || is_lost_by_production(fault));
+        if self.durable.role != Role::AtRemote || is_busy && broken.is_empty() {
             return;
         }
         self.watch.inputs.preflight_done = true;

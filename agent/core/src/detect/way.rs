@@ -21,13 +21,15 @@ impl PairContext<'_> {
             Some(_) if self.damaged_point().is_some() => {
                 format!("no older point is left, and a promotion would have the same damage. `{force}` promotes anyway")
             }
+            // The clone was tried again, and has failed again. The fault may be one of clones only.
+            Some(_) if self.chosen_point().is_some() && self.chosen_point() == self.usual_point() => return None,
             Some(_) if self.chosen_point().is_some() => {
                 format!(
                     "a promotion would not use the chosen recovery point. `{force}` promotes the newest data anyway"
                 )
             }
             Some(run) if run.noted(Step::Start, &note::NOT_READY).is_some() => {
-                format!("Nexus would not start after a promotion either. `{force}` promotes anyway")
+                format!("Nexus would probably not start after a promotion either. `{force}` promotes anyway")
             }
             _ => return None,
         };

@@ -3,6 +3,16 @@
 
 use serde::{Deserialize, Serialize};
 
+/// The name of the preflight check that production has `verify.repositories`.
+pub const REPOSITORIES_CHECK: &str = "nexus repositories";
+/// The same for `verify.artifacts`.
+pub const ARTIFACTS_CHECK: &str = "nexus artifacts";
+
+/// Whether a fault of the preflight is one of those two checks. It stops no failover: later points are not expected to have what is lost.
+pub(crate) fn is_lost_by_production(fault: &str) -> bool {
+    [REPOSITORIES_CHECK, ARTIFACTS_CHECK].iter().any(|name| fault.contains(name))
+}
+
 /// Something that is not as expected in a Nexus that runs, such as a missing artifact.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct Doubt {

@@ -31,7 +31,7 @@ pub const POINT: Note<String> = Note::text("point");
 pub const DAMAGED: Note<RecoveryPoint> = Note::point("damaged");
 /// Of `start`: Nexus keeps exiting on this recovery point, and its log does not say why. The core may take that for damage.
 pub const EXITS: Note<RecoveryPoint> = Note::point("exits");
-/// Of `start`: the clone was mounted, and Nexus did not become ready. It would not on a promoted image either.
+/// Of `start`: Nexus was started on the clone, and did not become ready. It would hardly on a promoted image either.
 pub const NOT_READY: Note<bool> = Note::text("not-ready");
 /// Of `check`: the name of the set of artifacts that are damaged on this recovery point. The next run gets it as [`BROKEN_BEFORE`].
 pub const BROKEN: Note<String> = Note::text("broken");

@@ -128,6 +128,12 @@ fn of_outage(pair: &PairContext<'_>) -> Next {
             order: Some(OperatorCommand::Unblock),
         };
     }
+    if let Some(resume) = resume(pair).filter(|_| !pair.durable.stopped.is_empty() && pair.watch.hold.is_none()) {
+        return Next {
+            advice: Some("The daemon has stopped Nexus, and does not start it while the pair is paused".into()),
+            ..resume
+        };
+    }
     let outlook = pair.outlook();
     if let Some(point) = pair.point_to_try_again() {
         let command = format!("understudy use-point {name} {point}");

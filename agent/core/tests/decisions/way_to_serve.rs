@@ -108,6 +108,36 @@ fn a_promotion_says_why_it_is_offered_and_is_not_offered_if_nexus_would_not_star
     type_next(&mut world);
     world.run(20);
     assert_eq!(world.request().map(|request| request.kind), Some(RunKind::Takeover));
+
+    world.play_until(Some(Step::Start));
+    world.note(Step::Start, note::NOT_READY.key(), "true");
+    world.fail(Step::Start, Failure::Permanent);
+    clean_up(&mut world);
+    assert_eq!(world.request().map(|request| request.kind), Some(RunKind::Failover), "`next:` must not loop");
+}
+
+#[test]
+fn a_pause_that_keeps_nexus_stopped_is_named() {
+    let mut world = interrupted_restore();
+    world.command(OperatorCommand::Pause { for_ms: None, reason: "test".into() }).expect("it is not paused");
+
+    world.sees = Sees { web: DOWN, ..ALIVE };
+    world.run(60);
+
+    assert_eq!(next(&world).1, OperatorCommand::Resume);
+}
+
+#[test]
+fn what_production_has_lost_counts_right_after_a_run_too() {
+    let mut world = World::with_points(cloning(), &[60, 1]);
+    world.command(OperatorCommand::Drill { reason: "test".into() }).expect("all is well");
+    world.play_until(None);
+    let broken =
+        ["error: nexus artifacts: a.jar is missing", "error: restore: a claim is in the way"].map(String::from);
+
+    world.event(Event::Tried { pair: PAIR, broken: broken.to_vec() });
+
+    assert_eq!(world.view().broken, broken[..1]);
 }
 
 #[test]
@@ -127,14 +157,7 @@ fn a_marked_copy_is_never_promoted_however_old_the_recovery_point_is() {
 #[test]
 fn nexus_is_started_again_when_its_site_answers_unless_its_image_has_a_mark() {
     for is_marked in [false, true] {
-        let mut world = World::with_points(cloning(), &[60, 1]);
-        world.command(restore(world.points[0], Some(86_400_000))).expect("the loss is accepted");
-        world.play_until(Some(Step::ShutDown));
-        world.note(Step::ShutDown, note::DELETED.key(), "Nexus");
-        world.play_until(Some(Step::Overwrite));
-        world.sees = DEAD;
-        world.run(40);
-        assert_eq!(world.run_state().kind, RunKind::Takeover);
+        let mut world = interrupted_restore();
         world.restart();
 
         world.sees = Sees { web: DOWN, ..ALIVE };
@@ -154,6 +177,19 @@ fn nexus_is_started_again_when_its_site_answers_unless_its_image_has_a_mark() {
             type_next(&mut world);
         }
     }
+}
+
+/// An outage has ended a restore that had stopped Nexus.
+fn interrupted_restore() -> World {
+    let mut world = World::with_points(cloning(), &[60, 1]);
+    world.command(restore(world.points[0], Some(86_400_000))).expect("the loss is accepted");
+    world.play_until(Some(Step::ShutDown));
+    world.note(Step::ShutDown, note::DELETED.key(), "Nexus");
+    world.play_until(Some(Step::Overwrite));
+    world.sees = DEAD;
+    world.run(40);
+    assert_eq!(world.run_state().kind, RunKind::Takeover);
+    world
 }
 
 fn doubt() -> Doubt {

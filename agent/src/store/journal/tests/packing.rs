@@ -24,7 +24,8 @@ fn the_journals_of_earlier_releases_can_be_packed() {
     let stored = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/format-1")).unwrap();
     let journals = stored.filter_map(|folder| fs::read(folder.unwrap().path().join("journal-000001.jsonl")).ok());
 
-    assert!(journals.map(|plain| packed::pack(&plain).unwrap()).count() > 4);
+    let packed: Vec<_> = journals.map(|plain| packed::pack(&plain).unwrap()).collect();
+    assert!(packed.len() > 4);
 }
 
 #[test]
