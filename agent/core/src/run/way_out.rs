@@ -43,10 +43,6 @@ impl PairContext<'_> {
                 ),
                 None,
             ),
-            None if let Some(why) = self.why_not_retried(run, step).filter(|_| run.was_begun(step)) => {
-                // That retry starts nothing either, but it reads the result.
-                (self.advice_if_not_retried(id, step, &why), run.overdue_promote().map(|_| retry(&[])))
-            }
             None => {
                 let skip = format!("understudy skip {id} {step} --reason done-by-hand");
                 let advice = match step {

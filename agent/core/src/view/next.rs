@@ -80,6 +80,16 @@ fn next_for(pair: &PairContext<'_>, concern: &Concern, trial: Trial<'_>) -> Opti
             let request = pair.durable.request.as_ref()?;
             Next { advice: None, command: Some(request.approve_command()), order: Some(request.approval()) }
         }
+        Concern::StepStuck { run: id, step, .. }
+            if let Some(run) = pair.durable.open_run()
+                && run.was_begun(*step)
+                && run.data_fault(*step).is_none()
+                && let Some(why) = pair.why_not_retried(run, *step) =>
+        {
+            // That retry starts nothing either, but it reads the result.
+            let retry = run.overdue_promote().and(concern.command(name).zip(concern.order()));
+            Next::of(pair.advice_if_not_retried(id, *step, &why), retry)
+        }
         Concern::StepStuck { step, .. } => {
             let way_out = pair.way_out(pair.durable.open_run()?, *step);
             Next::of(way_out.advice, way_out.command)
