@@ -91,6 +91,7 @@ scenarios! {
     a_restore_goes_back_to_a_point_and_is_undone "restore"
     a_restore_that_an_operator_disturbs_ends_at_its_point "restore-disturbed"
     a_restore_comes_to_the_same_end_wherever_the_daemon_is_killed "restore-killed-everywhere"
+    a_partly_overwritten_image_is_finished_without_the_mirror "restore-without-mirror"
     the_sample_follows_a_clean_up "cleaned-up"
     a_doubt_is_accepted_by_name "doubted"
     a_changed_password_is_no_dead_end "password-changed"

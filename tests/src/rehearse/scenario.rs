@@ -65,6 +65,7 @@ scenarios! {
     "damaged-copy", on_clone::damaged_copy, "rbd-mirror skips an object: the comparison finds it, a drill uses the proven point, and `repair` ends it";
     "restore", restore::and_undo, "an artifact is deleted; `restore` takes A back to a pinned point, and a second one undoes that";
     "restore-disturbed", restore::disturbed, "Nexus is started by hand on an image that is being overwritten: the run stops, and a retry or a new restore ends at the point";
+    "restore-without-mirror", restore::without_mirror, "rbd-mirror is down while the image is partly overwritten: a restore finishes it";
     "cleaned-up", served::cleaned_up, "every artifact is deleted before the outage: the daemon's sample has followed, and one approval is enough";
     "doubted", served::doubted, "the copy lacks an expected artifact: Nexus keeps running, `next:` accepts that doubt, and the report says who did";
     "password-changed", served::password_changed, "the recovery point has an older password, or one that the daemon never had: `next:` leads to uploads at B";

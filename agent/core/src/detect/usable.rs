@@ -62,8 +62,6 @@ impl PairContext<'_> {
         let reason = match reading {
             // These two are successful answers that could not be examined.
             Reading::Up | Reading::Unknown(Reason::WrongIdentity | Reason::TooLarge) => return Some(None),
-            // Nexus has answered, and refuses our own login. That is reported as `blind`.
-            Reading::Unknown(Reason::Unauthorized) if self.rules.plan.purpose.is_failover() => return Some(None),
             Reading::Down(reason) => return Some(Some(reason)),
             Reading::Unknown(Reason::NotYet | Reason::Stale | Reason::Late) => return None,
             Reading::Unknown(reason) => reason,

@@ -32,16 +32,6 @@ fn a_start_a_restart_and_single_failed_readings_open_no_alert() {
 }
 
 #[test]
-fn a_refused_login_of_every_probe_is_no_outage() {
-    let mut world = World::healthy(policy());
-
-    world.sees.web = Reading::Unknown(Reason::Unauthorized);
-    world.run(600);
-
-    assert_eq!(open(&world, AlertKind::Outage), None);
-}
-
-#[test]
 fn an_outage_stays_the_same_alert_across_a_restart_and_ends_with_the_first_readings_after_one() {
     let mut world = World::healthy(watched());
     world.sees = DEAD;
@@ -129,6 +119,8 @@ fn a_standby_that_would_not_serve_is_an_alert_and_is_named_in_the_request() {
 
     let obstacles = world.request().expect("the operator decides").obstacles;
     assert!(obstacles.len() == 1 && obstacles[0].contains("would not serve"), "{obstacles:?}");
+    let protection = world.view().protection;
+    assert!(protection.order.is_none() && protection.advice.is_some_and(|advice| advice.starts_with("Do not approve")));
 }
 
 #[test]

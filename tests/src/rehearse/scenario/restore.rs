@@ -10,6 +10,7 @@ use understudy_core::{Ending, Record, RecoveryPoint, Step, StepResult, Verdict};
 use super::by_hand::{apply, as_manifest, delete_and_wait};
 use super::on_clone::nothing_is_left;
 use super::{RUN, SOON, verdict};
+use crate::fake::ceph::Signal;
 use crate::fake::ceph::model::Image;
 use crate::fake::effects::Kind;
 use crate::fake::side::Side;
@@ -54,6 +55,29 @@ pub async fn and_undo(directory: PathBuf, console: Console) -> anyhow::Result<Ta
 
 pub async fn disturbed(directory: PathBuf, _: Console) -> anyhow::Result<Table> {
     Ok(tokio::try_join!(retried(directory.join("retried")), abandoned(directory.join("abandoned")))?.0)
+}
+
+pub async fn without_mirror(directory: PathBuf, _: Console) -> anyhow::Result<Table> {
+    let mut rehearsal = started_by_hand(directory).await?;
+    let world = &rehearsal.testbed.world;
+    let (pair, image) = (world.plan.name.clone(), world.plan.image());
+    let newest = |image: &Image| image.snaps.iter().map(|one| one.id).max().unwrap_or(0);
+    world.ceph.signal_daemon(Side::B, Signal::Kill);
+    let before = world.ceph.inspect(Side::A, &image, newest).context("A has no image")?;
+    let is_full = world.ceph.until(Side::A, &image, |image| newest(image) > before + 3);
+    timeout(SOON, is_full).await.context("the schedule takes no snapshots")?;
+
+    rehearsal.run_cli(&["abandon", &rehearsal.run_id()?, "--reason", "Argo CD has started Nexus"]).await?;
+    let point = first_point(&rehearsal)?.to_string();
+    rehearsal.run_cli(&["restore", &pair, &point, "--accept-loss", "1h", "--no-check", "--wait"]).await?;
+
+    timeout(SOON, rehearsal.testbed.world.until_serving(Side::A)).await.context("Nexus does not start")?;
+    ensure!(rehearsal.download(ARTIFACT).await? == PAYLOAD, "{ARTIFACT} did not come back intact");
+    rehearsal.journal.refresh()?;
+    let has_no_room = |r: &Record| matches!(r, Record::Noted { value, .. } if value.contains("the mirror has no room"));
+    ensure!(rehearsal.has(has_no_room), "the mirror had room");
+    rehearsal.verify_journal().await?;
+    Ok(rehearsal.table())
 }
 
 async fn retried(directory: PathBuf) -> anyhow::Result<Table> {
