@@ -231,7 +231,8 @@ const STEPS_ON_A_CLONE: [Step; 7] =
 pub fn steps() -> Vec<Step> {
     let mut plan = Case::narrow(0).policy.pairs.remove(0).plan;
     (plan.kubernetes, plan.undo_point, plan.route_check) = (true, true, true);
-    [possible_steps(&plan), STEPS_ON_A_CLONE.to_vec()].concat()
+    // `start-up` follows a restore, which the seeded histories of the core play.
+    possible_steps(&plan).into_iter().filter(|step| *step != Step::StartUp).chain(STEPS_ON_A_CLONE.to_vec()).collect()
 }
 
 fn environment(rng: &mut Rng) -> Environment {
