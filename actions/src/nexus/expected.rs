@@ -140,7 +140,8 @@ impl Sampler {
         if stored.read_ms > self.expected.read_ms {
             (self.expected, self.stored) = (stored.clone(), stored);
         }
-        let (lost, checksums) = (self.expected.lost.clone(), self.checksums.clone());
+        // What is stored was reported. A reading that failed halfway may have found more.
+        let (lost, checksums) = (self.stored.lost.clone(), self.checksums.clone());
         self.turn += 1;
         match self.follow(ctx, &api, &nexus.canary_repository, now_ms).await {
             Ok(()) => self.expected.read_ms = now_ms,

@@ -110,7 +110,10 @@ impl App<'_> {
         }
         let user = self.user();
         let outcome = match self.api.renew_password(ctx.gate.permit().await?).await {
-            Ok(()) => "It now has that of `credentials`".to_owned(),
+            Ok(()) => {
+                "It now has that of `credentials`. If the probes have paused their logins, run `understudy reload`"
+                    .to_owned()
+            }
             Err(NexusError::NoPermit(expired)) => return Err(expired.into()),
             Err(error) => {
                 format!("Give it that of `credentials` in Nexus, because the daemon failed to: {}", chain(&error))

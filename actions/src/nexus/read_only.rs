@@ -47,7 +47,8 @@ impl App<'_> {
 
     /// Without a login the mode ends only with a start that finds no marker.
     async fn release_by_restart(&self, ctx: &Context) -> Result<(), StepError> {
-        if self.api.takes_writes().await.is_ok_and(|takes| takes) {
+        // Without an answer it may serve users already, and must not be restarted.
+        if self.api.takes_writes().await.map_err(|error| StepError::transient(error.to_string()))? {
             return Ok(());
         }
         let (client, bundle, within) = (self.site.kube()?, ctx.bundle()?, self.site.start_limit());

@@ -90,7 +90,10 @@ impl Checks<'_> {
     ) -> Result<(), StepError> {
         let Some(faults) = damaged.describe() else { return Ok(()) };
         let name = damaged.name("content");
-        if ctx.noted_by(Step::Check, BROKEN_BEFORE)?.as_ref() == Some(&name) {
+        // `verify` leaves out the sample, so it finds only a part of what was accepted at `check`.
+        let is_known =
+            |before: String| before == name || ctx.input.step == Step::Verify && summary.is_accepted(&before);
+        if ctx.noted_by(Step::Check, BROKEN_BEFORE)?.is_some_and(is_known) {
             summary.doubt(name, format!("as on the newer recovery point, {faults}"));
             return Ok(());
         }

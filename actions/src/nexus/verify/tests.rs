@@ -302,6 +302,21 @@ async fn an_artifact_that_differs_from_its_own_checksum_is_damage_and_any_other_
 }
 
 #[tokio::test]
+async fn a_part_of_the_damage_that_was_accepted_at_the_check_is_no_dead_end() {
+    let nexus = FakeNexus::start().await;
+    nexus.put_broken("maven-releases/empty", 10);
+    let settings = format!("artifacts: [{{ path: maven-releases/empty, sha256: {} }}]", sha256(b"the bytes"));
+    let after = |accepted: &[&str]| {
+        let notes = vec![("check/broken-before".into(), "content-of-all".into())];
+        Try { notes, accepted: accepted.iter().map(|name| (*name).into()).collect(), ..Try::of(&nexus, &settings) }
+            .run()
+    };
+
+    after(&[]).await.fails(Failure::Damaged);
+    assert!(after(&["content-of-all"]).await.doubts().contains("its content is lost"));
+}
+
+#[tokio::test]
 async fn an_accepted_doubt_passes_and_covers_no_other_finding() {
     let nexus = FakeNexus::start().await;
     let try_ = async |path: &str, accepted: &[String]| {
@@ -476,7 +491,11 @@ impl Try {
         ctx.standby = Some(client);
         let input = Arc::get_mut(&mut ctx.input).unwrap();
         input.accepted_doubts = self.accepted;
-        input.notes = self.notes.into_iter().map(|(key, value)| (format!("verify/{key}"), value)).collect();
+        input.notes = self
+            .notes
+            .into_iter()
+            .map(|(key, value)| (if key.contains('/') { key } else { format!("verify/{key}") }, value))
+            .collect();
         Tried { result: run(&ctx).await, gate }
     }
 }

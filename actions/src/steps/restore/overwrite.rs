@@ -28,6 +28,9 @@ pub(super) const EQUAL: Note<bool> = Note::text("equal");
 /// No pod is created, mounts the volume and is gone again in less time.
 const CHECKED_EVERY: Duration = Duration::from_secs(10);
 
+/// A mirror that works makes room for a kept snapshot. One that makes no progress for this long must not keep Nexus down.
+const KEPT_STALL_LIMIT: Duration = Duration::from_secs(20);
+
 /// Runs the step.
 ///
 /// # Errors
@@ -103,12 +106,15 @@ fn is_accepted(ctx: &Context, point: &str) -> Result<bool, StepError> {
 async fn keep_marked(ctx: &Context, Target { site, image, .. }: &Target<'_>, bytes: u64) -> Result<(), StepError> {
     let standby = ctx.local();
     let kept = KeptSnapshot { taken_s: wall_ms().unsigned_abs() / 1000, size_mib: bytes.div_ceil(1 << 20) };
-    let fate = match Mirror::of(site, &standby, image, &*ctx.gate)?.room().await? {
-        Some(room) => {
+    let fate = match Mirror::of(site, &standby, image, &*ctx.gate)?.until_room(KEPT_STALL_LIMIT).await {
+        Ok(room) => {
             room.snapshot(&kept.to_string()).await?;
             format!("{image}@{kept} at {} keeps that state until you remove it", site.name())
         }
-        None => "No snapshot keeps that state, because the mirror has no room for one".to_owned(),
+        Err(error) if error.is_permanent() => {
+            "No snapshot keeps that state, because the mirror has no room for one".to_owned()
+        }
+        Err(error) => return Err(error),
     };
     let warning = format!("Nexus may have run on the partly overwritten image. {fate}");
     ctx.warn(Some(&kept.taken_s.to_string()), warning).await.map(drop)

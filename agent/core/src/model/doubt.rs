@@ -42,7 +42,7 @@ impl Doubt {
     }
 }
 
-/// A doubt that no longer holds a run up.
+/// A doubt that an operator has accepted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct AcceptedDoubt {
     /// The doubt.

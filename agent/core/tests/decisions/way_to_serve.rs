@@ -84,7 +84,7 @@ fn a_doubt_does_not_cancel_a_restore_and_fails_a_drill() {
     assert_eq!(ending(&world), Some(Ending::Succeeded));
 
     world.run(5);
-    world.command(OperatorCommand::Drill { reason: "test".into() }).expect("all is well");
+    world.command(OperatorCommand::Drill { reason: "test".into() }).expect("the pair is healthy");
     world.play_until(Some(Step::Check));
     find_doubt(&mut world, Step::Check);
     world.play_until(None);
@@ -130,7 +130,7 @@ fn a_pause_that_keeps_nexus_stopped_is_named() {
 #[test]
 fn what_production_has_lost_counts_right_after_a_run_too() {
     let mut world = World::with_points(cloning(), &[60, 1]);
-    world.command(OperatorCommand::Drill { reason: "test".into() }).expect("all is well");
+    world.command(OperatorCommand::Drill { reason: "test".into() }).expect("the pair is healthy");
     world.play_until(None);
     let broken =
         ["error: nexus artifacts: a.jar is missing", "error: restore: a claim is in the way"].map(String::from);

@@ -40,7 +40,7 @@ impl<T: FromStr<Err: std::fmt::Display>> FromStr for PerSite<T> {
 pub struct Init {
     /// Where the files are written, a directory for each site [default: understudy; with --renew, the directory of --config].
     pub directory: Option<PathBuf>,
-    /// Only renew the accounts of the daemon that is installed on this machine. Its settings and its keys stay as they are.
+    /// Only renew the accounts and the Ceph monitors of the daemon that is installed on this machine. Its settings and its keys stay as they are.
     #[arg(long, conflicts_with_all = ["nexus", "url", "ca", "route", "route_to", "external_dns", "dns_server", "tsig", "notify", "drill", "no_drill"])]
     pub renew: bool,
     /// The name of the site where Nexus runs now, and an administrator's kubeconfig for it.
