@@ -54,7 +54,8 @@ pub async fn and_undo(directory: PathBuf, console: Console) -> anyhow::Result<Ta
 }
 
 pub async fn disturbed(directory: PathBuf, _: Console) -> anyhow::Result<Table> {
-    Ok(tokio::try_join!(retried(directory.join("retried")), abandoned(directory.join("abandoned")))?.0)
+    abandoned(directory.join("abandoned")).await?;
+    retried(directory.join("retried")).await
 }
 
 pub async fn without_mirror(directory: PathBuf, _: Console) -> anyhow::Result<Table> {

@@ -39,7 +39,8 @@ pub async fn cleaned_up(directory: PathBuf, console: Console) -> anyhow::Result<
 
 pub async fn doubted(directory: PathBuf, _: Console) -> anyhow::Result<Table> {
     let of = |takeover| lacks_an_artifact(directory.join(takeover), takeover);
-    Ok(tokio::try_join!(of("clone"), of("promote"))?.0)
+    of("promote").await?;
+    of("clone").await
 }
 
 /// The daemon does not see production lose the artifact, so the copy lacks something that it is expected to have.
@@ -66,7 +67,8 @@ async fn lacks_an_artifact(directory: PathBuf, takeover: &'static str) -> anyhow
 }
 
 pub async fn password_changed(directory: PathBuf, _: Console) -> anyhow::Result<Table> {
-    Ok(tokio::try_join!(older_password(directory.join("older")), unknown_password(directory.join("unknown")))?.0)
+    unknown_password(directory.join("unknown")).await?;
+    older_password(directory.join("older")).await
 }
 
 /// The daemon has the new password, and the recovery point the old one.
