@@ -3,8 +3,10 @@
 //! The error says whether a retry is safe. Forced promotions run in a separate process: see
 //! [`promote_supervisor`](crate::promote_supervisor). Start reading at [`change`].
 
+pub(crate) mod beside_writer;
 pub(crate) mod blocklist;
 pub(crate) mod claims;
+pub(crate) mod clients;
 pub mod compare;
 pub(crate) mod copying;
 pub mod demote;
@@ -23,13 +25,19 @@ pub(crate) mod snapshots;
 pub(crate) mod transfer;
 pub(crate) mod trash;
 
+use std::time::Duration;
+
 use understudy_clients::permit::Change;
 use understudy_clients::process::CallError;
 use understudy_clients::rbd::{self, EACCES, EBUSY, EEXIST, EINVAL, ENOENT, EROFS, RbdError};
 
-use crate::{Permit, StepError};
+use crate::context::under_lease;
+use crate::{Gatekeeper, Permit, StepError};
 
 const NOT_CHANGED: &str = "failed to change the storage";
+
+/// For a call that may have the lock of an image. If it is killed, nobody can write until its watch has expired, 30 s later.
+const WITH_LOCK: Duration = Duration::from_secs(120);
 
 /// For a call that only reads: faults that need a fix are permanent.
 impl From<RbdError> for StepError {
@@ -53,10 +61,18 @@ pub(crate) async fn change(call: Change, permit: Permit) -> Result<(), StepError
 
 /// Makes a change that is safe to repeat: if the cluster does not answer, the outcome does not matter.
 pub(crate) async fn change_again(call: Change, permit: Permit) -> Result<(), StepError> {
-    send(call, permit).await?.map_err(|error| match error.is_silence() {
-        true => StepError::transient(NOT_CHANGED).because(error),
-        false => of_write(error),
-    })
+    send(call, permit).await?.map_err(of_repeatable)
+}
+
+/// Like [`change_again`], for a call that takes the lock of an image that may be in use. It gets time to end by itself.
+pub(crate) async fn change_with_lock(call: Change, gate: &dyn Gatekeeper) -> Result<(), StepError> {
+    let name = call.name().to_owned();
+    let ended = under_lease::run(gate, gate.permit().await?, call.within(WITH_LOCK)).await?;
+    RbdError::unless_successful(&name, ended).map(drop).map_err(of_repeatable)
+}
+
+fn of_repeatable(error: RbdError) -> StepError {
+    if error.is_silence() { StepError::transient(NOT_CHANGED).because(error) } else { of_write(error) }
 }
 
 async fn send(call: Change, permit: Permit) -> Result<Result<(), RbdError>, StepError> {

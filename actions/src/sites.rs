@@ -3,31 +3,35 @@
 use std::time::Duration;
 
 use tokio::time::timeout;
-use understudy_core::{ImageMark, SiteReading, SitesReading, VolumeState};
+use understudy_core::{ImageMark, Mapping, SiteReading, SitesReading, VolumeState};
 
 use super::route::current;
 use crate::clones::{cli, serving};
-use crate::rbd::{claims, marks};
+use crate::rbd::{claims, clients, marks};
 use crate::{Move, ReadContext, StepError};
 
 /// A site that is down must not hold up the reading of the other one for long.
 const WITHIN: Duration = Duration::from_secs(10);
 
 /// Reads both sites. Returns the longest TTL of the route, too.
-pub async fn read(ctx: &ReadContext) -> (SitesReading, Option<Duration>) {
+///
+/// - `known`: the mappings that the core remembers.
+pub async fn read(ctx: &ReadContext, known: &[Mapping]) -> (SitesReading, Option<Duration>) {
     let Move { from: remote, to: local } = ctx.takeover();
-    let (route, local_volume, local_nexus, remote_volume, remote_nexus) = tokio::join!(
+    let (route, local_volume, local_nexus, remote_volume, remote_nexus, clients) = tokio::join!(
         current::now(ctx),
         or_unknown(ctx, local_volume(ctx)),
         local.writes(),
         remote_volume(ctx),
         remote.writes(),
+        timeout(WITHIN, clients::read(&remote, known)),
     );
     let sites = SitesReading {
         local: SiteReading { volume: local_volume, nexus: local_nexus },
         remote: SiteReading { volume: remote_volume, nexus: remote_nexus },
         route: route.routed,
         is_route_unanimous: route.leads.is_some(),
+        clients: clients.ok().and_then(Result::ok),
     };
     (sites, route.ttl)
 }

@@ -1,7 +1,7 @@
 //! A fake `rbd`, `rados` and `ceph` for the tests of the storage steps: shell scripts over a folder of plain files.
 //!
 //! Each image is a folder: `info`, `snaps` and `status` hold the JSON that is printed; `watchers` has a line
-//! `ADDRESS CLIENT` for each; `promote` is the script that a forced promotion runs. In the root folder, `blocklist` has a
+//! `ADDRESS CLIENT [COOKIE]` for each; `promote` is the script that a forced promotion runs. In the root folder, `blocklist` has a
 //! line for each client and `ranges` the JSON of each range. Every call is written to `calls`. A file `break-NAME` in
 //! the root folder holds a script that runs first in calls whose words, joined by `-`, begin with NAME.
 
@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use understudy_config::Rbd;
+use understudy_config::{Rbd, Storage};
 use understudy_core::{ImageName, ImagePoint, Step, StepInput};
 
 use crate::promotion::supervisor::tests::{program, script};
@@ -21,6 +21,9 @@ pub const MIRROR: u64 = 4130;
 
 /// The address of the mirror daemon.
 pub const MIRROR_ADDRESS: &str = "10.0.0.2:0/111";
+
+/// A line of `watchers` for the kernel of a node.
+pub const KERNEL: &str = "10.0.0.7:0/77 5001 18446462598732840961\n";
 
 /// The beginning of both programs: `$dir`, the words without options, the log, and the faults of a test.
 const PROLOGUE: &str = r#"
@@ -52,7 +55,7 @@ case "$*" in
   "info "*) exists; cat "$at/info";;
   "snap ls "*) exists; cat "$at/snaps";;
   "status "*) exists; printf '{"watchers":['
-    [ -f "$at/watchers" ] && awk '{ printf "%s{\"address\":\"%s\",\"client\":%s,\"cookie\":1}", (NR > 1 ? "," : ""), $1, $2 }' "$at/watchers"
+    [ -f "$at/watchers" ] && awk '{ printf "%s{\"address\":\"%s\",\"client\":%s,\"cookie\":%s}", (NR > 1 ? "," : ""), $1, $2, ($3 ? $3 : "140000000000000") }' "$at/watchers"
     echo ']}';;
   "mirror image status "*) exists; cat "$at/status";;
   "mirror pool status "*) cat "$dir/pool";;
@@ -85,6 +88,7 @@ esac
 
 const RADOS: &str = r#"
 case "$*" in
+  *" listwatchers rbd_mirroring") cat "$dir/mirrors";;
   *" stat "*.0000000000000000) for object in "$@"; do :; done
     [ -f "$dir/written" ] || { echo " error stat-ing rbd/$object: (2) No such file or directory
 command terminated with exit code 1" >&2; exit 1; };;
@@ -186,6 +190,7 @@ impl Site {
         site.write("version", "ceph version 16.2.15 (618f440) pacific (stable)\n");
         site.write("pool", POOL);
         site.write("stored", "0");
+        site.write("mirrors", &format!("watcher={MIRROR_ADDRESS} client.{MIRROR} cookie=94000000000000\n"));
         site.write("pools", r#"[{"pool_name":"rbd","flags_names":"hashpspool,selfmanaged_snaps"}]"#);
         site.write("promoted.info", &info(true, true));
         site.write("promoted.snaps", PROMOTED);
@@ -251,6 +256,15 @@ impl Site {
     /// The context of the first attempt of `step`, with the consistency points of images in sync.
     pub fn context(&self, step: Step) -> Context {
         self.context_with(step, |_| {})
+    }
+
+    /// Like `context_with`, for a pair whose settings name this site's programs for both sites.
+    pub fn context_of_both(&self, step: Step, change: impl FnOnce(&mut StepInput)) -> Context {
+        let mut ctx = self.context_with(step, change);
+        let pair = Arc::get_mut(&mut ctx.pair).unwrap();
+        pair.fence.demote = Some(self.settings("").rbd);
+        pair.storage = Storage::Rbd(self.settings(""));
+        ctx
     }
 
     /// Like `context`, with changes to the command. It contains the notes so far.

@@ -409,6 +409,10 @@ impl EventLoop {
                 self.step(Event::StepNoted { pair, run, step, key, value, ticket });
             }
             Incoming::StandsBy { pair, reply } => give(reply, self.stands_by(pair)),
+            Incoming::Mappings { pair, reply } => {
+                let known = self.state().durable(pair).into_iter().flat_map(|durable| durable.clients.known_mappings());
+                give(reply, known.cloned().collect())
+            }
             Incoming::TaskFailed { .. } => unreachable!("the loop ends on this message"),
             Incoming::Process { reply } => {
                 // Everything before this was judged. The time that has passed is judged, too (S2).

@@ -265,6 +265,13 @@ pub fn every_kind() -> Vec<Record> {
                 remote: understudy_core::VolumeState::Other { image: Some("rbd/new".into()) },
             },
         },
+        Record::ClientsRead {
+            pair: pair(),
+            clients: understudy_core::Clients {
+                absence: Some(understudy_core::Absence { since_wall_ms: 1, has_pod: true, is_gap: true }),
+                ..Default::default()
+            },
+        },
         Record::RouteConfirmed { pair: pair() },
         Record::Overruled { pair: pair(), run: run_id() },
         Record::RouteNotSwitched { pair: pair(), run: run_id() },

@@ -34,8 +34,11 @@ impl ReadContext {
 
     /// The site that this daemon takes over from.
     pub(crate) fn remote(&self) -> Site<'_> {
-        let with_ceph = |rbd: Vec<String>| (rbd.clone(), beside(&rbd, "ceph").unwrap_or_default());
-        Site { ctx: self, is_local: false, remote_ceph: self.pair.rbd_to_read_active().map(with_ceph) }
+        let site = Site { ctx: self, is_local: false, remote_ceph: None };
+        match self.pair.rbd_to_read_active() {
+            Some(rbd) => site.with_rbd(&rbd),
+            None => site,
+        }
     }
 
     /// The move of a failover or a switchover: to this site.
@@ -66,6 +69,11 @@ impl<'a> Site<'a> {
             (Some(settings), Some((rbd, ceph))) => Ok(Cli::of_rbd(rbd, settings.timeout.0).with_ceph(ceph)),
             _ => Err(self.unmanaged()),
         }
+    }
+
+    /// The other site, reached by this command line of `rbd`.
+    pub(crate) fn with_rbd(self, rbd: &[String]) -> Self {
+        Self { remote_ceph: Some((rbd.to_vec(), beside(rbd, "ceph").unwrap_or_default())), ..self }
     }
 
     /// The address of Nexus at this site.

@@ -30,7 +30,11 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     };
     let faults = bundle.claims.iter().filter_map(|claim| {
         let csi = claim.volume.object.pointer("/spec/csi")?;
-        Some(format!("PersistentVolume {}: {}", claim.volume.name, fault(csi, &classes, site)?))
+        Some(format!(
+            "PersistentVolume {}: {}",
+            claim.volume.name,
+            keeps_lock(csi).or_else(|| fault(csi, &classes, site))?
+        ))
     });
     let faults: Vec<String> = faults.collect();
     let found = match faults.is_empty() {
@@ -38,6 +42,16 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
         false => CheckResult::error(faults.join("; ")),
     };
     vec![found.named(NAME)]
+}
+
+/// A kernel that never gives its lock away makes every snapshot fail. `mapOptions` is a list, or `krbd:LIST;nbd:LIST`.
+fn keeps_lock(csi: &Value) -> Option<String> {
+    let options = csi.pointer("/volumeAttributes/mapOptions")?.as_str()?;
+    options.split([',', ';', ':']).any(|option| matches!(option.trim(), "exclusive" | "--exclusive")).then(|| {
+        "its mapOptions have `exclusive`, so recovery points and mirror snapshots fail while Nexus runs: stop Nexus, and create the \
+         volume again without that option"
+            .into()
+    })
 }
 
 /// Why no pod could mount the volume.

@@ -10,9 +10,9 @@ use understudy_clients::clock::wall_ms;
 use understudy_clients::rbd::Cli;
 use understudy_clients::rbd::objects::{Image, Pace, Unit};
 use understudy_clients::rbd_output::{Info, Snapshot, recovery_points};
-use understudy_config::Pair;
-use understudy_core::{CompareInput, Compared, Comparison, ImageName, ObjectSet, RecoveryPoint, RoundResult};
+use understudy_core::{CompareInput, Compared, Comparison, Gap, ImageName, ObjectSet, RecoveryPoint, RoundResult};
 
+use crate::rbd::clients;
 use crate::{ReadContext, StepError};
 
 /// A round begins no more work after this time, unless listing the changes took longer.
@@ -28,7 +28,7 @@ const MAX_OBJECTS_BY_BLOCK: usize = 64;
 pub async fn round(ctx: &ReadContext, input: &CompareInput) -> Vec<(ImageName, RoundResult)> {
     let mut results = Vec::new();
     for (image, known) in &input.images {
-        let result = match of_image(&ctx.pair, image, known.as_ref(), input).await {
+        let result = match of_image(ctx, image, known.as_ref(), input).await {
             Ok(Some(comparison)) => RoundResult::Done(Box::new(comparison)),
             Ok(None) => RoundResult::Postponed,
             Err(error) => RoundResult::Failed(error.with_causes()),
@@ -62,11 +62,12 @@ struct Snapshots {
 }
 
 async fn of_image(
-    pair: &Pair,
+    ctx: &ReadContext,
     image: &ImageName,
     known: Option<&Comparison>,
     input: &CompareInput,
 ) -> Result<Option<Comparison>, StepError> {
+    let pair = &*ctx.pair;
     let (Some(rbd), Some(active_rbd)) = (pair.storage.rbd(), pair.rbd_to_read_active()) else { return Ok(None) };
     let began = Instant::now();
     let (active, standby) =
@@ -76,7 +77,17 @@ async fn of_image(
         return Err(StepError::permanent(format!("{image} must be primary at the active site, and only there")));
     }
     let (at_active, at_standby) = tokio::try_join!(active.cli.snapshots(image), standby.cli.snapshots(image))?;
+    if let (Some(known), Some(gap_wall_ms)) = (known, input.clients.gap_wall_ms)
+        && known.is_before_gap(&input.clients)
+    {
+        let gap = Gap { wall_ms: gap_wall_ms, snapshot: at_active.last().map_or(0, |newest| newest.id) };
+        return Ok(Some(known.after_gap(gap, wall_ms())));
+    }
     let Some(snapshots) = Snapshots::of(input.point, &at_active, &at_standby) else { return Ok(None) };
+    let gap = known.filter(|known| known.image_id == standby.info.id && known.whole_wall_ms.is_none());
+    if gap.and_then(|known| known.gap).is_some_and(|gap| snapshots.active.id < gap.snapshot) {
+        return Ok(None);
+    }
     let earlier = known.filter(|known| known.image_id == standby.info.id).and_then(|known| known.point);
     let changed = match earlier.zip(input.point) {
         Some((from, to)) if from == to => Some(ObjectSet::default()),
@@ -100,7 +111,18 @@ async fn of_image(
     let round = Comparison::begin_round(known.as_ref(), of, changed, input.policy, wall_ms());
     let sides = Sides { active, standby, snapshots, bytes_per_second: pair.compare.bytes_per_second() };
     let found = sides.compare(round.queue(), round.at_least(), Instant::now() + ROUND.max(began.elapsed())).await?;
+    let found = if has_lost_a_watch(ctx, image, input).await? { None } else { found };
     Ok(found.map(|(checked, differing)| round.end(&checked, &differing)))
+}
+
+/// Whether there may be a gap that the core has not seen yet. Late writes could then change what was just compared.
+async fn has_lost_a_watch(ctx: &ReadContext, image: &ImageName, input: &CompareInput) -> Result<bool, StepError> {
+    let known: Vec<_> = input.clients.open.iter().filter(|mapping| mapping.image == *image).collect();
+    if known.is_empty() {
+        return Ok(false);
+    }
+    let found = clients::mappings(&ctx.remote(), std::slice::from_ref(image)).await?;
+    Ok(known.iter().any(|mapping| !found.iter().any(|other| mapping.is_watch(other))))
 }
 
 fn is_before(from: RecoveryPoint, to: RecoveryPoint, snapshots: &[Snapshot]) -> bool {

@@ -1,16 +1,19 @@
 //! Demotes the images of the active site with its own `rbd`, for the fence.
 //!
 //! In: the `rbd` command of the active site. Out: [`Verdict`]. If the site does not answer, this is not an error
-//! but an unconfirmed fence; the core decides what follows. Start reading at [`demote_primary`].
+//! but an unconfirmed fence; the core decides what follows. A demotion only refuses new mappings: a kernel goes on
+//! writing, and Ceph then reports no split-brain although the images differ. So no image is demoted under a client (X11). Start reading at [`demote_primary`].
 
 use std::time::Duration;
 
 use futures::future::join_all;
+use tokio::time::timeout;
 use understudy_clients::rbd::Cli;
 use understudy_core::ImageName;
 
 pub use crate::context::verdict::Verdict;
 use crate::rbd::change;
+use crate::rbd::clients::{self, Remaining};
 use crate::{Context, StepError};
 
 /// One read takes 0.1 s while the site is up. While it is down, the whole failover waits for this timeout.
@@ -19,12 +22,24 @@ const READ_WITHIN: Duration = Duration::from_secs(6);
 /// Took 0.8 to 3.8 s on an idle cluster of Ceph 16.
 const DEMOTE_WITHIN: Duration = Duration::from_secs(30);
 
-/// Demotes every image of the pair at the active site, and reads its role back.
+/// Ceph's schedule and our own calls have an image open for a moment.
+pub(crate) const CLOSED_WITHIN: Duration = Duration::from_secs(2);
+
+/// Demotes every image of the pair at the active site unless one is in use, and reads its role back.
 ///
 /// # Errors
 /// Only if the lease is lost.
 pub async fn demote_primary(ctx: &Context, rbd: &[String]) -> Result<Verdict, StepError> {
     let cli = Cli::of_rbd(rbd, READ_WITHIN);
+    let site = ctx.remote().with_rbd(rbd);
+    let unless_closed = async || match timeout(READ_WITHIN, clients::remaining(ctx, &site, CLOSED_WITHIN)).await {
+        Ok(Ok(left)) => left.map(Verdict::from),
+        Ok(Err(error)) => Some(Verdict::Unconfirmed(format!("Ceph at {}: {}", site.name(), error.with_causes()))),
+        Err(_late) => Some(Verdict::Unconfirmed(format!("Ceph at {} does not answer", site.name()))),
+    };
+    if let Some(verdict) = unless_closed().await {
+        return Ok(verdict);
+    }
     let results = join_all(ctx.input.images.iter().map(|image| demote(ctx, &cli, image))).await;
     let mut open = Vec::new();
     for (image, result) in ctx.input.images.iter().zip(results) {
@@ -39,10 +54,20 @@ pub async fn demote_primary(ctx: &Context, rbd: &[String]) -> Result<Verdict, St
     }
     if open.is_empty() {
         let images = ctx.input.images.iter().map(ImageName::as_str).collect::<Vec<_>>().join(", ");
-        let site = ctx.active_site();
-        return Ok(Verdict::Confirmed(format!("rbd of {site} reports that it is not primary for {images}")));
+        let how = format!("rbd of {} reports that it is not primary for {images}", site.name());
+        // A node may have mapped one just before the demotion.
+        return Ok(unless_closed().await.unwrap_or(Verdict::Confirmed(how)));
     }
     Ok(Verdict::Unconfirmed(open.join("; ")))
+}
+
+impl From<Remaining> for Verdict {
+    fn from(left: Remaining) -> Self {
+        match left {
+            Remaining::Open(why) => Self::Shown(why),
+            Remaining::MayReturn(why) => Self::Unconfirmed(why),
+        }
+    }
 }
 
 /// The role that is read afterwards counts, even if the demotion failed or timed out.

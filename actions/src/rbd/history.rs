@@ -10,7 +10,7 @@ use understudy_clients::rbd_diff::total;
 use understudy_core::{HistoryReading, ImageName, KeepOlder, PoolSpace, RecoveryPoint};
 
 use crate::rbd::transfer::Scan;
-use crate::rbd::{change_again, claims};
+use crate::rbd::{change_with_lock, claims};
 use crate::{Gatekeeper, ReadContext, StepError};
 
 /// Its value has the names of the points, separated by spaces.
@@ -75,7 +75,7 @@ pub(crate) async fn change_pins(
             true => cli.remove_metadata(image, PINNED),
             false => cli.set_metadata(image, PINNED, &names.join(" ")),
         };
-        change_again(change, gate.permit().await?).await?;
+        change_with_lock(change, gate).await?;
     }
     Ok(pins)
 }

@@ -14,7 +14,7 @@ use understudy_clients::rbd_output::{Snapshot, complete, held_for_the_peer};
 use understudy_core::{ImageName, mirror_has_room};
 
 use crate::context::poller::while_progressing;
-use crate::rbd::change_again;
+use crate::rbd::change_with_lock;
 use crate::{Gatekeeper, Site, StepError};
 
 /// A mirror that has copied this many snapshots during a wait, and still has no room, is no faster than its schedule.
@@ -121,7 +121,7 @@ impl<'a> Mirror<'a> {
         for Snapshot { name, .. } in
             source.snapshots(image).await?.iter().filter(|one| Some(one.id) < newest && goes(&one.name))
         {
-            change_again(source.remove_snapshot(&format!("{image}@{name}")), gate.permit().await?).await?;
+            change_with_lock(source.remove_snapshot(&format!("{image}@{name}")), gate).await?;
         }
         Ok(())
     }
@@ -160,7 +160,7 @@ impl Room<'_> {
     /// Takes a mirror snapshot.
     pub async fn mirror_snapshot(self) -> Result<(), StepError> {
         let Mirror { source, image, gate, .. } = self.mirror;
-        change_again(source.mirror_snapshot(image), gate.permit().await?).await
+        change_with_lock(source.mirror_snapshot(image), gate).await
     }
 
     /// Takes the snapshot `name` unless it exists, and a mirror snapshot that carries it.
@@ -179,7 +179,7 @@ impl Room<'_> {
             return Ok(());
         }
         let Mirror { source, image, gate, .. } = self.mirror;
-        change_again(source.take_snapshot(&format!("{image}@{name}")), gate.permit().await?).await
+        change_with_lock(source.take_snapshot(&format!("{image}@{name}")), gate).await
     }
 }
 

@@ -2,7 +2,8 @@
 //! mirror snapshot.
 //!
 //! In: the active site's API server and its `rbd`, and the snapshots at both sites. Out: a snapshot that holds all that was acknowledged
-//! before the time in its name. The core's [`retention`] says which older ones are removed. Nexus is not frozen, and waits for nothing.
+//! before the time in its name. The core's [`retention`] says which older ones are removed. Nexus is not frozen. If its image has a lock,
+//! each snapshot delays its writes by up to 2 s.
 //! Start reading at [`take`].
 
 use std::iter::once;
@@ -16,8 +17,8 @@ use understudy_clients::rbd::Cli;
 use understudy_clients::rbd_output::{Snapshot, recovery_points};
 use understudy_config::Pair;
 use understudy_core::{
-    HistoryInput, HistoryReading, ImageName, OlderPoints, PointState, RecoveryPoint, Retention, Site, VolumeState,
-    millis, older_points, retention, signed,
+    HistoryInput, HistoryReading, ImageName, Mapping, OlderPoints, PointState, RecoveryPoint, Retention, Site,
+    VolumeState, millis, older_points, retention, signed,
 };
 
 use crate::k8s::pod_shell::Shell;
@@ -26,8 +27,8 @@ use crate::k8s::pods;
 use crate::manifests::bundle::Bundle;
 use crate::nexus::second_instance;
 use crate::rbd::mirror::{Mirror, Room, newest_copied};
-use crate::rbd::{change_again, claims, history, marks, snapshots};
-use crate::{Gatekeeper, ReadContext, StepError};
+use crate::rbd::{beside_writer, change_with_lock, claims, history, marks, snapshots};
+use crate::{Context, Gatekeeper, ReadContext, StepError};
 
 /// After large uploads a sync takes long. The next point waits for it, Nexus does not.
 const SYNC_WITHIN: Duration = Duration::from_secs(120);
@@ -53,10 +54,23 @@ pub enum Taken {
 ///
 /// - `protected`: points that must not expire.
 /// - `reading`: gets the pins and the space of the pools, also if no point can be taken.
+/// - `mappings`: those that the core remembers.
 ///
 /// # Errors
-/// [`StepError`] if a site cannot be read or changed.
+/// [`StepError`] if a site cannot be read or changed, or the node of Nexus has lost Ceph.
 pub async fn take(
+    ctx: &ReadContext,
+    point: RecoveryPoint,
+    protected: &[RecoveryPoint],
+    history: (&HistoryInput, &mut Option<HistoryReading>),
+    mappings: &[Mapping],
+    gate: &dyn Gatekeeper,
+) -> Result<Taken, StepError> {
+    let (_, image) = at_active_site(&ctx.pair, ctx.active_site())?;
+    beside_writer::run(&ctx.remote(), &image, mappings, expire_and_take(ctx, point, protected, history, gate)).await
+}
+
+async fn expire_and_take(
     ctx: &ReadContext,
     point: RecoveryPoint,
     protected: &[RecoveryPoint],
@@ -98,7 +112,7 @@ pub async fn take(
     // rbd-mirror is done with this point, so it can go even while the mirror lags.
     if let Some(point) = given_up.filter(|point| expired.contains(point)) {
         tracing::warn!(pair = pair.name, "{image}@{point} is removed, because a pool is short of room");
-        change_again(cli.remove_snapshot(&format!("{image}@{point}")), gate.permit().await?).await?;
+        change_with_lock(cli.remove_snapshot(&format!("{image}@{point}")), gate).await?;
         expired.retain(|other| *other != point);
     }
     if !has_room {
@@ -109,7 +123,7 @@ pub async fn take(
     }
     let of_return = copied.into_iter().filter(|name| snapshots::time_of_pass(name).is_some());
     for name in expired.iter().map(ToString::to_string).chain(of_return) {
-        change_again(cli.remove_snapshot(&format!("{image}@{name}")), gate.permit().await?).await?;
+        change_with_lock(cli.remove_snapshot(&format!("{image}@{name}")), gate).await?;
     }
     if !may_take {
         // A point whose own mirror snapshot has failed would never arrive.
@@ -132,12 +146,13 @@ pub async fn take(
 }
 
 /// Takes a recovery point after a sync, as soon as the mirror has room for it: a switchover waits for it.
-pub(crate) async fn take_last(ctx: &ReadContext, point: RecoveryPoint, gate: &dyn Gatekeeper) -> Result<(), StepError> {
+pub(crate) async fn take_last(ctx: &Context, point: RecoveryPoint) -> Result<(), StepError> {
     if let Some(why) = second_instance::refusal(&ctx.pair, ctx.active_site(), ctx.primary()?, &ctx.state).await {
         return Err(StepError::permanent(why));
     }
     sync(ctx).await?;
-    send(ctx, point, gate).await
+    let (_, image) = at_active_site(&ctx.pair, ctx.active_site())?;
+    beside_writer::run(&ctx.remote(), &image, &ctx.input.mappings, send(ctx, point, &*ctx.gate)).await
 }
 
 /// Waits for room, and takes the snapshots of a recovery point. If the second one fails, the next mirror snapshot carries the point.

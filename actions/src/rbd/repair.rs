@@ -6,9 +6,11 @@
 use std::time::Duration;
 
 use understudy_clients::rbd::objects::{Image, Pace, Rewritten};
-use understudy_clients::rbd::{self, Cli};
-use understudy_core::{Comparison, ImageName};
+use understudy_clients::rbd::{Cli, RbdError};
+use understudy_core::{Comparison, ImageName, Mapping};
 
+use crate::context::under_lease;
+use crate::rbd::beside_writer;
 use crate::{Gatekeeper, ReadContext, StepError};
 
 /// The longest time for which one call writes. It takes turns with Nexus' node for the image's lock, if there is one.
@@ -21,6 +23,7 @@ const CALL: Duration = Duration::from_secs(5);
 pub async fn run(
     ctx: &ReadContext,
     images: &[(ImageName, Comparison)],
+    mappings: &[Mapping],
     gate: &dyn Gatekeeper,
     written: &mut u64,
 ) -> Result<(), StepError> {
@@ -39,11 +42,11 @@ pub async fn run(
             known.differing.ranges().iter().map(|(first, end)| (bytes(*first), bytes(*end))).collect();
         left.retain(|(first, end)| first < end);
         while let Some(&(from, _)) = left.first() {
-            let permit = gate.permit().await?;
-            let pace =
-                Pace { time: CALL.min(permit.remaining() / 4), bytes_per_second: ctx.pair.compare.bytes_per_second() };
+            let pace = Pace { time: CALL, bytes_per_second: ctx.pair.compare.bytes_per_second() };
             let call = cli.rewrite(Image { name, info: &info }, &left, pace);
-            let answer = rbd::answer(call.permitted(permit)?).await;
+            let work = async { under_lease::run(gate, gate.permit().await?, call).await };
+            let answer =
+                RbdError::unless_successful("python3", beside_writer::run(&ctx.remote(), name, mappings, work).await?);
             let failed = |error| StepError::transient(format!("failed to write {name} again at {site}")).because(error);
             let done = answer.and_then(|answer| Rewritten::of(&answer.stdout)).map_err(failed)?;
             if done.until <= from {

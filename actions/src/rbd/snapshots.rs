@@ -4,7 +4,7 @@ use understudy_clients::clock::wall_ms;
 use understudy_clients::rbd::Cli;
 use understudy_core::{ImageName, RecoveryPoint};
 
-use crate::rbd::{change, change_again};
+use crate::rbd::{change, change_with_lock};
 use crate::{Context, Gatekeeper, StepError};
 
 /// On a clone, taken before anything has mounted it; the time of its recovery point follows.
@@ -60,7 +60,7 @@ pub(crate) async fn ensure(
     if names(cli, image).await?.iter().any(|known| known == name) {
         return Ok(());
     }
-    change_again(cli.take_snapshot(&format!("{image}@{name}")), gate.permit().await?).await
+    change_with_lock(cli.take_snapshot(&format!("{image}@{name}")), gate).await
 }
 
 /// Removes the snapshots for whose names `goes` is true.
@@ -72,7 +72,7 @@ pub(crate) async fn remove(
 ) -> Result<(), StepError> {
     for name in names(cli, image).await? {
         if goes(&name) {
-            change_again(cli.remove_snapshot(&format!("{image}@{name}")), gate.permit().await?).await?;
+            change_with_lock(cli.remove_snapshot(&format!("{image}@{name}")), gate).await?;
         }
     }
     Ok(())

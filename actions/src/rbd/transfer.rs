@@ -13,7 +13,7 @@ use understudy_core::ImageName;
 
 use crate::context::estimate::{Estimate, size};
 use crate::context::under_lease;
-use crate::rbd::change_again;
+use crate::rbd::{change_again, clients};
 use crate::{Context, Site, StepError};
 
 /// One call of `rbd` writes about this many bytes. They are held in memory.
@@ -41,6 +41,45 @@ pub(crate) struct Transfer<'a> {
     /// A snapshot of the image from before the copy.
     pub before: &'a str,
     pub ranges: &'a [Extent],
+    pub attempt: &'a Attempt,
+}
+
+/// One attempt to overwrite an image. Its writes land only until the next one begins, at any replica and in any run (X11).
+pub(crate) struct Attempt {
+    /// None where Python does not run beside `rbd`.
+    name: Option<String>,
+}
+
+impl Attempt {
+    /// Ends all earlier attempts, and waits until nothing else can write to the image.
+    pub async fn begin(ctx: &Context, site: &Site<'_>, image: Image<'_>) -> Result<Self, StepError> {
+        let name = uuid::Uuid::new_v4().to_string();
+        let begin = async {
+            let change = site.rbd()?.begin_attempt(image, &name);
+            let ended = under_lease::run(&*ctx.gate, ctx.gate.permit().await?, change).await?;
+            match RbdError::unless_successful("python3", ended) {
+                Ok(_) => Ok(Some(name.clone())),
+                // A failure of a toolbox looks the same as a missing Python. It must not leave an earlier attempt valid.
+                Err(error) if !error.is_silence() && !site.rbd()?.has_attempt(image).await => {
+                    without_python(ctx, site, &error).await.map(|()| None)
+                }
+                Err(error) => {
+                    Err(StepError::transient(format!("failed to end earlier writes to {}", image.name)).because(error))
+                }
+            }
+        };
+        let (name, ()) = tokio::try_join!(begin, clients::confirm_closed(ctx, site))?;
+        Ok(Self { name })
+    }
+}
+
+async fn without_python(ctx: &Context, site: &Site<'_>, error: &RbdError) -> Result<(), StepError> {
+    let warning = format!(
+        "Python does not run beside `rbd` at {}, so a write of an interrupted attempt is only waited for, and not revoked",
+        site.name()
+    );
+    tracing::warn!(pair = ctx.pair.name, "{warning}: {error}");
+    if ctx.input.resumed { ctx.warn(Some("python"), warning).await.map(drop) } else { Ok(()) }
 }
 
 /// A copy or a comparison that is under way.
@@ -129,11 +168,15 @@ impl Transfer<'_> {
     }
 
     async fn write(&self, diff: Diff) -> Result<(), StepError> {
-        let Self { ctx, to, image, .. } = self;
-        let change = to.rbd()?.write(image.name, diff);
+        let Self { ctx, to, image, attempt, .. } = self;
+        let change = match &attempt.name {
+            Some(attempt) => to.rbd()?.write_in_attempt(*image, attempt, diff),
+            None => to.rbd()?.write(image.name, diff),
+        };
+        let name = change.name().to_owned();
         let written = under_lease::run(&*ctx.gate, ctx.gate.permit().await?, change).await?;
         let failed = |error| StepError::unknown(format!("failed to write to {}", to.name())).because(error);
-        RbdError::unless_successful("rbd import-diff", written).map(drop).map_err(failed)
+        RbdError::unless_successful(&name, written).map(drop).map_err(failed)
     }
 }
 

@@ -16,10 +16,11 @@ use futures::future::join_all;
 use tokio::time::{Instant, timeout};
 use understudy_clients::clock::wall_ms;
 use understudy_config::Hook;
-use understudy_core::{FenceMethod, FenceOutcome, Finding};
+use understudy_core::{Domain, FenceMethod, FenceOutcome, Finding};
 
 use self::parts::Part;
 use crate::context::verdict::Verdict;
+use crate::rbd::beside_writer;
 use crate::rbd::demote::demote_primary;
 use crate::workload::stop::{GIVE_UP, Stop, is_gone, is_stopped_by_fence};
 use crate::{Context, StepDone, StepError, TemplateVars, hook};
@@ -79,8 +80,20 @@ pub(crate) async fn apply(ctx: &Context, parts: &[Part<'_>], method: FenceMethod
             Err(error) => return Err(error),
         }
     }
-    if tally.is_contradicted() && is_gone(ctx, &ctx.remote(), deadline).await {
-        tally.no_longer_shown();
+    // Only a hook says that the site is fenced.
+    if tally.at_wall_ms.is_some() && !tally.read_back {
+        let site = ctx.remote();
+        let has_gone = async { tally.shown && is_gone(ctx, &site, deadline).await };
+        let is_alive = async {
+            !ctx.input.silent.contains(&Domain::Storage)
+                && timeout(GIVE_UP, beside_writer::is_alive(&site)).await.unwrap_or(false)
+        };
+        match tokio::join!(has_gone, is_alive) {
+            (_, true) => tally
+                .add(Verdict::Shown(format!("a node at {} has the image mapped, and still answers Ceph", site.name()))),
+            (true, false) => tally.no_longer_shown(),
+            (false, false) => {}
+        }
     }
     Ok(tally.outcome())
 }

@@ -3,7 +3,7 @@
 //!
 //! In: the API server of that site. Out: [`Verdict::Confirmed`] once that server reports that the resource does
 //! not exist, that no pod mounts a claim of the pair, and that no volume of the pair is attached to a node. A request
-//! that was sent proves nothing.
+//! that was sent proves nothing. If Ceph at the other site answers, it must show no client either (X11).
 //!
 //! With a full disk Nexus does not stop gracefully, and its pod is deleted by force. Then a missing pod proves nothing:
 //! the object is deleted at once, but the process may still run. The proof is then a volume that was attached before
@@ -19,9 +19,9 @@ use kube::ResourceExt;
 use kube::api::{DeleteParams, PropagationPolicy};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use tokio::time::{Instant, sleep_until, timeout_at};
+use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 pub(crate) use understudy_core::note::DELETED;
-use understudy_core::{Note, Step};
+use understudy_core::{Domain, Note, Step};
 
 use crate::context::poller::Poller;
 use crate::context::verdict::Verdict;
@@ -31,6 +31,7 @@ use crate::k8s::change::{Change, only};
 use crate::k8s::object::{Object, run_of};
 use crate::k8s::pods;
 use crate::manifests::references::is_part_of;
+use crate::rbd::clients;
 use crate::workload::state::{Workload, WorkloadState};
 use crate::{Context, ReadContext, Site, StepError};
 
@@ -98,7 +99,27 @@ impl Site<'_> {
         let forced = ctx.noted(FORCED)?;
         let stopping =
             Stopping { ctx, site: self.name(), workload, forced, force_at, deletes: 0, deleted_pods: BTreeSet::new() };
-        stopping.until(deadline).await
+        let verdict = stopping.until(deadline).await?;
+        let is_asked = !self.is_local && self.rbd().is_ok() && !ctx.input.silent.contains(&Domain::Storage);
+        if !is_asked || !matches!(verdict, Verdict::Confirmed(_)) {
+            return Ok(verdict);
+        }
+        // A node that was given up has neither a pod nor an attachment.
+        let time_left = deadline.saturating_duration_since(Instant::now()).max(GIVE_UP);
+        let wait = clients::CLOSED_WITHIN.min(time_left / 4);
+        let why = match timeout(time_left, clients::remaining(ctx, self, wait)).await {
+            Ok(Ok(None)) => return Ok(verdict),
+            Ok(Ok(Some(clients::Remaining::Open(why) | clients::Remaining::MayReturn(why)))) => {
+                return Ok(Verdict::Shown(why));
+            }
+            Ok(Err(error)) => error.with_causes(),
+            Err(_late) => "it does not answer".into(),
+        };
+        // A failover must not depend on that Ceph (L1).
+        Ok(match how {
+            Stop::Forcibly => verdict,
+            Stop::Gracefully => Verdict::Unconfirmed(format!("Ceph at {}: {why}", self.name())),
+        })
     }
 
     /// Stops the workload of a planned move, and waits until its volumes are released.
@@ -106,7 +127,7 @@ impl Site<'_> {
         let within = self.start_limit();
         match self.stop(ctx, Stop::Gracefully, within).await? {
             Verdict::Confirmed(how) => Ok(how),
-            Verdict::Shown(why) => Err(StepError::permanent(format!("Nexus did not stop within {within:?}: {why}"))),
+            Verdict::Shown(why) => Err(StepError::permanent(format!("Nexus is not proven to have stopped: {why}"))),
             Verdict::Reported(why) | Verdict::Unconfirmed(why) | Verdict::Incomplete(why) => {
                 Err(StepError::transient(why))
             }

@@ -202,9 +202,16 @@ async fn beside_a_schedule_points_stop_while_rbd_mirror_is_away_and_go_on_afterw
     // The pair has no pod to sync, so nothing is sent to this address.
     ctx.read.primary = Some(kube::Config::new("http://127.0.0.1:1".parse().unwrap()).try_into().unwrap());
     let is_taken = async || {
-        recovery_point::take(&ctx, RecoveryPoint { taken_ms: 0 }, &[], (&Default::default(), &mut None), &*ctx.gate)
-            .await
-            .unwrap()
+        recovery_point::take(
+            &ctx,
+            RecoveryPoint { taken_ms: 0 },
+            &[],
+            (&Default::default(), &mut None),
+            &[],
+            &*ctx.gate,
+        )
+        .await
+        .unwrap()
             != Taken::Postponed
     };
     lab.script(&["stop-one", "b", "rbd-mirror"]);

@@ -25,6 +25,7 @@ pub fn step_input(run: &str, step: Step) -> StepInput {
         other_storage_up: false,
         silent: Vec::new(),
         accepted_doubts: Vec::new(),
+        mappings: Vec::new(),
     }
 }
 

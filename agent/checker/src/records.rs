@@ -117,6 +117,7 @@ impl Pair {
                 self.storage.learn_comparison(image, comparison);
                 Ok(())
             }
+            Record::ClientsRead { .. } => Ok(()),
             Record::RepairBegun { .. } => {
                 let observes = context.rules.is_some_and(|rules| rules.mode == Mode::Observe);
                 context.rule(Invariant::S2, !observes && self.permission.pause.is_none(), || {

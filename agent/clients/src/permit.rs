@@ -20,6 +20,12 @@ pub struct Expired(pub String);
 pub struct Change(pub(crate) Call);
 
 impl Change {
+    /// The name of the program for messages.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        &self.0.name
+    }
+
     /// The same with another time limit.
     pub fn within(self, within: Duration) -> Self {
         Self(Call { within, ..self.0 })

@@ -1,9 +1,10 @@
 //! Runs a program with limits on its time and its output.
 //!
 //! In: a [`Call`]. Out: an [`Answer`], or why there is none ([`CallError`]). The program leads its own process group.
-//! The whole group is killed on a timeout, when the program prints too much, or when the caller is dropped. Start
-//! reading at [`run`].
+//! The whole group is killed on a timeout, when the program prints too much, when the caller is dropped, or when this process
+//! dies. Start reading at [`run`].
 
+mod orphans;
 pub mod stream;
 
 use std::io;
@@ -133,7 +134,7 @@ impl CallError {
 /// error.
 pub async fn run(call: Call) -> Result<Answer, CallError> {
     let mut child = spawn(&call)?;
-    let group = Group::led_by(&child);
+    let mut group = Group::led_by(&child);
     let answer = time::timeout(call.within, listen(&call, &mut child)).await;
     let answer = answer.map_err(|_elapsed| CallError::Silent { name: call.name, within: call.within })??;
     group.let_live();
@@ -239,12 +240,15 @@ struct Group(Option<Pid>);
 
 impl Group {
     fn led_by(child: &Child) -> Self {
-        Self(child.id().and_then(|id| i32::try_from(id).ok()).and_then(Pid::from_raw))
+        let group = child.id().and_then(|id| i32::try_from(id).ok()).and_then(Pid::from_raw);
+        Self(group.inspect(|group| orphans::register(*group, true)))
     }
 
     /// The leader has exited: daemons that it started may continue, and its process id may soon be reused.
-    fn let_live(mut self) {
-        self.0 = None;
+    fn let_live(&mut self) {
+        if let Some(group) = self.0.take() {
+            orphans::register(group, false);
+        }
     }
 }
 
@@ -254,6 +258,7 @@ impl Drop for Group {
             // If it has ended already, there is nothing to kill.
             let _ = kill_process_group(group, Signal::KILL);
         }
+        self.let_live();
     }
 }
 

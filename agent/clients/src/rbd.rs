@@ -220,6 +220,12 @@ impl<'a> Cli<'a> {
         Ok(output::watchers(&self.read(&["status", image.as_str()]).await?.stdout)?)
     }
 
+    /// The client numbers of the rbd-mirror daemons of both sites that follow the pool of `image`. Of several daemons of one site, only
+    /// the leader does.
+    pub async fn mirror_clients(&self, image: &ImageName) -> Result<Vec<u64>, RbdError> {
+        Ok(output::watching_clients(&answer(self.rados_call(image, &["listwatchers", "rbd_mirroring"])).await?.stdout))
+    }
+
     /// The intervals of the image's own schedule of mirror snapshots.
     pub async fn schedule(&self, image: &ImageName) -> Result<Vec<String>, RbdError> {
         match self.read(&[&["mirror", "snapshot", "schedule", "ls"], &*by_options(image)].concat()).await {
@@ -284,14 +290,14 @@ impl<'a> Cli<'a> {
         Change(self.rbd_call(&["mirror", "image", "snapshot", image.as_str()]))
     }
 
-    /// Makes `image` a clone of a snapshot, which may be removed later.
-    pub fn clone_snapshot(&self, snapshot: &str, image: &ImageName, data_pool: Option<&str>) -> Change {
-        let data_pool: Vec<&str> = data_pool.into_iter().flat_map(|pool| ["--data-pool", pool]).collect();
-        Change(
-            self.rbd_call(
-                &[&["clone", "--rbd-default-clone-format", "2", snapshot, image.as_str()], &*data_pool].concat(),
-            ),
-        )
+    /// Makes `image` a clone of a snapshot of `parent`. The snapshot may be removed later.
+    ///
+    /// The clone gets no lock, and so no object map: `rbd flatten` starts over whenever a writer takes the lock from it.
+    pub fn clone_snapshot(&self, snapshot: &str, parent: &Info, image: &ImageName, data_pool: Option<&str>) -> Change {
+        let mut arguments = vec!["clone", "--rbd-default-clone-format", "2", snapshot, image.as_str()];
+        arguments.extend(data_pool.into_iter().flat_map(|pool| ["--data-pool", pool]));
+        arguments.extend(parent.has_lock.then_some("--image-feature=layering"));
+        Change(self.rbd_call(&arguments))
     }
 
     /// Makes an image larger. It is an error if that would shrink it.

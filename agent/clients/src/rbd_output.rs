@@ -84,6 +84,8 @@ pub struct Info {
     pub non_primary: bool,
     /// The image has the feature `object-map`.
     pub has_object_map: bool,
+    /// The image has the feature `exclusive-lock`.
+    pub has_lock: bool,
     /// A part of its data is still that of the image that it was cloned from.
     pub is_clone: bool,
     pub object_bytes: u64,
@@ -133,8 +135,9 @@ pub fn info(json: &[u8]) -> Result<Info, Unreadable> {
         create_timestamp: Option<String>,
     }
     let raw: Raw = parse_object("rbd info", json)?;
-    let [non_primary, has_object_map, is_striped] =
-        ["non-primary", "object-map", "striping"].map(|name| raw.features.iter().any(|has| has == name));
+    let [non_primary, has_object_map, has_lock, is_striped] =
+        ["non-primary", "object-map", "exclusive-lock", "striping"]
+            .map(|name| raw.features.iter().any(|has| has == name));
     let is_clone = raw.parent.is_some();
     let created = local_time(raw.create_timestamp.as_deref());
     let Raw {
@@ -154,6 +157,7 @@ pub fn info(json: &[u8]) -> Result<Info, Unreadable> {
         data_pool,
         non_primary,
         has_object_map,
+        has_lock,
         is_clone,
         object_bytes,
         object_prefix,
@@ -371,10 +375,32 @@ pub fn pool_status(json: &[u8]) -> Result<PoolStatus, Unreadable> {
 /// A client that has an image open for writing, by `rbd status`.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub struct Watcher {
-    /// `ADDRESS:PORT/NONCE`: one process.
+    /// `ADDRESS:PORT/NONCE`: one process, or one kernel. The answer to a ping has none.
+    #[serde(default)]
     pub address: String,
     /// Its RADOS client: the `instance_id`, if it is an rbd-mirror.
     pub client: u64,
+    /// Names the watch.
+    #[serde(default)]
+    pub cookie: u64,
+}
+
+impl Watcher {
+    /// Whether it is a mapping by the kernel. That counts its watches, from 0 or from this number on, and librbd uses an address in memory.
+    ///
+    /// # Source
+    /// Linux, `CEPH_LINGER_ID_START`.
+    #[must_use]
+    pub fn is_kernel(&self) -> bool {
+        !(1 << 20..0xffff_0000_0000_0000).contains(&self.cookie)
+    }
+}
+
+/// The client numbers in the output of `rados listwatchers`.
+#[must_use]
+pub fn watching_clients(text: &[u8]) -> Vec<u64> {
+    let text = String::from_utf8_lossy(text);
+    text.split_whitespace().filter_map(|word| word.strip_prefix("client.")?.parse().ok()).collect()
 }
 
 /// Reads `rbd status POOL/IMAGE`.

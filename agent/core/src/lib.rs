@@ -14,7 +14,7 @@
 //!
 //! Each layer calls only those below it. Start reading at [`step()`].
 //!
-//! Comments name the invariant that a line enforces: S1 to S12, X1 to X10, L1 to L5. `docs/safety.md` explains each.
+//! Comments name the invariant that a line enforces: S1 to S12, X1 to X11, L1 to L5. `docs/safety.md` explains each.
 
 mod decide;
 mod detect;

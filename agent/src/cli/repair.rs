@@ -16,14 +16,15 @@ const POLL: Duration = Duration::from_millis(500);
 /// After the next snapshot has arrived, its comparison may be this long in coming.
 const COMPARED_WITHIN: Duration = Duration::from_secs(600);
 
-/// Prints what changes until no difference is left.
+/// Prints what changes until all of the copy is compared and equal.
 ///
 /// # Errors
-/// If the repair fails, or the difference stays although the mirror had time to copy it.
+/// If the repair fails, more differences are found, or one stays although the mirror had time to copy it.
 pub async fn until_equal(daemon: &Endpoint, pair: &PairName, json: bool) -> Result<(), Failure> {
     let failed = |why: String| Err(Failure::new(Exit::Failed, anyhow!(why)));
     let mut shown = String::new();
     let mut since = Instant::now();
+    let mut least_differing = u64::MAX;
     loop {
         let pairs = client::status(daemon).await?.view.pairs;
         let seen = pairs.into_iter().find(|known| known.name == pair.as_str());
@@ -33,13 +34,20 @@ pub async fn until_equal(daemon: &Endpoint, pair: &PairName, json: bool) -> Resu
         if let Some(why) = copy.repair_problem {
             return failed(format!("the repair has failed: {why}"));
         }
-        if copy.state != CopyState::Differs {
+        if matches!(copy.state, CopyState::Equal | CopyState::Off) {
             progress(json, "no difference is left\n");
             return Ok(());
         }
-        let line = match copy.repairing {
-            true => "writing\n".to_owned(),
-            false => format!("written; waiting until {} have been copied and compared\n", size(copy.differing_bytes)),
+        least_differing = least_differing.min(copy.differing_bytes);
+        if copy.differing_bytes > least_differing && !copy.repairing {
+            return failed(format!("more differences were found: run `understudy repair {pair}` again"));
+        }
+        let line = match (copy.repairing, copy.state) {
+            (true, _) => "writing\n".to_owned(),
+            (false, CopyState::Differs) => {
+                format!("written; waiting until {} have been copied and compared\n", size(copy.differing_bytes))
+            }
+            (false, _) => format!("repaired so far; {} are still to be compared\n", size(copy.unchecked_bytes)),
         };
         if line != shown {
             progress(json, &line);
@@ -47,7 +55,7 @@ pub async fn until_equal(daemon: &Endpoint, pair: &PairName, json: bool) -> Resu
         }
         let limit = Duration::from_millis(targets.rpo_max_ms.unwrap_or(0)) + COMPARED_WITHIN;
         if !copy.repairing && since.elapsed() > limit {
-            return failed(format!("the copy still differs: see `understudy status {pair}`, and repeat the repair"));
+            return failed(format!("the copy is still not equal: see `understudy status {pair}`"));
         }
         sleep(POLL).await;
     }

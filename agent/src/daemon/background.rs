@@ -35,7 +35,9 @@ impl Background {
             }
             let ctx = this.resources.with_exports().await.context();
             let mut reading = None;
-            let taken = recovery_point::take(&ctx, point, &protected, (&history, &mut reading), &*this).await;
+            let mappings = this.access.inbox.mappings(this.pair).await;
+            let taken =
+                recovery_point::take(&ctx, point, &protected, (&history, &mut reading), &mappings, &*this).await;
             if let Some(reading) = reading {
                 this.access.inbox.event(Event::HistoryRead { pair: this.pair, reading }).await;
             }
@@ -81,7 +83,9 @@ impl Background {
     pub fn repair(self, images: Vec<(ImageName, Comparison)>) {
         self.spawn("repair", async move |this| {
             let mut written_bytes = 0;
-            let result = repair::run(&this.resources.context(), &images, &*this, &mut written_bytes).await;
+            let (ctx, mappings) =
+                (this.resources.with_exports().await.context(), this.access.inbox.mappings(this.pair).await);
+            let result = repair::run(&ctx, &images, &mappings, &*this, &mut written_bytes).await;
             Event::CopyRepaired {
                 pair: this.pair,
                 written_bytes,

@@ -550,6 +550,7 @@ mod tests {
             other_storage_up: false,
             silent: vec![],
             accepted_doubts: Vec::new(),
+            mappings: Vec::new(),
         };
         StepGate {
             pair: PAIR,

@@ -42,6 +42,9 @@ messages! {
     not_ready(site): "{site} is not ready to take over.", "{site} 尚未做好接管准备。";
     copy_in_doubt(image): "The copy of {image} may lack data. It is in doubt until it has been compared (docs/on-call.md).", "{image} 的副本可能缺少数据。在完成比较之前，它仍然存疑（docs/on-call.md）。";
     copy_differs(image): "The standby's copy of {image} lacks data. Production is not affected.", "备用站点的 {image} 副本缺少数据。生产环境不受影响。";
+    node_silent(site): "The node of Nexus at {site} has lost Ceph. No recovery point is taken or proven until it is back.", "{site} 上 Nexus 所在的节点已与 Ceph 断开。恢复连接之前，不会创建或证实恢复点。";
+    node_may_return(address, site): "A node at {site} that no longer runs Nexus has not unmapped the image, and may write to it as the client {address}. See docs/on-call.md, \"A client still has the image\".", "{site} 的一个节点（客户端 {address}）已不再运行 Nexus，但没有取消映射镜像，仍可能写入。参见 docs/zh-CN/on-call.md，“仍有客户端打开镜像”。";
+    copy_compared_again(site): "A node at {site} may have lost Ceph, so the copy may lack writes. All of it is being compared again.", "{site} 的一个节点可能曾与 Ceph 断开，副本可能缺少部分写入。正在重新比较整个副本。";
     copy_not_compared(site): "The copy is not fully compared with {site}.", "副本尚未与 {site} 完整比较。";
     loss_is_unknown: "The possible data loss is unknown.", "可能丢失的数据量未知。";
     loss_over_target(loss, target): "A failover may lose {loss} of data. The target is {target}.", "故障切换可能丢失 {loss}的数据，目标为 {target}。";
@@ -177,6 +180,9 @@ impl Language {
             Concern::CopyInDoubt { image } => self.copy_in_doubt(image),
             Concern::CopyDiffers { image } => self.copy_differs(image),
             Concern::CopyNotCompared => self.copy_not_compared(remote),
+            Concern::NodeSilent => self.node_silent(remote),
+            Concern::NodeMayReturn { address } => self.node_may_return(address, remote),
+            Concern::CopyComparedAgain => self.copy_compared_again(remote),
             Concern::LossUnknown => self.loss_is_unknown().into(),
             Concern::LossOverTarget { loss_ms, target_ms } => {
                 self.loss_over_target(self.length(*loss_ms), self.rounded(*target_ms))

@@ -5,7 +5,7 @@ use std::panic::AssertUnwindSafe;
 use futures::FutureExt;
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
-use understudy_core::{Event, PairId, RunId, Step};
+use understudy_core::{Event, Mapping, PairId, RunId, Step};
 
 /// How many messages may wait. Further senders wait, too: nothing is dropped.
 pub const INBOX: usize = 4096;
@@ -44,6 +44,13 @@ pub enum Incoming {
         /// The answer.
         reply: oneshot::Sender<bool>,
     },
+    /// Which mappings of the images at the other site the core remembers.
+    Mappings {
+        /// The pair.
+        pair: PairId,
+        /// The answer.
+        reply: oneshot::Sender<Vec<Mapping>>,
+    },
     /// A task beside the loop has panicked. What it reported last would stay in force, so the daemon must end.
     TaskFailed {
         /// What it did.
@@ -65,6 +72,7 @@ impl Incoming {
             Incoming::Seen { event, cancel } => (!cancel.is_cancelled()).then_some(event),
             Incoming::Note { .. }
             | Incoming::StandsBy { .. }
+            | Incoming::Mappings { .. }
             | Incoming::Process { .. }
             | Incoming::TaskFailed { .. } => None,
         }
@@ -145,6 +153,11 @@ impl Inbox {
     /// Whether the other site is the active one, and nothing is being moved or tried; no if the loop has ended.
     pub async fn stands_by(&self, pair: PairId) -> bool {
         self.ask(|reply| Incoming::StandsBy { pair, reply }).await.unwrap_or(false)
+    }
+
+    /// The mappings of the images at the other site that the core remembers.
+    pub async fn mappings(&self, pair: PairId) -> Vec<Mapping> {
+        self.ask(|reply| Incoming::Mappings { pair, reply }).await.unwrap_or_default()
     }
 
     /// Waits until everything that came in so far was judged, and what follows from it done.

@@ -118,6 +118,10 @@ pub fn sentence(record: &Record, sites: &SiteNames) -> Option<String> {
             (None, true) => format!("the mirrored image does not hold the data of Nexus at {from}"),
             (None, false) => return None,
         },
+        Record::ClientsRead { clients, .. } if clients.is_silent() => {
+            format!("the node of Nexus at {from} has lost Ceph")
+        }
+        Record::ClientsRead { .. } => return None,
         Record::RouteConfirmed { .. } => "the route points to the active site".into(),
         Record::Overruled { run, .. } => format!("run {run} ends, and nothing of it is undone"),
         Record::RouteNotSwitched { run, .. } => format!("run {run} has not switched the route, and can be undone"),

@@ -262,6 +262,9 @@ impl World {
         for object in self.objects() {
             self.a.kube.put(&object).map_err(|refusal| WorldError::Setup(refusal.message))?;
         }
+        for site in [&self.a, &self.b] {
+            site.kube.add_node(&format!("node-{}", site.side)).map_err(|refusal| WorldError::Setup(refusal.message))?;
+        }
         let class = json!({
             "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": { "name": "ceph-rdb" },
             "provisioner": "rook-ceph.rbd.csi.ceph.com", "parameters": { "clusterID": "rook-ceph", "pool": plan.pool },

@@ -48,3 +48,16 @@ fn a_volume_that_no_storage_class_of_the_site_would_know_is_reported_with_the_se
         assert!(told.starts_with(wanted), "{told}");
     }
 }
+
+#[test]
+fn a_map_option_that_keeps_the_lock_is_a_fault() {
+    for (options, is_fault) in [
+        ("exclusive", true),
+        ("krbd:queue_depth=1024,exclusive;nbd:try-netlink", true),
+        ("lock_on_read,queue_depth=1024", false),
+    ] {
+        let csi = serde_json::json!({ "volumeAttributes": { "mapOptions": options } });
+
+        assert_eq!(keeps_lock(&csi).is_some(), is_fault, "{options}");
+    }
+}

@@ -1,7 +1,7 @@
 use understudy_core::Step;
 
 use super::*;
-use crate::testing_rbd::{Site, info};
+use crate::testing_rbd::{KERNEL, Site, info};
 
 #[tokio::test]
 async fn every_image_that_is_primary_at_the_active_site_is_demoted_and_read_back() {
@@ -64,10 +64,31 @@ async fn a_lease_that_is_lost_is_our_own_fault_and_no_word_about_a() {
     site.write("rbd/data/info", &info(true, true));
     site.gate.lease_lasts(0);
 
-    let error = demote_primary(&site.context(Step::Fence), &site.settings("").rbd).await.unwrap_err();
+    let error = demote_primary(&site.context_of_both(Step::Fence, |_| {}), &site.settings("").rbd).await.unwrap_err();
 
     assert!(matches!(error, StepError::NoLease(_)), "{error}");
     assert_eq!(site.calls("rbd mirror image demote").len(), 0);
+}
+
+#[tokio::test]
+async fn an_image_that_a_kernel_has_mapped_is_not_demoted_and_the_price_of_blocklisting_is_named() {
+    let site = Site::with(&["rbd/data"]);
+    site.write("rbd/data/info", &info(true, true));
+    site.write("rbd/data/watchers", KERNEL);
+
+    let Verdict::Shown(why) = demote_at(&site).await else { panic!("not shown") };
+
+    assert!(why.contains("blocklist add 10.0.0.7:0/77") && why.contains("every other RBD volume"), "{why}");
+    assert_eq!(site.gate.permits(), 0);
+}
+
+#[tokio::test]
+async fn a_mapping_that_comes_just_before_the_demotion_keeps_it_from_being_a_fence() {
+    let site = Site::with(&["rbd/data"]);
+    site.write("rbd/data/info", &info(true, true));
+    site.break_call("mirror image demote", &format!(r#"printf '{KERNEL}' > "$dir/rbd/data/watchers""#));
+
+    assert!(matches!(demote_at(&site).await, Verdict::Shown(_)));
 }
 
 #[tokio::test]
@@ -76,5 +97,5 @@ async fn no_images_are_no_fence() {
 }
 
 async fn demote_at(site: &Site) -> Verdict {
-    demote_primary(&site.context(Step::Fence), &site.settings("").rbd).await.unwrap()
+    demote_primary(&site.context_of_both(Step::Fence, |_| {}), &site.settings("").rbd).await.unwrap()
 }

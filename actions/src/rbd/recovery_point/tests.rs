@@ -241,7 +241,9 @@ impl Sites {
         self.active
             .calls("rbd")
             .into_iter()
-            .filter(|call| !call.starts_with("rbd snap ls") && !call.starts_with("rbd image-meta get"))
+            .filter(|call| {
+                !["snap ls", "image-meta get", "info", "status"].iter().any(|read| call[4..].starts_with(read))
+            })
             .collect()
     }
 
@@ -260,7 +262,8 @@ impl Sites {
         let ctx = ReadContext::new(Arc::new(pair), SiteNames::default());
         let ctx = ReadContext { primary: Some(client), state: state.path().into(), ..ctx };
         let mut reading = None;
-        let taken = take(&ctx, RecoveryPoint { taken_ms: 2000 }, &[], (&input, &mut reading), &*self.active.gate).await;
+        let taken =
+            take(&ctx, RecoveryPoint { taken_ms: 2000 }, &[], (&input, &mut reading), &[], &*self.active.gate).await;
         (taken, reading)
     }
 }

@@ -14,7 +14,7 @@ use super::sites::{Of, ReturnSites};
 use super::{preserve, users};
 use crate::context::estimate::size;
 use crate::nexus::App;
-use crate::rbd::recovery_point;
+use crate::rbd::{clients, recovery_point};
 use crate::workload::way_back;
 use crate::{Context, StepDone, StepError};
 
@@ -57,7 +57,8 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     {
         return Err(StepError::transient(format!("the read-only mode was released at {}", sites.here.name())));
     }
-    sites.there.confirm_stopped().await?;
+    let (stopped, closed) = tokio::join!(sites.there.confirm_stopped(), clients::confirm_closed(ctx, &sites.there));
+    stopped.and(closed)?;
     preserve::clear_mark(ctx, &sites).await?;
     // The step `replicate` has it copied.
     room.snapshot(&point.to_string()).await?;

@@ -13,7 +13,7 @@ use understudy_core::{Note, Step};
 use super::preserve;
 use super::sites::{Of, ReturnSites};
 use crate::context::{json_note, under_lease};
-use crate::rbd::transfer::{Reached, Transfer};
+use crate::rbd::transfer::{Attempt, Reached, Transfer};
 use crate::rbd::{change_again, marks, snapshots};
 use crate::{Context, StepError};
 
@@ -80,6 +80,7 @@ struct Images {
     at_image: Vec<String>,
     clone: Info,
     image: Info,
+    attempt: Attempt,
 }
 
 impl Images {
@@ -87,17 +88,22 @@ impl Images {
     async fn read(ctx: &Context, sites: &ReturnSites<'_>) -> Result<Self, StepError> {
         let local = sites.here.rbd()?;
         let remote = sites.there.rbd()?;
+        let begin = async {
+            let ((), info) =
+                tokio::try_join!(sites.there.confirm_stopped(), async { Ok(remote.info(&sites.image).await?) })?;
+            let attempt = Attempt::begin(ctx, &sites.there, Image { name: &sites.image, info: &info }).await?;
+            Ok::<_, StepError>((info, attempt))
+        };
         // Side by side: over a long link each call takes a second, and uploads may be refused meanwhile.
-        let (stopped, mark, at_image, clone, image) = tokio::join!(
-            sites.there.confirm_stopped(),
+        let (begun, mark, at_image, clone) = tokio::join!(
+            begin,
             marks::read(&remote, &sites.image),
             snapshots::names(&remote, &sites.image),
-            local.info(&sites.clone),
-            remote.info(&sites.image)
+            local.info(&sites.clone)
         );
-        stopped?;
+        let (image, attempt) = begun?;
         preserve::confirm_marked(ctx, sites, mark?).await?;
-        Ok(Self { at_image: at_image?, clone: clone?, image: image? })
+        Ok(Self { at_image: at_image?, clone: clone?, image, attempt })
     }
 }
 
@@ -189,7 +195,7 @@ impl Passes {
         &mut self,
         ctx: &Context,
         sites: &ReturnSites<'_>,
-        Images { at_image, clone, image }: Images,
+        Images { at_image, clone, image, attempt }: Images,
         mut pass: Pass,
     ) -> Result<Result<u64, u64>, StepError> {
         let local = sites.here.rbd()?;
@@ -224,6 +230,7 @@ impl Passes {
             equal: equal.as_deref(),
             before: &before,
             ranges: &ranges,
+            attempt: &attempt,
         };
         // Earlier releases took the snapshot at the old site as soon as the copy was complete.
         if pass.compared.is_none() && !at_image.contains(&pass.name) {

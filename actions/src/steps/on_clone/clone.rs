@@ -184,13 +184,11 @@ async fn make(ctx: &Context, cli: &Cli<'_>, source: &ImageName, clone: &CloneRef
     let point = chosen(ctx, cli, source).await?;
     // Otherwise all data would go into the pool that is meant for metadata.
     let of_class = clone.provisioned.as_ref().and_then(|volume| volume.csi["volumeAttributes"]["dataPool"].as_str());
-    let data_pool = match of_class {
-        Some(pool) => Some(pool.to_owned()),
-        None => cli.info(source).await?.data_pool,
-    };
+    let parent = cli.info(source).await?;
+    let data_pool = of_class.or(parent.data_pool.as_deref());
     ctx.note(POINT, &point).await?;
     ctx.gate.progress(format!("cloning {source}@{point}"));
-    let call = cli.clone_snapshot(&format!("{source}@{point}"), image, data_pool.as_deref());
+    let call = cli.clone_snapshot(&format!("{source}@{point}"), &parent, image, data_pool);
     change(call, ctx.gate.permit().await?).await?;
     marks::set(cli, image, ImageMark::Prepared, &*ctx.gate).await?;
     Ok(point)

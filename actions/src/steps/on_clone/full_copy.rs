@@ -24,7 +24,7 @@ use crate::rbd::images::exists;
 use crate::rbd::mirror::Mirror;
 use crate::rbd::snapshots::DRILL;
 use crate::rbd::trash::{self, Keep};
-use crate::rbd::{claims, recovery_point};
+use crate::rbd::{beside_writer, claims, recovery_point};
 use crate::workload::deploy;
 use crate::{Context, ReadContext, StepDone, StepError};
 
@@ -166,7 +166,8 @@ async fn take_snapshots(ctx: &Context, images: &[ImageName]) -> Result<RecoveryP
     let name = name_of_snapshot(taken);
     recovery_point::sync(ctx).await?;
     for mirror in &mirrors {
-        mirror.until_room(MIRROR_STALLED).await?.send(&name).await?;
+        let send = async { mirror.until_room(MIRROR_STALLED).await?.send(&name).await };
+        beside_writer::run(&active, mirror.image, &ctx.input.mappings, send).await?;
     }
     for mirror in &mirrors {
         if !mirror.until_arrived(&name, MIRROR_STALLED).await? {
@@ -183,7 +184,9 @@ fn name_of_snapshot(taken: RecoveryPoint) -> String {
 async fn remove_snapshots(ctx: &Context, images: &[ImageName]) -> Result<(), StepError> {
     let (active, standby) = (ctx.remote(), ctx.local());
     for image in images {
-        Mirror::of(&active, &standby, image, &*ctx.gate)?.remove_copied(|name| name.starts_with(DRILL)).await?;
+        let mirror = Mirror::of(&active, &standby, image, &*ctx.gate)?;
+        beside_writer::run(&active, image, &ctx.input.mappings, mirror.remove_copied(|name| name.starts_with(DRILL)))
+            .await?;
     }
     Ok(())
 }

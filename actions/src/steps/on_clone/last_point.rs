@@ -41,7 +41,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         }
         recovery_point::send(ctx, point, &*ctx.gate).await?;
     } else {
-        recovery_point::take_last(ctx, point, &*ctx.gate).await?;
+        recovery_point::take_last(ctx, point).await?;
     }
     let mut poller = Poller::within(STALL_LIMIT);
     let mut last_position = None;

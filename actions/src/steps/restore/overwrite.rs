@@ -15,8 +15,8 @@ use understudy_core::{ImageMark, KeptSnapshot, Note, RecoveryPoint, Step};
 use super::target::{STALL_LIMIT, Target};
 use crate::context::under_lease;
 use crate::rbd::mirror::Mirror;
-use crate::rbd::transfer::{Reached, Transfer, while_reachable};
-use crate::rbd::{history, marks};
+use crate::rbd::transfer::{Attempt, Reached, Transfer, while_reachable};
+use crate::rbd::{clients, history, marks};
 use crate::{Context, StepDone, StepError};
 
 /// The note with the point that keeps what is overwritten.
@@ -65,8 +65,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 /// Returns the undo point, if this attempt has taken one. The scan comes before the mark, because it may take long: a Nexus that is
 /// started meanwhile finds an intact image.
 async fn overwrite(ctx: &Context, target: &Target<'_>, is_marked: bool) -> Result<Option<RecoveryPoint>, StepError> {
-    let Target { site, image, point, .. } = target;
+    let Target { site, image, info, point, .. } = target;
     confirm_stopped(target, is_marked).await?;
+    let attempt = Attempt::begin(ctx, site, Image { name: image, info }).await?;
     if !is_marked && ctx.input.resumed && !is_accepted(ctx, point)? {
         return Err(StepError::permanent(
             "by now the restore would undo more than was accepted: abandon this run, and run `understudy restore` again",
@@ -82,12 +83,13 @@ async fn overwrite(ctx: &Context, target: &Target<'_>, is_marked: bool) -> Resul
     if !is_marked {
         marks::set(&site.rbd()?, image, ImageMark::Overwriting, &*ctx.gate).await?;
     }
-    let mut difference = while_stopped(target, true, copy_and_compare(ctx, target, &ranges, copied)).await?;
+    let copy_from = |offset| while_stopped(target, true, copy_and_compare(ctx, target, &attempt, &ranges, offset));
+    let mut difference = copy_from(copied).await?;
     // Nexus may have changed what an earlier attempt had copied.
     if let Some(offset) = difference.filter(|offset| *offset < copied) {
-        difference = while_stopped(target, true, copy_and_compare(ctx, target, &ranges, offset)).await?;
+        difference = copy_from(offset).await?;
     }
-    let Some(offset) = difference else { return Ok(undo) };
+    let Some(offset) = difference else { return clients::confirm_closed(ctx, site).await.map(|()| undo) };
     ctx.note(COPIED, &offset).await?;
     Err(StepError::transient(format!(
         "{} at {} differs from {point} at offset {offset}, and is written again. Make sure that nothing there has it mounted",
@@ -136,6 +138,7 @@ async fn keep_intact(ctx: &Context, Target { site, image, .. }: &Target<'_>) -> 
 async fn copy_and_compare(
     ctx: &Context,
     target: &Target<'_>,
+    attempt: &Attempt,
     ranges: &[Extent],
     copied: u64,
 ) -> Result<Option<u64>, StepError> {
@@ -151,6 +154,7 @@ async fn copy_and_compare(
         equal: None,
         before: point,
         ranges,
+        attempt,
     };
     let mut cursor = transfer.start("copied".into(), copied)?;
     loop {
@@ -191,11 +195,12 @@ async fn while_stopped<T>(
     confirm_stopped(target, is_marked).await.map(|()| result)
 }
 
-async fn confirm_stopped(Target { site, .. }: &Target<'_>, is_marked: bool) -> Result<(), StepError> {
+async fn confirm_stopped(Target { site, image, .. }: &Target<'_>, is_marked: bool) -> Result<(), StepError> {
     if is_marked {
-        return site.confirm_stopped().await;
+        site.confirm_stopped().await?;
     }
-    let Some(left) = site.remaining_workload().await? else { return Ok(()) };
+    let left = if is_marked { None } else { site.remaining_workload().await? };
+    let Some(left) = left else { return clients::refuse_mapped(site, image).await };
     Err(StepError::permanent(format!(
         "Nexus at {} was started, and its image has no mark of a restore: {left}. Users may work there, so abandon this run. \
          Before another restore, suspend what creates Nexus, such as Argo CD",

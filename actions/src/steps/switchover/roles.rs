@@ -18,6 +18,7 @@ use crate::rbd::demote;
 use crate::rbd::images::with_retries;
 use crate::rbd::mirror::Mirror;
 use crate::rbd::replications::of_claims;
+use crate::rbd::{beside_writer, clients};
 use crate::{Context, Site, StepError};
 
 /// rbd-mirror keeps an image locked for a second or two after it has copied a demotion, and Ceph refuses a promotion meanwhile.
@@ -27,8 +28,9 @@ const LOCKED: Duration = Duration::from_secs(10);
 pub(super) async fn catch_up(ctx: &Context, from: &Site<'_>, to: &Site<'_>) -> Result<(), StepError> {
     let by_addons = !of_claims(from).await?.is_empty();
     for image in &ctx.input.images {
-        let taken =
-            Mirror::of(from, to, image, &*ctx.gate)?.until_room(ctx.stall_limit()).await?.mirror_snapshot().await;
+        let mirror = Mirror::of(from, to, image, &*ctx.gate)?;
+        let take = async { Ok(mirror.until_room(ctx.stall_limit()).await?.mirror_snapshot().await) };
+        let taken = beside_writer::run(from, image, &ctx.input.mappings, take).await?;
         let (source, copy) = both(from, to, image).await?;
         let (Newest::Primary(wanted), Newest::Copy { .. } | Newest::Demoted(_)) = (source, copy) else {
             let is = describe(image, (from, source), (to, copy));
@@ -70,6 +72,7 @@ pub(super) async fn demote(ctx: &Context, site: &Site<'_>) -> Result<(), StepErr
     if addons::ask(ctx, site, Role::Secondary).await? {
         return Ok(());
     }
+    clients::confirm_closed(ctx, site).await?;
     for image in &ctx.input.images {
         demote::demote(ctx, &site.rbd()?, image).await?;
     }

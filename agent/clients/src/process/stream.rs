@@ -38,7 +38,7 @@ impl Stream {
         let mut pipe = self.child.stderr.take()?.take(STDERR_BYTES);
         timeout(4 * LINGER, pipe.read_to_end(&mut stderr)).await.ok()?.ok()?;
         let status = timeout(4 * LINGER, self.child.wait()).await.ok()?.ok()?;
-        self.group.0 = None;
+        self.group.let_live();
         Some(Answer { exit: Exit::of(status), stdout: Vec::new(), stderr })
     }
 }

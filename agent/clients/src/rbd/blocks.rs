@@ -7,7 +7,7 @@ use serde::Deserialize;
 use tokio::time::timeout;
 use understudy_core::{ImageName, ObjectSet};
 
-use super::objects::Image;
+use super::objects::{IMPORT_WITHIN, Image};
 use super::{Cli, RbdError, answer};
 use crate::permit::Change;
 use crate::process::stream::Stream;
@@ -30,9 +30,6 @@ pub(super) const SCANNED_AT_ONCE: &str = "--rbd-concurrent-management-ops=128";
 
 /// `rbd export-diff` may hold so many bytes in memory, if that lets it ask many objects at once.
 const LITTLE: u64 = 512 << 20;
-
-/// For one [`Diff`].
-const IMPORT_WITHIN: Duration = Duration::from_secs(600);
 
 /// Enough to list every object of an 8 TiB image.
 const MAX_LIST: usize = 128 << 20;

@@ -1,4 +1,4 @@
-"""Checksums, rewrites and exports parts of an RBD image, and lists its changes in steps, which no program of Ceph can do.
+"""What no program of Ceph can do with an RBD image: checksums, parts of it, changes in steps, and writes that can be revoked.
 
     python3 -c PROGRAM [OPTIONS OF rbd] REQUEST
 
@@ -25,7 +25,9 @@ SECTOR = 512  # The client of Ceph 16 compares and writes no more at once.
 ABSENT_COST = 65536  # What a missing object counts as, for the rate limit.
 IN_FLIGHT = 10  # The objects that an export reads at once, as rbd does.
 SLICE = 4096  # The objects that a scan asks in one call of librbd, 128 at a time.
-XXHASH64 = 1
+BLOCKED_SECONDS = 365 * 86400  # A machine that is suspended may resume at any time.
+ATTEMPT, WRITER = b"understudy.attempt", b"understudy.writer"  # Attributes of the image's header object.
+XXHASH64, EQUALS = 1, 1
 PRIMES = (0x9E3779B185EBCA87, 0xC2B2AE3D27D4EB4F, 0x165667B19E3779F9, 0x85EBCA77C2B2AE63)
 MASK = 2**64 - 1
 Request = Dict[str, Any]
@@ -249,12 +251,15 @@ def scan(io: c.c_void_p, request: Request) -> Dict[str, Any]:
     return {"extents": as_extents(found), "next": at if at < size.value else None}
 
 
+def ask_monitor(rados: Any, cluster: c.c_void_p, command: Dict[str, Any], what: str) -> bytes:
+    words, out, length = (c.c_char_p * 1)(json.dumps(command).encode()), c.c_void_p(), c.c_size_t()
+    check(rados.rados_mon_command(cluster, words, c.c_size_t(1), b"", c.c_size_t(0), c.byref(out), c.byref(length), None, None), what)
+    return c.string_at(out, length.value)
+
+
 def has_cache_tier(rados: Any, cluster: c.c_void_p, pool: str) -> bool:
-    command = (c.c_char_p * 1)(json.dumps({"prefix": "osd pool ls", "detail": "detail", "format": "json"}).encode())
-    out, length = c.c_void_p(), c.c_size_t()
-    asked = rados.rados_mon_command(cluster, command, c.c_size_t(1), b"", c.c_size_t(0), c.byref(out), c.byref(length), None, None)
-    check(asked, "list the pools")
-    return any(one["tiers"] for one in json.loads(c.string_at(out, length.value)) if one["pool_name"] == pool)
+    pools = ask_monitor(rados, cluster, {"prefix": "osd pool ls", "detail": "detail", "format": "json"}, "list the pools")
+    return any(one["tiers"] for one in json.loads(pools) if one["pool_name"] == pool)
 
 
 def own_objects(rados: Any, data: c.c_void_p, prefix: bytes, seconds: float) -> List[int]:
@@ -323,6 +328,82 @@ def export(io: c.c_void_p, request: Request) -> None:
     rbd.rbd_close(image)
 
 
+def lock_owner(rados: Any, io: c.c_void_p, header: bytes) -> Optional[int]:
+    """The number of the client that has the image's exclusive lock."""
+    fields = [(c.create_string_buffer(BLOCK), c.c_size_t(BLOCK)) for _ in ("tag", "clients", "cookies", "addresses")]
+    arguments = [one for text, length in fields for one in (text, c.byref(length))]
+    count = check(rados.rados_list_lockers(io, header, b"rbd_lock", c.byref(c.c_int()), *arguments), "read the lock")
+    return int(fields[1][0].value.split(b".")[1]) if count else None
+
+
+def ping(rados: Any, io: c.c_void_p, header: bytes, request: Request) -> Dict[str, Any]:
+    """Which watchers answer a notification. An empty one only makes them read the header again."""
+    owner, out, length = lock_owner(rados, io, header), c.c_void_p(), c.c_size_t()
+    sent = rados.rados_notify2(io, header, b"", 0, c.c_uint64(int(1000 * request["seconds"])), c.byref(out), c.byref(length))
+    check(0 if length.value else sent, "notify the watchers")
+    reply, at = c.string_at(out, length.value), 0
+    found: Dict[str, Any] = {"answered": [], "silent": []}
+    for group, layout in ("answered", "<QQI"), ("silent", "<QQ"):
+        (count,), at = struct.unpack_from("<I", reply, at), at + 4
+        for _ in range(count):
+            client, cookie, *payload = struct.unpack_from(layout, reply, at)
+            found[group].append({"client": client, "cookie": cookie})
+            at += struct.calcsize(layout) + sum(payload)
+    return dict(found, lock_owner=owner if owner == lock_owner(rados, io, header) else None)
+
+
+def set_writer(rados: Any, io: c.c_void_p, header: bytes, attempt: bytes, address: bytes) -> None:
+    """In one operation, and only while `attempt` is the newest one."""
+    rados.rados_create_write_op.restype = c.c_void_p
+    op = c.c_void_p(rados.rados_create_write_op())
+    rados.rados_write_op_cmpxattr(op, ATTEMPT, c.c_uint8(EQUALS), attempt, c.c_size_t(len(attempt)))
+    rados.rados_write_op_setxattr(op, WRITER, address, c.c_size_t(len(address)))
+    check(rados.rados_write_op_operate(op, io, header, None, 0), "write for an attempt that may have been replaced")
+
+
+def begin(rados: Any, cluster: c.c_void_p, io: c.c_void_p, header: bytes, request: Request) -> Optional[str]:
+    """Ends all earlier attempts to write. A writer that has not begun is refused from now on, and one that has is blocklisted."""
+    attempt, buffer = request["attempt"].encode(), c.create_string_buffer(BLOCK)
+    check(rados.rados_setxattr(io, header, ATTEMPT, attempt, c.c_size_t(len(attempt))), "begin an attempt")
+    read = rados.rados_getxattr(io, header, WRITER, buffer, c.c_size_t(BLOCK))
+    if read == -errno.ENODATA or not check(read, "read the last writer"):
+        return None
+    address = buffer.value.decode()
+    command = {"prefix": "osd blocklist", "blocklistop": "add", "addr": address, "expire": float(BLOCKED_SECONDS)}
+    ask_monitor(rados, cluster, command, "blocklist the earlier writer " + address)
+    check(rados.rados_wait_for_latest_osdmap(cluster), "read the blocklist")
+    set_writer(rados, io, header, attempt, b"")
+    return address
+
+
+def write(rados: Any, cluster: c.c_void_p, io: c.c_void_p, header: bytes, request: Request) -> None:
+    """Does what `rbd import-diff` would with the standard input, after it has left its address for the next `begin`."""
+    data, at, pieces = sys.stdin.buffer.read(), len(b"rbd diff v1\n"), []
+    while data[at:at + 1] == b"w" and len(data) > at + 17:
+        offset, length = struct.unpack_from("<QQ", data, at + 1)
+        pieces.append((offset, at + 17, length))
+        at += 17 + length
+    if data[at:] != b"e":
+        raise CephError(errno.EPIPE, "read all of the input")
+    rbd, image, own, attempt = c.CDLL("librbd.so.1"), c.c_void_p(), c.c_char_p(), request["attempt"].encode()
+    check(rados.rados_getaddrs(cluster, c.byref(own)), "read our address")
+    set_writer(rados, io, header, attempt, own.value or b"")
+    check(rbd.rbd_open_by_id(io, request["id"].encode(), c.byref(image), None), "open the image")
+
+    def of_piece(piece: Tuple[int, int, int]) -> None:
+        offset, start, length = piece
+        written = rbd.rbd_write(image, c.c_uint64(offset), c.c_size_t(length), data[start:start + length])
+        check(written if written < 0 or written == length else -errno.ERANGE, "write the image")
+
+    try:
+        with ThreadPoolExecutor(4 * IN_FLIGHT) as threads:
+            list(threads.map(of_piece, pieces))
+        check(rbd.rbd_flush(image), "flush the image")
+    finally:
+        rbd.rbd_close(image)
+    set_writer(rados, io, header, attempt, b"")
+
+
 def main() -> None:
     request = json.loads(sys.argv[-1])
     rados = c.CDLL("librados.so.2")
@@ -336,6 +417,12 @@ def main() -> None:
         data = open_pool(rados, cluster, data_pool, request["namespace"])
         if request["op"] == "rewrite":
             json.dump(rewrite(io, request), sys.stdout)
+        elif request["op"] == "ping":
+            json.dump(ping(rados, io, header, request), sys.stdout)
+        elif request["op"] == "begin":
+            json.dump(begin(rados, cluster, io, header, request), sys.stdout)
+        elif request["op"] == "write":
+            write(rados, cluster, io, header, request)
         elif request["op"] == "export":
             export(io, request)
         elif request["op"] == "scan":

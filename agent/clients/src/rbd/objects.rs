@@ -1,5 +1,5 @@
-//! Checksums of the objects of an image, computed by the OSDs; writing objects again beside a running client; reading ranges; and
-//! listing changes in steps.
+//! Checksums of the objects of an image, computed by the OSDs; writing objects again beside a running client; reading ranges; listing
+//! changes in steps; asking the clients of an image whether they answer; and writes that a later attempt revokes.
 //!
 //! No program of Ceph can do these. So `objects.py` calls Ceph's libraries, in place of `rbd` in the same command line: on this
 //! machine or in a toolbox. Start reading at [`Cli::checksums`].
@@ -13,10 +13,12 @@ use understudy_core::ImageName;
 use super::{Cli, RbdError, answer, owned, pool_of, position_of_rbd};
 use crate::permit::Change;
 use crate::process::Call;
-use crate::rbd_diff::Extent;
-use crate::rbd_output::{Info, parse};
+use crate::rbd_diff::{Diff, Extent};
+use crate::rbd_output::{Info, Watcher, parse};
 
 const PROGRAM: &str = include_str!("objects.py");
+/// For one [`Diff`].
+pub(super) const IMPORT_WITHIN: Duration = Duration::from_secs(600);
 /// For calls without a limit of their rate.
 const UNPACED: Pace = Pace { time: Duration::ZERO, bytes_per_second: 0 };
 
@@ -63,6 +65,16 @@ impl Rewritten {
     }
 }
 
+/// What the clients of an image have done with a notification.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+pub struct Ping {
+    pub answered: Vec<Watcher>,
+    /// They have a watch, and have not answered in time.
+    pub silent: Vec<Watcher>,
+    /// The number of the client that had the image's lock all the time.
+    pub lock_owner: Option<u64>,
+}
+
 #[derive(Serialize)]
 struct Request<'a> {
     op: &'static str,
@@ -81,6 +93,8 @@ struct Request<'a> {
     ranges: &'a [(u64, u64)],
     seconds: f64,
     bytes_per_second: u64,
+    /// For a write: the name of the attempt that it belongs to.
+    attempt: Option<&'a str>,
     /// For each operation, in seconds.
     timeout: u64,
 }
@@ -111,7 +125,34 @@ impl Cli<'_> {
 
     /// Writes the first of the byte `ranges` again, each piece only if it still has the bytes that were read. Safe to repeat.
     pub fn rewrite(&self, image: Image<'_>, ranges: &[(u64, u64)], pace: Pace) -> Change {
-        Change(self.python_call(image, &self.request("rewrite", image, ranges, pace)))
+        let cli = self.patient();
+        Change(cli.python_call(image, &cli.request("rewrite", image, ranges, pace)))
+    }
+
+    /// Notifies the clients of an image, and waits for their answers `within` this time. It takes no lock and changes nothing.
+    pub async fn ping(&self, image: Image<'_>, within: Duration) -> Result<Ping, RbdError> {
+        let request = self.request("ping", image, &[], Pace { time: within, ..UNPACED });
+        Ok(parse("python3", &answer(self.python_call(image, &request)).await?.stdout)?)
+    }
+
+    /// Makes `attempt` the only one whose writes can land, whichever machine has sent the others. A writer of an earlier one that has not
+    /// ended is blocklisted.
+    pub fn begin_attempt(&self, image: Image<'_>, attempt: &str) -> Change {
+        let cli = self.patient();
+        Change(cli.python_call(image, &Request { attempt: Some(attempt), ..cli.request("begin", image, &[], UNPACED) }))
+    }
+
+    /// Whether `rados` shows that an attempt was ever begun on the image.
+    pub async fn has_attempt(&self, image: Image<'_>) -> bool {
+        let header = format!("rbd_header.{}", image.info.id);
+        answer(self.rados_call(image.name, &["getxattr", &header, "understudy.attempt"])).await.is_ok()
+    }
+
+    /// Like [`Cli::write`], but only until another attempt begins.
+    pub fn write_in_attempt(&self, image: Image<'_>, attempt: &str, diff: Diff) -> Change {
+        let cli = self.patient();
+        let request = Request { attempt: Some(attempt), ..cli.request("write", image, &[], UNPACED) };
+        Change(Call { stdin: diff.finish(), within: IMPORT_WITHIN, ..cli.python_call(image, &request) })
     }
 
     /// Prints a diff with the bytes of `ranges`, or only those that have changed since the snapshot `since`.
@@ -163,6 +204,7 @@ impl Cli<'_> {
             ranges,
             seconds: pace.time.as_secs_f64(),
             bytes_per_second: pace.bytes_per_second,
+            attempt: None,
             timeout: self.own_limit(),
         }
     }

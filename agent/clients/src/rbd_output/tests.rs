@@ -148,7 +148,15 @@ fn watchers_are_read_with_their_client_number() {
         watchers(br#"{"watchers":[{"address":"127.0.0.1:0/1129307501","client":4128,"cookie":94317116641664}]}"#)
             .unwrap();
 
-    assert_eq!(watchers, [Watcher { address: "127.0.0.1:0/1129307501".into(), client: 4128 }]);
+    assert_eq!(
+        watchers,
+        [Watcher { address: "127.0.0.1:0/1129307501".into(), client: 4128, cookie: 94_317_116_641_664 }]
+    );
+    // Recorded from Linux 6.1.
+    assert!(
+        !watchers[0].is_kernel() && Watcher { cookie: 18_446_462_598_732_840_961, ..watchers[0].clone() }.is_kernel()
+    );
+    assert_eq!(watching_clients(b"watcher=198.19.7.2:0/3740483100 client.4153 cookie=93979810543104\n"), [4153]);
 }
 
 #[test]

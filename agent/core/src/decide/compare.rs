@@ -29,7 +29,7 @@ impl PairContext<'_> {
             return;
         }
         let awaits_point = self.rules.plan.clone.is_some() && point.is_none() && self.watch.points.problem.is_none();
-        if awaits_point || !self.may_compare() {
+        if awaits_point || self.durable.clients.absence.is_some() || !self.may_compare() {
             return;
         }
         let images = self.rules.images.iter().map(|image| (image.clone(), self.known_comparison(image))).collect();
@@ -37,7 +37,8 @@ impl PairContext<'_> {
         state.under_way = true;
         state.requested = point;
         state.point = point;
-        self.out.push(Command::CompareCopy { pair: self.id, input: Box::new(CompareInput { point, images, policy }) });
+        let input = CompareInput { point, images, policy, clients: self.durable.clients.clone() };
+        self.out.push(Command::CompareCopy { pair: self.id, input: Box::new(input) });
     }
 
     pub(super) fn may_compare(&self) -> bool {

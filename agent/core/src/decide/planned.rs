@@ -115,10 +115,15 @@ fn refuse_by_sites(pair: &PairContext<'_>, kind: RunKind) -> Result<(), Refusal>
     if let Some(why) = obstacle.or_else(|| pair.why_clone_is_in_the_way().filter(|_| needs_names)) {
         return Err(Refusal::new(why));
     }
-    if let Some(image) = pair.differing_images().next().filter(|_| kind.is_switchover()) {
+    if let Some(why) = pair.why_copy_is_suspect().filter(|_| kind.is_switchover()) {
+        return Err(Refusal::new(why));
+    }
+    // Its steps would find that only after they have stopped Nexus.
+    let stops_nexus = kind.is_switchover() || kind == RunKind::Restore;
+    if let Some(mapping) = pair.durable.clients.second_mapping().filter(|_| stops_nexus) {
         return Err(Refusal::new(format!(
-            "the copy of {image} lacks data: run `understudy repair {}` first",
-            pair.rules.name
+            "the client {} may still write to {}: see docs/on-call.md, \"A client still has the image\"",
+            mapping.address, mapping.image
         )));
     }
     let is_routed_there = pair.sites().is_some_and(|sites| sites.route == Routed::There);

@@ -25,6 +25,7 @@ impl PairContext<'_> {
             || !self.durable.open_run().is_none_or(leaves_image_alone)
             || !self.is_storage_up()
             || self.unprotected_volume().is_some()
+            || self.durable.clients.absence.is_some()
         {
             return;
         }

@@ -12,6 +12,9 @@ use crate::model::{
 };
 use crate::run::RunState;
 
+/// In this time a watch can expire, be renewed, and end with its pod. Readings come every 20 s.
+const CLIENTS_MISSED_AFTER: Duration = Duration::from_secs(60);
+
 impl PairContext<'_> {
     /// Applies a reading that began at `started_ms`.
     pub(crate) fn read_sites(&mut self, memory: &mut RunState, started_ms: u64, sites: &SitesReading) {
@@ -23,6 +26,8 @@ impl PairContext<'_> {
         let both_serve = sites.can_serve(Site::Local) == Some(true) && sites.can_serve(Site::Remote) == Some(true);
         readings.with_two_writers = if both_serve { readings.with_two_writers.saturating_add(1) } else { 0 };
         readings.newest = Some((started_ms, sites.clone()));
+        let clients_ms = readings.clients_ms;
+        readings.clients_ms = sites.clients.as_ref().map(|_| started_ms).or(clients_ms);
         if !self.leads() {
             return;
         }
@@ -31,6 +36,9 @@ impl PairContext<'_> {
             self.overrule_run(memory, BY_OUTAGE, why);
         }
         self.record_volumes(sites);
+        let has_missed_readings = clients_ms.is_none_or(|at_ms| self.now.since(at_ms) > CLIENTS_MISSED_AFTER);
+        // A run that stops Nexus explains why its watch has gone.
+        self.record_clients(sites, has_missed_readings && !self.is_run_moving_users());
         if adopts {
             self.adopt_clone();
         } else {
@@ -43,6 +51,28 @@ impl PairContext<'_> {
         let volumes = self.durable.volumes.updated(sites);
         if volumes != self.durable.volumes {
             self.journal(Record::VolumesRead { pair: self.name(), volumes });
+        }
+    }
+
+    /// Journals the clients of the images if they have changed, and reports the end of a gap.
+    fn record_clients(&mut self, sites: &SitesReading, has_missed_readings: bool) {
+        let known = &self.durable.clients;
+        let updated =
+            sites.clients.as_ref().map(|reading| known.updated(reading, self.now.wall_ms, has_missed_readings));
+        let Some(clients) = updated.filter(|clients| clients != known) else { return };
+        let has_gap_ended = clients.gap_wall_ms != known.gap_wall_ms;
+        self.journal(Record::ClientsRead { pair: self.name(), clients });
+        if has_gap_ended && self.durable.role == Role::AtRemote {
+            let (here, there) = (self.site(Site::Local), self.site(Site::Remote));
+            let message = match self.rules.plan.compare {
+                Some(_) => format!(
+                    "A node at {there} may have lost Ceph, so the copy at {here} may lack writes. All of it is compared again"
+                ),
+                None => format!(
+                    "A node at {there} may have lost Ceph, so the copy at {here} may lack writes. Set `compare.enabled: true` to find them"
+                ),
+            };
+            self.page(PageKind::Warning, message);
         }
     }
 

@@ -15,13 +15,15 @@ impl PairContext<'_> {
         let bytes = |objects: fn(&Comparison) -> u64| {
             all().flatten().fold(0, |sum: u64, one| sum.saturating_add(objects(one).saturating_mul(one.object_bytes)))
         };
-        let whole_wall_ms = all().map(|one| one?.whole_wall_ms).min().flatten();
+        let clients = &self.durable.clients;
+        let is_outdated = all().flatten().any(|one| one.is_before_gap(clients));
+        let whole_wall_ms = all().map(|one| one?.whole_wall_ms).min().flatten().filter(|_| !is_outdated);
         let proven = self.proven_point();
-        let has_gap = whole_wall_ms.is_none() || proven.is_none() && bytes(|one| one.unchecked.len()) > 0;
+        let is_partial = whole_wall_ms.is_none() || proven.is_none() && bytes(|one| one.unchecked.len()) > 0;
         let state = match self.rules.plan.compare {
             _ if self.differing_images().next().is_some() => CopyState::Differs,
             None => CopyState::Off,
-            Some(policy) if has_gap || all().flatten().any(|one| one.is_overdue(policy, self.now.wall_ms)) => {
+            Some(policy) if is_partial || all().flatten().any(|one| one.is_overdue(policy, self.now.wall_ms)) => {
                 CopyState::Incomplete
             }
             Some(_) => CopyState::Equal,
@@ -33,7 +35,7 @@ impl PairContext<'_> {
             at_wall_ms: all().map(|one| Some(one?.at_wall_ms)).min().flatten(),
             whole_wall_ms,
             total_bytes: bytes(|one| one.objects),
-            unchecked_bytes: bytes(|one| one.unchecked.len()),
+            unchecked_bytes: if is_outdated { bytes(|one| one.objects) } else { bytes(|one| one.unchecked.len()) },
             differing_bytes: bytes(|one| one.differing.len()),
             point: self.comparison_of_points().and_then(|one| one.point),
             proven,

@@ -3,7 +3,7 @@
 //! Start reading at [`PairContext::preference`].
 
 use super::context::PairContext;
-use crate::model::{Comparison, ImageName, Preference, RecoveryPoint, millis};
+use crate::model::{Comparison, ImageName, Mode, Preference, RecoveryPoint, millis};
 
 /// A proven point is preferred to a newer one that is not compared yet, if it costs no more than so many periods.
 const MAX_PERIODS_OLDER: u32 = 3;
@@ -12,6 +12,24 @@ impl PairContext<'_> {
     /// The images whose copy is known to lack data. Switching the comparison off does not clear that.
     pub fn differing_images(&self) -> impl Iterator<Item = &ImageName> {
         self.rules.images.iter().filter(|image| self.durable.differs(image))
+    }
+
+    /// Whether the copy is being compared again, because a node may have lost Ceph.
+    pub(crate) fn is_comparison_repeated(&self) -> bool {
+        let mut known = self.rules.images.iter().filter_map(|image| self.durable.comparisons.get(image));
+        self.rules.plan.compare.is_some()
+            && self.rules.mode != Mode::Observe
+            && known.any(|one| one.is_repeated(&self.durable.clients))
+    }
+
+    /// Why a switchover, which promises to lose nothing, must not use the copy.
+    pub(crate) fn why_copy_is_suspect(&self) -> Option<String> {
+        if let Some(image) = self.differing_images().next() {
+            return Some(format!("the copy of {image} lacks data: run `understudy repair {}` first", self.rules.name));
+        }
+        (self.is_comparison_repeated() || self.durable.clients.is_silent()).then(|| {
+            "a node may have lost Ceph, so the copy may lack writes: wait until `understudy status` shows it as compared again".into()
+        })
     }
 
     /// The recovery points that the comparison needs, and the proven one.

@@ -127,6 +127,9 @@ pub(crate) struct SiteReadings {
     pub run_ended_ms: u64,
     /// How many in a row have found that both sites take writes.
     pub with_two_writers: u32,
+    /// When the last reading began that has shown the clients of the images, in milliseconds of `Now::boot_ms`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clients_ms: Option<u64>,
 }
 
 /// What the standing fence remembers until the next restart (X7). Times are in milliseconds of `Now::boot_ms`.

@@ -2,12 +2,13 @@
 //!
 //! A comparison works in rounds of limited length, and each round is journaled. An object is *unchecked* from the moment at which it
 //! changes until a round has compared it. A recovery point is *proven* when no object is unchecked and none differs. Besides, a *pass*
-//! goes through the whole image again and again. Start reading at [`Comparison::begin_round`].
+//! goes through the whole image again and again. After a *gap*, in which a node had lost Ceph, every object is unchecked. Start reading at [`Comparison::begin_round`].
 
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::clients::Clients;
 use super::names::ImageName;
 use super::object_set::ObjectSet;
 use super::recovery::RecoveryPoint;
@@ -69,6 +70,18 @@ pub struct Comparison {
     /// Every object was compared since then; none = not yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub whole_wall_ms: Option<i64>,
+    /// The last gap after which it has started over (X11).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gap: Option<Gap>,
+}
+
+/// A time in which writes may have escaped every diff.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Gap {
+    /// As [`Clients::gap_wall_ms`].
+    pub wall_ms: i64,
+    /// The newest snapshot at the active site after it. An older one need not show the damage.
+    pub snapshot: u64,
 }
 
 /// The two snapshots that a round reads.
@@ -122,6 +135,7 @@ impl Comparison {
                 unchecked: (0..objects).into(),
                 differing: known.map(|known| known.differing.clone()).unwrap_or_default(),
                 proven: known.and_then(|known| known.proven),
+                gap: known.and_then(|known| known.gap),
                 pass_wall_ms: now_wall_ms,
                 ..Comparison::default()
             },
@@ -134,6 +148,25 @@ impl Comparison {
         let next = Comparison { image_id, objects, object_bytes, point, at_wall_ms: now_wall_ms, ..next };
         let pass_until = next.pass_until(policy);
         Round { next, changed, pass_until }
+    }
+
+    /// Whether there was a gap since it has last started over.
+    #[must_use]
+    pub fn is_before_gap(&self, clients: &Clients) -> bool {
+        clients.gap_wall_ms.is_some_and(|wall_ms| self.gap.is_none_or(|gap| gap.wall_ms != wall_ms))
+    }
+
+    /// Starts over after `gap`. The proven point stays: it was taken before the gap, so no late write has changed it.
+    #[must_use]
+    pub fn after_gap(&self, gap: Gap, now_wall_ms: i64) -> Self {
+        let unchecked = (0..self.objects).into();
+        Self { gap: Some(gap), unchecked, cursor: 0, pass_wall_ms: now_wall_ms, whole_wall_ms: None, ..self.clone() }
+    }
+
+    /// Whether a gap is the reason why not all of the image is compared.
+    #[must_use]
+    pub fn is_repeated(&self, clients: &Clients) -> bool {
+        self.is_before_gap(clients) || self.gap.is_some() && self.whole_wall_ms.is_none()
     }
 
     /// Where the pass should have been when the last round began.
@@ -237,6 +270,8 @@ pub struct CompareInput {
     pub images: Vec<(ImageName, Option<Comparison>)>,
     /// The settings.
     pub policy: ComparePolicy,
+    /// The clients of the images at the active site.
+    pub clients: Clients,
 }
 
 /// How a round has ended for one image.

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::alert::Alert;
 use super::approval::Request;
+use super::clients::Clients;
 use super::comparison::Comparison;
 use super::copies::Interrupted;
 use super::drills::Drills;
@@ -73,6 +74,9 @@ pub struct DurablePair {
     /// Where the claims led at the last reading. What a run may have changed is unknown until the next one.
     #[serde(default, skip_serializing_if = "Volumes::is_unknown")]
     pub volumes: Volumes,
+    /// The clients of the images at the other site (X11).
+    #[serde(default, skip_serializing_if = "Clients::is_empty")]
+    pub clients: Clients,
     /// An operator declined a failover since the active site was last healthy: the next one needs approval too (S2).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub denied: bool,

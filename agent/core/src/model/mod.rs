@@ -4,6 +4,7 @@
 
 mod alert;
 mod approval;
+mod clients;
 mod comparison;
 mod copies;
 mod doubt;
@@ -47,6 +48,7 @@ mod witness;
 
 pub use alert::*;
 pub use approval::*;
+pub use clients::*;
 pub use comparison::*;
 pub use copies::*;
 pub use doubt::*;

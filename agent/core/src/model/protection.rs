@@ -197,6 +197,15 @@ pub enum Concern {
     },
     /// Some of the copy was never compared with the active site, or not within `compare.within`.
     CopyNotCompared,
+    /// The node of Nexus at the active site has lost Ceph.
+    NodeSilent,
+    /// A node at the active site that no longer runs Nexus has not unmapped the image, and may write to it.
+    NodeMayReturn {
+        /// Its client in Ceph.
+        address: String,
+    },
+    /// A node may have lost Ceph, and not all of the copy was compared since.
+    CopyComparedAgain,
     /// The possible loss of a failover is unknown.
     LossUnknown,
     /// A failover may lose more than `rpo_max`.
@@ -266,6 +275,9 @@ impl Concern {
             | Self::CopyInDoubt { .. }
             | Self::CopyDiffers { .. }
             | Self::CopyNotCompared
+            | Self::NodeSilent
+            | Self::NodeMayReturn { .. }
+            | Self::CopyComparedAgain
             | Self::LossUnknown
             | Self::LossOverTarget { .. }
             | Self::PaceOverTarget { .. }
@@ -309,6 +321,9 @@ impl Concern {
             | Self::ObserveOnly
             | Self::CopyInDoubt { .. }
             | Self::CopyNotCompared
+            | Self::NodeSilent
+            | Self::NodeMayReturn { .. }
+            | Self::CopyComparedAgain
             | Self::RouteMismatch
             | Self::NotDrillable => return None,
         };

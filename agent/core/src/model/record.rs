@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::alert::{Alert, AlertKind};
 use super::approval::{Answer, Consent, Request};
+use super::clients::Clients;
 use super::comparison::Comparison;
 use super::doubt::Doubt;
 use super::durable::{DurablePair, PlannedSwitchover};
@@ -402,6 +403,13 @@ pub enum Record {
         /// What is known now.
         volumes: Volumes,
     },
+    /// A reading has found other clients of the images at the other site than the one before it (X11).
+    ClientsRead {
+        /// The pair.
+        pair: PairName,
+        /// What is known now.
+        clients: Clients,
+    },
     /// The route points to the active site, after its switch was skipped or an operator declared that site active.
     RouteConfirmed {
         /// The pair.
@@ -763,6 +771,7 @@ impl Record {
             | Record::RoleChanged { pair, .. }
             | Record::RouteFollowed { pair, .. }
             | Record::VolumesRead { pair, .. }
+            | Record::ClientsRead { pair, .. }
             | Record::RouteConfirmed { pair }
             | Record::Overruled { pair, .. }
             | Record::RouteNotSwitched { pair, .. }

@@ -175,6 +175,7 @@ impl DurablePair {
                 self.volumes.clone_from(volumes);
                 self.at_home &= volumes.local.served_clone().is_none();
             }
+            Record::ClientsRead { clients, .. } => self.clients.clone_from(clients),
             Record::RouteConfirmed { .. } => self.route_skipped = false,
             Record::Declared { role, unused_clone, .. } => self.declare(role, unused_clone.as_ref()),
             Record::LeaseTakenOver { epoch, .. } => {

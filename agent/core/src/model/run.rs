@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::approval::Consent;
+use super::clients::Mapping;
 use super::comparison::{CopyStatus, Preference};
 use super::doubt::{AcceptedDoubt, DataFault, Doubt};
 use super::evidence::Evidence;
@@ -570,4 +571,7 @@ pub struct StepInput {
     /// The names of the doubts that operators have accepted.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub accepted_doubts: Vec<String>,
+    /// The mappings of the images at the other site that were not seen to be removed (X11).
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub mappings: Vec<Mapping>,
 }

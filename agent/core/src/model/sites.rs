@@ -5,6 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::clients::ClientsReading;
 use super::fence::{Routed, Writes};
 use super::names::{ImageName, RunId};
 use super::reading::Site;
@@ -21,6 +22,9 @@ pub struct SitesReading {
     pub route: Routed,
     /// Whether every target of the route can be read, has answered, and agrees.
     pub is_route_unanimous: bool,
+    /// The clients of the images at the other site, if its Ceph has answered.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clients: Option<ClientsReading>,
 }
 
 impl SitesReading {

@@ -91,6 +91,7 @@ impl PairContext<'_> {
             start_before_ms: None,
             other_storage_up: self.remote_storage_is_up(&run.authority),
             silent: Vec::new(),
+            mappings: self.durable.clients.known_mappings().cloned().collect(),
             accepted_doubts: run.accepted_doubts.iter().map(|accepted| accepted.doubt.name.clone()).collect(),
         }
     }

@@ -17,10 +17,7 @@ impl RunState {
         let forbidden = || {
             run.fatal_failure().or_else(|| pair.forbidding_sign_of_life(run)).or_else(|| excess_loss(run, run.bound))
         };
-        let damaged = || {
-            let image = pair.differing_images().next().filter(|_| run.kind.is_switchover())?;
-            Some(format!("the copy of {image} lacks data: run `understudy repair {}` first", pair.name()))
-        };
+        let damaged = || pair.why_copy_is_suspect().filter(|_| run.kind.is_switchover());
         if let Some(why) = observes.or_else(forbidden).or_else(damaged) {
             self.stop(pair, &why);
         }

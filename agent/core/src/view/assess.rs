@@ -187,6 +187,7 @@ fn risks(pair: &PairContext<'_>, observed: Observed) -> Vec<Concern> {
         (is_unsure && !self_check_fails, Concern::ProbesNotUp),
         (pair.rules.mode == Mode::Observe, Concern::ObserveOnly),
         (pair.durable.pause.is_some(), Concern::Paused),
+        (pair.durable.clients.is_silent(), Concern::NodeSilent),
         (!findings.is_empty(), Concern::NotReady { findings }),
         (
             pair.durable.alerts.iter().any(|alert| alert.is_about(AlertKind::StaleCopy, "points")),
@@ -196,13 +197,16 @@ fn risks(pair: &PairContext<'_>, observed: Observed) -> Vec<Concern> {
     ];
     let mut reasons: Vec<Concern> = flags.into_iter().filter_map(|(holds, reason)| holds.then_some(reason)).collect();
     reasons.extend(stuck_cleanup(pair));
+    let second = pair.durable.clients.second_mapping();
+    reasons.extend(second.map(|mapping| Concern::NodeMayReturn { address: mapping.address.clone() }));
     reasons.extend(pair.differing_images().map(|image| Concern::CopyDiffers { image: image.clone() }));
     reasons.extend(copies_in_doubt.into_iter().map(|image| Concern::CopyInDoubt { image }));
     reasons.extend(missed_rpo(pair, loss));
     reasons.extend(missed_rto(pair));
     reasons.extend(missing_drill(pair));
     let is_failing = pair.durable.alerts.iter().any(|alert| alert.is_about(AlertKind::StaleCopy, NOT_COMPARED));
-    reasons.extend((is_failing || pair.is_copy_unproven()).then_some(Concern::CopyNotCompared));
+    let why = if pair.is_comparison_repeated() { Concern::CopyComparedAgain } else { Concern::CopyNotCompared };
+    reasons.extend((is_failing || pair.is_copy_unproven()).then_some(why));
     reasons
 }
 

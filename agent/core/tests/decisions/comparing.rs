@@ -26,6 +26,40 @@ fn a_pair_is_at_risk_until_its_whole_copy_is_compared_and_a_restart_forgets_noth
 }
 
 #[test]
+fn after_a_node_has_lost_ceph_the_pair_is_at_risk_until_all_of_the_copy_is_compared_again() {
+    let mut world = proven();
+    let before = world.point;
+    let read = |world: &mut World, is_silent| {
+        let sites =
+            SitesReading { clients: Some(ClientsReading { is_silent, ..Default::default() }), ..Default::default() };
+        world.event(Event::SitesRead {
+            pair: PAIR,
+            started_ms: world.now.boot_ms,
+            sites: Box::new(sites),
+            ttl_s: None,
+        });
+        world.run(2);
+    };
+
+    read(&mut world, true);
+    world.run(25);
+    read(&mut world, true);
+    assert!(has(&world, &Concern::NodeSilent));
+    read(&mut world, false);
+    world.restart();
+    next_point(&mut world);
+    assert!(has(&world, &Concern::CopyComparedAgain) && !has(&world, &Concern::NodeSilent));
+
+    end_round(&mut world, OBJECTS - 1, &[]);
+    assert!(has(&world, &Concern::CopyComparedAgain));
+    assert_eq!((copy(&world).state, copy(&world).proven), (CopyState::Incomplete, before));
+
+    end_round(&mut world, 2, &[]);
+    assert_eq!((copy(&world).state, copy(&world).proven), (CopyState::Equal, world.point));
+    assert!(!has(&world, &Concern::CopyComparedAgain));
+}
+
+#[test]
 fn a_difference_is_an_alert_and_ends_protected_until_a_later_point_is_equal() {
     let mut world = damaged();
 
@@ -219,13 +253,21 @@ fn ordered(world: &World) -> CompareInput {
     });
     // `World::healthy` forgets what was sent.
     let policy = world.policy.pairs[0].plan.compare.unwrap();
-    input.unwrap_or(CompareInput { point: None, images: vec![("rbd/data".into(), None)], policy })
+    input.unwrap_or(CompareInput {
+        point: None,
+        images: vec![("rbd/data".into(), None)],
+        policy,
+        clients: Default::default(),
+    })
 }
 
 /// Ends the round after it has read `count` objects. Object 7 changes with each point.
 fn end_round(world: &mut World, count: u64, differing: &[u64]) {
-    let CompareInput { point, mut images, policy } = ordered(world);
-    let (image, known) = images.remove(0);
+    let CompareInput { point, mut images, policy, clients } = ordered(world);
+    let (image, mut known) = images.remove(0);
+    if let Some(known) = known.as_mut().filter(|known| known.is_before_gap(&clients)) {
+        *known = known.after_gap(Gap { wall_ms: clients.gap_wall_ms.unwrap(), snapshot: 0 }, world.now.wall_ms);
+    }
     let of =
         Compared { image_id: "1083".into(), objects: OBJECTS, object_bytes: 4 << 20, snapshot: world.newest, point };
     let is_new = known.as_ref().is_some_and(|known| known.point != point);

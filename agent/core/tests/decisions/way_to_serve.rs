@@ -228,6 +228,7 @@ fn read(world: &mut World, volume: VolumeState) {
         remote: SiteReading { volume, nexus: Writes::NoAnswer },
         route: Routed::There,
         is_route_unanimous: true,
+        clients: Default::default(),
     };
     world.event(Event::SitesRead { pair: PAIR, started_ms: world.now.boot_ms, sites: Box::new(sites), ttl_s: None });
 }

@@ -35,8 +35,9 @@ pub fn watch(
 async fn watch_sites(pair: PairId, every: Duration, resources: PairResources, inbox: Inbox) {
     loop {
         let ctx = resources.with_exports().await.context();
+        let known = inbox.mappings(pair).await;
         let started_ms = clock::now().boot_ms;
-        let (sites, ttl) = Box::pin(sites::read(&ctx)).await;
+        let (sites, ttl) = Box::pin(sites::read(&ctx, &known)).await;
         let ttl_s = ttl.map(|ttl| ttl.as_secs());
         inbox.event(Event::SitesRead { pair, started_ms, sites: Box::new(sites), ttl_s }).await;
         tokio::time::sleep(every).await;

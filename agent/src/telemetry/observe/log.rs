@@ -94,6 +94,10 @@ pub fn line(record: &Record, sites: &SiteNames) {
         Record::VolumesRead { volumes, .. } => {
             info!(pair, local = ?volumes.local, remote = ?volumes.remote, "volumes read")
         }
+        Record::ClientsRead { clients, .. } => {
+            let (open, vanished) = (clients.open.len(), clients.vanished.len());
+            info!(pair, open, vanished, silent = clients.is_silent(), "clients of the images read")
+        }
         Record::RouteConfirmed { .. } => info!(pair, "the route points to the active site"),
         Record::Overruled { run, .. } => warn!(pair, %run, "the run ends, and nothing of it is undone"),
         Record::RouteNotSwitched { run, .. } => info!(pair, %run, "the return has not switched the route"),

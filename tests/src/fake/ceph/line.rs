@@ -22,7 +22,8 @@ const FLAGS: [&str; 12] = [
     "debug",
 ];
 /// Options with a value. Like the real programs, the fake rejects options that are in neither list.
-const VALUES: [&str; 29] = [
+const VALUES: [&str; 30] = [
+    "image-feature",
     "expires-at",
     "from-snap",
     "rbd-concurrent-management-ops",

@@ -384,7 +384,8 @@ impl Ceph {
         if image.mirrored && !image.primary() {
             return Err(MountError::NotPrimary(name.to_owned()));
         }
-        image.workloads = vec![Watcher { address, client, cookie: 1 }];
+        // As the kernel numbers its watches.
+        image.workloads = vec![Watcher { address, client, cookie: 0xffff_0000_0000_0001 }];
         if matches!(image.volume.disk(), Disk::ReadOnly(_)) {
             image.volume.set_disk(Disk::Sound);
         }

@@ -362,14 +362,10 @@ impl Image {
         self.written = Timestamp::now();
     }
 
-    /// Makes the image non-primary with a last snapshot for the peer to copy. Workloads that have it mounted get write
-    /// errors from now on.
+    /// Makes the image non-primary with a last snapshot for the peer to copy. A kernel that has it mapped goes on writing.
     pub fn demote(&mut self, peer: &str) {
         self.snap_primary(MirrorState::Demoted, peer, Duration::ZERO);
         self.force_promoted = false;
-        if !self.workloads.is_empty() {
-            self.volume.set_disk(Disk::ReadOnly(Instant::now()));
-        }
     }
 }
 

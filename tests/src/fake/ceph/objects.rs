@@ -24,8 +24,8 @@ impl Session<'_> {
     pub(super) fn python(&self) -> Answer {
         let request = self.line.words.last().and_then(|last| serde_json::from_str::<Request>(last).ok());
         let request = request.ok_or_else(|| fail(1, "the request is missing\n"))?;
-        if request.op == "export" {
-            return Err(fail(1, "the fake exports only by rbd, as a site without Python does\n"));
+        if matches!(request.op.as_str(), "export" | "begin") {
+            return Err(fail(1, "the fake exports and imports only by rbd, as a site without Python does\n"));
         }
         if request.op == "rewrite" {
             self.may_write()?;
@@ -33,6 +33,10 @@ impl Session<'_> {
         let mut state = self.shared.lock();
         let found = state.model.at_mut(self.side).images.iter_mut().find(|(_, image)| image.id == request.id);
         let (name, image) = found.ok_or_else(|| fail(2, "failed to find the image that rbd shows\n"))?;
+        if request.op == "ping" {
+            let answered = image.workloads.iter().map(|one| json!({ "client": one.client, "cookie": one.cookie }));
+            return Ok(print(json!({ "answered": answered.collect::<Vec<_>>(), "silent": [] }).to_string()));
+        }
         if request.op != "rewrite" {
             let numbers = request.ranges.iter().flat_map(|(first, end)| *first..*end);
             let sums = numbers.map(|number| if number == 0 { sum(image, request.snapshot) } else { None });

@@ -49,6 +49,11 @@ impl Session<'_> {
         let words: Vec<&str> = self.line.words.iter().map(String::as_str).collect();
         match words[..] {
             ["stat", "rbd_directory"] => Ok(print("")),
+            ["listwatchers", "rbd_mirroring"] => {
+                // This site's daemon and the peer's, numbered as in `Cluster::watchers`.
+                let own = self.shared.lock().model.at(self.side).daemon.instance_id;
+                Ok(print([own, own + 1].map(|id| format!("watcher=127.0.0.1:0/{id} client.{id} cookie=1\n")).concat()))
+            }
             ["stat", object] => {
                 let state = self.shared.lock();
                 let mut images = state.model.at(self.side).images.values();

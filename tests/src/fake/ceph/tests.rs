@@ -442,7 +442,7 @@ async fn a_user_snapshot_is_listed_with_the_mirror_snapshots() {
 }
 
 #[tokio::test]
-async fn only_a_primary_image_can_be_mounted_and_a_demote_takes_the_disk_away() {
+async fn only_a_primary_image_can_be_mounted_and_a_demotion_does_not_stop_its_writes() {
     let lab = Lab::in_sync().await;
     let refused = lab.ceph.mount(Side::B, IMAGE).err();
     assert_eq!(refused, Some(MountError::NotPrimary(IMAGE.to_owned())));
@@ -450,7 +450,8 @@ async fn only_a_primary_image_can_be_mounted_and_a_demote_takes_the_disk_away() 
 
     lab.rbd(Side::A, "mirror image demote myblock/nexus-data").await;
 
-    assert!(matches!(volume.disk(), Disk::ReadOnly(_)));
+    assert_eq!(volume.disk(), Disk::Sound);
+    assert_eq!(lab.ceph.mount(Side::A, IMAGE).err(), Some(MountError::NotPrimary(IMAGE.to_owned())));
 }
 
 #[tokio::test]

@@ -254,6 +254,18 @@ impl Kube {
         Ok(outcome.object)
     }
 
+    /// Adds a node that is Ready.
+    pub fn add_node(&self, name: &str) -> Result<Value, Refusal> {
+        self.put(&serde_json::json!({ "apiVersion": "v1", "kind": "Node", "metadata": { "name": name } }))?;
+        let target = self.server.target("Node", "", name).ok_or_else(|| Refusal::bad_request("no nodes".to_owned()))?;
+        let target = Target { subresource: Some("status".to_owned()), ..target };
+        let status = serde_json::json!({ "status": {
+            "conditions": [{ "type": "Ready", "status": "True" }], "nodeInfo": { "kernelVersion": "6.1.0" },
+        } });
+        Ok(change::patch(&mut self.server.lock(), &target, PatchKind::Merge, &status, &WriteOptions::of("setup"))?
+            .object)
+    }
+
     /// Deletes each object that `is_it` accepts, as the cluster's administrator. Returns them as they were.
     pub fn delete_all(&self, is_it: impl Fn(&Value) -> bool) -> Vec<Value> {
         let delete = |object: &Value| {

@@ -181,6 +181,7 @@ impl Sites {
             remote: SiteReading { volume: remote, nexus: self.writes(Site::Remote) },
             route: self.routed(),
             is_route_unanimous: self.is_name_server_up,
+            clients: Default::default(),
         }
     }
 }

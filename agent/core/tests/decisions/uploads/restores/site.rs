@@ -144,6 +144,7 @@ impl ActiveSite {
             remote: SiteReading { volume, nexus: if self.serves() { Writes::Accepted } else { Writes::NoAnswer } },
             route: Routed::There,
             is_route_unanimous: true,
+            clients: Default::default(),
         }
     }
 

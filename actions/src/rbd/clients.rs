@@ -1,0 +1,216 @@
+//! Who has the images of a site open, as its Ceph sees it (X11). Only reads.
+//!
+//! Kubernetes can forget a node that still has the volume mounted, and a demotion does not stop a kernel's writes. So a fence and an
+//! overwrite ask here. Start reading at [`remaining`].
+
+use std::time::Duration;
+
+use futures::future::try_join_all;
+use k8s_openapi::api::core::v1::{Node, Pod};
+use kube::{Api, ResourceExt};
+use tokio::time::timeout;
+use understudy_clients::rbd_output::Watcher;
+use understudy_core::{ClientsReading, ImageName, Mapping};
+
+use crate::context::poller::Poller;
+use crate::k8s::call::get;
+use crate::k8s::node_fit::is_ready;
+use crate::k8s::pods;
+use crate::rbd::{blocklist, claims};
+use crate::{Context, Site, StepError};
+
+/// Ceph forgets a killed client after 30 s, and a node reports its volumes every 10 s.
+pub(crate) const CLOSED_WITHIN: Duration = Duration::from_secs(45);
+
+/// An API server that is down must not hold up what Ceph shows.
+const API_WITHIN: Duration = Duration::from_secs(3);
+
+/// Five years, in seconds: a node that is cut off may return at any time. Its restart ends the need.
+const BLOCKED_FOR: u64 = 5 * 365 * 86_400;
+
+/// Why the images of a site may still be written.
+pub(crate) enum Remaining {
+    /// A client has one open.
+    Open(String),
+    /// A client has vanished without closing one.
+    MayReturn(String),
+}
+
+/// What may still write to the images at `site` after waiting `within` this time; `None` if nothing can.
+pub(crate) async fn remaining(
+    ctx: &Context,
+    site: &Site<'_>,
+    within: Duration,
+) -> Result<Option<Remaining>, StepError> {
+    let mut poller = Poller::within(within);
+    loop {
+        let left = match open(ctx, site).await? {
+            Some(why) => Some(Remaining::Open(why)),
+            None => vanished(ctx, site).await.map(Remaining::MayReturn),
+        };
+        match &left {
+            Some(Remaining::Open(why) | Remaining::MayReturn(why)) if poller.next().await => {
+                ctx.gate.progress(why.clone())
+            }
+            _ => return Ok(left),
+        }
+    }
+}
+
+/// Refuses unless nothing can write to the images at `site`. No program of ours may have them open.
+pub(crate) async fn confirm_closed(ctx: &Context, site: &Site<'_>) -> Result<(), StepError> {
+    match remaining(ctx, site, CLOSED_WITHIN).await? {
+        Some(Remaining::Open(why) | Remaining::MayReturn(why)) => Err(StepError::permanent(why)),
+        None => Ok(()),
+    }
+}
+
+/// Refuses if a kernel has `image` mapped. Programs of ours may have it open.
+pub(crate) async fn refuse_mapped(site: &Site<'_>, image: &ImageName) -> Result<(), StepError> {
+    let mapped = site.rbd()?.watchers(image).await?.into_iter().find(Watcher::is_kernel);
+    mapped.map_or(Ok(()), |watcher| Err(StepError::permanent(is_open(site, image, &watcher))))
+}
+
+async fn open(ctx: &Context, site: &Site<'_>) -> Result<Option<String>, StepError> {
+    let images = &ctx.input.images;
+    let all = try_join_all(images.iter().map(|image| writers(site, image))).await?;
+    Ok(images.iter().zip(all).find_map(|(image, writers)| Some(is_open(site, image, writers.first()?))))
+}
+
+fn is_open(site: &Site<'_>, image: &ImageName, watcher: &Watcher) -> String {
+    let (site, address) = (site.name(), &watcher.address);
+    match watcher.is_kernel() {
+        true => format!(
+            "the kernel at {address} has {image} at {site} mapped, and can still write. Unmap it there, or restart that node. {}",
+            last_resort(address)
+        ),
+        false => format!(
+            "a program at {address} has {image} at {site} open, and can still write. End it, or run `ceph osd blocklist add {address}` \
+             there, which cuts that whole program off"
+        ),
+    }
+}
+
+fn last_resort(address: &str) -> String {
+    format!(
+        "As a last resort, `ceph osd blocklist add {address} {BLOCKED_FOR}` stops it, together with every other RBD volume of that node \
+         until the node is restarted"
+    )
+}
+
+/// The clients of `image`, without rbd-mirror.
+async fn writers(site: &Site<'_>, image: &ImageName) -> Result<Vec<Watcher>, StepError> {
+    let cli = site.rbd()?;
+    // Without `rados`, the count below still finds rbd-mirror.
+    let (watchers, mirrors) = tokio::join!(cli.watchers(image), cli.mirror_clients(image));
+    let mirrors = mirrors.unwrap_or_default();
+    let (known, mut others): (Vec<_>, Vec<_>) = watchers?.into_iter().partition(|one| mirrors.contains(&one.client));
+    // An rbd-mirror that is not the leader of its site is not listed. It has both the image and its copy open.
+    if known.is_empty() && others.iter().filter(|one| !one.is_kernel()).count() == 1 {
+        let other_site = if site.is_local { site.ctx.remote() } else { site.ctx.local() };
+        let at_copy = async { blocklist::opened(&other_site.rbd()?, std::slice::from_ref(image)).await };
+        let at_copy = at_copy.await.unwrap_or_default();
+        others.retain(|one| one.is_kernel() || !at_copy.iter().any(|open| open.mirror));
+    }
+    others.sort_by_key(|one| !one.is_kernel());
+    Ok(others)
+}
+
+/// A mapping that the core remembers, and that may still write.
+async fn vanished(ctx: &Context, site: &Site<'_>) -> Option<String> {
+    for mapping @ Mapping { image, address, node, .. } in ctx.input.mappings.iter().filter(|_| !site.is_local) {
+        if !has_ended(site, mapping).await {
+            let (site, blocklist) = (site.name(), last_resort(address));
+            return Some(match node {
+                Some(node) => format!(
+                    "node {node} had {image} at {site} mapped, and nothing shows that it has unmapped it: it may write again. Restart \
+                     that node, and wait until it is Ready. {blocklist}"
+                ),
+                None => format!(
+                    "the kernel at {address} had {image} at {site} mapped, and without the API server there nothing shows that it has \
+                     unmapped it. {blocklist}"
+                ),
+            });
+        }
+    }
+    None
+}
+
+/// Whether its node has released the volumes, or it is blocklisted.
+async fn has_ended(site: &Site<'_>, Mapping { address, node, .. }: &Mapping) -> bool {
+    if let Some(node) = node
+        && has_released(site, node).await
+    {
+        return true;
+    }
+    let Ok(cli) = site.rbd() else { return false };
+    let whole_host = format!("{}/0", address.split('/').next().unwrap_or_default());
+    cli.blocklist().await.is_ok_and(|blocked| blocked.contains(address) || blocked.contains(&whole_host))
+}
+
+/// The kubelet lists a volume until it is unmapped, also if its pod was deleted by force.
+async fn has_released(site: &Site<'_>, node: &str) -> bool {
+    let (Ok(client), Ok(bundle)) = (site.kube(), site.ctx.bundle()) else { return false };
+    let Ok(Ok(Some(node))) = timeout(API_WITHIN, get(&Api::<Node>::all(client.clone()), "Node", node)).await else {
+        return false;
+    };
+    let handles = bundle.claims.iter().filter_map(|claim| claim.volume.object["spec"]["csi"]["volumeHandle"].as_str());
+    let in_use = node.status.as_ref().and_then(|status| status.volumes_in_use.as_deref()).unwrap_or_default();
+    is_ready(&node)
+        && !handles.into_iter().any(|handle| in_use.iter().any(|name| name.ends_with(&format!("^{handle}"))))
+}
+
+/// The clients of the pair's images at `site`, for the regular reading.
+///
+/// - `known`: the mappings that the core remembers.
+pub(crate) async fn read(site: &Site<'_>, known: &[Mapping]) -> Result<ClientsReading, StepError> {
+    let images = claims::images_of(site.ctx);
+    let mut mappings = mappings(site, &images).await?;
+    let pods = timeout(API_WITHIN, pods_of_nexus(site)).await.ok().and_then(Result::ok).unwrap_or_default();
+    let pod = pods.iter().max_by_key(|pod| has_mounted(pod));
+    let node = pod.and_then(|pod| pod.spec.as_ref()?.node_name.clone());
+    for mapping in &mut mappings {
+        (mapping.node, mapping.pod) = (node.clone(), pod.and_then(ResourceExt::uid));
+    }
+    // Read again, because the pod may have started meanwhile. rbd-nbd is a client, too.
+    let is_mounted = pod.is_some_and(has_mounted);
+    let is_silent = mappings.is_empty()
+        && is_mounted
+        && try_join_all(images.iter().map(|image| writers(site, image))).await?.iter().all(Vec::is_empty);
+    let mut released = Vec::new();
+    for old in known.iter().filter(|old| !mappings.iter().any(|new| new.address == old.address)) {
+        released.extend(has_ended(site, old).await.then(|| old.address.clone()));
+    }
+    Ok(ClientsReading { mappings, is_mounted, is_silent, released })
+}
+
+/// The mappings of `images` that have a watch, without their nodes.
+pub(crate) async fn mappings(site: &Site<'_>, images: &[ImageName]) -> Result<Vec<Mapping>, StepError> {
+    let cli = site.rbd()?;
+    let all = try_join_all(images.iter().map(|image| cli.watchers(image))).await?;
+    let of_image = |(image, watchers): (&ImageName, Vec<Watcher>)| {
+        let mapping = |Watcher { address, cookie, .. }| Mapping {
+            image: image.clone(),
+            address,
+            cookie: format!("{cookie:x}"),
+            node: None,
+            pod: None,
+        };
+        watchers.into_iter().filter(Watcher::is_kernel).map(mapping).collect::<Vec<_>>()
+    };
+    Ok(images.iter().zip(all).flat_map(of_image).collect())
+}
+
+async fn pods_of_nexus(site: &Site<'_>) -> Result<Vec<Pod>, StepError> {
+    let bundle = site.ctx.bundle()?;
+    Ok(bundle.pods(&pods::list(site.kube()?, &bundle.namespace).await?).cloned().collect())
+}
+
+/// A terminating pod loses its volumes once its containers have ended.
+fn has_mounted(pod: &Pod) -> bool {
+    let runs = pods::containers(pod).any(|one| one.state.as_ref().is_some_and(|state| state.running.is_some()));
+    runs || pods::has_started(pod) && pod.metadata.deletion_timestamp.is_none()
+}
+
+#[cfg(test)]
+mod tests;
