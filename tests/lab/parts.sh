@@ -6,10 +6,10 @@
 #   parts.sh versions          one line for each part that is there
 #   parts.sh env               shell assignments that tell the tests where the parts are
 #
-# PART: ceph, routes, alerts, lab, disk, browser, systemd, debootstrap (Debian packages, need root) | node, csi (Debian packages and Go modules) |
+# PART: ceph, routes, alerts, lab, disk, browser, systemd, debootstrap, kernel (Debian packages, need root) | node, csi (Debian packages and Go modules) |
 # kwok (Go module) | nexus (Maven) | deny (crates.io) | k8s, helm, nextest (conda-forge if micromamba is there, otherwise from source).
 # providers: the webhook server of external-dns (Go module), and moto with aws (PyPI).
-# UNDERSTUDY_K8S chooses another version of Kubernetes, such as v1.35.0, and UNDERSTUDY_CEPH=16 another one of Ceph. Each is installed beside the first.
+# UNDERSTUDY_K8S chooses another version of Kubernetes, such as v1.35.0, UNDERSTUDY_CEPH=16 of Ceph, UNDERSTUDY_LINUX=6.12 of the guest's kernel. Each is installed beside the first.
 # Ceph, and everything that is no Debian package, goes into ${XDG_CACHE_HOME:-~/.cache}/understudy/PART-VERSION and stays there.
 set -euo pipefail
 
@@ -17,6 +17,8 @@ K8S=${UNDERSTUDY_K8S:-v1.34.3} KWOK=v0.8.0
 # Alauda ships 18.2, which is that of Debian 13.
 CEPH=${UNDERSTUDY_CEPH:-18}
 declare -A DEBIAN_WITH_CEPH=([16]=bookworm [18]=trixie)
+LINUX=${UNDERSTUDY_LINUX:-6.1}
+declare -A DEBIAN_WITH_LINUX=([6.1]=bookworm [6.12]=trixie)
 KUBE_ROUTER=v2.1.0 OPERATOR_SDK=v1.42.0
 # What ACP ships since 4.1; the provisioner is the oldest that the checksum database vouches for.
 CSI_ADDONS=v0.12.0 PROVISIONER=v5.3.0 ROOK=v1.18.7
@@ -31,7 +33,7 @@ cache=${XDG_CACHE_HOME:-$HOME/.cache}/understudy
 k8s_dir=$cache/k8s-$K8S csi_dir=$cache/csi-$CSI_ADDONS-$PROVISIONER nexus_dir=$cache/nexus-$NEXUS deny_dir=$cache/cargo-deny-$DENY
 node_dir=$cache/node-$KUBE_ROUTER-$OPERATOR_SDK kwok_dir=$cache/kwok-$KWOK
 external_dns_dir=$cache/external-dns-$EXTERNAL_DNS moto_dir=$cache/moto-$MOTO
-ceph_dir=$cache/ceph-$CEPH helm_dir=$cache/helm-$HELM nextest_dir=$cache/cargo-nextest-$NEXTEST
+ceph_dir=$cache/ceph-$CEPH kernel_dir=$cache/linux-$LINUX helm_dir=$cache/helm-$HELM nextest_dir=$cache/cargo-nextest-$NEXTEST
 # Ceph's directory has a Python that cannot make a virtual environment.
 PATH=${PATH//"$ceph_dir/bin:"/}
 packages=(patchelf fuse3 jq openssl curl util-linux e2fsprogs)
@@ -43,6 +45,8 @@ lab_packages=(nftables iproute2 iputils-ping vde-switch vde-wirefilter)
 lab_programs=(nft ip ping vde_switch wirefilter)
 node_packages=(containerd runc containernetworking-plugins iptables ipset conntrack iproute2 busybox-static openssl curl jq)
 node_programs=(containerd ctr runc /usr/lib/cni/bridge iptables ipset conntrack ip busybox openssl curl jq)
+kernel_packages=(qemu-system-x86 cpio kmod xz-utils iproute2)
+kernel_programs=(qemu-system-x86_64 cpio depmod xz ip)
 # With letters for the Chinese page.
 browser_packages=(chromium chromium-driver fonts-noto-cjk)
 browser_programs=(chromium chromedriver)
@@ -71,6 +75,10 @@ why_not() {
     disk)
       if p=$(not_found xfs_io mkfs.ext4); then echo "no $p"
       elif [ ! -w /dev/loop-control ]; then echo "its mounts need root and /dev/loop-control"; fi ;;
+    kernel)
+      if p=$(not_found "${kernel_programs[@]}"); then echo "no $p"
+      elif ! cat "$here"/kernel/guest-{parts,init}.sh | cmp -s - "$kernel_dir/made-by.sh"; then echo "not unpacked in $kernel_dir"
+      elif [ ! -w /dev/net/tun ]; then echo "the guest's network needs root and /dev/net/tun"; fi ;;
     k8s) [ "$(cat "$k8s_dir/versions.txt" 2>/dev/null)" = "kubernetes $K8S" ] || echo "not installed in $k8s_dir" ;;
     kwok) [ -x "$kwok_dir/kwok" ] || echo "not built in $kwok_dir" ;;
     node)
@@ -130,6 +138,9 @@ get() {
       if p=$(not_found "${programs[@]}"); then install "$part" "$p" "${packages[@]}" || return 1; fi
       cmp -s "$here/ceph-parts.sh" "$ceph_dir/made-by.sh" ||
         timeout 900 "$here/ceph-parts.sh" "$ceph_dir" "${DEBIAN_WITH_CEPH[$CEPH]:?UNDERSTUDY_CEPH is 16 or 18}" >&2 ;;
+    kernel)
+      if p=$(not_found "${kernel_programs[@]}"); then install "$part" "$p" "${kernel_packages[@]}" || return 1; fi
+      timeout 900 "$here/kernel/guest-parts.sh" "$kernel_dir" "${DEBIAN_WITH_LINUX[$LINUX]:?UNDERSTUDY_LINUX is 6.1 or 6.12}" >&2 ;;
     routes) p=$(not_found "${routes_programs[@]}") || return 0; install "$part" "$p" "${routes_packages[@]}" || return 1 ;;
     alerts) p=$(not_found "${alerts_programs[@]}") || return 0; install "$part" "$p" "${alerts_packages[@]}" || return 1 ;;
     lab) p=$(not_found "${lab_programs[@]}") || return 0; install "$part" "$p" "${lab_packages[@]}" || return 1 ;;
@@ -188,6 +199,7 @@ get() {
 
 versions() {
   [ -n "$(why_not ceph)" ] || cat "$ceph_dir/version.txt"
+  [ -n "$(why_not kernel)" ] || cat "$kernel_dir/version.txt"
   [ -n "$(why_not routes)" ] || {
     named -v; unbound -V | sed -n '1s/^/unbound /p'
     # It exits with a status of its own.
@@ -222,7 +234,7 @@ case $verb in
   versions) versions ;;
   env)
     printf 'export PATH=%q\n' "$ceph_dir/bin:$PATH"
-    echo "export UNDERSTUDY_EXTERNAL_DNS=$external_dns_dir UNDERSTUDY_MOTO=$moto_dir"
+    echo "export UNDERSTUDY_EXTERNAL_DNS=$external_dns_dir UNDERSTUDY_MOTO=$moto_dir UNDERSTUDY_KERNEL=$kernel_dir"
     echo "export UNDERSTUDY_LAB=$here KUBE_BIN=$k8s_dir/bin UNDERSTUDY_NODE=$node_dir UNDERSTUDY_KWOK=$kwok_dir UNDERSTUDY_CSI=$csi_dir UNDERSTUDY_NEXUS=$nexus_dir CARGO_DENY=$deny_dir/bin/cargo-deny CARGO_NEXTEST=$nextest_dir/bin/cargo-nextest HELM=$helm_dir/bin/helm CHROMEDRIVER=$(command -v chromedriver)" ;;
   *) sed -n '2,12s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
 esac

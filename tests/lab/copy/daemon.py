@@ -69,7 +69,7 @@ class Daemon:
             },
             "probes": [
                 {"name": "api", "kubernetes": "primary"},
-                {"name": "mon", "domain": "storage", "tcp": {"address": "127.0.0.2:3300"}},
+                {"name": "mon", "domain": "storage", "tcp": {"address": f"{os.environ.get('IP_A', '127.0.0.2')}:3300"}},
                 {"name": "mirror", "rbd_mirror": {"pool": "rbd"}, "period": "12s", "timeout": "11s"},
             ],
             "site_down_when": {"at_least": 2, "of": ["control_plane", "storage"]},
@@ -92,7 +92,7 @@ class Daemon:
     def start(self) -> None:
         with (self.folder / "log").open("a") as log:
             self.process = subprocess.Popen(self.command("run"), stdout=log, stderr=log, group=GROUP)
-        until("the daemon answers", lambda: self.process.poll() is not None or self.copies(), 60)
+        until("the daemon answers", lambda: self.process.poll() is not None or self.pairs(), 60)
         if self.process.returncode is not None:
             raise RuntimeError((self.folder / "log").read_text()[-3000:])
 
@@ -102,6 +102,9 @@ class Daemon:
 
     def copies(self) -> dict[str, dict[str, Any]]:
         """What `status` says of each pair's copy. Empty if the daemon does not answer."""
+        return {name: pair["copy"] for name, pair in self.pairs().items() if pair.get("copy")}
+
+    def pairs(self) -> dict[str, dict[str, Any]]:
         with socket.socket(socket.AF_UNIX) as connection:
             if connection.connect_ex(str(self.folder / "state" / "understudy.sock")):
                 return {}
@@ -112,7 +115,7 @@ class Daemon:
                 pairs = json.load(client.getresponse()).get("view", {}).get("pairs", [])
             except (OSError, http.client.HTTPException):
                 return {}
-        return {pair["name"]: pair["copy"] for pair in pairs if pair.get("copy")}
+        return {pair["name"]: pair for pair in pairs}
 
     def has_seen(self, image_ids: list[str]) -> bool:
         journal = "".join(path.read_text() for path in (self.folder / "state").glob("journal-*"))
