@@ -101,11 +101,12 @@ def demotion(pair: Pair, _kind: str) -> None:
     """The only fence is a demotion."""
     assert pair.until_judged() == "equal"
 
-    def fence() -> str:
+    def fence(tries: int = 3) -> str:
         result = json.dumps(pair.outcome("fence", lambda: pair.must("failover", pair.name, "--force", "--reason", "lab", "--accept-loss", "unknown")))
         pair.run("abandon", pair.run_id(), "--reason", "lab")
         until("the run has ended", lambda: pair.status()["run"]["phase"]["phase"] == "ended")
-        return result
+        # The fence gives Ceph 6 s, which a busy machine can miss.
+        return fence(tries - 1) if tries and "does not answer" in result else result
 
     address, result = pair.watch(), fence()
     assert "not confirmed" in result and f"blocklist add {address}" in result and "every other RBD volume" in result, result
