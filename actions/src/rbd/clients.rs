@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures::future::try_join_all;
 use k8s_openapi::api::core::v1::{Node, Pod};
 use kube::{Api, ResourceExt};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout, timeout_at};
 use understudy_clients::rbd_output::Watcher;
 use understudy_core::{ClientsReading, ImageName, Mapping};
 
@@ -36,30 +36,41 @@ pub(crate) enum Remaining {
     MayReturn(String),
 }
 
-/// What may still write to the images at `site` after waiting `within` this time; `None` if nothing can.
+/// What may still write to the images at `site` after waiting for this long; `None` if nothing can. A client that was seen counts until a
+/// reading shows that it is gone, so only the first reading can fail.
+///
+/// - `limit`: for all readings together.
 pub(crate) async fn remaining(
     ctx: &Context,
     site: &Site<'_>,
-    within: Duration,
+    wait: Duration,
+    limit: Duration,
 ) -> Result<Option<Remaining>, StepError> {
-    let mut poller = Poller::within(within);
-    loop {
-        let left = match open(ctx, site).await? {
-            Some(why) => Some(Remaining::Open(why)),
-            None => vanished(ctx, site).await.map(Remaining::MayReturn),
-        };
-        match &left {
-            Some(Remaining::Open(why) | Remaining::MayReturn(why)) if poller.next().await => {
-                ctx.gate.progress(why.clone())
-            }
-            _ => return Ok(left),
+    let (mut poller, deadline) = (Poller::within(wait), Instant::now() + limit);
+    let reading = async || match open(ctx, site).await? {
+        Some(why) => Ok(Some(Remaining::Open(why))),
+        None => Ok::<_, StepError>(vanished(ctx, site).await.map(Remaining::MayReturn)),
+    };
+    let mut left = timeout_at(deadline, reading()).await.map_err(|_late| StepError::transient("it does not answer"))??;
+    while let Some(Remaining::Open(why) | Remaining::MayReturn(why)) = &left
+        && poller.next().await
+    {
+        ctx.gate.progress(why.clone());
+        if let Ok(Ok(newer)) = timeout_at(deadline, reading()).await {
+            left = newer;
         }
     }
+    Ok(left)
+}
+
+/// Why [`remaining`] has failed.
+pub(crate) fn unread(site: &Site<'_>, error: &StepError) -> String {
+    format!("Ceph at {}: {}", site.name(), error.with_causes())
 }
 
 /// Refuses unless nothing can write to the images at `site`. No program of ours may have them open.
 pub(crate) async fn confirm_closed(ctx: &Context, site: &Site<'_>) -> Result<(), StepError> {
-    match remaining(ctx, site, CLOSED_WITHIN).await? {
+    match remaining(ctx, site, CLOSED_WITHIN, CLOSED_WITHIN + ctx.stall_limit()).await? {
         Some(Remaining::Open(why) | Remaining::MayReturn(why)) => Err(StepError::permanent(why)),
         None => Ok(()),
     }

@@ -7,7 +7,6 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use tokio::time::timeout;
 use understudy_clients::rbd::Cli;
 use understudy_core::ImageName;
 
@@ -32,10 +31,9 @@ pub(crate) const CLOSED_WITHIN: Duration = Duration::from_secs(2);
 pub async fn demote_primary(ctx: &Context, rbd: &[String]) -> Result<Verdict, StepError> {
     let cli = Cli::of_rbd(rbd, READ_WITHIN);
     let site = ctx.remote().with_rbd(rbd);
-    let unless_closed = async || match timeout(READ_WITHIN, clients::remaining(ctx, &site, CLOSED_WITHIN)).await {
-        Ok(Ok(left)) => left.map(Verdict::from),
-        Ok(Err(error)) => Some(Verdict::Unconfirmed(format!("Ceph at {}: {}", site.name(), error.with_causes()))),
-        Err(_late) => Some(Verdict::Unconfirmed(format!("Ceph at {} does not answer", site.name()))),
+    let unless_closed = async || match clients::remaining(ctx, &site, CLOSED_WITHIN, READ_WITHIN).await {
+        Ok(left) => left.map(Verdict::from),
+        Err(error) => Some(Verdict::Unconfirmed(clients::unread(&site, &error))),
     };
     if let Some(verdict) = unless_closed().await {
         return Ok(verdict);

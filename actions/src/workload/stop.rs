@@ -19,7 +19,7 @@ use kube::ResourceExt;
 use kube::api::{DeleteParams, PropagationPolicy};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use tokio::time::{Instant, sleep_until, timeout, timeout_at};
+use tokio::time::{Instant, sleep_until, timeout_at};
 pub(crate) use understudy_core::note::DELETED;
 use understudy_core::{Domain, Note, Step};
 
@@ -107,18 +107,11 @@ impl Site<'_> {
         // A node that was given up has neither a pod nor an attachment.
         let time_left = deadline.saturating_duration_since(Instant::now()).max(GIVE_UP);
         let wait = clients::CLOSED_WITHIN.min(time_left / 4);
-        let why = match timeout(time_left, clients::remaining(ctx, self, wait)).await {
-            Ok(Ok(None)) => return Ok(verdict),
-            Ok(Ok(Some(clients::Remaining::Open(why) | clients::Remaining::MayReturn(why)))) => {
-                return Ok(Verdict::Shown(why));
-            }
-            Ok(Err(error)) => error.with_causes(),
-            Err(_late) => "it does not answer".into(),
-        };
-        // A failover must not depend on that Ceph (L1).
-        Ok(match how {
-            Stop::Forcibly => verdict,
-            Stop::Gracefully => Verdict::Unconfirmed(format!("Ceph at {}: {why}", self.name())),
+        Ok(match clients::remaining(ctx, self, wait, time_left).await {
+            Ok(Some(clients::Remaining::Open(why) | clients::Remaining::MayReturn(why))) => Verdict::Shown(why),
+            // A failover must not depend on that Ceph (L1).
+            Err(error) if how == Stop::Gracefully => Verdict::Unconfirmed(clients::unread(self, &error)),
+            Ok(None) | Err(_) => verdict,
         })
     }
 

@@ -65,7 +65,19 @@ async fn a_mapping_that_has_vanished_counts_until_its_node_has_released_the_volu
     }
 }
 
+#[tokio::test]
+async fn a_client_that_was_seen_still_counts_when_ceph_stops_answering() {
+    let site = Site::with(&["rbd/data"]);
+    site.write("rbd/data/watchers", KERNEL);
+    site.break_call("status", r#"[ -f "$dir/asked" ] && exit 110; touch "$dir/asked""#);
+    let ctx = site.context_of_both(Step::Fence, |_| {});
+
+    let left = remaining(&ctx, &ctx.remote(), Duration::from_secs(2), Duration::from_secs(60)).await;
+
+    assert!(matches!(left, Ok(Some(Remaining::Open(_)))));
+}
+
 async fn why_at(ctx: &Context) -> Option<String> {
-    let left = remaining(ctx, &ctx.remote(), Duration::ZERO).await.unwrap();
+    let left = remaining(ctx, &ctx.remote(), Duration::ZERO, Duration::from_secs(60)).await.unwrap();
     left.map(|(Remaining::Open(why) | Remaining::MayReturn(why))| why)
 }
