@@ -196,6 +196,7 @@ pairs:                                 # the protected pairs; one daemon can hav
       keep: 3                          # so many of the newest are kept, and at least 2 (default)
       keep_hourly: 24                  # and the first one of so many hours (default 0)
       keep_daily: 7                    # and the first one of so many days (default 0)
+      allow_fewer_points: false        # whether lower values of these two apply, which removes points (default)
       keep_free_percent: 15            # while a pool has less than this free, those are removed, the oldest first (default)
       prepare: true                    # start Nexus on a clone at the first suspicion of an outage (default)
       licensed: false                  # Nexus Pro: Sonatype has confirmed that a second instance may run (default)

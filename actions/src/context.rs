@@ -50,6 +50,14 @@ pub trait Gatekeeper: Send + Sync {
     /// [`StepError::NotNoted`] if the journal is not writable or the run was stopped: nothing may be sent then.
     fn note<'a>(&'a self, key: &'a str, value: String) -> BoxFuture<'a, Result<(), StepError>>;
 
+    /// Fails unless another replica would find the saved copies. A write alone does not need that: a failover must not depend on it.
+    ///
+    /// # Errors
+    /// [`StepError::NoLease`] with the reason.
+    fn confirm_stored(&self) -> BoxFuture<'_, Result<(), StepError>> {
+        Box::pin(async { Ok(()) })
+    }
+
     /// Shows the progress of the step. Not stored.
     fn progress(&self, text: String);
 }

@@ -19,12 +19,14 @@ mod chosen;
 pub(crate) mod drift;
 pub(crate) mod dry_run;
 mod gather;
+mod last_resource;
 mod round;
 mod store;
 #[cfg(test)]
 mod testing;
 
-pub(crate) use chosen::noted_versions;
 pub use chosen::{InUse, in_use, of_run};
+pub(crate) use chosen::{at_point, noted_versions};
+pub(crate) use last_resource::last_resource;
 pub use round::{ExportRound, before_snapshot, changes, follow_pod, round};
 pub use store::{Validation, Version, may_read, unprotected, versions};

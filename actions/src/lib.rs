@@ -41,10 +41,10 @@ pub use self::{
     manifests::{bundle, ceph_csi, helm, manifest, references, related, workload_objects},
     nexus::expected,
     promotion::supervisor as promote_supervisor,
-    rbd::{compare, demote, history, images_in_use, recovery_point, repair},
+    rbd::{compare, demote, history, images_in_use, pool_space, recovery_point, repair},
     steps::fence::standing as standing_fence,
     steps::route::route_check,
-    steps::{failback, storage},
+    steps::{failback, restore, storage},
     workload::discover,
 };
 

@@ -5,7 +5,7 @@ pub(crate) mod empty_properties;
 pub mod expected;
 pub(crate) mod inside;
 pub(crate) mod last_write;
-mod late_uploads;
+pub(crate) mod late_uploads;
 pub(crate) mod log;
 mod maven_metadata;
 pub(crate) mod nonce;
@@ -48,6 +48,12 @@ impl<'a> Site<'a> {
     pub(crate) async fn app_at(&self, address: &Place) -> Result<App<'a>, StepError> {
         let settings = self.ctx.nexus()?;
         Ok(App { site: self.clone(), settings, api: api_of(address, settings).await?, forward: JoinSet::new() })
+    }
+
+    /// The version that its Nexus reports, such as `3.71.0`. `None` if it does not answer, or a proxy hides it.
+    pub(crate) async fn nexus_version(&self) -> Option<String> {
+        let version = timeout(ANSWER_WITHIN, self.app().await.ok()?.api.version()).await.ok()?.ok()??;
+        version.split(['-', ' ']).next().map(str::to_owned)
     }
 
     /// Whether its Nexus takes writes.

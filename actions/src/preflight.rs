@@ -29,6 +29,7 @@ mod write_back;
 
 pub use crate::k8s::node_fit::maps_clones;
 pub use clocks::api_server_time;
+pub use gitops::gitops_at_active_site;
 
 use std::time::Duration;
 
@@ -62,6 +63,7 @@ pub async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
         ("ceph", Box::pin(ceph::all(ctx))),
         ("mirror pace", Box::pin(pace::all(ctx))),
         ("deleted volume", Box::pin(deletion::all(ctx))),
+        ("older points", Box::pin(deletion::of_rule(ctx))),
         ("objects", Box::pin(dry_run::all(ctx))),
         ("related objects", Box::pin(related::all(ctx))),
         ("way in", Box::pin(way_in::all(ctx))),

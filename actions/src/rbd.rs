@@ -16,6 +16,7 @@ pub mod images_in_use;
 pub(crate) mod interrupted;
 pub(crate) mod marks;
 pub(crate) mod mirror;
+pub mod pool_space;
 pub(crate) mod promotable;
 pub(crate) mod quiesce_notes;
 pub mod recovery_point;

@@ -4,7 +4,7 @@ pub mod failback;
 pub(crate) mod fence;
 pub(crate) mod on_clone;
 pub(crate) mod reprotect;
-pub(crate) mod restore;
+pub mod restore;
 pub mod route;
 pub mod storage;
 pub(crate) mod switchover;
@@ -19,6 +19,7 @@ use understudy_core::{RunKind, Step, StepResult};
 use self::route::route_check;
 use crate::clones::{POINT, removal, serving};
 use crate::nexus::{empty_properties, last_write};
+use crate::rbd::pool_space::watch_surveyed;
 use crate::workload::deploy;
 use crate::{Context, StepDone, StepError};
 
@@ -91,12 +92,19 @@ fn dispatch(ctx: &Context) -> BoxFuture<'_, Result<StepDone, StepError>> {
         Step::Home if ctx.input.kind.swaps_roles() => Box::pin(switchover::home::run(ctx)),
         Step::Survey if ctx.input.kind.is_restore() => Box::pin(restore::survey::run(ctx)),
         Step::ShutDown => Box::pin(restore::shut_down::run(ctx)),
-        Step::Overwrite => Box::pin(restore::overwrite::run(ctx)),
+        // Nexus is down, so a shortage at the standby site must not stop it.
+        Step::Overwrite => {
+            let step: BoxFuture<'_, _> = Box::pin(restore::overwrite::run(ctx));
+            Box::pin(async move { watch_surveyed(ctx, &[&ctx.remote()], step).await })
+        }
         Step::StartUp => Box::pin(restore::start_up::run(ctx)),
         Step::Survey if is_return => Box::pin(failback::survey::run(ctx)),
         Step::Carry if is_return => Box::pin(failback::carry::run(ctx)),
         Step::Preserve => Box::pin(failback::preserve::run(ctx)),
-        Step::CopyBack => Box::pin(failback::copy_back::run(ctx)),
+        Step::CopyBack => {
+            let step: BoxFuture<'_, _> = Box::pin(failback::copy_back::run(ctx));
+            Box::pin(async move { watch_surveyed(ctx, &[&ctx.remote(), &ctx.local()], step).await })
+        }
         Step::HandOver => Box::pin(failback::hand_over::run(ctx)),
         Step::Home => Box::pin(failback::home::run(ctx)),
         Step::Replicate => Box::pin(failback::replicate::run(ctx)),

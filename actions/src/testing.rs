@@ -33,6 +33,8 @@ pub struct Gate {
     /// The durations of the next permits, the last first; all later ones are long.
     pub leaves: Mutex<Vec<Duration>>,
     pub shown: Mutex<Vec<String>>,
+    /// Whether nothing can be stored for other replicas.
+    pub cannot_store: bool,
 }
 
 impl Gatekeeper for Gate {
@@ -51,6 +53,10 @@ impl Gatekeeper for Gate {
     fn note<'a>(&'a self, key: &'a str, value: String) -> BoxFuture<'a, Result<(), StepError>> {
         self.notes.lock().unwrap().push((key.to_owned(), value));
         Box::pin(async { Ok(()) })
+    }
+
+    fn confirm_stored(&self) -> BoxFuture<'_, Result<(), StepError>> {
+        Box::pin(async { if self.cannot_store { Err(StepError::NoLease("not stored".into())) } else { Ok(()) } })
     }
 
     fn progress(&self, text: String) {

@@ -2,6 +2,7 @@
 
 mod apply;
 pub(crate) mod bound;
+pub(crate) mod choice;
 pub(crate) mod deploy;
 pub mod discover;
 pub(crate) mod restore;

@@ -160,11 +160,14 @@ fn dispatch(arguments: Arguments, watcher: Watcher) -> Outcome {
         Command::Why { pair, verbose } => talk(status::why(&endpoint(global)?, pair, verbose, json)),
         Command::Points { pair } => talk(points::list(&endpoint(global)?, pair, json)),
         Command::Reload => talk(reload(&endpoint(global)?, json)),
-        Command::Change(arguments::Change::Return { planned, dry_run: true }) => {
-            let mut loaded = local_settings(global)?;
-            preflight::follow_images(&mut loaded)?;
-            let only = || typed::only_pair(loaded.config.pairs.iter().map(|pair| pair.name.as_str()));
-            talk(dry_run::of_return(&loaded, &planned.pair.map_or_else(only, Ok).map_err(Failure::usage)?, json))
+        Command::Change(arguments::Change::Return { planned, dry_run: true, copy_uploads }) => {
+            talk(dry_run::show(local_settings(global)?, planned.pair, dry_run::Of::Return { copy_uploads }, json))
+        }
+        Command::Change(arguments::Change::Restore { planned, mut point, dry_run: true, no_check, .. }) => {
+            let loaded = local_settings(global)?;
+            talk(points::resolve(&endpoint(global)?, planned.pair.clone(), &mut point, json))?;
+            let point = typed::point_named(&point).map_err(Failure::usage)?;
+            talk(dry_run::show(loaded, planned.pair, dry_run::Of::Restore { point, no_check }, json))
         }
         Command::Change(arguments::Change::Declare { pair, site, yes, reason }) => {
             talk(declare::declare(&endpoint(global)?, declare::Wanted { pair, site, yes, reason }, json))

@@ -85,6 +85,7 @@ scenarios! {
     a_nexus_without_read_only_mode_is_taken_over_behind_a_proxy "nexus-3.91"
     a_switchover_loses_no_upload_with_any_version_of_nexus "each-version"
     a_cancelled_switchover_starts_the_stopped_nexus_again "nexus-3.91-cancelled"
+    a_return_searches_a_stopped_site_whose_image_has_changed "nexus-3.91-started-again"
     a_drill_leaves_nothing "drill"
     a_drill_on_a_full_copy_leaves_nothing_and_yields_to_an_outage "drill-on-copy"
     a_damaged_copy_is_found_and_repaired "damaged-copy"

@@ -19,6 +19,15 @@ pub(crate) fn save(path: &Path, content: &str) -> Result<(), StepError> {
     saved.map_err(|error| StepError::NotNoted(format!("{}: {error}", path.display())))
 }
 
+/// Adds a line to a file, which is created if necessary.
+pub(crate) fn append_line(path: &Path, line: &str) -> Result<(), StepError> {
+    let append = || {
+        path.parent().map_or(Ok(()), make_folder)?;
+        OpenOptions::new().append(true).create(true).mode(PRIVATE).open(path)?.write_all(format!("{line}\n").as_bytes())
+    };
+    append().map_err(|error| StepError::NotNoted(format!("{}: {error}", path.display())))
+}
+
 /// Escapes a name for use as one component of a path.
 pub(crate) fn as_file_name(name: &str) -> String {
     let safe = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');

@@ -10,14 +10,14 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use understudy_config::Pair;
 use understudy_core::note::SNAPSHOT;
-use understudy_core::{Note, Step};
+use understudy_core::{Note, RecoveryPoint, Step};
 
 use super::store::{Validation, Version, time_of_snapshot, versions, with_version};
 use crate::manifests::bundle::Bundle;
 use crate::manifests::manifest::Fault;
 use crate::manifests::workload_objects::WorkloadObjects;
 use crate::workload::version::OF_ITS_TIME;
-use crate::{Context, StepError};
+use crate::{Context, ReadContext, StepError};
 
 /// The journal note with the name of the run and that of its version.
 const NOTE: Note<(String, String)> = Note::new(
@@ -77,7 +77,7 @@ pub(super) fn readable(pair: &Pair) -> Result<(), Fault> {
 ///
 /// # Errors
 /// [`StepError::NotNoted`] if the choice cannot be journaled.
-pub async fn of_run(ctx: Context, began: Timestamp) -> Result<Context, StepError> {
+pub async fn of_run(mut ctx: Context, began: Timestamp) -> Result<Context, StepError> {
     // Nothing is journaled before a step that is urgent and restores nothing.
     if !ctx.input.step.spec().uses_exports {
         return Ok(ctx);
@@ -88,7 +88,7 @@ pub async fn of_run(ctx: Context, began: Timestamp) -> Result<Context, StepError
         None => {
             let InUse { version, unusable, .. } = proven_by(&ctx.pair, &ctx.state, began);
             unusable.iter().for_each(|why| tracing::error!(pair = ctx.pair.name, "a failover cannot use {why}"));
-            let version = of_named_snapshot(&ctx).await?.or(version);
+            let version = of_named_snapshot(&mut ctx).await?.or(version);
             let name = version.map_or(FILES.to_owned(), |version| version.name);
             ctx.note(NOTE, &(ctx.input.run.to_string(), name.clone())).await?;
             name
@@ -102,21 +102,37 @@ pub async fn of_run(ctx: Context, began: Timestamp) -> Result<Context, StepError
 }
 
 /// The version of the snapshot that the run was told to use, if there is one.
-async fn of_named_snapshot(ctx: &Context) -> Result<Option<Version>, StepError> {
+async fn of_named_snapshot(ctx: &mut Context) -> Result<Option<Version>, StepError> {
     let Some(snapshot) = ctx.noted_by(Step::Clone, SNAPSHOT)? else { return Ok(None) };
     let Some(time) = time_of_snapshot(&snapshot) else { return Ok(None) };
-    let mut usable = versions(&ctx.pair, &ctx.state);
-    usable.retain(|version| {
-        version.was_current_at(Timestamp::MAX) && readable(&with_version(&ctx.pair, &ctx.state, &version.name)).is_ok()
-    });
+    let mut usable = usable(ctx);
     if let Some(version) = usable.iter().find(|version| version.was_current_at(time)) {
         ctx.note(OF_ITS_TIME, &true).await?;
+        // The input has only the notes of earlier attempts, and this attempt needs it too.
+        let entry = OF_ITS_TIME.entry(ctx.input.step, &true);
+        Arc::make_mut(&mut ctx.input).notes.extend([entry]);
         return Ok(Some(version.clone()));
     }
     let warning = format!("no exported objects are as old as {snapshot}, so a newer Nexus may open its database");
     ctx.warn(Some("exports"), warning).await?;
     // A restore then keeps the version of the active site, so that is the one to try.
     Ok(usable.pop().filter(|_| !ctx.input.kind.is_restore()))
+}
+
+/// The settings with the objects that were exported before `point`; `None` if none are that old.
+pub(crate) fn at_point(ctx: &ReadContext, point: RecoveryPoint) -> Option<Arc<Pair>> {
+    let time = Timestamp::from_millisecond(point.taken_ms).ok()?;
+    let version = usable(ctx).into_iter().find(|version| version.was_current_at(time))?;
+    Some(Arc::new(with_version(&ctx.pair, &ctx.state, &version.name)))
+}
+
+/// The validated versions that can be read, the newest first.
+fn usable(ctx: &ReadContext) -> Vec<Version> {
+    let mut usable = versions(&ctx.pair, &ctx.state);
+    usable.retain(|version| {
+        version.was_current_at(Timestamp::MAX) && readable(&with_version(&ctx.pair, &ctx.state, &version.name)).is_ok()
+    });
+    usable
 }
 
 /// The versions that the notes of a run name, each after the run that has chosen it.

@@ -113,10 +113,20 @@ impl Object {
     /// # Errors
     /// [`StepError::Permanent`] with the server's reason for refusing it.
     pub(crate) async fn try_apply(&self, site: &str, object: &Value) -> Result<(), StepError> {
+        self.dry_run(site, object, PatchParams::apply(FIELD_MANAGER)).await
+    }
+
+    /// The same for an object that is deleted first, so that the owners of its fields do not matter.
+    pub(crate) async fn try_replace(&self, site: &str, object: &Value) -> Result<(), StepError> {
+        self.dry_run(site, object, PatchParams::apply(FIELD_MANAGER).force()).await
+    }
+
+    async fn dry_run(&self, site: &str, object: &Value, params: PatchParams) -> Result<(), StepError> {
         // Whoever has created the object again by hand owns its annotations, and other values would be a conflict.
         let mut marks = marks_of(NO_RUN, 0);
         marks.retain(|key, _| object["metadata"]["annotations"][key].is_null());
-        let fault = match send_once(self.applying(marked(marks, object)).dry_run()).await {
+        let fault = match send_once(Change::apply(&self.api, &self.name, params, marked(marks, object)).dry_run()).await
+        {
             Ok(_) => return Ok(()),
             Err(fault) if self.kind == "Secret" => fault.without_content(),
             Err(fault) => fault,

@@ -146,5 +146,14 @@ fn trouble(pod: &Pod) -> Option<String> {
     waiting.or_else(|| unmet.and_then(|condition| condition.reason.clone())).map(|reason| shortened(&reason))
 }
 
+/// How long the pod took to become ready; `None` if it is not ready, or was restarted.
+pub(crate) fn seconds_to_start(pod: &Pod) -> Option<i64> {
+    let status = pod.status.as_ref().filter(|_| containers(pod).all(|one| one.restart_count == 0))?;
+    let ready = status.conditions.iter().flatten().find(|one| one.type_ == "Ready" && one.status == "True")?;
+    let seconds = ready.last_transition_time.as_ref()?.0.as_second() - status.start_time.as_ref()?.0.as_second();
+    // A readiness probe that failed for a while changes that time too.
+    (0..3600).contains(&seconds).then_some(seconds)
+}
+
 #[cfg(test)]
 mod tests;

@@ -50,8 +50,17 @@ impl WorkloadObjects {
     /// # Errors
     /// The first [`Fault`].
     pub fn of(pair: &Pair, bundle: Option<&Bundle>) -> Result<Self, Fault> {
-        let deploy = settings(pair)?;
-        let resource = Self::of_manifests(read_resource(pair, deploy)?, deploy, namespace_of(pair)?)?;
+        Self::checked(read_resource(pair, settings(pair)?)?, pair, bundle)
+    }
+
+    /// Another state of its resource, checked and patched like an export.
+    pub(crate) fn with_resource(&self, pair: &Pair, bundle: &Bundle, object: Value) -> Result<Self, Fault> {
+        let Self { api_version, kind, name, namespace: file, .. } = self.clone();
+        Self::checked(vec![Manifest { file, api_version, kind, name, object }], pair, Some(bundle))
+    }
+
+    fn checked(manifests: Vec<Manifest>, pair: &Pair, bundle: Option<&Bundle>) -> Result<Self, Fault> {
+        let resource = Self::of_manifests(manifests, settings(pair)?, namespace_of(pair)?)?;
         bundle.map_or(Ok(()), |bundle| resource.check_claims(bundle))?;
         if pair.takeover == Takeover::Clone && resource.has_external_database() {
             let message =

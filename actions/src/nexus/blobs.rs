@@ -72,6 +72,15 @@ impl Searched {
     }
 }
 
+/// Which search of a step it is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Search {
+    /// It may take long, so it resumes after a restart. It must find a canary, or the blob store is elsewhere.
+    First,
+    /// A short one, after the first has found the blob store on the volume.
+    Again,
+}
+
 /// Paths by repository. Some files may have been deleted since.
 pub(crate) type Files = BTreeMap<String, Vec<Asset>>;
 
@@ -100,6 +109,7 @@ pub(crate) async fn since(
     site: &Site<'_>,
     diverged: Timestamp,
     is_new: impl Fn(Timestamp) -> bool,
+    search: Search,
 ) -> Result<Files, String> {
     let bundle = ctx.bundle().map_err(|error| error.to_string())?;
     let client = site.kube().map_err(|error| error.to_string())?;
@@ -117,11 +127,12 @@ pub(crate) async fn since(
         let listed = listed.map_err(|_late| format!("its blob store was not listed within {WITHIN:?}"))??;
         String::from_utf8(listed).map_err(|error| error.to_string())
     };
+    let is_first = search == Search::First;
     let unexpected = "its blob store is not as expected";
     let directories = (|| run(DIRECTORIES, Vec::new())).retry(FIRST_RETRIES).await?;
     // Only a Nexus that was read-only has nothing new in the directories that are done.
     let searched = ctx.noted(SEARCHED).map_err(|error| error.to_string())?;
-    let mut searched = searched.filter(|_| ctx.has_noted(ctx.input.step, FROZEN)).unwrap_or_default();
+    let mut searched = searched.filter(|_| is_first && ctx.has_noted(ctx.input.step, FROZEN)).unwrap_or_default();
     let directories = searched.rest(directories.strip_suffix(END).ok_or(unexpected)?.split_terminator('\0'));
     let all = directories.len() as u64;
     let estimate = Estimate::since(0);
@@ -141,14 +152,16 @@ pub(crate) async fn since(
         searched.with_new_files.extend(some.iter().filter(|_| blobs.len() > before).map(|&name| name.to_owned()));
         searched.until = searched.until.max(some.last().map_or_else(String::new, |&name| name.to_owned()));
         done += some.len() as u64;
-        if noted_at.elapsed() >= NOTED_EVERY && searched.with_new_files.len() <= MAX_NOTED {
+        if is_first && noted_at.elapsed() >= NOTED_EVERY && searched.with_new_files.len() <= MAX_NOTED {
             // Without the note the search only starts earlier.
             drop(ctx.note(SEARCHED, &searched).await);
             noted_at = Instant::now();
         }
     }
     // The canary probe uploads all the time. If no canary is found, uploads go to another blob store.
-    searched.has_canary.then(|| newest(blobs)).ok_or_else(|| "its blob store is not on the volume of Nexus".into())
+    (searched.has_canary || !is_first)
+        .then(|| newest(blobs))
+        .ok_or_else(|| "its blob store is not on the volume of Nexus".into())
 }
 
 /// The newest content of each file: an older one may still be there.

@@ -12,9 +12,10 @@ use jiff::{SignedDuration, Timestamp};
 use understudy_clients::nexus::copy::Upload;
 use understudy_clients::nexus::{Asset, Downloaded, FileInfo, NexusApi, NexusError, Repository};
 
-use super::{blobs, maven_metadata};
+use super::blobs::{self, Search};
+use super::maven_metadata;
 use crate::context::poller::Poller;
-use crate::context::state_file::save;
+use crate::context::state_file::{append_line, save};
 use crate::context::under_lease;
 use crate::nexus::App;
 use crate::{Context, Site, StepDone, StepError};
@@ -31,6 +32,45 @@ const AT_ONCE: usize = 8;
 
 /// The file of the run that lists what was not copied.
 const LIST: &str = "only-at-the-old-site.txt";
+
+/// The file of the run that names each file before it is replaced.
+const REPLACED: &str = "replaced-files.txt";
+
+/// A deploy writes Maven's metadata within this time after its last file.
+const DEPLOY_WITHIN: SignedDuration = SignedDuration::from_secs(60);
+
+/// How often Maven's metadata is corrected while users keep deploying.
+const METADATA_ROUNDS: usize = 3;
+
+const MAY_LACK_VERSIONS: &str = "it was changed at both sites, and may lack copied versions: run the task \"Repair - Rebuild Maven repository metadata\"";
+
+/// What happens to the files that only the old site has.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Carry {
+    Copy,
+    /// They may be the damage that a failover to an older recovery point has escaped.
+    List,
+}
+
+impl Carry {
+    pub(crate) fn of(is_older_point: bool, is_asked_to_copy: bool) -> Self {
+        if is_older_point && !is_asked_to_copy { Self::List } else { Self::Copy }
+    }
+
+    /// For an operator, before it happens.
+    pub(crate) fn describe(self, from: &str, to: &str) -> String {
+        match self {
+            Self::Copy => format!(
+                "Uploads that only {from} has are copied to {to}, and replace older files of the same name. Those that cannot be \
+                 copied are listed"
+            ),
+            Self::List => format!(
+                "The failover has used an older recovery point, so uploads that only {from} has are listed, and not copied. With \
+                 `--copy-uploads` they are copied to {to}, and replace older files of the same name"
+            ),
+        }
+    }
+}
 
 impl App<'_> {
     /// Waits until it lists its repositories: it may still be starting. The inner error says why it did not in time.
@@ -57,11 +97,21 @@ impl App<'_> {
         ctx: &Context,
         target: &Site<'_>,
         diverged: Timestamp,
+        mode: Carry,
     ) -> Result<StepDone, StepError> {
         let source = self.site.clone();
         let to = target.app().await?.with_downloads_within(FILE_WITHIN).api;
-        let copier = Copier { ctx, source: &source, from: self.with_downloads_within(FILE_WITHIN).api, to, diverged };
-        let Totals { copied, there, mut left } = under_lease::hold(&*ctx.gate, "the files", copier.copy_all()).await?;
+        let copier = Copier {
+            ctx,
+            source: &source,
+            target,
+            from: self.with_downloads_within(FILE_WITHIN).api,
+            to,
+            diverged,
+            mode,
+        };
+        let Totals { copied, replaced, there, mut left } =
+            under_lease::hold(&*ctx.gate, "the files", copier.copy_all()).await?;
         left.sort_unstable();
         let path = ctx.folder_of(ctx.input.run.as_str()).join(LIST);
         save(&path, &left.iter().map(|line| format!("{line}\n")).collect::<String>())?;
@@ -76,6 +126,10 @@ impl App<'_> {
             detail = format!("{detail}; {warning}");
             ctx.warn(None, warning).await?;
         }
+        if replaced > 0 {
+            let path = path.with_file_name(REPLACED);
+            detail = format!("{detail}; older files that were replaced: {replaced}, listed in {}", path.display());
+        }
         Ok(StepDone::with_detail(detail))
     }
 }
@@ -83,6 +137,8 @@ impl App<'_> {
 #[derive(Default)]
 struct Totals {
     copied: usize,
+    /// Those of them that have replaced a file.
+    replaced: usize,
     /// Those that the other site had already.
     there: usize,
     /// Those that were not copied, each with the reason.
@@ -97,7 +153,9 @@ impl Totals {
 
 /// The result for one file.
 enum Outcome {
-    Copied,
+    Copied {
+        has_replaced: bool,
+    },
     IsThere,
     /// Nexus generates it, or it was deleted.
     NotNeeded,
@@ -109,10 +167,12 @@ enum Outcome {
 struct Copier<'a> {
     ctx: &'a Context,
     source: &'a Site<'a>,
+    target: &'a Site<'a>,
     from: NexusApi,
     to: NexusApi,
     /// When the sites diverged, by our own clock.
     diverged: Timestamp,
+    mode: Carry,
 }
 
 impl Copier<'_> {
@@ -120,16 +180,17 @@ impl Copier<'_> {
         let all = self.from.repositories().await.map_err(failed("list repositories"))?;
         let canaries = &self.ctx.nexus()?.canary_repository;
         let mut sum = Totals::default();
-        let (diverged_there, diverged_here) = (self.diverged_by(&self.from).await?, self.diverged_by(&self.to).await?);
+        let (diverged_there, diverged_here) =
+            (by_clock_of(&self.from, self.diverged).await?, by_clock_of(&self.to, self.diverged).await?);
         let is_late = |created| is_since(created, diverged_there);
-        let mut blobs = blobs::since(self.ctx, self.source, self.diverged, is_late).await;
+        let mut blobs = blobs::since(self.ctx, self.source, self.diverged, is_late, Search::First).await;
         if let Err(why) = &blobs {
-            tracing::warn!(cause = %why, "Nexus lists its files itself, which takes long if there are many");
+            self.warn_of_listing(self.source, why).await?;
         }
         for repository in all.iter().filter(|repository| repository.sort == "hosted") {
             let mut new = match &mut blobs {
                 Ok(blobs) => blobs.remove(&repository.name).unwrap_or_default(),
-                Err(_) => self.listed(repository, diverged_there).await?,
+                Err(_) => self.listed(&self.from, repository, diverged_there).await?,
             };
             new.retain(|asset| repository.name != *canaries || !blobs::is_canary(&asset.path));
             let take = |asset: Asset| async move {
@@ -141,49 +202,109 @@ impl Copier<'_> {
             let is_maven = repository.format == "maven2";
             let mut folders = BTreeSet::new();
             let mut metadata = Vec::new();
+            let mut written = Vec::new();
+            let began = Timestamp::now();
             let mut files = stream::iter(new).map(take).buffer_unordered(AT_ONCE);
             while let Some(taken) = files.next().await {
                 let (path, outcome) = taken?;
-                if is_maven && matches!(outcome, Outcome::Copied | Outcome::IsThere) {
+                let is_at_both = matches!(outcome, Outcome::Copied { .. } | Outcome::IsThere);
+                if is_maven && is_at_both && !maven_metadata::is_metadata(&path) {
                     folders.extend(path.rsplit_once('/').map(|(folder, _)| folder.to_owned()));
                 }
                 match outcome {
-                    Outcome::Copied => sum.copied += 1,
+                    Outcome::Copied { has_replaced } => {
+                        sum.copied += 1;
+                        sum.replaced += usize::from(has_replaced);
+                        written.extend(Some(path).filter(|path| is_maven && maven_metadata::lists_versions(path)));
+                    }
                     Outcome::IsThere => sum.there += 1,
                     Outcome::NotNeeded => {}
                     Outcome::ChangedAtBoth if is_maven && maven_metadata::is_metadata(&path) => metadata.push(path),
                     Outcome::ChangedAtBoth => sum.leave(&path, "it was changed at both sites"),
                     Outcome::Left(why) => sum.leave(&path, &why),
                 }
-                let Totals { copied, there, left } = &sum;
+                let Totals { copied, there, left, .. } = &sum;
                 self.ctx.gate.progress(format!("{copied} files copied, {there} were there, {} are left", left.len()));
             }
             for path in metadata {
                 if !maven_metadata::merge(&self.from, &self.to, &path, &folders, &*self.ctx.gate).await? {
-                    sum.leave(
-                        &path,
-                        "it was changed at both sites, and may lack copied versions: run the task \"Repair - Rebuild Maven repository metadata\"",
-                    );
+                    sum.leave(&path, MAY_LACK_VERSIONS);
+                } else if maven_metadata::lists_versions(&path) {
+                    written.push(path);
                 }
+            }
+            for path in self.keep_deploys(repository, written, folders, began, blobs.is_ok()).await? {
+                sum.leave(&path, MAY_LACK_VERSIONS);
             }
         }
         Ok(sum)
     }
 
-    /// When the sites diverged, by the clock of `api`.
-    async fn diverged_by(&self, api: &NexusApi) -> Result<Timestamp, StepError> {
-        let theirs = api.date().await.map_err(failed("read the time of Nexus"))?;
-        let ahead = theirs.map(|theirs| theirs.duration_since(Timestamp::now())).unwrap_or_default();
-        Ok(self.diverged.saturating_add(ahead).unwrap_or(self.diverged))
+    /// Nexus has no conditional write, so our write of a metadata file and that of a user's deploy may each have undone the other. This
+    /// adds the versions whose files have arrived since `began`, until nothing is missing. Returns the files that may still lack one.
+    ///
+    /// - `folders`: those of the copied files.
+    async fn keep_deploys(
+        &self,
+        repository: &Repository,
+        mut written: Vec<String>,
+        mut folders: BTreeSet<String>,
+        began: Timestamp,
+        has_blob_store: bool,
+    ) -> Result<Vec<String>, StepError> {
+        let since = began.saturating_sub(DEPLOY_WITHIN).unwrap_or(began);
+        for _ in 0..METADATA_ROUNDS {
+            if written.is_empty() {
+                break;
+            }
+            let since_there = by_clock_of(&self.to, since).await?;
+            let mut found = None;
+            if has_blob_store {
+                match blobs::since(self.ctx, self.target, since, |at| is_since(at, since_there), Search::Again).await {
+                    Ok(mut blobs) => found = Some(blobs.remove(&repository.name).unwrap_or_default()),
+                    Err(why) => self.warn_of_listing(self.target, &why).await?,
+                }
+            }
+            let deployed = match found {
+                Some(found) => found,
+                None => self.listed(&self.to, repository, since_there).await?,
+            };
+            let deployed = deployed.iter().filter(|asset| !maven_metadata::is_metadata(&asset.path));
+            let of_asset = |asset: &Asset| Some(format!("{}/{}", repository.name, asset.path.rsplit_once('/')?.0));
+            folders.extend(deployed.filter_map(of_asset));
+            for path in std::mem::take(&mut written) {
+                if !maven_metadata::complete(&self.to, &path, &folders, &*self.ctx.gate).await? {
+                    written.push(path);
+                }
+            }
+        }
+        Ok(written)
+    }
+
+    async fn warn_of_listing(&self, site: &Site<'_>, why: &str) -> Result<(), StepError> {
+        let site = site.name();
+        let warning = format!("Nexus at {site} lists its files itself, which takes long if there are many: {why}");
+        self.ctx.warn(Some(&format!("listing-{site}")), warning).await.map(drop)
+    }
+
+    fn announce_replacement(&self, path: &str) -> Result<(), StepError> {
+        let path = on_one_line(path);
+        tracing::info!(pair = self.ctx.pair.name, "replacing {path} at {}", self.target.name());
+        append_line(&self.ctx.folder_of(self.ctx.input.run.as_str()).join(REPLACED), &path)
     }
 
     /// The new files of `repository`, from Nexus' own list.
-    async fn listed(&self, repository: &Repository, diverged: Timestamp) -> Result<Vec<Asset>, StepError> {
+    async fn listed(
+        &self,
+        api: &NexusApi,
+        repository: &Repository,
+        diverged: Timestamp,
+    ) -> Result<Vec<Asset>, StepError> {
         let mut found = Vec::new();
         let mut next = None;
         let mut seen = 0;
         loop {
-            let page = self.from.page_of_assets(&repository.name, next.as_deref()).await;
+            let page = api.page_of_assets(&repository.name, next.as_deref()).await;
             let (assets, token) = page.map_err(failed("list files"))?;
             seen += assets.len();
             found.extend(assets.into_iter().filter(|asset| is_new(asset, diverged)));
@@ -200,17 +321,28 @@ impl Copier<'_> {
         if upload == Upload::Generated {
             return Ok(Outcome::NotNeeded);
         }
-        match self.to.known(path).await.map_err(failed("look for a file"))? {
+        let known = self.to.known(path).await.map_err(failed("look for a file"))?;
+        let has_replaced = known.is_some();
+        match known {
             // After a crash Nexus may report the right checksum of a file whose content is lost.
             Some(FileInfo { sha1: Some(sha1), .. }) if Some(&sha1) == asset.checksum.sha1.as_ref() => {
                 if content(&self.to, path).await?.is_ok() {
                     return Ok(Outcome::IsThere);
                 }
             }
-            Some(FileInfo { last_modified, .. }) if last_modified.is_none_or(|at| at >= diverged) => {
+            Some(FileInfo { last_modified, .. })
+                if self.mode == Carry::Copy && last_modified.is_none_or(|at| at >= diverged) =>
+            {
                 return Ok(Outcome::ChangedAtBoth);
             }
             Some(_) | None => {}
+        }
+        if self.mode == Carry::List {
+            return Ok(match (self.from.known(path).await.map_err(failed("look for a file"))?, has_replaced) {
+                (None, _) => Outcome::NotNeeded,
+                (Some(_), true) => Outcome::Left("it was changed after the older recovery point".into()),
+                (Some(_), false) => Outcome::Left("it was uploaded after the older recovery point".into()),
+            });
         }
         let original = match content(&self.from, path).await? {
             Ok(original) => original,
@@ -219,9 +351,14 @@ impl Copier<'_> {
         if upload == Upload::Unsupported {
             return Ok(Outcome::Left("only the client of its format can upload it".into()));
         }
+        if has_replaced {
+            self.announce_replacement(path)?;
+        }
         let permit = self.ctx.gate.permit().await?;
         match self.from.copy_to(&self.to, path, (upload, &original), FILE_WITHIN, permit).await {
-            Ok(()) if content(&self.to, path).await?.is_ok_and(|copy| copy == original) => Ok(Outcome::Copied),
+            Ok(()) if content(&self.to, path).await?.is_ok_and(|copy| copy == original) => {
+                Ok(Outcome::Copied { has_replaced })
+            }
             Ok(()) => Ok(Outcome::Left("it was uploaded, but a download of this path differs".into())),
             // Nexus answers 500 to a package that it cannot parse.
             Err(NexusError::Status { status, reply, .. }) if status.as_u16() <= 500 => {
@@ -231,6 +368,13 @@ impl Copier<'_> {
             Err(error) => Err(failed("copy a file")(error)),
         }
     }
+}
+
+/// A `time` of our own clock, by the clock of `api`.
+async fn by_clock_of(api: &NexusApi, time: Timestamp) -> Result<Timestamp, StepError> {
+    let theirs = api.date().await.map_err(failed("read the time of Nexus"))?;
+    let ahead = theirs.map(|theirs| theirs.duration_since(Timestamp::now())).unwrap_or_default();
+    Ok(time.saturating_add(ahead).unwrap_or(time))
 }
 
 fn is_new(asset: &Asset, diverged: Timestamp) -> bool {

@@ -42,6 +42,16 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     results
 }
 
+/// What must be suspended before the image at the active site is overwritten, if the resource of Nexus there shows it.
+pub async fn gitops_at_active_site(ctx: &ReadContext) -> Option<String> {
+    let nexus = ctx.remote().workload().await.ok()?.nexus;
+    let (controller, _) = owner(&serde_json::json!(nexus.get().await.ok()??.metadata), Change::Whole)?;
+    let site = ctx.active_site();
+    Some(format!(
+        "Suspend {controller} for {nexus} at {site} first, or it starts Nexus on the partly overwritten image."
+    ))
+}
+
 /// The workload at both sites, its claims at the standby, and the rbd-mirror that a promotion stops.
 async fn objects(ctx: &ReadContext) -> Vec<(Object, &str, Change)> {
     let mut objects = Vec::new();
@@ -78,7 +88,12 @@ fn warning(object: &str, metadata: &Value, change: Change) -> Option<CheckResult
 fn owner(metadata: &Value, change: Change) -> Option<(&'static str, &'static str)> {
     let mark = |key: &str| metadata["annotations"][key].as_str().or(metadata["labels"][key].as_str());
     let is = |key: &str, value: &str| mark(key).is_some_and(|found| found.eq_ignore_ascii_case(value));
-    if mark("argocd.argoproj.io/tracking-id").or(mark("argocd.argoproj.io/instance")).is_some() {
+    // Version 2 tracks by a label that most charts set too, so only its field manager tells.
+    let mut managers =
+        metadata["managedFields"].as_array().into_iter().flatten().filter_map(|entry| entry["manager"].as_str());
+    if mark("argocd.argoproj.io/tracking-id").or(mark("argocd.argoproj.io/instance")).is_some()
+        || managers.any(|manager| manager.starts_with("argocd-"))
+    {
         return Some((
             "Argo CD",
             match change {
@@ -138,6 +153,15 @@ mod tests {
             let metadata = json!({ "labels": labels, "annotations": annotations });
 
             assert_eq!(owner(&metadata, change).map(|(controller, _)| controller), expected, "{metadata}");
+        }
+    }
+
+    #[test]
+    fn an_argo_cd_that_tracks_by_label_is_told_from_helm_by_its_field_manager() {
+        for (manager, expected) in [("argocd-controller", Some("Argo CD")), ("helm", None)] {
+            let metadata = json!({ "labels": { "app.kubernetes.io/instance": "nexus" }, "managedFields": [{ "manager": manager }] });
+
+            assert_eq!(owner(&metadata, Change::Whole).map(|(controller, _)| controller), expected);
         }
     }
 

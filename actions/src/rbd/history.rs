@@ -16,12 +16,36 @@ use crate::{Gatekeeper, ReadContext, StepError};
 /// Its value has the names of the points, separated by spaces.
 const PINNED: &str = "understudy.pinned";
 
+/// Its value has the hours and the days for which points are kept, separated by a space.
+const KEEP: &str = "understudy.keep";
+
+/// The rule for older points that is stored with `image`.
+pub(crate) async fn stored_rule(cli: &Cli<'_>, image: &ImageName) -> Result<KeepOlder, StepError> {
+    let stored = cli.metadata(image, KEEP).await?.unwrap_or_default();
+    let mut numbers = stored.split_whitespace().map(|number| number.parse().unwrap_or(0));
+    Ok(KeepOlder { hours: numbers.next().unwrap_or(0), days: numbers.next().unwrap_or(0) })
+}
+
+/// The rule that applies now. It is stored with the image at the active site, so that it holds for every replica.
+pub(super) async fn rule(ctx: &ReadContext, image: &ImageName, gate: &dyn Gatekeeper) -> Result<KeepOlder, StepError> {
+    let active = ctx.remote();
+    let cli = active.rbd()?;
+    let before = stored_rule(&cli, image).await?;
+    let rule = ctx.pair.clone.keep_older().after(before, ctx.pair.clone.allow_fewer_points);
+    if rule != before {
+        let value = format!("{} {}", rule.hours, rule.days);
+        change_with_lock(cli.set_metadata(image, KEEP, &value), gate).await?;
+    }
+    Ok(rule)
+}
+
 /// Applies `changes` to the pins, and reads the pools if older points are kept.
 ///
 /// - `exists`: whether the active site has a point.
 pub(super) async fn read(
     ctx: &ReadContext,
     image: &ImageName,
+    rule: KeepOlder,
     changes: &[(RecoveryPoint, bool)],
     exists: impl Fn(&RecoveryPoint) -> bool,
     gate: &dyn Gatekeeper,
@@ -29,7 +53,7 @@ pub(super) async fn read(
     let (active, standby) = (ctx.remote(), ctx.local());
     let pinned = change_pins(&active.rbd()?, image, changes, exists, gate).await?;
     let mut reading = HistoryReading { pinned, ..HistoryReading::default() };
-    if reading.pinned.is_empty() && ctx.pair.clone.keep_older() == KeepOlder::default() {
+    if reading.pinned.is_empty() && rule == KeepOlder::default() {
         return Ok(reading);
     }
     for (site, at) in [(understudy_core::Site::Remote, active), (understudy_core::Site::Local, standby)] {

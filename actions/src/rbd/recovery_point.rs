@@ -91,15 +91,15 @@ async fn expire_and_take(
     let Inventory { points, copied, .. } = Inventory::read(ctx).await?;
     let keep = usize::try_from(pair.clone.keep).unwrap_or(usize::MAX);
     let exists = |point: &RecoveryPoint| points.iter().any(|(other, _)| other == point);
-    let found = history::read(ctx, &image, &input.pins, exists, gate).await?;
+    let rule = history::rule(ctx, &image, gate).await?;
+    let found = history::read(ctx, &image, rule, &input.pins, exists, gate).await?;
     let HistoryReading { pinned, pools, .. } =
         reading.insert(HistoryReading { is_clone_refused: refusal.is_some(), ..found });
     let protected: Vec<RecoveryPoint> =
         protected.iter().filter(|_| refusal.is_none()).chain(&*pinned).copied().collect();
     // The standby site gets no room from a removal that the mirror does not repeat.
     let is_short = pools.iter().any(|pool| pool.is_short() && (has_room || pool.site == Site::Remote));
-    let OlderPoints { kept, given_up } =
-        older_points(&points, pair.clone.keep_older(), input.drilled, &protected, is_short);
+    let OlderPoints { kept, given_up } = older_points(&points, rule, input.drilled, &protected, is_short);
     if let Some(why) = refusal {
         // A failover promotes then, so the copy must stay fresh. The older points stay for a restore without a check.
         mirror.remove_copied(|name| RecoveryPoint::named(name).is_some_and(|point| !kept.contains(&point))).await?;

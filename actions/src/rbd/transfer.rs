@@ -278,20 +278,6 @@ pub(crate) async fn reads_ranges(at: &Site<'_>, name: &ImageName) -> Result<bool
     Ok(!blocks.uses_rbd)
 }
 
-/// Refuses if the pool lacks room for `bytes`: a snapshot keeps the old content beside the new one. Returns what is known of the room.
-pub(crate) async fn room_for(at: &Site<'_>, image: &ImageName, bytes: u64) -> Result<String, StepError> {
-    let site = at.name();
-    match at.rbd()?.space_of_data(image).await.map(|space| space.free) {
-        Ok(free) if free < bytes => Err(StepError::permanent(format!(
-            "the pool at {site} has {} free, and the copy needs {}: free space there",
-            size(free),
-            size(bytes)
-        ))),
-        Ok(free) => Ok(format!("{} are free at {site}", size(free))),
-        Err(_) => Ok(format!("the free space at {site} is unknown (`ceph df` does not work)")),
-    }
-}
-
 /// The bytes of `block` between two offsets of the image.
 fn part(block: &Block, from: u64, to: u64) -> &[u8] {
     let index =

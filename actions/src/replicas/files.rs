@@ -22,6 +22,12 @@ use crate::rbd::images_in_use::{self, Replacement};
 /// The only folders that a replica writes to for another.
 const FOLDERS: [&str; 6] = ["exports", "nexus", "pods", "runs", "second-nexus", "stopped"];
 
+/// The files of a run that can be made again. They may name thousands of artifacts.
+const REPORTS: [&str; 2] = ["report.json", "lost.json"];
+
+/// Reports are shared only while all files together stay below this. In Base64 that leaves a fifth of a Secret free.
+const MAX_BYTES_WITH_REPORTS: u64 = 600_000;
+
 /// Names, sizes and times of the files: equal as long as nothing has changed.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Listing {
@@ -34,6 +40,9 @@ pub struct Listing {
 pub struct Files {
     /// In Base64, by their paths below the state directory.
     files: BTreeMap<PathBuf, String>,
+    /// When each was written. Of several copies of a resource, the newest counts.
+    #[serde(default)]
+    times: BTreeMap<PathBuf, SystemTime>,
     images: Option<Replacement>,
 }
 
@@ -56,13 +65,23 @@ pub fn list(state: &Path, pair: &Pair, run: Option<&Run>) -> io::Result<Listing>
     for run in run.iter().map(|run| run.id.as_str()).chain(noted.iter().map(|(run, _)| *run)) {
         paths.extend(json_files(state, &Path::new("runs").join(run))?);
     }
-    let mut files = BTreeMap::new();
+    Ok(Listing { files: sizes_and_times(state, paths)?, images: images_in_use::entry(state, name)? })
+}
+
+/// Of those that exist, without the reports that do not fit.
+fn sizes_and_times(state: &Path, mut paths: Vec<PathBuf>) -> io::Result<BTreeMap<PathBuf, (u64, SystemTime)>> {
+    let is_report = |path: &PathBuf| path.starts_with("runs") && REPORTS.iter().any(|name| path.ends_with(name));
+    paths.sort_by_key(is_report);
+    let mut files: BTreeMap<PathBuf, (u64, SystemTime)> = BTreeMap::new();
     for path in paths {
-        if let Some(found) = unless_missing(std::fs::metadata(state.join(&path)))? {
+        let Some(found) = unless_missing(std::fs::metadata(state.join(&path)))? else { continue };
+        if !is_report(&path)
+            || files.values().map(|(bytes, _)| bytes).sum::<u64>() + found.len() <= MAX_BYTES_WITH_REPORTS
+        {
             files.insert(path, (found.len(), found.modified()?));
         }
     }
-    Ok(Listing { files, images: images_in_use::entry(state, name)? })
+    Ok(files)
 }
 
 fn json_files(state: &Path, folder: &Path) -> io::Result<Vec<PathBuf>> {
@@ -85,7 +104,8 @@ impl Listing {
     /// If one cannot be read.
     pub fn read(&self, state: &Path) -> io::Result<Files> {
         let read = |path: &PathBuf| Ok((path.clone(), STANDARD.encode(std::fs::read(state.join(path))?)));
-        Ok(Files { files: self.files.keys().map(read).collect::<io::Result<_>>()?, images: self.images.clone() })
+        let times = self.files.iter().map(|(path, (_, time))| (path.clone(), *time)).collect();
+        Ok(Files { files: self.files.keys().map(read).collect::<io::Result<_>>()?, times, images: self.images.clone() })
     }
 }
 
@@ -102,12 +122,15 @@ impl Files {
             if !is_plain || !FOLDERS.iter().any(|folder| path.starts_with(folder)) {
                 return Err(io::Error::other(format!("{} is not a file of a pair", path.display())));
             }
+            let time = self.times.get(path);
             let path = state.join(path);
             let content = STANDARD.decode(content).map_err(io::Error::other)?;
             if unless_missing(std::fs::read(&path))?.as_ref() != Some(&content) {
                 path.parent().map_or(Ok(()), make_folder)?;
                 replace(&path, &content, PRIVATE)?;
             }
+            // Only the owner of a file may set its time, and the content matters more.
+            drop(time.map(|time| std::fs::File::open(&path)?.set_modified(*time)));
         }
         let is_new = self.images.is_some() && self.images != images_in_use::entry(state, pair)?;
         if let Some(images) = self.images.clone().filter(|_| is_new) {
@@ -148,13 +171,28 @@ mod tests {
         assert!(!has("pods/other.json") && !has(&version(1)));
         assert_eq!(versions(&pair, to.path()), versions(&pair, from.path())[..1]);
         assert_eq!(list(from.path(), &pair, None).unwrap(), listing, "nothing has changed");
+        assert_eq!(list(to.path(), &pair, None).unwrap(), listing, "the copies have the times of their originals");
+    }
+
+    #[test]
+    fn a_long_report_is_left_out_and_the_saved_resource_is_not() {
+        let state = tempfile::tempdir().unwrap();
+        for (file, bytes) in [("fenced-resource.json", 400_000), ("lost.json", 300_000), ("report.json", 20_000)] {
+            save(&state.path().join("runs/nexus-1").join(file), &" ".repeat(bytes)).unwrap();
+        }
+
+        let files =
+            sizes_and_times(state.path(), json_files(state.path(), Path::new("runs/nexus-1")).unwrap()).unwrap();
+
+        let names: Vec<_> = files.keys().filter_map(|path| path.file_name()).collect();
+        assert_eq!(names, ["fenced-resource.json", "report.json"]);
     }
 
     #[test]
     fn a_path_outside_the_folders_of_a_pair_is_refused() {
         let state = tempfile::tempdir().unwrap();
         for path in ["journal-000001.jsonl", "pods/../link.key", "/pods/nexus.json"] {
-            let files = Files { files: [(path.into(), String::new())].into(), images: None };
+            let files = Files { files: [(path.into(), String::new())].into(), times: BTreeMap::new(), images: None };
 
             assert!(files.write(state.path(), "nexus").is_err(), "{path}");
         }

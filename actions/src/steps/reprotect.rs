@@ -18,8 +18,11 @@ pub(crate) mod survey;
 
 use understudy_clients::rbd::Cli;
 use understudy_config::{Rbd, Storage};
+use understudy_core::note::COPY_UPLOADS;
 use understudy_core::{ImageName, Note, Step};
 
+use crate::clones::older_point;
+use crate::nexus::late_uploads::Carry;
 use crate::{Context, StepError};
 
 /// Notes of `survey`: the image that Nexus uses at the active site, and the one that it used here.
@@ -29,6 +32,11 @@ const HERE: Note<ImageName> = Note::image("here");
 fn image_there(ctx: &Context) -> Result<ImageName, StepError> {
     ctx.noted_by(Step::Survey, THERE)?
         .ok_or_else(|| StepError::permanent("the journal does not say which image the active site uses"))
+}
+
+/// What `carry` does with the files that it finds, if the active site uses the image `there`.
+async fn carry_mode(ctx: &Context, there: &ImageName) -> Result<Carry, StepError> {
+    Ok(Carry::of(older_point::is_marked(&active(ctx)?, there).await?, ctx.has_noted(Step::Survey, COPY_UPLOADS)))
 }
 
 fn storage(ctx: &Context) -> Result<&Rbd, StepError> {

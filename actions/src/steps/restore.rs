@@ -16,3 +16,5 @@ pub(crate) mod shut_down;
 pub(crate) mod start_up;
 pub(crate) mod survey;
 mod target;
+
+pub use self::survey::preview;

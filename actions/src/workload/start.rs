@@ -1,7 +1,7 @@
 //! Saves the resource of Nexus before it is deleted, and starts Nexus again from that copy. Start reading at [`Site::start`].
 
 use std::path::PathBuf;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::{Api, ResourceExt};
@@ -13,8 +13,8 @@ use crate::context::poller::Poller;
 use crate::context::state_file::{as_file_name, load, save};
 use crate::k8s::call::get;
 use crate::k8s::object::written;
-use crate::manifests::workload_objects::WorkloadObjects;
 use crate::rbd::{claims, marks};
+use crate::workload::choice::{Choice, Data, choose, is_scaled_to_zero};
 use crate::workload::deploy;
 use crate::workload::stop::copy_path;
 use crate::{Context, Site, StepError};
@@ -40,7 +40,7 @@ pub(crate) enum Until {
 }
 
 impl Site<'_> {
-    /// Creates the resource, unless it exists. Safe to repeat.
+    /// Creates the resource, unless it exists, or scales it up. Safe to repeat.
     pub(crate) async fn start(&self, ctx: &Context, saved: Saved<'_>, until: Until) -> Result<String, StepError> {
         let object = match saved {
             Saved::ByFence => {
@@ -61,6 +61,11 @@ impl Site<'_> {
                 Some(old) if old.metadata.deletion_timestamp.is_some() => Some("it is still being deleted".into()),
                 Some(current) if workload.is_half_put(&current, owner) => {
                     workload.put(ctx, owner, &object).await?;
+                    Some("it was applied".into())
+                }
+                Some(current) if is_scaled_to_zero(&json!(current)) && !is_scaled_to_zero(&object) => {
+                    let change = json!({ "spec": { "replicas": object["spec"]["replicas"] } });
+                    nexus.amend(ctx, &format!("scale {nexus} up"), &json!(current), change).await?;
                     Some("it was applied".into())
                 }
                 Some(current) if until == Until::Ready => deploy::not_ready(ctx, &workload.resource, &json!(current)),
@@ -98,6 +103,11 @@ impl Site<'_> {
         Ok(self.workload().await?.current().await?.is_some())
     }
 
+    /// Whether the resource exists, and is not scaled to 0.
+    pub(crate) async fn is_started(&self) -> Result<bool, StepError> {
+        Ok(self.workload().await?.current().await?.is_some_and(|current| !is_scaled_to_zero(&json!(current))))
+    }
+
     /// Saves the resource, once the API server has shown that we may apply it again.
     pub(crate) async fn save_resource(&self) -> Result<(), StepError> {
         let workload = self.workload().await?;
@@ -108,19 +118,14 @@ impl Site<'_> {
                 "{nexus} at {site} was deleted by something else, such as a move by the other daemon"
             ))
         })?;
-        self.save(json!(current)).await
+        self.save(choose(self, json!(current), Data::Own)?).await
     }
 
-    /// The resource of a Nexus that may already be stopped. It then is the one that the fence of the run `fenced_by` has saved, that of
-    /// an earlier stop, or the exported one.
-    pub(crate) async fn last_resource(&self, fenced_by: &str) -> Result<Value, StepError> {
-        if let Some(current) = self.workload().await?.current().await? {
-            return Ok(json!(current));
-        }
-        let exported =
-            || WorkloadObjects::as_exported(&self.ctx.pair).map_err(|fault| fault.of_setting("deploy.manifest"));
-        let saved = self.load_resource(&copy_path(self.ctx, fenced_by)).or_else(|_| self.saved_resource());
-        saved.or_else(|_| exported().map(|resource| resource.object))
+    /// The copies of the resource, each with its time: that of the last planned stop, and that of the fence of the run `fenced_by`.
+    pub(crate) fn copies(&self, fenced_by: Option<&str>) -> Vec<(SystemTime, Value)> {
+        let paths = [self.resource_path()].into_iter().chain(fenced_by.map(|run| copy_path(self.ctx, run)));
+        let read = |path: PathBuf| Some((path.metadata().ok()?.modified().ok()?, self.load_resource(&path).ok()?));
+        paths.filter_map(read).collect()
     }
 
     /// The resource as it was when a planned move last stopped Nexus at this site.
@@ -174,11 +179,15 @@ impl Site<'_> {
         }
     }
 
-    /// Saves `object` as the resource, once the API server has shown that we may apply it.
-    pub(crate) async fn save(&self, object: Value) -> Result<(), StepError> {
-        let object = written(object);
-        self.workload().await?.nexus.try_apply(self.name(), &object).await?;
-        save(&self.resource_path(), &object.to_string())
+    /// Saves the resource for the next start, once the API server has shown that we may apply it.
+    pub(crate) async fn save(&self, choice: Choice) -> Result<(), StepError> {
+        self.try_start(&choice).await?;
+        save(&self.resource_path(), &choice.resource.to_string())
+    }
+
+    /// Refuses unless the API server would accept the resource.
+    pub(crate) async fn try_start(&self, choice: &Choice) -> Result<(), StepError> {
+        self.workload().await?.nexus.try_replace(self.name(), &choice.resource).await
     }
 
     fn load_resource(&self, path: &std::path::Path) -> Result<Value, StepError> {

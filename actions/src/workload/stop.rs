@@ -374,6 +374,12 @@ impl Stopping<'_> {
         self.deletes += 1;
         // The original resource is needed to bring the site back.
         state_file::save(&copy_path(self.ctx, self.ctx.input.run.as_str()), &json!(resource).to_string())?;
+        // A planned run can wait. Its undo steps cannot, and neither can an outage.
+        let input = &self.ctx.input;
+        let is_planned = input.kind.plan().planned || input.step == Step::Clear;
+        if is_planned && !matches!(input.step, Step::Refence | Step::RollBack) {
+            self.ctx.gate.confirm_stored().await?;
+        }
         let uid = resource.uid().unwrap_or_default();
         self.ctx.note(DELETED, &format!("{} with uid {uid}", self.workload.title())).await?;
         self.ctx.gate.progress(format!("deleting {} at {}", self.workload.title(), self.site));

@@ -2,24 +2,29 @@
 
 use std::io::Write as _;
 use std::sync::Arc;
+use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use flate2::write::GzEncoder;
 use serde_json::{Value, json};
-use understudy_core::{Failure, Step};
+use understudy_core::{Failure, RecoveryPoint, RunKind, Step};
 
+use super::choice::{Data, choose};
+use super::start::{Saved, Until};
 use super::uninstall::Removed;
 use super::{deploy, discover, version, way_back};
 use crate::Context;
-use crate::exports::{in_use, round};
+use crate::exports::{in_use, last_resource, round};
 use crate::manifests::manifest::{Manifest, read_bytes, read_file};
 use crate::manifests::related;
 use crate::manifests::workload_objects::WorkloadObjects;
 use crate::testing::kube::{Ledger, Shelf, bundle, server};
+use crate::testing::nexus::FakeNexus;
 use crate::testing::{Gate, context, pair, secret_file};
 
 const RUN: &str = "nexus-7-failover";
+const RESOURCE: &str = "/apis/apps/v1/namespaces/nexus-dr/deployments/nexus";
 const IMAGE: &str = "/spec/template/spec/containers/0/image";
 
 const PLAIN: &str = "
@@ -191,6 +196,123 @@ async fn the_old_site_starts_the_version_that_has_written_the_data_from_its_own_
     }
 }
 
+#[tokio::test]
+async fn a_deleted_resource_is_taken_from_the_newest_of_its_copies_and_the_export() {
+    let sites = Sites::new(false, "");
+    let last = async |point| last_resource(&sites.ctx, None, point).await.unwrap().pointer(IMAGE).unwrap().clone();
+    let exported = "gz.example/sonatype/nexus3:3.76.0";
+    sites.with_images("nexus3:3.71.0", "nexus3:3.71.0").await;
+    put(&sites.active, &sites.objects[0]);
+    round(&sites.ctx).await.unwrap();
+    sites.active.take(RESOURCE);
+    assert_eq!(last(None).await, exported);
+
+    // The time of a file may lag behind the clock by a tick of the kernel.
+    tokio::time::sleep(Duration::from_millis(50)).await;
+    sites.with_images("nexus3:3.81.1", "nexus3:3.81.1").await;
+    sites.active.take(RESOURCE);
+    assert_eq!(last(None).await, "nexus3:3.81.1");
+    let later = RecoveryPoint { taken_ms: understudy_clients::clock::wall_ms() + 1000 };
+    assert_eq!(last(Some(later)).await, exported, "Nexus has run since the copy was saved");
+}
+
+#[tokio::test]
+async fn a_nexus_that_was_scaled_to_zero_is_started_with_one_replica() {
+    let sites = Sites::new(false, "");
+    let mut stopped = sites.objects[0].clone();
+    stopped.object["spec"]["replicas"] = json!(0);
+    put(&sites.active, &stopped);
+    let old = sites.ctx.remote();
+    assert!(!old.is_started().await.unwrap());
+
+    let warning = way_back::check(&sites.ctx.way_back(), &stopped.object).await.unwrap().unwrap();
+    old.save_resource().await.unwrap();
+    old.start(&sites.ctx, Saved::ByMove, Until::Created(Duration::from_secs(10))).await.unwrap();
+
+    assert!(warning.contains("is scaled to 0"), "{warning}");
+    assert_eq!(sites.active.at(RESOURCE).unwrap()["spec"]["replicas"], 1);
+}
+
+#[tokio::test]
+async fn a_resource_that_would_start_an_empty_nexus_is_not_chosen() {
+    let sites = Sites::new(false, "");
+    let mut resource = sites.objects[0].object.clone();
+    resource["spec"]["template"]["spec"]["volumes"] = json!([]);
+
+    let error = choose(&sites.ctx.remote(), resource, Data::Own).unwrap_err();
+
+    assert!(error.with_causes().contains("an empty Nexus would start"), "{error}");
+}
+
+#[tokio::test]
+async fn a_return_names_other_settings_and_a_claim_of_another_size() {
+    let sites = Sites::new(false, "");
+    let mut running = sites.objects[0].clone();
+    running.object["spec"]["template"]["spec"]["containers"][0]["env"] = json!([{ "name": "A", "value": "secret" }]);
+    put(&sites.standby, &running);
+    for (site, size) in [(&sites.standby, "2Gi"), (&sites.active, "1Gi")] {
+        let claim =
+            json!({ "metadata": { "name": "data" }, "spec": { "resources": { "requests": { "storage": size } } } });
+        site.put("/api/v1/namespaces/nexus-dr/persistentvolumeclaims/data", claim);
+    }
+
+    let warning = way_back::check(&sites.ctx.way_back(), &sites.objects[0].object).await.unwrap().unwrap();
+
+    assert!(warning.contains("differ in spec.template.spec.containers.0.env,"), "{warning}");
+    assert!(warning.contains("2Gi at sh and 1Gi at gz") && !warning.contains("secret"), "{warning}");
+}
+
+#[tokio::test]
+async fn a_return_to_an_older_nexus_with_the_same_resource_is_refused() {
+    let (sites, old, new) = (Sites::new(false, ""), FakeNexus::start().await, FakeNexus::start().await);
+    let [at_old, at_new] = [&old, &new].map(|nexus| format!("{{ url: '{}' }}", nexus.url()));
+    let nexus = pair(&format!("nexus: {{ primary: {at_old}, standby: {at_new}, public: {at_new} }},")).nexus;
+    let ctx = sites.ctx.clone().with(|read| Arc::make_mut(&mut read.pair).nexus = nexus);
+
+    for (version, is_refused) in
+        [("Nexus/3.71.0-06 (OSS)", false), ("Nexus/3.9.0-01 (OSS)", false), ("Nexus/3.100.0-01 (OSS)", true)]
+    {
+        new.inside().server = version;
+
+        assert_eq!(way_back::check(&ctx.way_back(), &sites.objects[0].object).await.is_err(), is_refused, "{version}");
+    }
+}
+
+#[test]
+fn a_custom_resource_gets_the_version_of_the_standby_site_and_keeps_its_other_values() {
+    let nexus = |spec: Value| json!({ "apiVersion": "operator.alaudadevops.io/v1alpha1", "kind": "Nexus", "metadata": { "name": "nexus" }, "spec": spec });
+    let old = nexus(
+        json!({ "version": "3.76.0", "helmValues": { "image": "gz.example/nexus3:3.76.0", "replicaCount": 0, "node": "a" } }),
+    );
+    let running = nexus(
+        json!({ "version": "3.81.1", "site": "sh", "helmValues": { "image": "sh.example/nexus3:3.81.1", "node": "b" } }),
+    );
+    let (manifest, (_files, settings)) = (secret_file(&old.to_string()), bundle());
+    let deploy =
+        format!("deploy: {{ manifest: '{}', patch: [{{ spec: {{ site: sh }} }}] }}", manifest.path().display());
+    let ctx = context(pair(&format!("{settings} {deploy}")), Step::Survey, &Arc::default());
+
+    let choice = choose(&ctx.remote(), old, Data::OfStandby(&running)).unwrap();
+
+    let expected = json!({ "version": "3.81.1", "helmValues": { "image": "gz.example/nexus3:3.81.1", "node": "a" } });
+    assert_eq!(choice.resource["spec"], expected);
+    assert!(choice.warnings[1].starts_with("the sites differ in spec.helmValues.node, and"), "{:?}", choice.warnings);
+}
+
+#[tokio::test]
+async fn only_an_outage_deletes_a_resource_whose_copy_other_replicas_lack() {
+    for (kind, step, is_deleted) in [(RunKind::Return, Step::Preserve, false), (RunKind::Takeover, Step::Fence, true)] {
+        let sites = Sites::new(false, "");
+        let mut ctx = Context { gate: Arc::new(Gate { cannot_store: true, ..Gate::default() }), ..sites.ctx.clone() };
+        let input = Arc::make_mut(&mut ctx.input);
+        (input.kind, input.step) = (kind, step);
+
+        let stopped = ctx.remote().stop_for_move(&ctx).await;
+
+        assert_eq!((stopped.is_ok(), sites.active.at(RESOURCE).is_none()), (is_deleted, is_deleted), "{stopped:?}");
+    }
+}
+
 #[test]
 fn a_restore_gives_a_custom_resource_the_spec_of_its_point() {
     let nexus = |spec: Value| json!({ "apiVersion": "operator.alaudadevops.io/v1alpha1", "kind": "Nexus", "metadata": { "name": "nexus" }, "spec": spec });
@@ -351,7 +473,7 @@ impl Sites {
             resource
         });
         put(&self.standby, &here);
-        self.ctx.remote().save(there.object.clone()).await.unwrap();
+        self.ctx.remote().save(choose(&self.ctx.remote(), there.object.clone(), Data::Own).unwrap()).await.unwrap();
         there.object
     }
 }
@@ -365,7 +487,10 @@ fn reverted(exported: &Value, current: &Value, is_of_its_time: bool) -> (Value, 
     let note = (format!("survey/{}", version::OF_ITS_TIME.key()), "true".to_owned());
     Arc::make_mut(&mut ctx.input).notes.extend(is_of_its_time.then_some(note));
     let mut resource = current.clone();
-    let change = version::revert(&ctx, &mut resource).unwrap();
+    let change = match Data::restored(&ctx).unwrap() {
+        Data::OfPoint => version::revert(&ctx, &mut resource).unwrap(),
+        _ => None,
+    };
     (resource, change)
 }
 

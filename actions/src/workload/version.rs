@@ -1,21 +1,31 @@
-//! The version of Nexus in its resource. An old database must meet the Nexus that wrote it. Start reading at [`revert`].
+//! The version of Nexus in its resource. A database must meet the Nexus that wrote it. Start reading at [`revert`] and [`follow`].
+
+use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
+use understudy_config::Pair;
 use understudy_core::Note;
 
-use crate::manifests::workload_objects::WorkloadObjects;
-use crate::{Context, StepError};
+use crate::k8s::nexus_container;
+use crate::manifests::workload_objects::{WorkloadObjects, merge, replace_registries};
+use crate::{ReadContext, StepError};
 
 /// The note that the run uses objects which were exported before the snapshot that it names.
 pub(crate) const OF_ITS_TIME: Note<bool> = Note::text("exported-before");
 
-/// Gives the `resource` of the active site the version of the run's recovery point. Returns what that changes.
+/// The keys by which custom resources and charts usually select a version.
+const VERSION_KEYS: [&str; 5] = ["version", "image", "imageTag", "tag", "digest"];
+
+/// The keys by which they are usually stopped.
+const REPLICA_KEYS: [&str; 2] = ["replicas", "replicaCount"];
+
+/// A warning names no more fields.
+const MAX_NAMED: usize = 8;
+
+/// Gives the `resource` of the active site the version of the exported objects. Returns what that changes.
 ///
 /// Only its operator knows which fields of a custom resource select the version, so it gets the whole `spec` of that time.
-pub(crate) fn revert(ctx: &Context, resource: &mut Value) -> Result<Option<String>, StepError> {
-    if ctx.notes().of_any_step(&OF_ITS_TIME)?.is_none() {
-        return Ok(None);
-    }
+pub(super) fn revert(ctx: &ReadContext, resource: &mut Value) -> Result<Option<String>, StepError> {
     let old = WorkloadObjects::as_exported(&ctx.pair).map_err(|fault| fault.of_setting("deploy.manifest"))?;
     let site = ctx.active_site();
     if !old.is_workload() {
@@ -31,16 +41,128 @@ pub(crate) fn revert(ctx: &Context, resource: &mut Value) -> Result<Option<Strin
     }))
 }
 
+/// Gives the `resource` of the old site the version that is `running` at the standby site. Returns what that changes, and which
+/// settings still differ. Those may suit only one site, so they are not copied.
+///
+/// - `deployed`: what the takeover has created.
+/// - `patched`: the resource as a takeover would create it.
+pub(super) fn follow(
+    ctx: &ReadContext,
+    deployed: &WorkloadObjects,
+    running: &Value,
+    (resource, patched): (&mut Value, &Value),
+) -> (Option<String>, Option<String>) {
+    let (here, there) = (ctx.standby_site(), ctx.active_site());
+    let mut fields = differences(vec!["spec".into()], &running["spec"], &patched["spec"], deployed.is_workload());
+    let change = if deployed.is_workload() {
+        // `kubectl rollout restart` writes into the metadata of the template.
+        fields.retain(|field| field.key() != "image" && !field.path.iter().any(|key| key == "metadata"));
+        needed_image(&ctx.pair, deployed, running, resource).map(|image| {
+            set_image(resource, &image);
+            format!("Nexus has another version at {here}, so {there} starts it from {image}: make sure that its nodes can pull that")
+        })
+    } else {
+        let followed: Vec<Field<'_>> = fields.extract_if(.., |field| field.must_follow()).collect();
+        followed.iter().for_each(|field| field.copy_to(resource, &ctx.pair));
+        (!followed.is_empty()).then(|| {
+            let fields = named(&followed);
+            format!(
+                "Nexus starts at {there} with the values of {here} in {fields}: set them in Git too, or it undoes that"
+            )
+        })
+    };
+    let kept = (!fields.is_empty()).then(|| {
+        let fields = named(&fields);
+        format!(
+            "the sites differ in {fields}, and {there} keeps its own values: if one selects the version of Nexus, change it there \
+             first; repeat other changes after the return"
+        )
+    });
+    (change, kept)
+}
+
+/// A field in which the resources of the two sites differ.
+struct Field<'a> {
+    path: Vec<String>,
+    /// At the standby site.
+    ours: &'a Value,
+    theirs: &'a Value,
+}
+
+impl Field<'_> {
+    fn key(&self) -> &str {
+        self.path.last().map_or("", String::as_str)
+    }
+
+    fn must_follow(&self) -> bool {
+        match (self.key(), self.ours.as_str().zip(self.theirs.as_str())) {
+            ("image", Some((ours, theirs))) => split(ours).1 != split(theirs).1,
+            (key, _) => VERSION_KEYS.contains(&key) || REPLICA_KEYS.contains(&key) && *self.theirs == 0,
+        }
+    }
+
+    /// The old site keeps its own registry.
+    fn copy_to(&self, resource: &mut Value, pair: &Pair) {
+        let own = self.path.iter().fold(&*resource, |value, key| &value[key]).as_str();
+        let mut value = self.ours.clone();
+        match own.zip(self.ours.as_str()).filter(|_| self.key() == "image") {
+            Some((own, ours)) => value = json!(format!("{}{}", split(own).0, split(ours).1)),
+            None => {
+                let registries = pair.deploy.iter().flat_map(|deploy| &deploy.image_registry);
+                replace_registries(&mut value, &registries.map(|(from, to)| (to.clone(), from.clone())).collect());
+            }
+        }
+        merge(resource, &self.path.iter().rev().fold(value, |value, key| json!({ key: value })));
+    }
+}
+
+/// - `into_lists`: whether lists of the same length are compared item by item.
+fn differences<'a>(path: Vec<String>, ours: &'a Value, theirs: &'a Value, into_lists: bool) -> Vec<Field<'a>> {
+    let below = |key: String, ours, theirs| differences([path.clone(), vec![key]].concat(), ours, theirs, into_lists);
+    match (ours, theirs) {
+        _ if ours == theirs => Vec::new(),
+        (Value::Object(_) | Value::Null, Value::Object(_) | Value::Null) => {
+            let keys: BTreeSet<&String> =
+                [ours, theirs].into_iter().filter_map(Value::as_object).flat_map(|map| map.keys()).collect();
+            keys.into_iter().flat_map(|key| below(key.clone(), &ours[key], &theirs[key])).collect()
+        }
+        (Value::Array(ours), Value::Array(theirs)) if into_lists && ours.len() == theirs.len() => {
+            let items = ours.iter().zip(theirs).enumerate();
+            items.flat_map(|(n, (ours, theirs))| below(n.to_string(), ours, theirs)).collect()
+        }
+        _ => vec![Field { path, ours, theirs }],
+    }
+}
+
+/// Without their values, which may be secrets.
+fn named(fields: &[Field<'_>]) -> String {
+    let names = fields.iter().take(MAX_NAMED).map(|field| field.path.join("."));
+    names.chain((fields.len() > MAX_NAMED).then(|| "…".to_owned())).collect::<Vec<_>>().join(", ")
+}
+
+/// The image of `theirs` with the version of `ours`, unless they are the same.
+fn needed_image(pair: &Pair, deployed: &WorkloadObjects, ours: &Value, theirs: &Value) -> Option<String> {
+    let [ours, deployed, (repository, theirs)] = [ours, &deployed.object, theirs].map(|one| split(image(one)));
+    // `deploy.patch` may replace a tag by the digest of the same image, or the other way round.
+    let is_alias = ours.1 == deployed.1
+        && ours.1.contains('@') != theirs.contains('@')
+        && WorkloadObjects::as_exported(pair).is_ok_and(|exported| split(image(&exported.object)).1 == theirs);
+    (ours.1 != theirs && !is_alias).then(|| format!("{repository}{}", ours.1))
+}
+
+/// The repository of an image, and its tag and digest with their separators. A registry may have a port.
+fn split(image: &str) -> (&str, &str) {
+    let name = image.rfind('/').unwrap_or(0);
+    image.split_at(image[name..].find([':', '@']).map_or(image.len(), |at| name + at))
+}
+
 /// The image of Nexus in a StatefulSet or Deployment.
-pub(super) fn image(resource: &Value) -> &str {
-    let containers = resource["spec"]["template"]["spec"]["containers"].as_array().into_iter().flatten();
-    let images: Vec<&str> = containers.filter_map(|container| container["image"].as_str()).collect();
-    let is_nexus = |image: &&&str| image.rsplit('/').next().is_some_and(|name| name.contains("nexus"));
-    images.iter().find(is_nexus).or(images.first()).copied().unwrap_or_default()
+fn image(resource: &Value) -> &str {
+    nexus_container::of(&resource["spec"]["template"]["spec"])["image"].as_str().unwrap_or_default()
 }
 
 /// Replaces it in each container that has it.
-pub(super) fn set_image(resource: &mut Value, needed: &str) {
+fn set_image(resource: &mut Value, needed: &str) {
     let old = image(resource).to_owned();
     for list in ["initContainers", "containers"] {
         let containers = resource["spec"]["template"]["spec"].get_mut(list).and_then(Value::as_array_mut);

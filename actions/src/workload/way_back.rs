@@ -1,26 +1,26 @@
-//! A return starts Nexus from the objects that the old site has, and copies none. Only the version of its image follows the data: an
-//! older Nexus may not open the database of a newer one. Start reading at [`check`].
+//! A return starts Nexus from the objects that the old site has, and copies none. Only its version follows the data: an older Nexus
+//! may not open the database of a newer one. Start reading at [`check`].
 
 use serde_json::{Value, json};
-use understudy_config::Pair;
 
+use crate::k8s::object::Object;
 use crate::manifests::helm;
 use crate::manifests::related::{Stage, is_service_of};
-use crate::manifests::workload_objects::WorkloadObjects;
+use crate::workload::choice::{Choice, Data, choose};
 use crate::workload::discover;
-use crate::workload::state::Workload;
-use crate::workload::version::{image, set_image};
-use crate::{Move, StepError};
+use crate::{Move, Site, StepError};
 
-/// Refuses a return to a Nexus that could not be reached. Returns a warning if Nexus was upgraded at one site only.
+/// Refuses a return to a Nexus that could not be reached, or is older than the data. Returns a warning if the sites differ.
 ///
-/// - `resource`: the one that Nexus will be started from at the old site.
+/// - `resource`: the one that was found at the old site.
 pub(crate) async fn check(Move { from, to }: &Move<'_>, resource: &Value) -> Result<Option<String>, StepError> {
     let workload = from.workload().await?;
     let exported = &workload.resource;
-    let Some(current) = running(&workload).await? else { return Ok(None) };
+    let current = workload.current().await?.map(|current| json!(current));
     let here = from.name();
     let there = to.name();
+    let data = current.as_ref().map_or(Data::Own, Data::OfStandby);
+    let Choice { changes_version, mut warnings, .. } = choose(to, resource.clone(), data)?;
     if exported.related.iter().any(|one| one.kind == "Service") {
         let services = discover::list(to.kube()?, &exported.namespace, ("v1", "Service"), None).await?;
         if !services.iter().any(|one| is_service_of(one, resource)) {
@@ -29,11 +29,12 @@ pub(crate) async fn check(Move { from, to }: &Move<'_>, resource: &Value) -> Res
             )));
         }
     }
-    let mut warnings = Vec::from_iter(needed_image(&from.ctx.pair, exported, &current, resource).map(|image| {
-        format!("Nexus has another version at {here}, so {there} starts it from {image}: make sure that its nodes can pull that")
-    }));
+    if !changes_version {
+        refuse_older(from, to).await?;
+    }
     if let Some((release, deployed)) = exported.release().zip(exported.of_stage(Stage::Record).next())
-        && let Some(record) = discover::record(&workload.client, &current).await?
+        && let Some(current) = &current
+        && let Some(record) = discover::record(&workload.client, current).await?
         && helm::revision(&record) != helm::revision(deployed)
     {
         warnings.push(format!(
@@ -42,39 +43,43 @@ pub(crate) async fn check(Move { from, to }: &Move<'_>, resource: &Value) -> Res
             exported.namespace
         ));
     }
+    for claim in from.ctx.bundle()?.claim_names() {
+        let sizes =
+            tokio::try_join!(requested(from, &exported.namespace, claim), requested(to, &exported.namespace, claim))?;
+        if let (Some(ours), Some(theirs)) = sizes
+            && ours != theirs
+        {
+            warnings.push(format!(
+                "claim {claim} has {ours} at {here} and {theirs} at {there}: if it was expanded at {here}, expand it at {there} after \
+                 the return"
+            ));
+        }
+    }
     Ok(Some(warnings.join("; ")).filter(|warning| !warning.is_empty()))
 }
 
 /// Gives the saved resource of the old site the version that runs here. Called just before Nexus stops taking writes.
 pub(crate) async fn follow_image(Move { from, to }: &Move<'_>) -> Result<(), StepError> {
-    let workload = from.workload().await?;
-    let Some(current) = running(&workload).await? else { return Ok(()) };
-    let mut resource = to.saved_resource()?;
-    let Some(needed) = needed_image(&from.ctx.pair, &workload.resource, &current, &resource) else { return Ok(()) };
-    set_image(&mut resource, &needed);
-    to.save(resource).await
+    let Some(current) = from.workload().await?.current().await? else { return Ok(()) };
+    let choice = choose(to, to.saved_resource()?, Data::OfStandby(&json!(current)))?;
+    if choice.changes_version { to.save(choice).await } else { Ok(()) }
 }
 
-/// The StatefulSet or Deployment at the site. Only its operator knows the image of a custom resource.
-async fn running(workload: &Workload) -> Result<Option<Value>, StepError> {
-    if !workload.resource.is_workload() {
-        return Ok(None);
+/// Equal resources may still run other versions: a tag can move, and an operator may choose the image.
+async fn refuse_older(from: &Site<'_>, to: &Site<'_>) -> Result<(), StepError> {
+    let (Some(ours), Some(theirs)) = tokio::join!(from.nexus_version(), to.nexus_version()) else { return Ok(()) };
+    let numbers = |version: &str| version.split('.').map_while(|part| part.parse().ok()).collect::<Vec<u32>>();
+    if numbers(&theirs) >= numbers(&ours) {
+        return Ok(());
     }
-    Ok(workload.current().await?.map(|current| json!(current)))
+    let (here, there) = (from.name(), to.name());
+    Err(StepError::permanent(format!(
+        "Nexus {theirs} at {there} may not open the data of Nexus {ours} at {here}: upgrade it at {there} first"
+    )))
 }
 
-/// The image of `theirs` with the version of `ours`, unless they are the same.
-fn needed_image(pair: &Pair, deployed: &WorkloadObjects, ours: &Value, theirs: &Value) -> Option<String> {
-    let [ours, deployed, (repository, theirs)] = [ours, &deployed.object, theirs].map(|one| split(image(one)));
-    // `deploy.patch` may replace a tag by the digest of the same image, or the other way round.
-    let is_alias = ours.1 == deployed.1
-        && ours.1.contains('@') != theirs.contains('@')
-        && WorkloadObjects::as_exported(pair).is_ok_and(|exported| split(image(&exported.object)).1 == theirs);
-    (ours.1 != theirs && !is_alias).then(|| format!("{repository}{}", ours.1))
-}
-
-/// The repository of an image, and its tag and digest with their separators. A registry may have a port.
-fn split(image: &str) -> (&str, &str) {
-    let name = image.rfind('/').unwrap_or(0);
-    image.split_at(image[name..].find([':', '@']).map_or(image.len(), |at| name + at))
+/// The size that a claim asks for.
+async fn requested(site: &Site<'_>, namespace: &str, claim: &str) -> Result<Option<String>, StepError> {
+    let found = Object::core(site.kube()?, namespace, "PersistentVolumeClaim", claim).get().await?;
+    Ok(found.and_then(|found| Some(found.data["spec"]["resources"]["requests"]["storage"].as_str()?.to_owned())))
 }

@@ -251,7 +251,8 @@ impl<'a> Cli<'a> {
         self.space(self.info(image).await?.data_pool.as_deref().unwrap_or(pool_of(image))).await
     }
 
-    async fn space(&self, pool: &str) -> Result<output::Space, RbdError> {
+    /// The space of a pool.
+    pub async fn space(&self, pool: &str) -> Result<output::Space, RbdError> {
         let pool = pool.split('/').next().unwrap_or_default();
         let call = self.ceph_call(&["df", "detail", "--format", "json"]);
         Ok(output::room(&answer(call).await?.stdout, pool)?)

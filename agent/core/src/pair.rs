@@ -98,6 +98,7 @@ impl Pair<'_> {
             Event::PointTaken { problem, .. } => context.point_taken(problem),
             Event::PointPostponed { .. } => context.point_postponed(),
             Event::HistoryRead { reading, .. } => context.read_history(reading),
+            Event::PoolRead { pool, .. } => context.read_pool(pool),
             Event::PointsMeasured { from, to, bytes, .. } => context.points_measured(from, to, bytes),
             Event::CopyCompared { results, .. } => context.copy_compared(results),
             Event::CopyRepaired { written_bytes, problem, .. } => context.copy_repaired(written_bytes, problem),

@@ -1,18 +1,31 @@
-//! `return --dry-run`: reads both sites as the step `survey` does, without the daemon.
+//! `--dry-run` of `return` and `restore`: reads both sites as the step `survey` does, in this process.
 
 use std::sync::Arc;
 
 use understudy_actions::exports::{in_use, may_read};
-use understudy_actions::failback;
+use understudy_actions::preflight::gitops_at_active_site;
+use understudy_actions::{failback, restore};
 use understudy_config::Loaded;
+use understudy_core::RecoveryPoint;
 use understudy_words::text::Page;
 
 use super::outcome::{Exit, Failure, Outcome, print};
-use super::preflight::chosen;
+use super::preflight::{chosen, follow_images};
+use super::typed::only_pair;
 use crate::monitor::probes::Clients;
 
-/// Prints what a return of `name` would do, or fails with what stands against it.
-pub async fn of_return(loaded: &Loaded, name: &str, json: bool) -> Outcome {
+/// The command whose effects are shown.
+#[derive(Debug, Clone, Copy)]
+pub enum Of {
+    Return { copy_uploads: bool },
+    Restore { point: RecoveryPoint, no_check: bool },
+}
+
+/// Prints what the command would do to `pair`, or fails with what stands against it.
+pub async fn show(mut loaded: Loaded, pair: Option<String>, of: Of, json: bool) -> Outcome {
+    follow_images(&mut loaded)?;
+    let only = || only_pair(loaded.config.pairs.iter().map(|pair| pair.name.as_str()));
+    let name = &pair.map_or_else(only, Ok).map_err(Failure::usage)?;
     let (config, policy) = (&loaded.config, loaded.policy());
     may_read(&config.state.file).map_err(|fault| Failure::new(Exit::Failed, fault))?;
     let clients = Clients::of(&config.clusters).await?;
@@ -20,10 +33,17 @@ pub async fn of_return(loaded: &Loaded, name: &str, json: bool) -> Outcome {
         eprintln!("{name}: reading what has changed at both sites; nothing is changed");
         let pair = in_use(&Arc::new(pair.clone()), &config.state.file).pair;
         let ctx = clients.context(pair, &policy.pairs[n].sites, &config.state.file);
-        let lines = Box::pin(failback::preview(ctx, |text| eprintln!("{name}: {text}"))).await;
+        let progress = |text| eprintln!("{name}: {text}");
+        let lines = match of {
+            Of::Return { copy_uploads } => Box::pin(failback::preview(&ctx, copy_uploads, progress)).await,
+            Of::Restore { point, no_check } => Box::pin(restore::preview(&ctx, point, no_check, progress)).await,
+        };
         let mut page = Page::default();
         for line in lines.map_err(|error| Failure::new(Exit::Refused, anyhow::anyhow!(error.with_causes())))? {
             page.line(line);
+        }
+        if let Some(warning) = Box::pin(gitops_at_active_site(&ctx)).await {
+            page.line(warning);
         }
         let plan = serde_json::json!({ "pair": name, "plan": page.lines().collect::<Vec<_>>() });
         print(json, &plan, |_| page.into())?;

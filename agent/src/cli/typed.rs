@@ -35,7 +35,7 @@ pub fn to_command(typed: Typed) -> Result<(Pairs, OperatorCommand), String> {
         Typed::Inspect { planned, snapshot, for_ms } => {
             (planned.pair, OperatorCommand::Inspect { reason: planned.reason, snapshot, for_ms })
         }
-        Typed::Restore { planned, point, accept_loss: accept_loss_ms, no_check } => {
+        Typed::Restore { planned, point, accept_loss: accept_loss_ms, no_check, .. } => {
             let point = point_named(&point)?;
             (planned.pair, OperatorCommand::Restore { reason: planned.reason, point, accept_loss_ms, no_check })
         }
@@ -48,7 +48,9 @@ pub fn to_command(typed: Typed) -> Result<(Pairs, OperatorCommand), String> {
         Typed::Unpin(OnPoint { pair, point, reason }) => {
             (pair, OperatorCommand::Pin { reason, point: point_named(&point)?, pinned: false })
         }
-        Typed::Return { planned, .. } => (planned.pair, OperatorCommand::Return { reason: planned.reason }),
+        Typed::Return { planned, copy_uploads, .. } => {
+            (planned.pair, OperatorCommand::Return { reason: planned.reason, copy_uploads })
+        }
         Typed::Stay(planned) => (planned.pair, OperatorCommand::Stay { reason: planned.reason }),
         Typed::Switchover { planned, cancel: true, .. } => {
             (planned.pair, OperatorCommand::CancelSwitchover { reason: planned.reason })
@@ -56,9 +58,10 @@ pub fn to_command(typed: Typed) -> Result<(Pairs, OperatorCommand), String> {
         Typed::Switchover { planned, at_wall_ms, promote, cancel: false } => {
             (planned.pair, OperatorCommand::Switchover { reason: planned.reason, at_wall_ms, promote })
         }
-        Typed::Reprotect { planned, set_aside } => {
-            (planned.pair, OperatorCommand::Reprotect { reason: planned.reason, set_aside: set_aside.map(Into::into) })
-        }
+        Typed::Reprotect { planned, set_aside, copy_uploads } => (
+            planned.pair,
+            OperatorCommand::Reprotect { reason: planned.reason, set_aside: set_aside.map(Into::into), copy_uploads },
+        ),
         Typed::Retry { run, step, accept_doubt: accept_doubts, .. } => {
             (pair_of_run(&run)?, OperatorCommand::Retry { run: run.into(), step, accept_doubts })
         }
@@ -101,7 +104,9 @@ pub fn snapshot_name(text: &str) -> &str {
     text.rsplit('@').next().unwrap_or(text)
 }
 
-fn point_named(text: &str) -> Result<RecoveryPoint, String> {
+/// # Errors
+/// If `text` is not the name of a recovery point.
+pub fn point_named(text: &str) -> Result<RecoveryPoint, String> {
     RecoveryPoint::named(snapshot_name(text))
         .ok_or_else(|| format!("{text:?} is not the name of a recovery point, such as understudy-point-1798466730120"))
 }

@@ -297,6 +297,13 @@ impl Gatekeeper for StepGate {
         })
     }
 
+    fn confirm_stored(&self) -> BoxFuture<'_, Result<(), StepError>> {
+        Box::pin(async {
+            let Some((replica, pair)) = &self.access.replica else { return Ok(()) };
+            replica.confirm_stored(*pair).await
+        })
+    }
+
     fn progress(&self, text: String) {
         tracing::debug!(step = %self.order.step, "{text}");
         self.progress.set((self.pair, self.order.step), Some(text));

@@ -26,7 +26,7 @@ messages! {
     alert_not_compared: "the copy is not compared as configured", "副本未能按配置进行比较";
     alert_stale: "a failover now might lose more than the limit", "现在进行故障切换，丢失的数据可能超过上限";
     alert_no_standby(site): "the service at {site} has no standby", "{site} 的服务没有可用的备用站点";
-    alert_pool_space(site): "the pool at {site} may have no room for older recovery points", "{site} 的存储池可能没有空间保留较早的恢复点";
+    alert_pool_space(site): "the pool at {site} may be short of room", "{site} 的存储池可能空间不足";
     alert_route(site): "the route does not point to the active site {site}", "路由没有指向主用站点 {site}";
     alert_probe(probe): "probe {probe} has found a problem that will cause an outage", "探测 {probe} 发现了即将导致故障的问题";
     alert_cancelled: "a run was cancelled", "一次运行已被取消";

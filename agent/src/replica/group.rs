@@ -331,6 +331,15 @@ impl Replica {
         }
     }
 
+    /// Stores all that was journaled and saved for `pair`.
+    ///
+    /// # Errors
+    /// [`StepError::NoLease`] if that fails, also for lack of rights or of room.
+    pub async fn confirm_stored(&self, pair: PairId) -> Result<(), StepError> {
+        let stored = self.store(pair, self.current_term()?).await;
+        stored.map_err(|error| StepError::NoLease(format!("the state cannot be stored for other replicas: {error}")))
+    }
+
     fn current_term(&self) -> Result<u64, StepError> {
         self.term.borrow().ok_or_else(|| StepError::NoLease("this replica does not hold the leader's lease".into()))
     }

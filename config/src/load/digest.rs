@@ -219,6 +219,7 @@ impl Canonical for OnClone {
             keep,
             keep_hourly: _,
             keep_daily: _,
+            allow_fewer_points: _,
             keep_free_percent: _,
             prepare,
             licensed,

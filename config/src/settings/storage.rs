@@ -228,6 +228,8 @@ pub struct OnClone {
     pub keep_hourly: u32,
     /// For so many days in UTC, the first point of each is kept too.
     pub keep_daily: u32,
+    /// Whether `keep_hourly` and `keep_daily` apply if they are lower than before. Otherwise the higher values, which are stored with the image, stay in force.
+    pub allow_fewer_points: bool,
     /// While the pool of either site has less than this share free, such older points are removed, unless they are pinned.
     pub keep_free_percent: u8,
     /// Whether Nexus is started on a clone as soon as an outage is suspected, before the approval.
@@ -277,6 +279,7 @@ impl Default for OnClone {
             keep: 3,
             keep_hourly: 0,
             keep_daily: 0,
+            allow_fewer_points: false,
             keep_free_percent: 15,
             prepare: true,
             licensed: false,

@@ -82,6 +82,7 @@ scenarios! {
     "nexus-3.91", versions::takeover_on_3_91, "a takeover of a Nexus without read-only mode, behind a proxy that hides its name; `return` is refused before any effect, and `stay` works";
     "each-version", versions::switchover_of_each, "a switchover on a clone with Nexus 3.71, 3.76, 3.81 and 3.91, also behind proxies: no upload is lost";
     "nexus-3.91-cancelled", versions::cancelled_on_3_91, "a switchover has stopped a Nexus without read-only mode, and the clone fails its check: A is started again, with every upload";
+    "nexus-3.91-started-again", versions::started_again_on_3_91, "after a switchover something starts the stopped Nexus at A, and it takes an upload: `return` brings that along";
     "switchover", planned::there_and_back, "both sites are up; the service moves by promote and returns, with every upload and without force";
     "switchover-fails", planned::fails, "the last copy stalls, the promote is refused, Nexus at B does not start: A serves again by itself, unless two sites could then write";
     "switchover-killed-everywhere", killed::switchover_killed_everywhere, "the daemon is killed after each record and each effect of a switchover by promote: the same end each time";

@@ -115,6 +115,8 @@ async fn a_run_on_a_named_point_gets_the_validated_version_of_its_time_or_the_ol
         let ctx = of_run(with_notes(ctx, named), Timestamp::now()).await.unwrap();
 
         assert_eq!(password(&InUse { pair: ctx.pair.clone(), version: None, unusable: vec![] }), expected, "{point}");
+        assert_eq!(ctx.has_noted(Step::Clone, OF_ITS_TIME), is_of_its_time, "the same attempt knows it");
+        assert_eq!(at_point(&ctx, point).is_some(), is_of_its_time);
         let notes = gate.notes();
         assert_eq!(notes.iter().any(|(key, _)| key == OF_ITS_TIME.key()), is_of_its_time, "{notes:?}");
         assert_eq!(notes.iter().any(|(_, text)| text.contains("a newer Nexus may open")), !is_of_its_time, "{notes:?}");

@@ -25,6 +25,10 @@ impl Sites {
 
     /// What the step says, and what it lists.
     async fn carry(&self) -> (String, String) {
+        self.carry_as(Carry::Copy).await
+    }
+
+    async fn carry_as(&self, mode: Carry) -> (String, String) {
         let settings = format!(
             "nexus: {{ primary: {{ url: '{}' }}, standby: {{ url: '{}' }}, public: {{ url: 'http://nexus.invalid' }}, \
                credentials: {{ user: admin, password: 'file:{}' }} }},",
@@ -39,7 +43,7 @@ impl Sites {
             .app()
             .await
             .unwrap()
-            .copy_late_uploads(&ctx, &ctx.remote(), Timestamp::from_second(PARTED).unwrap())
+            .copy_late_uploads(&ctx, &ctx.remote(), Timestamp::from_second(PARTED).unwrap(), mode)
             .await
             .unwrap();
         (done.detail, std::fs::read_to_string(ctx.folder_of(ctx.input.run.as_str()).join(LIST)).unwrap())
@@ -75,6 +79,41 @@ async fn what_is_new_is_copied_once_and_what_both_have_changed_is_listed() {
     assert_eq!(sites.served("maven-releases/both").unwrap(), b"changed on the clone");
     assert_eq!(sites.served("maven-releases/old"), None);
     assert_eq!(list, "maven-releases/both: it was changed at both sites\n");
+    let replaced = std::fs::read_to_string(sites.state.path().join("runs/nexus-7-failover").join(REPLACED)).unwrap();
+    assert_eq!(replaced, "maven-releases/changed\n");
+    assert!(first.contains("older files that were replaced: 1"), "{first}");
+}
+
+#[tokio::test]
+async fn after_a_failover_to_an_older_point_files_are_copied_only_if_asked() {
+    let sites = Sites::new().await;
+    sites.old.put("maven-releases/new", "new", PARTED + 50);
+    sites.old.put("maven-releases/release", "bad", PARTED + 50);
+    sites.serving.put("maven-releases/release", "good", PARTED - 5);
+
+    let (_, list) = sites.carry_as(Carry::of(true, false)).await;
+
+    assert!(sites.serving.inside().uploads.is_empty());
+    assert!(list.contains("new: it was uploaded after") && list.contains("release: it was changed after"), "{list}");
+    sites.carry_as(Carry::of(true, true)).await;
+    assert_eq!(sites.served("maven-releases/release").unwrap(), b"bad");
+}
+
+#[tokio::test]
+async fn a_version_that_a_user_has_just_deployed_is_in_the_metadata_whoever_wrote_last() {
+    const PATH: &str = "maven-releases/org/x/maven-metadata.xml";
+    let sites = Sites::new().await;
+    sites.old.put("maven-releases/org/x/2/x-2.jar", "jar", PARTED + 50);
+    sites.old.put(PATH, "<versions><version>1</version><version>2</version></versions>", PARTED + 50);
+    sites.serving.put(PATH, "<versions><version>1</version></versions>", PARTED - 5);
+    sites.serving.put("maven-releases/org/x/3/x-3.jar", "jar", Timestamp::now().as_second());
+    sites.serving.put("maven-releases/org/x/other/4/other-4.jar", "jar", Timestamp::now().as_second());
+
+    let (_, list) = sites.carry().await;
+
+    let served = String::from_utf8(sites.served(PATH).unwrap()).unwrap();
+    let versions: String = served.chars().filter(char::is_ascii_digit).collect();
+    assert_eq!((versions.as_str(), list.as_str()), ("123", ""));
 }
 
 #[tokio::test]

@@ -171,6 +171,20 @@ async fn a_short_pool_costs_neither_the_newest_complete_point_nor_a_pending_one(
 }
 
 #[tokio::test]
+async fn settings_that_keep_fewer_points_remove_none_without_a_consent() {
+    let sites = Sites::at_minutes(&[0, 60, 120, 180, 240], &[]).await.keeping_hours(24);
+    sites.take().await.unwrap();
+
+    let sites = sites.keeping_hours(0);
+    sites.take().await.unwrap();
+    assert_eq!(sites.removed(), []);
+
+    let sites = Sites { allow_fewer_points: true, ..sites };
+    sites.take().await.unwrap();
+    assert_eq!(sites.removed(), [0, 60, 120].map(at));
+}
+
+#[tokio::test]
 async fn a_pool_whose_space_is_unknown_is_reported_and_stops_no_point() {
     let sites = Sites::at_minutes(&[0, 60, 120, 180], &[]).await.keeping_hours(24);
     sites.active.break_call("df", "exit 13");
@@ -198,6 +212,7 @@ struct Sites {
     standby: Site,
     nexus: FakeNexus,
     keep_hourly: u32,
+    allow_fewer_points: bool,
 }
 
 impl Sites {
@@ -212,7 +227,7 @@ impl Sites {
         for call in ["snap rm", "snap create", "mirror image snapshot"] {
             active.break_call(call, "exit 0");
         }
-        Self { active, standby, nexus: FakeNexus::start().await, keep_hourly: 0 }
+        Self { active, standby, nexus: FakeNexus::start().await, keep_hourly: 0, allow_fewer_points: false }
     }
 
     /// With the points of these minutes. Each pending one has a mirror snapshot, so that two fill the mirror.
@@ -257,6 +272,7 @@ impl Sites {
         let mut pair = pair(&format!("nexus: {{ primary: {place}, standby: {place}, public: {place} }},"));
         pair.clone.rbd = Some(self.active.settings("").rbd);
         pair.clone.keep_hourly = self.keep_hourly;
+        pair.clone.allow_fewer_points = self.allow_fewer_points;
         pair.storage = understudy_config::Storage::Rbd(self.standby.settings(""));
         let (state, (client, _)) = (tempfile::tempdir().unwrap(), server(|_| Reply::Text(502, "it is down")));
         let ctx = ReadContext::new(Arc::new(pair), SiteNames::default());

@@ -5,15 +5,19 @@
 //! reading at [`run`].
 
 use jiff::Timestamp;
-use understudy_core::note::{FROZEN, WAITS};
-use understudy_core::{ImageMark, RecoveryPoint, Step};
+use understudy_core::note::{COPY_UPLOADS, FROZEN, SNAPSHOT, WAITS};
+use understudy_core::{ImageMark, Note, RecoveryPoint, Step};
 
-use super::sites::ReturnSites;
+use super::sites::{Of, ReturnSites};
 use super::users;
+use crate::clones::older_point;
+use crate::nexus::late_uploads::Carry;
 use crate::rbd::{marks, snapshots};
 use crate::workload::start::{Saved, Until};
-use crate::workload::stop::is_stopped_by_fence;
 use crate::{Context, StepDone, StepError};
+
+/// The note that nothing was searched, because the old site had written nothing since the recovery point.
+pub(super) const UNWRITTEN: Note<bool> = Note::text("unwritten");
 
 /// Runs the step.
 ///
@@ -32,16 +36,24 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         last_pass(&names).map(|pass| points.filter(|taken_ms| *taken_ms <= of_clone).fold(pass, i64::max))
     });
     let diverged_ms = overwritten_ms.or(sites.point.map(|point| point.taken_ms));
-    let is_stopped = !sites.there.has_resource().await?;
-    let is_marked = marks::read(&sites.there.rbd()?, &sites.image).await? == Some(ImageMark::Overwriting);
-    if is_stopped && is_marked && overwritten_ms.is_none() && !is_stopped_by_fence(ctx) {
+    let is_stopped = !sites.there.is_started().await?;
+    if is_stopped && marks::read(&sites.there.rbd()?, &sites.image).await? == Some(ImageMark::Overwriting) {
+        if overwritten_ms.is_some() {
+            return Ok(StepDone::with_detail(format!(
+                "an earlier return has begun to overwrite the image at {there}: its report says what was copied"
+            )));
+        }
         let warning = format!(
             "a return or a restore has partly overwritten the image at {there}, so its last uploads were not searched: they are in \
              the snapshot or the pinned point from before that, which `understudy points` lists after the return"
         );
         return ctx.warn(None, warning).await.map(StepDone::with_detail);
     }
-    if is_stopped && (is_marked || is_stopped_by_fence(ctx)) {
+    // Only the image shows whether something has started Nexus since it was stopped.
+    if let Some(point) = sites.point.map(|point| point.to_string()).filter(|point| is_stopped && names.contains(point))
+        && sites.while_reachable(sites.changed(Of::Image, Some(&point), None)).await?.is_empty()
+    {
+        ctx.note(UNWRITTEN, &true).await?;
         return Ok(StepDone::with_detail(format!("Nexus at {there} is stopped, and has nothing that the clone lacks")));
     }
     let Some(diverged) = diverged_ms.and_then(|ms| Timestamp::from_millisecond(ms).ok()) else {
@@ -83,7 +95,15 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     if ctx.has_noted(Step::HandOver, FROZEN) {
         ctx.local().app().await?.release(ctx).await?;
     }
-    old.copy_late_uploads(ctx, &sites.here, diverged).await
+    old.copy_late_uploads(ctx, &sites.here, diverged, mode(ctx, &sites).await?).await
+}
+
+/// What the step does with the files that it finds.
+pub(super) async fn mode(ctx: &Context, sites: &ReturnSites<'_>) -> Result<Carry, StepError> {
+    // Earlier releases did not mark the clone.
+    let is_older =
+        ctx.has_noted(Step::Clone, SNAPSHOT) || older_point::is_marked(&sites.here.rbd()?, &sites.clone).await?;
+    Ok(Carry::of(is_older, ctx.has_noted(Step::Survey, COPY_UPLOADS)))
 }
 
 async fn warn(ctx: &Context, beginning: String) -> Result<StepDone, StepError> {

@@ -4,6 +4,7 @@
 use understudy_clients::clock::wall_ms;
 use understudy_core::{ImageMark, KeptSnapshot, Note, Step};
 
+use super::carry::UNWRITTEN;
 use super::sites::ReturnSites;
 use super::users;
 use crate::rbd::marks;
@@ -33,6 +34,13 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         Some(kept) => kept.to_string(),
         None => {
             let written = sites.while_reachable(sites.difference(None, None)).await?.written_there;
+            if written > 0 && ctx.has_noted(Step::Carry, UNWRITTEN) {
+                let there = sites.there.name();
+                let warning = format!(
+                    "{there} has written since `carry`: any uploads of that time are only in the kept snapshot"
+                );
+                ctx.warn(None, warning).await?;
+            }
             let kept = KeptSnapshot { taken_s: wall_ms().unsigned_abs() / 1000, size_mib: written.div_ceil(1 << 20) };
             ctx.note(KEPT, &kept).await?;
             kept.to_string()

@@ -1,20 +1,23 @@
 //! Step `survey` of a return, and `return --dry-run`: finds the clone, and checks all that can be checked before Nexus at the old site is
 //! stopped. It changes nothing at either site. Start reading at [`run`].
 
-use k8s_openapi::api::core::v1::Pod;
 use tokio::time::Instant;
 use understudy_clients::rbd::blocks::Detail;
 use understudy_clients::rbd_diff::total;
 
 use super::sites::{Difference, Of, ReturnSites};
-use super::users;
-use crate::clones::serving;
+use super::{carry, users};
+use crate::clones::{older_point, serving};
 use crate::context::estimate::size;
+use crate::exports::last_resource;
 use crate::k8s::pods;
+use crate::nexus::late_uploads::Carry;
 use crate::rbd::claims::{image_at, images_of};
+use crate::rbd::pool_space::{Needs, SURVEYED};
 use crate::rbd::snapshots;
-use crate::rbd::transfer::{reads_ranges, room_for, try_write};
+use crate::rbd::transfer::{reads_ranges, try_write};
 use crate::route::current;
+use crate::workload::choice::{Data, choose};
 use crate::workload::way_back;
 use crate::{Context, ReadContext, StepDone, StepError};
 
@@ -26,8 +29,6 @@ const CALLS: u32 = 9;
 
 struct Survey {
     difference: Difference,
-    /// What is known of the free space.
-    room: String,
     /// What users will notice.
     interruption: String,
 }
@@ -42,36 +43,51 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     ctx.local().app().await?.refuse_wrong_login().await?;
     let clone = serving::find(ctx).await?;
     let sites = ReturnSites::with(ctx, &clone).await?;
-    let resource = sites.there.last_resource(&clone.run).await?;
+    let resource = last_resource(ctx, Some(&clone.run), sites.point).await?;
     if let Some(warning) = way_back::check(&ctx.way_back(), &resource).await? {
         ctx.warn(Some("release"), warning).await?;
     }
     ctx.gate.progress("reading what has changed at both sites".into());
-    let Survey { difference, room, interruption } = survey(ctx, &sites).await?;
+    let Survey { difference, interruption } = survey(ctx, &sites).await?;
+    let room = needs(&sites, &difference).confirm(ctx).await?;
     try_write(ctx, &sites.there, &sites.image).await?;
-    sites.there.save(resource).await?;
+    // `carry` may start Nexus on the old site's own data, so the version follows later.
+    sites.there.save(choose(&sites.there, resource, Data::Own)?).await?;
+    ctx.gate.confirm_stored().await?;
+    ctx.note(SURVEYED, &total(&difference.extents)).await?;
+    let mode = carry::mode(ctx, &sites).await?;
+    let uploads = mode.describe(sites.there.name(), sites.here.name());
+    if mode == Carry::List {
+        ctx.warn(Some("uploads"), uploads.clone()).await?;
+    }
     clone.note(ctx).await?;
-    Ok(StepDone::with_detail(format!("{}; {room}; {interruption}", amount(&difference))))
+    Ok(StepDone::with_detail(format!("{}; {room}; {interruption}. {uploads}", amount(&difference))))
 }
 
 /// What a return would do now, a line for each part.
 ///
 /// # Errors
 /// Why a return is not possible.
-pub async fn preview(ctx: ReadContext, progress: impl Fn(String) + Send + Sync) -> Result<Vec<String>, StepError> {
+pub async fn preview(
+    ctx: &ReadContext,
+    copy_uploads: bool,
+    progress: impl Fn(String) + Send + Sync,
+) -> Result<Vec<String>, StepError> {
     ctx.way_back().route()?;
-    users::refuse_unless_here(&ctx, current::now(&ctx).await.routed)?;
-    let images = images_of(&ctx);
-    let clone = serving::by_claim(&ctx).await?;
-    serving::confirm_writable(&ctx).await?;
+    users::refuse_unless_here(ctx, current::now(ctx).await.routed)?;
+    let images = images_of(ctx);
+    let clone = serving::by_claim(ctx).await?;
+    serving::confirm_writable(ctx).await?;
     let sites = ReturnSites::new(ctx.way_back(), &clone, &images, None, progress).await?;
-    let warning = way_back::check(&ctx.way_back(), &sites.there.last_resource(&clone.run).await?).await?;
-    let Survey { difference, room, interruption } = survey(&ctx, &sites).await?;
+    let warning = way_back::check(&ctx.way_back(), &last_resource(ctx, Some(&clone.run), sites.point).await?).await?;
+    let Survey { difference, interruption } = survey(ctx, &sites).await?;
+    let room = needs(&sites, &difference).check().await?.text;
+    let mode = Carry::of(older_point::is_marked(&sites.here.rbd()?, &sites.clone).await?, copy_uploads);
     let here = sites.here.name();
     let there = sites.there.name();
     let ReturnSites { clone, image, .. } = &sites;
     let steps = [
-        format!("1. Uploads that only {there} has are copied to {here}. Those that cannot be copied are listed."),
+        format!("1. {}.", mode.describe(there, here)),
         format!("2. Nexus at {there} stops. A snapshot keeps all that {image} has now, until you remove it."),
         format!(
             "3. {image} at {there} is overwritten from {clone}, while users work: {}; {room}.",
@@ -89,9 +105,6 @@ async fn survey(ctx: &ReadContext, sites: &ReturnSites<'_>) -> Result<Survey, St
     sites.there.refuse_owned_claims().await?;
     sites.there.may_stop().await?;
     let difference = sites.while_reachable(sites.difference(None, None)).await?;
-    let image = &sites.image;
-    let bytes = total(&difference.extents);
-    let room = [room_for(&sites.there, image, bytes).await?, room_for(&sites.here, image, bytes).await?].join(", ");
     let mut interruption = interruption(ctx, last_pass(sites).await?).await?;
     for (site, image) in [(&sites.here, &sites.clone), (&sites.there, &sites.image)] {
         if !reads_ranges(site, image).await? {
@@ -100,7 +113,12 @@ async fn survey(ctx: &ReadContext, sites: &ReturnSites<'_>) -> Result<Survey, St
                 format!("{interruption} (longer with a large image: Python does not run beside `rbd` at {site})");
         }
     }
-    Ok(Survey { difference, room, interruption })
+    Ok(Survey { difference, interruption })
+}
+
+/// A snapshot keeps the old content beside the new one, at both sites.
+fn needs<'a>(sites: &ReturnSites<'a>, difference: &Difference) -> Needs<'a> {
+    Needs::of(&[&sites.there, &sites.here], &sites.image, total(&difference.extents))
 }
 
 fn amount(difference: &Difference) -> String {
@@ -156,7 +174,7 @@ async fn interruption(ctx: &ReadContext, last_pass: i64) -> Result<String, StepE
     let bundle = ctx.bundle()?;
     let all = pods::list(ctx.standby()?, &bundle.namespace).await?;
     let pod = bundle.pods(&all).next();
-    let about = |more: i64| match pod.and_then(seconds_to_start) {
+    let about = |more: i64| match pod.and_then(pods::seconds_to_start) {
         Some(start) => format!("about {} s", start + BESIDE_START + last_pass + more),
         None => "as long as Nexus needs to start".into(),
     };
@@ -166,13 +184,4 @@ async fn interruption(ctx: &ReadContext, last_pass: i64) -> Result<String, StepE
     ctx.local().refuse_owned_claims().await?;
     let grace = pod.and_then(|pod| pod.spec.as_ref()?.termination_grace_period_seconds).unwrap_or_default();
     Ok(format!("Nexus is unavailable for {}, because it cannot be made read-only", about(grace)))
-}
-
-/// `None` if the pod is not ready, or was restarted.
-fn seconds_to_start(pod: &Pod) -> Option<i64> {
-    let status = pod.status.as_ref().filter(|_| pods::containers(pod).all(|one| one.restart_count == 0))?;
-    let ready = status.conditions.iter().flatten().find(|one| one.type_ == "Ready" && one.status == "True")?;
-    let seconds = ready.last_transition_time.as_ref()?.0.as_second() - status.start_time.as_ref()?.0.as_second();
-    // A readiness probe that failed for a while changes that time too.
-    (0..3600).contains(&seconds).then_some(seconds)
 }

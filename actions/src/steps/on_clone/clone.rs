@@ -12,7 +12,7 @@ use understudy_core::note::{MADE_BY, OLDER_THAN, PREFERRED, SNAPSHOT};
 use understudy_core::{Finding, ImageMark, ImageName, ImagePoint, Preference, RecoveryPoint};
 
 use crate::clones::provision::{self, Provisioned, exists_already};
-use crate::clones::{CloneRef, IMAGE, NAME, POINT, VOLUME, cli, isolation, objects, removal, serving};
+use crate::clones::{CloneRef, IMAGE, NAME, POINT, VOLUME, cli, isolation, objects, older_point, removal, serving};
 use crate::context::poller::Poller;
 use crate::k8s::events;
 use crate::k8s::object::{Object, run_of};
@@ -77,6 +77,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     if let Some(point) = point {
         // A return needs this snapshot to find what has changed. Nothing has mounted the clone yet.
         snapshots::ensure(&cli, image, &snapshots::base_of(point), &*ctx.gate).await?;
+    }
+    if ctx.input.kind.is_takeover() && ctx.noted(SNAPSHOT)?.is_some() {
+        older_point::mark(&cli, image, &*ctx.gate).await?;
     }
     let bundle = clone.bundle(ctx)?;
     match &clone.provisioned {

@@ -9,7 +9,9 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1::Pod;
 use tokio::sync::watch;
 use tokio::time::timeout;
+use understudy_clients::rbd::blocks::Detail;
 use understudy_clients::rbd::percent_done;
+use understudy_clients::rbd_diff::total;
 use understudy_core::note::FROZEN;
 use understudy_core::{ImageName, Step};
 
@@ -19,6 +21,8 @@ use crate::context::under_lease;
 use crate::k8s::pods;
 use crate::k8s::watch::Watched;
 use crate::manifests::bundle::Bundle;
+use crate::rbd::pool_space::Needs;
+use crate::rbd::transfer::Scan;
 use crate::rbd::{marks, snapshots};
 use crate::{Context, Gatekeeper, StepDone, StepError};
 
@@ -31,7 +35,7 @@ const MAX_PAUSE: Duration = Duration::from_secs(1800);
 /// Runs the step.
 ///
 /// # Errors
-/// [`StepError::Unknown`] if it was interrupted.
+/// [`StepError::Permanent`] if the pool lacks room, and [`StepError::Unknown`] if it was interrupted.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let cli = cli(ctx)?;
     let clone = clone(ctx).await?;
@@ -41,12 +45,32 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     if ctx.has_noted(Step::HandOver, FROZEN) {
         ctx.local().app().await?.release(ctx).await?;
     }
+    // A refusal must leave the snapshots, or a return would have to copy all data.
+    let here = ctx.local();
+    let info = cli.info(image).await?;
+    let needs = Needs::of(&[&here], image, info.size);
+    let needs =
+        if info.is_clone { needs.or_measured(shared_bytes(ctx, image)).await? } else { Needs::of(&[], image, 0) };
+    needs.confirm(ctx).await?;
     // `reprotect` at the other site needs it, to find the uploads that only that site has.
     if let Some(point) = snapshots::base(&cli, image).await? {
         marks::set_origin(&cli, image, point, &*ctx.gate).await?;
     }
     // A snapshot would still depend on the parent image.
     snapshots::remove(&cli, image, snapshots::is_temporary, &*ctx.gate).await?;
+    needs.watch(Box::pin(copy(ctx, image, &bundle))).await?;
+    Ok(StepDone::with_detail(format!("{image} no longer depends on another image")))
+}
+
+/// How much of its data the clone reads from its parent image.
+async fn shared_bytes(ctx: &Context, image: &ImageName) -> Result<u64, StepError> {
+    let scan = Scan { site: &ctx.local(), image, since: None, at: None, detail: Detail::Objects };
+    let all = total(&scan.run(false, &|text| ctx.gate.progress(text)).await?);
+    Ok(all.saturating_sub(cli(ctx)?.used(image).await?))
+}
+
+async fn copy(ctx: &Context, image: &ImageName, bundle: &Bundle) -> Result<(), StepError> {
+    let cli = cli(ctx)?;
     let watched = Watched::of_namespace(ctx.standby()?, "pods", &bundle.namespace);
     while cli.info(image).await?.is_clone {
         ctx.gate.progress(format!("copying the rest of the data into {image}"));
@@ -59,7 +83,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
             () = show_until_stalled(&*ctx.gate, image, progress) => {
                 return Err(StepError::unknown(format!("the copy of {image} has made no progress for {STALL_LIMIT:?}")));
             }
-            () = until(&watched, |all| is_replaced(all, &bundle)) => None,
+            () = until(&watched, |all| is_replaced(all, bundle)) => None,
         };
         match ended {
             Some(Err(error)) => return Err(StepError::unknown("failed to copy the data").because(error)),
@@ -69,7 +93,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
             Some(Ok(_)) => {}
             None => {
                 ctx.gate.progress("paused until the new pod of Nexus has mounted the volume".into());
-                let mounted = until(&watched, |all| has_mounted(all, &bundle));
+                let mounted = until(&watched, |all| has_mounted(all, bundle));
                 timeout(MAX_PAUSE, mounted).await.map_err(|_late| {
                     StepError::transient(format!(
                         "the copy is paused, and no pod has mounted {image} within {MAX_PAUSE:?}"
@@ -78,7 +102,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
             }
         }
     }
-    Ok(StepDone::with_detail(format!("{image} no longer depends on another image")))
+    Ok(())
 }
 
 /// Shows what `rbd` prints as `progress`. Returns when it has printed nothing for [`STALL_LIMIT`].

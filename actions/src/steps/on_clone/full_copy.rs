@@ -11,7 +11,7 @@ use understudy_clients::rbd::{Cli, RbdError, pool_of};
 use understudy_core::{ImageName, Note, RecoveryPoint};
 
 use super::flatten::{STALL_LIMIT, show_until_stalled};
-use super::room::{needed_room, until_room_runs_out, wait_for_room};
+use super::room::wait_for_room;
 use crate::clones::{CloneRef, cli, isolation, removal};
 use crate::context::estimate::size;
 use crate::context::under_lease;
@@ -59,8 +59,7 @@ async fn copy_all(ctx: &Context) -> Result<StepDone, StepError> {
             left.push(source);
         }
     }
-    let needed = needed_room(ctx, &cli, &left).await?;
-    wait_for_room(ctx, &cli, &needed).await?;
+    let needs = wait_for_room(ctx, &cli, &left).await?;
     let taken = match taken {
         Some(taken) => taken,
         None => take_snapshots(ctx, &all).await?,
@@ -69,14 +68,12 @@ async fn copy_all(ctx: &Context) -> Result<StepDone, StepError> {
     let PodTemplate { labels, host_network, .. } = PodTemplate::read(&ctx.state, &ctx.pair)?;
     isolation::check_others(ctx, &ctx.bundle()?.namespace, &labels, host_network).await?;
     for source in left {
-        tokio::select! {
-            copied = copy(ctx, &cli, source, taken) => copied?,
-            error = until_room_runs_out(ctx, &cli, &needed) => return Err(error),
-        }
+        needs.watch(Box::pin(copy(ctx, &cli, source, taken))).await?;
         ctx.note(COPIED.about(source.as_str()), &taken).await?;
     }
     remove_snapshots(ctx, &all).await?;
-    Ok(StepDone::with_detail(format!("at most {} copied, images: {}", size(needed.values().sum()), all.len())))
+    let bytes = needs.writes.iter().map(|(.., bytes)| bytes).sum();
+    Ok(StepDone::with_detail(format!("at most {} copied, images: {}", size(bytes), all.len())))
 }
 
 /// The image of each claim.

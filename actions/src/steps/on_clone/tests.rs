@@ -311,6 +311,34 @@ async fn the_copy_pauses_while_a_pod_waits_for_the_volume() {
 }
 
 #[tokio::test]
+async fn a_clone_keeps_its_snapshots_and_its_parent_while_the_pool_lacks_room() {
+    let site = Site::with_provisioner();
+    clone::run(&site.context(Step::Clone)).await.unwrap();
+    site.shelf.take(POLICY);
+    site.ceph.break_call("diff", r#"echo '[{"offset":0,"length":4096,"exists":"true"}]'; exit"#);
+    site.ceph.write("used", "0");
+    site.ceph.write("room", "0");
+
+    let error = flatten::run(&site.context(Step::Flatten)).await.unwrap_err();
+
+    assert!(error.with_causes().starts_with("pool rbd at sh has 0.0 MiB free"), "{}", error.with_causes());
+    assert!(site.ceph.calls("rbd snap rm").is_empty() && site.ceph.calls("rbd flatten").is_empty());
+}
+
+#[tokio::test]
+async fn only_the_clone_of_a_chosen_point_is_marked_as_older() {
+    for chosen in [None, Some("understudy-point-1000")] {
+        let site = Site::with_provisioner();
+        let mut ctx = site.context(Step::Clone);
+        Arc::make_mut(&mut ctx.input).notes.extend(chosen.map(|point| ("clone/snapshot".into(), point.into())));
+
+        clone::run(&ctx).await.unwrap();
+
+        assert_eq!(older_point::is_marked(&cli(&ctx).unwrap(), &NEW_IMAGE.into()).await.unwrap(), chosen.is_some());
+    }
+}
+
+#[tokio::test]
 async fn a_clone_that_an_earlier_release_has_noted_is_discarded() {
     for (local, notes) in [(None, &[][..]), (Some("sh".to_owned()), &[("run", "nexus-7-failover")])] {
         let site = Site::new();

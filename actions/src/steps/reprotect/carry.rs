@@ -5,7 +5,7 @@ use understudy_clients::rbd::Cli;
 use understudy_core::note::FROZEN;
 use understudy_core::{KeepOlder, RecoveryPoint, Step};
 
-use super::{HERE, THERE, storage};
+use super::{HERE, THERE, carry_mode, image_there, storage};
 use crate::k8s::pods;
 use crate::rbd::{history, marks, snapshots};
 use crate::{Context, StepDone, StepError};
@@ -32,7 +32,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     if app.frozen_reason().await.is_ok_and(|reason| reason.is_some()) {
         ctx.note(FROZEN, &ctx.standby_site().to_owned()).await?;
     }
-    app.copy_late_uploads(ctx, &ctx.remote(), diverged).await
+    app.copy_late_uploads(ctx, &ctx.remote(), diverged, carry_mode(ctx, &image_there(ctx)?).await?).await
 }
 
 /// The time of the recovery point that the active site started from. A clone names it, and a promoted image has the points that had arrived.

@@ -20,6 +20,8 @@ use crate::context::verdict::Verdict;
 use crate::k8s::object::Object;
 use crate::k8s::replication::{OWNER, resource};
 use crate::manifests::bundle::Bundle;
+use crate::manifests::clean::clean;
+use crate::manifests::manifest::Manifest;
 use crate::rbd::change;
 use crate::rbd::claims::{ExistingObject, claim_and_volume, find, image_at};
 use crate::rbd::images::exists;
@@ -30,6 +32,9 @@ use crate::{Context, StepDone, StepError};
 
 /// Nexus is given time to stop, and its node time to release the volume.
 const WITHIN: Duration = Duration::from_secs(100);
+
+/// The annotation of the copy of a Secret with the original, without its data.
+const COPY_OF: &str = "understudy/copy-of";
 
 /// Runs the step.
 ///
@@ -72,13 +77,27 @@ async fn stop(ctx: &Context) -> Result<(), StepError> {
     }
 }
 
-/// The copies are for starting the old Nexus again. Secrets are not stored unencrypted.
+/// The copies are for starting the old Nexus again.
 async fn remove_related(ctx: &Context) -> Result<(), StepError> {
     let workload = ctx.local().workload().await?;
-    for one in workload.related_to_remove(Removed::All).await?.iter().filter(|one| one.kind != "Secret") {
-        keep(ctx, &as_file_name(&format!("{}-{}", one.kind, one.name)), &one.object)?;
+    for one in workload.related_to_remove(Removed::All).await? {
+        match one.kind.as_str() {
+            "Secret" => keep_secret(ctx, &workload.resource.namespace, &one).await?,
+            kind => keep(ctx, &as_file_name(&format!("{kind}-{}", one.name)), &one.object).await?,
+        }
     }
     workload.remove_related(ctx, Removed::All).await.map(drop)
+}
+
+/// Its copy stays in the cluster, so that no file has it unencrypted. It has no labels, so Helm ignores it.
+pub(super) async fn keep_secret(ctx: &Context, namespace: &str, secret: &Manifest) -> Result<(), StepError> {
+    let name = format!("{}.before-{}", secret.name, ctx.input.run);
+    let original = json!({
+        "apiVersion": "v1", "kind": "Secret", "type": secret.object["type"], "metadata": clean(secret)["metadata"],
+    });
+    let metadata = json!({ "name": name, "namespace": namespace, "annotations": { COPY_OF: original.to_string() } });
+    let copy = json!({ "apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": secret.object["data"] });
+    Object::core(ctx.standby()?, namespace, "Secret", &name).apply(ctx, &copy).await.map(drop)
 }
 
 /// Removes claim and volume. The reclaim policy is set to `Retain` first, so that the image stays.
@@ -88,14 +107,14 @@ async fn remove_objects(ctx: &Context, bundle: &Bundle) -> Result<(), StepError>
     loop {
         let (claim, volume) = claim_and_volume(client, bundle).await?;
         if let Some((at, volume)) = &volume {
-            keep(ctx, &at.kind, volume)?;
+            keep(ctx, &at.kind, volume).await?;
             if volume.data["spec"]["persistentVolumeReclaimPolicy"] != "Retain" {
                 at.retain(ctx, &json!(volume)).await?;
                 continue;
             }
         }
         let Some((at, claim)) = claim else { return Ok(()) };
-        keep(ctx, &at.kind, &claim)?;
+        keep(ctx, &at.kind, &claim).await?;
         match replication_of(client, bundle, &claim).await? {
             // csi-addons needs both until it has disabled the mirror.
             Some((at, replication)) => at.delete(ctx, &replication).await?,
@@ -124,12 +143,12 @@ async fn replication_of(
 }
 
 /// Saves a copy of an object before it is deleted, so that the old Nexus can be started again.
-fn keep(ctx: &Context, name: &str, object: &impl Serialize) -> Result<(), StepError> {
+async fn keep(ctx: &Context, name: &str, object: &(impl Serialize + Sync)) -> Result<(), StepError> {
     let path = ctx.folder_of(ctx.input.run.as_str()).join(format!("{name}.json"));
-    if path.exists() {
-        return Ok(());
+    if !path.exists() {
+        save(&path, &json!(object).to_string())?;
     }
-    save(&path, &json!(object).to_string())
+    ctx.gate.confirm_stored().await
 }
 
 /// Disables mirroring of the image, and renames it if the new copy needs its name. Returns its current name.

@@ -12,6 +12,7 @@ use super::{active, image_there, storage};
 use crate::context::estimate::Estimate;
 use crate::context::poller::Poller;
 use crate::rbd::images::{exists, read};
+use crate::rbd::pool_space::Needs;
 use crate::rbd::{change_again, images_in_use};
 use crate::{Context, StepDone, StepError};
 
@@ -20,8 +21,6 @@ const STALL_LIMIT: Duration = Duration::from_secs(1800);
 
 /// rbd-mirror looks for new images every 30 s.
 const BEGINS_WITHIN: Duration = Duration::from_secs(180);
-
-const GIB: f64 = 1_073_741_824.0;
 
 /// Runs the step.
 ///
@@ -32,14 +31,22 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let local = Cli::of(storage(ctx)?);
     let remote = active(ctx)?;
     let began = Instant::now();
+    let advice = "delete what is no longer needed there, such as the image that was set aside, then retry";
+    let mut needs = Needs { advice, ..Needs::of(&[&ctx.local()], &there, 0) };
     if !exists(&local, &there).await? {
-        check_room(ctx, &local, &remote, &there).await?;
+        let measured = async {
+            ctx.gate.progress(format!("measuring how much of {there} is used"));
+            Ok(remote.used(&there).await?)
+        };
+        let whole = Needs { advice, ..Needs::of(&[&ctx.local()], &there, remote.info(&there).await?.size) };
+        needs = whole.or_measured(measured).await?;
+        needs.confirm(ctx).await?;
     }
     if remote.info(&there).await?.mirroring.is_none() {
         ctx.gate.progress(format!("enabling the mirror of {there} at {}", ctx.active_site()));
         change_again(remote.enable_mirroring(&there), ctx.gate.permit().await?).await?;
     }
-    until_complete(ctx, &local, &there, began).await?;
+    needs.watch(Box::pin(until_complete(ctx, &local, &there, began))).await?;
     let written = images_in_use::write(&ctx.state, &ctx.pair, std::slice::from_ref(&there));
     written.map_err(|error| StepError::NotNoted(format!("the image in use: {error}")))?;
     let site = ctx.standby_site();
@@ -88,23 +95,4 @@ async fn until_complete(ctx: &Context, local: &Cli<'_>, image: &ImageName, began
             return Err(StepError::transient(format!("the copy of {image} has made no progress for {STALL_LIMIT:?}")));
         }
     }
-}
-
-#[expect(clippy::cast_precision_loss, reason = "they are only shown")]
-async fn check_room(ctx: &Context, local: &Cli<'_>, remote: &Cli<'_>, image: &ImageName) -> Result<(), StepError> {
-    let room = local.room(image).await?;
-    if remote.info(image).await?.size < room {
-        return Ok(());
-    }
-    ctx.gate.progress(format!("measuring how much of {image} is used"));
-    let used = remote.used(image).await?;
-    if used < room {
-        return Ok(());
-    }
-    let [needs, has] = [used, room].map(|bytes| bytes as f64 / GIB);
-    Err(StepError::permanent(format!(
-        "{image} takes {needs:.1} GiB, and its pool at {} has room for {has:.1} GiB: delete what is no longer needed there, such as the image that \
-         was set aside, then retry",
-        ctx.standby_site()
-    )))
 }

@@ -6,7 +6,7 @@ use understudy_clients::rbd::Cli;
 use understudy_core::ImageName;
 use understudy_core::note::SET_ASIDE;
 
-use super::{HERE, THERE, active, storage};
+use super::{HERE, THERE, active, carry_mode, storage};
 use crate::rbd::claims::image_at;
 use crate::rbd::images::exists;
 use crate::{Context, StepDone, StepError};
@@ -52,11 +52,15 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         return follows(ctx, &local, &here).await;
     }
     if ctx.noted(SET_ASIDE)?.as_ref() != Some(&here) {
-        return Err(StepError::permanent(format!(
+        let refusal = format!(
             "{site} has data of its own on {here}, which would no longer be used; the image is kept. If it is not needed: \
              `understudy reprotect {} --set-aside {here}`",
             ctx.pair.name
-        )));
+        );
+        return Err(StepError::permanent(match ctx.uses_clone() {
+            true => format!("{}. {refusal}", carry_mode(ctx, &there).await?.describe(site, elsewhere)),
+            false => refusal,
+        }));
     }
     ctx.note(HERE, &here).await?;
     Ok(StepDone::with_detail(format!("{elsewhere} uses {there}; {here} at {site} is set aside")))

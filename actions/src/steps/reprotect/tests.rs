@@ -130,6 +130,20 @@ async fn nexus_goes_its_image_stays_and_the_names_are_free() {
 }
 
 #[tokio::test]
+async fn the_copy_of_a_secret_stays_in_the_cluster_without_the_labels_of_helm() {
+    let sites = Sites::with("rbd/data", "rbd/understudy-nexus-5");
+    let metadata = json!({ "name": "release.v1", "labels": { "owner": "helm" } });
+    let secret = json!({ "apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": { "release": "eHh4" } });
+    let secret = crate::manifests::manifest::read_bytes("secret", secret.to_string().as_bytes()).unwrap().remove(0);
+
+    clear::keep_secret(&sites.context(Step::Clear, None), "nexus-dr", &secret).await.unwrap();
+
+    let copy = sites.shelf.at("/api/v1/namespaces/nexus-dr/secrets/release.v1.before-nexus-7-failover").unwrap();
+    assert_eq!((&copy["data"], copy["metadata"].get("labels")), (&secret.object["data"], None));
+    assert!(copy["metadata"]["annotations"]["understudy/copy-of"].as_str().unwrap().contains(r#""owner":"helm""#));
+}
+
+#[tokio::test]
 async fn an_image_that_was_demoted_keeps_its_name() {
     let sites = Sites::with("rbd/data", "rbd/understudy-nexus-5");
     sites.here.write("rbd/data/info", &info(false, false));

@@ -128,7 +128,9 @@ async fn keep_intact(ctx: &Context, Target { site, image, .. }: &Target<'_>) -> 
     let room = Mirror::of(site, &standby, image, &*ctx.gate)?.until_room(STALL_LIMIT).await?;
     let undo = RecoveryPoint { taken_ms: wall_ms() };
     ctx.note(UNDO, &undo).await?;
-    history::change_pins(&site.rbd()?, image, &[(undo, true)], |_| true, &*ctx.gate).await?;
+    // The image is still intact, so the new point takes the place of that of an earlier attempt.
+    let pins: Vec<_> = ctx.noted(UNDO)?.map(|earlier| (earlier, false)).into_iter().chain([(undo, true)]).collect();
+    history::change_pins(&site.rbd()?, image, &pins, |_| true, &*ctx.gate).await?;
     room.send(&undo.to_string()).await?;
     Ok(undo)
 }

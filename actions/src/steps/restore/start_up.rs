@@ -6,9 +6,9 @@ use tokio::time::Instant;
 use understudy_core::{RunKind, Step};
 
 use super::overwrite::EQUAL;
+use crate::workload::choice::{Data, choose};
 use crate::workload::start::{Saved, Until};
 use crate::workload::stop::DELETED;
-use crate::workload::version;
 use crate::{Context, StepDone, StepError};
 
 /// How long the step waits for a Nexus that may never start, if it may have an earlier password.
@@ -25,9 +25,11 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     if !is_restored && !ctx.has_noted(Step::ShutDown, DELETED) {
         return Ok(StepDone::with_detail(format!("this run has not stopped Nexus at {there}")));
     }
-    let mut resource = site.saved_resource()?;
-    if is_restored && version::revert(ctx, &mut resource)?.is_some() {
-        site.save(resource).await?;
+    if is_restored {
+        let choice = choose(&site, site.saved_resource()?, Data::restored(ctx)?)?;
+        if choice.changes_version {
+            site.save(choice).await?;
+        }
     }
     let within = site.start_limit();
     // A Nexus that was not tried may never start, and the run must not keep recovery points and failovers waiting.

@@ -1,14 +1,33 @@
-//! Step `survey` of a restore: checks all that can be checked before Nexus is stopped. It changes nothing at either site.
+//! Step `survey` of a restore, and `restore --dry-run`: checks all that can be checked before Nexus is stopped. It changes nothing at
+//! either site. Start reading at [`run`].
 
+use tokio::time::Instant;
+use understudy_clients::clock::wall_ms;
 use understudy_clients::rbd::blocks::MANY_OBJECTS;
 use understudy_clients::rbd_diff::total;
+use understudy_core::RecoveryPoint;
 
 use super::target::Target;
 use crate::context::estimate::size;
-use crate::k8s::object::written;
-use crate::rbd::transfer::{reads_ranges, room_for, try_write};
-use crate::workload::version;
-use crate::{Context, StepDone, StepError};
+use crate::exports::{at_point, last_resource};
+use crate::k8s::pods;
+use crate::rbd::claims::images_of;
+use crate::rbd::pool_space::{Needs, SURVEYED};
+use crate::rbd::transfer::{reads_ranges, try_write};
+use crate::workload::choice::{Choice, Data, choose};
+use crate::{Context, ReadContext, StepDone, StepError};
+
+struct Survey {
+    /// The resource as it is now, for a run that is cancelled.
+    current: Choice,
+    /// Whether the restore changes the version of Nexus.
+    changes_version: bool,
+    warnings: Vec<String>,
+    /// How much is copied.
+    bytes: u64,
+    /// For how long users have no Nexus.
+    downtime: String,
+}
 
 /// Runs the step.
 ///
@@ -17,20 +36,82 @@ use crate::{Context, StepDone, StepError};
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let target = Target::read(ctx).await?;
     let Target { site, image, point, .. } = &target;
+    try_write(ctx, site, image).await?;
+    let Survey { current, warnings, bytes, downtime, .. } =
+        survey(ctx, &target, Data::restored(ctx)?, &|text| ctx.gate.progress(text)).await?;
+    for (n, warning) in warnings.into_iter().enumerate() {
+        ctx.warn(Some(&format!("resource-{n}")), warning).await?;
+    }
+    site.save(current).await?;
+    if site.has_resource().await? {
+        ctx.gate.confirm_stored().await?;
+    }
+    let room = Needs::of(&[site, &ctx.local()], image, bytes).confirm(ctx).await?;
+    ctx.note(SURVEYED, &bytes).await?;
+    target.until_room(ctx).await?;
+    Ok(StepDone::with_detail(format!("{} have changed since {point}; {room}; {downtime}", size(bytes))))
+}
+
+/// What a restore to `point` would do now, a line for each part.
+///
+/// # Errors
+/// Why that restore is not possible.
+pub async fn preview(
+    ctx: &ReadContext,
+    point: RecoveryPoint,
+    no_check: bool,
+    progress: impl Fn(String) + Sync,
+) -> Result<Vec<String>, StepError> {
+    let of_its_time = at_point(ctx, point);
+    let data = if of_its_time.is_some() { Data::OfPoint } else { Data::Own };
+    let ctx = &ReadContext { pair: of_its_time.unwrap_or_else(|| ctx.pair.clone()), ..ctx.clone() };
+    let images = images_of(ctx);
+    let target = Target::of(ctx, &images, Some(point.to_string())).await?;
+    let Target { site, image, .. } = &target;
+    let Survey { changes_version, warnings, bytes, downtime, .. } = survey(ctx, &target, data, &progress).await?;
+    let room = Needs::of(&[site, &ctx.local()], image, bytes).check().await?.text;
+    let (here, there) = (ctx.standby_site(), site.name());
+    let minutes = wall_ms().abs_diff(point.taken_ms).div_ceil(60_000);
+    let steps = [
+        format!(
+            "All that has changed in Nexus at {there} in the last {minutes} min is undone: uploads, deletions, users and settings."
+        ),
+        match no_check {
+            true => "1. Nothing checks that Nexus starts on that point.".to_owned(),
+            false => format!("1. Nexus is tried on that point at {here}, while users work."),
+        },
+        format!("2. Nexus at {there} stops. A pinned point keeps all that {image} has now, until you unpin it."),
+        format!("3. {image} at {there} is overwritten: {} have changed; {room}.", size(bytes)),
+        match (data, changes_version) {
+            (_, true) => format!("4. Nexus starts at {there} in the version of that point; {downtime}."),
+            (Data::OfPoint, false) => format!("4. Nexus starts at {there} in the same version; {downtime}."),
+            _ => format!(
+                "4. Nexus starts at {there} in today's version, because no export is as old as the point; {downtime}."
+            ),
+        },
+    ];
+    Ok(steps.into_iter().chain(warnings).collect())
+}
+
+async fn survey(
+    ctx: &ReadContext,
+    target: &Target<'_>,
+    data: Data<'_>,
+    progress: &(dyn Fn(String) + Sync),
+) -> Result<Survey, StepError> {
+    let Target { site, image, point, .. } = target;
     site.refuse_owned_claims().await?;
     site.may_stop().await?;
-    let mut resource = site.last_resource(ctx.input.run.as_str()).await?;
-    site.save(resource.clone()).await?;
-    if let Some(change) = version::revert(ctx, &mut resource)? {
-        site.workload().await?.nexus.try_apply(site.name(), &written(resource)).await?;
-        ctx.warn(Some("version"), change).await?;
-    }
+    let found = last_resource(ctx, None, RecoveryPoint::named(point)).await?;
+    let restored = choose(site, found.clone(), data)?;
+    site.try_start(&restored).await?;
+    let Choice { changes_version, mut warnings, .. } = restored;
     if target.size < target.info.size {
-        let warning =
-            format!("the claim was expanded after {point}: its file system will have {} again", size(target.size));
-        ctx.warn(Some("size"), warning).await?;
+        warnings.push(format!(
+            "the claim was expanded after {point}: its file system will have {} again",
+            size(target.size)
+        ));
     }
-    try_write(ctx, site, image).await?;
     if target.info.objects >= MANY_OBJECTS && !reads_ranges(site, image).await? {
         return Err(StepError::permanent(format!(
             "Python does not run beside `rbd` at {}, so all {} of the image would be read twice while Nexus is down: see \
@@ -39,8 +120,27 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
             size(target.size)
         )));
     }
-    let bytes = total(&target.changes(ctx).await?);
-    let room = [room_for(site, image, bytes).await?, room_for(&ctx.local(), image, bytes).await?].join(", ");
-    target.until_room(ctx).await?;
-    Ok(StepDone::with_detail(format!("{} have changed since {point}; {room}", size(bytes))))
+    let began = Instant::now();
+    let bytes = total(&target.scan(progress).await?);
+    let downtime = downtime(ctx, began.elapsed().as_secs(), bytes).await?;
+    Ok(Survey { current: choose(site, found, Data::Own)?, changes_version, warnings, bytes, downtime })
+}
+
+/// Nexus stops, the scan is repeated, and Nexus needs about as long to start as it did last time. The rate of the link is unknown.
+async fn downtime(ctx: &ReadContext, scan_s: u64, bytes: u64) -> Result<String, StepError> {
+    let bundle = ctx.bundle()?;
+    let all = pods::list(ctx.primary()?, &bundle.namespace).await?;
+    let pod = bundle.pods(&all).next();
+    let grace = pod.and_then(|pod| pod.spec.as_ref()?.termination_grace_period_seconds).unwrap_or_default();
+    let seconds = scan_s + grace.unsigned_abs();
+    let link = size(bytes.saturating_mul(4));
+    Ok(match pod.and_then(pods::seconds_to_start) {
+        Some(start) => {
+            let seconds = seconds + start.unsigned_abs();
+            format!("users have no Nexus for about {seconds} s, and while {link} cross the link")
+        }
+        None => {
+            format!("users have no Nexus for about {seconds} s, while {link} cross the link, and until it has started")
+        }
+    })
 }

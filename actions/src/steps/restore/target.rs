@@ -11,7 +11,7 @@ use understudy_core::{ImageMark, ImageName, Step, VolumeState};
 use crate::rbd::mirror::Mirror;
 use crate::rbd::transfer::{Scan, while_reachable};
 use crate::rbd::{claims, marks};
-use crate::{Context, Site, StepError};
+use crate::{Context, ReadContext, Site, StepError};
 
 /// How long a restore waits for a mirror that makes no progress.
 pub(super) const STALL_LIMIT: Duration = Duration::from_secs(120);
@@ -30,9 +30,14 @@ pub(super) struct Target<'a> {
 impl<'a> Target<'a> {
     /// Refuses unless Nexus at the active site uses the image, and that still has the point (X9).
     pub async fn read(ctx: &'a Context) -> Result<Self, StepError> {
+        Self::of(ctx, &ctx.input.images, ctx.noted_by(Step::Clone, SNAPSHOT)?).await
+    }
+
+    /// The same outside a run.
+    pub async fn of(ctx: &'a ReadContext, images: &'a [ImageName], point: Option<String>) -> Result<Self, StepError> {
         let site = ctx.takeover().planned()?.from;
         let there = site.name();
-        let ([image], Some(point)) = (&ctx.input.images[..], ctx.noted_by(Step::Clone, SNAPSHOT)?) else {
+        let ([image], Some(point)) = (images, point) else {
             return Err(StepError::permanent("only a pair with one image and a recovery point can be restored"));
         };
         match claims::at_active_site(ctx).await? {
@@ -62,9 +67,13 @@ impl<'a> Target<'a> {
 
     /// Where the image may differ from the point. What an expansion has added lies outside the file system of the point.
     pub async fn changes(&self, ctx: &Context) -> Result<Vec<Extent>, StepError> {
+        self.scan(&|text| ctx.gate.progress(text)).await
+    }
+
+    /// The same outside a run.
+    pub async fn scan(&self, progress: &(dyn Fn(String) + Sync)) -> Result<Vec<Extent>, StepError> {
         let scan =
             Scan { site: &self.site, image: self.image, since: Some(&self.point), at: None, detail: Detail::Bytes };
-        let progress = |text| ctx.gate.progress(text);
-        Ok(union(while_reachable(&self.site, self.image, scan.run(false, &progress)).await?, 0, self.size))
+        Ok(union(while_reachable(&self.site, self.image, scan.run(false, progress)).await?, 0, self.size))
     }
 }

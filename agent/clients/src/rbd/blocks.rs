@@ -86,8 +86,10 @@ impl Cli<'_> {
             progress(from);
             let call = Call { max_bytes: MAX_LIST, ..self.patient().scan_step(image, at, since, from, SCAN_STEP) };
             let scanned: Scanned = match answer(call).await {
-                // Python does not run there.
-                Err(error) if from == 0 && !error.is_silence() => return self.changed_by_rbd(changes).await,
+                Err(error) if from == 0 && !error.is_silence() => {
+                    tracing::warn!("{} is scanned by `rbd`, without progress and for at most an hour: {error}", image.name);
+                    return self.changed_by_rbd(changes).await;
+                }
                 answered => parse("python3", &answered?.stdout)?,
             };
             all.extend(scanned.extents);

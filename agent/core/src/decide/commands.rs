@@ -153,7 +153,9 @@ impl PairContext<'_> {
                 let kind = if no_check { RunKind::RestoreUnchecked } else { RunKind::Restore };
                 restore(pair, (by, reason), kind, point, accept_loss_ms)
             }
-            OperatorCommand::Return { reason } => planned::start_kind(pair, RunKind::Return, by, reason, Vec::new()),
+            OperatorCommand::Return { reason, copy_uploads } => {
+                planned::start_kind(pair, RunKind::Return, by, reason, Vec::from_iter(copy_note(copy_uploads)))
+            }
             OperatorCommand::Switchover { reason, at_wall_ms: None, promote } => {
                 planned::start_kind(pair, planned::switchover(promote), by, reason, Vec::new())
             }
@@ -164,13 +166,18 @@ impl PairContext<'_> {
                 planned::cancel(pair, format!("cancelled by {by}: {reason}"))
             }
             OperatorCommand::Stay { reason } => planned::start_kind(pair, RunKind::Stay, by, reason, Vec::new()),
-            OperatorCommand::Reprotect { reason, set_aside } => {
-                let notes = set_aside.iter().map(|image| note::SET_ASIDE.entry(Step::Survey, image)).collect();
+            OperatorCommand::Reprotect { reason, set_aside, copy_uploads } => {
+                let notes = set_aside.iter().map(|image| note::SET_ASIDE.entry(Step::Survey, image));
+                let notes = notes.chain(copy_note(copy_uploads)).collect();
                 planned::start_kind(pair, RunKind::Reprotect, by, reason, notes)
             }
             OperatorCommand::Declare { site, reason } => declare(run, pair, &site, Consent { by: by.into(), reason }),
         }
     }
+}
+
+fn copy_note(copy_uploads: bool) -> Option<(String, String)> {
+    copy_uploads.then(|| note::COPY_UPLOADS.entry(Step::Survey, &true))
 }
 
 fn deny(

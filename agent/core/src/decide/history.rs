@@ -143,9 +143,29 @@ impl PairContext<'_> {
         self.watch.history.measure_from_ms = (self.now + PAUSE_FACTOR * took).boot_ms;
     }
 
-    /// The cause of the alert about a pool that has no room for older points.
+    /// The cause of the alert about a pool that is short of room, for older points or for Nexus itself.
     pub(super) fn short_of_space(&mut self) -> Cause {
-        if self.durable.role != Role::AtRemote || self.rules.plan.clone.is_none() || self.rules.mode == Mode::Observe {
+        if self.rules.mode == Mode::Observe {
+            return Cause::Absent;
+        }
+        let active = self.durable.role.active_site();
+        let in_use = self.watch.history.pools.iter().copied().find(|pool| pool.site == active);
+        match (self.short_of_space_for_points(), in_use) {
+            (Cause::Absent | Cause::Undecided, Some(pool)) if pool.is_short() => {
+                let site = self.site(active);
+                let cause =
+                    format!("The pool that Nexus uses at {site} has less than {} % free", pool.keep_free_percent);
+                let advice = "A full pool stops Nexus and its other users. Add space, or remove images and snapshots \
+                              that are no longer needed"
+                    .into();
+                Alert { advice, state: site.into(), ..self.draft(AlertKind::PoolSpace, active, cause, "status") }.into()
+            }
+            (of_points, _) => of_points,
+        }
+    }
+
+    fn short_of_space_for_points(&mut self) -> Cause {
+        if self.durable.role != Role::AtRemote || self.rules.plan.clone.is_none() {
             return Cause::Absent;
         }
         let Some(reading) = &self.watch.history.reading else { return Cause::Undecided };

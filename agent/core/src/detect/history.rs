@@ -6,7 +6,8 @@ use std::collections::BTreeSet;
 
 use super::context::PairContext;
 use crate::model::{
-    Ending, History, HistoryReading, PageKind, Phase, RECENT_MS, Record, RecoveryPoint, Role, Run, Site, Verdict,
+    Ending, History, HistoryReading, PageKind, Phase, PoolSpace, RECENT_MS, Record, RecoveryPoint, Role, Run, Site,
+    Verdict,
 };
 
 impl PairContext<'_> {
@@ -83,6 +84,12 @@ impl PairContext<'_> {
         seen.unread_since = reading.problem.as_ref().map(|_| seen.unread_since.unwrap_or(self.now));
         seen.reading = Some(reading);
         self.record_history();
+    }
+
+    /// The pool at one site was read.
+    pub(crate) fn read_pool(&mut self, pool: PoolSpace) {
+        self.watch.history.pools.retain(|known| known.site != pool.site);
+        self.watch.history.pools.push(pool);
     }
 
     /// The older point that a failover uses, if one was chosen and it still exists.

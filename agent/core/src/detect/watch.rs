@@ -8,7 +8,7 @@ use super::alarms::Alarms;
 use super::clock::ClockDoubt;
 use super::failure_history::AlertInputs;
 use super::observations::Observations;
-use crate::model::{HistoryReading, Now, PairPolicy, RecoveryPoint, RunId, SitesReading, Verdict, Writers};
+use crate::model::{HistoryReading, Now, PairPolicy, PoolSpace, RecoveryPoint, RunId, SitesReading, Verdict, Writers};
 
 /// A hold-down that is running.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -64,6 +64,9 @@ pub(crate) struct SeenHistory {
     pub superseded: Option<RunId>,
     /// The last reading of pins and pools.
     pub reading: Option<HistoryReading>,
+    /// The last reading of the pool at each site. These go on in every role, also without recovery points.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub pools: Vec<PoolSpace>,
     /// Since when each reading has lacked a pool.
     pub unread_since: Option<Now>,
     pub measured: Vec<Measured>,

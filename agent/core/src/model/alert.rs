@@ -100,7 +100,7 @@ kinds! {
     NoStandby = "no_standby", Warning, Warning;
     /// The route points to a site that is not the active one.
     RouteMismatch = "route_mismatch", Warning, Warning;
-    /// A pool is too full for older recovery points, or its space is unknown.
+    /// The pool that Nexus uses, or one with older recovery points, is short of room, or its space is unknown.
     PoolSpace = "pool_space", Warning, Warning;
     /// A probe found something that will fail soon, such as a certificate.
     ProbeWarning = "probe_warning", Warning, Warning;

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::comparison::{CompareInput, Comparison, RoundResult};
 use super::durable::DurablePair;
 use super::fence::Writers;
-use super::history::{HistoryInput, HistoryReading};
+use super::history::{HistoryInput, HistoryReading, PoolSpace};
 use super::mirror::MirrorFacts;
 use super::names::{ImageName, PairId, PairName, RunId, Ticket};
 use super::notice::Notice;
@@ -218,6 +218,13 @@ pub enum Event {
         /// What was found.
         reading: HistoryReading,
     },
+    /// The pool of the pair's images was read at one site.
+    PoolRead {
+        /// The pair.
+        pair: PairId,
+        /// What was found.
+        pool: PoolSpace,
+    },
     /// A measurement of an older recovery point has ended.
     PointsMeasured {
         /// The pair.
@@ -294,6 +301,7 @@ impl Event {
             | Event::PointTaken { pair, .. }
             | Event::PointPostponed { pair }
             | Event::HistoryRead { pair, .. }
+            | Event::PoolRead { pair, .. }
             | Event::PointsMeasured { pair, .. }
             | Event::CopyCompared { pair, .. }
             | Event::CopyRepaired { pair, .. }

@@ -60,6 +60,8 @@ pub const PROMOTED_ELSEWHERE: Note<u32> = Note::text("at-other-replica");
 pub const SET_ASIDE: Note<ImageName> = Note::image("set-aside");
 /// Of `survey`: an operator has declared this site active, whatever the route says. A return may then fence the other site.
 pub const ROUTE_IGNORED: Note<bool> = Note::text("route-ignored");
+/// Of `survey`: an operator asks `carry` to copy the old site's uploads, although the failover has used an older recovery point.
+pub const COPY_UPLOADS: Note<bool> = Note::text("copy-uploads");
 /// Of `survey`: a restore may undo the changes of so many milliseconds.
 pub const ACCEPTED_MS: Note<u64> = Note::text("accepted-ms");
 /// Of `overwrite`: the offset before which all is written. Without this note, nothing was.

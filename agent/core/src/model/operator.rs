@@ -122,6 +122,9 @@ pub enum OperatorCommand {
     Return {
         /// The reason, for the journal.
         reason: String,
+        /// Copy the uploads that only the old site has, also after a failover to an older recovery point.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        copy_uploads: bool,
     },
     /// Move the service here from a site that is up, without any loss.
     Switchover {
@@ -189,6 +192,9 @@ pub enum OperatorCommand {
         /// The image of this site that will not be used any more.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         set_aside: Option<ImageName>,
+        /// Copy the uploads that only the old site has, also after a failover to an older recovery point.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        copy_uploads: bool,
     },
     /// Say which site is active. It ends the open run, and deletes nothing.
     Declare {

@@ -338,7 +338,7 @@ impl Concern {
             Self::StepStuck { run, step, .. } | Self::CleanupStuck { run, step } => {
                 OperatorCommand::Retry { run: run.clone(), step: Some(*step), accept_doubts: Vec::new() }
             }
-            Self::OnClone | Self::Rerouted => OperatorCommand::Return { reason },
+            Self::OnClone | Self::Rerouted => OperatorCommand::Return { reason, copy_uploads: false },
             Self::CopyDiffers { .. } => OperatorCommand::Repair { reason, dry_run: false },
             Self::Paused => OperatorCommand::Resume,
             Self::NeverDrilled | Self::DrillOverdue | Self::DrillOutdated => OperatorCommand::Drill { reason },

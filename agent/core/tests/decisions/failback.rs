@@ -219,7 +219,7 @@ fn only_a_kept_snapshot_is_opened_and_that_is_no_drill() {
 }
 
 fn back() -> OperatorCommand {
-    OperatorCommand::Return { reason: "it is repaired".into() }
+    OperatorCommand::Return { reason: "it is repaired".into(), copy_uploads: false }
 }
 
 fn taking_over(until: Option<Step>) -> World {

@@ -118,7 +118,7 @@ impl Story {
             }
             None if advises("`understudy declare nexus`") => OperatorCommand::Declare { site: "local".into(), reason },
             None if advises("`understudy return nexus` tries again") && self.site.api.is_up() => {
-                OperatorCommand::Return { reason }
+                OperatorCommand::Return { reason, copy_uploads: false }
             }
             None if advises("--force --reason after-abandon`") && self.has_run_for(SETTLED) => {
                 OperatorCommand::Failover {

@@ -95,7 +95,9 @@ fn a_clone_that_was_deleted_does_not_keep_the_role_from_following_the_route() {
     false_alarm.run(4);
     let mut returned = taking_over_on_a_clone();
     returned.play_until(None);
-    returned.command(OperatorCommand::Return { reason: "it is back".into() }).expect("it runs on a clone");
+    returned
+        .command(OperatorCommand::Return { reason: "it is back".into(), copy_uploads: false })
+        .expect("it runs on a clone");
 
     for mut world in [false_alarm, returned] {
         world.sees = ALIVE;
@@ -116,7 +118,9 @@ fn a_kept_clone_is_not_forgotten_when_traffic_is_routed_to_it_again() {
     world.sees = ALIVE;
     world.run(5);
     world.play_until(None);
-    world.command(OperatorCommand::Return { reason: "it is back".into() }).expect("it runs on a clone");
+    world
+        .command(OperatorCommand::Return { reason: "it is back".into(), copy_uploads: false })
+        .expect("it runs on a clone");
     world.play_until(Some(Step::Discard));
     world.fail(Step::Discard, Failure::Permanent);
     world

@@ -151,16 +151,40 @@ fn return_and_stay_work_after_a_clone_but_not_after_a_promote() {
     world.sees = ALIVE;
     world.run(5);
 
-    world.command(OperatorCommand::Return { reason: "A is back".into() }).expect("the service runs on a clone");
+    world
+        .command(OperatorCommand::Return { reason: "A is back".into(), copy_uploads: true })
+        .expect("the service runs on a clone");
+    assert!(Notes::of(&world.run_state().notes).has(Step::Survey, &note::COPY_UPLOADS));
     world.play_until(None);
 
     assert_eq!(world.durable().role, Role::AtRemote);
     let mut promoted = World::failing_over(policy());
     promoted.play_until(None);
-    for command in [OperatorCommand::Return { reason: "back".into() }, OperatorCommand::Stay { reason: "here".into() }]
-    {
+    for command in [
+        OperatorCommand::Return { reason: "back".into(), copy_uploads: false },
+        OperatorCommand::Stay { reason: "here".into() },
+    ] {
         promoted.command(command).expect_err("nothing leads back from a promote");
     }
+}
+
+#[test]
+fn the_pool_that_nexus_uses_is_watched_after_a_takeover() {
+    let mut world = asked();
+    let has_alert = |world: &mut World, free_bytes| {
+        let pool = PoolSpace { site: Site::Local, free_bytes, total_bytes: 100, keep_free_percent: 15 };
+        world.event(Event::PoolRead { pair: PAIR, pool });
+        world.run(1);
+        world.durable().alerts.iter().any(|alert| alert.kind == AlertKind::PoolSpace)
+    };
+    assert!(!has_alert(&mut world, 14), "Nexus does not use it yet");
+    prepare(&mut world);
+    world.run(12);
+    world.approve().expect("the request is good");
+    world.play_until(None);
+    world.sees = ALIVE;
+
+    assert_eq!([14, 15].map(|free_bytes| has_alert(&mut world, free_bytes)), [true, false]);
 }
 
 #[test]
@@ -247,7 +271,7 @@ fn a_switchover_uses_a_last_recovery_point_and_can_return() {
     assert_eq!((&world.durable().role, world.durable().runs_on_a_clone()), (&Role::AtLocal, true));
     world.run(30);
     assert!(!world.pages().contains(&PageKind::OldPrimaryReturned), "A is up, as everybody knows");
-    world.command(OperatorCommand::Return { reason: "done".into() }).expect("it runs on a clone");
+    world.command(OperatorCommand::Return { reason: "done".into(), copy_uploads: false }).expect("it runs on a clone");
 }
 
 #[test]
@@ -300,6 +324,7 @@ fn a_planned_switchover_from_a_site_that_is_down_is_reported_and_not_started() {
 fn reprotect_needs_another_active_site_and_consent_to_touch_the_image() {
     let mut world = World::with_a_point(cloning());
     let command = |image: Option<&str>| OperatorCommand::Reprotect {
+        copy_uploads: false,
         reason: "for good".into(),
         set_aside: image.map(Into::into),
     };

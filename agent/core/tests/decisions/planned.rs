@@ -278,5 +278,5 @@ fn switchover(at_wall_ms: Option<i64>) -> OperatorCommand {
 }
 
 fn return_command() -> OperatorCommand {
-    OperatorCommand::Return { reason: "done".into() }
+    OperatorCommand::Return { reason: "done".into(), copy_uploads: false }
 }

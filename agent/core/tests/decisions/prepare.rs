@@ -12,7 +12,13 @@ fn a_recovery_point_needs_storage_that_answers_and_write_permission() {
         ("a drill", |world| drop(world.command(OperatorCommand::Drill { reason: "friday".into() })), true),
         (
             "a reprotect",
-            |world| drop(world.command(OperatorCommand::Reprotect { reason: "anew".into(), set_aside: None })),
+            |world| {
+                drop(world.command(OperatorCommand::Reprotect {
+                    reason: "anew".into(),
+                    set_aside: None,
+                    copy_uploads: false,
+                }))
+            },
             false,
         ),
         ("its storage is down", |world| world.sees.ceph = DOWN, false),

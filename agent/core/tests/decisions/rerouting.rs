@@ -31,7 +31,9 @@ fn an_approval_routes_traffic_here_and_a_return_routes_it_back() {
 
     world.sees = ALIVE;
     world.run(20);
-    world.command(OperatorCommand::Return { reason: "A is repaired".into() }).expect("users can be led back");
+    world
+        .command(OperatorCommand::Return { reason: "A is repaired".into(), copy_uploads: false })
+        .expect("users can be led back");
     let steps: Vec<String> = world.run_state().steps.iter().map(|entry| entry.step.to_string()).collect();
     world.play_until(None);
 

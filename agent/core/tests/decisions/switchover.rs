@@ -10,7 +10,9 @@ fn commanded(kind: RunKind) -> World {
     world.command(switchover()).expect("both sites are up");
     if kind.is_return() {
         world.play_until(None);
-        world.command(OperatorCommand::Return { reason: "done".into() }).expect("it was moved here");
+        world
+            .command(OperatorCommand::Return { reason: "done".into(), copy_uploads: false })
+            .expect("it was moved here");
     }
     assert_eq!(world.run_state().kind, kind);
     world

@@ -125,8 +125,8 @@ fn operate(world: &mut World, dice: &mut Dice) {
             }
             4..=7 => OperatorCommand::Switchover { reason: reason(), at_wall_ms: None, promote: dice.one_in(4) },
             8 => OperatorCommand::Stay { reason: reason() },
-            9 => OperatorCommand::Reprotect { reason: reason(), set_aside: None },
-            10..=24 => OperatorCommand::Return { reason: reason() },
+            9 => OperatorCommand::Reprotect { reason: reason(), set_aside: None, copy_uploads: false },
+            10..=24 => OperatorCommand::Return { reason: reason(), copy_uploads: false },
             _ => return,
         },
     };

@@ -85,6 +85,9 @@ pub enum Change {
         /// Only show what would happen, how much would be copied, and for how long uploads would be refused.
         #[arg(long, conflicts_with = "wait")]
         dry_run: bool,
+        /// After a failover to an older recovery point: copy the uploads that only the old site has, and do not only list them.
+        #[arg(long)]
+        copy_uploads: bool,
     },
     /// Start an isolated, read-only Nexus on a recovery point, to fetch what was lost.
     ///
@@ -113,7 +116,7 @@ pub enum Change {
     /// started again. A pinned recovery point keeps what is overwritten: a restore to that point undoes the restore.
     #[command(
         allow_missing_positional = true,
-        after_help = point_help("  understudy restore nexus-ddrs \"3h ago\"      shows what it would undo\n  understudy restore nexus-ddrs understudy-point-1798466730120 --accept-loss 4h --wait")
+        after_help = point_help("  understudy restore nexus-ddrs \"3h ago\" --dry-run\n  understudy restore nexus-ddrs understudy-point-1798466730120 --accept-loss 4h --wait")
     )]
     Restore {
         #[command(flatten)]
@@ -126,6 +129,9 @@ pub enum Change {
         /// Do not try Nexus on the point first, and do not wait until it answers afterwards.
         #[arg(long)]
         no_check: bool,
+        /// Only show what would be undone, how much would be copied, and for how long Nexus would be down.
+        #[arg(long, conflicts_with = "wait")]
+        dry_run: bool,
     },
     /// Have a failover in this outage use an older recovery point.
     ///
@@ -192,6 +198,9 @@ pub enum Change {
         /// The image that Nexus at this site has used until now. It is kept, and no longer used.
         #[arg(long, value_name = "POOL/IMAGE")]
         set_aside: Option<String>,
+        /// After a failover to an older recovery point: copy the uploads that only the old site has, and do not only list them.
+        #[arg(long)]
+        copy_uploads: bool,
     },
     /// Say which site is active, when the daemon and the sites disagree.
     ///

@@ -134,7 +134,7 @@ impl Action {
             }
             Self::Skip => stuck(pair).map(|(run, step)| OperatorCommand::Skip { run: run.id.clone(), step, reason })?,
             Self::Abandon => OperatorCommand::Abandon { run: open_run(pair)?.id.clone(), reason },
-            Self::Return => OperatorCommand::Return { reason },
+            Self::Return => OperatorCommand::Return { reason, copy_uploads: false },
             Self::Stay => OperatorCommand::Stay { reason },
             Self::Force => OperatorCommand::Failover {
                 force: true,

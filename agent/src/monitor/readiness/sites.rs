@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use understudy_actions::route::current;
-use understudy_actions::sites;
-use understudy_core::{Event, PairId, PairPolicy};
+use understudy_actions::{pool_space, sites};
+use understudy_core::{Event, PairId, PairPolicy, Site};
 use understudy_probes::clock;
 
 use crate::resources::inbox::Inbox;
@@ -12,6 +12,9 @@ use crate::resources::pair::PairResources;
 
 /// The longest time between two readings.
 const EVERY: Duration = Duration::from_secs(20);
+
+/// The time between two readings of a pool.
+const POOL_EVERY: Duration = Duration::from_secs(60);
 
 /// Reports what the sites of a pair show, or only its route if it has no claims and images.
 pub fn watch(
@@ -25,14 +28,14 @@ pub fn watch(
     let every = EVERY.min(rules.hold_down / 3);
     async move {
         if reads_sites {
-            watch_sites(pair, every, resources, inbox).await
+            tokio::join!(watch_pools(pair, &resources, &inbox), watch_sites(pair, every, &resources, &inbox));
         } else {
-            watch_route(pair, resources, inbox).await
+            watch_route(pair, resources, inbox).await;
         }
     }
 }
 
-async fn watch_sites(pair: PairId, every: Duration, resources: PairResources, inbox: Inbox) {
+async fn watch_sites(pair: PairId, every: Duration, resources: &PairResources, inbox: &Inbox) {
     loop {
         let ctx = resources.with_exports().await.context();
         let known = inbox.mappings(pair).await;
@@ -41,6 +44,19 @@ async fn watch_sites(pair: PairId, every: Duration, resources: PairResources, in
         let ttl_s = ttl.map(|ttl| ttl.as_secs());
         inbox.event(Event::SitesRead { pair, started_ms, sites: Box::new(sites), ttl_s }).await;
         tokio::time::sleep(every).await;
+    }
+}
+
+/// Reads the pool at each site: either may become the one that Nexus uses.
+async fn watch_pools(pair: PairId, resources: &PairResources, inbox: &Inbox) {
+    let ctx = resources.context();
+    loop {
+        for site in [Site::Local, Site::Remote] {
+            if let Some(pool) = Box::pin(pool_space::of_site(&ctx, site)).await {
+                inbox.event(Event::PoolRead { pair, pool }).await;
+            }
+        }
+        tokio::time::sleep(POOL_EVERY).await;
     }
 }
 

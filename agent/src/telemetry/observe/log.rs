@@ -4,7 +4,7 @@
 
 use tracing::{debug, error, info, warn};
 use understudy_core::{
-    AlertSeverity, Answer, Doubt, Ending, FenceOutcome, Record, Role, SiteNames, StepResult, Verdict,
+    AlertSeverity, Answer, Doubt, Ending, FenceOutcome, Record, Role, SiteNames, StepResult, Verdict, note,
 };
 use understudy_words::records::{proof_words, witness_words};
 use understudy_words::sites::{from, role};
@@ -63,6 +63,9 @@ pub fn line(record: &Record, sites: &SiteNames) {
         }
         Record::PointChosen { point: None, .. } => info!(pair, "a failover uses the newest recovery point"),
         Record::Intent { run, step, attempt, .. } => info!(pair, %run, %step, attempt, "step started"),
+        Record::Noted { run, step, key, value, .. } if key.starts_with(note::WARNING.key()) => {
+            warn!(pair, %run, %step, "{value}");
+        }
         Record::Noted { run, step, key, .. } => debug!(pair, %run, %step, key, "noted"),
         Record::Outcome { run, step, attempt, result, again_ms, .. } => match (result, again_ms) {
             (StepResult::Done { detail, .. }, _) => info!(pair, %run, %step, attempt, detail, "step done"),

@@ -76,7 +76,7 @@ impl Simulation {
     }
 
     pub fn start_return(&mut self) -> Result<String, Refusal> {
-        self.command(OperatorCommand::Return { reason: "it is repaired".into() })
+        self.command(OperatorCommand::Return { reason: "it is repaired".into(), copy_uploads: false })
     }
 
     /// What a backup of the state directory holds now.
