@@ -290,6 +290,22 @@ async fn no_hook_overrides_what_the_active_site_still_reports() {
     );
 }
 
+#[tokio::test]
+async fn a_hook_is_no_fence_while_a_kernel_that_has_the_image_mapped_answers() {
+    let kernel = json!([{ "client": 5001, "cookie": 0xffff_0000_0000_0001_u64 }]);
+    for (answered, silent, is_confirmed) in [(&kernel, &json!([]), false), (&json!([]), &kernel, true)] {
+        let site = crate::testing_rbd::Site::with(&["rbd/data"]);
+        let ping = json!({ "answered": answered, "silent": silent });
+        crate::promotion::supervisor::tests::script(&site.path("bin/python3"), &format!("#!/bin/sh\necho '{ping}'\n"));
+        let hook: Hook = crate::testing::yaml("{ command: { command: ['true'] } }");
+
+        let outcome =
+            apply(&site.context_of_both(Step::Fence, |_| {}), &[Part::Hook(&hook)], FenceMethod::Mildest).await;
+
+        assert_eq!(matches!(outcome, Ok(FenceOutcome::Confirmed { .. })), is_confirmed, "{outcome:?}");
+    }
+}
+
 /// The fence of a site whose Nexus does not stop. After the hook has run, the site answers as `then` says.
 async fn fence_by_hook(then: impl Fn(&Shelf, &Asked) -> Reply + Send + Sync + 'static) -> FenceOutcome {
     let cut = tempfile::tempdir().unwrap();

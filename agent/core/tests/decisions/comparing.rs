@@ -49,6 +49,8 @@ fn after_a_node_has_lost_ceph_the_pair_is_at_risk_until_all_of_the_copy_is_compa
     world.restart();
     next_point(&mut world);
     assert!(has(&world, &Concern::CopyComparedAgain) && !has(&world, &Concern::NodeSilent));
+    let switchover = OperatorCommand::Switchover { reason: "test".into(), at_wall_ms: None, promote: false };
+    assert!(world.command(switchover).is_err_and(|refusal| refusal.why.contains("may have lost Ceph")));
 
     end_round(&mut world, OBJECTS - 1, &[]);
     assert!(has(&world, &Concern::CopyComparedAgain));
