@@ -21,7 +21,7 @@ mod records;
 mod remote;
 mod repair;
 mod replay;
-mod run;
+pub(crate) mod run;
 mod status;
 mod test;
 pub(crate) mod text;

@@ -50,6 +50,7 @@ use crate::resources::handle::LoopRequest;
 use crate::resources::inbox::{Inbox, Incoming};
 use crate::resources::lease;
 use crate::resources::pair::PairResources;
+use crate::store;
 use crate::store::journal::{Journal, JournalError, earlier};
 use crate::store::recording::Recorder;
 use crate::telemetry::metrics::Metrics;
@@ -542,7 +543,7 @@ impl EventLoop {
             let one = std::slice::from_ref(record);
             let flush = sync && n == last;
             // The flush blocks this thread; probes and steps go on on the others.
-            let flushed = tokio::task::block_in_place(|| self.journal.append(now, one, flush))?;
+            let flushed = store::blocking(|| self.journal.append(now, one, flush))?;
             if let Some(took) = flushed {
                 self.metrics.journal_flushed(took);
             }
@@ -552,7 +553,7 @@ impl EventLoop {
         self.share(now, records);
         if self.journal.is_full() {
             let snapshot = self.state().snapshot(&self.policy);
-            tokio::task::block_in_place(|| self.journal.rotate(now, &snapshot))?;
+            store::blocking(|| self.journal.rotate(now, &snapshot))?;
         }
         Ok(())
     }

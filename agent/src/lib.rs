@@ -20,6 +20,7 @@ mod samples;
 mod store;
 mod telemetry;
 
+pub use cli::run::run_embedded;
 pub use cli::typed::parse_commands;
 pub use cli::{command, main, main_with};
 pub use daemon::check;

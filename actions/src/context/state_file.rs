@@ -56,6 +56,8 @@ pub fn replace(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
     let unnamed = path.with_added_extension("new");
     let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(mode).open(&unnamed)?;
     file.write_all(content)?;
+    // Its time is compared with others of our clock, which a file server does not share. Only the owner may set it.
+    drop(file.set_modified(understudy_clients::clock::system_time()));
     file.sync_all()?;
     std::fs::rename(&unnamed, path)?;
     path.parent().map_or(Ok(()), |directory| File::open(directory)?.sync_all())

@@ -8,6 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use jiff::Timestamp;
+use understudy_clients::clock;
 use understudy_config::Pair;
 use understudy_core::note::SNAPSHOT;
 use understudy_core::{Note, RecoveryPoint, Step};
@@ -49,7 +50,7 @@ pub fn in_use(pair: &Arc<Pair>, state: &Path) -> InUse {
 /// The newest version that was validated by that time, and that can be read with the current settings.
 fn proven_by(pair: &Arc<Pair>, state: &Path, end: Timestamp) -> InUse {
     let mut unusable = Vec::new();
-    let now = Timestamp::now();
+    let now = clock::timestamp();
     if pair.restore.as_ref().is_some_and(|restore| restore.capture.is_some()) {
         // A validation time in the future means that the clock was set back since.
         let was_proven =

@@ -9,6 +9,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
+use understudy_clients::clock;
 use understudy_config::Severity;
 
 use super::chosen::{in_use, readable};
@@ -151,7 +152,7 @@ fn newest(ctx: &ReadContext) -> Option<Export> {
 async fn tried(ctx: &ReadContext, name: &str) -> Validation {
     let pair = Arc::new(with_version(&ctx.pair, &ctx.state, name));
     match refusal(&ReadContext { pair, ..ctx.clone() }).await {
-        None => Validation::Proven { at: Timestamp::now() },
+        None => Validation::Proven { at: clock::timestamp() },
         Some(why) => Validation::Refused { why },
     }
 }

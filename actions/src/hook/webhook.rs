@@ -18,7 +18,7 @@ use percent_encoding::percent_decode_str;
 use secrecy::{ExposeSecret, SecretString};
 use serde_json::{Value, json};
 use sha2::Sha256;
-use understudy_clients::clock::since_1970;
+use understudy_clients::clock::{self, since_1970};
 use understudy_clients::http::{Answer, Endpoint, HttpError, MAX_ANSWER, Reach, shown_call};
 use understudy_clients::permit::{Expired, Permit};
 use understudy_clients::text::brief;
@@ -226,7 +226,7 @@ fn event(vars: &TemplateVars, data: Value) -> Value {
         "id": vars.key,
         "source": format!("/understudy/{}", vars.site),
         "type": format!("understudy.{}.v1", vars.event),
-        "time": jiff::Timestamp::now().to_string(),
+        "time": clock::timestamp().to_string(),
         "datacontenttype": "application/json",
         "data": data,
     });

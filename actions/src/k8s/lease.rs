@@ -15,7 +15,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
 use kube::Api;
 use kube::api::{ObjectMeta, PostParams};
 use tokio::time::{Instant, timeout};
-use understudy_clients::clock::since_boot;
+use understudy_clients::clock::{self, since_boot};
 
 use crate::k8s::call::{get, send_once};
 use crate::{Permit, StepError};
@@ -240,7 +240,7 @@ impl LeaseHolder {
     }
 
     fn taken(&self, before: Option<&Lease>, epoch: u64) -> Lease {
-        let now = MicroTime(k8s_openapi::jiff::Timestamp::now());
+        let now = MicroTime(clock::timestamp());
         let spec = before.and_then(|lease| lease.spec.clone()).unwrap_or_default();
         let same = before.is_some_and(|lease| holder_of(lease) == self.holder);
         let transitions = spec.lease_transitions.unwrap_or(0);

@@ -11,6 +11,7 @@ use backon::{ExponentialBuilder, Retryable};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout};
+use understudy_clients::clock;
 use understudy_clients::nexus::{Asset, Checksum};
 use understudy_core::Note;
 use understudy_core::note::FROZEN;
@@ -120,7 +121,7 @@ pub(crate) async fn since(
         let all = pods::list(client, &bundle.namespace).await.map_err(|error| error.to_string())?;
         let shell = Shell::of(&all, bundle.claim_names()).ok_or("no pod of Nexus runs here")?;
         // `find` counts back from its own start, which may be at the end of this call.
-        let minutes = Timestamp::now().duration_since(diverged).as_mins().unsigned_abs() + WITHIN.as_secs() / 60 + 2;
+        let minutes = clock::timestamp().duration_since(diverged).as_mins().unsigned_abs() + WITHIN.as_secs() / 60 + 2;
         let arguments: Vec<String> = [minutes.to_string()].into_iter().chain(directories).collect();
         let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
         let listed = timeout(WITHIN, shell.run(client, script, &arguments)).await;

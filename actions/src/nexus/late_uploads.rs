@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use futures::{StreamExt, stream};
 use jiff::{SignedDuration, Timestamp};
+use understudy_clients::clock;
 use understudy_clients::nexus::copy::Upload;
 use understudy_clients::nexus::{Asset, Downloaded, FileInfo, NexusApi, NexusError, Repository};
 
@@ -203,7 +204,7 @@ impl Copier<'_> {
             let mut folders = BTreeSet::new();
             let mut metadata = Vec::new();
             let mut written = Vec::new();
-            let began = Timestamp::now();
+            let began = clock::timestamp();
             let mut files = stream::iter(new).map(take).buffer_unordered(AT_ONCE);
             while let Some(taken) = files.next().await {
                 let (path, outcome) = taken?;
@@ -373,7 +374,7 @@ impl Copier<'_> {
 /// A `time` of our own clock, by the clock of `api`.
 async fn by_clock_of(api: &NexusApi, time: Timestamp) -> Result<Timestamp, StepError> {
     let theirs = api.date().await.map_err(failed("read the time of Nexus"))?;
-    let ahead = theirs.map(|theirs| theirs.duration_since(Timestamp::now())).unwrap_or_default();
+    let ahead = theirs.map(|theirs| theirs.duration_since(clock::timestamp())).unwrap_or_default();
     Ok(time.saturating_add(ahead).unwrap_or(time))
 }
 

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use serde_json::json;
 use tokio::time::{Instant, timeout};
+use understudy_clients::clock;
 use understudy_clients::nexus::{Again, NexusError, ReadOnly, Writable};
 use understudy_core::note::FROZEN;
 
@@ -128,7 +129,7 @@ impl App<'_> {
 
     /// The content of `db/frozen.marker`, with which Nexus starts read-only.
     pub(crate) fn frozen_marker(run: &str) -> String {
-        let now = jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%S.000Z").to_string();
+        let now = clock::timestamp().strftime("%Y-%m-%dT%H:%M:%S.000Z").to_string();
         let reason = format!("prepared by understudy, run {run}");
         json!({ "reason": reason, "frozenAt": now, "frozenBy": "understudy", "frozenByIp": "127.0.0.1" }).to_string()
     }

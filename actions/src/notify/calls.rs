@@ -10,6 +10,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use secrecy::ExposeSecret;
 use serde_json::Value;
+use understudy_clients::clock;
 use understudy_clients::http::shown_call;
 use understudy_config::{Alertmanager, ChatRoom, ChatService, Notify, Pager, PagerService, Webhook};
 use url::Url;
@@ -120,7 +121,7 @@ fn to_alertmanager(to: &Alertmanager, words: &Message) -> Result<Call, WebhookEr
     }
     Ok(Call {
         hook,
-        body: Some(alertmanager::alerts(to, words, jiff::Timestamp::now())),
+        body: Some(alertmanager::alerts(to, words, clock::timestamp())),
         response_format: ResponseFormat::Status,
     })
 }

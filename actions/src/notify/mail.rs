@@ -7,6 +7,7 @@ use std::path::Path;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use understudy_clients::clock;
 
 use super::message::Message;
 use super::text::{heading, label, link, message};
@@ -36,7 +37,7 @@ pub fn input(command: &[String], words: &Message) -> Vec<u8> {
     // Without one, the mailer adds its own sender.
     let from = from.map(|from| format!("From: {from}\n")).unwrap_or_default();
     let to = if to.is_empty() { "undisclosed-recipients:;".to_owned() } else { to.join(",\n ") };
-    let date = jiff::Timestamp::now().strftime("%a, %d %b %Y %H:%M:%S +0000");
+    let date = clock::timestamp().strftime("%a, %d %b %Y %H:%M:%S +0000");
     let subject = header(&heading(words));
     let (encoding, body) = body(text);
     let headers = [

@@ -10,6 +10,7 @@ use http::Request;
 use http::header::DATE;
 use jiff::{SignedDuration, Timestamp};
 use kube::client::Body;
+use understudy_clients::clock;
 use understudy_clients::http::time_in;
 use understudy_config::CheckResult;
 
@@ -63,9 +64,9 @@ async fn of_nexus(ctx: &ReadContext) -> Option<Timestamp> {
 
 /// How far the other clock is ahead of ours, at least.
 async fn ahead(asked: Asked<'_>) -> Option<SignedDuration> {
-    let before = Timestamp::now();
+    let before = clock::timestamp();
     let date = tokio::time::timeout(WITHIN, asked).await.ok()??;
-    Some(between(before, date, Timestamp::now()))
+    Some(between(before, date, clock::timestamp()))
 }
 
 /// - `date`: read between the other two times, and truncated to whole seconds.

@@ -51,7 +51,8 @@ pub(crate) async fn remaining(
         Some(why) => Ok(Some(Remaining::Open(why))),
         None => Ok::<_, StepError>(vanished(ctx, site).await.map(Remaining::MayReturn)),
     };
-    let mut left = timeout_at(deadline, reading()).await.map_err(|_late| StepError::transient("it does not answer"))??;
+    let mut left =
+        timeout_at(deadline, reading()).await.map_err(|_late| StepError::transient("it does not answer"))??;
     while let Some(Remaining::Open(why) | Remaining::MayReturn(why)) = &left
         && poller.next().await
     {

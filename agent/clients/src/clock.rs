@@ -6,9 +6,12 @@
 use std::sync::LazyLock;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use jiff::Timestamp;
 use rustix::time::{ClockId, clock_gettime};
 use sha2::{Digest, Sha256};
 use understudy_core::{Now, millis, signed};
+
+use crate::simulation::machine;
 
 /// Reads the clocks.
 #[must_use]
@@ -19,6 +22,9 @@ pub fn now() -> Now {
 /// Time since the machine's boot, including suspended time.
 #[must_use]
 pub fn since_boot() -> Duration {
+    if let Some(machine) = machine() {
+        return machine.since_boot();
+    }
     let time = clock_gettime(ClockId::Boottime);
     Duration::new(time.tv_sec.unsigned_abs(), u32::try_from(time.tv_nsec).unwrap_or(0))
 }
@@ -29,16 +35,28 @@ pub fn boot_ms() -> u64 {
     millis(since_boot())
 }
 
+/// The wall clock.
+#[must_use]
+pub fn system_time() -> SystemTime {
+    machine().map_or_else(SystemTime::now, |machine| machine.system_time())
+}
+
+/// The wall clock, for calendars and texts.
+#[must_use]
+pub fn timestamp() -> Timestamp {
+    Timestamp::try_from(system_time()).unwrap_or_default()
+}
+
 /// Time since the Unix epoch, for signatures; zero if the clock is set before 1970.
 #[must_use]
 pub fn since_1970() -> Duration {
-    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
+    system_time().duration_since(UNIX_EPOCH).unwrap_or_default()
 }
 
 /// Milliseconds since the Unix epoch; negative if the clock is set before 1970.
 #[must_use]
 pub fn wall_ms() -> i64 {
-    match SystemTime::now().duration_since(UNIX_EPOCH) {
+    match system_time().duration_since(UNIX_EPOCH) {
         Ok(after) => signed(millis(after)),
         Err(before) => -signed(millis(before.duration())),
     }

@@ -17,6 +17,7 @@ pub mod process;
 pub mod rbd;
 pub mod rbd_diff;
 pub mod rbd_output;
+pub mod simulation;
 pub mod text;
 pub mod tls;
 

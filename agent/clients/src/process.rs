@@ -18,6 +18,8 @@ use tokio::process::{Child, ChildStdin, Command};
 use tokio::sync::watch;
 use tokio::time;
 
+use crate::simulation::machine;
+
 /// The longest output of any program that we run: the status of a pool has a kilobyte for each mirrored image.
 pub const MAX_ANSWER_BYTES: usize = 16 * 1024 * 1024;
 
@@ -133,12 +135,19 @@ impl CallError {
 /// [`CallError`] if it could not be run, timed out or printed too much. An exit code other than 0 is an answer, not an
 /// error.
 pub async fn run(call: Call) -> Result<Answer, CallError> {
-    let mut child = spawn(&call)?;
-    let mut group = Group::led_by(&child);
-    let answer = time::timeout(call.within, listen(&call, &mut child)).await;
-    let answer = answer.map_err(|_elapsed| CallError::Silent { name: call.name, within: call.within })??;
-    group.let_live();
-    Ok(answer)
+    let answer = match machine() {
+        Some(machine) => time::timeout(call.within, machine.run(&call)).await.map(Ok),
+        None => {
+            let mut child = spawn(&call)?;
+            let mut group = Group::led_by(&child);
+            let answer = time::timeout(call.within, listen(&call, &mut child)).await;
+            if matches!(answer, Ok(Ok(_))) {
+                group.let_live();
+            }
+            answer
+        }
+    };
+    answer.map_err(|_elapsed| CallError::Silent { name: call.name, within: call.within })?
 }
 
 fn spawn(call: &Call) -> Result<Child, CallError> {

@@ -40,7 +40,7 @@ pub fn start(path: &Path, written: Loaded, watcher: Watcher, role: RunAs) -> Out
     let outcome = runtime.block_on(async {
         let config = &written.config;
         let exporters = telemetry::start(&config.telemetry, &config.site).map_err(|e| Failure::new(Exit::Usage, e))?;
-        let outcome = work(path, written, watcher, role, &exporters).await;
+        let outcome = work(path, written, watcher, role, &exporters, CancellationToken::new()).await;
         exporters.shutdown().await;
         outcome
     });
@@ -48,7 +48,26 @@ pub fn start(path: &Path, written: Loaded, watcher: Watcher, role: RunAs) -> Out
     outcome
 }
 
-async fn work(path: &Path, written: Loaded, watcher: Watcher, role: RunAs, exporters: &Exporters) -> Outcome {
+/// The daemon of `run` on the caller's runtime, without a log, until `stop` is cancelled.
+///
+/// # Errors
+/// Why it has not started, or has ended by itself.
+pub async fn run_embedded(path: &Path, watcher: Watcher, stop: CancellationToken) -> anyhow::Result<()> {
+    let written = Config::load(path)?;
+    let (exporters, _) = Exporters::new(&written.config.telemetry, &written.config.site);
+    let exit = work(path, written, watcher, RunAs::Daemon, &exporters, stop).await.map_err(|failure| failure.error)?;
+    anyhow::ensure!(exit == Exit::Done, "exit {}", exit as u8);
+    Ok(())
+}
+
+async fn work(
+    path: &Path,
+    written: Loaded,
+    watcher: Watcher,
+    role: RunAs,
+    exporters: &Exporters,
+    stop: CancellationToken,
+) -> Outcome {
     let mut loaded = settings::checked(written).map_err(|e| Failure::new(Exit::Usage, e))?;
     check::accept_files(&loaded, None)?;
     if role == RunAs::Witness {
@@ -56,7 +75,7 @@ async fn work(path: &Path, written: Loaded, watcher: Watcher, role: RunAs, expor
     }
     let signals = Signals::take()?;
     let (handle, asks) = channel();
-    let (stop, reload) = (CancellationToken::new(), Arc::new(Notify::new()));
+    let reload = Arc::new(Notify::new());
     let metrics = Arc::<Metrics>::default();
     let loaded = Arc::new(loaded);
     let start = Start {

@@ -15,6 +15,7 @@ use understudy_clients::nexus::copy::Upload;
 use understudy_clients::nexus::{Asset, NexusApi, NexusError};
 use understudy_config::Nexus;
 use understudy_core::{ImagePoint, PairId, PairName, RunId, RunKind};
+use understudy_probes::clock;
 
 use crate::resources::inbox::Inbox;
 use crate::resources::pair::PairResources;
@@ -243,7 +244,7 @@ async fn only_at(
 
 fn finished(mut list: ArtifactList) -> ArtifactList {
     list.artifacts.sort_unstable();
-    ArtifactList { at_wall_ms: Timestamp::now().as_millisecond(), ..list }
+    ArtifactList { at_wall_ms: clock::timestamp().as_millisecond(), ..list }
 }
 
 #[cfg(test)]

@@ -13,6 +13,7 @@
 
 use std::time::Duration;
 
+use understudy_clients::clock;
 use understudy_config::{Hook, StorageHooks, Webhook};
 use understudy_core::{COPY, Failure, Finding, ImageFacts, MirrorFacts, Note};
 
@@ -158,7 +159,7 @@ fn sentence(facts: &MirrorFacts) -> String {
 /// # Errors
 /// [`StepError`] if the hook reports no age.
 pub async fn copy_age(age: &Hook, words: &TemplateVars) -> Result<MirrorFacts, StepError> {
-    let asked_ms = jiff::Timestamp::now().as_millisecond();
+    let asked_ms = clock::timestamp().as_millisecond();
     let age = age_in(&hook::read(age, words).await?)? + Duration::from_secs(1);
     Ok(copy_as_of(i64::try_from(age.as_millis()).ok().map(|age_ms| asked_ms - age_ms)))
 }

@@ -1,10 +1,12 @@
 //! Reads the output of a program while it runs, for output that does not fit into memory. Start reading at [`Stream::start`].
 
-use tokio::io::{AsyncReadExt, BufReader};
-use tokio::process::{Child, ChildStdout};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::process::Child;
+use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::{Answer, Call, CallError, Exit, Group, LINGER, spawn};
+use crate::simulation::machine;
 
 /// At most this many bytes of standard error are read.
 const STDERR_BYTES: u64 = 64 * 1024;
@@ -12,10 +14,14 @@ const STDERR_BYTES: u64 = 64 * 1024;
 /// A running program. It is killed when this is dropped.
 pub struct Stream {
     pub name: String,
-    pub stdout: BufReader<ChildStdout>,
-    // Dropped before the child, whose process id must not be reused yet.
-    group: Group,
-    child: Child,
+    pub stdout: BufReader<Box<dyn AsyncRead + Send + Sync + Unpin>>,
+    program: Program,
+}
+
+enum Program {
+    /// The group is dropped before the child, whose process id must not be reused yet.
+    Real(Group, Child),
+    Simulated(JoinSet<Answer>),
 }
 
 impl Stream {
@@ -24,21 +30,38 @@ impl Stream {
     /// # Errors
     /// [`CallError`] if it could not be started.
     pub fn start(call: &Call) -> Result<Self, CallError> {
+        let name = call.name.clone();
+        if let Some(machine) = machine() {
+            let ((stdout, mut pipe), running) = (tokio::io::duplex(1 << 20), machine.run(call));
+            let task = JoinSet::from_iter([async move {
+                let answer = running.await;
+                // The reader may stop early.
+                drop(pipe.write_all(&answer.stdout).await);
+                answer
+            }]);
+            return Ok(Self { name, stdout: BufReader::new(Box::new(stdout)), program: Program::Simulated(task) });
+        }
         let mut child = spawn(call)?;
-        let (name, group) = (call.name.clone(), Group::led_by(&child));
+        let group = Group::led_by(&child);
         match child.stdout.take() {
-            Some(stdout) => Ok(Self { name, stdout: BufReader::new(stdout), group, child }),
+            Some(stdout) => {
+                Ok(Self { name, stdout: BufReader::new(Box::new(stdout)), program: Program::Real(group, child) })
+            }
             None => Err(CallError::Lost { name, source: std::io::Error::other("its pipe is gone") }),
         }
     }
 
     /// The exit status, to be read after the end of the output. `None` if the program is still running.
     pub async fn ended(&mut self) -> Option<Answer> {
+        let (group, child) = match &mut self.program {
+            Program::Real(group, child) => (group, child),
+            Program::Simulated(task) => return timeout(4 * LINGER, task.join_next()).await.ok()??.ok(),
+        };
         let mut stderr = Vec::new();
-        let mut pipe = self.child.stderr.take()?.take(STDERR_BYTES);
+        let mut pipe = child.stderr.take()?.take(STDERR_BYTES);
         timeout(4 * LINGER, pipe.read_to_end(&mut stderr)).await.ok()?.ok()?;
-        let status = timeout(4 * LINGER, self.child.wait()).await.ok()?.ok()?;
-        self.group.let_live();
+        let status = timeout(4 * LINGER, child.wait()).await.ok()?.ok()?;
+        group.let_live();
         Some(Answer { exit: Exit::of(status), stdout: Vec::new(), stderr })
     }
 }

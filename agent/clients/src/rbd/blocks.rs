@@ -87,7 +87,10 @@ impl Cli<'_> {
             let call = Call { max_bytes: MAX_LIST, ..self.patient().scan_step(image, at, since, from, SCAN_STEP) };
             let scanned: Scanned = match answer(call).await {
                 Err(error) if from == 0 && !error.is_silence() => {
-                    tracing::warn!("{} is scanned by `rbd`, without progress and for at most an hour: {error}", image.name);
+                    tracing::warn!(
+                        "{} is scanned by `rbd`, without progress and for at most an hour: {error}",
+                        image.name
+                    );
                     return self.changed_by_rbd(changes).await;
                 }
                 answered => parse("python3", &answered?.stdout)?,

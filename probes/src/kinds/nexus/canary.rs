@@ -161,7 +161,7 @@ impl Canaries {
     }
 
     fn body(&self, number: u64) -> Bytes {
-        let written = jiff::Timestamp::now();
+        let written = clock::timestamp();
         let nonce = Uuid::new_v4();
         let Self { instance, .. } = self;
         format!("{BEGINNING}of {instance}\nnumber {number}\nwritten {written}\nnonce {nonce}\n").into()

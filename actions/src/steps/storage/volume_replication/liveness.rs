@@ -8,6 +8,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use k8s_openapi::api::coordination::v1::Lease;
 use kube::Api;
+use understudy_clients::clock;
 
 use crate::StepError;
 use crate::context::poller::Poller;
@@ -88,7 +89,7 @@ fn lasts(lease: &Lease) -> Duration {
 /// By our own clock; `None` if the renewal is in the future or there was none.
 fn age(lease: &Lease) -> Option<Duration> {
     let renewed = lease.spec.as_ref()?.renew_time.as_ref()?.0;
-    Duration::try_from(jiff::Timestamp::now().duration_since(renewed)).ok()
+    Duration::try_from(clock::timestamp().duration_since(renewed)).ok()
 }
 
 #[cfg(test)]
