@@ -6,9 +6,10 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde::Serialize;
+use tokio::time::Instant;
 
 /// What kind of change was made.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
@@ -26,6 +27,8 @@ pub enum Kind {
     Snapshot,
     /// A clone of an image was made or removed.
     Clone,
+    /// A clone got its own copy of all data.
+    Flatten,
     /// A key in the metadata of an image was set or removed.
     Metadata,
     /// Blocks of an image were overwritten by command.
@@ -47,7 +50,7 @@ pub enum Kind {
     /// An alert or an approval request arrived.
     Notify,
     /// A call that must never be made, although it changes nothing: a promote of a primary image, a repeated route
-    /// switch under another key, or a switch back.
+    /// switch under another key, or a switch back. Also a Nexus that opens the data of a newer one, and a write under a mounted file system.
     Objection,
 }
 
@@ -110,6 +113,11 @@ impl Ledger {
     /// All effects so far, oldest first.
     pub fn all(&self) -> Vec<Effect> {
         self.effects.lock().expect("no panic while held").clone()
+    }
+
+    /// The effects after the first `count`.
+    pub fn since(&self, count: usize) -> Vec<Effect> {
+        self.effects.lock().expect("no panic while held")[count..].to_vec()
     }
 
     /// The effects of one kind.

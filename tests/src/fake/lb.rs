@@ -19,6 +19,7 @@ use hyper::body::Incoming;
 use hyper_util::rt::TokioIo;
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
+use understudy_clients::clock;
 
 use super::effects::{Kind, Ledger};
 use super::port::Port;
@@ -200,7 +201,7 @@ fn route(state: &Shared, fault: Fault, headers: &HeaderMap, body: &Bytes) -> (St
     if fault == Fault::Refuse {
         return refuse(StatusCode::FORBIDDEN, "not allowed".to_owned());
     }
-    let now = jiff::Timestamp::now().as_second();
+    let now = clock::timestamp().as_second();
     let id = match webhook::verify(&state.secret, headers, body, now) {
         Ok(id) => id,
         Err(refusal) => return refuse(StatusCode::UNAUTHORIZED, refusal.to_string()),
@@ -247,7 +248,7 @@ fn idempotency_key(headers: &HeaderMap) -> Option<String> {
 
 /// A request as a webhook's sender builds it.
 pub fn signed(secret: &Secret, url: &str, id: &str, body: &Value) -> Result<Request<Full<Bytes>>, http::Error> {
-    let (timestamp, body) = (jiff::Timestamp::now().as_second().to_string(), body.to_string());
+    let (timestamp, body) = (clock::timestamp().as_second().to_string(), body.to_string());
     Request::post(url)
         .header(header::CONTENT_TYPE, "application/json")
         .header("webhook-id", id)

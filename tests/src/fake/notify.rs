@@ -12,6 +12,7 @@ use http::{Request, StatusCode};
 use hyper::body::Incoming;
 use serde_json::{Value, json};
 use tokio::sync::watch;
+use understudy_clients::clock;
 
 use super::effects::{Kind, Ledger};
 use super::port::Port;
@@ -96,7 +97,7 @@ async fn take(inbox: Arc<Inbox>, request: Request<Incoming>) -> Answer {
         return web::empty(StatusCode::INTERNAL_SERVER_ERROR);
     }
     let Ok(body) = web::collect(body).await else { return web::empty(StatusCode::BAD_REQUEST) };
-    let now = jiff::Timestamp::now().as_second();
+    let now = clock::timestamp().as_second();
     let id = match webhook::verify(&inbox.secret, &parts.headers, &body, now) {
         Ok(id) => id,
         Err(refusal) => {

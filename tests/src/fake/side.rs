@@ -26,7 +26,7 @@ impl Side {
         }
     }
 
-    pub(crate) fn index(self) -> usize {
+    pub fn index(self) -> usize {
         match self {
             Self::A => 0,
             Self::B => 1,

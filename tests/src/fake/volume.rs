@@ -6,11 +6,13 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use tokio::sync::Notify;
+use tokio::time::Instant;
+use understudy_clients::clock;
 use uuid::Uuid;
 
 /// The password of a Nexus that was started with `nexus.security.randompassword=false`.
@@ -56,7 +58,7 @@ impl Artifact {
             },
             bytes: Some(bytes),
             written: Instant::now(),
-            modified: jiff::Timestamp::now().as_second(),
+            modified: clock::timestamp().as_second(),
         }
     }
 }
@@ -74,6 +76,8 @@ pub struct Content {
     pub admin_password: String,
     /// A counter that tests raise to distinguish states of the data.
     pub generation: u64,
+    /// The newest Nexus that has opened it: 76 for 3.76.
+    pub release: u32,
 }
 
 impl Default for Content {
@@ -86,6 +90,7 @@ impl Default for Content {
             frozen_marker: false,
             admin_password: ADMIN_PASSWORD.to_owned(),
             generation: 0,
+            release: 0,
         }
     }
 }

@@ -15,6 +15,7 @@ use http_body_util::{BodyExt, Full, Limited, StreamBody};
 use hyper::body::{Frame, Incoming};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::io::{AsyncRead, AsyncWrite};
+use understudy_clients::clock;
 
 use super::port::Handler;
 
@@ -49,7 +50,13 @@ where
 {
     let call = hyper::service::service_fn(move |request| {
         let answer = service(request);
-        async move { Ok::<_, Infallible>(answer.await) }
+        async move {
+            let mut answer: Answer = answer.await;
+            // hyper would read the real clock.
+            let date = clock::timestamp().strftime("%a, %d %b %Y %H:%M:%S GMT").to_string();
+            answer.headers_mut().entry(header::DATE).or_insert(date.parse().expect("a date is a valid header"));
+            Ok::<_, Infallible>(answer)
+        }
     });
     // An error means that the client disconnected, or that a body was truncated on purpose.
     let _ = hyper::server::conn::http1::Builder::new()

@@ -4,10 +4,12 @@
 //! off.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use jiff::Timestamp;
 use serde_json::{Value, json};
+use tokio::time::Instant;
+use understudy_clients::clock;
 
 use super::client::Output;
 use super::command::{Answer, Session, fail, print};
@@ -92,7 +94,7 @@ impl Session<'_> {
 /// When an entry of the blocklist ends, and after how many seconds.
 fn expiry(seconds: Option<&&str>) -> (Timestamp, f64) {
     let seconds = seconds.and_then(|text| text.parse().ok()).unwrap_or(3600.0);
-    (Timestamp::now() + Duration::try_from_secs_f64(seconds).unwrap_or_default(), seconds)
+    (clock::timestamp() + Duration::try_from_secs_f64(seconds).unwrap_or_default(), seconds)
 }
 
 fn until_text(until: &Timestamp) -> String {

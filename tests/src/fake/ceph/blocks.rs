@@ -4,12 +4,13 @@
 //! read any more. `tests/lab/lab failback` makes the same calls on real Ceph. Start at [`Session::blocks`].
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+use tokio::time::Instant;
 
 use super::client::Output;
 use super::command::{Answer, Session, fail, print};
@@ -26,15 +27,23 @@ const EXPORTED: usize = 512 * 1024;
 const HEADER: &[u8] = b"rbd diff v1\n";
 
 impl Session<'_> {
+    pub(super) fn import(&self, name: &str, diff: &[u8]) -> Answer {
+        let (answer, is_mapped) =
+            self.change(name, |image| (import(image, diff), !image.workloads.is_empty())).ok_or_else(missing)?;
+        if answer.is_ok() && diff.strip_prefix(HEADER) != Some(b"e") {
+            self.shared.ledger.record(Kind::Write, self.side.name(), name, None, "");
+            if is_mapped {
+                self.shared.ledger.record(Kind::Objection, self.side.name(), name, None, "a write under a file system");
+            }
+        }
+        answer
+    }
+
     pub(super) async fn blocks(&self, command: &str, input: &[u8]) -> Answer {
         if command == "import-diff" {
             self.may_write()?;
             let (name, ()) = self.open(2, |_, _| ()).await?;
-            let answer = self.change(&name, |image| import(image, input)).ok_or_else(missing)??;
-            if input.strip_prefix(HEADER) != Some(b"e") {
-                self.shared.ledger.record(Kind::Write, self.side.name(), &name, None, "");
-            }
-            return Ok(answer);
+            return self.import(&name, input);
         }
         let ((_, _, snapshot), since) = (self.line.image(1), self.line.option("from-snap"));
         let (_, read) = self.open(1, |_, image| changes(image, since, snapshot.as_deref())).await?;
@@ -106,23 +115,26 @@ struct Stored {
     frozen_marker: bool,
     admin_password: String,
     generation: u64,
+    release: u32,
 }
 
 pub(super) fn encoded(content: &Content) -> Vec<u8> {
-    let Content { repositories, artifacts, node_id, frozen_marker, admin_password, generation } = content.clone();
+    let Content { repositories, artifacts, node_id, frozen_marker, admin_password, generation, release } =
+        content.clone();
     let stored =
         |one: Artifact| (one.bytes.map(|bytes| STANDARD.encode(bytes)), one.content_type, one.length, one.modified);
     let artifacts = artifacts.into_iter().map(|(path, one)| (path, stored(one))).collect();
-    let mut bytes = json!(Stored { repositories, artifacts, node_id, frozen_marker, admin_password, generation })
+    let bytes = json!(Stored { repositories, artifacts, node_id, frozen_marker, admin_password, generation, release })
         .to_string()
         .into_bytes();
     assert!(bytes.len() < EXPORTED, "the fake exports no more than {EXPORTED} bytes");
-    bytes.resize(EXPORTED, 0);
-    bytes
+    let mut all = vec![0; EXPORTED];
+    all[..bytes.len()].copy_from_slice(&bytes);
+    all
 }
 
 fn decoded(bytes: &[u8]) -> Option<Content> {
-    let Stored { repositories, artifacts, node_id, frozen_marker, admin_password, generation } =
+    let Stored { repositories, artifacts, node_id, frozen_marker, admin_password, generation, release } =
         serde_json::from_slice(bytes.split(|byte| *byte == 0).next()?).ok()?;
     // Imported data are written through to the device.
     let written = Instant::now().checked_sub(Duration::from_secs(60))?;
@@ -137,5 +149,5 @@ fn decoded(bytes: &[u8]) -> Option<Content> {
         }
     };
     let artifacts = artifacts.into_iter().map(|(path, one)| (path, artifact(one))).collect();
-    Some(Content { repositories, artifacts, node_id, frozen_marker, admin_password, generation })
+    Some(Content { repositories, artifacts, node_id, frozen_marker, admin_password, generation, release })
 }

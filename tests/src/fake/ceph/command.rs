@@ -6,12 +6,12 @@
 
 use std::time::Duration;
 
-use jiff::Timestamp;
 use serde_json::Value;
+use understudy_clients::clock;
 
 use super::client::{CRASHED, Call, Output};
 use super::line::{Line, Unrecognised};
-use super::model::{Caps, Cluster, Condition, Image, MirrorState, Process, Schedule};
+use super::model::{Caps, Cluster, Condition, Image, MirrorState, POOL_BYTES, Process, Schedule};
 use super::render::{self, View};
 use super::{PromoteFault, Shared, State};
 use crate::fake::effects::Kind;
@@ -43,7 +43,7 @@ pub(super) async fn run(shared: &Shared, call: Call) -> Output {
     let output = match call.tool.as_str() {
         "rbd" => session.rbd(&call.input).await,
         "rados" => session.rados(),
-        "python3" => session.python(),
+        "python3" => session.python(&call.input),
         _ => session.ceph().await,
     };
     session.deliver(output).await
@@ -59,7 +59,7 @@ pub(super) fn fail(code: u8, stderr: &str) -> Output {
 
 /// A line of librbd's own log, which both programs mix into standard error.
 fn log(level: i8, text: &str) -> String {
-    let now = Timestamp::now().strftime("%Y-%m-%dT%H:%M:%S.%3f+0000");
+    let now = clock::timestamp().strftime("%Y-%m-%dT%H:%M:%S.%3f+0000");
     format!("{now} 7f2e8528d380 {level:2} {text}\n\n")
 }
 
@@ -286,6 +286,7 @@ impl Session<'_> {
             ["flatten", ..] => {
                 let (name, _) = self.open(1, |_, _| ()).await?;
                 self.change(&name, |image| image.parent = None);
+                self.shared.ledger.record(Kind::Flatten, self.side.name(), &name, None, "");
                 Ok(print(""))
             }
             [command @ ("diff" | "export" | "export-diff" | "import-diff"), ..] => self.blocks(command, input).await,
@@ -543,7 +544,7 @@ impl Session<'_> {
             let note = if self.line.logs() { log(-1, text) } else { String::new() };
             return Err(fail(22, &format!("{note}rbd: error flagging image resync\n")));
         }
-        self.change(&name, |image| image.resync = Some(std::time::Instant::now()));
+        self.change(&name, |image| image.resync = Some(tokio::time::Instant::now()));
         self.shared.ledger.record(Kind::Resync, self.side.name(), &name, None, "flagged");
         Ok(print("Flagged image for resync from primary\n"))
     }
@@ -664,8 +665,10 @@ impl Session<'_> {
             }
             ["rbd", "task", "add", "trash", "remove", spec] => self.queue_removal(spec),
             ["df", "detail"] if self.line.json() => {
-                let pool =
-                    serde_json::json!({ "name": self.shared.lock().model.pool, "stats": { "max_avail": 1_u64 << 40 } });
+                let model = &self.shared.lock().model;
+                let free = model.at(self.side).free_bytes;
+                let stats = serde_json::json!({ "max_avail": free, "stored": POOL_BYTES - free });
+                let pool = serde_json::json!({ "name": model.pool, "stats": stats });
                 Ok(print(format!("\n{}\n", serde_json::json!({ "pools": [pool] }))))
             }
             ["version"] => Ok(print(VERSION)),

@@ -2,10 +2,12 @@
 //!
 //! In: the model and the time. Out: one round of that work, on each tick. Start at [`turn`].
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use jiff::Timestamp;
 use serde_json::json;
+use tokio::time::Instant;
+use understudy_clients::clock;
 
 use super::Timing;
 use super::model::{Cluster, Condition, Image, MirrorState, Model, Process, Row, Snap};
@@ -222,7 +224,7 @@ fn report(model: &mut Model, side: Side, timing: &Timing) {
         }
         let theirs = model.at(side.other()).images.get(&name);
         let (state, description) = words(mine, theirs, reach);
-        let row = Row { state, description, last_update: Timestamp::now() };
+        let row = Row { state, description, last_update: clock::timestamp() };
         if let Some(image) = model.at_mut(side).images.get_mut(&name) {
             put(&mut image.own_row, row.clone(), timing.status_interval);
         }

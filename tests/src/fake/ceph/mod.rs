@@ -11,6 +11,7 @@ mod command;
 mod daemon;
 mod line;
 pub mod model;
+mod node;
 mod objects;
 mod provisioned;
 mod render;
@@ -29,10 +30,10 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use uuid::Uuid;
 
 use self::daemon::Hold;
-use self::model::{Caps, Cluster, Condition, Daemon, Image, MirrorState, Model, Process, Schedule, User, Watcher};
+use self::model::{Caps, Cluster, Condition, Daemon, Image, MirrorState, Model, Process, Schedule, User};
 use super::effects::Ledger;
 use super::side::Side;
-use super::volume::{Disk, Volume};
+use super::volume::Volume;
 
 /// How long things take. The defaults are shortened; the measured times are in the comments.
 #[derive(Debug, Clone, Copy)]
@@ -168,6 +169,8 @@ struct State {
     model: Model,
     hold: Hold,
     promote_fault: PromoteFault,
+    /// How many programs wait for their answer at the socket.
+    connected: usize,
 }
 
 impl Shared {
@@ -185,7 +188,7 @@ impl Ceph {
         clusters[1].peer_mirror_uuid = clusters[0].mirror_uuid.clone();
         let mut model = Model { pool: pool.to_owned(), clusters, link_cut: false, next_client: 4120 };
         Side::BOTH.into_iter().for_each(|side| daemon::renew(&mut model, side));
-        let state = State { model, hold: Hold::default(), promote_fault: PromoteFault::None };
+        let state = State { model, hold: Hold::default(), promote_fault: PromoteFault::None, connected: 0 };
         let shared = Arc::new(Shared { timing, ledger, state: Mutex::new(state) });
         let socket = directory.join("ceph.sock");
         let stop = CancellationToken::new();
@@ -200,6 +203,21 @@ impl Ceph {
     /// Where [`client::cli_main`] finds the clusters.
     pub fn socket(&self) -> &Path {
         &self.socket
+    }
+
+    /// Whether a program waits for its answer at that socket.
+    pub fn is_asked(&self) -> bool {
+        self.shared.lock().connected > 0
+    }
+
+    /// Answers a program without a process.
+    pub async fn run(&self, call: client::Call) -> client::Output {
+        command::run(&self.shared, call).await
+    }
+
+    /// Changes a cluster directly.
+    pub fn change<T>(&self, side: Side, change: impl FnOnce(&mut Cluster) -> T) -> T {
+        change(self.shared.lock().model.at_mut(side))
     }
 
     /// The `-c` of one site's cluster.
@@ -263,7 +281,7 @@ impl Ceph {
         Some(image.snap_primary(MirrorState::Primary, &peer, unwritten))
     }
 
-    /// Kills every daemon of the site, and every workload that had an image mounted there.
+    /// Adds an identity, and returns its keyring.
     pub fn add_user(&self, side: Side, name: &str, caps: Caps) -> io::Result<PathBuf> {
         let key = Uuid::new_v4().simple().to_string();
         let path = self.directory.join(format!("{side}.{name}.keyring"));
@@ -281,7 +299,7 @@ impl Ceph {
         cluster.daemon.process = Process::Dead;
         cluster.heard_own = None;
         for image in cluster.images.values_mut() {
-            image.workloads.clear();
+            image.unmap();
             image.stop_copying();
         }
     }
@@ -369,36 +387,6 @@ impl Ceph {
         self.shared.lock().promote_fault = fault;
     }
 
-    /// Maps and mounts an image as a workload of `side`.
-    pub fn mount(&self, side: Side, name: &str) -> Result<Volume, MountError> {
-        let mut state = self.shared.lock();
-        if state.model.at(side).condition != Condition::Up || !state.model.at(side).osd_up {
-            return Err(MountError::Away(side));
-        }
-        let (client, address) = state.model.new_client(side);
-        let stored_id = state.model.at(side).image_ids.get(name).cloned().flatten();
-        let image = state.model.at_mut(side).images.get_mut(name);
-        let Some(image) = image.filter(|image| stored_id.is_none_or(|id| id == image.id)) else {
-            return Err(MountError::NoImage(name.to_owned()));
-        };
-        if image.mirrored && !image.primary() {
-            return Err(MountError::NotPrimary(name.to_owned()));
-        }
-        // As the kernel numbers its watches.
-        image.workloads = vec![Watcher { address, client, cookie: 0xffff_0000_0000_0001 }];
-        if matches!(image.volume.disk(), Disk::ReadOnly(_)) {
-            image.volume.set_disk(Disk::Sound);
-        }
-        Ok(image.volume.clone())
-    }
-
-    /// Ends a workload's hold on an image.
-    pub fn unmount(&self, side: Side, name: &str) {
-        if let Some(image) = self.shared.lock().model.at_mut(side).images.get_mut(name) {
-            image.workloads.clear();
-        }
-    }
-
     /// Inspects an image directly, bypassing the cluster.
     pub fn inspect<T>(&self, side: Side, name: &str, inspect: impl FnOnce(&Image) -> T) -> Option<T> {
         self.shared.lock().model.at(side).images.get(name).map(inspect)
@@ -477,5 +465,7 @@ fn cluster(side: Side, directory: &Path) -> io::Result<Cluster> {
         blocklist: BTreeMap::new(),
         blocked_ranges: BTreeMap::new(),
         schedules: Vec::new(),
+        free_bytes: model::POOL_BYTES,
+        writes_by_python: false,
     })
 }

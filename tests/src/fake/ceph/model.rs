@@ -7,9 +7,11 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use jiff::Timestamp;
+use tokio::time::Instant;
+use understudy_clients::clock;
 use uuid::Uuid;
 
 use crate::fake::side::Side;
@@ -19,6 +21,8 @@ use crate::fake::volume::{Content, Disk, Volume};
 pub const NO_SNAP: u64 = u64::MAX - 1;
 /// Bytes of one object; Ceph's default.
 pub const OBJECT_SIZE: u64 = 4 << 20;
+/// The size of each pool.
+pub const POOL_BYTES: u64 = 1 << 40;
 /// How many mirror snapshots a primary holds for its peer. Each further one replaces the newest.
 const MAX_MIRROR_SNAPSHOTS: usize = 5;
 
@@ -46,6 +50,10 @@ pub struct Mirror {
     pub last_copied_object: u64,
     /// When the primary took the snapshot that this is a copy of.
     pub source_time: Timestamp,
+    /// The metadata of the primary at that time. A copy gets it when it is complete.
+    pub metadata: BTreeMap<String, String>,
+    /// The size of the primary at that time.
+    pub objects: u64,
 }
 
 /// One snapshot of an image.
@@ -117,6 +125,10 @@ pub struct Image {
     pub passed_over: Vec<String>,
     /// The workloads that have it mounted.
     pub workloads: Vec<Watcher>,
+    /// Since when their node has lost Ceph, and the number that the next snapshot had then.
+    pub cut_off: Option<(Instant, u64)>,
+    /// The only attempt whose writes may land.
+    pub attempt: Option<String>,
     /// When the newest complete copy was finished.
     pub settled: Option<Instant>,
     /// The newest snapshot of the peer that this site's daemon knows of.
@@ -150,12 +162,19 @@ impl Image {
             split_brain: false,
             passed_over: Vec::new(),
             workloads: Vec::new(),
+            cut_off: None,
+            attempt: None,
             settled: None,
             remote_seen: None,
             resync: None,
-            created: Timestamp::now(),
-            written: Timestamp::now(),
+            created: clock::timestamp(),
+            written: clock::timestamp(),
         }
+    }
+
+    /// The workloads that have a watch. It outlives the link of their node by `watch`.
+    pub fn watching(&self, watch: Duration) -> &[Watcher] {
+        if self.cut_off.is_some_and(|(since, _)| since.elapsed() >= watch) { &[] } else { &self.workloads }
     }
 
     /// The mirror snapshots, oldest first.
@@ -185,7 +204,7 @@ impl Image {
     pub fn push_snap(&mut self, name: String, mirror: Option<Mirror>, content: Content) -> u64 {
         let id = self.next_snap;
         self.next_snap += 1;
-        self.snaps.push(Snap { id, name, taken: Timestamp::now(), mirror, content });
+        self.snaps.push(Snap { id, name, taken: clock::timestamp(), mirror, content });
         id
     }
 
@@ -199,7 +218,9 @@ impl Image {
             primary_mirror_uuid: None,
             primary_snap_id: 0,
             last_copied_object: 0,
-            source_time: Timestamp::now(),
+            source_time: clock::timestamp(),
+            metadata: self.metadata.clone(),
+            objects: self.objects,
         };
         let newest_first = self.mirror_snaps().rev().take_while(|(_, mirror)| mirror.state == MirrorState::Primary);
         let held: Vec<u64> =
@@ -219,7 +240,9 @@ impl Image {
             primary_mirror_uuid: Some(String::new()),
             primary_snap_id: NO_SNAP,
             last_copied_object: 0,
-            source_time: Timestamp::now(),
+            source_time: clock::timestamp(),
+            metadata: self.metadata.clone(),
+            objects: self.objects,
         };
         let head = self.volume.content();
         self.add_snap("non_primary", mirror, head);
@@ -249,7 +272,11 @@ impl Image {
             primary_snap_id: source.id,
             last_copied_object: 0,
             source_time: source.taken,
+            metadata: theirs.metadata.clone(),
+            objects: theirs.objects,
         };
+        self.objects = theirs.objects;
+        self.snaps.retain(|snap| snap.mirror.is_some() || users.iter().any(|user| user.name == snap.name));
         for user in users.iter().filter(|user| user.id < source.id) {
             if !self.snaps.iter().any(|snap| snap.name == user.name) {
                 self.push_snap(user.name.clone(), None, user.content.clone());
@@ -285,6 +312,7 @@ impl Image {
             return false;
         }
         mirror.complete = true;
+        self.metadata = mirror.metadata.clone();
         self.sync = None;
         self.settled = Some(Instant::now());
         self.drop_older_copies();
@@ -359,7 +387,7 @@ impl Image {
             Some(mirror) => mirror.state != MirrorState::NonPrimary,
             None => true,
         });
-        self.written = Timestamp::now();
+        self.written = clock::timestamp();
     }
 
     /// Makes the image non-primary with a last snapshot for the peer to copy. A kernel that has it mapped goes on writing.
@@ -453,6 +481,10 @@ pub struct Cluster {
     /// Address ranges. They are listed but have no effect.
     pub blocked_ranges: BTreeMap<String, Timestamp>,
     pub schedules: Vec<Schedule>,
+    /// The bytes that are left of [`POOL_BYTES`].
+    pub free_bytes: u64,
+    /// Whether Python can also copy blocks. Without that the daemon uses `rbd`, as at a site without Python.
+    pub writes_by_python: bool,
 }
 
 impl Cluster {
@@ -468,7 +500,7 @@ impl Cluster {
             client: self.daemon.instance_id + 1,
             cookie: self.daemon.cookie + 1,
         });
-        mirror.into_iter().chain(reader).chain(image.workloads.iter().cloned()).collect()
+        mirror.into_iter().chain(reader).chain(image.watching(watch).iter().cloned()).collect()
     }
 
     /// Whether the other site's daemon, which reads what it copies here, holds a watch on the image.
@@ -486,7 +518,7 @@ impl Cluster {
     }
 
     pub fn is_blocked(&self, address: &str) -> bool {
-        let now = Timestamp::now();
+        let now = clock::timestamp();
         self.blocklist.iter().any(|(blocked, until)| blocked == address && *until > now)
     }
 }

@@ -18,24 +18,43 @@ struct Request {
     id: String,
     snapshot: Option<u64>,
     ranges: Vec<(u64, u64)>,
+    attempt: Option<String>,
 }
 
 impl Session<'_> {
-    pub(super) fn python(&self) -> Answer {
+    pub(super) fn python(&self, input: &[u8]) -> Answer {
         let request = self.line.words.last().and_then(|last| serde_json::from_str::<Request>(last).ok());
         let request = request.ok_or_else(|| fail(1, "the request is missing\n"))?;
-        if matches!(request.op.as_str(), "export" | "begin") {
+        let writes = self.shared.lock().model.at(self.side).writes_by_python;
+        if request.op == "export" || request.op == "begin" && !writes {
             return Err(fail(1, "the fake exports and imports only by rbd, as a site without Python does\n"));
         }
-        if request.op == "rewrite" {
+        if matches!(request.op.as_str(), "rewrite" | "begin" | "write") {
             self.may_write()?;
         }
         let mut state = self.shared.lock();
         let found = state.model.at_mut(self.side).images.iter_mut().find(|(_, image)| image.id == request.id);
         let (name, image) = found.ok_or_else(|| fail(2, "failed to find the image that rbd shows\n"))?;
-        if request.op == "ping" {
-            let answered = image.workloads.iter().map(|one| json!({ "client": one.client, "cookie": one.cookie }));
-            return Ok(print(json!({ "answered": answered.collect::<Vec<_>>(), "silent": [] }).to_string()));
+        match request.op.as_str() {
+            "ping" => {
+                let watching = image.watching(self.shared.timing.watch).iter();
+                let all: Vec<_> = watching.map(|one| json!({ "client": one.client, "cookie": one.cookie })).collect();
+                let (answered, silent) = if image.cut_off.is_some() { (Vec::new(), all) } else { (all, Vec::new()) };
+                return Ok(print(json!({ "answered": answered, "silent": silent }).to_string()));
+            }
+            "begin" => {
+                image.attempt = request.attempt;
+                return Ok(print("null"));
+            }
+            "write" if image.attempt != request.attempt => {
+                return Err(fail(125, "failed to write for an attempt that may have been replaced\n"));
+            }
+            "write" => {
+                let name = name.clone();
+                drop(state);
+                return self.import(&name, input);
+            }
+            _ => {}
         }
         if request.op != "rewrite" {
             let numbers = request.ranges.iter().flat_map(|(first, end)| *first..*end);

@@ -3,10 +3,12 @@
 //! In: a [`View`] of one cluster. Out: JSON with the keys and quirks of 16.2.15. The plain format only approximates the
 //! real one and must not be parsed.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use jiff::Timestamp;
 use serde_json::{Value, json};
+use tokio::time::Instant;
+use understudy_clients::clock;
 
 use super::Timing;
 use super::model::{Cluster, Image, MirrorState, OBJECT_SIZE, Row, Schedule};
@@ -280,7 +282,7 @@ pub(super) fn interval(schedule: &Schedule) -> Value {
 }
 
 pub(super) fn schedule_status(view: &View<'_>) -> Value {
-    let next = Timestamp::now() + view.timing.minute;
+    let next = clock::timestamp() + view.timing.minute;
     let wanted = |name: &str| {
         view.cluster.schedules.iter().any(|schedule| schedule.image.as_deref().is_none_or(|image| image == name))
     };

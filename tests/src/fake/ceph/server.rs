@@ -28,11 +28,13 @@ async fn answer(stream: UnixStream, shared: Arc<Shared>) -> Option<()> {
     stream.read_line(&mut line).await.ok()?;
     let call: Call = serde_json::from_str(&line).ok()?;
     let mut nothing = [0; 1];
+    shared.lock().connected += 1;
     let output = tokio::select! {
-        output = command::run(&shared, call) => output,
+        output = command::run(&shared, call) => Some(output),
         // The process is dead. Its partial effects remain.
-        _ = stream.read(&mut nothing) => return None,
+        _ = stream.read(&mut nothing) => None,
     };
-    let reply = serde_json::to_vec(&Reply::from(output)).ok()?;
+    shared.lock().connected -= 1;
+    let reply = serde_json::to_vec(&Reply::from(output?)).ok()?;
     stream.write_all(&reply).await.ok()
 }

@@ -25,10 +25,11 @@ mod watching;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde_json::{Value, json};
 use tokio::sync::watch;
+use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use uuid::Uuid;
 
@@ -281,6 +282,11 @@ impl Kube {
         let target = self.server.target(kind, namespace, name)?;
         let key = store::Key::new(&target.resource, &target.namespace, name);
         self.server.lock().get(&key).cloned()
+    }
+
+    /// Whether there is an object of this kind.
+    pub fn has(&self, kind: &str) -> bool {
+        self.server.resource(kind).is_some_and(|resource| self.server.lock().list(&resource, "").next().is_some())
     }
 
     /// Every object.

@@ -7,15 +7,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde_json::{Value, json};
+use tokio::time::Instant;
 
 use super::change::{self, PatchKind, WriteOptions};
 use super::resource::Target;
 use super::store::{Key, Store, now};
 use super::{Kube, Server, provisioner};
 use crate::fake::ceph::{Ceph, Signal};
+use crate::fake::effects::Kind;
 use crate::fake::nexus::Nexus;
 use crate::fake::side::Side;
 
@@ -149,6 +151,7 @@ impl NexusOperator {
             }
             let name = format!("{}-nxrm-ha", key.name);
             let labels = json!({ INSTANCE: key.name });
+            let version = resource["spec"]["version"].as_str().unwrap_or("3.71.0");
             let set = json!({
                 "metadata": {
                     "labels": labels,
@@ -162,7 +165,7 @@ impl NexusOperator {
                     "template": {
                         "metadata": { "labels": labels },
                         "spec": { "containers": [{
-                            "name": "nexus", "image": "sonatype/nexus3:3.71.0",
+                            "name": "nexus", "image": format!("sonatype/nexus3:{version}"),
                             "volumeMounts": [{ "name": "nexus-data", "mountPath": "/nexus-data" }],
                         }] },
                     },
@@ -198,7 +201,8 @@ impl NexusOperator {
                 let number = number.and_then(|number| number.parse::<u64>().ok());
                 let same = pod_key.namespace == key.namespace;
                 let live = pod["metadata"]["deletionTimestamp"].is_null();
-                if same && live && number.is_some_and(|number| number >= replicas) {
+                let is_outdated = pod["spec"]["containers"] != set["spec"]["template"]["spec"]["containers"];
+                if same && live && number.is_some_and(|number| number >= replicas || is_outdated) {
                     self.delete(store, "Pod", &pod_key);
                 }
             }
@@ -395,6 +399,17 @@ impl NexusOperator {
             Ok(mounted) => mounted,
             Err(error) => return self.failed_mount(&key, &error.to_string()),
         };
+        let tag = pod["spec"]["containers"][0]["image"].as_str().unwrap_or_default().rsplit(':').next();
+        if let Some(release) = tag.and_then(|tag| tag.split('.').nth(1)?.parse().ok()) {
+            let newest = mounted.write(|content| {
+                content.release = content.release.max(release);
+                content.release
+            });
+            if newest > release {
+                let what = format!("Nexus 3.{release} opens the data of 3.{newest}");
+                self.server.ledger.record(Kind::Objection, self.side.name(), &image, None, &what);
+            }
+        }
         let process = Process { instance, image: image.clone(), phase: Phase::Starting };
         {
             let mut state = self.lock();

@@ -5,9 +5,9 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use jiff::Timestamp;
 use serde_json::{Value, json};
 use tokio::sync::watch;
+use understudy_clients::clock;
 use uuid::Uuid;
 
 use super::resource::Resource;
@@ -186,7 +186,7 @@ impl Store {
 
 /// The time as Kubernetes writes it, in whole seconds.
 pub fn now() -> String {
-    Timestamp::now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string()
+    clock::timestamp().strftime("%Y-%m-%dT%H:%M:%SZ").to_string()
 }
 
 fn without_status(object: &Value) -> Value {

@@ -6,7 +6,6 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
-use std::time::Instant;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -17,6 +16,8 @@ use http_body_util::{BodyExt, StreamBody};
 use hyper::body::{Frame, Incoming};
 use hyper::ext::ReasonPhrase;
 use serde_json::{Value, json};
+use tokio::time::Instant;
+use understudy_clients::clock;
 use understudy_clients::nexus::paths;
 
 use super::{AnswerFault, Header, Process, Version};
@@ -228,7 +229,7 @@ fn check(process: &Process) -> Answer {
         ("Scripting", true),
         ("Thread Deadlock Detector", true),
     ];
-    let now = jiff::Timestamp::now();
+    let now = clock::timestamp();
     let body: BTreeMap<&str, Value> = checks
         .into_iter()
         .filter(|(name, _)| version.has_check(name))

@@ -13,9 +13,10 @@ mod version;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use http::StatusCode;
+use tokio::time::Instant;
 
 use super::effects::Ledger;
 use super::port::Port;
@@ -146,6 +147,13 @@ impl Nexus {
 
     pub async fn is_running(&self) -> bool {
         self.port.is_alive().await
+    }
+
+    /// Whether it would take an upload now.
+    pub async fn takes_uploads(&self) -> bool {
+        let is_running = self.is_running().await;
+        let state = self.process.lock();
+        is_running && !state.stopping && !state.deadlocked && !state.is_frozen() && state.volume.disk() == Disk::Sound
     }
 
     /// Starts the process on `volume` and returns when it answers. Until then it refuses.
