@@ -11,6 +11,7 @@ use super::client::{Call, Output};
 use super::*;
 use crate::fake::effects::Kind;
 use crate::fake::volume::Artifact;
+use crate::fake::volume::Disk;
 
 const IMAGE: &str = "nexus-data";
 const SPEC: &str = "myblock/nexus-data";

@@ -20,6 +20,7 @@ use crate::fake::ceph::{Ceph, Signal};
 use crate::fake::effects::Kind;
 use crate::fake::nexus::Nexus;
 use crate::fake::side::Side;
+use crate::fake::volume::Volume;
 
 const MANAGER: &str = "nexus-operator";
 /// The label that ties a workload to its custom resource.
@@ -400,16 +401,7 @@ impl NexusOperator {
             Err(error) => return self.failed_mount(&key, &error.to_string()),
         };
         let tag = pod["spec"]["containers"][0]["image"].as_str().unwrap_or_default().rsplit(':').next();
-        if let Some(release) = tag.and_then(|tag| tag.split('.').nth(1)?.parse().ok()) {
-            let newest = mounted.write(|content| {
-                content.release = content.release.max(release);
-                content.release
-            });
-            if newest > release {
-                let what = format!("Nexus 3.{release} opens the data of 3.{newest}");
-                self.server.ledger.record(Kind::Objection, self.side.name(), &image, None, &what);
-            }
-        }
+        let release = tag.and_then(|tag| tag.split('.').nth(1)?.parse().ok());
         let process = Process { instance, image: image.clone(), phase: Phase::Starting };
         {
             let mut state = self.lock();
@@ -421,8 +413,9 @@ impl NexusOperator {
         }
         let operator = self.clone();
         tokio::spawn(async move {
-            match nexus.start(mounted).await {
+            match nexus.start(mounted.clone()).await {
                 Ok(()) if operator.lock().processes.contains_key(&key) => {
+                    release.into_iter().for_each(|release| operator.open_database(&image, &mounted, release));
                     operator.set_phase(&key, Phase::Running);
                 }
                 // The node died while it started.
@@ -433,6 +426,18 @@ impl NexusOperator {
                 }
             }
         });
+    }
+
+    /// Nexus of this `release` migrates older data, and must not meet newer data.
+    fn open_database(&self, image: &str, volume: &Volume, release: u32) {
+        let newest = volume.write(|content| {
+            content.release = content.release.max(release);
+            content.release
+        });
+        if newest > release {
+            let what = format!("Nexus 3.{release} opens the data of 3.{newest}");
+            self.server.ledger.record(Kind::Objection, self.side.name(), image, None, &what);
+        }
     }
 
     /// The volume that a pod's claim is bound to, and the image behind it.

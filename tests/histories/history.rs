@@ -1,0 +1,277 @@
+//! A history as text, and how a seed makes one. Start reading at [`History::of_seed`].
+//!
+//! The first line describes the pair. Each other line is `WHEN: WHAT`, and means something without the others, so any can be removed.
+
+use std::fmt;
+use std::str::FromStr;
+
+use anyhow::{Context as _, bail, ensure};
+use understudy_core::{RunKind, Step};
+use understudy_tests::sim::rng::Rng;
+
+/// The words of the first line. Without any, one daemon takes a custom resource over on a clone, and Nexus has a read-only mode.
+pub const OPTIONS: [(&str, u64); 5] =
+    [("promote", 25), ("statefulset", 40), ("no-read-only-mode", 35), ("replicas", 20), ("no-python", 25)];
+
+/// Users and ordinary life. Users also upload and overwrite all the time.
+const LIFE: [&str; 11] = [
+    "users delete a file",
+    "users upload at the old site",
+    "clean up",
+    "upgrade",
+    "new password",
+    "expand the volume",
+    "GitOps syncs",
+    "delete Nexus at the old site",
+    "scale the old site to 0",
+    "damage the copy",
+    "understudy reload",
+];
+
+/// Each with what ends it.
+pub const LASTING_FAULTS: [(&str, &str); 10] = [
+    ("power off", "power on"),
+    ("link off", "link on"),
+    ("node loses Ceph", "node is back"),
+    ("mirror lags", "mirror catches up"),
+    ("route refuses", "route works"),
+    ("pool at gz fills", "pools are freed"),
+    ("pool at sh fills", "pools are freed"),
+    ("clock jumps ahead", "clock is right"),
+    ("clock jumps back", "clock is right"),
+    ("scale to 0", "scale to 1"),
+];
+
+const SHORT_FAULTS: [&str; 8] = [
+    "slow call",
+    "slow write",
+    "lost call",
+    "kill the daemon",
+    "restart the daemon",
+    "freeze the daemon",
+    "lose the state",
+    "restore old state",
+];
+
+/// Words in capitals are filled in from `status`.
+pub const COMMANDS: [&str; 28] = [
+    "understudy approve REQUEST",
+    "understudy deny REQUEST --for 1m",
+    "understudy deny REQUEST",
+    "understudy failover --force --reason test --accept-unfenced test",
+    "understudy drill",
+    "understudy inspect OLDER-POINT --for 1m",
+    "understudy restore OLDER-POINT --accept-loss 1h",
+    "understudy restore OLDEST-POINT --accept-loss 1h --no-check",
+    "understudy use-point OLDEST-POINT",
+    "understudy pin NEWEST-POINT",
+    "understudy unpin OLDEST-POINT",
+    "understudy return",
+    "understudy return --copy-uploads",
+    "understudy switchover",
+    "understudy switchover --promote",
+    "understudy switchover --cancel",
+    "understudy stay",
+    "understudy reprotect",
+    "understudy declare PAIR ROUTED-SITE --yes",
+    "understudy retry RUN",
+    "understudy skip RUN STUCK-STEP --reason test",
+    "understudy abandon RUN --reason test",
+    "understudy unblock",
+    "understudy repair",
+    "understudy trust-copy IMAGE --reason test",
+    "understudy pause",
+    "understudy resume",
+    "understudy silence --for 1m",
+];
+
+/// The last line of some histories. Otherwise all faults end after the last line.
+pub const LOST_FOR_GOOD: &str = "gz is lost for good";
+
+/// Everything that a line can do.
+pub fn all_acts() -> Vec<&'static str> {
+    let lasting = LASTING_FAULTS.into_iter().flat_map(<[&str; 2]>::from);
+    LIFE.into_iter().chain(lasting).chain(SHORT_FAULTS).chain(COMMANDS).chain([LOST_FOR_GOOD]).collect()
+}
+
+/// When a line is played, counted from the line before. If that moment does not come, it is played all the same.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum When {
+    AfterSeconds(u64),
+    /// So many milliseconds after the step has begun.
+    InStep(Step, u64),
+    /// Approval is requested.
+    Asked,
+    /// No run is open.
+    Idle,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct History {
+    pub options: Vec<&'static str>,
+    pub lines: Vec<(When, &'static str)>,
+}
+
+impl History {
+    pub fn has(&self, option: &str) -> bool {
+        self.options.contains(&option)
+    }
+
+    /// A few episodes that usually lead somewhere, each disturbed by anything at any moment.
+    pub fn of_seed(seed: u64) -> Self {
+        let mut dice = Dice { rng: Rng::new(seed, 0), history: Self::default(), is_away: false, lasting: Vec::new() };
+        dice.history.options = OPTIONS.iter().filter(|(_, odds)| dice.rng.chance(*odds)).map(|one| one.0).collect();
+        for _ in 0..dice.rng.between(2, 4) {
+            dice.episode();
+        }
+        if !dice.is_away && dice.rng.chance(20) {
+            let when = dice.soon();
+            dice.add(when, LOST_FOR_GOOD);
+        }
+        dice.history
+    }
+
+    /// Each history with one line or option less.
+    pub fn smaller(&self) -> impl Iterator<Item = Self> {
+        fn without<T: Clone>(all: &[T], n: usize) -> Vec<T> {
+            [&all[..n], &all[n + 1..]].concat()
+        }
+        let lines = (0..self.lines.len()).rev().map(|n| Self { lines: without(&self.lines, n), ..self.clone() });
+        lines.chain((0..self.options.len()).map(|n| Self { options: without(&self.options, n), ..self.clone() }))
+    }
+}
+
+struct Dice {
+    rng: Rng,
+    history: History,
+    /// Whether the service has probably moved to sh.
+    is_away: bool,
+    /// What ends the faults so far.
+    lasting: Vec<&'static str>,
+}
+
+impl Dice {
+    fn add(&mut self, when: When, act: &'static str) {
+        self.lasting.retain(|end| *end != act);
+        self.lasting.extend(LASTING_FAULTS.iter().filter(|(fault, _)| *fault == act).map(|(_, end)| end));
+        self.history.lines.push((when, act));
+    }
+
+    fn soon(&mut self) -> When {
+        When::AfterSeconds(self.rng.pick(&[0, 1, 3, 8, 20, 45]))
+    }
+
+    fn command(&mut self, start: &str) -> &'static str {
+        let fitting: Vec<_> = COMMANDS.into_iter().filter(|command| command[11..].starts_with(start)).collect();
+        if self.rng.chance(70) { fitting[0] } else { self.rng.pick(&fitting) }
+    }
+
+    fn anything(&mut self) -> &'static str {
+        match self.rng.below(10) {
+            0..=2 => self.rng.pick(&LASTING_FAULTS).0,
+            3..=5 => self.rng.pick(&SHORT_FAULTS),
+            6 => self.command("abandon"),
+            7 => self.rng.pick(&LIFE),
+            _ => self.rng.pick(&COMMANDS),
+        }
+    }
+
+    fn end_faults(&mut self, odds: u64) {
+        for end in self.lasting.clone() {
+            if self.rng.chance(odds) {
+                let when = self.soon();
+                self.add(when, end);
+            }
+        }
+    }
+
+    fn episode(&mut self) {
+        self.end_faults(85);
+        for _ in 0..self.rng.below(3) {
+            let act = if self.rng.chance(70) { self.rng.pick(&LIFE) } else { self.anything() };
+            let when = self.soon();
+            self.add(when, act);
+        }
+        let promotes = self.history.has("promote");
+        let (start, kind) = match (self.is_away, self.rng.below(10)) {
+            (true, 0) => ("stay", RunKind::Stay),
+            (true, _) => ("return", if promotes { RunKind::ReturnByPromote } else { RunKind::Return }),
+            (false, 0..=3) => return self.outage(),
+            (false, 4..=5) => ("switchover", if promotes { RunKind::SwitchoverByPromote } else { RunKind::Switchover }),
+            (false, _) if promotes => return self.outage(),
+            (false, 6..=8) => ("restore", RunKind::Restore),
+            (false, _) => (self.rng.pick(&["drill", "inspect"]), RunKind::Drill),
+        };
+        let command = self.command(start);
+        self.add(When::AfterSeconds(20), command);
+        self.run(kind);
+    }
+
+    fn outage(&mut self) {
+        let (when, fault) = (self.soon(), self.rng.pick(&["power off", "link off"]));
+        self.add(when, fault);
+        if self.rng.chance(45) {
+            let start = self.rng.pick(&["use-point", "use-point", "deny", "failover"]);
+            let act = if self.rng.chance(60) { self.command(start) } else { self.anything() };
+            self.add(When::Asked, act);
+        }
+        self.add(When::Asked, COMMANDS[0]);
+        self.run(if self.history.has("promote") { RunKind::Failover } else { RunKind::Takeover });
+    }
+
+    /// Disturbs a run, and waits for its end.
+    fn run(&mut self, kind: RunKind) {
+        let rows = kind.plan().rows;
+        let mut at: Vec<usize> = (0..self.rng.pick(&[0, 0, 1, 1, 1, 2])).map(|_| 0).collect();
+        at.iter_mut().for_each(|n| *n = self.rng.below(rows.len() as u64) as usize);
+        at.sort_unstable();
+        for n in at {
+            let (when, act) = (When::InStep(rows[n].step, self.rng.pick(&[0, 0, 200, 600, 1500])), self.anything());
+            self.add(when, act);
+            if self.rng.chance(25) {
+                let (when, act) = (self.soon(), self.anything());
+                self.add(when, act);
+            }
+        }
+        let act = self.rng.pick(&LIFE[..2]);
+        self.add(When::Idle, act);
+        self.is_away = kind.takes_over() || kind == RunKind::Stay;
+    }
+}
+
+impl fmt::Display for History {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(f, "{}", ["pair:"].iter().chain(&self.options).copied().collect::<Vec<_>>().join(" "))?;
+        self.lines.iter().try_for_each(|(when, act)| match when {
+            When::AfterSeconds(seconds) => writeln!(f, "after {seconds} s: {act}"),
+            When::InStep(step, ms) => writeln!(f, "{ms} ms into {step}: {act}"),
+            When::Asked => writeln!(f, "when asked: {act}"),
+            When::Idle => writeln!(f, "when idle: {act}"),
+        })
+    }
+}
+
+impl FromStr for History {
+    type Err = anyhow::Error;
+
+    fn from_str(text: &str) -> anyhow::Result<Self> {
+        let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
+        let words =
+            lines.next().and_then(|line| line.strip_prefix("pair:")).context("the first line is not `pair:`")?;
+        let options: Vec<_> =
+            OPTIONS.map(|one| one.0).into_iter().filter(|one| words.split(' ').any(|word| word == *one)).collect();
+        ensure!(options.len() == words.split_whitespace().count(), "unknown option in{words}");
+        let line = |line: &str| {
+            let (when, act) = line.split_once(": ").with_context(|| format!("{line:?} is not `WHEN: WHAT`"))?;
+            let when = match when.split(' ').collect::<Vec<_>>()[..] {
+                ["after", seconds, "s"] => When::AfterSeconds(seconds.parse()?),
+                [ms, "ms", "into", step] => When::InStep(step.parse().ok().context("unknown step")?, ms.parse()?),
+                ["when", "asked"] => When::Asked,
+                ["when", "idle"] => When::Idle,
+                _ => bail!("{when:?} is no moment"),
+            };
+            Ok((when, all_acts().into_iter().find(|one| *one == act).with_context(|| format!("unknown act {act:?}"))?))
+        };
+        Ok(Self { options, lines: lines.map(line).collect::<anyhow::Result<_>>()? })
+    }
+}

@@ -1,0 +1,394 @@
+//! Plays one history: a Protected pair, its lines, and then an operator who types only `next:`. Start reading at [`play`].
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use anyhow::{Context as _, anyhow, bail};
+use serde::{Deserialize, Serialize};
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+use understudy_agent::Watcher;
+use understudy_core::{Concern, OperatorCommand, PairView, Phase, ProtectionState, Record, Step};
+use understudy_tests::fake::side::Side;
+
+use crate::history::{History, LASTING_FAULTS, LOST_FOR_GOOD, When};
+use crate::judge::{CLOCK_ERROR, Judge, check_protected};
+use crate::machine::{CallFault, Host, drive, now, simulated};
+use crate::operator::Operator;
+use crate::sites::Sites;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// How long a line waits for its moment.
+const MOMENT_WITHIN: Duration = Duration::from_secs(90);
+
+/// How long the operator types `next:`.
+const SETTLED_WITHIN: Duration = Duration::from_secs(900);
+
+/// The commands in `next:` that only read.
+const READING: [&str; 4] = ["status", "why", "report", "preflight"];
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Played {
+    /// The broken rule, a colon, and the details.
+    pub fault: Option<String>,
+    /// How often each act has had an effect, and each kind of run has ended in each way.
+    pub counts: BTreeMap<String, u64>,
+    pub simulated_s: u64,
+}
+
+struct Play<'a> {
+    operator: Operator<'a>,
+    sites: &'a Sites,
+    judge: RefCell<Judge>,
+    /// The records that the judge has not read yet.
+    records: Arc<Mutex<Vec<Record>>>,
+    /// The steps that have begun since the last line.
+    begun: Arc<Mutex<Vec<Step>>>,
+    counts: &'a RefCell<BTreeMap<String, u64>>,
+    is_verbose: bool,
+}
+
+/// Once in each process.
+pub fn play(history: &History, directory: &Path, is_verbose: bool) -> Played {
+    let (hosts, counts) = (RefCell::default(), RefCell::default());
+    let (ended, at) = drive(&hosts, async {
+        let played = async {
+            let sites = &Sites::up(directory, history).await.context("not set up")?;
+            let (operator, counts) = (Operator { hosts: &hosts, sites }, &counts);
+            let (records, begun, judge) = Default::default();
+            let play = Play { operator, sites, judge, records, begun, counts, is_verbose };
+            play.start_daemons(history)?;
+            tokio::select! {
+                biased;
+                fault = play.watch() => fault,
+                ended = play.lines(history) => ended,
+            }
+        };
+        (played.await, now())
+    });
+    Played { fault: ended.err().map(|error| format!("{error:#}")), counts: counts.take(), simulated_s: at.as_secs() }
+}
+
+impl Play<'_> {
+    fn start_daemons(&self, history: &History) -> anyhow::Result<()> {
+        for n in 0..1 + u32::from(history.has("replicas")) {
+            let state = self.sites.testbed.directory.join(format!("state-{n}"));
+            let settings = state.with_extension("yaml");
+            std::fs::write(&settings, serde_json::to_string_pretty(&self.sites.settings(history, &state)?)?)?;
+            let (records, begun, is_verbose) = (self.records.clone(), self.begun.clone(), self.is_verbose);
+            let watcher = Watcher::new(move |record| {
+                if let Record::Intent { step, .. } = record {
+                    simulated().has_promoted |= *step == Step::Promote;
+                    begun.lock().expect("no panic while held").push(*step);
+                }
+                if is_verbose && !matches!(record, Record::Copied { .. } | Record::PolicyLoaded { .. }) {
+                    println!("{:7.2}   {n} {}", now().as_secs_f64(), serde_json::json!(record));
+                }
+                records.lock().expect("no panic while held").push(record.clone());
+            });
+            let (down_until, frozen_until, stop) = (now() + n * SECOND, Duration::ZERO, CancellationToken::new());
+            let host = Host { settings, state, watcher, down_until, frozen_until, stop, ahead_s: 0, failure: None };
+            self.operator.hosts.borrow_mut().push(host);
+        }
+        Ok(())
+    }
+
+    fn say(&self, text: &str) {
+        if self.is_verbose {
+            println!("{:7.2} {text}", now().as_secs_f64());
+        }
+    }
+
+    fn count(&self, what: &str) {
+        *self.counts.borrow_mut().entry(what.to_owned()).or_default() += 1;
+    }
+
+    /// Users and the judge. Returns only with a fault.
+    async fn watch(&self) -> anyhow::Result<()> {
+        for second in 0_u64.. {
+            sleep(SECOND).await;
+            let status = if second % 15 == 0 { self.operator.status().await } else { None };
+            self.read_records();
+            let serving = [self.sites.serves(Side::A).await, self.sites.serves(Side::B).await];
+            let (routed, hosts) = (self.sites.routed(), self.operator.hosts.borrow());
+            if let Some(failure) = hosts.iter().find_map(|host| host.failure.as_ref()) {
+                bail!("daemon ended: {failure}");
+            }
+            let mut judge = self.judge.borrow_mut();
+            if second % 7 == 0 && serving[routed.index()] {
+                judge.uploads.upload(routed, &self.sites.world().site(routed).nexus.volume(), false);
+            }
+            let is_watching = hosts.iter().all(|host| host.down_until.max(host.frozen_until) <= now());
+            judge.watch(self.sites, serving, status.as_ref().map(|(pair, _)| pair), is_watching)?;
+        }
+        Ok(())
+    }
+
+    fn read_records(&self) {
+        let mut judge = self.judge.borrow_mut();
+        for record in self.records.lock().expect("no panic while held").drain(..) {
+            if let (Record::RunEnded { ending, .. }, Some(run)) = (&record, &judge.run) {
+                self.count(&format!(
+                    "run {:?} {}",
+                    run.kind,
+                    serde_json::json!(ending)["ending"].as_str().unwrap_or_default()
+                ));
+            }
+            judge.read(&record, self.sites, self.operator.hosts);
+        }
+    }
+
+    async fn lines(&self, history: &History) -> anyhow::Result<()> {
+        self.follow_next().await.context("not set up")?;
+        let directory = &self.sites.testbed.directory;
+        copy_state(&directory.join("state-0"), &directory.join("old-state"))?;
+        for (when, act) in &history.lines {
+            self.until(*when).await;
+            self.begun.lock().expect("no panic while held").clear();
+            self.act(act).await?;
+            // The daemon notices an upgrade within 20 s, which is sooner than a real Nexus starts.
+            if *act == "upgrade" && history.has("promote") {
+                sleep(25 * SECOND).await;
+            }
+        }
+        let is_lost =
+            history.lines.last().is_some_and(|(_, act)| *act == LOST_FOR_GOOD) && self.sites.routed() == Side::A;
+        simulated().call_fault = None;
+        let ends: Vec<_> = self.sites.faults.borrow().iter().copied().collect();
+        for end in ends.into_iter().filter(|end| !is_lost || *end != "power on") {
+            self.act(end).await?;
+        }
+        let mut pair = self.follow_next().await?;
+        let world = self.sites.world();
+        // What a forgotten run has prepared is removed by the next one.
+        if self.judge.borrow().has_lost_state && world.b.kube.has("NetworkPolicy") {
+            self.act("understudy drill").await?;
+            pair = self.follow_next().await?;
+        }
+        if let Some(wrong) =
+            self.judge.borrow().uploads.wrong(&world.site(self.sites.routed()).nexus.volume().content())
+        {
+            bail!("lost upload: {wrong}");
+        }
+        self.count(&format!("end {:?}", pair.protection.state));
+        if pair.protection.state == ProtectionState::Protected { check_protected(world, &pair) } else { Ok(()) }
+    }
+
+    async fn until(&self, when: When) {
+        let limit = now() + MOMENT_WITHIN;
+        let is_reached = |pair: &PairView| match when {
+            When::Asked => pair.request.is_some(),
+            _ => is_idle(pair),
+        };
+        match when {
+            When::AfterSeconds(seconds) => sleep(Duration::from_secs(seconds)).await,
+            When::InStep(step, ms) => {
+                let (has_begun, began) = (|| self.begun.lock().expect("no panic while held").contains(&step), now());
+                let may_come = || now() < began + 3 * SECOND || now() < limit && self.judge.borrow().run.is_some();
+                while !has_begun() && may_come() {
+                    sleep(Duration::from_millis(50)).await;
+                }
+                sleep(Duration::from_millis(ms)).await;
+            }
+            When::Asked | When::Idle => {
+                while now() < limit {
+                    sleep(4 * SECOND).await;
+                    if self.operator.status().await.is_some_and(|(pair, _)| is_reached(&pair)) {
+                        break;
+                    }
+                }
+            }
+        }
+    }
+
+    async fn act(&self, act: &'static str) -> anyhow::Result<()> {
+        self.read_records();
+        let sites = self.sites;
+        let is_end = LASTING_FAULTS.iter().any(|(_, end)| *end == act);
+        let has_effect = match act {
+            _ if is_end && !sites.faults.borrow_mut().remove(act) => false,
+            LOST_FOR_GOOD => return Box::pin(self.act("power off")).await,
+            _ if act.starts_with("understudy ") => match self.operator.status().await {
+                Some((pair, host)) => self.enter(act, &pair, host).await,
+                None => false,
+            },
+            "users delete a file" | "clean up" | "users upload at the old site" => self.act_as_user(act).await,
+            _ if self.act_on_daemon(act).await? => true,
+            _ => {
+                let is_overwriting =
+                    self.judge.borrow().run.as_ref().is_some_and(|run| run.kind.is_return() || run.kind.is_restore());
+                let has_effect = sites.act(act, is_overwriting).await?;
+                if has_effect {
+                    self.judge.borrow_mut().disturbed_at = now();
+                }
+                has_effect
+            }
+        };
+        self.say(&format!("=== {act}{}", if has_effect { "" } else { " (no effect)" }));
+        if has_effect {
+            sites
+                .faults
+                .borrow_mut()
+                .extend(LASTING_FAULTS.iter().filter(|(fault, _)| *fault == act).map(|(_, end)| end));
+            self.count(act);
+        }
+        Ok(())
+    }
+
+    async fn act_as_user(&self, act: &str) -> bool {
+        let is_late = act == "users upload at the old site";
+        let side = if is_late { Side::A } else { self.sites.routed() };
+        if is_late && self.sites.routed() == Side::A || !self.sites.serves(side).await {
+            return false;
+        }
+        let (volume, uploads) = (self.sites.world().site(side).nexus.volume(), &mut self.judge.borrow_mut().uploads);
+        match is_late {
+            true => uploads.upload(side, &volume, true),
+            false => uploads.delete(side, &volume, if act == "clean up" { 20 } else { 1 }),
+        }
+        true
+    }
+
+    /// Returns whether `act` concerns the daemon. With replicas it hits the leader.
+    async fn act_on_daemon(&self, act: &str) -> anyhow::Result<bool> {
+        let concerns_one = act.ends_with("the daemon") || act.ends_with("state");
+        let leader = if concerns_one { self.operator.status().await.map_or(0, |(_, host)| host) } else { 0 };
+        let state = {
+            let mut hosts = self.operator.hosts.borrow_mut();
+            let error = i64::try_from(CLOCK_ERROR.as_secs())?;
+            match act {
+                "slow call" => simulated().call_fault = Some(CallFault::Slow),
+                "slow write" => simulated().call_fault = Some(CallFault::SlowWrite),
+                "lost call" => simulated().call_fault = Some(CallFault::Lost),
+                "clock jumps ahead" => hosts.iter_mut().for_each(|host| host.ahead_s = error),
+                "clock jumps back" => hosts.iter_mut().for_each(|host| host.ahead_s = -error),
+                "clock is right" => hosts.iter_mut().for_each(|host| host.ahead_s = 0),
+                "restart the daemon" => hosts[leader].stop.cancel(),
+                "freeze the daemon" => hosts[leader].frozen_until = now() + 45 * SECOND,
+                _ if concerns_one => hosts[leader].down_until = now() + 5 * SECOND,
+                _ => return Ok(false),
+            }
+            hosts[leader].state.clone()
+        };
+        self.judge.borrow_mut().had_wrong_clock |= act.starts_with("clock");
+        if act.ends_with("state") {
+            self.judge.borrow_mut().has_lost_state = true;
+            sleep(SECOND).await;
+            if state.exists() {
+                std::fs::remove_dir_all(&state)?;
+            }
+            if act == "restore old state" && leader == 0 {
+                copy_state(&state.with_file_name("old-state"), &state)?;
+            }
+        }
+        Ok(true)
+    }
+
+    /// Returns whether the daemon has accepted it.
+    async fn enter(&self, line: &str, pair: &PairView, host: usize) -> bool {
+        match self.operator.enter(line, pair, host).await {
+            Ok(Some(command)) => {
+                // "Done by hand" must be true.
+                if let OperatorCommand::Skip { step: Step::Route(_), .. } = command {
+                    self.sites.world().balancer.switch_by_hand(self.sites.routed().other().name());
+                }
+                self.judge.borrow_mut().accepted(&command, pair);
+            }
+            Ok(None) => {}
+            Err(refusal) => {
+                self.say(&format!("    refused: {refusal:#}"));
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Types `next:`. If that has changed nothing since `before`, follows the advice, and counts that.
+    async fn do_next(&self, pair: &PairView, host: usize, before: Option<&PairView>) {
+        let protection = &pair.protection;
+        let changes = |line: &&str| line.split(' ').nth(1).is_some_and(|verb| !READING.contains(&verb));
+        if let Some(next) = protection.next.as_deref().filter(changes) {
+            self.say(&format!("=== next: {next}"));
+            self.enter(next, pair, host).await;
+            return;
+        }
+        let Some(reason) =
+            protection.reasons.first().filter(|_| before.is_some_and(|before| before.protection == *protection))
+        else {
+            return;
+        };
+        let quoted = protection.advice.iter().flat_map(|advice| advice.split('`'));
+        let has_acted = match (reason, quoted.filter(|line| line.starts_with("understudy ")).find(changes)) {
+            (Concern::StandbyWritable, _) => self.sites.delete_nexus(self.sites.routed().other()),
+            (Concern::RunAbandoned { .. } | Concern::DrillFailed { .. }, Some(line)) => {
+                self.enter(line, pair, host).await
+            }
+            _ => false,
+        };
+        if has_acted {
+            let what = format!("advice for {}", serde_json::json!(reason)["reason"].as_str().unwrap_or_default());
+            self.say(&format!("=== {what}"));
+            self.count(&what);
+        }
+    }
+
+    /// Types `next:` until users are served, and the pair is as well protected as this daemon can make it.
+    async fn follow_next(&self) -> anyhow::Result<PairView> {
+        let (limit, mut last, mut settled) = (now() + SETTLED_WITHIN, None, 0);
+        while now() < limit {
+            sleep(10 * SECOND).await;
+            let Some((pair, host)) = self.operator.status().await else { continue };
+            let protection = &pair.protection;
+            self.say(&format!("status: {}", serde_json::json!(protection)));
+            let is_served = is_idle(&pair) && self.sites.serves(self.sites.routed()).await;
+            if is_served {
+                // The runbook asks for that after a doubt about the login.
+                self.sites.set_password(self.sites.routed());
+            }
+            // Only the daemon at the other site can go on from there.
+            let is_peers_turn = |reason: &Concern| matches!(reason, Concern::NotReplicated | Concern::JudgedByPeer);
+            let is_done = match protection.state {
+                ProtectionState::Protected => true,
+                ProtectionState::Down => false,
+                _ if self.sites.serves(self.sites.routed().other()).await => false,
+                _ => self.sites.lacks("power on") || protection.reasons.iter().any(is_peers_turn),
+            };
+            settled = if is_served && is_done { settled + 1 } else { 0 };
+            if settled == 2 {
+                return Ok(pair);
+            }
+            if settled == 0 {
+                self.do_next(&pair, host, last.as_ref()).await;
+            }
+            last = Some(pair);
+        }
+        let protection = last.context("dead end: no daemon answers")?.protection;
+        let is_served = self.sites.serves(self.sites.routed()).await;
+        Err(anyhow!("{}: {}", if is_served { "not protected" } else { "dead end" }, serde_json::json!(protection)))
+    }
+}
+
+fn is_idle(pair: &PairView) -> bool {
+    pair.run.as_ref().is_none_or(|run| matches!(run.phase, Phase::Ended { .. }))
+}
+
+/// As a backup would: without the socket.
+fn copy_state(from: &Path, to: &Path) -> std::io::Result<()> {
+    std::fs::create_dir(to)?;
+    std::fs::set_permissions(to, from.metadata()?.permissions())?;
+    for entry in std::fs::read_dir(from)? {
+        let (path, kind) = entry.and_then(|entry| Ok((entry.path(), entry.file_type()?)))?;
+        let copy = to.join(path.file_name().unwrap_or_default());
+        if kind.is_dir() {
+            copy_state(&path, &copy)?;
+        } else if kind.is_file() {
+            std::fs::copy(&path, &copy)?;
+            std::fs::File::open(&copy)?.set_modified(path.metadata()?.modified()?)?;
+        }
+    }
+    Ok(())
+}
