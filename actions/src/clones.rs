@@ -5,7 +5,7 @@
 
 pub(crate) mod isolation;
 pub(crate) mod objects;
-pub(crate) mod older_point;
+pub(crate) mod origin;
 pub(crate) mod provision;
 pub(crate) mod removal;
 pub(crate) mod serving;

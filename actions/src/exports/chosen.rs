@@ -17,7 +17,7 @@ use super::store::{Validation, Version, time_of_snapshot, versions, with_version
 use crate::manifests::bundle::Bundle;
 use crate::manifests::manifest::Fault;
 use crate::manifests::workload_objects::WorkloadObjects;
-use crate::workload::version::OF_ITS_TIME;
+use crate::workload::version::{self, OF_ITS_TIME};
 use crate::{Context, ReadContext, StepError};
 
 /// The journal note with the name of the run and that of its version.
@@ -99,7 +99,15 @@ pub async fn of_run(mut ctx: Context, began: Timestamp) -> Result<Context, StepE
         return Ok(ctx);
     }
     let pair = Arc::new(with_version(&ctx.pair, &ctx.state, &name));
+    let pair = with_newer_nexus(&ctx, &pair).unwrap_or(pair);
     Ok(ctx.with(|read| read.pair = pair))
+}
+
+/// After a restore to before an upgrade, the data of the run may be of a newer Nexus than `chosen` names. Then it gets the objects of its time.
+fn with_newer_nexus(ctx: &Context, chosen: &Pair) -> Option<Arc<Pair>> {
+    let of_data = at_point(ctx, RecoveryPoint { taken_ms: ctx.input.points.first()?.source_time_ms? })?;
+    let numbers = |pair| WorkloadObjects::as_exported(pair).ok().map(|exported| version::numbers(&exported.object));
+    (numbers(&of_data)? > numbers(chosen)?).then(|| of_data.clone())
 }
 
 /// The version of the snapshot that the run was told to use, if there is one.
@@ -123,8 +131,11 @@ async fn of_named_snapshot(ctx: &mut Context) -> Result<Option<Version>, StepErr
 /// The settings with the objects that were exported before `point`; `None` if none are that old.
 pub(crate) fn at_point(ctx: &ReadContext, point: RecoveryPoint) -> Option<Arc<Pair>> {
     let time = Timestamp::from_millisecond(point.taken_ms).ok()?;
-    let version = usable(ctx).into_iter().find(|version| version.was_current_at(time))?;
-    Some(Arc::new(with_version(&ctx.pair, &ctx.state, &version.name)))
+    let of_then = versions(&ctx.pair, &ctx.state).into_iter().filter(|version| version.was_current_at(time));
+    of_then
+        .map(|version| with_version(&ctx.pair, &ctx.state, &version.name))
+        .find(|pair| readable(pair).is_ok())
+        .map(Arc::new)
 }
 
 /// The validated versions that can be read, the newest first.

@@ -13,8 +13,11 @@ use crate::manifests::helm;
 use crate::manifests::manifest::Manifest;
 use crate::manifests::related::{self, Stage};
 use crate::manifests::workload_objects::WorkloadObjects;
+use crate::rbd::claims::volume_state;
 use crate::workload::deploy;
 use crate::{ReadContext, StepError, clones};
+
+const OF_A_CLONE: &str = "it belongs to the clone of an earlier run";
 
 /// What a failover would restore. The files themselves are checked by `understudy check` and the pair's readiness.
 pub(crate) fn bundle(ctx: &ReadContext) -> Option<Bundle> {
@@ -78,6 +81,10 @@ async fn object(
         at.try_apply(ctx.standby_site(), object).await?;
         return Ok(CheckResult::ok("can be created".into()));
     };
+    // The core reports a clone that no run will remove.
+    if kind == "PersistentVolumeClaim" && has_clone(ctx).await {
+        return Ok(CheckResult::ok(OF_A_CLONE.into()));
+    }
     // A cancelled promotion leaves its claim, and so does a failover by hand.
     if kind == "PersistentVolumeClaim" && ctx.uses_clone() {
         return Err(StepError::permanent(format!(
@@ -104,9 +111,16 @@ async fn object(
     )))
 }
 
+async fn has_clone(ctx: &ReadContext) -> bool {
+    ctx.uses_clone() && volume_state(&ctx.local()).await.is_ok_and(|state| state.as_clone().is_some())
+}
+
 async fn deployed(ctx: &ReadContext, client: &kube::Client, resource: &WorkloadObjects) -> Result<String, StepError> {
     let at = resource.at(client).await?;
     let exists = at.get().await?.is_some();
+    if exists && has_clone(ctx).await {
+        return Ok(OF_A_CLONE.into());
+    }
     if exists && ctx.uses_clone() {
         let site = ctx.standby_site();
         return Err(StepError::permanent(format!("it exists at {site} already, and no run has made it: delete it")));

@@ -2,9 +2,7 @@
 
 use std::time::SystemTime;
 
-use jiff::Timestamp;
 use serde_json::{Value, json};
-use understudy_core::RecoveryPoint;
 
 use super::chosen::{InUse, in_use};
 use crate::manifests::workload_objects::WorkloadObjects;
@@ -13,19 +11,14 @@ use crate::{ReadContext, StepError};
 /// The resource at the active site as it is, or else the newest of the export and the saved copies.
 ///
 /// - `fenced_by`: the run whose fence may have deleted it.
-/// - `point`: Nexus still ran at its time, so a copy from before is outdated.
-pub(crate) async fn last_resource(
-    ctx: &ReadContext,
-    fenced_by: Option<&str>,
-    point: Option<RecoveryPoint>,
-) -> Result<Value, StepError> {
+pub(crate) async fn last_resource(ctx: &ReadContext, fenced_by: Option<&str>) -> Result<Value, StepError> {
     let site = ctx.remote();
     if let Some(current) = site.workload().await?.current().await? {
         return Ok(json!(current));
     }
     let InUse { pair, version, .. } = in_use(&ctx.pair, &ctx.state);
-    let at_point = point.and_then(|point| Timestamp::from_millisecond(point.taken_ms).ok());
-    let exported_at = version.map(|version| version.taken).max(at_point).map(SystemTime::from);
+    let of_file = || pair.deploy.as_ref()?.manifest.metadata().ok()?.modified().ok();
+    let exported_at = version.map(|version| SystemTime::from(version.taken)).or_else(of_file);
     let newest = site.copies(fenced_by).into_iter().max_by_key(|(at, _)| *at);
     match newest.filter(|(at, _)| Some(*at) >= exported_at) {
         Some((_, copy)) => Ok(copy),

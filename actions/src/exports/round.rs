@@ -78,13 +78,18 @@ pub async fn follow_pod(ctx: &ReadContext) -> bool {
     let is_upgraded = async {
         Store::of(&ctx.pair, &ctx.state)?;
         let known = PodTemplate::read(&ctx.state, &ctx.pair).ok()?;
-        let bundle = Bundle::of(&in_use(&ctx.pair, &ctx.state).pair).ok()?;
-        let all = pods::list(ctx.primary.as_ref()?, &bundle.namespace).await.ok()?;
-        let (pod, container, _) = pods::nexus_among(bundle.pods(&all), &Vec::from_iter(bundle.claim_names()))?;
-        let now = PodTemplate::of(pod, container);
-        Some((now.image, now.pinned_image) != (known.image, known.pinned_image))
+        Some(pod_image(ctx).await? != (known.image, known.pinned_image))
     };
-    timeout(POD_WITHIN, is_upgraded).await == Ok(Some(true)) && before_snapshot(ctx).await
+    is_upgraded.await == Some(true) && before_snapshot(ctx).await
+}
+
+/// The image of Nexus at the active site, as its pod names it and with its digest. None if that cannot be read.
+pub async fn pod_image(ctx: &ReadContext) -> Option<(String, Option<String>)> {
+    let bundle = Bundle::of(&in_use(&ctx.pair, &ctx.state).pair).ok()?;
+    let all = timeout(POD_WITHIN, pods::list(ctx.primary.as_ref()?, &bundle.namespace)).await.ok()?.ok()?;
+    let (pod, container, _) = pods::nexus_among(bundle.pods(&all), &Vec::from_iter(bundle.claim_names()))?;
+    let PodTemplate { image, pinned_image, .. } = PodTemplate::of(pod, container);
+    Some((image, pinned_image))
 }
 
 /// Does a round for a snapshot that is about to be taken. Returns whether it has succeeded.

@@ -100,6 +100,9 @@ impl App<'_> {
         diverged: Timestamp,
         mode: Carry,
     ) -> Result<StepDone, StepError> {
+        // The clock that has dated the point may have been ahead.
+        let error = Duration::from_millis(ctx.input.clock_error_ms.unwrap_or(0));
+        let diverged = diverged.saturating_sub(error).unwrap_or(diverged);
         let source = self.site.clone();
         let to = target.app().await?.with_downloads_within(FILE_WITHIN).api;
         let copier = Copier {

@@ -110,7 +110,8 @@ impl<'a> Needs<'a> {
     }
 
     async fn refuse_exhausted(&self) -> Result<(), StepError> {
-        let (pools, _) = self.read().await;
+        let (pools, unread) = self.read().await;
+        unread.iter().for_each(|site| tracing::warn!("the free space at {site} is unknown, and the copy goes on"));
         let Some(Pool { site, name, space, .. }) = pools.iter().find(|pool| pool.space.free_bytes <= pool.bytes / 8)
         else {
             return Ok(());

@@ -21,7 +21,7 @@ use understudy_config::{Rbd, Storage};
 use understudy_core::note::COPY_UPLOADS;
 use understudy_core::{ImageName, Note, Step};
 
-use crate::clones::older_point;
+use crate::clones::origin::Origin;
 use crate::nexus::late_uploads::Carry;
 use crate::{Context, StepError};
 
@@ -36,7 +36,7 @@ fn image_there(ctx: &Context) -> Result<ImageName, StepError> {
 
 /// What `carry` does with the files that it finds, if the active site uses the image `there`.
 async fn carry_mode(ctx: &Context, there: &ImageName) -> Result<Carry, StepError> {
-    Ok(Carry::of(older_point::is_marked(&active(ctx)?, there).await?, ctx.has_noted(Step::Survey, COPY_UPLOADS)))
+    Ok(Carry::of(Origin::OlderPoint.is_marked(&active(ctx)?, there).await?, ctx.has_noted(Step::Survey, COPY_UPLOADS)))
 }
 
 fn storage(ctx: &Context) -> Result<&Rbd, StepError> {

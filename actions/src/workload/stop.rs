@@ -109,9 +109,12 @@ impl Site<'_> {
         let wait = clients::CLOSED_WITHIN.min(time_left / 4);
         Ok(match clients::remaining(ctx, self, wait, time_left).await {
             Ok(Some(clients::Remaining::Open(why) | clients::Remaining::MayReturn(why))) => Verdict::Shown(why),
-            // A failover must not depend on that Ceph (L1).
-            Err(error) if how == Stop::Gracefully => Verdict::Unconfirmed(clients::unread(self, &error)),
-            Ok(None) | Err(_) => verdict,
+            Ok(None) => verdict,
+            Err(error) => match (how, verdict, clients::unread(self, &error)) {
+                // A failover must not depend on that Ceph (L1).
+                (Stop::Forcibly, Verdict::Confirmed(how), open) => Verdict::Confirmed(format!("{how} (but: {open})")),
+                (.., why) => Verdict::Unconfirmed(why),
+            },
         })
     }
 

@@ -8,7 +8,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use flate2::write::GzEncoder;
 use serde_json::{Value, json};
-use understudy_core::{Failure, RecoveryPoint, RunKind, Step};
+use understudy_core::{Failure, RunKind, Step};
 
 use super::choice::{Data, choose};
 use super::start::{Saved, Until};
@@ -199,21 +199,19 @@ async fn the_old_site_starts_the_version_that_has_written_the_data_from_its_own_
 #[tokio::test]
 async fn a_deleted_resource_is_taken_from_the_newest_of_its_copies_and_the_export() {
     let sites = Sites::new(false, "");
-    let last = async |point| last_resource(&sites.ctx, None, point).await.unwrap().pointer(IMAGE).unwrap().clone();
+    let last = async || last_resource(&sites.ctx, None).await.unwrap().pointer(IMAGE).unwrap().clone();
     let exported = "gz.example/sonatype/nexus3:3.76.0";
     sites.with_images("nexus3:3.71.0", "nexus3:3.71.0").await;
     put(&sites.active, &sites.objects[0]);
     round(&sites.ctx).await.unwrap();
     sites.active.take(RESOURCE);
-    assert_eq!(last(None).await, exported);
+    assert_eq!(last().await, exported);
 
     // The time of a file may lag behind the clock by a tick of the kernel.
     tokio::time::sleep(Duration::from_millis(50)).await;
     sites.with_images("nexus3:3.81.1", "nexus3:3.81.1").await;
     sites.active.take(RESOURCE);
-    assert_eq!(last(None).await, "nexus3:3.81.1");
-    let later = RecoveryPoint { taken_ms: understudy_clients::clock::wall_ms() + 1000 };
-    assert_eq!(last(Some(later)).await, exported, "Nexus has run since the copy was saved");
+    assert_eq!(last().await, "nexus3:3.81.1");
 }
 
 #[tokio::test]

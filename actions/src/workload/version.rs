@@ -7,6 +7,7 @@ use understudy_config::Pair;
 use understudy_core::Note;
 
 use crate::k8s::nexus_container;
+use crate::manifests::references::is_built_in;
 use crate::manifests::workload_objects::{WorkloadObjects, merge, replace_registries};
 use crate::{ReadContext, StepError};
 
@@ -79,6 +80,22 @@ pub(super) fn follow(
         )
     });
     (change, kept)
+}
+
+/// The tags and versions that `resource` names, each as its numbers. Those of a newer Nexus compare as greater.
+pub(crate) fn numbers(resource: &Value) -> Vec<Vec<u64>> {
+    let of_tag = |text: &str| {
+        text.split('@').next().unwrap_or_default().split(|c: char| !c.is_ascii_digit()).flat_map(str::parse).collect()
+    };
+    if is_built_in(resource) {
+        return vec![of_tag(split(image(resource)).1)];
+    }
+    let fields = differences(Vec::new(), &resource["spec"], &Value::Null, false);
+    let of_field = |field: &Field<'_>| match (field.key(), field.ours.as_str()?) {
+        ("image", image) => Some(of_tag(split(image).1)),
+        (key, text) => (key != "digest" && VERSION_KEYS.contains(&key)).then(|| of_tag(text)),
+    };
+    fields.iter().filter_map(of_field).collect()
 }
 
 /// A field in which the resources of the two sites differ.

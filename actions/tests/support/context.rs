@@ -26,6 +26,8 @@ pub fn step_input(run: &str, step: Step) -> StepInput {
         silent: Vec::new(),
         accepted_doubts: Vec::new(),
         mappings: Vec::new(),
+        clock_error_ms: None,
+        is_copy_suspect: false,
     }
 }
 

@@ -9,7 +9,7 @@ pub mod stream;
 
 use std::io;
 use std::os::unix::process::ExitStatusExt;
-use std::process::{ExitStatus, Stdio};
+use std::process::{ExitStatus, Output, Stdio};
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process_group};
@@ -68,6 +68,12 @@ pub struct Answer {
     pub exit: Exit,
     pub stdout: Vec<u8>,
     pub stderr: Vec<u8>,
+}
+
+impl From<Output> for Answer {
+    fn from(Output { status, stdout, stderr }: Output) -> Self {
+        Self { exit: Exit::of(status), stdout, stderr }
+    }
 }
 
 /// How a program ended.
@@ -136,7 +142,9 @@ impl CallError {
 /// error.
 pub async fn run(call: Call) -> Result<Answer, CallError> {
     let answer = match machine() {
-        Some(machine) => time::timeout(call.within, machine.run(&call)).await.map(Ok),
+        Some(machine) => {
+            time::timeout(call.within, machine.run(&call.words, &call.stdin)).await.map(|output| Ok(output.into()))
+        }
         None => {
             let mut child = spawn(&call)?;
             let mut group = Group::led_by(&child);

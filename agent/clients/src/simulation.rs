@@ -4,10 +4,9 @@
 //! starts programs by [`crate::process`].
 
 use std::pin::Pin;
+use std::process::Output;
 use std::sync::OnceLock;
 use std::time::{Duration, SystemTime};
-
-use crate::process::{Answer, Call};
 
 /// What takes the place of this machine.
 pub trait Machine: Send + Sync {
@@ -18,7 +17,7 @@ pub trait Machine: Send + Sync {
     fn system_time(&self) -> SystemTime;
 
     /// Runs a program. Dropping the future kills it.
-    fn run(&self, call: &Call) -> Pin<Box<dyn Future<Output = Answer> + Send>>;
+    fn run(&self, words: &[String], stdin: &[u8]) -> Pin<Box<dyn Future<Output = Output> + Send>>;
 }
 
 static MACHINE: OnceLock<&'static dyn Machine> = OnceLock::new();

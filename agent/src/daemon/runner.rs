@@ -558,6 +558,8 @@ mod tests {
             silent: vec![],
             accepted_doubts: Vec::new(),
             mappings: Vec::new(),
+            clock_error_ms: None,
+            is_copy_suspect: false,
         };
         StepGate {
             pair: PAIR,

@@ -10,7 +10,7 @@ use understudy_core::{ImageMark, Note, RecoveryPoint, Step};
 
 use super::sites::{Of, ReturnSites};
 use super::users;
-use crate::clones::older_point;
+use crate::clones::origin::Origin;
 use crate::nexus::late_uploads::Carry;
 use crate::rbd::{marks, snapshots};
 use crate::workload::start::{Saved, Until};
@@ -38,7 +38,8 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let diverged_ms = overwritten_ms.or(sites.point.map(|point| point.taken_ms));
     let is_stopped = !sites.there.is_started().await?;
     if is_stopped && marks::read(&sites.there.rbd()?, &sites.image).await? == Some(ImageMark::Overwriting) {
-        if overwritten_ms.is_some() {
+        // That return may only have listed them.
+        if overwritten_ms.is_some() && !ctx.has_noted(Step::Survey, COPY_UPLOADS) {
             return Ok(StepDone::with_detail(format!(
                 "an earlier return has begun to overwrite the image at {there}: its report says what was copied"
             )));
@@ -102,7 +103,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 pub(super) async fn mode(ctx: &Context, sites: &ReturnSites<'_>) -> Result<Carry, StepError> {
     // Earlier releases did not mark the clone.
     let is_older =
-        ctx.has_noted(Step::Clone, SNAPSHOT) || older_point::is_marked(&sites.here.rbd()?, &sites.clone).await?;
+        ctx.has_noted(Step::Clone, SNAPSHOT) || Origin::OlderPoint.is_marked(&sites.here.rbd()?, &sites.clone).await?;
     Ok(Carry::of(is_older, ctx.has_noted(Step::Survey, COPY_UPLOADS)))
 }
 

@@ -13,9 +13,9 @@ use super::pass::{Kind, Passes};
 use super::sites::{Of, ReturnSites};
 use super::{preserve, users};
 use crate::context::estimate::size;
+use crate::exports::follow_upgrade;
 use crate::nexus::App;
 use crate::rbd::{clients, recovery_point};
-use crate::workload::way_back;
 use crate::{Context, StepDone, StepError};
 
 /// The note that Nexus on the clone is stopped, because it cannot be made read-only.
@@ -46,7 +46,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     if passes.open.is_some() {
         passes.run(ctx, &sites, Kind::Quick).await?;
     }
-    way_back::follow_image(&ctx.way_back()).await?;
+    follow_upgrade(ctx).await?;
     let app = sites.here.app().await?;
     let frozen = stop_writes(ctx, &sites, &app).await?;
     let point = RecoveryPoint { taken_ms: wall_ms() };

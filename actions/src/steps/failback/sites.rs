@@ -8,6 +8,7 @@ use understudy_core::note::COPIED_BACK;
 use understudy_core::{ImageName, RecoveryPoint, Step};
 
 use crate::clones::CloneRef;
+use crate::clones::origin::Origin;
 use crate::rbd::mirror::{Mirror, Room};
 use crate::rbd::snapshots;
 use crate::rbd::transfer::{Scan, while_reachable};
@@ -86,6 +87,9 @@ impl<'a> ReturnSites<'a> {
         let is_everything = match (&base, &point) {
             (None, _) => Some("the clone has no snapshot of its first state".to_owned()),
             (_, None) => Some(format!("the recovery point of the clone is gone at {}", self.there.name())),
+            _ if Origin::SuspectPoint.is_marked(&local, &self.clone).await? => {
+                Some("the recovery point of the clone may differ between the sites".to_owned())
+            }
             _ => None,
         };
         let base = base.filter(|_| is_everything.is_none());

@@ -7,7 +7,8 @@ use understudy_clients::rbd_diff::total;
 
 use super::sites::{Difference, Of, ReturnSites};
 use super::{carry, users};
-use crate::clones::{older_point, serving};
+use crate::clones::origin::Origin;
+use crate::clones::serving;
 use crate::context::estimate::size;
 use crate::exports::last_resource;
 use crate::k8s::pods;
@@ -43,7 +44,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     ctx.local().app().await?.refuse_wrong_login().await?;
     let clone = serving::find(ctx).await?;
     let sites = ReturnSites::with(ctx, &clone).await?;
-    let resource = last_resource(ctx, Some(&clone.run), sites.point).await?;
+    let resource = last_resource(ctx, Some(&clone.run)).await?;
     if let Some(warning) = way_back::check(&ctx.way_back(), &resource).await? {
         ctx.warn(Some("release"), warning).await?;
     }
@@ -79,10 +80,10 @@ pub async fn preview(
     let clone = serving::by_claim(ctx).await?;
     serving::confirm_writable(ctx).await?;
     let sites = ReturnSites::new(ctx.way_back(), &clone, &images, None, progress).await?;
-    let warning = way_back::check(&ctx.way_back(), &last_resource(ctx, Some(&clone.run), sites.point).await?).await?;
+    let warning = way_back::check(&ctx.way_back(), &last_resource(ctx, Some(&clone.run)).await?).await?;
     let Survey { difference, interruption } = survey(ctx, &sites).await?;
     let room = needs(&sites, &difference).check().await?.text;
-    let mode = Carry::of(older_point::is_marked(&sites.here.rbd()?, &sites.clone).await?, copy_uploads);
+    let mode = Carry::of(Origin::OlderPoint.is_marked(&sites.here.rbd()?, &sites.clone).await?, copy_uploads);
     let here = sites.here.name();
     let there = sites.there.name();
     let ReturnSites { clone, image, .. } = &sites;

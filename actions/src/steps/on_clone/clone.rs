@@ -11,8 +11,9 @@ use understudy_clients::rbd_output::{Snapshot, complete, recovery_points};
 use understudy_core::note::{MADE_BY, OLDER_THAN, PREFERRED, SNAPSHOT};
 use understudy_core::{Finding, ImageMark, ImageName, ImagePoint, Preference, RecoveryPoint};
 
+use crate::clones::origin::Origin;
 use crate::clones::provision::{self, Provisioned, exists_already};
-use crate::clones::{CloneRef, IMAGE, NAME, POINT, VOLUME, cli, isolation, objects, older_point, removal, serving};
+use crate::clones::{CloneRef, IMAGE, NAME, POINT, VOLUME, cli, isolation, objects, removal, serving};
 use crate::context::poller::Poller;
 use crate::k8s::events;
 use crate::k8s::object::{Object, run_of};
@@ -79,7 +80,11 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         snapshots::ensure(&cli, image, &snapshots::base_of(point), &*ctx.gate).await?;
     }
     if ctx.input.kind.is_takeover() && ctx.noted(SNAPSHOT)?.is_some() {
-        older_point::mark(&cli, image, &*ctx.gate).await?;
+        Origin::OlderPoint.mark(&cli, image, &*ctx.gate).await?;
+    }
+    let is_proven = ctx.noted(PREFERRED)?.is_some_and(|preference| Some(preference.proven) == point);
+    if ctx.input.kind.is_takeover() && ctx.input.is_copy_suspect && !is_proven {
+        Origin::SuspectPoint.mark(&cli, image, &*ctx.gate).await?;
     }
     let bundle = clone.bundle(ctx)?;
     match &clone.provisioned {

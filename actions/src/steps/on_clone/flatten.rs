@@ -48,7 +48,8 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     // A refusal must leave the snapshots, or a return would have to copy all data.
     let here = ctx.local();
     let info = cli.info(image).await?;
-    let needs = Needs::of(&[&here], image, info.size);
+    let advice = "free space there. If `rbd flatten` runs in a toolbox, end it there first";
+    let needs = Needs { advice, ..Needs::of(&[&here], image, info.size) };
     let needs =
         if info.is_clone { needs.or_measured(shared_bytes(ctx, image)).await? } else { Needs::of(&[], image, 0) };
     needs.confirm(ctx).await?;

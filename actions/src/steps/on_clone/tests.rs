@@ -5,6 +5,7 @@ use understudy_core::{Failure, RunKind, Step, StepInput};
 
 use super::*;
 use crate::Context;
+use crate::clones::origin::Origin;
 use crate::clones::removal;
 use crate::clones::*;
 use crate::testing::kube::{Ledger, Shelf, bundle, manifest, server};
@@ -334,7 +335,10 @@ async fn only_the_clone_of_a_chosen_point_is_marked_as_older() {
 
         clone::run(&ctx).await.unwrap();
 
-        assert_eq!(older_point::is_marked(&cli(&ctx).unwrap(), &NEW_IMAGE.into()).await.unwrap(), chosen.is_some());
+        assert_eq!(
+            Origin::OlderPoint.is_marked(&cli(&ctx).unwrap(), &NEW_IMAGE.into()).await.unwrap(),
+            chosen.is_some()
+        );
     }
 }
 

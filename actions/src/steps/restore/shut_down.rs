@@ -1,16 +1,21 @@
 //! Step `shut-down`: stops Nexus at the active site gracefully, so that its image has all that it has acknowledged.
 
+use understudy_core::Step;
+
 use super::target::Target;
+use crate::rbd::pool_space::{Needs, SURVEYED};
 use crate::{Context, StepDone, StepError};
 
 /// Runs the step.
 ///
 /// # Errors
-/// [`StepError`] if the point is gone, or Nexus does not stop.
+/// [`StepError`] if the point is gone, the pool lacks room, or Nexus does not stop.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let target = Target::read(ctx).await?;
     let site = &target.site;
     if site.has_resource().await? {
+        // The trial of the point may have taken long.
+        Needs::of(&[site], target.image, ctx.noted_by(Step::Survey, SURVEYED)?.unwrap_or(0)).check().await?;
         target.until_room(ctx).await?;
         site.save_resource().await?;
     }

@@ -102,7 +102,7 @@ async fn survey(
     let Target { site, image, point, .. } = target;
     site.refuse_owned_claims().await?;
     site.may_stop().await?;
-    let found = last_resource(ctx, None, RecoveryPoint::named(point)).await?;
+    let found = last_resource(ctx, None).await?;
     let restored = choose(site, found.clone(), data)?;
     site.try_start(&restored).await?;
     let Choice { changes_version, mut warnings, .. } = restored;

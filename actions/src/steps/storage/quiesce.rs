@@ -71,6 +71,12 @@ async fn run_with(ctx: &Context, settings: &Rbd, timeouts: Timeouts) -> Result<S
     let mut copies = Copies::noted(ctx)?;
     let images = observe().await?;
     promotable::check_all(ctx, &cli, &images).await?;
+    // An earlier run has come that far, and was abandoned or forgotten. The client of the images is then our own Nexus.
+    if images.iter().all(|image| image.primary && !image.orphan) && ctx.local().is_started().await.unwrap_or(false) {
+        let images = images::read_facts(&cli, &ctx.input.images).await?;
+        let detail = "the images are primary already, so rbd-mirror does not use them";
+        return Ok(StepDone::finding(detail.to_owned(), Finding::Mirror(MirrorFacts { images })));
+    }
     copies.note(&images, has_begun).await?;
     let refuse = async {
         if mirror_works && settings.quiesce != Quiesce::None {

@@ -3,8 +3,8 @@
 use understudy_core::Step;
 
 use super::BEGUN;
+use crate::exports::follow_upgrade;
 use crate::rbd::claims;
-use crate::workload::way_back;
 use crate::{Context, Move, StepDone, StepError};
 
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
@@ -13,7 +13,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         claims::refuse_unprotected(from.name(), &claims::volume_state(&from).await?)?;
         from.save_resource().await?;
         if ctx.input.kind.is_return() {
-            way_back::follow_image(&ctx.way_back()).await?;
+            follow_upgrade(ctx).await?;
         }
         if ctx.pair.nexus.is_some() {
             from.app().await?.upload_last(ctx).await?;

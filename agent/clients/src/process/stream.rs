@@ -32,9 +32,9 @@ impl Stream {
     pub fn start(call: &Call) -> Result<Self, CallError> {
         let name = call.name.clone();
         if let Some(machine) = machine() {
-            let ((stdout, mut pipe), running) = (tokio::io::duplex(1 << 20), machine.run(call));
+            let ((stdout, mut pipe), running) = (tokio::io::duplex(1 << 20), machine.run(&call.words, &call.stdin));
             let task = JoinSet::from_iter([async move {
-                let answer = running.await;
+                let answer = Answer::from(running.await);
                 // The reader may stop early.
                 drop(pipe.write_all(&answer.stdout).await);
                 answer

@@ -140,9 +140,9 @@ impl PairContext<'_> {
         // A machine that is switched off may never be read as Down.
         let is_gone = self.failure_histories(Site::Remote, |domain| domain == Domain::Service).all(|one| one.failing);
         let writes = self.watch.fence.reading.map(|(_, writers)| writers.remote);
+        let is_fenced = matches!(writes, Some(Writes::Refused | Writes::NoAnswer));
         let holds = returned.serving && (!is_gone || writes == Some(Writes::Accepted)) || returned.both_ms.is_some();
         let Some(cause) = self.watch.inputs.last_page(PageKind::OldPrimaryReturned).filter(|_| holds) else {
-            let is_fenced = matches!(writes, Some(Writes::Refused | Writes::NoAnswer));
             return if is_fenced { Cause::Absent } else { self.absent_once_settled() };
         };
         let alert = self.draft(AlertKind::OldPrimaryReturned, Site::Remote, cause, "status");
@@ -150,6 +150,26 @@ impl PairContext<'_> {
             Purpose::Route => {
                 let command = format!("understudy return {}", self.rules.name);
                 Alert { severity: AlertSeverity::Warning, command, ..alert }.into()
+            }
+            Purpose::Watch | Purpose::Failover if is_fenced && !returned.serving => {
+                let (remote, name) = (self.site(Site::Remote), &self.rules.name);
+                // A Nexus that does not answer may still take writes.
+                let (severity, state, cause) = match writes {
+                    Some(Writes::Refused) => (
+                        AlertSeverity::Warning,
+                        "read-only",
+                        format!("An image is primary at both sites. Nexus at {remote} is read-only"),
+                    ),
+                    _ => (
+                        alert.severity,
+                        "silent",
+                        format!("An image is primary at both sites. Nexus at {remote} does not answer"),
+                    ),
+                };
+                let advice = format!(
+                    "Keep it read-only or stopped, and make {remote} the standby: run `understudy reprotect {name}` there"
+                );
+                Alert { severity, state: state.into(), cause, advice, ..alert }.into()
             }
             Purpose::Watch | Purpose::Failover => {
                 let (state, advice) = self.fence_advice();

@@ -119,7 +119,7 @@ fn refuse_by_sites(pair: &PairContext<'_>, kind: RunKind) -> Result<(), Refusal>
         return Err(Refusal::new(why));
     }
     // Its steps would find that only after they have stopped Nexus.
-    let stops_nexus = kind.is_switchover() || kind == RunKind::Restore;
+    let stops_nexus = kind.is_switchover() || kind.is_restore();
     if let Some(mapping) = pair.durable.clients.second_mapping().filter(|_| stops_nexus) {
         return Err(Refusal::new(format!(
             "the client {} may still write to {}: see docs/on-call.md, \"A client still has the image\"",

@@ -143,7 +143,7 @@ fn is_down(pair: &PairContext<'_>, observed: &Observed) -> bool {
 
 /// Where no data moves, an old site that serves again is harmless.
 fn has_two_writers(pair: &PairContext<'_>, subject: &str) -> bool {
-    let mut alerts = pair.durable.alerts.iter();
+    let mut alerts = pair.durable.alerts.iter().filter(|alert| alert.protection() == Some(ProtectionState::TwoWriters));
     pair.rules.plan.purpose.is_failover() && alerts.any(|alert| alert.is_about(AlertKind::OldPrimaryReturned, subject))
 }
 

@@ -8,7 +8,8 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
-use understudy_actions::exports::{ExportRound, Validation, in_use, round};
+use understudy_actions::exports::{ExportRound, Validation, in_use, pod_image, round};
+use understudy_config::Takeover;
 use understudy_core::{Event, PairId};
 
 use crate::resources::exported::{named, shown};
@@ -31,7 +32,17 @@ pub async fn renew(pair: PairId, resources: PairResources, inbox: Inbox, metrics
         return metrics.exports.set(resources.pair.name.clone(), None);
     };
     let (mut next, mut last) = (Instant::now() + FIRST.min(capture.every.0), LastExport::default());
+    let mut image = None;
     loop {
+        // After an upgrade a promotion would start the old Nexus on the new data. A recovery point checks that itself.
+        if resources.pair.takeover == Takeover::Promote
+            && inbox.stands_by(pair).await
+            && let Some(found) = pod_image(&resources.context()).await
+            && *image.get_or_insert_with(|| found.clone()) != found
+        {
+            one(&resources, &mut last).await;
+            image = image.filter(|_| last.trouble.is_some()).or(Some(found));
+        }
         if Instant::now() >= next {
             // A round that falls into a run follows it, and does not wait for its next turn.
             let mut pause = LOOK.min(capture.every.0);
