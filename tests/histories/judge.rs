@@ -37,6 +37,8 @@ pub struct Judge {
     pub had_wrong_clock: bool,
     /// Whether a daemon has lost its exports. It then has only the files of `init`, and cannot know of an upgrade.
     pub has_lost_state: bool,
+    /// Whether an operator has declared the active site. That deletes nothing, and the image of a clone is kept.
+    has_declared: bool,
     /// The open run, as it began.
     pub run: Option<Run>,
     run_began_at: Duration,
@@ -54,6 +56,7 @@ pub struct Judge {
 impl Judge {
     /// Takes note of the consent in a command that the daemon has accepted. `pair` is what the operator had read.
     pub fn accepted(&mut self, command: &OperatorCommand, pair: &PairView) {
+        self.has_declared |= matches!(command, OperatorCommand::Declare { .. });
         let before = |loss: Duration| now().saturating_sub(loss + Duration::from_secs(2));
         let (is_failover, from, until) = match command {
             OperatorCommand::Approve { .. } => match pair.request.as_ref().map(|request| request.bound) {
@@ -200,27 +203,30 @@ impl Judge {
         }
         Ok(())
     }
-}
 
-/// What is wrong with a pair that is called Protected, some time after its last run.
-pub fn check_protected(world: &World, pair: &PairView) -> anyhow::Result<()> {
-    let image = world.plan.image();
-    for point in pair.history.iter().flat_map(|history| &history.points) {
-        let name = point.point.to_string();
-        let is_damaged = world.ceph.inspect(Side::B, &image, |copy| {
-            copy.snaps.iter().find(|snap| snap.name == name).map(|snap| copy.lacks_data.contains(&snap.id))
-        });
-        ensure!(
-            is_damaged.flatten() != Some(true) || point.compared != PointComparison::Equal,
-            "false status: {name} is called equal, and differs"
-        );
+    /// What is wrong with a pair that is called Protected, some time after its last run.
+    pub fn check_protected(&self, world: &World, pair: &PairView) -> anyhow::Result<()> {
+        let image = world.plan.image();
+        for point in pair.history.iter().flat_map(|history| &history.points) {
+            let name = point.point.to_string();
+            let is_damaged = world.ceph.inspect(Side::B, &image, |copy| {
+                copy.snaps.iter().find(|snap| snap.name == name).map(|snap| copy.lacks_data.contains(&snap.id))
+            });
+            ensure!(
+                is_damaged.flatten() != Some(true) || point.compared != PointComparison::Equal,
+                "false status: {name} is called equal, and differs"
+            );
+        }
+        if self.has_declared {
+            return Ok(());
+        }
+        let kinds = ["Pod", "Nexus", "StatefulSet", "NetworkPolicy", "PersistentVolumeClaim", "PersistentVolume"];
+        // A site whose image was demoted keeps its claim.
+        let kinds = &kinds[..if world.ledger.of(Kind::Demote).is_empty() { 6 } else { 4 }];
+        let left: Vec<_> = kinds.iter().filter(|kind| world.b.kube.has(kind)).collect();
+        ensure!(left.is_empty(), "left over: {left:?} at sh");
+        let left: Vec<_> = world.ceph.image_names(Side::B).into_iter().filter(|name| *name != image).collect();
+        ensure!(left.is_empty(), "left over: {left:?} in the pool at sh");
+        Ok(())
     }
-    let kinds = ["Pod", "Nexus", "StatefulSet", "NetworkPolicy", "PersistentVolumeClaim", "PersistentVolume"];
-    // A site whose image was demoted keeps its claim.
-    let kinds = &kinds[..if world.ledger.of(Kind::Demote).is_empty() { 6 } else { 4 }];
-    let left: Vec<_> = kinds.iter().filter(|kind| world.b.kube.has(kind)).collect();
-    ensure!(left.is_empty(), "left over: {left:?} at sh");
-    let left: Vec<_> = world.ceph.image_names(Side::B).into_iter().filter(|name| *name != image).collect();
-    ensure!(left.is_empty(), "left over: {left:?} in the pool at sh");
-    Ok(())
 }

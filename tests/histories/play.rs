@@ -15,7 +15,7 @@ use understudy_core::{Concern, OperatorCommand, PairView, Phase, ProtectionState
 use understudy_tests::fake::side::Side;
 
 use crate::history::{History, LASTING_FAULTS, LOST_FOR_GOOD, When};
-use crate::judge::{CLOCK_ERROR, Judge, check_protected};
+use crate::judge::{CLOCK_ERROR, Judge};
 use crate::machine::{CallFault, Host, drive, now, simulated};
 use crate::operator::Operator;
 use crate::sites::Sites;
@@ -162,20 +162,19 @@ impl Play<'_> {
         for end in ends.into_iter().filter(|end| !is_lost || *end != "power on") {
             self.act(end).await?;
         }
-        let mut pair = self.follow_next().await?;
+        let pair = self.follow_next().await?;
         let world = self.sites.world();
-        // What a forgotten run has prepared is removed by the next one.
-        if self.judge.borrow().has_lost_state && world.b.kube.has("NetworkPolicy") {
-            self.act("understudy drill").await?;
-            pair = self.follow_next().await?;
-        }
         if let Some(wrong) =
             self.judge.borrow().uploads.wrong(&world.site(self.sites.routed()).nexus.volume().content())
         {
             bail!("lost upload: {wrong}");
         }
         self.count(&format!("end {:?}", pair.protection.state));
-        if pair.protection.state == ProtectionState::Protected { check_protected(world, &pair) } else { Ok(()) }
+        if pair.protection.state == ProtectionState::Protected {
+            self.judge.borrow().check_protected(world, &pair)
+        } else {
+            Ok(())
+        }
     }
 
     async fn until(&self, when: When) {
