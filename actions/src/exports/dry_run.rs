@@ -5,6 +5,7 @@
 use serde_json::json;
 use understudy_config::CheckResult;
 
+use crate::clones::serving;
 use crate::context::check::at_standby;
 use crate::k8s::object::{Object, run_of};
 use crate::manifests::bundle::{Bundle, Item};
@@ -13,7 +14,6 @@ use crate::manifests::helm;
 use crate::manifests::manifest::Manifest;
 use crate::manifests::related::{self, Stage};
 use crate::manifests::workload_objects::WorkloadObjects;
-use crate::rbd::claims::volume_state;
 use crate::workload::deploy;
 use crate::{ReadContext, StepError, clones};
 
@@ -112,7 +112,7 @@ async fn object(
 }
 
 async fn has_clone(ctx: &ReadContext) -> bool {
-    ctx.uses_clone() && volume_state(&ctx.local()).await.is_ok_and(|state| state.as_clone().is_some())
+    ctx.uses_clone() && serving::read(ctx).await.is_ok_and(|clone| clone.is_some())
 }
 
 async fn deployed(ctx: &ReadContext, client: &kube::Client, resource: &WorkloadObjects) -> Result<String, StepError> {
