@@ -7,7 +7,8 @@ use std::process::Command;
 
 use tempfile::TempDir;
 
-const CHECKS: [&str; 4] = [
+const CHECKS: [&str; 5] = [
+    "lint-scripts ",
     "cargo fmt --all --check",
     "cargo clippy --workspace --all-targets --locked -- -D warnings",
     "cargo doc --workspace --no-deps --locked --document-private-items",
@@ -26,6 +27,7 @@ impl Checkout {
             "#!/bin/sh\nsaid=\"${{0##*/}} $*\"\necho \"$said\" >>'{at}/said'\n[ \"$said\" != \"$(cat '{at}/fails')\" ]\n"
         );
         checkout.program(".ci/run", include_str!("../../.ci/run"));
+        checkout.program("tests/lint-scripts", &notes);
         checkout.program("bin/cargo", &notes);
         checkout.program("bin/cargo-deny", &notes);
         checkout.program("bin/git", "#!/bin/sh\n");
