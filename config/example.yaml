@@ -196,7 +196,7 @@ pairs:                                 # the protected pairs; one daemon can hav
       keep: 3                          # so many of the newest are kept, and at least 2 (default)
       keep_hourly: 24                  # and the first one of so many hours (default 0)
       keep_daily: 7                    # and the first one of so many days (default 0)
-      allow_fewer_points: false        # whether lower values of these two apply, which removes points (default)
+      allow_fewer_points: false        # whether lower values of these two, and a higher one of the next, apply and remove points (default)
       keep_free_percent: 15            # while a pool has less than this free, those are removed, the oldest first (default)
       prepare: true                    # start Nexus on a clone at the first suspicion of an outage (default)
       licensed: false                  # Nexus Pro: Sonatype has confirmed that a second instance may run (default)
@@ -314,7 +314,7 @@ pairs:                                 # the protected pairs; one daemon can hav
       #   severity: warning            # beside any receiver: nothing below info (default), warning or critical
       #   events: [page, recovered]    # beside any receiver: only these of page, recovered, request, request-void, request-answered, verdict, run-started, run-ended
       #   language: zh                 # beside a chat room or a program: en (default) or zh
-      #   time_zone: Asia/Shanghai     # of the times in their messages (default: UTC); or an offset such as '+08:00'
+      #   time_zone: Asia/Shanghai     # of the times in their messages (default: the daemon's); or an offset such as '+08:00'
       # proxy: http://proxy.example.net:3128 beside a url leads there by an HTTP proxy; without it, HTTPS_PROXY and NO_PROXY count where a receiver cannot be reached directly.
 
     limits:                            # of the plan's steps

@@ -19,7 +19,7 @@ use self::provision::Provisioned;
 use crate::context::json_note;
 use crate::context::read::NO_RUN;
 use crate::manifests::bundle::Bundle;
-use crate::{Context, ReadContext, StepError};
+use crate::{Context, ReadContext, Site, StepError};
 
 /// The prefix of the names of our objects. The name of the run follows.
 const PREFIX: &str = "understudy-";
@@ -149,6 +149,6 @@ pub(crate) fn bundle_to_try(ctx: &ReadContext) -> Result<Bundle, StepError> {
 
 /// The `rbd` of the images.
 pub(crate) fn cli(ctx: &ReadContext) -> Result<Cli<'_>, StepError> {
-    let settings = ctx.pair.storage.rbd().map(Cli::of);
+    let settings = ctx.pair.storage.rbd().map(Site::local_rbd);
     settings.ok_or_else(|| StepError::permanent("a clone needs storage: { rbd: … }, and the settings have none"))
 }

@@ -105,7 +105,10 @@ fn dispatch(ctx: &Context) -> BoxFuture<'_, Result<StepDone, StepError>> {
             let step: BoxFuture<'_, _> = Box::pin(failback::copy_back::run(ctx));
             Box::pin(async move { watch_surveyed(ctx, &[&ctx.remote(), &ctx.local()], step).await })
         }
-        Step::HandOver => Box::pin(failback::hand_over::run(ctx)),
+        Step::HandOver => {
+            let step: BoxFuture<'_, _> = Box::pin(failback::hand_over::run(ctx));
+            Box::pin(async move { watch_surveyed(ctx, &[&ctx.remote()], step).await })
+        }
         Step::Home => Box::pin(failback::home::run(ctx)),
         Step::Replicate => Box::pin(failback::replicate::run(ctx)),
         Step::Refence => Box::pin(failback::refence::run(ctx)),

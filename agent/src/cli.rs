@@ -25,6 +25,7 @@ pub(crate) mod run;
 mod status;
 mod test;
 pub(crate) mod text;
+mod time;
 pub(crate) mod typed;
 mod wait;
 
@@ -38,15 +39,17 @@ use clap::{CommandFactory, FromArgMatches};
 use client::Endpoint;
 use outcome::{Exit, Failure, Outcome, print_json};
 use understudy_actions::promote_supervisor;
-use understudy_config::{Config, Loaded, LogFormat, Severity};
+use understudy_config::{Config, LoadError, Loaded, LogFormat, Severity};
 use understudy_core::{Purpose, millis};
 use understudy_scenario::forecast::forecast;
+use understudy_words::people::{for_people, use_zone_of_machine};
 use understudy_words::sites;
 use understudy_words::text::{Page, duration, print_json_line as print_verbatim, print_text};
 
 use crate::daemon::check::check_as_daemon;
 use crate::daemon::watcher::Watcher;
 use crate::http::api::SOCKET;
+use crate::i18n::Language;
 
 /// The binary `understudy`.
 #[must_use]
@@ -69,7 +72,13 @@ where
     // A second installation fails, and the first one is as good.
     drop(rustls::crypto::ring::default_provider().install_default());
     match command().try_get_matches_from(words).and_then(|matches| Arguments::from_arg_matches(&matches)) {
-        Ok(arguments) => ended(arguments.global.json, dispatch(arguments, watcher)),
+        Ok(arguments) => {
+            if !arguments.global.json || matches!(arguments.command, Command::Run) {
+                use_zone_of_machine();
+            }
+            ended(arguments.global.json, dispatch(arguments, watcher))
+        }
+        Err(error) if let Some(hint) = arguments::hint_for(&error) => ended(false, Err(Failure::usage(hint))),
         Err(error) => {
             // If this cannot be printed, nothing can.
             drop(error.print());
@@ -88,8 +97,8 @@ fn ended(json: bool, outcome: Outcome) -> ExitCode {
     match outcome {
         Ok(exit) => exit.into(),
         Err(Failure { exit, error }) => {
-            eprintln!("understudy: {}", understudy_words::text::printable(&format!("{error:#}")));
-            if json && exit == Exit::Refused {
+            eprintln!("understudy: {}", understudy_words::text::printable(&for_people(&format!("{error:#}"))));
+            if json && matches!(exit, Exit::Refused | Exit::Usage) {
                 print_verbatim(&serde_json::json!({ "error": format!("{error:#}") }).to_string());
             }
             exit.into()
@@ -152,8 +161,9 @@ fn dispatch(arguments: Arguments, watcher: Watcher) -> Outcome {
             Ok(Exit::Done)
         }
         Command::Man { directory } => man_pages(&directory, json),
-        Command::Status { pair, watch, exit_code, require_protected, verbose } => {
-            let options = status::Options { pair, json, verbose, exit_code, require_protected };
+        Command::Status { pair, watch, exit_code, require_protected, verbose, lang } => {
+            let language = Language::of(lang.as_deref(), None);
+            let options = status::Options { pair, json, verbose, language, exit_code, require_protected };
             let daemon = endpoint(global)?;
             if watch { talk(status::watch(&daemon, &options)) } else { talk(status::status(&daemon, &options)) }
         }
@@ -261,7 +271,13 @@ fn explain(path: &Path, json: bool) -> Outcome {
 }
 
 fn load(path: &Path) -> Result<Loaded, Failure> {
-    Config::load(path).map_err(|error| Failure::new(Exit::Usage, error))
+    Config::load(path).map_err(|error| match error {
+        LoadError::Read { source, .. } if source.kind() == std::io::ErrorKind::NotFound => Failure::usage(format!(
+            "failed to read {}: {source}. Name the settings with --config, or write them with `understudy init`",
+            path.display()
+        )),
+        error => Failure::new(Exit::Usage, error),
+    })
 }
 
 /// `check`: every finding, errors first.

@@ -236,6 +236,9 @@ impl Notices {
         let known = self.pairs.get(scope).map(|(n, _)| &loaded.config.pairs[*n]);
         let (name, body) = body_of(&notice, known, sites, now);
         let mut event = self.event(name, scope, body);
+        if let Notice::RunStarted { about, .. } | Notice::RunEnded { about, .. } = &notice {
+            event.run = Some(Box::new((about.clone(), sites.clone())));
+        }
         if let Notice::Request { request, .. } = notice {
             self.shared.links.iter().for_each(|links| event.body["link"] = json!(links.approval(&request)));
             event.request = Some(Box::new((*request, sites.clone())));

@@ -426,7 +426,7 @@ pub fn with_history() -> PairView {
     let pool =
         |site, gib: u64| PoolSpace { site, free_bytes: gib << 30, total_bytes: 100 << 30, keep_free_percent: 15 };
     let pools = vec![pool(Site::Remote, 50), pool(Site::Local, 10)];
-    let history = HistoryView { chosen: Some(points[1].point), points, pools };
+    let history = HistoryView { pins: Vec::new(), chosen: Some(points[1].point), points, pools };
     let mut mirror = mirror_facts();
     mirror.images[0].kept = vec![KeptSnapshot { taken_s: 1_699_913_600, size_mib: 12 }];
     PairView { history: Some(history), mirror: Some(mirror), ..view().pairs.remove(0) }

@@ -98,7 +98,7 @@ impl Config {
         Self::from_text(&path.display().to_string(), &read(path)?, variables)
     }
 
-    /// Parses `text` and applies the overrides in `variables`. Errors name `file`, and relative paths of the short form
+    /// Parses `text` and applies the overrides in `variables`. Errors name `file`, and relative paths
     /// start in its directory.
     ///
     /// # Errors

@@ -21,7 +21,7 @@ const CRATES: [&str; 10] = [
 ];
 
 /// The parts of the core, from below.
-const STOREYS: [&str; 7] = ["model", "detect", "run", "decide", "pair", "step", "view"];
+const CORE_LAYERS: [&str; 8] = ["model", "detect", "run", "decide", "problems", "pair", "step", "view"];
 
 /// The top-level modules of the other layered crates, lowest first. `docs/architecture.md` shows the same order.
 const LAYERS: [(&str, &str); 4] = [
@@ -53,14 +53,14 @@ fn no_two_files_import_each_other() {
 #[test]
 fn the_core_calls_downwards_only() {
     let core = Crate::read("agent/core");
-    let storey = |module: &Module| {
+    let layer = |module: &Module| {
         let part = module.first().expect("the root is left out");
-        STOREYS.iter().position(|one| one == part).unwrap_or_else(|| panic!("{part} is no part of the core"))
+        CORE_LAYERS.iter().position(|one| one == part).unwrap_or_else(|| panic!("{part} is no part of the core"))
     };
     let mut arrows = core.arrows();
     core.add_calls_of_methods(&mut arrows);
     for (from, to) in arrows.iter().flat_map(|(from, all)| all.iter().map(move |to| (from, to))) {
-        assert!(storey(to) <= storey(from), "{from:?} uses {to:?}");
+        assert!(layer(to) <= layer(from), "{from:?} uses {to:?}");
     }
     assert_eq!(arrows.keys().find_map(|start| way_back(&arrows, start)), None);
 }
@@ -72,6 +72,22 @@ fn top_level_modules_import_downwards_only() {
     });
 
     assert_eq!(upward.collect::<Vec<_>>(), [""; 0]);
+}
+
+#[test]
+fn only_a_site_makes_a_ceph_client() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let listed =
+        std::process::Command::new("git").current_dir(&root).args(["ls-files", "actions/src"]).output().unwrap();
+    let makes_one = |file: &&str| {
+        let text = std::fs::read_to_string(root.join(file)).unwrap_or_default();
+        !file.contains("test")
+            && text.split("#[cfg(test)]\nmod tests {").next().is_some_and(|code| code.contains("Cli::of"))
+    };
+
+    let files: Vec<_> = str::from_utf8(&listed.stdout).unwrap().lines().filter(makes_one).collect();
+
+    assert_eq!(files, ["actions/src/context/site.rs"]);
 }
 
 #[test]

@@ -230,7 +230,7 @@ mod tests {
         ];
         for (change, expected) in table {
             let mut class = json!({ "provisioner": "rbd", "parameters": { "clusterID": "rook", "pool": "block" } });
-            crate::manifests::workload_objects::merge(&mut class, &change);
+            json_patch::merge(&mut class, &change);
 
             let found = mismatch(&serde_json::from_value(class).unwrap(), &csi, &"block/team/data".into());
 

@@ -1,9 +1,10 @@
 //! The two sites of a pair, and the direction of a move. Code that can act on either site takes a [`Site`].
 
 use std::borrow::Cow;
+use std::time::Duration;
 
 use understudy_clients::rbd::{Cli, beside};
-use understudy_config::{HttpProbe, Nexus, Place, RouteTarget};
+use understudy_config::{HttpProbe, Nexus, Place, Rbd, RouteTarget};
 use understudy_core::{Purpose, RunKind};
 
 use super::read::ReadContext;
@@ -41,6 +42,20 @@ impl ReadContext {
         }
     }
 
+    /// The Ceph of this site.
+    pub(crate) fn local_rbd(&self) -> Result<Cli<'_>, StepError> {
+        self.pair.storage.rbd().map(Site::local_rbd).ok_or_else(|| StepError::permanent("the pair has no RBD images"))
+    }
+
+    /// The Ceph of the other site, to change it. The `rbd` of a probe, which [`Site::rbd`] takes as well, may only read.
+    pub(crate) fn remote_rbd_to_write(&self) -> Result<Cli<'_>, StepError> {
+        let (Some(settings), Some(program)) = (self.pair.storage.rbd(), self.pair.active_rbd()) else {
+            let site = self.active_site();
+            return Err(StepError::permanent(format!("nothing names the rbd of {site}: write clone.rbd")));
+        };
+        Ok(Cli::of_rbd(program, settings.timeout.0))
+    }
+
     /// The move of a failover or a switchover: to this site.
     pub(crate) fn takeover(&self) -> Move<'_> {
         Move { from: self.remote(), to: self.local() }
@@ -69,6 +84,16 @@ impl<'a> Site<'a> {
             (Some(settings), Some((rbd, ceph))) => Ok(Cli::of_rbd(rbd, settings.timeout.0).with_ceph(ceph)),
             _ => Err(self.unmanaged()),
         }
+    }
+
+    /// The Ceph of this site, for a step that has its settings at hand.
+    pub(crate) fn local_rbd(settings: &Rbd) -> Cli<'_> {
+        Cli::of(settings)
+    }
+
+    /// The Ceph behind this command line of `rbd`, with a time limit of its own.
+    pub(crate) fn rbd_by(rbd: &[String], within: Duration) -> Cli<'_> {
+        Cli::of_rbd(rbd, within)
     }
 
     /// The other site, reached by this command line of `rbd`.

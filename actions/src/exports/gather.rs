@@ -20,7 +20,7 @@ use crate::manifests::clean::clean;
 use crate::manifests::manifest::{Fault, Manifest};
 use crate::manifests::references::{References, is_pod_of, pin_image};
 use crate::manifests::related::is_of_daemon;
-use crate::manifests::workload_objects::{WorkloadObjects, merge};
+use crate::manifests::workload_objects::WorkloadObjects;
 use crate::workload::discover::{self, Found};
 
 const CLAIM: &str = "PersistentVolumeClaim";
@@ -195,10 +195,10 @@ fn keep_corrections(volume: &mut Manifest, file: &Manifest) {
         }
     }
     if volume.name == file.name {
-        merge(&mut volume.object["spec"], &json!({ "nodeAffinity": null }));
+        json_patch::merge(&mut volume.object["spec"], &json!({ "nodeAffinity": null }));
         change["nodeAffinity"] = own["nodeAffinity"].clone();
     }
-    merge(&mut volume.object["spec"], &change);
+    json_patch::merge(&mut volume.object["spec"], &change);
 }
 
 fn unanswered(site: &str, error: &StepError) -> Fault {

@@ -37,7 +37,7 @@ async fn a_program_that_was_killed_is_unknown_for_a_write() {
     let error = write(&shell("sleep 600", "300ms"), &words(), permit(), &Gate::default()).await.unwrap_err();
 
     assert_eq!(error.failure(), Failure::Unknown);
-    assert!(message(error).contains("hook sh did not end within 300ms"));
+    assert!(message(error).contains("hook sh did not end within 300.0ms"));
 }
 
 #[tokio::test]

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use kube::api::ApiResource;
 use kube::core::GroupVersionKind;
 use kube::discovery::pinned_kind;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use understudy_config::{Deploy, Pair, Restore, Takeover};
 
 use crate::StepError;
@@ -233,7 +233,7 @@ fn ready<'p>(manifest: &Manifest, namespace: &str, patches: impl Iterator<Item =
     let mut object = clean(manifest);
     object["metadata"]["namespace"] = json!(namespace);
     let named = identity(&object);
-    patches.for_each(|patch| merge(&mut object, patch));
+    patches.for_each(|patch| json_patch::merge(&mut object, patch));
     if identity(&object) != named {
         let message = format!("{manifest}: deploy.patch changes its apiVersion, kind, name or namespace");
         return Err(Fault::new(message, "remove them from the patch"));
@@ -253,28 +253,6 @@ pub(crate) fn read_resource(pair: &Pair, deploy: &Deploy) -> Result<Vec<Manifest
 fn identity(object: &Value) -> [Value; 4] {
     let at = |pointer: &str| object.pointer(pointer).cloned().unwrap_or_default();
     [at("/apiVersion"), at("/kind"), at("/metadata/name"), at("/metadata/namespace")]
-}
-
-/// A JSON merge patch.
-///
-/// # Source
-/// RFC 7396, section 2.
-pub(crate) fn merge(target: &mut Value, patch: &Value) {
-    let Value::Object(changes) = patch else {
-        *target = patch.clone();
-        return;
-    };
-    if !target.is_object() {
-        *target = Value::Object(Map::new());
-    }
-    let Value::Object(fields) = target else { return };
-    for (key, change) in changes {
-        if change.is_null() {
-            fields.remove(key);
-        } else {
-            merge(fields.entry(key.clone()).or_insert(Value::Null), change);
-        }
-    }
 }
 
 /// Replaces registries in the names of images.

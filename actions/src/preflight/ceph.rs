@@ -20,7 +20,7 @@ const TESTED_RELEASES: u32 = 2;
 
 pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let Some(settings) = ctx.pair.storage.rbd() else { return Vec::new() };
-    let cli = Cli::of(settings);
+    let cli = crate::Site::local_rbd(settings);
     let here = match read_only(&cli, settings, ctx.standby_site()).await {
         Err(fault) => CheckResult::skipped(fault),
         Ok(Some(why)) => CheckResult::error(why),
@@ -28,8 +28,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     };
     let mut results =
         vec![here.named("ceph images"), blocklist(&cli, ctx.standby_site()).await.named("ceph blocklist")];
-    if let (true, Some(program)) = (ctx.uses_clone(), ctx.pair.active_rbd()) {
-        let cli = Cli::of_rbd(program, settings.timeout.0);
+    if let (true, Ok(cli)) = (ctx.uses_clone(), ctx.remote_rbd_to_write()) {
         let there = match read_only(&cli, settings, ctx.active_site()).await {
             Err(fault) => CheckResult::skipped(fault),
             Ok(Some(why)) => CheckResult::warning(format!("{why}. Until then there are no recovery points")),
@@ -39,10 +38,9 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     }
     results.push(client(&cli, ctx.standby_site()).await.named("ceph client"));
     results.extend(monitors(&cli, ctx.standby_site()).await);
-    if let Some(rbd) = ctx.pair.rbd_to_read_active()
-        && let Some(ceph) = beside(&rbd, "ceph")
+    if ctx.pair.rbd_to_read_active().is_some_and(|rbd| beside(&rbd, "ceph").is_some())
+        && let Ok(cli) = ctx.remote().rbd()
     {
-        let cli = Cli::of_rbd(&rbd, settings.timeout.0).with_ceph(&ceph);
         results.push(client(&cli, ctx.active_site()).await.named("ceph client"));
         results.extend(monitors(&cli, ctx.active_site()).await);
     }

@@ -3,7 +3,6 @@
 //! Start reading at [`all`].
 
 use serde_json::{Value, json};
-use understudy_clients::rbd::Cli;
 use understudy_config::CheckResult;
 
 use crate::manifests::bundle::{AUTO_RESYNC, Claim};
@@ -67,7 +66,7 @@ async fn omap(ctx: &ReadContext, volume: &Value) -> Option<CheckResult> {
     image_of(volume).filter(|name| *name != format!("csi-vol-{uuid}") && !is_static(&volume["spec"]))?;
     let image = claims::image_behind(volume, &claims::images_of(ctx))?;
     let site = ctx.standby_site();
-    let found = match Cli::of(ctx.pair.storage.rbd()?).has_object(&image, &format!("csi.volume.{uuid}")).await {
+    let found = match Site::local_rbd(ctx.pair.storage.rbd()?).has_object(&image, &format!("csi.volume.{uuid}")).await {
         Ok(true) => CheckResult::ok(format!("ceph-csi at {site} knows the name of {image}")),
         Ok(false) => CheckResult::warning(format!(
             "ceph-csi at {site} needs the object csi.volume.{uuid} to mount {image}, whose name has a prefix of its own. It is missing: make \

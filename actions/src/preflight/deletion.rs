@@ -4,11 +4,12 @@
 //! # Source
 //! Tried on Ceph 18.2.7: with a delay in the pool of the standby site, the copy goes to the trash with its snapshots.
 
-use understudy_clients::rbd::{Cli, pool_of};
+use understudy_clients::rbd::pool_of;
 use understudy_config::CheckResult;
 use understudy_core::KeepOlder;
 
 use crate::ReadContext;
+use crate::Site;
 use crate::rbd::claims::images_of;
 use crate::rbd::history::stored_rule;
 
@@ -33,7 +34,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     };
     let (here, there) = (ctx.standby_site(), ctx.active_site());
     let pool = pool_of(image).split('/').next().unwrap_or_default();
-    let found = match Cli::of(settings).delete_delay(image).await {
+    let found = match Site::local_rbd(settings).delete_delay(image).await {
         Ok(0) => CheckResult::warning(format!(
             "if the claim is deleted at {there}, the copy at {here} goes within seconds, with all its recovery points. To keep it in \
              the trash for a week, run `rbd config pool set {pool} rbd_mirroring_delete_delay 604800` at {here}. docs/history.md has \

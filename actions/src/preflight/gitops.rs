@@ -42,11 +42,16 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     results
 }
 
-/// What must be suspended before the image at the active site is overwritten, if the resource of Nexus there shows it.
+/// What must be suspended before the image at the active site is overwritten. A deleted resource does not show that.
 pub async fn gitops_at_active_site(ctx: &ReadContext) -> Option<String> {
     let nexus = ctx.remote().workload().await.ok()?.nexus;
-    let (controller, _) = owner(&serde_json::json!(nexus.get().await.ok()??.metadata), Change::Whole)?;
     let site = ctx.active_site();
+    let Some(found) = nexus.get().await.ok()? else {
+        return Some(format!(
+            "If GitOps manages {nexus} at {site}, suspend it first, or it starts Nexus on the partly overwritten image."
+        ));
+    };
+    let (controller, _) = owner(&serde_json::json!(found.metadata), Change::Whole)?;
     Some(format!(
         "Suspend {controller} for {nexus} at {site} first, or it starts Nexus on the partly overwritten image."
     ))

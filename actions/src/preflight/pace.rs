@@ -2,19 +2,19 @@
 //!
 //! Without the feature `fast-diff`, rbd-mirror asks every object of an image for each snapshot. Start reading at [`all`].
 
-use understudy_clients::rbd::Cli;
 use understudy_clients::rbd::blocks::MANY_OBJECTS;
 use understudy_config::CheckResult;
 use understudy_core::ImageName;
 
 use crate::ReadContext;
+use crate::Site;
 
 /// A copy that takes fewer seconds keeps up with a schedule of one minute and with recovery points.
 const SLOW_S: u64 = 20;
 
 pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let Some(settings) = ctx.pair.storage.rbd() else { return Vec::new() };
-    let cli = Cli::of(settings);
+    let cli = Site::local_rbd(settings);
     let mut results = Vec::new();
     for image in settings.images.iter().map(|image| ImageName::from(image.as_str())) {
         // The check `storage` reports what cannot be read.

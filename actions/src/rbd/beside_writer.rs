@@ -12,7 +12,7 @@ use understudy_clients::rbd_output::Watcher;
 use understudy_core::{ImageName, Mapping};
 
 use crate::rbd::{claims, clients};
-use crate::{Site, StepError};
+use crate::{Context, Site, StepError};
 
 /// A node has this long to answer, and is asked again after as long. Its watch outlives its link by 25 s or more, so a call that waits
 /// for the lock is ended before it could break it.
@@ -27,6 +27,33 @@ pub(crate) async fn run<T>(
     known: &[Mapping],
     work: impl Future<Output = Result<T, StepError>>,
 ) -> Result<T, StepError> {
+    Ok(run_and_ask(site, image, known, work).await?.0)
+}
+
+/// The same for a step, whose report says if the clients could not be asked.
+pub(crate) async fn in_step<T>(
+    ctx: &Context,
+    site: &Site<'_>,
+    image: &ImageName,
+    work: impl Future<Output = Result<T, StepError>>,
+) -> Result<T, StepError> {
+    let (done, was_asked) = run_and_ask(site, image, &ctx.input.mappings, work).await?;
+    if !was_asked {
+        let site = site.name();
+        let warning = format!(
+            "Python does not run beside `rbd` at {site}, so a node that has lost Ceph is noticed only after 30 s"
+        );
+        ctx.warn(Some("ping"), warning).await?;
+    }
+    Ok(done)
+}
+
+async fn run_and_ask<T>(
+    site: &Site<'_>,
+    image: &ImageName,
+    known: &[Mapping],
+    work: impl Future<Output = Result<T, StepError>>,
+) -> Result<(T, bool), StepError> {
     let cli = site.rbd()?;
     let info = cli.info(image).await?;
     let ping = || cli.ping(Image { name: image, info: &info }, ANSWER_WITHIN);
@@ -52,7 +79,7 @@ pub(crate) async fn run<T>(
         }
     };
     tokio::select! {
-        ended = Box::pin(work) => ended,
+        ended = Box::pin(work) => Ok((ended?, first.is_some())),
         () = until_silent => Err(silent()),
     }
 }

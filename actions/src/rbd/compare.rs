@@ -70,8 +70,10 @@ async fn of_image(
     let pair = &*ctx.pair;
     let (Some(rbd), Some(active_rbd)) = (pair.storage.rbd(), pair.rbd_to_read_active()) else { return Ok(None) };
     let began = Instant::now();
-    let (active, standby) =
-        tokio::try_join!(Side::read(Cli::of_rbd(&active_rbd, rbd.timeout.0), image), Side::read(Cli::of(rbd), image))?;
+    let (active, standby) = tokio::try_join!(
+        Side::read(crate::Site::rbd_by(&active_rbd, rbd.timeout.0), image),
+        Side::read(crate::Site::local_rbd(rbd), image)
+    )?;
     let is_primary = |side: &Side<'_>| side.info.mirroring.as_ref().is_some_and(|mirroring| mirroring.primary);
     if !is_primary(&active) || is_primary(&standby) {
         return Err(StepError::permanent(format!("{image} must be primary at the active site, and only there")));

@@ -29,7 +29,7 @@ pub(crate) const CLOSED_WITHIN: Duration = Duration::from_secs(2);
 /// # Errors
 /// Only if the lease is lost.
 pub async fn demote_primary(ctx: &Context, rbd: &[String]) -> Result<Verdict, StepError> {
-    let cli = Cli::of_rbd(rbd, READ_WITHIN);
+    let cli = crate::Site::rbd_by(rbd, READ_WITHIN);
     let site = ctx.remote().with_rbd(rbd);
     let unless_closed = async || match clients::remaining(ctx, &site, CLOSED_WITHIN, READ_WITHIN).await {
         Ok(left) => left.map(Verdict::from),

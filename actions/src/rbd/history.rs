@@ -16,27 +16,38 @@ use crate::{Gatekeeper, ReadContext, StepError};
 /// Its value has the names of the points, separated by spaces.
 const PINNED: &str = "understudy.pinned";
 
-/// Its value has the hours and the days for which points are kept, separated by a space.
+/// Its value has the hours and the days for which points are kept, and `keep_free_percent`, separated by spaces.
 const KEEP: &str = "understudy.keep";
 
 /// The rule for older points that is stored with `image`.
 pub(crate) async fn stored_rule(cli: &Cli<'_>, image: &ImageName) -> Result<KeepOlder, StepError> {
-    let stored = cli.metadata(image, KEEP).await?.unwrap_or_default();
-    let mut numbers = stored.split_whitespace().map(|number| number.parse().unwrap_or(0));
-    Ok(KeepOlder { hours: numbers.next().unwrap_or(0), days: numbers.next().unwrap_or(0) })
+    Ok(stored(cli, image).await?.0)
 }
 
-/// The rule that applies now. It is stored with the image at the active site, so that it holds for every replica.
-pub(super) async fn rule(ctx: &ReadContext, image: &ImageName, gate: &dyn Gatekeeper) -> Result<KeepOlder, StepError> {
-    let active = ctx.remote();
+async fn stored(cli: &Cli<'_>, image: &ImageName) -> Result<(KeepOlder, Option<u8>), StepError> {
+    let stored = cli.metadata(image, KEEP).await?.unwrap_or_default();
+    let mut numbers = stored.split_whitespace().map(|number| number.parse().unwrap_or(0));
+    let rule = KeepOlder { hours: numbers.next().unwrap_or(0), days: numbers.next().unwrap_or(0) };
+    Ok((rule, numbers.next().and_then(|percent| u8::try_from(percent).ok())))
+}
+
+/// The rule that applies now, and the percentage of a pool below which points are removed. Both are stored with the image at the active
+/// site, so that they hold for every replica.
+pub(super) async fn rule(
+    ctx: &ReadContext,
+    image: &ImageName,
+    gate: &dyn Gatekeeper,
+) -> Result<(KeepOlder, u8), StepError> {
+    let (active, wanted) = (ctx.remote(), &ctx.pair.clone);
     let cli = active.rbd()?;
-    let before = stored_rule(&cli, image).await?;
-    let rule = ctx.pair.clone.keep_older().after(before, ctx.pair.clone.allow_fewer_points);
-    if rule != before {
-        let value = format!("{} {}", rule.hours, rule.days);
+    let (before, free_before) = stored(&cli, image).await?;
+    let rule = wanted.keep_older().after(before, wanted.allow_fewer_points);
+    let free = free_before.filter(|_| !wanted.allow_fewer_points).unwrap_or(u8::MAX).min(wanted.keep_free_percent);
+    if rule != before || rule != KeepOlder::default() && Some(free) != free_before {
+        let value = format!("{} {} {free}", rule.hours, rule.days);
         change_with_lock(cli.set_metadata(image, KEEP, &value), gate).await?;
     }
-    Ok(rule)
+    Ok((rule, free))
 }
 
 /// Applies `changes` to the pins, and reads the pools if older points are kept.
@@ -45,7 +56,7 @@ pub(super) async fn rule(ctx: &ReadContext, image: &ImageName, gate: &dyn Gateke
 pub(super) async fn read(
     ctx: &ReadContext,
     image: &ImageName,
-    rule: KeepOlder,
+    (rule, keep_free_percent): (KeepOlder, u8),
     changes: &[(RecoveryPoint, bool)],
     exists: impl Fn(&RecoveryPoint) -> bool,
     gate: &dyn Gatekeeper,
@@ -62,7 +73,7 @@ pub(super) async fn read(
                 site,
                 free_bytes: space.free,
                 total_bytes: space.free.saturating_add(space.stored),
-                keep_free_percent: ctx.pair.clone.keep_free_percent,
+                keep_free_percent,
             }),
             Err(error) => reading.problem = Some(format!("the free space at {} is unknown: {error}", at.name())),
         }

@@ -15,7 +15,6 @@ use tokio::time::timeout;
 use understudy_clients::clock::wall_ms;
 use understudy_clients::rbd::Cli;
 use understudy_clients::rbd_output::{Snapshot, recovery_points};
-use understudy_config::Pair;
 use understudy_core::{
     HistoryInput, HistoryReading, ImageName, Mapping, OlderPoints, PointState, RecoveryPoint, Retention, Site,
     VolumeState, millis, older_points, retention, signed,
@@ -66,7 +65,7 @@ pub async fn take(
     mappings: &[Mapping],
     gate: &dyn Gatekeeper,
 ) -> Result<Taken, StepError> {
-    let (_, image) = at_active_site(&ctx.pair, ctx.active_site())?;
+    let (_, image) = at_active_site(ctx)?;
     beside_writer::run(&ctx.remote(), &image, mappings, expire_and_take(ctx, point, protected, history, gate)).await
 }
 
@@ -79,7 +78,7 @@ async fn expire_and_take(
 ) -> Result<Taken, StepError> {
     let pair = &*ctx.pair;
     let site = ctx.active_site();
-    let (cli, image) = at_active_site(pair, site)?;
+    let (cli, image) = at_active_site(ctx)?;
     // While the API server is down, no claim can be changed. The image may still be half overwritten.
     match claims::at_active_site(ctx).await {
         Ok(VolumeState::Absent) | Err(_) => marks::refuse_overwritten(&cli, &image, site).await?,
@@ -99,7 +98,7 @@ async fn expire_and_take(
         protected.iter().filter(|_| refusal.is_none()).chain(&*pinned).copied().collect();
     // The standby site gets no room from a removal that the mirror does not repeat.
     let is_short = pools.iter().any(|pool| pool.is_short() && (has_room || pool.site == Site::Remote));
-    let OlderPoints { kept, given_up } = older_points(&points, rule, input.drilled, &protected, is_short);
+    let OlderPoints { kept, given_up } = older_points(&points, rule.0, input.drilled, &protected, is_short);
     if let Some(why) = refusal {
         // A failover promotes then, so the copy must stay fresh. The older points stay for a restore without a check.
         mirror.remove_copied(|name| RecoveryPoint::named(name).is_some_and(|point| !kept.contains(&point))).await?;
@@ -151,19 +150,19 @@ pub(crate) async fn take_last(ctx: &Context, point: RecoveryPoint) -> Result<(),
         return Err(StepError::permanent(why));
     }
     sync(ctx).await?;
-    let (_, image) = at_active_site(&ctx.pair, ctx.active_site())?;
-    beside_writer::run(&ctx.remote(), &image, &ctx.input.mappings, send(ctx, point, &*ctx.gate)).await
+    let (_, image) = at_active_site(ctx)?;
+    beside_writer::in_step(ctx, &ctx.remote(), &image, send(ctx, point, &*ctx.gate)).await
 }
 
 /// Waits for room, and takes the snapshots of a recovery point. If the second one fails, the next mirror snapshot carries the point.
 pub(crate) async fn send(ctx: &ReadContext, point: RecoveryPoint, gate: &dyn Gatekeeper) -> Result<(), StepError> {
-    let (_, image) = at_active_site(&ctx.pair, ctx.active_site())?;
+    let (_, image) = at_active_site(ctx)?;
     mirror(ctx, &image, gate)?.until_room(STALL_LIMIT).await?.send(&point.to_string()).await
 }
 
 fn mirror<'a>(ctx: &'a ReadContext, image: &'a ImageName, gate: &'a dyn Gatekeeper) -> Result<Mirror<'a>, StepError> {
-    let (source, _) = at_active_site(&ctx.pair, ctx.active_site())?;
-    Ok(Mirror { source, copy: at_standby(&ctx.pair)?, copy_site: ctx.standby_site(), image, gate })
+    let (source, _) = at_active_site(ctx)?;
+    Ok(Mirror { source, copy: ctx.local_rbd()?, copy_site: ctx.standby_site(), image, gate })
 }
 
 /// The snapshots at the active site, compared with those at the standby.
@@ -178,8 +177,8 @@ pub(crate) struct Inventory {
 
 impl Inventory {
     pub async fn read(ctx: &ReadContext) -> Result<Self, StepError> {
-        let (active, image) = at_active_site(&ctx.pair, ctx.active_site())?;
-        let standby = at_standby(&ctx.pair)?;
+        let (active, image) = at_active_site(ctx)?;
+        let standby = ctx.local_rbd()?;
         Ok(Self::of(&active.snapshots(&image).await?, &standby.snapshots(&image).await?))
     }
 
@@ -203,18 +202,12 @@ impl Inventory {
 }
 
 /// The `rbd` of the active site, and the image of the pair.
-fn at_active_site<'p>(pair: &'p Pair, site: &str) -> Result<(Cli<'p>, ImageName), StepError> {
-    let (Some(rbd), Some(program)) = (pair.storage.rbd(), pair.active_rbd()) else {
-        return Err(StepError::permanent(format!("nothing names the rbd of {site}: write clone.rbd")));
-    };
-    let [image] = &rbd.images[..] else {
-        return Err(StepError::permanent("a recovery point holds one image, and the pair has several"));
-    };
-    Ok((Cli::of_rbd(program, rbd.timeout.0), image.as_str().into()))
-}
-
-fn at_standby(pair: &Pair) -> Result<Cli<'_>, StepError> {
-    pair.storage.rbd().map(Cli::of).ok_or_else(|| StepError::permanent("the pair has no RBD images"))
+fn at_active_site(ctx: &ReadContext) -> Result<(Cli<'_>, ImageName), StepError> {
+    let cli = ctx.remote_rbd_to_write()?;
+    match ctx.pair.storage.rbd().map(|rbd| &rbd.images[..]) {
+        Some([image]) => Ok((cli, image.as_str().into())),
+        _ => Err(StepError::permanent("a recovery point holds one image, and the pair has several")),
+    }
 }
 
 /// Syncs the file systems in the pod of Nexus, and stores its [`PodTemplate`].

@@ -5,8 +5,8 @@
 
 use std::time::Duration;
 
+use understudy_clients::rbd::RbdError;
 use understudy_clients::rbd::objects::{Image, Pace, Rewritten};
-use understudy_clients::rbd::{Cli, RbdError};
 use understudy_core::{Comparison, ImageName, Mapping};
 
 use crate::context::under_lease;
@@ -28,10 +28,8 @@ pub async fn run(
     written: &mut u64,
 ) -> Result<(), StepError> {
     let site = ctx.active_site();
-    let (Some(settings), Some(program)) = (ctx.pair.storage.rbd(), ctx.pair.rbd_to_read_active()) else {
-        return Err(StepError::permanent(format!("nothing names the rbd of {site}: write clone.rbd")));
-    };
-    let cli = Cli::of_rbd(&program, settings.timeout.0);
+    let active = ctx.remote();
+    let cli = active.rbd()?;
     for (name, known) in images {
         let info = cli.info(name).await?;
         if !info.mirroring.as_ref().is_some_and(|mirroring| mirroring.primary) {

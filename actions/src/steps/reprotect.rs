@@ -36,7 +36,10 @@ fn image_there(ctx: &Context) -> Result<ImageName, StepError> {
 
 /// What `carry` does with the files that it finds, if the active site uses the image `there`.
 async fn carry_mode(ctx: &Context, there: &ImageName) -> Result<Carry, StepError> {
-    Ok(Carry::of(Origin::OlderPoint.is_marked(&active(ctx)?, there).await?, ctx.has_noted(Step::Survey, COPY_UPLOADS)))
+    // If this site has that image too, it has stood by for it since, and the mark is of an earlier outage.
+    let is_older = Origin::OlderPoint.is_marked(&active(ctx)?, there).await?
+        && !crate::rbd::images::exists(&standby(ctx)?, there).await?;
+    Ok(Carry::of(is_older, ctx.has_noted(Step::Survey, COPY_UPLOADS)))
 }
 
 fn storage(ctx: &Context) -> Result<&Rbd, StepError> {
@@ -53,10 +56,12 @@ fn storage(ctx: &Context) -> Result<&Rbd, StepError> {
 
 /// The `rbd` of the active site.
 fn active(ctx: &Context) -> Result<Cli<'_>, StepError> {
-    let program = ctx.pair.active_rbd().ok_or_else(|| {
-        StepError::permanent(format!("nothing names the rbd of {}: write clone.rbd", ctx.active_site()))
-    })?;
-    Ok(Cli::of_rbd(program, storage(ctx)?.timeout.0))
+    storage(ctx).and(ctx.remote_rbd_to_write())
+}
+
+/// The `rbd` of this site.
+fn standby(ctx: &Context) -> Result<Cli<'_>, StepError> {
+    storage(ctx).and(ctx.local_rbd())
 }
 
 #[cfg(test)]

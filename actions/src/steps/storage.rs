@@ -24,7 +24,6 @@ pub(crate) mod quiesce;
 pub(crate) mod undo_point;
 pub(crate) mod volume_replication;
 
-use understudy_clients::rbd::Cli;
 use understudy_clients::rbd_output::Pool;
 use understudy_config::{CheckResult, Pair, Rbd, Storage};
 use understudy_core::ImageName;
@@ -68,7 +67,7 @@ pub(crate) async fn images(pair: &Pair, site: &str) -> Result<Vec<String>, Strin
 
 /// The pools of the standby site.
 async fn check_images(settings: &Rbd, site: &str) -> Result<Vec<Pool>, String> {
-    let cli = Cli::of(settings);
+    let cli = crate::Site::local_rbd(settings);
     for image in &settings.images {
         let seen = cli.info(&ImageName::from(image.as_str())).await;
         seen.map_err(|error| format!("image {image} at {site}: {}", StepError::from(error).with_causes()))?;

@@ -8,7 +8,7 @@ use understudy_core::Note;
 
 use crate::k8s::nexus_container;
 use crate::manifests::references::is_built_in;
-use crate::manifests::workload_objects::{WorkloadObjects, merge, replace_registries};
+use crate::manifests::workload_objects::{WorkloadObjects, replace_registries};
 use crate::{ReadContext, StepError};
 
 /// The note that the run uses objects which were exported before the snapshot that it names.
@@ -129,7 +129,7 @@ impl Field<'_> {
                 replace_registries(&mut value, &registries.map(|(from, to)| (to.clone(), from.clone())).collect());
             }
         }
-        merge(resource, &self.path.iter().rev().fold(value, |value, key| json!({ key: value })));
+        json_patch::merge(resource, &self.path.iter().rev().fold(value, |value, key| json!({ key: value })));
     }
 }
 

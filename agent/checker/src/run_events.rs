@@ -56,7 +56,8 @@ impl Pair {
                 context.rule(Invariant::S7, !moving, || "the run was stopped after its promote had begun".into())?;
                 let run = self.open_mut(run)?;
                 (run.stopping, run.sign_of_life) = (true, None);
-                if !run.is_preparing() {
+                // Closing an inspection is its normal use.
+                if !run.is_preparing() && !run.steps.contains_key(&Step::Hold) {
                     self.next_record = Some(NextRecord::Page(PageKind::Stopped, Invariant::L2));
                 }
                 Ok(())

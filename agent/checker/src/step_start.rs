@@ -187,9 +187,13 @@ fn check_order(context: &mut Context<'_>, run: &TrackedRun, step: Step) -> Check
     let rule = rule(step);
     // Earlier releases copied files, and so started Nexus at the old site first.
     let by_files = run.steps.contains_key(&Step::HandOver) && !run.steps.contains_key(&Step::CopyBack);
+    let is_of_route_return =
+        |step: &Step| matches!(step, Step::Verify | Step::Route(_) | Step::RouteCheck | Step::Report);
     let after: &[Step] = match step {
         Step::Home if by_files => &[],
         Step::Carry | Step::HandOver if by_files => &[Step::Home],
+        // Earlier releases wrote the report of a switch's return at its start.
+        Step::Report if run.steps.keys().all(is_of_route_return) => &[],
         _ => rule.after,
     };
     let is_waived = |need: Step| need == Step::Replicate && matches!(step, Step::Route(_)) && run.is_copied_back;

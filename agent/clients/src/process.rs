@@ -114,7 +114,7 @@ pub enum CallError {
     #[error("failed to start {name}")]
     NotStarted { name: String, source: io::Error },
     /// It timed out and was killed. What it did until then is unknown.
-    #[error("{name} did not end within {within:?} and was killed")]
+    #[error("{name} did not end within {within:.1?} and was killed")]
     Silent { name: String, within: Duration },
     /// The caller had it killed. What it did until then is unknown.
     #[error("{name} was killed: {why}")]

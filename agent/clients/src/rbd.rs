@@ -241,11 +241,6 @@ impl<'a> Cli<'a> {
         Ok(output::pools(&answer(call).await?.stdout)?)
     }
 
-    /// How much may still be written to the pool of `image`, in bytes, within its quota: `ceph df detail`.
-    pub async fn room(&self, image: &ImageName) -> Result<u64, RbdError> {
-        Ok(self.space(pool_of(image)).await?.free)
-    }
-
     /// The space of the pool that holds the data of `image`.
     pub async fn space_of_data(&self, image: &ImageName) -> Result<output::Space, RbdError> {
         self.space(self.info(image).await?.data_pool.as_deref().unwrap_or(pool_of(image))).await

@@ -33,18 +33,10 @@ impl Extent {
 
 /// The parts of `extents` within `from..to`, sorted and merged.
 #[must_use]
-pub fn union(mut extents: Vec<Extent>, from: u64, to: u64) -> Vec<Extent> {
-    extents.sort_unstable();
-    let mut all: Vec<Extent> = Vec::new();
-    for extent in extents {
-        let (offset, end) = (extent.offset.max(from), extent.end().min(to));
-        match all.last_mut() {
-            _ if offset >= end => {}
-            Some(last) if offset <= last.end() => last.length = last.end().max(end) - last.offset,
-            _ => all.push(Extent { offset, length: end - offset }),
-        }
-    }
-    all
+pub fn union(extents: Vec<Extent>, from: u64, to: u64) -> Vec<Extent> {
+    let clipped = extents.into_iter().map(|extent| extent.offset.max(from)..extent.end().min(to));
+    let all: rangemap::RangeSet<u64> = clipped.filter(|range| !range.is_empty()).collect();
+    all.into_iter().map(|range| Extent { offset: range.start, length: range.end - range.start }).collect()
 }
 
 /// How many bytes `extents` have.

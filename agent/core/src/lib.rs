@@ -6,7 +6,8 @@
 //! ```text
 //! step      takes an event, returns commands                    view   the state for display
 //! pair      one pair: passes an event through the parts below
-//! decide    whether a run may start: gates, approval requests, operator commands; the open alerts
+//! problems  one rule for each problem; their alerts and pages
+//! decide    whether a run may start: gates, approval requests, operator commands
 //! run       advances any run according to its plan
 //! detect    turns readings into a verdict
 //! model     the shared types, the step table, the plans
@@ -20,6 +21,7 @@ mod decide;
 mod detect;
 mod model;
 mod pair;
+mod problems;
 mod run;
 mod step;
 mod view;
@@ -28,4 +30,5 @@ pub use decide::{DrillObstacle, DrillState, DrillStatus};
 pub use detect::{DomainState, MIN_ROUNDS};
 pub use model::*;
 pub use step::{State, resume, step};
+pub use strum::VariantArray;
 pub use view::*;

@@ -3,6 +3,7 @@
 use crate::decide::{DecisionState, block};
 use crate::detect::{PairContext, WatchState};
 use crate::model::{Command, DurablePair, Event, Mode, Now, PageKind, PairPolicy, Record, Refusal, Step, millis};
+use crate::problems;
 use crate::run::RunState;
 
 /// The state of one pair. Each part belongs to the module named in its comment. A recording may start with it.
@@ -124,7 +125,7 @@ impl Pair<'_> {
         self.context.expire();
         end_pause(&mut self.context);
         self.evaluate();
-        self.context.warn_of_old_copy();
+        self.context.clear_resynced();
         self.context.compare_copy();
         self.context.record_history();
         self.context.end_choice();
@@ -162,7 +163,7 @@ impl Pair<'_> {
         }
         self.decision.overlap_probes(&mut self.context);
         self.context.keep_fenced();
-        self.context.reconcile_alerts(self.run);
+        problems::review(&mut self.context, self.run);
     }
 
     /// After a start or an election, resumes what was under way. An open approval request becomes void, because it rests on

@@ -25,7 +25,6 @@ mod site_accounts;
 mod sites;
 mod storage_class;
 mod takeover;
-mod tsig;
 mod way_in;
 mod workload;
 
@@ -41,6 +40,7 @@ use understudy_actions::manifest::Manifest;
 use understudy_actions::references::{is_built_in, isolated_labels, neighbours, pin_image};
 use understudy_actions::related::{Stage, other_workload};
 use understudy_clients::nexus::NexusApi;
+use understudy_config::TsigKey;
 use understudy_config::{ConnectTo, Destination, Place};
 use url::{Host, Url};
 
@@ -54,7 +54,6 @@ use self::runbook::Copies;
 use self::settings::Settings;
 use self::sites::Site;
 use self::takeover::Takeover;
-use self::tsig::Key;
 use self::way_in::Way;
 use self::workload::{Parts, Workload};
 
@@ -329,7 +328,13 @@ async fn ask(
 }
 
 /// Writes the settings of a site, and the secrets that they name.
-fn write(folder: &Folder, own: &Settings, wanted: &InitOptions, tsig: Option<&Key>, show: &dyn Fn(&str)) -> Result<()> {
+fn write(
+    folder: &Folder,
+    own: &Settings,
+    wanted: &InitOptions,
+    tsig: Option<&TsigKey>,
+    show: &dyn Fn(&str),
+) -> Result<()> {
     tsig.iter().try_for_each(|key| folder.renew("secrets/tsig", &key.secret))?;
     receivers::secrets(&wanted.notify).try_for_each(|(file, address)| folder.renew(&file, address))?;
     if let Some(ca) = &wanted.ca {

@@ -11,6 +11,7 @@ use anyhow::{Context as _, Result, anyhow};
 use serde_json::{Value, json};
 use understudy_actions::external_dns::Instance;
 use understudy_config::Destination;
+use understudy_config::TsigKey;
 
 use crate::InitOptions;
 use crate::ask::Prompter;
@@ -18,7 +19,6 @@ use crate::names::{self, Records};
 use crate::pod::items;
 use crate::settings::{DnsUpdate, Method, Target};
 use crate::sites::Site;
-use crate::tsig::Key;
 
 /// The kinds of route that `init` can set up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -78,7 +78,7 @@ impl RouteOptions {
 #[derive(Default)]
 pub struct Route {
     pub targets: Vec<Target>,
-    pub key: Option<Key>,
+    pub key: Option<TsigKey>,
     /// A DNSEndpoint that the administrator must create.
     pub endpoint: Option<Value>,
 }
@@ -228,14 +228,14 @@ fn kind(
     answer.as_deref().unwrap_or(usual).parse().map_err(|why| anyhow!("unknown kind of route: {why}"))
 }
 
-fn key(wanted: &InitOptions, prompter: &Prompter) -> Result<Option<Key>> {
+fn key(wanted: &InitOptions, prompter: &Prompter) -> Result<Option<TsigKey>> {
     let file = match &wanted.tsig {
         Some(file) => Some(file.clone()),
         None => prompter.text("The file with the TSIG key for DNS updates")?.map(PathBuf::from),
     };
     let key = file.map(|file| {
         let text = std::fs::read_to_string(&file).with_context(|| format!("{} cannot be read", file.display()))?;
-        Key::read(&text).with_context(|| format!("{} cannot be used", file.display()))
+        TsigKey::read(&text).map_err(anyhow::Error::msg).with_context(|| format!("{} cannot be used", file.display()))
     });
     key.transpose()
 }

@@ -9,7 +9,7 @@ mod commands;
 mod groups;
 mod init;
 pub use commands::*;
-pub use groups::grouped;
+pub use groups::{grouped, hint_for};
 pub use init::*;
 
 const EXIT_CODES: &str = "\
@@ -167,6 +167,9 @@ pub enum Command {
         /// Also show every probe, every step of a run, the copies and the gates.
         #[arg(long, short)]
         verbose: bool,
+        /// Describe the state, its reasons, alerts and the approval request in English or in Chinese.
+        #[arg(long, env = "UNDERSTUDY_LANG", value_name = "LANGUAGE", value_parser = ["en", "zh"])]
+        lang: Option<String>,
     },
     /// Show why there is no failover now, and what is still needed before one.
     #[command(after_help = "Example:\n  understudy why nexus-ddrs")]

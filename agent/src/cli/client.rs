@@ -106,6 +106,8 @@ async fn request(daemon: &Endpoint, method: Method, path: &str, body: Vec<u8>) -
         return Ok(body);
     }
     let reported = match serde_json::from_slice::<ErrorBody>(&body) {
+        // It quotes the lines of the settings.
+        Ok(ErrorBody { error }) if path == "/v1/reload" => error,
         Ok(ErrorBody { error }) => one_line(&error).into_owned(),
         Err(_) => format!("the daemon answered with HTTP status {status}"),
     };

@@ -6,6 +6,7 @@ use understudy_core::{OperatorCommand, PairName, PairView, Phase, Purpose, Role,
 use super::client::Endpoint;
 use super::outcome::{Exit, Failure, Outcome, print_json, progress};
 use super::status::named_or_only;
+use super::text::request_page;
 use super::typed::{Pairs, to_command};
 use super::{arguments, client, points, repair, wait};
 use crate::http::bodies::CommandBody;
@@ -17,6 +18,16 @@ pub async fn send(daemon: &Endpoint, mut typed: arguments::Change, json: bool) -
     let waits = typed.waits();
     if let Some((pair, point)) = typed.point_mut() {
         points::resolve(daemon, pair, point, json).await?;
+    }
+    if let arguments::Change::Approve { request: name @ None, .. }
+    | arguments::Change::Deny { request: name @ None, .. } = &mut typed
+    {
+        let view = client::status(daemon).await?.view;
+        let open: Vec<&PairView> = view.pairs.iter().filter(|pair| pair.request.is_some()).collect();
+        if let [only] = open[..] {
+            show(&request_page(only, view.now));
+            *name = only.request.as_ref().map(|request| request.id.to_string());
+        }
     }
     let (pairs, command) = to_command(typed).map_err(Failure::usage)?;
     let pairs = match pairs {

@@ -3,7 +3,6 @@
 //! Start reading at [`list`] and [`resolve`].
 
 mod table;
-mod time;
 
 use std::time::Duration;
 
@@ -12,12 +11,13 @@ use jiff::tz::TimeZone;
 use jiff::{Timestamp, Zoned};
 use tokio::time::{Instant, sleep};
 use understudy_core::{KeptSnapshot, PairView, RecoveryPoint};
+use understudy_words::people::local_time;
 
 use self::table::points;
-use self::time::{BadTime, age, latest_ms, local_time};
 use super::client::Endpoint;
 use super::outcome::{Exit, Failure, Outcome, print, progress};
 use super::status::{fetch, named_or_only};
+use super::time::{BadTime, age, latest_ms};
 use super::typed::snapshot_name;
 use crate::i18n::Language::English;
 
@@ -59,12 +59,17 @@ pub async fn resolve(daemon: &Endpoint, pair: Option<String>, typed: &mut String
 }
 
 fn choose(pair: &PairView, typed: &str, now: &Zoned) -> Result<RecoveryPoint, Failure> {
-    if let Some(point) = RecoveryPoint::named(snapshot_name(typed)) {
+    let by_number = || points(pair).iter().map(|listed| listed.point).find(|point| point.taken_ms.to_string() == typed);
+    if let Some(point) = RecoveryPoint::named(snapshot_name(typed)).or_else(by_number) {
         return Ok(point);
     }
     let list = format!("`understudy points {}` lists them", pair.name);
     let time = |ms| local_time(ms, now.time_zone());
-    let latest = match if typed == "newest" { Ok(i64::MAX) } else { latest_ms(typed, now) } {
+    let latest = match if ["newest", "latest", "now", "最新", "现在"].contains(&typed) {
+        Ok(i64::MAX)
+    } else {
+        latest_ms(typed, now)
+    } {
         Ok(latest) => latest,
         Err(BadTime::Unreadable) => {
             return Err(Failure::usage(format!(

@@ -172,9 +172,9 @@ fn bookkeeping(record: &Record) -> String {
             "this machine's clock was set: the difference of the clocks is unknown".into()
         }
         Record::PolicyLoaded { policy } => format!("policy in force, from configuration {}", policy.config_digest),
-        Record::Paged { kind, .. } => format!("an operator is paged: {kind:?}"),
+        Record::Paged { kind, .. } => format!("an operator is paged: {kind}"),
         Record::Recording { segment, .. } => format!("recording {segment} is complete"),
-        other => format!("{other:?}"),
+        other => json!(other).to_string(),
     }
 }
 

@@ -11,6 +11,7 @@ use super::outcome::{Exit, Failure, Outcome, print};
 use super::text::{status_text, why_text};
 use super::typed::only_pair;
 use crate::http::bodies::Status;
+use crate::i18n::Language;
 
 /// Time between two updates of `--watch`.
 const INTERVAL: Duration = Duration::from_millis(500);
@@ -20,6 +21,7 @@ pub struct Options {
     pub pair: Option<String>,
     pub json: bool,
     pub verbose: bool,
+    pub language: Language,
     pub exit_code: bool,
     pub require_protected: bool,
 }
@@ -27,7 +29,7 @@ pub struct Options {
 /// `status`.
 pub async fn status(daemon: &Endpoint, options: &Options) -> Outcome {
     let status = fetch(daemon, options.pair.as_deref()).await?;
-    print(options.json, &status, |status| status_text(status, options.verbose))?;
+    print(options.json, &status, |status| status_text(status, options.verbose, options.language))?;
     let is_well = all_is_well(&status.view) && status.undelivered.is_empty();
     let is_protected = status.view.pairs.iter().all(|pair| pair.protection.state.is_good());
     let fails = options.exit_code && !is_well || options.require_protected && !is_protected;
@@ -41,7 +43,7 @@ pub async fn watch(daemon: &Endpoint, options: &Options) -> Outcome {
     loop {
         match (fetch(daemon, options.pair.as_deref()).await, options.json) {
             (Ok(status), true) => print_json_line(&serde_json::to_string(&status).map_err(anyhow::Error::from)?),
-            (Ok(status), false) => show(status_text(&status, options.verbose)),
+            (Ok(status), false) => show(status_text(&status, options.verbose, options.language)),
             // A restart of the daemon does not end the display.
             (Err(Failure { exit: Exit::Unreachable, error }), true) => {
                 print_json_line(&serde_json::json!({ "error": format!("{error:#}") }).to_string());

@@ -19,7 +19,7 @@ use self::figures::{BAR, figures, phase_words};
 pub use self::reading::reading_facts;
 pub use self::why::why_text;
 use crate::http::bodies::Status;
-use crate::i18n::Language::English;
+use crate::i18n::Language::{self, English};
 use crate::i18n::{is_idle, shown_state};
 use crate::replica::{ReplicaRole, ReplicaStatus};
 
@@ -27,7 +27,7 @@ use crate::replica::{ReplicaRole, ReplicaStatus};
 const MAX_LINES: usize = 15;
 
 /// One block for each pair.
-pub fn status_text(status: &Status, verbose: bool) -> String {
+pub fn status_text(status: &Status, verbose: bool, language: Language) -> String {
     let view = &status.view;
     let mut page = Page::default();
     let replica = status.replica.as_ref().map(|ReplicaStatus { name, role, leader }| match (role, leader) {
@@ -60,7 +60,13 @@ pub fn status_text(status: &Status, verbose: bool) -> String {
             page.line("");
         }
         let progress = status.progress.get(&PairName::from(pair.name.as_str()));
-        page.add(&brief::pair_page(pair, view.now, progress, (!verbose).then(|| MAX_LINES.saturating_sub(above))));
+        page.add(&brief::pair_page(
+            pair,
+            view.now,
+            progress,
+            (!verbose).then(|| MAX_LINES.saturating_sub(above)),
+            language,
+        ));
         if !verbose {
             continue;
         }
@@ -158,8 +164,7 @@ fn add_run(page: &mut Page, pair: &PairView, run: &Run, now: Now, progress: &BTr
     let since = duration(between(run.started, ended_at(run).unwrap_or(now)));
     page.line(format!("  run {}: {} {bar} {over} of {all} steps, {since}", run.id, phase_words(pair, run)));
     if run.has_ended() {
-        let command = if run.is_preparing() { "journal show".into() } else { format!("report {}", run.id) };
-        page.line(format!("    details: understudy {command}"));
+        page.line(format!("    details: understudy report {}", run.id));
         return;
     }
     let steps = run.steps.iter().map(|entry| step_row(entry, now, progress.get(&entry.step)));

@@ -5,6 +5,8 @@ use understudy_core::{OperatorCommand, PairName, RecoveryPoint, RequestId};
 
 use super::arguments::{Accept, Arguments, Change as Typed, Command, OnPoint};
 
+const UNNAMED: &str = "name the approval request: `understudy status` shows the open ones";
+
 /// The pairs that a command is for.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Pairs {
@@ -20,11 +22,13 @@ pub fn to_command(typed: Typed) -> Result<(Pairs, OperatorCommand), String> {
     let (pair, command) = match typed {
         Typed::Approve { request, accept, reason, .. } => {
             let Accept { accept_unfenced, accept_loss: accept_loss_ms, accept_doubt: accept_doubts } = accept;
+            let request = request.ok_or(UNNAMED)?;
             let pair = pair_of_request(&request)?;
             let request = request.into();
             (pair, OperatorCommand::Approve { request, accept_unfenced, accept_loss_ms, accept_doubts, reason })
         }
         Typed::Deny { request, reason, for_ms } => {
+            let request = request.ok_or(UNNAMED)?;
             (pair_of_request(&request)?, OperatorCommand::Deny { request: request.into(), reason, for_ms })
         }
         Typed::Failover { pair, force, reason, accept, .. } => {

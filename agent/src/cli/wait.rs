@@ -21,7 +21,7 @@ const LOOK: Duration = Duration::from_millis(300);
 /// A daemon that is restarted answers again long before this.
 const BACK_WITHIN: Duration = Duration::from_secs(300);
 
-/// Prints what changes in the pair's run until it is over or needs an operator.
+/// Prints what changes in the pair's run until it is over or needs an operator, or until the Nexus of an inspection is ready.
 pub async fn until_run_ends(daemon: &Endpoint, pair: &PairName, json: bool) -> Result<(Exit, Run), Failure> {
     let show = |text: &str| progress(json, text);
     let mut shown = Printed::default();
@@ -33,7 +33,12 @@ pub async fn until_run_ends(daemon: &Endpoint, pair: &PairName, json: bool) -> R
                     return Err(Failure::new(Exit::Failed, anyhow::anyhow!("pair {pair} has no run to wait for")));
                 };
                 shown.silent_since = None;
-                show(&changes(run, progress.get(pair).and_then(|steps| steps.get(&Step::Hold)), &mut shown.steps));
+                let progress = progress.get(pair);
+                show(&changes(run, progress, &mut shown.steps));
+                let is_held = run.running().any(|(step, ..)| step == Step::Hold) && run.phase == Phase::Forward;
+                if is_held && progress.is_some_and(|steps| steps.contains_key(&Step::Hold)) {
+                    return Ok((Exit::Done, run.clone()));
+                }
                 if let Some((exit, text)) = verdict(run, &seen.sites) {
                     show(&text);
                     return Ok((exit, run.clone()));
@@ -84,14 +89,16 @@ impl Printed {
     }
 }
 
-/// A line for each step that has changed. `access` says how to reach the Nexus of an inspection.
-fn changes(run: &Run, access: Option<&String>, shown: &mut BTreeMap<Step, String>) -> Page {
+/// A line for each step that has changed. Of `progress` it has how to reach an inspection, and why `verify` waits.
+fn changes(run: &Run, progress: Option<&BTreeMap<Step, String>>, shown: &mut BTreeMap<Step, String>) -> Page {
     let mut page = Page::default();
     for entry in &run.steps {
-        let access = access.filter(|_| entry.step == Step::Hold);
+        let reported = progress
+            .and_then(|steps| steps.get(&entry.step))
+            .filter(|_| matches!(entry.step, Step::Hold | Step::Verify));
         let line = match &entry.status {
             StepStatus::Pending => continue,
-            StepStatus::Running { .. } if access.is_some() => access.cloned().unwrap_or_default(),
+            StepStatus::Running { .. } if let Some(text) = reported => text.clone(),
             StepStatus::Running { attempt: 1, .. } => "started".to_owned(),
             StepStatus::Running { attempt, .. } => format!("started, try {attempt}"),
             StepStatus::Waiting { message, .. } => format!("failed and will be tried again: {message}"),
@@ -173,7 +180,7 @@ mod tests {
         run.steps[0].step = Step::Hold;
         run.steps[0].status = StepStatus::Running { attempt: 1, since: at(0) };
 
-        let page = changes(&run, Some(&"run kubectl port-forward".into()), &mut BTreeMap::new());
+        let page = changes(&run, Some(&[(Step::Hold, "run kubectl port-forward".into())].into()), &mut BTreeMap::new());
 
         assert_eq!(&*page, "hold               run kubectl port-forward\n");
     }

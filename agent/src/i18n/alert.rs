@@ -1,6 +1,6 @@
 //! The cause of an alert in a reader's language, for the web UI and for chat messages.
 
-use understudy_core::{AT_STANDBY, Alert, AlertKind, AlertSeverity, DIFFERS, NOT_COMPARED, WRONG_VOLUME};
+use understudy_core::{Alert, AlertKind, AlertSeverity, Problem};
 
 use super::language::{Language, messages};
 
@@ -54,34 +54,32 @@ fn headline(alert: &Alert, language: Language) -> String {
         unnamed if unnamed == Language::English.the_standby_site() => language.the_standby_site(),
         name => name,
     };
-    match (alert.kind, alert.subject.as_str()) {
-        (AlertKind::Outage, _) => language.reported(&alert.cause),
-        (AlertKind::Approval, _) => language.alert_approval().into(),
-        (AlertKind::Stuck, _) => language.alert_stuck().into(),
-        (AlertKind::OldPrimaryReturned, AT_STANDBY) => language.alert_standby_writes(site),
-        (AlertKind::OldPrimaryReturned, _) if alert.severity == AlertSeverity::Warning => {
-            language.alert_not_routed_back(site)
-        }
-        (AlertKind::OldPrimaryReturned, _) => language.alert_two_writers(site),
-        (AlertKind::SelfCheck, _) => language.alert_self_check().into(),
-        (AlertKind::Halted, _) => language.alert_halted().into(),
-        (AlertKind::Disk, _) => language.alert_disk().into(),
-        (AlertKind::Settings, _) => language.alert_settings().into(),
-        (AlertKind::Credentials, _) => language.alert_credentials().into(),
-        (AlertKind::Blind, _) => language.alert_blind(site),
-        (AlertKind::NotReady, "service") => language.alert_standby_down(site),
-        (AlertKind::NotReady, WRONG_VOLUME) => language.alert_wrong_volume(site),
-        (AlertKind::NotReady, "drill") => language.alert_drill().into(),
-        (AlertKind::NotReady, _) => language.alert_not_ready().into(),
-        (AlertKind::StaleCopy, "points") => language.alert_points().into(),
-        (AlertKind::StaleCopy, DIFFERS) => language.alert_differs(site),
-        (AlertKind::StaleCopy, NOT_COMPARED) => language.alert_not_compared().into(),
-        (AlertKind::StaleCopy, _) => language.alert_stale().into(),
-        (AlertKind::NoStandby, _) => language.alert_no_standby(site),
-        (AlertKind::PoolSpace, _) => language.alert_pool_space(site),
-        (AlertKind::RouteMismatch, _) => language.alert_route(site),
-        (AlertKind::ProbeWarning, probe) => language.alert_probe(probe),
-        (AlertKind::Attention, "cancelled") => language.alert_cancelled().into(),
-        (AlertKind::Attention, _) => language.alert_attention().into(),
+    match alert.problem() {
+        Problem::Outage => language.reported(&alert.cause),
+        Problem::Approval => language.alert_approval().into(),
+        Problem::StuckRun => language.alert_stuck().into(),
+        Problem::StandbyWrites => language.alert_standby_writes(site),
+        Problem::OldSiteWrites if alert.severity == AlertSeverity::Warning => language.alert_not_routed_back(site),
+        Problem::OldSiteWrites => language.alert_two_writers(site),
+        Problem::SelfCheck => language.alert_self_check().into(),
+        Problem::Halted => language.alert_halted().into(),
+        Problem::Disk => language.alert_disk().into(),
+        Problem::Settings => language.alert_settings().into(),
+        Problem::Credentials => language.alert_credentials().into(),
+        Problem::InconclusiveProbes | Problem::Partition => language.alert_blind(site),
+        Problem::StandbyDown => language.alert_standby_down(site),
+        Problem::WrongVolume => language.alert_wrong_volume(site),
+        Problem::FailedDrill => language.alert_drill().into(),
+        Problem::FailedPreflight | Problem::NotReady | Problem::StrayClone => language.alert_not_ready().into(),
+        Problem::FailingPoints => language.alert_points().into(),
+        Problem::DifferingCopy => language.alert_differs(site),
+        Problem::FailingComparison => language.alert_not_compared().into(),
+        Problem::OldCopy => language.alert_stale().into(),
+        Problem::NoStandby => language.alert_no_standby(site),
+        Problem::PoolSpace => language.alert_pool_space(site),
+        Problem::RouteMismatch => language.alert_route(site),
+        Problem::ProbeWarning => language.alert_probe(&alert.subject),
+        Problem::CancelledRun => language.alert_cancelled().into(),
+        Problem::Attention => language.alert_attention().into(),
     }
 }

@@ -1,6 +1,7 @@
 //! The recovery points in words: the same in `points`, `status` and the web UI.
 
-use understudy_core::{HistoryView, PairView, PointComparison, PointView, Purpose, Role, Site};
+use understudy_core::{HistoryView, PairView, Pin, PointComparison, PointView, Purpose, Role, Site};
+use understudy_words::text::date_time;
 
 use super::copy::size;
 use super::language::{Language, messages};
@@ -17,6 +18,7 @@ messages! {
     changed_column: "Changed", "变更量";
     point_chosen: "a failover uses this one", "故障切换将使用此恢复点";
     kept_snapshots: "Snapshots that a return or a restore has kept", "切回或还原时保留的快照";
+    pinned_by(time, by, reason): "The point of {time} was pinned by {by}: {reason}", "{time} 的恢复点由 {by} 固定：{reason}";
     point_equal: "equal", "一致";
     point_differs: "DIFFERS", "不一致";
     point_yes: "yes", "是";
@@ -55,6 +57,14 @@ impl Language {
         };
         let yes = |is_so| if is_so { self.point_yes() } else { "-" }.to_owned();
         [compared.into(), yes(point.drilled), yes(point.pinned), point.changed_bytes.map_or("-".into(), size)]
+    }
+
+    /// Who has pinned each point, and why.
+    pub(crate) fn pins(self, history: &HistoryView) -> impl Iterator<Item = String> {
+        let words = move |pin: &Pin| {
+            self.pinned_by(date_time(pin.point.taken_ms), self.person(&pin.by), self.given_reason(&pin.reason))
+        };
+        history.pins.iter().map(words)
     }
 
     /// A sentence on the space that the points take, and one on each pool.

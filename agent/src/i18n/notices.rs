@@ -1,6 +1,9 @@
 //! The titles and texts of notifications.
 
-use super::language::messages;
+use understudy_core::{RunFacts, SiteNames};
+use understudy_words::text::date_time;
+
+use super::language::{Language, messages};
 
 messages! {
     notice_title(pair, kind, site): "{pair}: {kind} (understudy at {site})", "{pair}：{kind}（understudy，{site}）";
@@ -32,5 +35,20 @@ messages! {
     event_started(run): "Run {run} has started.", "运行 {run} 已开始。";
     event_succeeded(run, details): "Run {run} has succeeded: {details}", "运行 {run} 已成功完成。详情：{details}";
     event_failed(run, details): "Run {run} has not succeeded: {details}", "运行 {run} 未能完成。详情：{details}";
+    with_data_of(time): "Users get the data of {time}.", "用户将得到 {time} 的数据。";
+    with_current_data: "Users keep the current data.", "用户继续使用当前数据。";
+    run_has_succeeded(run): "Run {run} has succeeded.", "运行 {run} 已成功完成。";
     event_verdict(details): "The verdict has changed: {details}", "判定已改变。详情：{details}";
+}
+
+impl Language {
+    /// What a run is for, who has started it, and with which data.
+    pub(crate) fn run_facts(self, about: &RunFacts, sites: &SiteNames, has_failed: bool) -> String {
+        let from = sites.remote.as_deref().unwrap_or(self.the_active_site());
+        let to = sites.local.as_deref().unwrap_or(self.the_standby_site());
+        let what = [self.run_kind(about.kind, from, to), self.authority_words(&about.authority)].join(self.colon());
+        let data = about.data_wall_ms.filter(|_| !about.kind.is_isolated()).map(|ms| self.with_data_of(date_time(ms)));
+        let data = if about.keeps_data { Some(self.with_current_data().into()) } else { data };
+        [self.sentence(what)].into_iter().chain(data.filter(|_| !has_failed)).collect::<Vec<_>>().join(" ")
+    }
 }

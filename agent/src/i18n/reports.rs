@@ -119,11 +119,7 @@ impl Language {
             Some(("token", name)) => self.by_token(name),
             Some(("user", name)) => name.into(),
             Some(("link", from)) => self.by_link(from.trim_start_matches("from ")),
-            Some(("uid", rest)) => match rest.strip_suffix(')').and_then(|rest| rest.split_once(" (")) {
-                Some((uid, name)) => format!("{name} (uid {uid})"),
-                None if rest == "0" => "root".into(),
-                None => by.into(),
-            },
+            Some(("uid", _)) => understudy_words::people::for_people(by),
             _ => by.into(),
         }
     }
@@ -199,6 +195,6 @@ mod tests {
         let named =
             ["token maria", "user li", "uid 0 (maria)", "uid 0", "uid 7"].map(|by| Language::English.person(by));
 
-        assert_eq!(named, ["maria (token)", "li", "maria (uid 0)", "root", "uid 7"]);
+        assert_eq!(named, ["maria (token)", "li", "maria", "root", "uid 7"]);
     }
 }

@@ -36,6 +36,7 @@ messages! {
     may_be_alive(site): "This may be only a cut link. If {site} is still up, both sites take uploads until it can be fenced.", "这可能只是链路中断。如果 {site} 仍在运行，在它被隔离之前两个站点都会接受上传。";
     may_still_write(site): "If {site} still takes uploads, both sites do, and their data diverges.", "如果 {site} 仍在接受上传，两个站点会同时写入，数据将分叉。";
     only_route_changes(site): "This may be only a cut link. Users are routed to {site}, and nothing else changes.", "这可能只是链路中断。用户将被引导到 {site}，其他内容都不会改变。";
+    only_route_to(site): "Users are routed to {site}, and nothing else changes.", "用户将被引导到 {site}，其他内容都不会改变。";
     route_ttl: "DNS caches", "DNS 缓存";
     route_ttl_words(site, time): "Some users are still sent to {site} for {time} after the switch.", "切换之后的 {time}内，部分用户仍会访问 {site}。";
     unproven: "Not proven", "未经验证";
@@ -114,6 +115,11 @@ impl Language {
             add("Nexus", nexus, false);
         }
         let (fence, risk) = match request.fence_outlook() {
+            FenceOutlook::NotNeeded
+                if request.evidence.signals.iter().any(|one| one.state.is_down() && !one.state.is_silence()) =>
+            {
+                (None, Some(self.only_route_to(to)))
+            }
             FenceOutlook::NotNeeded => (None, Some(self.only_route_changes(to))),
             FenceOutlook::Unreachable => (Some(self.fence_unreachable(from)), Some(self.may_be_alive(from))),
             FenceOutlook::ByHook => (Some(self.fence_by_hook(from)), None),

@@ -37,7 +37,7 @@ messages! {
     paused(by, reason): "Paused by {by}: {reason}", "已由 {by} 暂停：{reason}";
     // Runs.
     run_failover(site): "Failover to {site}", "故障切换到 {site}";
-    run_reroute(site): "Users are routed to {site}", "将用户引导到 {site}";
+    run_reroute(site): "Switch of the route to {site}", "将路由切换到 {site}";
     run_drill(site): "Drill at {site}", "在 {site} 演练";
     run_inspect(site): "Inspection of older data at {site}", "在 {site} 查看较早的数据";
     run_return(site): "Return to {site}", "切回 {site}";
@@ -70,6 +70,8 @@ messages! {
     approve: "Approve", "批准";
     not_yet(time): "Ask again in {time}", "{time}之后再询问";
     reject: "Reject the failover", "拒绝故障切换";
+    reject_effect: "The prepared Nexus is removed, and the daemon does not ask again in this outage. “understudy unblock” lifts that.", "已准备好的 Nexus 将被删除，本次故障期间不再发起审批。执行 “understudy unblock” 可撤销。";
+    reject_confirm: "Yes, reject it", "确认拒绝";
     reject_run: "Reject, and cancel the run", "拒绝并取消运行";
     reason: "Reason, for the journal", "原因（写入日志）";
     reason_unfenced(site): "How do you know that {site} takes no writes any more?", "您如何确认 {site} 已不再接受写入？";

@@ -8,7 +8,7 @@ use serde_json::Value;
 use tokio::sync::mpsc;
 use understudy_config::Pair;
 use understudy_config::fuzzing::example;
-use understudy_core::{PageKind, Verdict};
+use understudy_core::{Authority, PageKind, RunFacts, RunKind, Verdict};
 
 use super::*;
 use crate::samples::{at, outage, pair, request};
@@ -280,4 +280,25 @@ async fn text_from_outside_cannot_begin_a_line_of_a_message_for_people() {
 
         assert!(message.contains(r"refused\\nTo approve") && !message.contains(r"refused\nTo"), "{message}");
     }
+}
+
+#[tokio::test]
+async fn people_read_what_a_run_has_done_who_has_started_it_and_with_which_data() {
+    let mut chat = Listener::start(&[]).await;
+    let daemon = Daemon::with(&[json!([{ "slack": chat.slack(), "time_zone": "+08:00" }])]);
+    let authority = Authority::Commanded { by: "uid 0".into(), reason: "a bad clean-up".into() };
+    let about = RunFacts { kind: RunKind::Restore, authority, data_wall_ms: Some(at(0).wall_ms), keeps_data: false };
+    let notices = daemon.start(&[]);
+
+    for (how, succeeded) in [("succeeded", true), ("cancelled", false)] {
+        let ended = Notice::RunEnded { run: "nexus-1".into(), how: how.into(), succeeded, about: about.clone() };
+        notices.send(at(0), Some(&pair()), ended);
+    }
+
+    let text = chat.next().await.to_string();
+    for part in ["Restore of", "by root: a bad clean-up", "data of 2023-11-15 06:13:20 +08:00", "succeeded"] {
+        assert!(text.contains(part), "{text}");
+    }
+    let text = chat.next().await.to_string();
+    assert!(text.contains("cancelled") && !text.contains("data of"), "{text}");
 }

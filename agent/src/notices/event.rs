@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use understudy_actions::describe_fence;
 use understudy_config::{EventName, Pair};
-use understudy_core::{AlertSeverity, Notice, Now, Request, SiteNames};
+use understudy_core::{AlertSeverity, Notice, Now, Request, RunFacts, SiteNames};
 use understudy_words::approval;
 use understudy_words::sites::from;
 use understudy_words::text::date_time;
@@ -23,11 +23,14 @@ pub struct Event {
     /// The request that it is about, and what its sites are called: people get it in their own language.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request: Option<Box<(Request, SiteNames)>>,
+    /// The same for a run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub run: Option<Box<(RunFacts, SiteNames)>>,
 }
 
 impl Event {
     pub fn new(name: EventName, body: Value) -> Self {
-        Self { name, key: new_key(), body, request: None }
+        Self { name, key: new_key(), body, request: None, run: None }
     }
 
     /// A field of text; empty if there is none.
@@ -35,7 +38,7 @@ impl Event {
         self.body[field].as_str().unwrap_or_default()
     }
 
-    /// What ends something has the severity of what it ends.
+    /// `recovered` and `request-void` have the severity of the event that they end.
     pub fn severity(&self) -> AlertSeverity {
         match (self.name, self.text("kind")) {
             (EventName::Page, "warning" | "stale_copy" | "stopped") => AlertSeverity::Warning,
@@ -62,14 +65,22 @@ pub fn body_of(notice: &Notice, pair: Option<&Pair>, sites: &SiteNames, now: Now
         Notice::VerdictChanged { from, to, cause } => {
             (EventName::Verdict, json!({ "from": from, "to": to, "message": format!("{from} → {to}: {cause}") }))
         }
-        Notice::RunStarted { run, accepted } => (
-            EventName::RunStarted,
-            json!({ "run": run, "accepted": accepted, "message": format!("run {run} started") }),
-        ),
-        Notice::RunEnded { run, how, succeeded } => {
-            (EventName::RunEnded, json!({ "run": run, "succeeded": succeeded, "message": format!("run {run}: {how}") }))
+        Notice::RunStarted { run, accepted, about } => {
+            let body = json!({ "run": run, "accepted": accepted, "message": format!("run {run} started") });
+            (EventName::RunStarted, with_facts(body, about))
+        }
+        Notice::RunEnded { run, how, succeeded, about } => {
+            let body = json!({ "run": run, "succeeded": succeeded, "message": format!("run {run}: {how}") });
+            (EventName::RunEnded, with_facts(body, about))
         }
     }
+}
+
+fn with_facts(mut body: Value, about: &RunFacts) -> Value {
+    body["run_kind"] = json!(about.kind);
+    body["authority"] = json!(about.authority);
+    body["data_unix_ms"] = json!(about.data_wall_ms);
+    body
 }
 
 fn request_body(request: &Request, escalated: bool, pair: Option<&Pair>, sites: &SiteNames, now: Now) -> Value {

@@ -1,7 +1,6 @@
 //! Renders a notification in the language and time zone of its receiver. Start reading at [`Wording::message`].
 
 use data_encoding::HEXLOWER;
-use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
@@ -9,7 +8,8 @@ use understudy_actions::TemplateVars;
 use understudy_actions::notify::{self, AlertState, Message};
 use understudy_config::{EventName, NoticeLanguage, Receiver};
 use understudy_core::{Alert, AlertKind, AlertSeverity, Delivery, Payload, Request, SiteNames};
-use understudy_words::text::one_line;
+use understudy_words::people::for_people_in;
+use understudy_words::text::{date_time, one_line};
 
 use super::event::{Event, new_key};
 use super::filter::Audience;
@@ -48,12 +48,16 @@ impl<'a> Wording<'a> {
     pub fn message(&self, letter: &Delivery<Event>) -> Message {
         let flat = (self.reader == Audience::People).then(|| on_one_line(letter)).flatten();
         let letter = flat.as_ref().unwrap_or(letter);
-        match &letter.payload {
+        let mut message = match &letter.payload {
             Payload::Firing(alert) => self.of_alert(&letter.scope, alert, false, None),
             Payload::Changed(alert) => self.of_alert(&letter.scope, alert, true, None),
             Payload::Resolved(alert) => self.of_alert(&letter.scope, alert, false, Some(letter.wall_ms)),
             Payload::Urgent(event) | Payload::Progress(event) => self.of_event(&letter.scope, event),
+        };
+        if self.reader == Audience::People {
+            message.words.message = for_people_in(&message.words.message, &self.zone);
         }
+        message
     }
 
     /// The same for a receiver that gets it once, because `failed` does not take it.
@@ -86,6 +90,7 @@ impl<'a> Wording<'a> {
             }
             None => (alert.full_text(), self.shared.link_to(scope).unwrap_or_default()),
         };
+        let text = if self.reader == Audience::Pager { for_people_in(&text, &self.zone) } else { text };
         AlertState { pair, alert, text, link, ended_wall_ms }
     }
 
@@ -96,7 +101,7 @@ impl<'a> Wording<'a> {
     fn of_alert(&self, scope: &str, alert: &Alert, changed: bool, ended_wall_ms: Option<i64>) -> Message {
         let state = self.state(scope, alert, ended_wall_ms);
         let lasted_ms = ended_wall_ms.map(|end| u64::try_from(end.saturating_sub(alert.since_wall_ms)).unwrap_or(0));
-        let since = self.time(alert.since_wall_ms);
+        let since = date_time(alert.since_wall_ms);
         let language = self.language;
         let text = match (self.reader, lasted_ms) {
             (Audience::Pager | Audience::Webhook, _) => state.text.clone(),
@@ -133,6 +138,15 @@ impl<'a> Wording<'a> {
     fn of_event(&self, scope: &str, event: &Event) -> Message {
         let text = match (self.reader, event.request.as_deref()) {
             (Audience::People, Some((request, sites))) => self.request(request, sites, event.body["escalated"] == true),
+            (Audience::People, None) if let Some((about, sites)) = event.run.as_deref() => {
+                let succeeded = event.body["succeeded"].as_bool();
+                // The message of a move says which site is active.
+                let outcome = match succeeded == Some(true) && !about.kind.takes_over() && !about.kind.is_return() {
+                    true => self.language.run_has_succeeded(event.text("run")),
+                    false => self.language.sentence(self.language.reported(event.text("message"))),
+                };
+                format!("{}\n{outcome}", self.language.run_facts(about, sites, succeeded == Some(false)))
+            }
             (Audience::People, None) if self.language != Language::English || event.name == EventName::RequestVoid => {
                 self.sentence(event)
             }
@@ -187,10 +201,10 @@ impl<'a> Wording<'a> {
         let language = self.language;
         let again = if again { [language.asked_again(), language.colon()].concat() } else { String::new() };
         let mut lines = vec![format!("{again}{}", language.question(request, sites))];
-        let facts = language.request_lines(request, sites, &|ms| self.time(ms));
+        let facts = language.request_lines(request, sites, &date_time);
         lines.extend(facts.into_iter().map(|line| [line.label, language.colon(), &line.text].concat()));
-        lines.push(language.as_of(self.time(request.asked.wall_ms)));
-        lines.push(language.to_approve(self.time(request.expires_wall_ms), request.approve_command()));
+        lines.push(language.as_of(date_time(request.asked.wall_ms)));
+        lines.push(language.to_approve(date_time(request.expires_wall_ms), request.approve_command()));
         lines.push(language.to_deny(request.deny_command()));
         let runbook = self.runbook(AlertKind::Approval);
         lines.push([language.runbook(), language.colon(), &runbook].concat());
@@ -204,12 +218,6 @@ impl<'a> Wording<'a> {
             event: name.as_str().into(),
             ..TemplateVars::default()
         }
-    }
-
-    fn time(&self, wall_ms: i64) -> String {
-        let time = Timestamp::from_millisecond(wall_ms).unwrap_or_default().to_zoned(self.zone.clone());
-        let format = if time.offset().is_zero() { "%Y-%m-%d %H:%M:%S UTC" } else { "%Y-%m-%d %H:%M:%S %:z" };
-        time.strftime(format).to_string()
     }
 }
 

@@ -2,6 +2,8 @@
 //!
 //! In: the journal's entries. Out: one [`HistoryItem`] for each.
 
+use std::collections::BTreeMap;
+
 use serde::Serialize;
 use understudy_core::{
     AlertKind, Answer, Authority, Ending, FenceOutcome, Finding, PairName, Record, RunKind, Step, StepResult,
@@ -9,6 +11,7 @@ use understudy_core::{
 use understudy_words::text::{Page, between, date_time, duration};
 
 use crate::store::journal::Entry;
+use crate::store::outage::OutageSpan;
 
 /// An outage, a run or an approval request, and its outcome.
 #[derive(Debug, Clone, PartialEq, Serialize, schemars::JsonSchema)]
@@ -40,13 +43,26 @@ pub struct HistoryItem {
 /// The `kind` of an outage.
 pub const OUTAGE: &str = "outage";
 
+/// The `outcome` of an outage whose alert is open.
+const ONGOING: &str = "ongoing";
+
 /// All of them in these entries; only those of `pair`, if one is named.
 #[must_use]
 pub fn history(entries: &[Entry], pair: Option<&str>) -> Vec<HistoryItem> {
     let mut events: Vec<(HistoryItem, understudy_core::Now)> = vec![];
     let ours = |entry: &&Entry| entry.record.pair().is_some_and(|named| pair.is_none_or(|p| named.as_str() == p));
+    let mut spans: BTreeMap<Option<PairName>, OutageSpan> = BTreeMap::new();
     for entry in entries.iter().filter(ours) {
         let entry = &*entry.original();
+        let span = spans.entry(entry.record.pair().cloned()).or_default();
+        span.see(entry);
+        // A takeover ends the outage a few readings before or after its alert ends.
+        if matches!(entry.record, Record::RunEnded { .. })
+            && let Some((outage, _)) =
+                events.iter_mut().rfind(|(event, _)| event.kind == OUTAGE && Some(&event.pair) == entry.record.pair())
+        {
+            outage.took_ms = span.recovery_from(outage.at_wall_ms).or(outage.took_ms);
+        }
         if follow_outage(&mut events, entry) {
             continue;
         }
@@ -67,7 +83,8 @@ pub fn is_relevant(record: &Record) -> bool {
             | Record::RunEnded { .. }
             | Record::Answered { .. }
             | Record::Voided { .. }
-            | Record::Outcome { step: Step::Fence, .. }
+            | Record::Outcome { step: Step::Fence | Step::Route(_) | Step::Report, .. }
+            | Record::Verdict { .. }
             | Record::Alerted { .. }
             | Record::AlertResolved { .. }
     )
@@ -75,9 +92,7 @@ pub fn is_relevant(record: &Record) -> bool {
 
 /// Takes a record of the alert of an outage; returns whether it is one.
 fn follow_outage(events: &mut Vec<(HistoryItem, understudy_core::Now)>, entry: &Entry) -> bool {
-    let is_open = |event: &HistoryItem| {
-        event.kind == OUTAGE && event.took_ms.is_none() && Some(&event.pair) == entry.record.pair()
-    };
+    let is_open = |event: &HistoryItem| event.outcome == ONGOING && Some(&event.pair) == entry.record.pair();
     match &entry.record {
         Record::Alerted { pair, alert } if alert.kind == AlertKind::Outage => {
             if !events.iter().rev().any(|(event, _)| is_open(event)) {
@@ -88,7 +103,7 @@ fn follow_outage(events: &mut Vec<(HistoryItem, understudy_core::Now)>, entry: &
                     pair: pair.clone(),
                     at_wall_ms: alert.since_wall_ms,
                     by: String::new(),
-                    outcome: "ongoing",
+                    outcome: ONGOING,
                     why: Some(alert.cause.clone()),
                     took_ms: None,
                     unfenced: false,
@@ -100,7 +115,8 @@ fn follow_outage(events: &mut Vec<(HistoryItem, understudy_core::Now)>, entry: &
         Record::AlertResolved { kind: AlertKind::Outage, .. } => {
             if let Some((event, opened)) = events.iter_mut().rfind(|(event, _)| is_open(event)) {
                 let before_ms = u64::try_from(opened.wall_ms.saturating_sub(event.at_wall_ms)).unwrap_or(0);
-                (event.outcome, event.took_ms) = ("resolved", Some(before_ms + between(*opened, entry.at)));
+                (event.outcome, event.took_ms) =
+                    ("resolved", event.took_ms.or(Some(before_ms + between(*opened, entry.at))));
             }
             true
         }
@@ -177,7 +193,7 @@ pub fn to_text(events: &[HistoryItem]) -> String {
     let mut rows = vec![["when", "what", "name", "pair", "outcome", "took", "by", ""].map(String::from).to_vec()];
     rows.extend(events.iter().map(|event| {
         let took = event.took_ms.map_or("-".into(), duration);
-        let kind = event.kind.to_owned();
+        let kind = event.run_kind.map_or(event.kind.to_owned(), |kind| kind.to_string());
         let outcome = event.outcome.to_owned();
         let why =
             event.why.as_deref().or(event.unfenced.then_some("FENCING NOT CONFIRMED")).unwrap_or_default().to_owned();

@@ -9,6 +9,7 @@ use std::path::Path;
 use anyhow::bail;
 use serde::Serialize;
 use serde_json::{Value, json};
+use understudy_core::PageKind;
 use understudy_core::{Command, Event, Now, PairId, Policy, Record, State, step};
 use understudy_words::records::sentence;
 use understudy_words::sites::Sites;
@@ -211,9 +212,12 @@ fn moved(mut event: Event, from: &Policy, to: &Policy) -> Option<Event> {
     Some(event)
 }
 
-/// Whether the core decided this: not what the daemon writes around it, and not refusals. Alerts only report what was decided, and
+/// Whether the core decided this: not what the daemon writes around it, and not refusals. Alerts and their pages only report what was decided, and
 /// older recordings have none.
 fn is_decision(record: &Record) -> bool {
+    if let Record::Paged { kind, .. } = record {
+        return matches!(kind, PageKind::Stuck | PageKind::Stopped);
+    }
     !matches!(
         record,
         Record::Started { .. }

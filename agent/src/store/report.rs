@@ -18,7 +18,7 @@ use understudy_core::RunId;
 use crate::store::journal::{Entry, JournalError, read_some, read_some_from};
 use account::{Account, Search};
 pub use content::{Answered, Loss, Moment, OldSiteReport, Outcome, Report, Stages, StepReport};
-pub use results::{Results, approver, outage_start};
+pub use results::{Results, approver};
 
 /// The report of `run`; none if these entries do not hold its start.
 #[must_use]

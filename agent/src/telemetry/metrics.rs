@@ -332,13 +332,17 @@ mod tests {
             let (labels, _) = rest.split_once('}').expect("it ends");
             let told = |label: &str, value: &str| {
                 let wanted = if label == "job" { String::new() } else { format!("{label}=\"{value}\"") };
-                text.lines().any(|line| line.starts_with(&format!("understudy_{name}{{")) && line.contains(&wanted))
+                text.lines().any(|line| is_of(line, name) && line.contains(&wanted))
             };
             for (label, values) in labels.split(',').filter_map(|one| one.split_once('=')) {
                 let mut values = values.trim_matches(['~', '"']).split('|');
                 assert!(values.all(|value| told(label, value)), "{selector}: {label}");
             }
         }
+    }
+
+    fn is_of(line: &str, metric: &str) -> bool {
+        line.split(['{', ' ']).next() == Some(&format!("understudy_{metric}"))
     }
 
     #[test]
@@ -360,7 +364,7 @@ mod tests {
             for selector in expression.split("understudy_").skip(1) {
                 let Some((name, _)) = selector.split_once('{') else { continue };
                 series += 1;
-                assert!(text.contains(&format!("\nunderstudy_{name}{{")), "{name} is not in\n{text}");
+                assert!(text.lines().any(|line| is_of(line, name)), "{name} is not in\n{text}");
             }
         }
         assert!(series >= 13, "only {series} series were found");
@@ -387,7 +391,7 @@ mod tests {
         let text = Metrics::default().encode(&view);
 
         for line in [
-            "understudy_blind{} 0.0",
+            "understudy_blind 0.0",
             "understudy_self_check_state{check=\"own-api\",state=\"up\"} 1.0",
             "understudy_signal_state{pair=\"nexus\",probe=\"web\",site=\"a\",domain=\"service\",state=\"down\"} 1.0",
             "understudy_signal_state{pair=\"nexus\",probe=\"web\",site=\"a\",domain=\"service\",state=\"up\"} 0.0",

@@ -4,6 +4,7 @@
 
 pub mod approval;
 pub mod catalogue;
+pub mod people;
 pub mod records;
 pub mod sites;
 pub mod text;

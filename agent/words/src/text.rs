@@ -9,14 +9,20 @@ use std::io::Write as _;
 
 use understudy_core::{COPY, ImagePoint, Now, Phase, Run};
 
-/// Milliseconds since the Unix epoch, as date and time in UTC.
+use crate::people::{for_people, zone};
+
+/// Milliseconds since the Unix epoch, as date and time in UTC, which is how they are stored. [`for_people`] converts them.
 pub fn date_time(wall_ms: i64) -> String {
-    format_time(wall_ms, "%Y-%m-%d %H:%M:%S UTC")
+    match jiff::Timestamp::from_millisecond(wall_ms) {
+        Ok(time) => time.strftime("%Y-%m-%d %H:%M:%S UTC").to_string(),
+        Err(_) => format!("{wall_ms} ms after 1970"),
+    }
 }
 
-/// Milliseconds since the Unix epoch, as time of day in UTC.
+/// Milliseconds since the Unix epoch, as time of day in the zone that people read.
 pub fn time_of_day(wall_ms: i64) -> String {
-    format!("{}.{:03}", format_time(wall_ms, "%H:%M:%S"), wall_ms.rem_euclid(1000))
+    let time = jiff::Timestamp::from_millisecond(wall_ms).unwrap_or_default().to_zoned(zone());
+    time.strftime(if time.offset().is_zero() { "%H:%M:%S%.3f UTC" } else { "%H:%M:%S%.3f %:z" }).to_string()
 }
 
 /// What a promotion would leave of an image, or has left.
@@ -42,13 +48,6 @@ pub fn copy_words(as_of_ms: Option<i64>) -> String {
 /// That none of the `known` pairs has this name.
 pub fn no_such_pair<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> String {
     format!("no pair is called {name:?}: choose one of {}", known.collect::<Vec<_>>().join(", "))
-}
-
-fn format_time(wall_ms: i64, format: &str) -> String {
-    match jiff::Timestamp::from_millisecond(wall_ms) {
-        Ok(time) => time.strftime(format).to_string(),
-        Err(_) => format!("{wall_ms} ms after 1970"),
-    }
 }
 
 /// A length of time, with as much detail as its size deserves.
@@ -87,13 +86,14 @@ pub struct Page(String);
 impl Page {
     /// Adds one line, whatever `text` holds.
     pub fn line(&mut self, text: impl AsRef<str>) {
-        self.0.push_str(&one_line(text.as_ref()));
+        self.0.push_str(&one_line(&for_people(text.as_ref())));
         self.0.push('\n');
     }
 
     /// Adds a line for each of `rows`, with their columns aligned, each behind `indent`; the last column is left as it is.
     pub fn table(&mut self, indent: &str, rows: &[Vec<String>]) {
-        let rows: Vec<Vec<_>> = rows.iter().map(|row| row.iter().map(|cell| one_line(cell)).collect()).collect();
+        let rows: Vec<Vec<_>> =
+            rows.iter().map(|row| row.iter().map(|cell| for_people(&one_line(cell))).collect()).collect();
         let columns = rows.iter().map(Vec::len).max().unwrap_or(0);
         let width = |column: usize| rows.iter().filter_map(|row| row.get(column)).map(|c| c.chars().count()).max();
         let widths: Vec<usize> = (0..columns).map(|column| width(column).unwrap_or(0)).collect();
@@ -178,12 +178,12 @@ fn is_hidden(c: char) -> bool {
 
 /// Prints `text`, in which only line breaks have an effect. A closed pipe is no error.
 pub fn print_text(text: &str) {
-    print(&printable(text));
+    print(&printable(&for_people(text)));
 }
 
 /// Prints one line, whatever `text` holds.
 pub fn print_line(text: &str) {
-    print(&format!("{}\n", one_line(text)));
+    print(&format!("{}\n", one_line(&for_people(text))));
 }
 
 /// Prints JSON on lines of its own, as it is: a program reads it.
@@ -219,7 +219,7 @@ mod tests {
     #[test]
     fn times_are_utc() {
         assert_eq!(date_time(1_700_000_000_123), "2023-11-14 22:13:20 UTC");
-        assert_eq!(time_of_day(1_700_000_000_123), "22:13:20.123");
+        assert_eq!(time_of_day(1_700_000_000_123), "22:13:20.123 UTC");
     }
 
     #[test]

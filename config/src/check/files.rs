@@ -244,8 +244,8 @@ fn kubeconfig(files: &mut Files, path: &Path, key: &Key) {
 
 /// Checks a TSIG key.
 fn tsig(files: &mut Files, reference: &SecretRef, key: &Key) {
-    if read(files, "tsig", reference, key).is_some_and(|secret| !is_base64(secret.expose_secret())) {
-        let remedy = "write there only the value of secret that tsig-keygen prints, without its quotes";
+    if read(files, "tsig", reference, key).is_some_and(|secret| crate::TsigKey::read(secret.expose_secret()).is_err()) {
+        let remedy = "write there what tsig-keygen prints, or only the value of its secret";
         files.error(key, format!("secret {reference} is not base64"), remedy);
     }
 }

@@ -8,8 +8,9 @@ use crate::yaml::explain::bounded;
 use crate::{Key, Loaded};
 
 /// How a check ended, worst first.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, strum::Display)]
 #[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
 pub enum Severity {
     /// The daemon would not start, or a failover would stop here.
     Error,
@@ -19,17 +20,6 @@ pub enum Severity {
     Skipped,
     /// The check passed.
     Ok,
-}
-
-impl fmt::Display for Severity {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Severity::Error => "error",
-            Severity::Warning => "warning",
-            Severity::Skipped => "skipped",
-            Severity::Ok => "ok",
-        })
-    }
 }
 
 /// What was checked, how it ended, and what to do about it.

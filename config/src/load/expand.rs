@@ -51,7 +51,7 @@ pub(crate) fn complete(written: &mut MergedSettings, path: &Path) -> Result<(), 
             Some(_) => Err(written.wrong(&here, "here names one of two sites, and the file has none: add sites")),
             None => {
                 pairs.iter().for_each(|pair| route_only::no_loss(written, pair));
-                watch_only::complete(written, &pairs, path)
+                watch_only::complete(written, &pairs, path).inspect(|()| written.resolve_paths_of_full_form(path))
             }
         };
     }

@@ -117,11 +117,22 @@ impl MergedSettings {
 
     /// Resolves every relative path against the directory of `file`, and returns that directory.
     pub(crate) fn resolve_paths_beside(&mut self, file: &Path) -> PathBuf {
-        let file = std::path::absolute(file).ok();
-        let directory = file.and_then(|file| Some(file.parent()?.to_owned())).unwrap_or_default();
-        resolve(&mut self.tree, "", &directory);
+        let directory = directory_of(file);
+        resolve(&mut self.tree, "", &mut |path| directory.join(path));
         self.is_changed = true;
         directory
+    }
+
+    /// The same for the full form. Its paths once began at the working directory, so one that exists there stays there.
+    pub(crate) fn resolve_paths_of_full_form(&mut self, file: &Path) {
+        let directory = directory_of(file);
+        resolve(&mut self.tree, "", &mut |path| {
+            self.is_changed |= path.is_relative();
+            std::path::absolute(path)
+                .ok()
+                .filter(|here| path.is_relative() && here.exists())
+                .unwrap_or_else(|| directory.join(path))
+        });
     }
 
     fn has_room(&self, key: &Key) -> bool {
@@ -191,22 +202,26 @@ const PATHS: [&str; 9] = ["bundle", "ca", "certificate", "config", "file", "key"
 /// The keys whose content belongs to other programs, and has no paths to resolve.
 const NOT_OURS: [&str; 6] = ["body", "equals", "headers", "image_registry", "patch", "private"];
 
-fn resolve(tree: &mut Tree, key: &str, directory: &Path) {
+fn directory_of(file: &Path) -> PathBuf {
+    std::path::absolute(file).ok().and_then(|file| Some(file.parent()?.to_owned())).unwrap_or_default()
+}
+
+fn resolve(tree: &mut Tree, key: &str, to: &mut dyn FnMut(&Path) -> PathBuf) {
     match &mut tree.node {
         Node::Scalar(Scalar::Text(text)) => match text.strip_prefix("file:") {
-            Some(path) => *text = format!("file:{}", directory.join(path).display()),
+            Some(path) => *text = format!("file:{}", to(Path::new(path)).display()),
             // A secret may also be a reference to a variable.
             None if PATHS.contains(&key) && !text.starts_with("env:") => {
-                *text = directory.join(&*text).display().to_string()
+                *text = to(Path::new(text)).display().to_string()
             }
             None => {}
         },
         Node::Scalar(_) => {}
-        Node::List(items) => items.iter_mut().for_each(|item| resolve(item, "", directory)),
+        Node::List(items) => items.iter_mut().for_each(|item| resolve(item, "", to)),
         Node::Map(entries) => entries
             .iter_mut()
             .filter(|entry| !NOT_OURS.contains(&entry.key.as_str()))
-            .for_each(|entry| resolve(&mut entry.value, &entry.key, directory)),
+            .for_each(|entry| resolve(&mut entry.value, &entry.key, to)),
     }
 }
 

@@ -38,6 +38,7 @@ pub(crate) mod secret;
 mod services;
 mod sites;
 mod storage;
+mod tsig;
 
 pub use alertmanager::*;
 pub use call_url::*;
@@ -52,6 +53,7 @@ pub use route::*;
 pub use services::{ChatService, PagerService};
 pub use sites::*;
 pub use storage::*;
+pub use tsig::TsigKey;
 
 settings! {
     /// The settings file.

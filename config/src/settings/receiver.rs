@@ -39,8 +39,9 @@ pub struct ReceiverOptions {
 }
 
 /// A kind of event.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Serialize, JsonSchema, strum::IntoStaticStr)]
 #[serde(rename_all = "kebab-case")]
+#[strum(serialize_all = "kebab-case")]
 pub enum EventName {
     /// An alert has opened.
     Page,
@@ -64,16 +65,7 @@ impl EventName {
     /// Its name in the settings.
     #[must_use]
     pub fn as_str(self) -> &'static str {
-        match self {
-            EventName::Page => "page",
-            EventName::Recovered => "recovered",
-            EventName::Request => "request",
-            EventName::RequestVoid => "request-void",
-            EventName::RequestAnswered => "request-answered",
-            EventName::Verdict => "verdict",
-            EventName::RunStarted => "run-started",
-            EventName::RunEnded => "run-ended",
-        }
+        self.into()
     }
 }
 
@@ -89,10 +81,10 @@ pub enum NoticeLanguage {
 }
 
 impl ReceiverOptions {
-    /// The zone of `time_zone`, UTC if that is left out; `None` if this machine does not know it.
+    /// The zone of `time_zone`, that of this machine if it is left out; `None` if this machine does not know it.
     #[must_use]
     pub fn zone(&self) -> Option<TimeZone> {
-        let Some(name) = &self.time_zone else { return Some(TimeZone::UTC) };
+        let Some(name) = &self.time_zone else { return Some(TimeZone::system()) };
         let offset = || jiff::fmt::strtime::parse("%:z", name).ok()?.offset().map(Offset::to_time_zone);
         offset().or_else(|| TimeZone::get(name).ok())
     }
@@ -168,7 +160,7 @@ macro_rules! written_receiver {
             /// The language of chat messages and e-mail; `en` if left out.
             #[serde(default)]
             language: Option<NoticeLanguage>,
-            /// Their time zone, such as `Asia/Shanghai` or `'+08:00'`; UTC if left out.
+            /// Their time zone, such as `Asia/Shanghai` or `'+08:00'`; that of the daemon if left out.
             #[serde(default)]
             time_zone: Option<String>,
         }

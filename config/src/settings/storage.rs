@@ -228,7 +228,7 @@ pub struct OnClone {
     pub keep_hourly: u32,
     /// For so many days in UTC, the first point of each is kept too.
     pub keep_daily: u32,
-    /// Whether `keep_hourly` and `keep_daily` apply if they are lower than before. Otherwise the higher values, which are stored with the image, stay in force.
+    /// Whether lower values of `keep_hourly` and `keep_daily`, and a higher `keep_free_percent`, apply. Otherwise the values that are stored with the image stay in force.
     pub allow_fewer_points: bool,
     /// While the pool of either site has less than this share free, such older points are removed, unless they are pinned.
     pub keep_free_percent: u8,

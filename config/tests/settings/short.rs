@@ -225,3 +225,15 @@ fn the_encodings_and_line_ends_of_windows_give_the_same_settings() {
     assert_eq!(read(&utf16(&windows, u16::to_le_bytes)), plain);
     assert_eq!(read(&utf16(&windows, u16::to_be_bytes)), plain);
 }
+
+#[test]
+fn a_relative_path_of_the_full_form_begins_at_the_file_unless_it_exists_in_the_working_directory() {
+    let config = |path: &str| {
+        loaded(&EXAMPLE.replace("file:/etc/understudy/secrets/nexus-password", &format!("file:{path}")), &[]).config
+    };
+    let here = std::path::absolute("Cargo.toml").unwrap();
+
+    assert_eq!(config("secrets/nexus-password"), loaded(EXAMPLE, &[]).config);
+    assert_eq!(config("Cargo.toml"), config(here.to_str().unwrap()));
+    assert_ne!(config("Cargo.toml"), config("/etc/understudy/Cargo.toml"));
+}

@@ -4,6 +4,7 @@ use std::fs;
 
 use clap::{Arg, Command};
 use serde_json::Value;
+use understudy_core::VariantArray as _;
 use understudy_core::{AlertKind, Part, RunKind, Step, StepLimit};
 
 use super::schema::{Heading, Tables, about, list};
@@ -209,7 +210,7 @@ fn steps() {
     text += "\n## Plans\n\nSteps that a pair does not need are left out. `route-0` stands for each target of the route, in order. A run that \
              is cancelled before its\npoint of no return is undone. [States](../internals/states.md#preconditions-of-steps) has further \
              preconditions.\n";
-    for kind in RunKind::ALL {
+    for kind in RunKind::VARIANTS.iter().copied() {
         let plan = kind.plan();
         let no_return =
             plan.no_return.map(|step| format!("The point of no return is `{step}`.\n\n")).unwrap_or_default();

@@ -249,7 +249,7 @@ pub fn words(notice: &Notice) -> String {
         Notice::Page { kind, message } => format!("PAGE {kind:?}: {message}"),
         Notice::Recovered { message } => message.clone(),
         Notice::VerdictChanged { to, .. } => format!("verdict {to}"),
-        Notice::RunStarted { run, accepted } => format!("run {run} begins, accepted {accepted}"),
+        Notice::RunStarted { run, accepted, .. } => format!("run {run} begins, accepted {accepted}"),
         Notice::RunEnded { run, how, .. } => format!("run {run} ended: {how}"),
     }
 }

@@ -47,28 +47,6 @@ fn the_longest_registry_that_fits_wins() {
     assert_eq!(value, json!(["two/x:1", "one/x:1", "one", "rr/x"]));
 }
 
-#[test]
-fn a_merge_patch_does_what_rfc_7396_shows() {
-    // The examples of appendix A of the RFC.
-    let cases = [
-        (json!({ "a": "b" }), json!({ "a": "c" }), json!({ "a": "c" })),
-        (json!({ "a": "b" }), json!({ "b": "c" }), json!({ "a": "b", "b": "c" })),
-        (json!({ "a": "b" }), json!({ "a": null }), json!({})),
-        (json!({ "a": ["b"] }), json!({ "a": "c" }), json!({ "a": "c" })),
-        (json!({ "a": "c" }), json!({ "a": ["b"] }), json!({ "a": ["b"] })),
-        (json!({ "a": { "b": "c" } }), json!({ "a": { "b": "d", "c": null } }), json!({ "a": { "b": "d" } })),
-        (json!(["a", "b"]), json!(["c", "d"]), json!(["c", "d"])),
-        (json!({ "a": "foo" }), json!("bar"), json!("bar")),
-        (json!({ "e": null }), json!({ "a": 1 }), json!({ "e": null, "a": 1 })),
-        (json!([1, 2]), json!({ "a": "b", "c": null }), json!({ "a": "b" })),
-        (json!({}), json!({ "a": { "bb": { "ccc": null } } }), json!({ "a": { "bb": {} } })),
-    ];
-    for (mut target, patch, expected) in cases {
-        merge(&mut target, &patch);
-        assert_eq!(target, expected);
-    }
-}
-
 #[tokio::test]
 async fn the_plural_comes_from_the_server_unless_it_is_written_down() {
     let (client, asked) = server(|_| {

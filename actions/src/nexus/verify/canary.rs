@@ -76,7 +76,8 @@ pub(super) fn describe(survivors: &ReplicatedCanaries, ctx: &Context) -> String 
     let Some(newest) = newest else {
         return format!("no canary was replicated completely ({listed} listed)");
     };
-    match measured(*newest, ctx) {
+    let (loss, newest) = (measured(*newest, ctx), newest.strftime("%Y-%m-%d %H:%M:%S UTC"));
+    match loss {
         None if ctx.input.kind.swaps_roles() => format!("newest canary of {newest}{lost}"),
         None => format!("newest canary of {newest}{lost}; the reported loss is {}", named(ctx)),
         Some(loss) => {
@@ -137,7 +138,7 @@ mod tests {
 
         assert_eq!(
             words(70_000),
-            "newest canary of 1970-01-01T00:01:10Z; measured by it, at most 60.0 s were lost, 65.0 s were reported"
+            "newest canary of 1970-01-01 00:01:10 UTC; measured by it, at most 60.0 s were lost, 65.0 s were reported"
         );
         // Canaries are written every 30 s: one period more proves nothing yet.
         assert!(words(35_000).ends_with("at most 95.0 s were lost, 65.0 s were reported"));
@@ -151,7 +152,7 @@ mod tests {
         for (bound, source) in [(LossBound::Infinite, Some(100_000)), (LossBound::AtMost(65_000), None)] {
             let words = message(70_000, bound, source);
 
-            assert!(words.starts_with("newest canary of 1970-01-01T00:01:10Z; the reported loss is"), "{words}");
+            assert!(words.starts_with("newest canary of 1970-01-01 00:01:10 UTC; the reported loss is"), "{words}");
         }
     }
 

@@ -34,7 +34,7 @@ async fn a_nexus_with_the_right_data_passes_and_holds_the_nonce_afterwards() {
         "2 checks healthy",
         "1 repositories",
         "1 artifacts intact (9 bytes)",
-        "newest canary of 1970-01-01T00:00:20Z",
+        "newest canary of 1970-01-01 00:00:20 UTC",
     ] {
         assert!(done.detail.contains(part), "{part}: {}", done.detail);
     }
@@ -123,7 +123,7 @@ async fn a_nexus_behind_a_proxy_that_hides_its_name_is_known_by_what_it_answers(
     let without_node = Try::of(&nexus, settings).run().await.result;
 
     assert!(detail.contains("Nexus behind a proxy; login, node NODE-A"), "{detail}");
-    assert!(detail.contains("newest canary of 1970-01-01T00:00:20Z"), "{detail}");
+    assert!(detail.contains("newest canary of 1970-01-01 00:00:20 UTC"), "{detail}");
     assert!(without_node.is_ok(), "{without_node:?}");
 }
 
@@ -347,7 +347,7 @@ async fn the_newest_intact_canary_is_reported_and_nonces_are_ignored() {
 
     let detail = Try::of(&nexus, "").run().await.result.unwrap().detail;
 
-    assert!(detail.contains("newest canary of 1970-01-01T00:01:10Z, 1 newer ones lost their content"), "{detail}");
+    assert!(detail.contains("newest canary of 1970-01-01 00:01:10 UTC, 1 newer ones lost their content"), "{detail}");
 }
 
 #[tokio::test]

@@ -14,6 +14,7 @@ use secrecy::ExposeSecret;
 use understudy_clients::clock::since_1970;
 use understudy_clients::dns::{self, DnsError, Resolution, Transport};
 use understudy_config::DnsUpdate;
+use understudy_config::TsigKey;
 
 use crate::Permit;
 use crate::{Failed, StepError};
@@ -177,10 +178,8 @@ fn signer(update: &DnsUpdate) -> Result<TSigner, StepError> {
     };
     let what = &format!("failed to make the TSIG key {}", update.key_name);
     let secret = update.tsig.read().map_err(|source| StepError::permanent(what).because(source))?;
-    let key = STANDARD
-        .decode(secret.expose_secret())
-        // The decoder's own message would show a part of the key.
-        .map_err(|_| StepError::permanent(format!("{what}: {} is not base64", update.tsig)))?;
+    let key = TsigKey::read(secret.expose_secret()).ok().and_then(|key| STANDARD.decode(key.secret).ok());
+    let key = key.ok_or_else(|| StepError::permanent(format!("{what}: {} is not base64", update.tsig)))?;
     TSigner::new(key, algorithm, absolute(&update.key_name)?, FUDGE_SECONDS)
         .map_err(|source| StepError::permanent(what).because(source))
 }

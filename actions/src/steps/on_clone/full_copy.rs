@@ -164,7 +164,7 @@ async fn take_snapshots(ctx: &Context, images: &[ImageName]) -> Result<RecoveryP
     recovery_point::sync(ctx).await?;
     for mirror in &mirrors {
         let send = async { mirror.until_room(MIRROR_STALLED).await?.send(&name).await };
-        beside_writer::run(&active, mirror.image, &ctx.input.mappings, send).await?;
+        beside_writer::in_step(ctx, &active, mirror.image, send).await?;
     }
     for mirror in &mirrors {
         if !mirror.until_arrived(&name, MIRROR_STALLED).await? {
@@ -182,8 +182,7 @@ async fn remove_snapshots(ctx: &Context, images: &[ImageName]) -> Result<(), Ste
     let (active, standby) = (ctx.remote(), ctx.local());
     for image in images {
         let mirror = Mirror::of(&active, &standby, image, &*ctx.gate)?;
-        beside_writer::run(&active, image, &ctx.input.mappings, mirror.remove_copied(|name| name.starts_with(DRILL)))
-            .await?;
+        beside_writer::in_step(ctx, &active, image, mirror.remove_copied(|name| name.starts_with(DRILL))).await?;
     }
     Ok(())
 }

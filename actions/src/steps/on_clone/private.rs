@@ -17,7 +17,6 @@ use crate::k8s::watch::Watched;
 use crate::manifests::compare::controller_of;
 use crate::manifests::references::is_built_in;
 use crate::manifests::related::is_open_type;
-use crate::manifests::workload_objects::merge;
 
 /// The keys below which charts describe external access, which `enabled` turns on or off.
 const WAYS_IN: [&str; 4] = ["ingress", "httproute", "gateway", "route"];
@@ -40,7 +39,7 @@ pub(super) fn unpublished(object: &Value, private: &Value) -> Value {
     {
         hide(spec, false);
     }
-    merge(&mut object, private);
+    json_patch::merge(&mut object, private);
     object
 }
 

@@ -1,11 +1,10 @@
 //! Step `carry` of a reprotect: copies the uploads that only this site has to the active one. Start reading at [`run`].
 
 use jiff::Timestamp;
-use understudy_clients::rbd::Cli;
 use understudy_core::note::FROZEN;
 use understudy_core::{KeepOlder, RecoveryPoint, Step};
 
-use super::{HERE, THERE, carry_mode, image_there, storage};
+use super::{HERE, THERE, carry_mode, image_there, standby};
 use crate::k8s::pods;
 use crate::rbd::{history, marks, snapshots};
 use crate::{Context, StepDone, StepError};
@@ -49,7 +48,7 @@ pub(super) async fn diverged_at(ctx: &Context) -> Result<Result<Timestamp, Strin
     if !all.iter().any(|pod| bundle.claims.iter().any(|one| pods::mounts(pod, &one.claim.name))) {
         return Ok(Err(format!("Nexus at {site} does not run, so files that only {here} has were not searched")));
     }
-    let snapshots = Cli::of(storage(ctx)?).snapshots(&here).await?;
+    let snapshots = standby(ctx)?.snapshots(&here).await?;
     let points: Vec<_> = snapshots.iter().filter_map(|snapshot| RecoveryPoint::named(&snapshot.name)).collect();
     let mut origin = None;
     let mut shared = Vec::new();
@@ -65,7 +64,7 @@ pub(super) async fn diverged_at(ctx: &Context) -> Result<Result<Timestamp, Strin
         None if ctx.pair.clone.keep_older() != KeepOlder::default() => oldest_recent(&points, keep),
         // A clone of an earlier release names no point. Without older ones, each that is left may have been cloned.
         None => {
-            let pinned = history::pins(&Cli::of(storage(ctx)?), &here).await?;
+            let pinned = history::pins(&standby(ctx)?, &here).await?;
             points.iter().copied().filter(|point| !pinned.contains(point)).min()
         }
     };

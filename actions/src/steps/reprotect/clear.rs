@@ -10,10 +10,9 @@ use kube::ResourceExt;
 use kube::api::DynamicObject;
 use serde::Serialize;
 use serde_json::json;
-use understudy_clients::rbd::Cli;
 use understudy_core::{ImageName, Routed, Step};
 
-use super::{HERE, image_there, storage};
+use super::{HERE, image_there, standby};
 use crate::context::poller::Poller;
 use crate::context::state_file::{as_file_name, save};
 use crate::context::verdict::Verdict;
@@ -153,7 +152,7 @@ async fn keep(ctx: &Context, name: &str, object: &(impl Serialize + Sync)) -> Re
 
 /// Disables mirroring of the image, and renames it if the new copy needs its name. Returns its current name.
 async fn set_aside(ctx: &Context, here: &ImageName) -> Result<ImageName, StepError> {
-    let cli = Cli::of(storage(ctx)?);
+    let cli = standby(ctx)?;
     let needs_name = image_there(ctx)? == *here;
     let aside = if needs_name { format!("{here}-before-{}", ctx.input.run).into() } else { here.clone() };
     let mut poller = Poller::within(WITHIN);

@@ -8,11 +8,11 @@ use tokio::time::Instant;
 use understudy_clients::rbd::Cli;
 use understudy_core::ImageName;
 
-use super::{active, image_there, storage};
+use super::{active, image_there, standby};
 use crate::context::estimate::Estimate;
 use crate::context::poller::Poller;
 use crate::rbd::images::{exists, read};
-use crate::rbd::pool_space::Needs;
+use crate::rbd::pool_space::{Needs, SURVEYED};
 use crate::rbd::{change_again, images_in_use};
 use crate::{Context, StepDone, StepError};
 
@@ -28,11 +28,11 @@ const BEGINS_WITHIN: Duration = Duration::from_secs(180);
 /// [`StepError::Permanent`] if there is no room, or no copy begins.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let there = image_there(ctx)?;
-    let local = Cli::of(storage(ctx)?);
+    let local = standby(ctx)?;
     let remote = active(ctx)?;
     let began = Instant::now();
     let advice = "delete what is no longer needed there, such as the image that was set aside, then retry";
-    let mut needs = Needs { advice, ..Needs::of(&[&ctx.local()], &there, 0) };
+    let mut needs = Needs { advice, ..Needs::of(&[&ctx.local()], &there, ctx.noted(SURVEYED)?.unwrap_or(0)) };
     if !exists(&local, &there).await? {
         let measured = async {
             ctx.gate.progress(format!("measuring how much of {there} is used"));
@@ -41,6 +41,8 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         let whole = Needs { advice, ..Needs::of(&[&ctx.local()], &there, remote.info(&there).await?.size) };
         needs = whole.or_measured(measured).await?;
         needs.confirm(ctx).await?;
+        // A later attempt finds the image, and watches the pool with the same margin.
+        ctx.note(SURVEYED, &needs.writes.iter().map(|(.., bytes)| bytes).sum()).await?;
     }
     if remote.info(&there).await?.mirroring.is_none() {
         ctx.gate.progress(format!("enabling the mirror of {there} at {}", ctx.active_site()));

@@ -6,7 +6,7 @@ use understudy_clients::rbd::Cli;
 use understudy_core::ImageName;
 use understudy_core::note::SET_ASIDE;
 
-use super::{HERE, THERE, active, carry_mode, storage};
+use super::{HERE, THERE, active, carry_mode, standby};
 use crate::rbd::claims::image_at;
 use crate::rbd::images::exists;
 use crate::{Context, StepDone, StepError};
@@ -17,7 +17,7 @@ use crate::{Context, StepDone, StepError};
 /// [`StepError::Permanent`] with what an operator has to do or confirm first.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let bundle = ctx.bundle()?;
-    let local = Cli::of(storage(ctx)?);
+    let local = standby(ctx)?;
     let (site, elsewhere) = (ctx.standby_site(), ctx.active_site());
     let there = image_at(&ctx.input.images, ctx.primary()?, &bundle).await?.ok_or_else(|| {
         StepError::permanent(format!(

@@ -20,7 +20,7 @@ use crate::rbd::{clients, history, marks};
 use crate::{Context, StepDone, StepError};
 
 /// The note with the point that keeps what is overwritten.
-const UNDO: Note<RecoveryPoint> = Note::point("undo-point");
+const UNDO: Note<RecoveryPoint> = Note::point(understudy_core::note::UNDO_POINT);
 
 /// The note that the image has been equal to the point.
 pub(super) const EQUAL: Note<bool> = Note::text("equal");

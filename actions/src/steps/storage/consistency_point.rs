@@ -4,13 +4,12 @@
 //! In: the pair's images. Out: [`Finding::Mirror`]; the core decides which snapshot counts and whether the loss is
 //! acceptable. The step only reads, and first waits for a copy that can still complete. Start reading at [`run`].
 
-use understudy_clients::rbd::Cli;
 use understudy_config::Rbd;
 use understudy_core::{Finding, ImageFacts, ImageMark, MirrorFacts};
 
 use crate::rbd::images::{orphan, read_facts};
 use crate::rbd::{copying, marks, promotable};
-use crate::{Context, StepDone, StepError};
+use crate::{Context, Site, StepDone, StepError};
 
 /// Reads every image of the pair.
 ///
@@ -18,7 +17,7 @@ use crate::{Context, StepDone, StepError};
 /// [`StepError::Permanent`] if a forced promotion of an image did not finish, or an answer cannot be parsed.
 /// [`StepError::Damaged`] if the copy is partly overwritten.
 pub(crate) async fn run(ctx: &Context, settings: &Rbd) -> Result<StepDone, StepError> {
-    let cli = Cli::of(settings);
+    let cli = Site::local_rbd(settings);
     copying::wait(ctx, &cli, copying::Timeouts::of(ctx)).await?;
     let images = read_facts(&cli, &ctx.input.images).await?;
     if images.is_empty() {

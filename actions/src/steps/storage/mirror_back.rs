@@ -6,7 +6,6 @@
 //! mirror snapshots on a promoted image. Each part reads first, so it is safe to repeat. Start reading at [`run`].
 
 use futures::future::try_join_all;
-use understudy_clients::rbd::Cli;
 use understudy_config::Rbd;
 
 use crate::promotion::attempt::refuse_if_any_runs;
@@ -15,7 +14,7 @@ use crate::rbd::interrupted::note_late_interruptions;
 use crate::rbd::quiesce_notes::has_begun;
 use crate::rbd::snapshots::schedule;
 use crate::steps::storage::quiesce;
-use crate::{Context, StepDone, StepError};
+use crate::{Context, Site, StepDone, StepError};
 
 /// Reverts the step `quiesce`.
 ///
@@ -23,7 +22,7 @@ use crate::{Context, StepDone, StepError};
 /// [`StepError`] if something cannot be reverted now.
 pub(crate) async fn run(ctx: &Context, settings: &Rbd) -> Result<StepDone, StepError> {
     refuse_if_any_runs(ctx)?;
-    let cli = Cli::of(settings);
+    let cli = Site::local_rbd(settings);
     if has_begun(ctx) {
         note_late_interruptions(ctx, &cli).await?;
     }

@@ -17,7 +17,7 @@ use understudy_core::{ImageName, ImagePoint, Note};
 
 use crate::rbd::change_again;
 use crate::rbd::images::{all, with_retries};
-use crate::{Context, StepDone, StepError};
+use crate::{Context, Site, StepDone, StepError};
 
 /// Resets the map of each image that may have been rolled back, and adds that to the result of the promotion. Safe to repeat.
 ///
@@ -28,7 +28,7 @@ pub(crate) async fn reset_after(mut promoted: StepDone, ctx: &Context, settings:
     let was_in_sync = |point: &ImagePoint| point.newest_complete.is_some() && !point.mid_sync;
     let may_be_wrong =
         |image: &&ImageName| !ctx.input.points.iter().any(|point| point.image == **image && was_in_sync(point));
-    let cli = Cli::of(settings);
+    let cli = Site::local_rbd(settings);
     let resets = ctx.input.images.iter().filter(may_be_wrong).map(|image| async move {
         let was_reset = reset(ctx, &cli, image).await.map_err(|error| {
             let what = format!(

@@ -10,7 +10,6 @@
 //! [`run`].
 
 use futures::future::{join_all, try_join_all};
-use understudy_clients::rbd::Cli;
 use understudy_clients::rbd_output::is_left_by_a_demotion;
 use understudy_config::Rbd;
 use understudy_core::{ImageFacts, ImagePoint};
@@ -20,7 +19,7 @@ use crate::promotion::image::{Image, ImageState};
 use crate::rbd::blocklist::{self, ImageClient};
 use crate::rbd::images::{all, with_retries};
 use crate::rbd::promotable;
-use crate::{Context, StepDone, StepError};
+use crate::{Context, Site, StepDone, StepError};
 
 /// Promotes every image that is not primary.
 ///
@@ -28,7 +27,7 @@ use crate::{Context, StepDone, StepError};
 /// [`StepError::NotBegun`] and [`StepError::Refused`] as long as no attempt of the run has started a promotion.
 /// [`StepError::Permanent`] if an operator must act: the images that could be promoted are promoted.
 pub(crate) async fn run(ctx: &Context, settings: &Rbd) -> Result<StepDone, StepError> {
-    let cli = Cli::of(settings);
+    let cli = Site::local_rbd(settings);
     let image = |image| Promote { ctx, subject: Image { cli, image } };
     let promotes: Vec<Promote<'_, Image<'_>>> = ctx.input.images.iter().map(image).collect();
     promote_all(ctx, &promotes).await.map_err(|error| {

@@ -30,7 +30,7 @@ use crate::context::under_lease;
 use crate::rbd::interrupted::{Copies, note_late_interruptions};
 use crate::rbd::quiesce_notes::{COMMAND, REPLICAS, StopCommand, has_begun};
 use crate::rbd::{blocklist, copying, images, promotable};
-use crate::{Context, StepDone, StepError};
+use crate::{Context, Site, StepDone, StepError};
 
 /// Limit of a command that stops or starts rbd-mirror: systemd's own limit, and a little more.
 pub(crate) const COMMAND_WITHIN: Duration = Duration::from_secs(120);
@@ -63,7 +63,7 @@ pub(crate) async fn run(ctx: &Context, settings: &Rbd) -> Result<StepDone, StepE
 }
 
 async fn run_with(ctx: &Context, settings: &Rbd, timeouts: Timeouts) -> Result<StepDone, StepError> {
-    let cli = Cli::of(settings);
+    let cli = Site::local_rbd(settings);
     let noted = blocklist::noted(ctx)?;
     let has_begun = has_begun(ctx);
     let mirror_works = copying::wait(ctx, &cli, timeouts.copy).await?;
@@ -158,7 +158,7 @@ pub(crate) async fn start_again(ctx: &Context, settings: &Rbd) -> Result<String,
                 if matches!(note, StopCommand::Running { .. }) && note != stopping() {
                     ctx.gate.progress("waiting until the stop command of an earlier daemon must have ended".into());
                     time::sleep(COMMAND_WITHIN).await;
-                    note_late_interruptions(ctx, &Cli::of(settings)).await?;
+                    note_late_interruptions(ctx, &Site::local_rbd(settings)).await?;
                 }
                 run_command(ctx, "the start command of rbd-mirror", &command.start).await?;
                 Ok("rbd-mirror started by command".into())

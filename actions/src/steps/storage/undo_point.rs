@@ -10,14 +10,14 @@ use understudy_config::Rbd;
 use understudy_core::ImageName;
 
 use crate::rbd::change;
-use crate::{Context, StepDone, StepError};
+use crate::{Context, Site, StepDone, StepError};
 
 /// Takes the missing snapshots.
 ///
 /// # Errors
 /// [`StepError`] if one cannot be taken.
 pub(crate) async fn run(ctx: &Context, settings: &Rbd) -> Result<StepDone, StepError> {
-    let cli = Cli::of(settings);
+    let cli = Site::local_rbd(settings);
     let name = snapshot_name(ctx);
     let taken = try_join_all(ctx.input.images.iter().map(|image| take(ctx, &cli, image, &name))).await?;
     Ok(StepDone::with_detail(format!("{} kept", taken.join(", "))))

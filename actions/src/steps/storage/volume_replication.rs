@@ -44,7 +44,7 @@ use crate::rbd::images::{all, with_retries};
 use crate::rbd::replications::primary;
 use crate::rbd::{blocklist, promotable};
 use crate::steps::storage::promote::still_open;
-use crate::{Context, StepDone, StepError};
+use crate::{Context, Site, StepDone, StepError};
 
 mod liveness;
 pub(crate) mod readiness;
@@ -164,7 +164,7 @@ impl<'a> Promoter<'a> {
             client,
             namespace,
             objects: collection(client, &resource(), Some(namespace)),
-            cli: Cli::of(&settings.rbd),
+            cli: Site::local_rbd(&settings.rbd),
             sent: AtomicBool::new(false),
         })
     }

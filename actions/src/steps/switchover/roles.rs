@@ -30,7 +30,7 @@ pub(super) async fn catch_up(ctx: &Context, from: &Site<'_>, to: &Site<'_>) -> R
     for image in &ctx.input.images {
         let mirror = Mirror::of(from, to, image, &*ctx.gate)?;
         let take = async { Ok(mirror.until_room(ctx.stall_limit()).await?.mirror_snapshot().await) };
-        let taken = beside_writer::run(from, image, &ctx.input.mappings, take).await?;
+        let taken = beside_writer::in_step(ctx, from, image, take).await?;
         let (source, copy) = both(from, to, image).await?;
         let (Newest::Primary(wanted), Newest::Copy { .. } | Newest::Demoted(_)) = (source, copy) else {
             let is = describe(image, (from, source), (to, copy));

@@ -11,9 +11,9 @@ use super::restore::restore;
 use super::start::{last_run, start};
 use crate::detect::PairContext;
 use crate::model::{
-    ANY_LOSS, Answer, Authority, Command, Consent, Doubt, Ending, ImageName, LossBound, Notice, OperatorCommand,
-    PageKind, PairPolicy, Pause, Phase, PlannedSwitchover, Purpose, Record, Refusal, Request, RequestId, RequestKind,
-    Role, Routed, Run, RunId, RunKind, Site, Step, StepStatus, Ticket, millis, note, signed,
+    ANY_LOSS, Answer, Authority, Command, Consent, Doubt, Ending, ImageName, LossBound, OperatorCommand, PageKind,
+    PairPolicy, Pause, Phase, PlannedSwitchover, Purpose, Record, Refusal, Request, RequestId, RequestKind, Role,
+    Routed, Run, RunId, RunKind, Site, Step, StepStatus, Ticket, millis, note, signed,
 };
 use crate::run::RunState;
 
@@ -127,15 +127,23 @@ impl PairContext<'_> {
                 pair.journal(Record::Resumed { pair: pair.name(), by: Some(by.into()) });
                 Ok("resumed".into())
             }
-            OperatorCommand::Silence { for_ms, reason } => pair.begin_silence(by, for_ms, reason),
-            OperatorCommand::EndSilence => pair.end_silence(by),
+            OperatorCommand::Silence { for_ms, reason } => silence(pair, by, for_ms, reason),
+            OperatorCommand::EndSilence if pair.durable.silence.is_none() => Err(Refusal::new("not silenced")),
+            OperatorCommand::EndSilence => {
+                pair.journal(Record::SilenceEnded { pair: pair.name(), by: Some(by.into()) });
+                Ok("the silence has ended".into())
+            }
             OperatorCommand::Unblock => {
                 if pair.durable.blocked_until_wall_ms.is_none() && !pair.durable.denied {
                     return Err(Refusal::new("no recovery block is in force"));
                 }
+                let answer = match pair.durable.denied {
+                    true => "the denial is lifted: if the outage lasts, the daemon asks again",
+                    false => "the recovery block is lifted",
+                };
                 (pair.watch.denied, pair.watch.deferred_until) = (None, None);
                 pair.journal(Record::Unblocked { pair: pair.name(), by: by.into() });
-                Ok("the recovery block is lifted".into())
+                Ok(answer.into())
             }
             OperatorCommand::TrustCopy { image, reason } => trust_copy(run, pair, by, image, reason),
             OperatorCommand::Repair { reason, dry_run } => pair.repair(by, reason, dry_run),
@@ -174,6 +182,20 @@ impl PairContext<'_> {
             OperatorCommand::Declare { site, reason } => declare(run, pair, &site, Consent { by: by.into(), reason }),
         }
     }
+}
+
+fn silence(pair: &mut PairContext<'_>, by: &str, for_ms: u64, reason: String) -> Outcome {
+    if for_ms == 0 {
+        return Err(Refusal::new("a silence needs a length, such as `--for 2h`"));
+    }
+    let until_wall_ms = Some(pair.now.wall_ms.saturating_add(signed(for_ms)));
+    pair.journal(Record::Silenced { pair: pair.name(), silence: Pause { by: by.into(), reason, until_wall_ms } });
+    let answer = "silenced: new alerts are held back, and sent when the silence ends if they still last";
+    Ok(if pair.is_only_watched() || pair.durable.pause.is_some() {
+        answer.into()
+    } else {
+        format!("{answer}. Failover is not paused: `understudy pause {}` does that", pair.rules.name)
+    })
 }
 
 fn copy_note(copy_uploads: bool) -> Option<(String, String)> {
@@ -428,6 +450,7 @@ fn abandon(memory: &mut RunState, pair: &mut PairContext<'_>, by: &str, id: &Run
     if !run.is_past_no_return() || is_unswitched(run) && is_route_still_here(pair, run) {
         cancel_run(memory, pair, &format!("abandoned by {by}: {reason}"));
         return Ok(match kind.is_failover() {
+            _ if kind == RunKind::Inspect => "closed: its Nexus is removed".into(),
             true => format!(
                 "abandoned before the promotion: mirroring is restored, and {} remains the active site",
                 pair.site(Site::Remote)
@@ -445,11 +468,7 @@ fn abandon(memory: &mut RunState, pair: &mut PairContext<'_>, by: &str, id: &Run
     if kind.is_return() && pair.durable.role == Role::AtRemote {
         let answer =
             format!("abandoned after the route was switched: {} stays the active site", pair.site(Site::Remote));
-        pair.notify(Notice::RunEnded {
-            run: id.clone(),
-            how: format!("abandoned by {by}: {reason}"),
-            succeeded: false,
-        });
+        pair.notify_end(format!("abandoned by {by}: {reason}"), false);
         return Ok(answer);
     }
     let after = no_return(kind);
@@ -458,7 +477,7 @@ fn abandon(memory: &mut RunState, pair: &mut PairContext<'_>, by: &str, id: &Run
         format!("run {id} was abandoned after {after} by {by}: {reason}. The move is incomplete: {how_to_continue}");
     pair.page(PageKind::Stuck, message);
     let how = format!("abandoned after {after} by {by}");
-    pair.notify(Notice::RunEnded { run: id.clone(), how, succeeded: false });
+    pair.notify_end(how, false);
     Ok(format!("abandoned after {after}: the move is incomplete; {how_to_continue}"))
 }
 

@@ -1,16 +1,15 @@
-//! Orders the rounds of the comparison and a repair, takes their results, and says which alerts follow (X5).
+//! Orders the rounds of the comparison and a repair, and takes their results (X5).
 //!
 //! Start reading at [`PairContext::compare_copy`].
 
 use std::time::Duration;
 
-use super::alerting::Cause;
 use super::gates::refuse_if_closed;
 use super::points::leaves_image_alone;
 use crate::detect::PairContext;
 use crate::model::{
-    Alert, AlertKind, Command, CompareInput, ComparePolicy, Comparison, Consent, CopyState, GateState, ImageName, Mode,
-    Record, Refusal, Role, RoundResult, Site,
+    Command, CompareInput, ComparePolicy, Comparison, Consent, CopyState, GateState, ImageName, Mode, Record, Refusal,
+    Role, RoundResult, Site,
 };
 
 /// The longest wait after a round that was postponed.
@@ -142,7 +141,7 @@ impl PairContext<'_> {
         }
         let gates: [GateState; 3] = [self.mode_gate(false), self.pause_gate(), self.lease_gate()];
         refuse_if_closed(&gates)?;
-        let what: Vec<_> = images.iter().map(|(image, one)| format!("{} of {image}", objects(one))).collect();
+        let what: Vec<_> = images.iter().map(|(image, one)| format!("{} of {image}", one.differing_amount())).collect();
         let what = what.join(", ");
         if dry_run {
             return Ok(format!(
@@ -167,50 +166,8 @@ impl PairContext<'_> {
         self.journal(Record::RepairEnded { pair: self.name(), written_bytes, problem });
     }
 
-    /// The cause of the alert about a copy that differs.
-    pub(super) fn differing_copy(&mut self) -> Cause {
-        let Some(image) = self.differing_images().next().filter(|_| self.durable.role == Role::AtRemote) else {
-            return Cause::Absent;
-        };
-        let (here, there) = (self.site(Site::Local), self.site(Site::Remote));
-        let amount = self.durable.comparisons.get(image).map(objects).unwrap_or_default();
-        let cause = format!("The copy of {image} at {here} lacks data of {there}, in {amount}");
-        // The alert stays open in an outage, and a repair needs the active site.
-        let advice = format!(
-            "Until the copy is repaired, a failover uses older data or may get damaged data. While {there} is up, `understudy repair {}` does that",
-            self.rules.name
-        );
-        Alert { advice, ..self.draft(AlertKind::StaleCopy, Site::Local, cause, "status") }.into()
-    }
-
-    /// The cause of the alert about a comparison that fails, or does not keep up.
-    pub(super) fn failing_comparison(&mut self) -> Cause {
-        let stands_by = self.durable.role == Role::AtRemote && self.rules.mode != Mode::Observe;
-        let Some(policy) = self.rules.plan.compare.filter(|_| stands_by) else { return Cause::Absent };
-        let state = &self.watch.comparing;
-        let mut known = self.rules.images.iter().filter_map(|image| self.durable.comparisons.get(image));
-        let why = match &state.failing {
-            _ if !state.has_ended || self.watch.hold.is_some() => return Cause::Undecided,
-            Some((since, _)) if self.now.since(since.boot_ms) < self.policy.blind_page => return Cause::Undecided,
-            Some((_, why)) => why,
-            None if known.any(|one| one.is_overdue(policy, self.now.wall_ms)) => {
-                "it does not get through the image in time. Raise compare.max_mib_per_second or compare.within"
-            }
-            None => return Cause::Absent,
-        };
-        let cause = format!("The copy at {} is not compared as configured: {why}", self.site(Site::Local));
-        let advice = "Damage to the copy would go unnoticed".into();
-        Alert { advice, ..self.draft(AlertKind::StaleCopy, Site::Local, cause, "status") }.into()
-    }
-
     /// Whether some of the copy is not compared, although it should be.
     pub(crate) fn is_copy_unproven(&self) -> bool {
         self.rules.mode != Mode::Observe && self.copy_status().is_some_and(|copy| copy.state == CopyState::Incomplete)
     }
-}
-
-fn objects(comparison: &Comparison) -> String {
-    let count = comparison.differing.len();
-    let mib = count.saturating_mul(comparison.object_bytes).div_ceil(1 << 20);
-    if count == 1 { format!("1 object ({mib} MiB)") } else { format!("{count} objects ({mib} MiB)") }
 }

@@ -67,8 +67,11 @@ impl DrillStatus {
 }
 
 /// Whether a takeover is proven by a drill.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema, strum::Display, strum::VariantArray,
+)]
 #[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
 pub enum DrillState {
     /// A recent drill succeeded with the objects that a failover would use.
     Passed,
@@ -82,18 +85,6 @@ pub enum DrillState {
     Outdated,
     /// No drill can run.
     Impossible,
-}
-
-impl DrillState {
-    /// Every state, with its name in JSON and metrics.
-    pub const ALL: [(DrillState, &str); 6] = [
-        (DrillState::Passed, "passed"),
-        (DrillState::Never, "never"),
-        (DrillState::Failed, "failed"),
-        (DrillState::Overdue, "overdue"),
-        (DrillState::Outdated, "outdated"),
-        (DrillState::Impossible, "impossible"),
-    ];
 }
 
 /// Why no drill can run.

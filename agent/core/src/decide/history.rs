@@ -1,16 +1,14 @@
-//! The commands about one recovery point, the space of the older ones, and its alert.
+//! The commands about one recovery point, and the space of the older ones.
 //!
 //! Start reading at [`PairContext::pin`].
 
 use std::time::Duration;
 
-use super::alerting::Cause;
 use super::gates::refuse_if_closed;
 use super::points::leaves_image_alone;
 use crate::detect::{Measured, PairContext};
 use crate::model::{
-    Alert, AlertKind, Command, Consent, MAX_PINS, Mode, Phase, Record, RecoveryPoint, Refusal, Request, Role, Run,
-    Site, Verdict,
+    Command, Consent, MAX_PINS, Phase, Record, RecoveryPoint, Refusal, Request, Role, Run, Site, Verdict,
 };
 use crate::run::RunState;
 
@@ -141,58 +139,5 @@ impl PairContext<'_> {
         self.watch.history.measured = measured;
         let took = self.watch.history.measuring_since_ms.take().map_or(Duration::ZERO, |since| self.now.since(since));
         self.watch.history.measure_from_ms = (self.now + PAUSE_FACTOR * took).boot_ms;
-    }
-
-    /// The cause of the alert about a pool that is short of room, for older points or for Nexus itself.
-    pub(super) fn short_of_space(&mut self) -> Cause {
-        if self.rules.mode == Mode::Observe {
-            return Cause::Absent;
-        }
-        let active = self.durable.role.active_site();
-        let in_use = self.watch.history.pools.iter().copied().find(|pool| pool.site == active);
-        match (self.short_of_space_for_points(), in_use) {
-            (Cause::Absent | Cause::Undecided, Some(pool)) if pool.is_short() => {
-                let site = self.site(active);
-                let cause =
-                    format!("The pool that Nexus uses at {site} has less than {} % free", pool.keep_free_percent);
-                let advice = "A full pool stops Nexus and its other users. Add space, or remove images and snapshots \
-                              that are no longer needed"
-                    .into();
-                Alert { advice, state: site.into(), ..self.draft(AlertKind::PoolSpace, active, cause, "status") }.into()
-            }
-            (of_points, _) => of_points,
-        }
-    }
-
-    fn short_of_space_for_points(&mut self) -> Cause {
-        if self.durable.role != Role::AtRemote || self.rules.plan.clone.is_none() {
-            return Cause::Absent;
-        }
-        let Some(reading) = &self.watch.history.reading else { return Cause::Undecided };
-        if let Some(pool) = reading.pools.iter().find(|pool| pool.is_short()) {
-            let site = self.site(pool.site);
-            let cause = format!(
-                "The pool at {site} has less than {} % free, so older recovery points are removed, the oldest first",
-                pool.keep_free_percent
-            );
-            let advice = "Pinned points stay. Add space to the pool, or unpin what is no longer needed".into();
-            return Alert {
-                advice,
-                state: site.into(),
-                ..self.draft(AlertKind::PoolSpace, pool.site, cause, "points")
-            }
-            .into();
-        }
-        match (&reading.problem, self.watch.history.unread_since) {
-            (Some(why), Some(since))
-                if self.now.since(since.boot_ms) >= self.policy.blind_page && self.is_storage_up() =>
-            {
-                let cause = format!("Older recovery points may fill a pool unnoticed: {why}");
-                let advice = "`ceph df` must work beside `rbd` at both sites".into();
-                Alert { advice, ..self.draft(AlertKind::PoolSpace, Site::Remote, cause, "points") }.into()
-            }
-            (Some(_), _) => Cause::Undecided,
-            (None, _) => Cause::Absent,
-        }
     }
 }

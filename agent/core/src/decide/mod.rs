@@ -1,10 +1,8 @@
-//! Decides whether a run may start (gates, approval requests, operator commands), and which alerts are open.
+//! Decides whether a run may start (gates, approval requests, operator commands).
 //!
 //! Start reading at [`DecisionState::decide`].
 
 mod advice;
-mod alerting;
-mod alerts;
 mod approval;
 mod cleanup;
 mod commands;
@@ -23,7 +21,6 @@ mod replica;
 mod restart;
 mod restore;
 mod route;
-mod site_alerts;
 mod sites;
 mod standing_fence;
 mod start;

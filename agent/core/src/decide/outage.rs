@@ -1,26 +1,20 @@
-//! The outage: what is down, what follows, and its alert (L4, L5).
+//! What is down in an outage, and what follows from it (L5). `problems/outage.rs` has its alert.
 //!
-//! It is derived from the probes of the site that receives the traffic. A run changes its advice, and a planned move
-//! delays it by at most `page_after`. Only a failed self-check suppresses it. Start reading at
-//! [`PairContext::reconcile_outage_alert`].
+//! Start reading at [`PairContext::outage_facts`] and [`PairContext::outlook`].
 
 use std::time::Duration;
 
-use super::alerting::Cause;
 use super::gates::Initiator;
 use crate::detect::{FailureHistory, PairContext};
 use crate::model::{
-    Alert, AlertKind, Domain, Ending, Gate, GateState, INTERMITTENT, MISROUTED, Mode, Notice, Now, OutageFacts, Phase,
-    ProbeFault, Reason, Run, RunKind, Site, Step, Verdict, millis,
+    Alert, Domain, Ending, Gate, GateState, INTERMITTENT, MISROUTED, Mode, Now, OutageFacts, Phase, ProbeFault,
+    Problem, Reason, Run, RunKind, Site, Step, Verdict, millis,
 };
-
-/// The slowest probe of Nexus needs about this long to notice that it works again.
-const PROBES_RECOVER: Duration = Duration::from_secs(60);
 
 /// What follows an outage.
 pub(crate) struct Outlook {
     /// The `state` of its alert.
-    state: String,
+    pub state: String,
     /// What to wait for, or to do.
     pub advice: String,
     /// The subcommand that shows more; none where waiting is right.
@@ -30,89 +24,8 @@ pub(crate) struct Outlook {
 }
 
 impl PairContext<'_> {
-    pub(super) fn reconcile_outage_alert(&mut self) {
-        if self.watch.hold.is_some() {
-            self.watch.inputs.held_ms = Some(self.now.boot_ms);
-        }
-        let cause = self.outage();
-        match &cause {
-            Cause::Holds(alert) if !self.watch.inputs.outage_reported && !self.is_reported_elsewhere(alert) => {
-                self.announce(alert);
-                // A later verdict must not be reported as a second outage.
-                self.watch.alarms.down_since = self.is_only_watched().then_some(self.now);
-            }
-            Cause::Absent => self.report_end_of_outage(),
-            Cause::Holds(_) | Cause::Undecided => {}
-        }
-        // A gate that opens and closes all the time must not notify each time.
-        let is_open = self.open_alert(AlertKind::Outage, "").is_some();
-        if is_open && matches!(cause, Cause::Holds(_)) {
-            let is_recent = self.now.since(self.watch.inputs.outage_reviewed_ms) < self.policy.blind_page / 5;
-            if is_recent || self.durable.moving_run().is_some() {
-                return;
-            }
-        }
-        self.watch.inputs.outage_reviewed_ms = self.now.boot_ms;
-        self.conclude(AlertKind::Outage, "", cause);
-    }
-
-    /// Whether webhooks learn of the outage from an imminent verdict or from the events of a run. A planned move counts
-    /// only briefly, because it may be open for hours.
-    fn is_reported_elsewhere(&self, outage: &Alert) -> bool {
-        let lasted = Duration::from_millis(self.now.wall_ms.abs_diff(outage.since_wall_ms));
-        let is_recent = lasted < self.policy.blind_page;
-        self.watch.hold.is_some() && is_recent && lasted < self.rules.hold_down * 2
-            || self.durable.moving_run().is_some_and(|run| is_recent || !is_planned_move(run))
-    }
-
-    fn outage(&self) -> Cause {
-        match (self.outage_by_route(), self.outage_by_probes()) {
-            (None, cause) | (Some(Cause::Undecided), cause @ Cause::Holds(_)) | (Some(cause), _) => cause,
-        }
-    }
-
-    fn outage_by_probes(&self) -> Cause {
-        let site = self.serving_site();
-        let mut probes = self.probes_of_users();
-        let is_planned = |run: &Run| is_planned_move(run) && run.stuck().next().is_none();
-        let planned = self.durable.open_run().is_some_and(is_planned);
-        // Right after a move, the verdict is still based on earlier readings.
-        let has_failed = probes.clone().any(|one| one.fault.is_some());
-        let by_verdict = site == self.durable.role.active_site()
-            && match self.watch.verdict {
-                Verdict::SiteDown | Verdict::StorageDown => has_failed || site == Site::Remote,
-                Verdict::ServiceDown => has_failed && !planned,
-                Verdict::Up | Verdict::Suspect | Verdict::Blind => false,
-            };
-        let since = probes.clone().filter_map(|one| one.since).min_by_key(|since| since.boot_ms).unwrap_or(self.now);
-        let is_expected = planned && self.now.since(since.boot_ms) < self.policy.blind_page;
-        // A cancelled move has restarted the service, and its probes are about to recover.
-        let is_back = self.durable.run.as_ref().is_some_and(|run| run.has_ended() && is_planned_move(run))
-            && probes.clone().any(|one| one.failing)
-            && probes.clone().all(|one| one.worked.0 > 0);
-        if self.distrusts_readings() || is_back {
-            return Cause::Undecided;
-        }
-        if self.has_moved_in_outage() && self.serves_again() && probes.clone().any(|one| one.worked.0 > 0) {
-            return Cause::Absent;
-        }
-        if !by_verdict && (is_expected || !probes.clone().any(|one| one.failing)) {
-            return if probes.all(|one| one.healthy) { Cause::Absent } else { Cause::Undecided };
-        }
-        // That step has seen Nexus take writes.
-        let has_restored = |run: &Run| run.kind == RunKind::Restore && run.is_done(Step::Overwrite);
-        if self.durable.run.as_ref().is_some_and(has_restored) && self.was_started_by_restore(PROBES_RECOVER) {
-            return Cause::Undecided;
-        }
-        let facts = self.read_outage();
-        let Outlook { state, advice, verb, .. } = self.outlook();
-        let alert = self.draft(AlertKind::Outage, site, facts.cause, verb.unwrap_or("status"));
-        let state = if self.is_intermittent() { INTERMITTENT.into() } else { state };
-        Alert { since_wall_ms: facts.since_wall_ms, faults: self.faults(), advice, state, ..alert }.into()
-    }
-
     /// Whether a restore has started Nexus `within` this time, at a site that is still up.
-    fn was_started_by_restore(&self, within: Duration) -> bool {
+    pub(crate) fn was_started_by_restore(&self, within: Duration) -> bool {
         let started =
             self.durable.run.as_ref().filter(|run| run.kind.is_restore()).and_then(|run| run.done_at(Step::StartUp));
         let is_recent = |at: Now| self.now.wall_ms.abs_diff(at.wall_ms) < millis(within);
@@ -133,7 +46,7 @@ impl PairContext<'_> {
     }
 
     /// The probes whose failure means that users are not served.
-    fn probes_of_users(&self) -> impl Iterator<Item = &FailureHistory> + Clone {
+    pub(crate) fn probes_of_users(&self) -> impl Iterator<Item = &FailureHistory> + Clone {
         let site = self.serving_site();
         let is_watched = self.is_only_watched();
         self.failure_histories(site, move |domain| {
@@ -141,17 +54,17 @@ impl PairContext<'_> {
         })
     }
 
-    fn faults(&self) -> Vec<ProbeFault> {
+    pub(crate) fn faults(&self) -> Vec<ProbeFault> {
         self.probes_of_users().filter_map(|one| one.fault.clone()).collect()
     }
 
-    fn is_intermittent(&self) -> bool {
+    pub(crate) fn is_intermittent(&self) -> bool {
         self.probes_of_users().any(|one| one.failing && one.is_intermittent())
     }
 
     /// Whether a failover has verified the service and switched the route since the open outage began.
-    fn has_moved_in_outage(&self) -> bool {
-        let Some((alert, run)) = self.open_alert(AlertKind::Outage, "").zip(self.durable.run.as_ref()) else {
+    pub(crate) fn has_moved_in_outage(&self) -> bool {
+        let Some((alert, run)) = self.durable.alert(Problem::Outage).zip(self.durable.run.as_ref()) else {
             return false;
         };
         let is_switched = self.serving_site() == Site::Local && run.kind.takes_over() && run.is_done(Step::Verify);
@@ -163,14 +76,14 @@ impl PairContext<'_> {
         let is_unsteady = |alert: &Alert| [INTERMITTENT, MISROUTED].contains(&alert.state.as_str());
         let has_moved = self.has_moved_in_outage();
         let mut probes = self.probes_of_users();
-        (has_moved || !self.open_alert(AlertKind::Outage, "").is_some_and(is_unsteady))
+        (has_moved || !self.durable.alert(Problem::Outage).is_some_and(is_unsteady))
             && probes.clone().all(|one| one.fault.is_none() || one.worked.0 > 0 && !one.is_intermittent())
             && (has_moved || probes.any(|one| one.worked.0 > 0))
     }
 
     /// The outage as it is now. None if no probe of the site that users are routed to fails, and no alert says otherwise.
     pub(crate) fn outage_facts(&self) -> Option<OutageFacts> {
-        let alert = self.open_alert(AlertKind::Outage, "");
+        let alert = self.durable.alert(Problem::Outage);
         let facts = self.read_outage();
         match alert.filter(|alert| alert.state == MISROUTED || facts.down.is_empty()) {
             Some(Alert { site, since_wall_ms, cause, .. }) => Some(OutageFacts {
@@ -183,7 +96,7 @@ impl PairContext<'_> {
         }
     }
 
-    fn read_outage(&self) -> OutageFacts {
+    pub(crate) fn read_outage(&self) -> OutageFacts {
         let serving = self.serving_site();
         let site = self.site(serving).to_owned();
         let faults = self.faults();
@@ -207,7 +120,7 @@ impl PairContext<'_> {
         };
         let first_failure = self.probes_of_users().filter_map(|one| one.since).min_by_key(|since| since.boot_ms);
         let first_failure = first_failure.or(self.watch.hold.map(|hold| hold.since)).unwrap_or(self.now);
-        let alerted = self.open_alert(AlertKind::Outage, "").map(|alert| alert.since_wall_ms);
+        let alerted = self.durable.alert(Problem::Outage).map(|alert| alert.since_wall_ms);
         OutageFacts { site, since_wall_ms: alerted.unwrap_or(first_failure.wall_ms), down, cause }
     }
 
@@ -216,7 +129,7 @@ impl PairContext<'_> {
         let pair = &self.rules.name;
         let outlook =
             |state: &str, advice: String, verb| Outlook { state: state.into(), advice, verb, offers_force: false };
-        if let Some(alert) = self.open_alert(AlertKind::Outage, "").filter(|_| self.misrouted_to().is_some()) {
+        if let Some(alert) = self.durable.alert(Problem::Outage).filter(|_| self.misrouted_to().is_some()) {
             return outlook(&alert.state, alert.advice.clone(), None);
         }
         let force = format!("understudy failover {pair} --force --reason forced-in-an-outage");
@@ -283,6 +196,7 @@ impl PairContext<'_> {
                             Some("why"),
                         );
                     }
+                    _ if self.durable.request.is_some() => "A failover needs your approval: answer the open request",
                     (None, Mode::Auto) => {
                         "Wait: once the outage is confirmed, the daemon fails over or asks for approval"
                     }
@@ -322,7 +236,7 @@ impl PairContext<'_> {
         let lasted = || Duration::from_millis(self.now.wall_ms.abs_diff(self.read_outage().since_wall_ms));
         // The probes of a site fail one after the other.
         let is_from_before = |at_ms| self.now.since(at_ms) + self.rules.veto_within >= lasted();
-        seen.flapping && self.open_alert(AlertKind::Outage, "").is_some() && seen.life_ms.is_none_or(is_from_before)
+        seen.flapping && self.durable.alert(Problem::Outage).is_some() && seen.life_ms.is_none_or(is_from_before)
     }
 
     /// Whether flapping has kept the hold-down away for so long that nobody should wait for it to end.
@@ -343,20 +257,6 @@ impl PairContext<'_> {
             None => "the probes do not prove that the whole site is down".into(),
         }
     }
-
-    fn report_end_of_outage(&mut self) {
-        (self.watch.inputs.outage_reported, self.watch.alarms.down_since) = (false, None);
-        let open = self.open_alert(AlertKind::Outage, "").filter(|alert| !alert.silenced && self.is_only_watched());
-        let Some(alert) = open else { return };
-        let lasted = u64::try_from(self.now.wall_ms.saturating_sub(alert.since_wall_ms)).unwrap_or(0);
-        let message =
-            format!("{} is up again. It was down for {}", alert.site, in_words(Duration::from_millis(lasted)));
-        self.notify(Notice::Recovered { message });
-    }
-}
-
-fn is_planned_move(run: &Run) -> bool {
-    run.plan().planned
 }
 
 /// A hint for the case that the service works and the probe is misconfigured.

@@ -8,8 +8,8 @@ use super::gates::refuse_if_closed;
 use super::start::{begin, last_run};
 use crate::detect::PairContext;
 use crate::model::{
-    Authority, GateState, KeptSnapshot, PageKind, PlannedSwitchover, Purpose, Record, RecoveryPoint, Refusal, Role,
-    Routed, RunKind, Site, Step, Verdict, millis, note, signed,
+    Authority, GateState, KeptSnapshot, PageKind, Phase, PlannedSwitchover, Purpose, Reading, Record, RecoveryPoint,
+    Refusal, Role, Routed, RunKind, Site, Step, Verdict, millis, note, signed,
 };
 
 /// How long a scheduled switchover waits for an obstacle to clear.
@@ -95,7 +95,16 @@ pub(super) fn refuse_kind(pair: &PairContext<'_>, kind: RunKind) -> Result<(), R
         RunKind::Return | RunKind::Stay if !cloned => {
             return refuse(format!("the service does not run on a clone at {local}"));
         }
+        _ if kind.is_return()
+            && pair.old_site_probes().map(Reading::is_down).reduce(|all, one| all && one) == Some(true) =>
+        {
+            return refuse(format!("{} does not answer: repeat the command once it is up", pair.site(Site::Remote)));
+        }
         _ => {}
+    }
+    if let Some(run) = pair.durable.open_run().filter(|run| run.kind == RunKind::Inspect && run.phase == Phase::Forward)
+    {
+        return refuse(format!("an inspection is open: `understudy abandon {} --reason done` closes it", run.id));
     }
     if let Some(run) = pair.durable.open_run() {
         return refuse(format!("run {} is open: wait until it has ended", run.id));

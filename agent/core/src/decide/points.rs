@@ -42,7 +42,7 @@ impl PairContext<'_> {
 
     /// Remembers whether canaries were being written when `point` was requested.
     fn note_health_at(&mut self, point: RecoveryPoint) {
-        let takes_canaries = self.watch.verdict == Verdict::Up && self.watch.alarms.warnings.is_empty();
+        let takes_canaries = self.watch.verdict == Verdict::Up && self.watch.warned.values().all(Option::is_none);
         if takes_canaries && self.rules.plan.reads_sites {
             let known = &mut self.watch.points.taken_while_up;
             known.drain(..known.len().saturating_sub(MAX_POINTS_IN_TRANSIT));
@@ -53,6 +53,14 @@ impl PairContext<'_> {
     /// The attempt has ended.
     pub(crate) fn point_taken(&mut self, problem: Option<String>) {
         let points = &mut self.watch.points;
+        // A run that has begun meanwhile has a later epoch, which ends the write permission of the attempt.
+        let is_overtaken = |run: &Run| {
+            points.requested_ms.is_some_and(|at| run.started.boot_id == self.now.boot_id && at < run.started.boot_ms)
+        };
+        if problem.is_some() && self.durable.run.as_ref().is_some_and(is_overtaken) {
+            points.under_way = false;
+            return;
+        }
         points.failing_since = problem.as_ref().map(|_| points.failing_since.unwrap_or(self.now));
         (points.under_way, points.problem) = (false, problem);
     }

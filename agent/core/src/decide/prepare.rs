@@ -5,7 +5,7 @@
 use super::start::new_run;
 use super::state::DecisionState;
 use crate::detect::{PairContext, due};
-use crate::model::{Authority, Mode, Phase, Record, Role, RunKind, Verdict};
+use crate::model::{Authority, Mode, Phase, Problem, Record, Role, RunKind, Verdict};
 use crate::run::RunState;
 
 impl PairContext<'_> {
@@ -50,7 +50,13 @@ impl DecisionState {
     /// Why the preparation is no longer needed, if so. It outlasts a broken hold-down, which may start again at once.
     fn why_unneeded(&mut self, pair: &PairContext<'_>) -> Option<&'static str> {
         let Some(hold) = pair.watch.hold else {
-            if pair.are_readings_only_late() {
+            // Without a sign of life, a failed self-check or an inconclusive probe does not end the outage.
+            let is_silent = pair
+                .watch
+                .seen
+                .life_source(pair.rules)
+                .is_none_or(|(_, at)| pair.now.since(at) >= pair.rules.hold_down);
+            if pair.are_readings_only_late() || is_silent && pair.durable.alert(Problem::Outage).is_some() {
                 self.unsuspected = None;
             }
             let over = due(&mut self.unsuspected, pair.now, pair.rules.hold_down).is_some();

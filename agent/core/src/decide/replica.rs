@@ -55,6 +55,5 @@ impl PairContext<'_> {
         }
         let own_jumps_ms = self.watch.begin_leading(self.now);
         self.widen_clock_error(if from_other { clock_apart_ms } else { own_jumps_ms });
-        self.report_verdict();
     }
 }

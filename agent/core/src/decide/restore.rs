@@ -55,7 +55,8 @@ fn what_it_undoes(pair: &PairContext<'_>, kind: RunKind, point: RecoveryPoint, a
     format!(
         "a restore to {point} undoes all that has changed in Nexus at {there} in the last {age}, and until it stops: uploads, \
          deletions, users, settings and upgrades. {proof}. Then Nexus at {there} is down while the changes are overwritten. A \
-         pinned point keeps what it has now. To accept that, run `understudy restore {} {point} --accept-loss {minutes}m{flag}`",
+         pinned point keeps what it has now. With --dry-run the command shows how much is copied, how long Nexus is down, and whether \
+         GitOps must be suspended. To accept that, with a margin until Nexus has stopped, run `understudy restore {} {point} --accept-loss {minutes}m{flag}`",
         pair.rules.name
     )
 }

@@ -34,8 +34,7 @@ impl PairContext<'_> {
         let settled = if self.durable.seen_alive { SETTLED } else { Duration::ZERO };
         due(&mut self.watch.alarms.elsewhere, self.now, settled)?;
         if let Some(message) = self.why_route_is_ignored(active) {
-            self.watch.inputs.route = Some(message.clone());
-            self.page_without_new_alert(PageKind::Warning, message);
+            self.watch.inputs.route = Some(message);
             return None;
         }
         // While a preparation is being removed, check again at each reading.

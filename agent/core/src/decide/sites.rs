@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::route::SETTLED;
 use crate::detect::{PairContext, due};
 use crate::model::{
-    BY_OUTAGE, CloneUsage, Ending, Notice, PageKind, Phase, Record, Role, Routed, Run, Site, SitesReading, Step,
+    BY_OUTAGE, CloneUsage, Ending, PageKind, Phase, Record, Role, Routed, Run, Site, SitesReading, Step,
 };
 use crate::run::RunState;
 
@@ -112,7 +112,7 @@ impl PairContext<'_> {
         self.journal(Record::RunEnded { pair: self.name(), run: id.clone(), ending });
         *memory = RunState::new(self.durable, self.now);
         if was_announced {
-            self.notify(Notice::RunEnded { run: id, how, succeeded: false });
+            self.notify_end(how, false);
         }
     }
 
@@ -147,7 +147,7 @@ impl PairContext<'_> {
         let obstacle = self.why_sites_keep_their_roles(sites, routed_to);
         let is_new = !self.durable.seen_alive && obstacle.is_none();
         let settled = if is_new { Duration::ZERO } else { SETTLED.min(self.rules.hold_down) };
-        let is_first = due(&mut self.watch.alarms.elsewhere, self.now, settled).is_some();
+        due(&mut self.watch.alarms.elsewhere, self.now, settled);
         if self.watch.alarms.elsewhere.is_none_or(|(_, has_lasted)| !has_lasted) {
             return;
         }
@@ -155,7 +155,6 @@ impl PairContext<'_> {
         match obstacle {
             // That is an outage, which has its own alert.
             Some(_) if self.misrouted_to().is_some() => self.watch.inputs.route = None,
-            Some(message) if is_first => self.page_without_new_alert(PageKind::Warning, message),
             Some(_) => {}
             None => {
                 // Nexus here serves users, so nothing of a drill or a preparation may be removed.

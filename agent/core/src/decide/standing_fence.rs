@@ -161,7 +161,7 @@ impl PairContext<'_> {
     }
 
     /// For the alert about two writers: its state, and what is being done or must be done.
-    pub(super) fn fence_advice(&self) -> (&'static str, String) {
+    pub(crate) fn fence_advice(&self) -> (&'static str, String) {
         let fence = &self.watch.fence;
         let remote = self.site(Site::Remote);
         let mut by_hand = format!("Make Nexus at {remote} read-only, or stop it");

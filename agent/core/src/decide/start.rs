@@ -4,8 +4,8 @@ use super::gates::Initiator;
 use super::state::DecisionState;
 use crate::detect::PairContext;
 use crate::model::{
-    Authority, Command, Consent, DB_FLUSH_MS, Gate, GateState, LossBound, Mode, Notice, PageKind, Phase, Record,
-    RequestKind, Role, Run, RunId, RunKind, Site, Step, StepEntry, Verdict, millis, note,
+    Authority, Command, Consent, DB_FLUSH_MS, Gate, GateState, LossBound, Mode, PageKind, Phase, Record, RequestKind,
+    Role, Run, RunId, RunKind, Site, Step, StepEntry, Verdict, millis, note,
 };
 
 impl DecisionState {
@@ -111,12 +111,11 @@ pub(super) fn start(
         }
         None => Run { accepted, unfenced, ..begun },
     };
-    let id = run.id.clone();
     pair.journal(Record::Gates { pair: pair.name(), at: Step::Recheck, gates });
     pair.journal(Record::RunStarted { pair: pair.name(), run: Box::new(run) });
     pair.report_role();
     block(pair);
-    pair.notify(Notice::RunStarted { run: id, accepted });
+    pair.notify_start();
     pair.out.push(Command::HoldLease { pair: pair.id });
 }
 
@@ -126,13 +125,13 @@ pub(super) fn start(
 pub(super) fn begin(pair: &mut PairContext<'_>, kind: RunKind, authority: Authority, notes: Vec<(String, String)>) {
     let mut run = new_run(pair, kind, authority);
     run.notes.extend(notes);
-    let id = run.id.clone();
-    let accepted = run.accepted;
     pair.journal(Record::RunStarted { pair: pair.name(), run: Box::new(run) });
     if kind.takes_over() {
         pair.report_role();
         block(pair);
-        pair.notify(Notice::RunStarted { run: id, accepted });
+    }
+    if kind.takes_over() || kind.is_return() || kind.is_restore() || kind == RunKind::Restart {
+        pair.notify_start();
     }
 }
 

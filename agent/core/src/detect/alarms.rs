@@ -14,33 +14,12 @@ pub(crate) struct Alarms {
     /// The gates that were reported as blocking a failover.
     #[serde(rename = "told_gates", default)]
     reported_gates: Vec<Gate>,
-    /// Since when too many probes of the remote site have been inconclusive, and whether that was reported.
-    #[serde(rename = "sightless", default)]
-    pub inconclusive: ConditionTimer,
-    /// Since when the remote site has been unreachable from here although another source shows that it is up.
-    #[serde(rename = "cut_off", default)]
-    pub partitioned: ConditionTimer,
-    /// Since when a failover would exceed the loss limit although the pair is healthy.
-    #[serde(default)]
-    pub stale: ConditionTimer,
-    /// The open probe warnings, by probe name, and when each was last paged.
-    #[serde(default)]
-    pub warnings: Vec<(String, Now)>,
     /// The active site, when the route was last seen to point to it.
     #[serde(rename = "led", default)]
     pub routed_to: Option<Site>,
     /// Since when the route has pointed to a site that is not the active one.
     #[serde(default)]
     pub elsewhere: ConditionTimer,
-    /// The preflight failures that were paged last, and when.
-    #[serde(rename = "told_broken", default)]
-    pub reported_failures: Option<(Vec<String>, Now)>,
-    /// When the age of the copy was last checked, in milliseconds of `Now::boot_ms`.
-    #[serde(rename = "judged_copy_ms", default)]
-    pub copy_checked_ms: u64,
-    /// Since when a watch-only service has been down, once that was reported.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub down_since: Option<Now>,
     /// What was reported of a return of the remote site.
     #[serde(default)]
     pub returned: Returned,
@@ -100,8 +79,6 @@ impl Alarms {
 }
 
 /// Returns how long a condition has lasted, exactly once: as soon as it has lasted for `limit`.
-///
-/// - `lasting`: none if the condition begins now.
 pub(crate) fn due(timer: &mut ConditionTimer, now: Now, limit: Duration) -> Option<Duration> {
     let (since, reported) = timer.get_or_insert((now, false));
     let lasted = now.since(since.boot_ms);

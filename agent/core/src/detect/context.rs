@@ -40,6 +40,11 @@ impl PairContext<'_> {
         self.rules.sites.local.as_deref().unwrap_or("this site")
     }
 
+    /// Whether the pair is only monitored, and has nothing to move.
+    pub fn is_only_watched(&self) -> bool {
+        self.rules.plan.purpose == Purpose::Watch
+    }
+
     /// Why our self-check fails, if it does.
     pub fn self_check_failure(&self) -> Option<String> {
         self.self_check.failure().map(|_| self.self_check.why(self.policy))
@@ -102,6 +107,18 @@ impl PairContext<'_> {
         if self.leads() && (!can_be_silenced || self.durable.silence.is_none()) {
             self.out.push(Command::Notify { pair: Some(self.name()), notice });
         }
+    }
+
+    /// Reports that the last run has started.
+    pub fn notify_start(&mut self) {
+        let Some(run) = &self.durable.run else { return };
+        self.notify(Notice::RunStarted { run: run.id.clone(), accepted: run.accepted, about: run.about() });
+    }
+
+    /// Reports how the last run has ended.
+    pub fn notify_end(&mut self, how: String, succeeded: bool) {
+        let Some(run) = &self.durable.run else { return };
+        self.notify(Notice::RunEnded { run: run.id.clone(), how, succeeded, about: run.about() });
     }
 
     /// Sends a `page` event. A cancelled run and a warning leave no state to derive an alert from, so each also becomes

@@ -3,11 +3,12 @@
 //! A signal decides about a failover, so it needs consecutive, conclusive readings. For an alert every failure counts,
 //! including a service that works only intermittently. Start reading at [`FailureHistory::count_failure`].
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::{AlertKind, Now, PageKind, ProbeFault, ProbePolicy, RunId, Site, millis};
+use crate::model::{AlertKind, Now, PageKind, ProbeFault, ProbePolicy, Problem, RunId, Site, millis};
 
 /// The recent failures of one probe.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
@@ -41,7 +42,7 @@ impl FailureHistory {
         Some(gap.min(millis(probe.period)))
     }
 
-    /// - `patience`: how long the probe must fail before it counts as failing.
+    /// - `threshold`: how long the probe must fail before it counts as failing.
     /// - `at_most`: how long it may fail intermittently, however slowly the failures add up.
     pub fn count_failure(&mut self, fault: ProbeFault, ms: u64, [threshold, at_most]: [Duration; 2], now: Now) {
         if self.worked.0 > 0 || self.failure_series == 0 {
@@ -54,7 +55,7 @@ impl FailureHistory {
         self.failing |= self.failed_ms == millis(threshold) || self.troubled_ms >= millis(at_most.max(threshold));
     }
 
-    /// A single outage ends after `rise` readings. After repeated failures, the probe must work for `patience`.
+    /// A single outage ends after `rise` readings. After repeated failures, the probe must work for `threshold`.
     pub fn count_success(&mut self, rise: u32, ms: u64, threshold: Duration) {
         let readings = self.worked.0.saturating_add(1).min(rise);
         let worked_ms = self.worked.1 + ms;
@@ -86,10 +87,15 @@ pub(crate) struct AlertInputs {
     pub probes: Vec<FailureHistory>,
     /// The site that received the traffic while `probes` were counted.
     pub serving: Option<Site>,
-    /// When the cause began, for each alert that opens only after a delay.
-    pub pending: Vec<(AlertKind, Now)>,
-    /// The last warning of each probe, by name; none = no warning.
-    pub warned: Vec<(String, Option<String>)>,
+    /// Since when each problem has been present that is reported only after a delay.
+    #[serde(default)]
+    pub timers: BTreeMap<Problem, Now>,
+    /// The kinds and subjects of the problems that this process has paged.
+    #[serde(default)]
+    pub paged: Vec<(AlertKind, String)>,
+    /// Whether the open run has waited too long for its lease or for another pair; none = it waits for neither.
+    #[serde(default)]
+    pub is_wait_reported: Option<bool>,
     /// Whether a preflight has finished since the daemon started.
     #[serde(rename = "tried")]
     pub preflight_done: bool,
@@ -117,16 +123,5 @@ impl AlertInputs {
     /// The text of the last page of this kind.
     pub fn last_page(&self, kind: PageKind) -> Option<&str> {
         self.pages.iter().find(|(of, _)| *of == kind).map(|(_, text)| text.as_str())
-    }
-
-    /// Since when the cause of `kind` has held without a break; none = it does not hold.
-    pub fn held_since(&mut self, kind: AlertKind, holds: bool, now: Now) -> Option<Now> {
-        let known = self.pending.iter().find(|(of, _)| *of == kind).map(|(_, since)| *since);
-        match (holds, known) {
-            (true, None) => self.pending.push((kind, now)),
-            (false, Some(_)) => self.pending.retain(|(of, _)| *of != kind),
-            _ => {}
-        }
-        holds.then(|| known.unwrap_or(now))
     }
 }

@@ -3,6 +3,7 @@
 //! Start reading at [`PairContext::evaluate`]. Readings enter through `readings.rs`.
 
 mod alarms;
+mod checks;
 mod clock;
 mod context;
 mod copy;
@@ -24,9 +25,7 @@ mod standby;
 mod third_site;
 mod usable;
 mod verdict;
-mod warnings;
 mod watch;
-mod watched;
 mod way;
 mod witness;
 

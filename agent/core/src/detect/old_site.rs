@@ -83,7 +83,10 @@ impl PairContext<'_> {
         let is_expected = last.is_some_and(|run| run.kind.is_switchover() || run.kind.swaps_roles());
         let by_probe = || {
             let probe = serving(&self.watch.seen, self.rules, since_ms).filter(|_| !is_expected)?;
-            Some(format!("Nexus at {remote} serves again (probe {probe})"))
+            Some(match self.rules.plan.purpose {
+                Purpose::Failover => format!("Nexus at {remote} serves again (probe {probe})"),
+                Purpose::Watch | Purpose::Route => format!("{remote} serves again (probe {probe})"),
+            })
         };
         if !self.rules.plan.standing_fence {
             return by_probe();

@@ -76,12 +76,12 @@ impl Observations {
         }
     }
 
-    /// Whether only `domain` is down. One of `others` must have been read Up after the last voter of `domain` went
-    /// Down. Those voters must also have been read Down after it became Up, because the domains of a recovering site
+    /// Whether only `domain` is down. One of `others` must have been read Up after the first voter of `domain` went
+    /// Down. All that are Down must also have been read so after it became Up, because the domains of a recovering site
     /// come up one by one.
     fn failed_alone(&self, policy: &PairPolicy, site: Site, domain: Domain, others: &[Domain]) -> bool {
         let down = || self.voters(policy, site).filter(|(p, s)| p.domain == domain && s.state.is_down());
-        let Some(fell_ms) = down().map(|(_, s)| s.since.boot_ms).max() else { return false };
+        let Some(fell_ms) = down().map(|(_, s)| s.since.boot_ms).min() else { return false };
         let still_down = |since_ms: u64| down().all(|(_, s)| s.last.is_down() && s.read_since(since_ms));
         let mut alive = self.voters(policy, site).filter(|(p, _)| others.contains(&p.domain));
         alive.any(|(_, s)| s.state.is_up() && s.last.is_up() && s.read_since(fell_ms) && still_down(s.since.boot_ms))

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use super::context::PairContext;
-use crate::model::{Role, Site, SitesReading, VolumeState};
+use super::quorum::DomainState;
+use crate::model::{Domain, Reading, Role, Site, SitesReading, VolumeState};
 
 /// Readings come every 20 s, and may wait for several timeouts.
 const READING_VALID: Duration = Duration::from_secs(90);
@@ -25,11 +26,19 @@ impl PairContext<'_> {
 
     /// The site that users are routed to, if it cannot serve them although the active site could.
     pub fn misrouted_to(&self) -> Option<Site> {
-        let sites = self.sites()?;
         let active = self.durable.role.active_site();
+        // After a skipped switch, something else may route users.
+        let is_skipped = self.durable.route_skipped && !self.durable.declared;
+        if !self.rules.plan.reads_sites {
+            let service = |site| self.watch.seen.assess(self.rules, site, self.now).domains[Domain::Service as usize];
+            let is_elsewhere = self.watch.alarms.elsewhere.is_some() && !is_skipped;
+            let is_down =
+                is_elsewhere && service(active.other()) == DomainState::Down && service(active) == DomainState::Up;
+            return is_down.then(|| active.other());
+        }
+        let sites = self.sites()?;
         let is_switching = self.durable.open_run().is_some_and(|run| run.is_moving() || run.kind.is_return());
-        let is_expected =
-            is_switching || self.durable.route_skipped || matches!(self.durable.role, Role::Moving { .. });
+        let is_expected = is_switching || is_skipped || matches!(self.durable.role, Role::Moving { .. });
         let routed_to = sites.route.site().filter(|site| *site != active && !is_expected)?;
         (sites.can_serve(routed_to) == Some(false) && sites.can_serve(active) == Some(true)).then_some(routed_to)
     }
@@ -57,6 +66,36 @@ impl PairContext<'_> {
                 format!("Nexus at {there} uses {image}, and only {mirrored} is mirrored for this pair")
             }
             _ => format!("Nexus at {there} runs without {mirrored}, which is mirrored for this pair"),
+        })
+    }
+
+    /// Whether a probe of `domain` shows that the other site could take the service back. Nexus does not run at a standby that has a
+    /// copy of the data.
+    pub fn matters_at_standby(&self, domain: Domain) -> bool {
+        (domain == Domain::Service) != self.rules.plan.purpose.is_failover()
+    }
+
+    /// The states of those probes.
+    pub fn old_site_probes(&self) -> impl Iterator<Item = Reading> {
+        let voters = self.watch.seen.voters(self.rules, Site::Remote);
+        voters.filter(|(probe, _)| self.matters_at_standby(probe.domain)).map(|(_, signal)| signal.state)
+    }
+
+    /// What an operator must decide about a clone that no run will remove.
+    pub fn why_clone_is_in_the_way(&self) -> Option<String> {
+        let clone = self.durable.stray_clone()?;
+        let image = &clone.image;
+        let (here, there) = (self.site(Site::Local), self.site(Site::Remote));
+        let set_aside = self.declare_command(Site::Remote);
+        Some(match clone.may_have_served() {
+            true => format!(
+                "the clone {image} at {here} has served users, and may hold uploads that {there} lacks. To go on with it, run `{}`. To \
+                 go on at {there} and keep only its image, run `{set_aside}`",
+                self.declare_command(Site::Local)
+            ),
+            false => format!(
+                "the clone {image} at {here} is of a run that this daemon does not know: `{set_aside}` sets it aside"
+            ),
         })
     }
 

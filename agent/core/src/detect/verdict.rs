@@ -2,7 +2,7 @@
 
 use super::context::PairContext;
 use super::quorum::{Assessment, DomainState};
-use crate::model::{Domain, Notice, PageKind, Record, Role, Run, Site, Step, Verdict};
+use crate::model::{Domain, Notice, PageKind, Record, Site, Verdict};
 
 /// What an evaluation of the signals has changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -41,22 +41,13 @@ impl PairContext<'_> {
             self.change_verdict(verdict, &seen);
         }
         self.watch_for_return();
-        self.warn_of_inconclusive_probes(&seen);
-        self.warn_of_partition(&seen);
         Changes { verdict: changed, round }
-    }
-
-    /// Whether `run` has made the active Nexus read-only, or has stopped it. A return does so only for its last steps.
-    fn interrupts_service(&self, run: &Run) -> bool {
-        let copies = run.entry(Step::CopyBack).is_some() && !run.was_begun(Step::HandOver);
-        let is_back = run.kind.is_return() && self.durable.role == Role::AtRemote;
-        is_planned(run) && !copies && !is_back
     }
 
     /// Whether the last run left the service at the active site, after that run or the previous one had stopped Nexus
     /// there.
     fn is_back_by_plan(&self) -> bool {
-        self.durable.run.as_ref().is_some_and(|run| is_planned(run) && (run.has_ended() || run.kind.is_return()))
+        self.durable.run.as_ref().is_some_and(|run| run.plan().planned && (run.has_ended() || run.kind.is_return()))
     }
 
     /// Whether the service was read Down since `site` became active. Its Nexus has just started then, so earlier
@@ -73,50 +64,10 @@ impl PairContext<'_> {
         let cause = self.cause(to, seen);
         self.journal(Record::Verdict { pair: self.name(), from, to, cause: cause.clone() });
         if !self.is_only_watched() {
-            self.notify(Notice::VerdictChanged { from, to, cause: cause.clone() });
+            self.notify(Notice::VerdictChanged { from, to, cause });
         }
-        self.page_for_verdict(&cause);
-    }
-
-    /// Pages for a verdict that this replica reached as a follower. The leader may have been lost before it reached it.
-    pub(crate) fn report_verdict(&mut self) {
-        let seen = self.watch.seen.assess(self.rules, self.durable.role.active_site(), self.now);
-        self.page_for_verdict(&self.cause(self.watch.verdict, &seen));
-    }
-
-    fn page_for_verdict(&mut self, cause: &str) {
-        let to = self.watch.verdict;
-        if self.is_only_watched() {
-            return self.report_watched(to);
-        }
-        let pair = self.name();
-        let active = self.durable.role.active_site();
-        let site = self.site(active).to_owned();
-        if to == Verdict::ServiceDown && self.durable.open_run().is_some_and(|run| self.interrupts_service(run)) {
-            return;
-        }
-        match to {
-            Verdict::Up => self.watch.alarms.forget(),
-            Verdict::ServiceDown if active == Site::Local => {
-                let message = format!("Nexus at {site} is down, and users are served from there: {cause}");
-                self.page_once(PageKind::StandbyDown, message);
-            }
-            Verdict::ServiceDown => {
-                let message = format!(
-                    "Nexus at {site} is down: {cause}. The site itself is up, so no failover starts. Repair Nexus there, or move the \
-                     service with `understudy failover {pair} --force --reason forced-in-an-outage`: uploads that were not copied yet \
-                     are lost then, unless csi-addons demotes the volumes first (fence.replication)"
-                );
-                self.page_once(PageKind::ServiceDown, message);
-            }
-            Verdict::StorageDown => {
-                let message = format!(
-                    "Ceph at {site} is down: {cause}. Its API server is up and can still fence Nexus: `understudy failover {pair} \
-                     --force --reason forced-in-an-outage` uses it"
-                );
-                self.page_once(PageKind::StorageDown, message);
-            }
-            Verdict::SiteDown | Verdict::Suspect | Verdict::Blind => {}
+        if to == Verdict::Up {
+            self.watch.alarms.forget();
         }
     }
 
@@ -145,11 +96,6 @@ impl PairContext<'_> {
             _ => false,
         });
     }
-}
-
-/// A planned move makes Nexus read-only for a while, and stops it at the old site.
-fn is_planned(run: &Run) -> bool {
-    run.plan().planned
 }
 
 /// The verdict on the remote site while it is the active one. `complete` = the hold-down is over and nothing vetoes.

@@ -1,6 +1,6 @@
 //! The monitoring state of a pair. A restart resets it (S5).
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -182,6 +182,9 @@ pub(crate) struct WatchState {
     /// The failures of the last preflight.
     #[serde(default)]
     pub broken: Vec<String>,
+    /// The last warning of each probe that has been checked for one, by its name.
+    #[serde(default)]
+    pub warned: BTreeMap<String, Option<String>>,
     /// The TTL of the route in seconds, as it was read last.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub route_ttl_s: Option<u64>,
@@ -233,6 +236,7 @@ impl WatchState {
             declined: None,
             missing: None,
             broken: Vec::new(),
+            warned: BTreeMap::new(),
             route_ttl_s: None,
             lease_until_ms: None,
             lease_holder: None,
@@ -253,6 +257,7 @@ impl WatchState {
     pub fn begin_leading(&mut self, now: Now) -> u64 {
         self.points = Points { healthy: self.points.healthy, ..Points::default() };
         self.history = SeenHistory::default();
+        (self.inputs.paged, self.inputs.outage_reported) = Default::default();
         (self.fence, self.alarms) = Default::default();
         (self.lease_until_ms, self.lease_holder, self.role_since_ms) = (None, None, now.boot_ms);
         (self.deferred_until, self.denied) = (None, None);
@@ -266,6 +271,7 @@ impl WatchState {
         if (&before.probes, &before.witnesses, &before.aims) != (&rules.probes, &rules.witnesses, &rules.aims) {
             self.seen = Observations::new(rules, now);
             self.inputs.probes.clear();
+            self.warned.clear();
             self.hold = None;
         }
         if rules.hold_down < before.hold_down || before.at_least != rules.at_least || before.of != rules.of {

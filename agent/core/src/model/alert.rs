@@ -1,7 +1,4 @@
 //! Alerts: what is wrong now. One is open for as long as its cause lasts, and outlives a restart (L4).
-//!
-//! To add a kind: a line in the table of [`AlertKind`], a function in `decide/alerts.rs`, a Chinese headline in the agent's
-//! `i18n/alert.rs`, and a section in `docs/on-call.md` and its translation.
 
 use std::fmt;
 
@@ -11,8 +8,11 @@ use super::notice::PageKind;
 use super::reading::{Reading, Reason};
 
 /// How soon an operator must act.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, schemars::JsonSchema)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, schemars::JsonSchema, strum::Display,
+)]
 #[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
 pub enum AlertSeverity {
     /// No action is needed. Used for progress events, never for an alert.
     Info,
@@ -20,16 +20,6 @@ pub enum AlertSeverity {
     Warning,
     /// Now.
     Critical,
-}
-
-impl fmt::Display for AlertSeverity {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            AlertSeverity::Info => "info",
-            AlertSeverity::Warning => "warning",
-            AlertSeverity::Critical => "critical",
-        })
-    }
 }
 
 macro_rules! kinds {
@@ -170,21 +160,6 @@ pub struct Alert {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub silenced: bool,
 }
-
-/// The subject of an `old_primary_returned` about a site that should stand by, and takes writes.
-pub const AT_STANDBY: &str = "standby";
-
-/// The subject of a `not_ready` about an active site that does not use the mirrored image.
-pub const WRONG_VOLUME: &str = "volume";
-
-/// The subject of a `not_ready` about a clone that no run will remove.
-pub const STRAY_CLONE: &str = "clone";
-
-/// The subject of a `stale_copy` about a copy that lacks data.
-pub const DIFFERS: &str = "differs";
-
-/// The subject of a `stale_copy` about a comparison that fails or does not keep up.
-pub const NOT_COMPARED: &str = "comparison";
 
 /// The `state` of an outage in which the route points to a site that cannot serve.
 pub const MISROUTED: &str = "misrouted";

@@ -110,6 +110,13 @@ pub struct Round {
 }
 
 impl Comparison {
+    /// How much differs, in words.
+    pub fn differing_amount(&self) -> String {
+        let count = self.differing.len();
+        let mib = count.saturating_mul(self.object_bytes).div_ceil(1 << 20);
+        if count == 1 { format!("1 object ({mib} MiB)") } else { format!("{count} objects ({mib} MiB)") }
+    }
+
     /// Begins a round.
     ///
     /// - `changed`: the objects that have changed at either site since the recovery point of `known`; none = that is unknown.
@@ -287,8 +294,11 @@ pub enum RoundResult {
 }
 
 /// The result of the comparison, in one word.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema, strum::Display, strum::VariantArray,
+)]
 #[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
 pub enum CopyState {
     /// The copy is not compared: that is switched off, or the settings name no `rbd` of the active site.
     Off,
@@ -298,12 +308,6 @@ pub enum CopyState {
     Equal,
     /// It lacks data.
     Differs,
-}
-
-impl CopyState {
-    /// Every state, with its name in JSON and metrics.
-    pub const ALL: [(Self, &'static str); 4] =
-        [(Self::Off, "off"), (Self::Incomplete, "incomplete"), (Self::Equal, "equal"), (Self::Differs, "differs")];
 }
 
 /// How much of the standby's copy was compared with the active site, and when. Times are in milliseconds since the Unix epoch.

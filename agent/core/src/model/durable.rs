@@ -11,7 +11,7 @@ use super::comparison::Comparison;
 use super::copies::Interrupted;
 use super::drills::Drills;
 use super::fence::OldSite;
-use super::history::History;
+use super::history::{History, Pin};
 use super::mirror::{Promoted, SourceTimes};
 use super::names::{ImageName, RunId};
 use super::recovery::RecoveryPoint;
@@ -105,6 +105,9 @@ pub struct DurablePair {
     /// What is known of the points at this site.
     #[serde(default, skip_serializing_if = "History::is_empty")]
     pub history: History,
+    /// Who has pinned a point, and why.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub pins: Vec<Pin>,
     /// The point that a failover in this outage uses in place of the newest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub chosen: Option<RecoveryPoint>,

@@ -1,12 +1,13 @@
 //! Gates: what must be open before a run may start, and again before its point of no return.
 
-use std::fmt;
-
 use serde::{Deserialize, Serialize};
 
 /// A condition for starting a run.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, schemars::JsonSchema)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, schemars::JsonSchema, strum::Display,
+)]
 #[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
 pub enum Gate {
     /// The verdict is `SiteDown`, or an operator forced it.
     Verdict,
@@ -15,10 +16,12 @@ pub enum Gate {
     /// No pause is in force.
     Pause,
     /// No recovery block is in force (automatic failover only).
+    #[strum(to_string = "recovery block")]
     Block,
     /// A third-site witness says Down (automatic failover only).
     Witness,
     /// Not too many pairs at once (automatic failover only).
+    #[strum(to_string = "blast radius")]
     BlastRadius,
     /// The loss bound is within the limit, or was accepted explicitly.
     Rpo,
@@ -30,24 +33,6 @@ pub enum Gate {
     Role,
     /// An operator or the policy has approved.
     Approval,
-}
-
-impl fmt::Display for Gate {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Gate::Verdict => "verdict",
-            Gate::Mode => "mode",
-            Gate::Pause => "pause",
-            Gate::Block => "recovery block",
-            Gate::Witness => "witness",
-            Gate::BlastRadius => "blast radius",
-            Gate::Rpo => "rpo",
-            Gate::Readiness => "readiness",
-            Gate::Lease => "lease",
-            Gate::Role => "role",
-            Gate::Approval => "approval",
-        })
-    }
 }
 
 /// The state of a gate.

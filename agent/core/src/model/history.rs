@@ -101,6 +101,14 @@ impl History {
     }
 }
 
+/// Who has pinned a recovery point, and why.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+pub struct Pin {
+    pub point: RecoveryPoint,
+    pub by: String,
+    pub reason: String,
+}
+
 /// What the taking of a recovery point needs to know of the older ones.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct HistoryInput {

@@ -3,8 +3,21 @@
 use serde::{Deserialize, Serialize};
 
 /// What a run is for. Its plan in `plan.rs` states its steps and its properties.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, schemars::JsonSchema)]
+#[derive(
+    Debug,
+    Clone,
+    Copy,
+    PartialEq,
+    Eq,
+    Default,
+    Serialize,
+    Deserialize,
+    schemars::JsonSchema,
+    strum::Display,
+    strum::VariantArray,
+)]
 #[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "kebab-case")]
 pub enum RunKind {
     /// Another site takes over from one that is down, by promoting the copy of its volumes.
     #[default]
@@ -35,24 +48,4 @@ pub enum RunKind {
     RestoreUnchecked,
     /// Nexus at the active site is started or made writable again, after a run that could not undo its stop.
     Restart,
-}
-
-impl RunKind {
-    /// Every kind.
-    pub const ALL: [RunKind; 14] = [
-        RunKind::Failover,
-        RunKind::Takeover,
-        RunKind::Drill,
-        RunKind::Return,
-        RunKind::Switchover,
-        RunKind::Stay,
-        RunKind::Reprotect,
-        RunKind::Reroute,
-        RunKind::SwitchoverByPromote,
-        RunKind::ReturnByPromote,
-        RunKind::Inspect,
-        RunKind::Restore,
-        RunKind::RestoreUnchecked,
-        RunKind::Restart,
-    ];
 }

@@ -13,6 +13,9 @@ use super::names::ImageName;
 use super::recovery::RecoveryPoint;
 use super::step::Step;
 
+/// The key of the note with the point that keeps what a restore overwrites.
+pub const UNDO_POINT: &str = "undo-point";
+
 /// Of any step: seconds for which it may wait, such as the grace period of a pod. They are added to its time limit.
 pub const WAITS: Note<u64> = Note::text("waits");
 /// Of any step: a warning for operators, although the step did not fail.

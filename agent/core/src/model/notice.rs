@@ -3,8 +3,11 @@
 use serde::{Deserialize, Serialize};
 
 use super::approval::Request;
+use super::kind::RunKind;
 use super::loss::LossBound;
 use super::names::{RequestId, RunId};
+use super::run::{Authority, Run};
+use super::step::Step;
 use super::verdict::Verdict;
 
 /// What people are notified of.
@@ -52,6 +55,7 @@ pub enum Notice {
         run: RunId,
         /// The bound that was accepted.
         accepted: LossBound,
+        about: RunFacts,
     },
     /// A run ended.
     RunEnded {
@@ -61,12 +65,37 @@ pub enum Notice {
         how: String,
         /// Whether the service has moved.
         succeeded: bool,
+        about: RunFacts,
     },
 }
 
+/// What a run is for, who has started it, and with which data.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RunFacts {
+    pub kind: RunKind,
+    pub authority: Authority,
+    /// When its recovery point was taken, in milliseconds since the Unix epoch; none if it uses the current data.
+    pub data_wall_ms: Option<i64>,
+    /// Whether it is a planned move that takes the current data along.
+    #[serde(default)]
+    pub keeps_data: bool,
+}
+
+impl Run {
+    pub(crate) fn about(&self) -> RunFacts {
+        let used = self.points.iter().chain(&self.evidence.points).find_map(|point| point.source_time_ms);
+        let loses_data = self.kind.takes_over() && !self.plan().planned;
+        let data_wall_ms = self.named_point().map(|point| point.taken_ms).or(used.filter(|_| loses_data));
+        let moves_data = [Step::CopyBack, Step::Clone, Step::Promote].iter().any(|step| self.entry(*step).is_some());
+        let keeps_data = moves_data && self.plan().planned && !self.kind.is_restore();
+        RunFacts { kind: self.kind, authority: self.authority.clone(), data_wall_ms, keeps_data }
+    }
+}
+
 /// Kinds of `page` events; each has a row in `docs/on-call.md`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, strum::Display)]
 #[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
 pub enum PageKind {
     /// Nexus is down, its site is up.
     ServiceDown,

@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use rangemap::RangeSet;
 use serde::{Deserialize, Serialize};
 
 /// Object numbers, stored as ascending ranges that do not touch. Each range is its first number and the number after its last.
@@ -10,17 +11,10 @@ use serde::{Deserialize, Serialize};
 pub struct ObjectSet(Vec<(u64, u64)>);
 
 impl From<Vec<(u64, u64)>> for ObjectSet {
-    fn from(mut ranges: Vec<(u64, u64)>) -> Self {
-        ranges.retain(|(first, end)| first < end);
-        ranges.sort_unstable();
-        ranges.dedup_by(|next, kept| {
-            let touches = next.0 <= kept.1;
-            if touches {
-                kept.1 = kept.1.max(next.1);
-            }
-            touches
-        });
-        Self(ranges)
+    fn from(ranges: Vec<(u64, u64)>) -> Self {
+        let set: RangeSet<u64> =
+            ranges.into_iter().map(|(first, end)| first..end).filter(|range| !range.is_empty()).collect();
+        Self(set.into_iter().map(|range| (range.start, range.end)).collect())
     }
 }
 
@@ -69,16 +63,9 @@ impl ObjectSet {
     /// Its objects that are not in `other`.
     #[must_use]
     pub fn without(&self, other: &Self) -> Self {
-        let mut left = Vec::new();
-        for &(mut first, end) in &self.0 {
-            let from = other.0.partition_point(|(_, cut_end)| *cut_end <= first);
-            for (cut_first, cut_end) in other.0[from..].iter().take_while(|(cut_first, _)| *cut_first < end) {
-                left.push((first, *cut_first));
-                first = *cut_end;
-            }
-            left.push((first, end));
-        }
-        left.into()
+        let removed: RangeSet<u64> = other.0.iter().map(|&(first, end)| first..end).collect();
+        let ranges: Vec<_> = self.0.iter().map(|&(first, end)| first..end).collect();
+        Self(ranges.iter().flat_map(|range| removed.gaps(range)).map(|gap| (gap.start, gap.end)).collect())
     }
 
     /// Its objects below `end`.

@@ -4,6 +4,8 @@
 //! fence, the quiesce and the second recheck; nothing that mounts a volume starts before every promote is confirmed and
 //! every claim Bound; the route comes last.
 
+use strum::VariantArray as _;
+
 use self::Guard::{Fenced, Free, Rechecked, Verified, VerifiedAndRechecked};
 use self::Part::{Commit, Prepare, Settle, Undo};
 use super::kind::RunKind;
@@ -254,7 +256,7 @@ const RETURN: Plan = Plan {
     row(Route(0),         |_| true,         &[Verify],                                     (Commit, Verified),   true,  None),
     row(RouteCheck,       |p| p.route_check, &[Verify, Route(0)],                          (Commit, Verified),   true,  None),
     row(Discard,          moves_data,       &[Replicate, Verify, Route(0), RouteCheck],    (Settle, Free),       true,  None),
-    row(Report,           |_| true,         &[RouteCheck, Discard],                        (Settle, Free),       true,  None),
+    row(Report,           |_| true,         &[Verify, Route(0), RouteCheck, Discard],      (Settle, Free),       true,  None),
     row(Refence,          moves_data,       &[],                                           (Undo, Free),         true,  None),
     row(Unfence,          |_| true,         &[],                                           (Undo, Free),         true,  None),
 ]};
@@ -490,7 +492,7 @@ impl Step {
     /// Whether an operator may skip it in a run of some kind.
     #[must_use]
     pub fn is_ever_skippable(self) -> bool {
-        RunKind::ALL.iter().filter_map(|kind| kind.row(self)).any(|row| row.skippable)
+        RunKind::VARIANTS.iter().filter_map(|kind| kind.row(self)).any(|row| row.skippable)
     }
 }
 
@@ -498,7 +500,7 @@ impl Step {
 #[must_use]
 pub fn possible_steps(pair: &PlanPolicy) -> Vec<Step> {
     let mut steps = Vec::new();
-    let kinds = RunKind::ALL.into_iter().filter(|kind| match pair.purpose {
+    let kinds = RunKind::VARIANTS.iter().copied().filter(|kind| match pair.purpose {
         Purpose::Watch => false,
         Purpose::Route => matches!(kind, RunKind::Reroute | RunKind::Return),
         Purpose::Failover if *kind == RunKind::Restart => pair.kubernetes,

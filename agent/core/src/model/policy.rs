@@ -54,8 +54,9 @@ pub struct SelfCheck {
 }
 
 /// What the daemon may do automatically.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema, strum::Display)]
 #[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
 pub enum Mode {
     /// Never writes.
     Observe,
@@ -63,16 +64,6 @@ pub enum Mode {
     Confirm,
     /// Fails over automatically if a third-site witness agrees.
     Auto,
-}
-
-impl std::fmt::Display for Mode {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(match self {
-            Mode::Observe => "observe",
-            Mode::Confirm => "confirm",
-            Mode::Auto => "auto",
-        })
-    }
 }
 
 /// The configured names of the two sites of a pair; none = not named.

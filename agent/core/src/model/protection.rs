@@ -4,7 +4,6 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::alert::{Alert, AlertKind, AlertSeverity, STRAY_CLONE, WRONG_VOLUME};
 use super::kind::RunKind;
 use super::names::{ImageName, RequestId, RunId};
 use super::operator::{NO_REASON, OperatorCommand};
@@ -12,8 +11,23 @@ use super::outage::OutageFacts;
 use super::step::Step;
 
 /// Whether a pair is protected. The most urgent state comes first.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize, schemars::JsonSchema)]
+#[derive(
+    Debug,
+    Clone,
+    Copy,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Default,
+    Serialize,
+    Deserialize,
+    schemars::JsonSchema,
+    strum::Display,
+    strum::VariantArray,
+)]
 #[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
 pub enum ProtectionState {
     /// Both sites may take writes.
     TwoWriters,
@@ -35,55 +49,10 @@ pub enum ProtectionState {
 }
 
 impl ProtectionState {
-    /// Every state.
-    pub const ALL: [Self; 8] = [
-        Self::TwoWriters,
-        Self::Down,
-        Self::Moving,
-        Self::Unprotected,
-        Self::AtRisk,
-        Self::Unknown,
-        Self::Protected,
-        Self::Up,
-    ];
-
-    /// Its name in JSON and metrics.
-    #[must_use]
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::TwoWriters => "two_writers",
-            Self::Down => "down",
-            Self::Moving => "moving",
-            Self::Unprotected => "unprotected",
-            Self::AtRisk => "at_risk",
-            Self::Unknown => "unknown",
-            Self::Protected => "protected",
-            Self::Up => "up",
-        }
-    }
-
     /// Whether it is the best state that a pair can have.
     #[must_use]
     pub fn is_good(self) -> bool {
         matches!(self, Self::Protected | Self::Up)
-    }
-}
-
-impl Alert {
-    /// The state that this alert alone gives its pair, if it decides one.
-    #[must_use]
-    pub fn protection(&self) -> Option<ProtectionState> {
-        match (self.kind, self.subject.as_str()) {
-            (AlertKind::OldPrimaryReturned, _) if self.severity == AlertSeverity::Critical => {
-                Some(ProtectionState::TwoWriters)
-            }
-            (AlertKind::Outage, _) => Some(ProtectionState::Down),
-            (AlertKind::NoStandby, _) | (AlertKind::NotReady, "service" | WRONG_VOLUME | STRAY_CLONE) => {
-                Some(ProtectionState::Unprotected)
-            }
-            (AlertKind::NotReady | AlertKind::StaleCopy, _) => Some(ProtectionState::AtRisk),
-            _ => None,
-        }
     }
 }
 

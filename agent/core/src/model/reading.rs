@@ -5,8 +5,11 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 /// The part of a site that a probe covers.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, schemars::JsonSchema)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, schemars::JsonSchema, strum::Display,
+)]
 #[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
 pub enum Domain {
     /// The Nexus itself.
     Service,
@@ -19,16 +22,6 @@ pub enum Domain {
 impl Domain {
     /// Every domain, in the order of the quorum's table.
     pub const ALL: [Domain; 3] = [Domain::Service, Domain::ControlPlane, Domain::Storage];
-}
-
-impl fmt::Display for Domain {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Domain::Service => "service",
-            Domain::ControlPlane => "control_plane",
-            Domain::Storage => "storage",
-        })
-    }
 }
 
 /// One of the two sites of a pair, as this daemon sees them. Stored as `a` and `b`.

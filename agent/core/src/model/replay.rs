@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use super::alert::Alert;
 use super::approval::{Answer, RequestKind};
 use super::comparison::Comparison;
 use super::copies::Mark;
@@ -12,14 +13,17 @@ use super::drills::{DrillFailure, Drills, ExportChanges};
 use super::durable::{Drill, DurablePair};
 use super::event::Event;
 use super::fence::OldSite;
+use super::history::{MAX_PINS, Pin};
 use super::kind::RunKind;
 use super::loss::{LossBound, LossTerms, loss_bound, skew_ms};
 use super::mirror::{ImageFacts, consistency_point};
 use super::names::{ImageName, PairId, RunId};
 use super::note::{self, KEEP_IMAGE, LEFT_BY, LEFTOVER};
 use super::plan::DataEffect;
+use super::problem::Problem;
 use super::reading::Site;
 use super::record::{Record, SharedRecord};
+use super::recovery::RecoveryPoint;
 use super::result::{Failure, FenceOutcome, Finding, StepResult};
 use super::role::{Leadership, Role};
 use super::run::{Authority, BY_OUTAGE, Ending, Phase, Run, StepEntry, StepStatus};
@@ -32,6 +36,7 @@ use super::witness::WitnessSays;
 impl DurablePair {
     /// Applies one record. `at` is the record's own time.
     pub fn apply(&mut self, record: &Record, at: Now) {
+        self.remember_pin(record);
         match record {
             // A start does not forget that another replica has led.
             Record::Following { leader: None, .. } if !self.leadership.leads() => {}
@@ -289,6 +294,24 @@ impl DurablePair {
             }
             _ => self.apply_to_run(record, at),
         }
+    }
+
+    fn remember_pin(&mut self, record: &Record) {
+        let pin = match record {
+            Record::PinRequested { point, pinned: true, consent, .. } => {
+                Pin { point: *point, by: consent.by.clone(), reason: consent.reason.clone() }
+            }
+            Record::Noted { run, key, value, .. }
+                if key == note::UNDO_POINT
+                    && let Some(point) = RecoveryPoint::named(value) =>
+            {
+                Pin { point, by: run.to_string(), reason: "a restore to this point undoes that run".into() }
+            }
+            _ => return,
+        };
+        self.pins.retain(|other| other.point != pin.point);
+        self.pins.drain(..self.pins.len().saturating_sub(2 * MAX_PINS));
+        self.pins.push(pin);
     }
 
     /// The run that ends may have changed the claim at this site, and some kinds the image at the other site.
@@ -641,11 +664,22 @@ impl DurablePair {
     #[must_use]
     pub fn stray_clone(&self) -> Option<&FoundClone> {
         let clone = self.volumes.local.as_clone().filter(|_| self.role == Role::AtRemote)?;
-        let is_of_open_run = self.open_run().is_some_and(|run| run.id == clone.run || run.kind.continues_on_clone());
+        // The last reading may be older than the step that has removed what an earlier run had left.
+        let made_by = format!("{LEFTOVER}{}", note::MADE_BY.key_of(Step::Clone));
+        let has_removed =
+            |run: &Run| self.leftover.is_empty() && run.notes.get(&made_by).is_some_and(|id| id == clone.run.as_str());
+        let is_of_open_run =
+            self.open_run().is_some_and(|run| run.id == clone.run || run.kind.continues_on_clone() || has_removed(run));
         let names = |step| self.leftover.get(&note::MADE_BY.key_of(step)).is_some_and(|run| run == clone.run.as_str());
         let is_left_over = names(Step::Survey)
             || names(Step::Clone) && (!clone.may_have_served() || self.leftover.contains_key(KEEP_IMAGE));
         (!is_of_open_run && !is_left_over).then_some(clone)
+    }
+
+    /// The open alert about `problem`.
+    pub fn alert(&self, problem: Problem) -> Option<&Alert> {
+        let (kind, subject) = problem.name();
+        self.alerts.iter().find(|alert| alert.is_about(kind, subject))
     }
 
     /// The open run, if it takes the service over.

@@ -1,11 +1,9 @@
 //! The verdict on the active site.
 
-use std::fmt;
-
 use serde::{Deserialize, Serialize};
 
 /// The verdict on a pair's active site.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema, strum::Display)]
 pub enum Verdict {
     /// Everything that votes is Up.
     Up,
@@ -19,17 +17,4 @@ pub enum Verdict {
     SiteDown,
     /// Our self-check fails: failover is suspended.
     Blind,
-}
-
-impl fmt::Display for Verdict {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Verdict::Up => "Up",
-            Verdict::Suspect => "Suspect",
-            Verdict::ServiceDown => "ServiceDown",
-            Verdict::StorageDown => "StorageDown",
-            Verdict::SiteDown => "SiteDown",
-            Verdict::Blind => "Blind",
-        })
-    }
 }

@@ -51,11 +51,11 @@ impl RunState {
         assert!(!run.is_past_no_return(), "a run is stopped before its point of no return or not at all");
         let id = run.id.clone();
         let moves = run.is_moving();
-        let prepares = run.is_preparing();
+        let is_routine = run.is_preparing() || run.is_sound_inspection();
         pair.journal(Record::RunStopping { pair: pair.name(), run: id.clone(), why: why.into() });
         if moves {
             page_of_stop(pair, &id, why);
-        } else if !prepares {
+        } else if !is_routine {
             pair.page(PageKind::Stopped, format!("run {id} was cancelled: {why}. Its changes are undone"));
         }
         pair.cancel_preparation();

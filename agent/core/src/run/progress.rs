@@ -1,7 +1,7 @@
 //! The progress of a run through its plan: which steps may start, and which must be undone.
 
 use crate::model::note::COPIED_BACK;
-use crate::model::{DataFault, Notes, Row, Run, Step, StepStatus};
+use crate::model::{DataFault, Notes, Row, Run, RunKind, Step, StepStatus};
 
 impl Run {
     /// The row of `step` in the plan of this run.
@@ -59,6 +59,11 @@ impl Run {
         }
         let planned = self.kind.is_switchover() || self.kind.swaps_roles() || self.was_begun(Step::HandOver);
         step.is_preparation() || step == Step::ShutDown || planned && !self.is_past_no_return() && !self.undoes(step)
+    }
+
+    /// Whether it is an inspection whose Nexus has started, so that ending it early is no failure.
+    pub(crate) fn is_sound_inspection(&self) -> bool {
+        self.kind == RunKind::Inspect && self.was_begun(Step::Hold) && self.fatal_failure().is_none()
     }
 
     /// Why the run cannot continue, if such a step has failed.

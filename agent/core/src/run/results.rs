@@ -3,8 +3,8 @@
 use super::fence::fence_always_ends;
 use crate::detect::PairContext;
 use crate::model::{
-    DataEffect, Doubt, Ending, Failure, FenceOutcome, Finding, Notice, PageKind, Phase, Record, Role, Run, RunId, Site,
-    Step, StepResult, StepStatus, backoff, millis,
+    DataEffect, Doubt, Ending, Failure, FenceOutcome, Finding, PageKind, Phase, Record, Role, Run, RunId, Site, Step,
+    StepResult, StepStatus, backoff, millis,
 };
 
 impl PairContext<'_> {
@@ -31,9 +31,13 @@ impl PairContext<'_> {
                 if let StepResult::Failed { failure: Failure::NotBegun | Failure::Refused, .. } = result {
                     return self.end_step(step, attempt, result, None);
                 }
+                let is_cancelled = open.is_cancelled_by(step);
                 self.mark_stuck(
                     step,
                     match result {
+                        StepResult::Done { detail: message, .. } if is_cancelled => {
+                            format!("ended after it was overdue: {message}")
+                        }
                         StepResult::Done { detail, .. } | StepResult::Doubted { detail, .. } => {
                             format!("ended after it was overdue: {detail}; `understudy retry {run}` continues")
                         }
@@ -135,6 +139,7 @@ impl PairContext<'_> {
         let id = run.id.clone();
         let moves = run.is_moving();
         let prepares = run.is_preparing();
+        let is_closed = run.is_sound_inspection();
         let found_here = run.plan().data == DataEffect::Flatten && self.durable.role != Role::AtLocal;
         let back = (run.kind.is_return() || found_here) && ending == Ending::Succeeded;
         self.journal(Record::RunEnded { pair: self.name(), run: id.clone(), ending: ending.clone() });
@@ -143,10 +148,11 @@ impl PairContext<'_> {
         } else if !prepares {
             let (how, succeeded) = match ending {
                 Ending::Succeeded => ("succeeded".into(), true),
+                Ending::Stopped { .. } if is_closed => ("closed".into(), true),
                 Ending::Stopped { why } => (format!("cancelled: {why}"), false),
                 Ending::Abandoned { by, reason } => (format!("abandoned by {by}: {reason}"), false),
             };
-            self.notify(Notice::RunEnded { run: id, how, succeeded });
+            self.notify_end(how, succeeded);
         }
     }
 
@@ -156,10 +162,10 @@ impl PairContext<'_> {
         let epoch = self.durable.epoch;
         self.journal(Record::RoleChanged { pair: self.name(), role, epoch });
         let ended = self.durable.run.as_ref().and_then(|run| match &run.phase {
-            Phase::Ended { ending, .. } => Some((run.id.clone(), ending.clone(), run.kind.cancelled())),
+            Phase::Ended { ending, .. } => Some((ending.clone(), run.kind.cancelled())),
             Phase::Forward | Phase::RollingBack { .. } => None,
         });
-        let Some((run, ending, cancelled)) = ended else { return };
+        let Some((ending, cancelled)) = ended else { return };
         let is_unfenced =
             self.durable.run.as_ref().is_some_and(|run| matches!(run.fence, Some(FenceOutcome::Unconfirmed { .. })));
         self.watch.alarms.forget();
@@ -181,6 +187,6 @@ impl PairContext<'_> {
             Ending::Stopped { why } => (format!("{cancelled}: {why}"), false),
             Ending::Abandoned { by, reason } => (format!("abandoned by {by}: {reason}"), false),
         };
-        self.notify(Notice::RunEnded { run, how, succeeded });
+        self.notify_end(how, succeeded);
     }
 }

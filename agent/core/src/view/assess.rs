@@ -6,9 +6,10 @@ use super::estimate::targets;
 use crate::decide::{DrillObstacle, DrillState};
 use crate::detect::PairContext;
 use crate::model::{
-    AT_STANDBY, AlertKind, Concern, Domain, Ending, GateState, ImageName, LossBound, Mode, NOT_COMPARED, Phase,
-    Protection, ProtectionState, Purpose, Reading, Role, Run, RunKind, Site, Verdict, Writes, millis,
+    Concern, Ending, GateState, ImageName, LossBound, Mode, Phase, Problem, Protection, ProtectionState, Purpose,
+    Reading, Role, Run, RunKind, Site, Step, Verdict, VolumeState, Writes, millis,
 };
+use crate::problems::missed_rpo;
 
 /// What a running daemon knows from its probes and checks, and a reader of the journal from records.
 pub(super) struct Observed {
@@ -36,6 +37,17 @@ impl Observed {
         let needs_lease = pair.rules.mode != Mode::Observe && pair.watch.lease_holder.is_none() && pair.leads();
         let lease: GateState = pair.lease_gate();
         findings.extend((needs_lease && !lease.open).then(|| format!("lease: {}", lease.value)));
+        let here = pair.site(Site::Local);
+        findings.extend(
+            promoted_image(pair).map(|image| format!("{image} is primary at {here}, so nothing is copied to it")),
+        );
+        if let (VolumeState::Other { image: Some(image) }, None) =
+            (&pair.durable.volumes.local, pair.durable.open_run())
+        {
+            findings.push(format!(
+                "the claim of Nexus exists at {here} already, and leads to {image}. If nothing uses it, delete it and its NetworkPolicy"
+            ));
+        }
         let images = || pair.watch.seen.mirror.iter().flat_map(|(_, facts)| &facts.images);
         let in_doubt = images().filter(|image| pair.durable.in_doubt_mark(image).is_some());
         Self {
@@ -46,7 +58,7 @@ impl Observed {
             copies_in_doubt: in_doubt.map(|image| image.image.clone()).collect(),
             serves_again: pair.serves_again(),
             standby_down: match pair.durable.role {
-                Role::AtLocal => old_site_probes(pair).any(Reading::is_down) || old_site_fails(pair),
+                Role::AtLocal => pair.old_site_probes().any(Reading::is_down) || old_site_fails(pair),
                 Role::AtRemote | Role::Moving { .. } => pair.standby_fault().is_some() || is_read_down_here(pair),
             },
             sole_primary: images().next().is_some() && images().all(|image| image.primary && !image.peer_primary),
@@ -54,10 +66,11 @@ impl Observed {
     }
 }
 
-/// Whether a probe of `domain` shows that the other site could take the service back. Nexus does not run at a standby that has a
-/// copy of the data.
-fn matters_at_standby(pair: &PairContext<'_>, domain: Domain) -> bool {
-    (domain == Domain::Service) != pair.rules.plan.purpose.is_failover()
+/// An image that was promoted at this site, although the other site is active and up.
+pub(super) fn promoted_image<'p>(pair: &'p PairContext<'_>) -> Option<&'p ImageName> {
+    let (at_ms, facts) = pair.watch.seen.mirror.as_ref()?;
+    let is_current = *at_ms >= pair.watch.role_since_ms && pair.watch.verdict == Verdict::Up;
+    facts.images.iter().find(|image| image.primary && is_current).map(|image| &image.image)
 }
 
 /// The standby of a switch runs all the time. Its alert waits longer than the description.
@@ -67,13 +80,7 @@ fn is_read_down_here(pair: &PairContext<'_>) -> bool {
 }
 
 fn old_site_fails(pair: &PairContext<'_>) -> bool {
-    pair.failure_histories(Site::Remote, |domain| matters_at_standby(pair, domain)).any(|probe| probe.failing)
-}
-
-/// The states of the probes that show whether the site that the service has left could take it back.
-pub(super) fn old_site_probes<'p>(pair: &'p PairContext<'_>) -> impl Iterator<Item = Reading> + 'p {
-    let voters = pair.watch.seen.voters(pair.rules, Site::Remote);
-    voters.filter(|(probe, _)| matters_at_standby(pair, probe.domain)).map(|(_, signal)| signal.state)
+    pair.failure_histories(Site::Remote, |domain| pair.matters_at_standby(domain)).any(|probe| probe.failing)
 }
 
 /// The state and its reasons. [`super::next::describe`] adds what to do.
@@ -109,7 +116,11 @@ fn of_watchdog(pair: &PairContext<'_>, observed: &Observed) -> Protection {
 /// Two writers, an outage, and runs.
 fn incidents(pair: &PairContext<'_>, observed: &Observed) -> Vec<Concern> {
     let durable = &*pair.durable;
-    let run = durable.open_run().filter(|run| !run.is_preparing()).map(|run| {
+    let restore = durable.open_run().filter(|run| run.kind.is_restore());
+    let is_shut_down = restore.is_some_and(|run| run.was_begun(Step::ShutDown) && !run.is_over(Step::StartUp));
+    // Until it stops Nexus, a restore changes nothing for users or for a failover.
+    let is_trying = restore.is_some_and(|run| !run.was_begun(Step::ShutDown) && run.stuck().next().is_none());
+    let run = durable.open_run().filter(|run| !run.is_preparing() && !is_trying).map(|run| {
         match run.stuck().find(|step| !run.is_cancelled_by(*step)) {
             Some(step) => Concern::StepStuck { run: run.id.clone(), kind: run.kind, step },
             None => Concern::Running { run: run.id.clone(), kind: run.kind },
@@ -119,9 +130,9 @@ fn incidents(pair: &PairContext<'_>, observed: &Observed) -> Vec<Concern> {
     let progresses = |run: &Concern| matches!(run, Concern::Running { .. }) && run.state() == ProtectionState::Moving;
     let is_moving = run.as_ref().is_some_and(progresses) && durable.request.is_none();
     let mut reasons = Vec::new();
-    reasons.extend(has_two_writers(pair, "").then_some(Concern::OldSiteWritable));
-    reasons.extend(has_two_writers(pair, AT_STANDBY).then_some(Concern::StandbyWritable));
-    reasons.extend((!is_moving && is_down(pair, observed)).then_some(Concern::Outage));
+    reasons.extend(has_two_writers(pair, Problem::OldSiteWrites).then_some(Concern::OldSiteWritable));
+    reasons.extend(has_two_writers(pair, Problem::StandbyWrites).then_some(Concern::StandbyWritable));
+    reasons.extend((is_shut_down || !is_moving && is_down(pair, observed)).then_some(Concern::Outage));
     reasons.extend(durable.request.as_ref().map(|request| Concern::ApprovalPending { request: request.id.clone() }));
     if let (Role::Moving { run }, None) = (&durable.role, &run) {
         reasons.push(Concern::RunAbandoned { run: run.clone() });
@@ -130,21 +141,17 @@ fn incidents(pair: &PairContext<'_>, observed: &Observed) -> Vec<Concern> {
     reasons
 }
 
-fn has_alert(pair: &PairContext<'_>, kind: AlertKind) -> bool {
-    pair.durable.alerts.iter().any(|alert| alert.kind == kind)
-}
-
 fn is_down(pair: &PairContext<'_>, observed: &Observed) -> bool {
     // Right after a move the verdict still rests on readings from before it.
     let has_not_moved = pair.durable.role != Role::AtLocal && pair.serving_site() == Site::Remote;
     let by_verdict = matches!(observed.verdict, Verdict::ServiceDown | Verdict::StorageDown | Verdict::SiteDown);
-    !observed.serves_again && (has_alert(pair, AlertKind::Outage) || by_verdict && has_not_moved)
+    !observed.serves_again && (pair.durable.alert(Problem::Outage).is_some() || by_verdict && has_not_moved)
 }
 
 /// Where no data moves, an old site that serves again is harmless.
-fn has_two_writers(pair: &PairContext<'_>, subject: &str) -> bool {
-    let mut alerts = pair.durable.alerts.iter().filter(|alert| alert.protection() == Some(ProtectionState::TwoWriters));
-    pair.rules.plan.purpose.is_failover() && alerts.any(|alert| alert.is_about(AlertKind::OldPrimaryReturned, subject))
+fn has_two_writers(pair: &PairContext<'_>, problem: Problem) -> bool {
+    pair.rules.plan.purpose.is_failover()
+        && pair.durable.alert(problem).is_some_and(|alert| alert.protection().is_some())
 }
 
 /// Whether the other site could take over from this one.
@@ -175,27 +182,25 @@ fn while_active(pair: &PairContext<'_>, observed: &Observed) -> Vec<Concern> {
 /// What stands between this site and a takeover within the targets.
 fn risks(pair: &PairContext<'_>, observed: Observed) -> Vec<Concern> {
     let Observed { verdict, self_check_fails, loss, findings, copies_in_doubt, standby_down, .. } = observed;
-    let is_unsure = verdict != Verdict::Up || has_alert(pair, AlertKind::Blind);
+    let is_restoring =
+        pair.durable.open_run().is_some_and(|run| run.kind.is_restore() && run.was_begun(Step::Overwrite));
     let flags = [
-        (pair.unprotected_volume().is_some(), Concern::WrongVolume),
+        (pair.unprotected_volume().is_some() && !is_restoring, Concern::WrongVolume),
         (
             pair.durable.stray_clone().is_some(),
             Concern::StrayClone { active: pair.rules.sites.argument(Site::Remote).to_owned() },
         ),
         (standby_down, Concern::StandbyDown),
         (self_check_fails, Concern::SelfCheckFailed),
-        (is_unsure && !self_check_fails, Concern::ProbesNotUp),
+        (verdict != Verdict::Up && !self_check_fails, Concern::ProbesNotUp),
         (pair.rules.mode == Mode::Observe, Concern::ObserveOnly),
         (pair.durable.pause.is_some(), Concern::Paused),
         (pair.durable.clients.is_silent(), Concern::NodeSilent),
         (!findings.is_empty(), Concern::NotReady { findings }),
-        (
-            pair.durable.alerts.iter().any(|alert| alert.is_about(AlertKind::StaleCopy, "points")),
-            Concern::RecoveryPointsFail,
-        ),
-        (has_alert(pair, AlertKind::RouteMismatch), Concern::RouteMismatch),
     ];
     let mut reasons: Vec<Concern> = flags.into_iter().filter_map(|(holds, reason)| holds.then_some(reason)).collect();
+    let of_alerts = pair.durable.alerts.iter().filter_map(|alert| alert.problem().concern());
+    reasons.extend(of_alerts.filter(|concern| !reasons.contains(concern)).collect::<Vec<_>>());
     reasons.extend(stuck_cleanup(pair));
     let second = pair.durable.clients.second_mapping();
     reasons.extend(second.map(|mapping| Concern::NodeMayReturn { address: mapping.address.clone() }));
@@ -204,7 +209,7 @@ fn risks(pair: &PairContext<'_>, observed: Observed) -> Vec<Concern> {
     reasons.extend(missed_rpo(pair, loss));
     reasons.extend(missed_rto(pair));
     reasons.extend(missing_drill(pair));
-    let is_failing = pair.durable.alerts.iter().any(|alert| alert.is_about(AlertKind::StaleCopy, NOT_COMPARED));
+    let is_failing = pair.durable.alert(Problem::FailingComparison).is_some();
     let why = if pair.is_comparison_repeated() { Concern::CopyComparedAgain } else { Concern::CopyNotCompared };
     reasons.extend((is_failing || pair.is_copy_unproven()).then_some(why));
     reasons
@@ -214,23 +219,6 @@ fn stuck_cleanup(pair: &PairContext<'_>) -> Option<Concern> {
     let run = pair.durable.open_run().filter(|run| run.is_preparing())?;
     let step = run.stuck().find(|step| !run.is_cancelled_by(*step))?;
     Some(Concern::CleanupStuck { run: run.id.clone(), step })
-}
-
-fn missed_rpo(pair: &PairContext<'_>, loss: Option<LossBound>) -> Option<Concern> {
-    let plan = &pair.rules.plan;
-    let target_ms = millis(pair.rules.rpo_max);
-    match loss.filter(|_| plan.purpose.is_failover()) {
-        Some(LossBound::AtMost(loss_ms)) => {
-            let age_ms = pair.watch.points.age_reached_ms().filter(|age_ms| *age_ms > target_ms);
-            let by_pace = age_ms.map(|age_ms| Concern::PaceOverTarget { age_ms, target_ms });
-            (loss_ms > target_ms).then_some(Concern::LossOverTarget { loss_ms, target_ms }).or(by_pace)
-        }
-        Some(LossBound::Infinite) => Some(Concern::LossUnknown),
-        None => {
-            let is_never_known = plan.purpose.is_failover() && !plan.mirrored && !plan.aged;
-            (is_never_known || has_alert(pair, AlertKind::StaleCopy)).then_some(Concern::LossUnknown)
-        }
-    }
 }
 
 fn missed_rto(pair: &PairContext<'_>) -> Option<Concern> {

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::detect::PairContext;
-use crate::model::{PoolSpace, RecoveryPoint};
+use crate::model::{Pin, PoolSpace, RecoveryPoint};
 
 /// The recovery points that are complete at this site.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, schemars::JsonSchema)]
@@ -13,6 +13,9 @@ pub struct HistoryView {
     /// The point that a failover in this outage uses in place of the newest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub chosen: Option<RecoveryPoint>,
+    /// The pins whose authors the journal knows.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub pins: Vec<Pin>,
     /// The pools that hold older points, as they were read with the last recovery point.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pools: Vec<PoolSpace>,
@@ -64,7 +67,8 @@ impl HistoryView {
         };
         let points: Vec<PointView> = pair.listed_points().iter().map(view).collect();
         let pools = watch.reading.iter().flat_map(|reading| &reading.pools).copied().collect();
-        (!points.is_empty()).then(|| Self { points, chosen: pair.chosen_point(), pools })
+        let pins = pair.durable.pins.iter().filter(|pin| known.pinned.contains(&pin.point)).cloned().collect();
+        (!points.is_empty()).then(|| Self { points, chosen: pair.chosen_point(), pins, pools })
     }
 
     /// The space that the measured points take at each site, in bytes: about that much, or less.

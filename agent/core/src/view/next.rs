@@ -2,11 +2,12 @@
 //!
 //! A command is offered only after it was tried on a copy of the state, so the daemon accepts it. Start reading at [`describe`].
 
-use super::assess::{Observed, assess, old_site_probes};
+use super::assess::{Observed, assess, promoted_image};
 use crate::decide::{how_to_continue, in_words};
 use crate::detect::PairContext;
 use crate::model::{
-    AlertKind, Concern, NO_REASON, OperatorCommand, Protection, ProtectionState, Reading, Refusal, Site,
+    AlertKind, Concern, NO_REASON, OperatorCommand, Protection, ProtectionState, Reading, Refusal, Role, Routed,
+    RunKind, Site,
 };
 
 /// Executes a command on a copy of the pair's state.
@@ -57,7 +58,21 @@ fn next_for(pair: &PairContext<'_>, concern: &Concern, trial: Trial<'_>) -> Opti
         Concern::OldSiteWritable | Concern::StandbyWritable => {
             let alert = pair.durable.alerts.iter().find(|alert| alert.kind == AlertKind::OldPrimaryReturned)?;
             let resume = resume(pair).filter(|_| *concern == Concern::OldSiteWritable);
+            let is_abandoned = matches!(pair.durable.role, Role::Moving { .. }) && pair.durable.open_run().is_none();
             match resume {
+                None if is_abandoned && pair.sites().is_some_and(|sites| sites.route == Routed::There) => {
+                    Next { command: Some(pair.declare_command(Site::Remote)), ..Next::advice(&alert.advice) }
+                }
+                // Nexus here is stopped, so fencing the other site would leave users with none.
+                None if let Some(run) =
+                    pair.durable.run.as_ref().filter(|run| run.kind == RunKind::Return && run.has_ended())
+                    && pair.sites().is_some_and(|sites| {
+                        sites.route == Routed::Here && sites.can_serve(Site::Local) == Some(false)
+                    }) =>
+                {
+                    let advice = format!("The return was abandoned: {}", how_to_continue(pair.rules, run.kind));
+                    Next::of(advice, Concern::OnClone.command(name).zip(Concern::OnClone.order()))
+                }
                 Some(resume) => {
                     let old = pair.site(Site::Remote);
                     Next {
@@ -105,13 +120,22 @@ fn next_for(pair: &PairContext<'_>, concern: &Concern, trial: Trial<'_>) -> Opti
             command: concern.command(name),
             order: None,
         },
+        Concern::NotReady { .. } | Concern::LossUnknown if let Some(image) = promoted_image(pair) => {
+            let (reason, set_aside) = (NO_REASON.into(), Some(image.clone()));
+            let order = OperatorCommand::Reprotect { reason, set_aside, copy_uploads: false };
+            let here = pair.site(Site::Local);
+            let advice = format!(
+                "{image} is still primary at {here}. The next command keeps it under another name, and makes a new copy"
+            );
+            Next::of(advice, Some((format!("understudy reprotect {name} --set-aside {image}"), order)))
+        }
         Concern::Outage => of_outage(pair),
         Concern::ProbesNotUp if pair.watch.hold.is_some() => of_outage(pair),
         Concern::Running { .. } if concern.state() < ProtectionState::AtRisk => match resume(pair) {
             Some(resume) => Next { advice: Some("The run waits until the pause ends".into()), ..resume },
             None => Next::advice("Wait: the run continues by itself"),
         },
-        Concern::OnClone | Concern::Rerouted if !old_site_probes(pair).all(Reading::is_up) => {
+        Concern::OnClone | Concern::Rerouted if !pair.old_site_probes().all(Reading::is_up) => {
             Next::advice(format!("Wait until {} is up again. Then the service can return", pair.site(Site::Remote)))
         }
         _ => Next { advice: None, command: Some(concern.command(name)?), order: concern.order() },

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use super::assess::{Observed, assess};
 use crate::detect::{PairContext, SelfCheckState, WatchState};
 use crate::model::{
-    AlertKind, DB_FLUSH_MS, DurablePair, ImageName, LossBound, Now, PairId, PairName, PairPolicy, Policy,
+    AlertKind, DB_FLUSH_MS, DurablePair, ImageName, LossBound, Now, PairId, PairName, PairPolicy, Policy, Problem,
     ProtectionState, Record, Role, Verdict, millis,
 };
 
@@ -120,7 +120,7 @@ impl JournalView {
             copies_in_doubt: resumed.map(|(image, _)| image.clone()).collect(),
             serves_again: false,
             standby_down: alerts(AlertKind::NoStandby).next().is_some()
-                || alerts(AlertKind::NotReady).any(|alert| alert.subject == "service"),
+                || durable.alert(Problem::StandbyDown).is_some(),
             sole_primary: false,
         };
         let context = PairContext {

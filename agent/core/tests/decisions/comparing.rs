@@ -65,14 +65,14 @@ fn after_a_node_has_lost_ceph_the_pair_is_at_risk_until_all_of_the_copy_is_compa
 fn a_difference_is_an_alert_and_ends_protected_until_a_later_point_is_equal() {
     let mut world = damaged();
 
-    assert!(is_open(&world, DIFFERS) && world.pages().contains(&PageKind::StaleCopy));
+    assert!(is_open(&world, Problem::DifferingCopy) && world.pages().contains(&PageKind::StaleCopy));
     assert_eq!(world.view().protection.next.as_deref(), Some("understudy repair nexus --wait"));
     let switchover = OperatorCommand::Switchover { reason: "test".into(), at_wall_ms: None, promote: false };
     assert!(world.command(switchover).is_err_and(|refusal| refusal.why.contains("understudy repair")));
 
     next_point(&mut world);
     end_round(&mut world, OBJECTS, &[]);
-    assert!(!is_open(&world, DIFFERS));
+    assert!(!is_open(&world, Problem::DifferingCopy));
     assert_eq!(copy(&world).state, CopyState::Equal);
 }
 
@@ -168,7 +168,7 @@ fn a_switchover_is_cancelled_by_a_difference_that_is_found_after_its_start() {
     assert_ne!(world.run_state().phase, Phase::Forward);
     world.play_until(None);
     world.run(2);
-    assert!(is_open(&world, DIFFERS));
+    assert!(is_open(&world, Problem::DifferingCopy));
 }
 
 #[test]
@@ -200,11 +200,11 @@ fn a_comparison_that_keeps_failing_is_an_alert_and_ends_protected() {
         world.event(Event::CopyCompared { pair: PAIR, results });
         world.second();
     }
-    assert!(is_open(&world, NOT_COMPARED) && has(&world, &Concern::CopyNotCompared));
+    assert!(is_open(&world, Problem::FailingComparison) && has(&world, &Concern::CopyNotCompared));
 
     next_point(&mut world);
     end_round(&mut world, OBJECTS, &[]);
-    assert!(!is_open(&world, NOT_COMPARED));
+    assert!(!is_open(&world, Problem::FailingComparison));
 }
 
 #[test]
@@ -295,6 +295,6 @@ fn has(world: &World, concern: &Concern) -> bool {
     world.view().protection.reasons.contains(concern)
 }
 
-fn is_open(world: &World, subject: &str) -> bool {
-    world.durable().alerts.iter().any(|alert| alert.is_about(AlertKind::StaleCopy, subject))
+fn is_open(world: &World, problem: Problem) -> bool {
+    world.durable().alert(problem).is_some()
 }

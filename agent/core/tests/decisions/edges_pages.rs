@@ -238,7 +238,7 @@ fn a_required_domain_without_a_voter_is_reported_like_an_inconclusive_one() {
     world.run(600);
 
     assert_eq!(paged(&world, PageKind::Blind), 1);
-    assert!(advice(&world).contains("would have gone undetected"), "{}", advice(&world));
+    assert!(advice(&world).contains("too few domains have a probe"), "{}", advice(&world));
 }
 
 #[test]

@@ -21,7 +21,8 @@ fn the_daemon_at_the_site_that_the_route_points_to_becomes_active() {
     route_points_to(&mut guarding, Site::Local, 60);
     assert_eq!(guarding.durable().role, Role::AtRemote, "a moment is no proof");
     route_points_to(&mut guarding, Site::Local, 20);
-    assert_eq!((&guarding.durable().role, guarding.pages()[0]), (&Role::AtLocal, PageKind::Warning));
+    assert_eq!(guarding.durable().role, Role::AtLocal);
+    assert!(guarding.pages().contains(&PageKind::Warning));
 }
 
 #[test]
@@ -95,6 +96,8 @@ fn a_clone_that_was_deleted_does_not_keep_the_role_from_following_the_route() {
     false_alarm.run(4);
     let mut returned = taking_over_on_a_clone();
     returned.play_until(None);
+    returned.sees = ALIVE;
+    returned.run(5);
     returned
         .command(OperatorCommand::Return { reason: "it is back".into(), copy_uploads: false })
         .expect("it runs on a clone");

@@ -20,6 +20,10 @@ fn observe_cancels_a_run_of_any_kind_and_only_undo_steps_follow() {
             world.run(20);
             world.approve().unwrap();
             world.play_until(None);
+            let too_early = world.command(OperatorCommand::Return { reason: reason(), copy_uploads: false });
+            assert!(too_early.unwrap_err().why.contains("does not answer"));
+            world.sees = ALIVE;
+            world.run(5);
         }
         world.command(command.clone()).unwrap();
 

@@ -128,3 +128,33 @@ fn the_checker_accepts_a_reroute_only_for_a_pair_without_data() {
 
     assert!(format!("{violation:?}").contains("switches the route without moving the data"), "{violation:?}");
 }
+
+#[test]
+fn a_route_that_is_pointed_back_to_the_dead_site_is_an_outage_at_its_next_reading() {
+    let mut world = asked();
+    approve_request(&mut world);
+    world.play_until(None);
+    world.standby = Reading::Up;
+    let mut outage_after = |site| {
+        world.event(Event::RouteRead { pair: PAIR, leads: Some(site), ttl_s: None });
+        world.run(10);
+        world.durable().alert(Problem::Outage).is_some()
+    };
+
+    assert_eq!([Site::Local, Site::Remote, Site::Local].map(&mut outage_after), [false, true, false]);
+    assert_eq!(world.durable().role, Role::AtLocal);
+}
+
+#[test]
+fn the_report_of_a_return_waits_for_the_route_also_without_a_route_check() {
+    let mut policy = routed();
+    policy.pairs[0].plan.route_check = false;
+    let mut world = World::failing_over(policy);
+    world.play_until(None);
+    world.sees = ALIVE;
+    world.run(20);
+
+    world.command(OperatorCommand::Return { reason: "repaired".into(), copy_uploads: false }).expect("it is up");
+
+    assert!(is_running(&world, Step::Verify) && !is_running(&world, Step::Report));
+}

@@ -118,6 +118,7 @@ fn the_fence_stands_after_a_restart_and_ends_with_a_return() {
     assert_eq!(fences(&world), 1);
 
     world.sees = ALIVE;
+    world.run(5);
     world.command(OperatorCommand::Return { reason: "it is repaired".into(), copy_uploads: false }).unwrap();
     world.play_until(Some(Step::Verify));
     read(&mut world, TWO_WRITERS);

@@ -11,6 +11,7 @@ use std::collections::BTreeSet;
 
 use self::sites::{Omitted, Sites};
 use crate::common::*;
+use understudy_core::VariantArray as _;
 use understudy_core::*;
 
 const SEEDS: u64 = 300;
@@ -29,7 +30,7 @@ fn no_upload_is_lost_beyond_the_loss_that_was_named() {
 
     // The route of a pair without data is the only thing that a reroute moves. Restores and restarts have their own simulation.
     let is_played = |kind: &RunKind| !matches!(kind, RunKind::Reroute | RunKind::Restart) && !kind.is_restore();
-    for kind in RunKind::ALL.into_iter().filter(is_played).map(|kind| format!("{kind:?}")) {
+    for kind in RunKind::VARIANTS.iter().copied().filter(is_played).map(|kind| format!("{kind:?}")) {
         assert!(succeeded.contains(&kind), "no {kind} has succeeded");
         for site in ["Local", "Remote"] {
             assert!(interrupted.contains(&format!("{kind} {site}")), "{site} was never down during a {kind}");

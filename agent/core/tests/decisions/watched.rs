@@ -29,7 +29,7 @@ fn an_outage_is_paged_once_and_its_end_is_reported() {
 
     let reported = reported(&world);
     assert_eq!(reported.len(), 2, "{reported:#?}");
-    assert!(reported[0].starts_with("SiteDown: the active site is down: web is Down("), "{reported:#?}");
+    assert!(reported[0].starts_with("SiteDown: the active site is down: the connection is refused"), "{reported:#?}");
     assert!(reported[1].starts_with("the active site is up again. It was down for 61 s"), "{reported:#?}");
     assert_eq!((world.request(), world.writes()), (None, 0));
 }
@@ -44,7 +44,7 @@ fn one_probe_down_while_another_is_up_is_an_outage_too() {
 
     assert_eq!(world.verdict(), Verdict::ServiceDown);
     let reported = reported(&world);
-    assert!(reported.len() == 1 && reported[0].contains("is down: web is Down("), "{reported:#?}");
+    assert!(reported.len() == 1 && reported[0].contains("is down: the connection is refused"), "{reported:#?}");
 }
 
 #[test]
@@ -63,4 +63,20 @@ fn no_failover_is_shown_or_can_be_started() {
 
     assert_eq!((view.purpose, view.gates, view.automatic), (Purpose::Watch, vec![], vec![]));
     assert!(refusal.why.contains("is only watched"), "{}", refusal.why);
+}
+
+#[test]
+fn a_further_probe_that_goes_down_does_not_change_the_verdict() {
+    let mut policy = policy();
+    policy.pairs[0].probes.push(probe("login", Domain::Service));
+    let mut world = World::new(policy);
+    for second in 0..60 {
+        world.sees.web = if second < 20 { Reading::Up } else { DOWN };
+        world.second();
+        let observation = world.observe(if second < 40 { Reading::Up } else { DOWN });
+        world.event(Event::Read { pair: PAIR, probe: 5, observation });
+    }
+
+    assert_eq!(world.verdict(), Verdict::ServiceDown);
+    assert_eq!(world.records(|record| matches!(record, Record::Verdict { from: Verdict::ServiceDown, .. })), 0);
 }

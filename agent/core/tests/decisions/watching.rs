@@ -441,7 +441,7 @@ fn a_long_unreadable_quorum_is_paged_once_each_time() {
         Command::Notify { notice: Notice::Page { kind: PageKind::Blind, message }, .. } => Some(message.clone()),
         _ => None,
     });
-    assert!(message.is_some_and(|message| message.contains("api is Unknown")));
+    assert!(message.is_some_and(|message| message.contains("(probe api")));
 
     world.sees.api = Reading::Up;
     world.run(3);

@@ -15,8 +15,8 @@ pub enum Change {
         after_help = "Examples:\n  understudy approve nexus-ddrs-req3\n  understudy approve nexus-ddrs-req3 --accept-loss 20m\n  understudy approve nexus-ddrs-req3 --accept-loss unknown --reason \"gz is lost for days\"\n  understudy approve nexus-ddrs-req3 --accept-unfenced \"power of rack 4 is off, seen by Kim\" --wait"
     )]
     Approve {
-        /// The approval request, as shown by `status` and in the notification.
-        request: String,
+        /// The approval request, as shown by `status` and in the notification [default: the only open one].
+        request: Option<String>,
         #[command(flatten)]
         accept: Accept,
         /// Why, for the journal. Required with `--accept-loss unknown`.
@@ -33,8 +33,8 @@ pub enum Change {
         after_help = "Examples:\n  understudy deny nexus-ddrs-req3 --for 10m --reason \"gz is back in ten minutes\"\n  understudy deny nexus-ddrs-req3 --reason \"only the link is cut\""
     )]
     Deny {
-        /// The approval request.
-        request: String,
+        /// The approval request [default: the only open one].
+        request: Option<String>,
         /// Ask again after this time, such as 10m.
         #[arg(long = "for", value_name = "DURATION", value_parser = milliseconds)]
         for_ms: Option<u64>,
@@ -92,7 +92,7 @@ pub enum Change {
     /// Start an isolated, read-only Nexus on a recovery point, to fetch what was lost.
     ///
     /// It also opens a snapshot that `return` has kept; `points` lists both. Users and the active site are not affected. Once that Nexus is
-    /// ready, --wait and `status` show how to reach it. It is removed after the time, by `abandon`, or when an outage is suspected.
+    /// ready, `status` shows how to reach it, and so does --wait, which then returns. It is removed after the time, by `abandon`, or when an outage is suspected.
     #[command(
         allow_missing_positional = true,
         after_help = point_help("  understudy inspect nexus-ddrs \"yesterday 14:05\" --wait\n  understudy inspect nexus-ddrs understudy-kept-1798254000-12MiB --for 30m")
@@ -446,18 +446,9 @@ fn loss(text: &str) -> Result<u64, String> {
     if matches!(text, "unknown" | "unlimited") { Ok(ANY_LOSS) } else { milliseconds(text) }
 }
 
-/// A time of day stands for the next one.
 fn moment(text: &str) -> Result<i64, String> {
-    let now = jiff::Zoned::now();
-    let of_day = || {
-        let today = now.with().time(text.parse().ok()?).build().ok()?;
-        if today > now { Some(today) } else { today.tomorrow().ok() }
-    };
-    let of_date = || text.parse::<jiff::civil::DateTime>().ok()?.to_zoned(now.time_zone().clone()).ok();
-    let with_zone = || text.parse::<jiff::Timestamp>().ok();
-    let at = with_zone().or_else(|| of_day().or_else(of_date).map(|at| at.timestamp()));
-    let hint = || format!("{text:?} is not a time: write 22:00, \"2027-01-31 22:00\" or 2027-01-31T22:00+08:00");
-    at.map(jiff::Timestamp::as_millisecond).ok_or_else(hint)
+    let hint = || format!("{text:?} is not a time: write 22:00, \"2027-01-31 22:00\" or \"2027-01-31 22:00 +08:00\"");
+    crate::cli::time::next_ms(text, &jiff::Zoned::now()).ok_or_else(hint)
 }
 
 fn milliseconds(text: &str) -> Result<u64, String> {

@@ -23,9 +23,24 @@ pub fn grouped(command: clap::Command) -> clap::Command {
         }
         list.push('\n');
     }
-    command.help_template(format!(
+    // They would fill the help of each command.
+    let is_rare =
+        |argument: &&clap::Arg| argument.is_global_set() && !["config", "json"].contains(&argument.get_id().as_str());
+    let hidden: Vec<_> = command.get_arguments().filter(is_rare).map(|argument| argument.clone().hide(true)).collect();
+    command.mut_subcommands(|subcommand| subcommand.args(&hidden)).help_template(format!(
         "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{list}With one pair, its name may be left out.\n\nGlobal options:\n{{options}}{{after-help}}"
     ))
+}
+
+/// The command to use, if `error` is about a word that other tools have.
+pub fn hint_for(error: &clap::Error) -> Option<&'static str> {
+    match error.get(clap::error::ContextKind::InvalidSubcommand)?.to_string().as_str() {
+        "failback" | "switchback" => Some("the command for that is `understudy return`"),
+        "rollback" | "undo" => Some(
+            "`understudy restore` goes back to older data, `return` to the old site, and `abandon` undoes an open run",
+        ),
+        _ => None,
+    }
 }
 
 #[cfg(test)]

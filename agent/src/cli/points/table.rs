@@ -3,9 +3,10 @@
 use jiff::Zoned;
 use serde_json::{Value, json};
 use understudy_core::{HistoryView, KeptSnapshot, PairView, PointView, signed};
+use understudy_words::people::local_time;
 use understudy_words::text::Page;
 
-use super::time::{age, local_time};
+use crate::cli::time::age;
 use crate::i18n::Language::English;
 use crate::i18n::size;
 
@@ -23,6 +24,7 @@ pub fn page(pair: &PairView, now: &Zoned) -> Page {
         }));
         page.table("", &rows);
         page.line("");
+        English.pins(history).for_each(|line| page.line(line));
         English.space_of_points(pair, history).iter().for_each(|line| page.line(line));
     } else {
         page.line(English.why_no_points(pair));
@@ -50,6 +52,7 @@ pub fn json(pair: &PairView) -> Value {
     json!({
         "pair": pair.name,
         "points": points(pair).iter().map(|listed| named(json!(listed), listed.point.to_string())).collect::<Vec<_>>(),
+        "pins": history.iter().flat_map(|history| &history.pins).collect::<Vec<_>>(),
         "chosen": history.and_then(|history| history.chosen),
         "changed_bytes": history.and_then(HistoryView::changed_bytes),
         "pools": history.iter().flat_map(|history| &history.pools).collect::<Vec<_>>(),

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use understudy_core::{AlertKind, Concern, DIFFERS, Now, PairView, Purpose, Role, Run, Step};
+use understudy_core::{Concern, MISROUTED, Now, PairView, Problem, Purpose, Role, Run, Step, StepStatus};
 use understudy_words::sites::role;
 use understudy_words::text::{Page, between, date_time, duration};
 
 use super::figures::{figures, phase_words};
-use crate::i18n::Language::English;
+use crate::i18n::Language::{self, English};
+use crate::i18n::alert_cause;
 
 /// The description of a pair. Its least important lines are left out if it has more than `max_lines`.
 pub(super) fn pair_page(
@@ -15,23 +16,22 @@ pub(super) fn pair_page(
     now: Now,
     progress: Option<&BTreeMap<Step, String>>,
     max_lines: Option<usize>,
+    language: Language,
 ) -> Page {
     let complete = max_lines.is_none();
-    let mut lines = vec![headline(pair)];
-    lines.extend(English.assurance(pair).map(|text| format!("  {text}")));
-    lines.extend(reasons(pair, now));
-    lines.extend(English.choice_words(pair, now.wall_ms).map(|text| format!("  {text}")));
-    lines.extend(request_lines(pair, now));
+    let mut lines = vec![headline(pair, language)];
+    lines.extend(language.assurance(pair).map(|text| format!("  {text}")));
+    lines.extend(reasons(pair, now, language));
+    lines.extend(language.choice_words(pair, now.wall_ms).map(|text| format!("  {text}")));
+    lines.extend(request_lines(pair, now, language));
     lines.extend(holds(pair));
-    lines.extend(alerts(pair, now, complete));
+    lines.extend(alerts(pair, now, complete, language));
     if !complete {
         lines.extend(open_run(pair, now));
-        let is_held = pair.run.iter().flat_map(Run::running).any(|(step, ..)| step == Step::Hold);
-        let access = progress.and_then(|steps| steps.get(&Step::Hold)).filter(|_| is_held);
-        lines.extend(access.map(|text| format!("    {text}")));
+        lines.extend(step_details(pair, progress));
         lines.extend(summary(pair, now));
     }
-    let next = next_lines(pair);
+    let next = next_lines(pair, language);
     let room = max_lines.map_or(usize::MAX, |max| max.saturating_sub(next.len()).max(3));
     if lines.len() > room {
         let left_out = lines.split_off(room - 1).len();
@@ -45,42 +45,48 @@ pub(super) fn pair_page(
 /// The open approval request, if there is one, with the commands that answer it.
 pub(in crate::cli) fn request_page(pair: &PairView, now: Now) -> Page {
     let mut page = Page::default();
-    let next = pair.request.iter().flat_map(|_| next_lines(pair));
-    request_lines(pair, now).into_iter().chain(next).for_each(|line| page.line(line));
+    let next = pair.request.iter().flat_map(|_| next_lines(pair, English));
+    request_lines(pair, now, English).into_iter().chain(next).for_each(|line| page.line(line));
     page
 }
 
-fn headline(pair: &PairView) -> String {
-    let state = English.state(pair.protection.state).to_uppercase();
+fn headline(pair: &PairView, language: Language) -> String {
+    let state = language.state(pair.protection.state).to_uppercase();
     match pair.purpose {
         Purpose::Watch => {
             format!("{}  {state}  {}", pair.name, pair.url.as_deref().unwrap_or_default()).trim_end().into()
         }
         Purpose::Route | Purpose::Failover => {
-            format!("{}  {state}  {}, mode {}", pair.name, role(&pair.sites, &pair.role), pair.mode)
+            let role = match &pair.role {
+                Role::Moving { run } if pair.run.as_ref().is_none_or(Run::has_ended) => {
+                    format!("run {run} was abandoned")
+                }
+                _ => role(&pair.sites, &pair.role),
+            };
+            format!("{}  {state}  {role}, mode {}", pair.name, pair.mode)
         }
     }
 }
 
-fn reasons(pair: &PairView, now: Now) -> Vec<String> {
+fn reasons(pair: &PairView, now: Now, language: Language) -> Vec<String> {
     let is_in_request = |reason: &&Concern| matches!(reason, Concern::ApprovalPending { .. } | Concern::Outage);
     let mut lines = Vec::new();
     for reason in pair.protection.reasons.iter().filter(|reason| pair.request.is_none() || !is_in_request(reason)) {
-        lines.push(format!("  - {}", English.concern(pair, reason, now.wall_ms)));
+        lines.push(format!("  - {}", language.concern(pair, reason, now.wall_ms)));
         if let Concern::NotReady { findings } = reason {
-            lines.extend(findings.iter().map(|finding| format!("      {finding}")));
+            lines.extend(findings.iter().map(|finding| format!("      {}", language.reported(finding))));
         }
     }
     lines
 }
 
-fn request_lines(pair: &PairView, now: Now) -> Vec<String> {
+fn request_lines(pair: &PairView, now: Now, language: Language) -> Vec<String> {
     let Some(request) = &pair.request else { return Vec::new() };
-    let question = English.question(request, &pair.sites);
+    let question = language.question(request, &pair.sites);
     let left = English.rounded(request.expires_ms.saturating_sub(now.boot_ms));
     let again = if request.escalated { " (asked again)" } else { "" };
     let mut lines = vec![format!("  APPROVAL REQUEST {}: {question}{again} It expires in {left}.", request.id)];
-    for line in English.request_lines(request, &pair.sites, &|ms| English.moment(ms, now.wall_ms)) {
+    for line in language.request_lines(request, &pair.sites, &|ms| language.moment(ms, now.wall_ms)) {
         let label = if line.is_warning { line.label.to_uppercase() } else { line.label.to_owned() };
         lines.push(format!("    {label:<13}  {}", line.text));
     }
@@ -107,24 +113,23 @@ fn holds(pair: &PairView) -> Vec<String> {
 }
 
 /// Unless `complete`, only those that say more than the reasons above them.
-fn alerts(pair: &PairView, now: Now, complete: bool) -> Vec<String> {
-    use AlertKind::{Approval, NoStandby, OldPrimaryReturned, Outage, StaleCopy, Stuck};
-    let has = |wanted: fn(&Concern) -> bool| pair.protection.reasons.iter().any(wanted);
-    let is_described = |kind, subject: &str| match kind {
-        Approval | Outage => true,
-        _ if complete => false,
-        NoStandby => true,
-        OldPrimaryReturned => has(|reason| matches!(reason, Concern::OldSiteWritable | Concern::StandbyWritable)),
-        StaleCopy => subject == DIFFERS && has(|reason| matches!(reason, Concern::CopyDiffers { .. })),
-        Stuck => has(|reason| matches!(reason, Concern::StepStuck { .. } | Concern::CleanupStuck { .. })),
-        _ => ["preflight", "readiness"].contains(&subject) && has(|reason| matches!(reason, Concern::NotReady { .. })),
+fn alerts(pair: &PairView, now: Now, complete: bool, language: Language) -> Vec<String> {
+    let is_described = |alert: &understudy_core::Alert| match alert.problem() {
+        Problem::Approval => true,
+        // No probe shows a wrong route, so its alert is the only evidence.
+        Problem::Outage => alert.state != MISROUTED,
+        problem => !complete && pair.protection.reasons.iter().any(|reason| problem.repeats(reason)),
     };
     let here = format!("understudy status {}", pair.name);
-    let alerts = pair.alerts.iter().filter(|alert| !is_described(alert.kind, &alert.subject));
+    let alerts = pair.alerts.iter().filter(|alert| !is_described(alert));
     let line = |alert: &understudy_core::Alert| {
         let age = duration(u64::try_from(now.wall_ms.saturating_sub(alert.since_wall_ms)).unwrap_or(0));
         let silenced = if alert.silenced { ", silenced" } else { "" };
-        let text = if alert.command == here { alert.text() } else { alert.full_text() };
+        let text = match language {
+            Language::Chinese => format!("{} `{}`", alert_cause(alert, language), alert.command),
+            English if alert.command == here => alert.text(),
+            English => alert.full_text(),
+        };
         format!("  ALERT {} ({}, {age} ago{silenced}): {text}", alert.kind, alert.severity)
     };
     alerts.map(line).collect()
@@ -137,7 +142,24 @@ fn open_run(pair: &PairView, now: Now) -> Option<String> {
     let running: Vec<&str> = run.running().map(|(step, ..)| step.spec().title).collect();
     let now_at = if running.is_empty() { String::new() } else { format!("; now: {}", running.join(", ")) };
     let time = duration(between(run.started, now));
-    Some(format!("  run {}: {}, {done} of {} steps, {time}{now_at}", run.id, phase_words(pair, run), run.steps.len()))
+    // Until it stops Nexus, nothing else shows a restore.
+    let kind = if run.kind.is_restore() { " (restore of production)" } else { "" };
+    let phase = phase_words(pair, run);
+    Some(format!("  run {}{kind}: {phase}, {done} of {} steps, {time}{now_at}", run.id, run.steps.len()))
+}
+
+/// What the running steps report, and why a step waits for another try.
+fn step_details(pair: &PairView, progress: Option<&BTreeMap<Step, String>>) -> Vec<String> {
+    let steps = pair.run.iter().filter(|run| !run.has_ended() && !run.is_preparing()).flat_map(|run| &run.steps);
+    let detail = |entry: &understudy_core::StepEntry| match &entry.status {
+        StepStatus::Running { attempt: 1, .. } => Some(format!("    {}", progress?.get(&entry.step)?)),
+        StepStatus::Running { attempt, .. } => Some(format!("    try {attempt}: {}", progress?.get(&entry.step)?)),
+        StepStatus::Waiting { message, .. } => {
+            Some(format!("    {} has failed, and is tried again: {message}", entry.step))
+        }
+        _ => None,
+    };
+    steps.filter_map(detail).collect()
 }
 
 /// The figures of a standby, while no request has them.
@@ -150,8 +172,8 @@ fn summary(pair: &PairView, now: Now) -> Vec<String> {
     page.lines().map(str::to_owned).collect()
 }
 
-fn next_lines(pair: &PairView) -> Vec<String> {
-    let advice = English.advice(pair).map(|advice| format!("  {advice}"));
+fn next_lines(pair: &PairView, language: Language) -> Vec<String> {
+    let advice = language.advice(pair).map(|advice| format!("  {advice}"));
     let next = pair.protection.next.iter().map(|command| format!("  next: {command}"));
     let deny = pair.request.iter().map(|request| format!("  or:   {}", request.deny_command()));
     advice.into_iter().chain(next).chain(deny).collect()

@@ -26,7 +26,7 @@ fn a_status_shows_signals_hold_down_loss_witnesses_and_closed_gates() {
 
 #[test]
 fn a_status_names_a_clock_that_is_off() {
-    let text = |ms| status_text(&status(|pair| pair.clock_error_ms = Some(ms)), false);
+    let text = |ms| status_text(&status(|pair| pair.clock_error_ms = Some(ms)), false, crate::i18n::Language::English);
 
     assert!(text(3_600_000).contains("that of gz are, or recently were, up to 1 h"), "{}", text(3_600_000));
     assert!(!text(2000).contains("CLOCK"));
@@ -35,13 +35,13 @@ fn a_status_names_a_clock_that_is_off() {
 #[test]
 fn a_status_says_how_far_the_points_reach_and_that_a_failover_uses_an_older_one() {
     let mut status = status(|pair| *pair = crate::samples::with_history());
-    let text = status_text(&status, false);
+    let text = status_text(&status, false, crate::i18n::Language::English);
     let history = status.view.pairs[0].history.as_mut().unwrap();
     history.chosen = Some(history.points[2].point);
 
     assert!(text.contains("3, the oldest of 2 h 00 min ago; about 312 MiB at each site"), "{text}");
     assert!(text.contains("A failover uses the older recovery point of 2023-11-14 21:13:20 UTC"), "{text}");
-    assert!(!status_text(&status, false).contains("older recovery point"));
+    assert!(!status_text(&status, false, crate::i18n::Language::English).contains("older recovery point"));
 }
 
 #[test]
@@ -52,7 +52,7 @@ fn a_short_status_says_how_to_reach_the_nexus_of_an_inspection() {
     let mut status = status(|pair| pair.run = Some(run));
     status.progress.insert("nexus".into(), [(Step::Hold, "run kubectl port-forward".into())].into());
 
-    assert!(status_text(&status, false).contains("run kubectl port-forward"));
+    assert!(status_text(&status, false, crate::i18n::Language::English).contains("run kubectl port-forward"));
 }
 
 #[test]
@@ -68,7 +68,7 @@ fn a_status_says_which_exported_objects_a_failover_would_use() {
 #[test]
 fn a_request_is_shown_with_its_loss_its_end_and_the_commands_that_answer_it() {
     let request = Request { needs_loss_consent: true, expires_ms: 61_000, ..request() };
-    let text = status_text(&status(|pair| crate::samples::ask(pair, request)), false);
+    let text = status_text(&status(|pair| crate::samples::ask(pair, request)), false, crate::i18n::Language::English);
 
     for part in [
         "APPROVAL REQUEST nexus-1: Start the failover to sh? It expires in 1 min.",
@@ -233,7 +233,7 @@ fn status(change: impl FnOnce(&mut PairView)) -> Status {
 }
 
 fn verbose(status: &Status) -> String {
-    status_text(status, true)
+    status_text(status, true, crate::i18n::Language::English)
 }
 
 #[test]
@@ -244,7 +244,7 @@ fn a_protected_pair_is_one_word_and_nothing_of_it_looks_like_a_fault() {
         pair.signals = vec![crate::samples::signal_view("web", understudy_core::Reading::Up), cold];
     });
 
-    let (short, long) = (status_text(&status, false), verbose(&status));
+    let (short, long) = (status_text(&status, false, crate::i18n::Language::English), verbose(&status));
 
     for part in
         ["nexus  PROTECTED  gz is active", "sh can take over", "(target 15 min)", "about 3 min 35 s (target 5 min)"]
@@ -261,7 +261,7 @@ fn a_pair_that_is_not_protected_has_its_reasons_and_the_next_command() {
         (pair.role, pair.protection) = (Role::AtLocal, crate::samples::protection(vec![Concern::OnClone]))
     });
 
-    let text = status_text(&status, false);
+    let text = status_text(&status, false, crate::i18n::Language::English);
 
     for part in ["nexus  UNPROTECTED  sh is active", "- Users work at sh, on a clone", "next: understudy return nexus"]
     {

@@ -35,6 +35,9 @@ use crate::store::period::{self, Period, PeriodReport};
 use crate::store::report::{self, Report};
 use crate::telemetry::metrics::Metrics;
 
+/// A reason is shown whole by `status` and in every notice.
+const MAX_REASON_CHARS: usize = 1000;
+
 /// For so long all pages show one and the same state: many viewers cost the event loop no more than one.
 const SHARED: Duration = Duration::from_secs(1);
 /// How much of a refused command is journaled, in characters.
@@ -159,6 +162,13 @@ impl State {
             let why = format!(
                 "{placeholder:?} is a placeholder: write the real reason, which the journal and the report keep"
             );
+            return Err(ApiError::error(StatusCode::BAD_REQUEST, why));
+        }
+        let fields = serde_json::json!(command);
+        let mut texts =
+            fields.as_object().into_iter().flatten().filter_map(|(name, value)| Some((name, value.as_str()?)));
+        if let Some((name, _)) = texts.find(|(_, text)| text.chars().count() > MAX_REASON_CHARS) {
+            let why = format!("{name} has more than {MAX_REASON_CHARS} characters: shorten it, or name a ticket");
             return Err(ApiError::error(StatusCode::BAD_REQUEST, why));
         }
         let answer = self.deps.handle.command(pair, caller.name, command).await;

@@ -84,6 +84,9 @@ async fn what_is_no_order_is_refused_and_never_reaches_the_loop() {
     let (status, why) = daemon.post(r#"{"pair":"nexus","order":{"order":"resume"},"force":true}"#).await;
     assert_eq!(status, 400);
     assert!(why.contains("unknown field `force`"), "{why}");
+    let pause = serde_json::json!({ "pair": "nexus", "order": { "order": "pause", "reason": "x".repeat(1001) } });
+    let (status, why) = daemon.post(&pause.to_string()).await;
+    assert!(status == 400 && why.contains("reason has more than 1000 characters"), "{why}");
     assert_eq!(daemon.post(&" ".repeat(100_000)).await.0, 413);
     assert_eq!(daemon.commands(), []);
 }

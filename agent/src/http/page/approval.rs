@@ -102,7 +102,13 @@ fn form(pair: &PairView, request: &Request, action: &str, reader: &Reader) -> Ma
                     button.main.second type="submit" name="answer" value="reject" formnovalidate { (language.reject_run()) }
                 }
             }
-            @if can_wait { button.plain type="submit" name="answer" value="reject" formnovalidate { (language.reject()) } }
+            @if can_wait {
+                details #reject {
+                    summary { (language.reject()) }
+                    p.small { (language.reject_effect()) }
+                    button.main.second type="submit" name="answer" value="reject" formnovalidate { (language.reject_confirm()) }
+                }
+            }
         }
     }
 }

@@ -7,6 +7,7 @@ use std::sync::LazyLock;
 use data_encoding::BASE64;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use sha2::{Digest, Sha256};
+use understudy_words::people::for_people;
 use understudy_words::text::{date_time, one_line};
 
 use crate::i18n::Language;
@@ -114,7 +115,7 @@ impl Page<'_> {
                 }
             }
         };
-        page.into_string()
+        for_people(&page.into_string())
     }
 }
 
@@ -127,7 +128,7 @@ pub fn file(title: &str, parts: &[(String, Markup)], language: Language) -> Stri
             body { main { @for (id, part) in parts { section id=(id) { (part) } } } }
         }
     };
-    page.into_string()
+    for_people(&page.into_string())
 }
 
 fn head(title: &str) -> Markup {

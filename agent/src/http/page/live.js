@@ -10,21 +10,6 @@ const replace = (old, part) => {
   old.replaceWith(part);
   if (at >= 0) stops(part)[at]?.focus({ preventScroll: true });
 };
-// The daemon writes times in UTC. They are shown in the reader's time zone.
-const localTimes = root => {
-  const local = (_, day, time) => {
-    const at = new Date(`${day}T${time}Z`), east = -at.getTimezoneOffset();
-    if (!east) return `${day} ${time} UTC`;
-    const offset = new Date(Math.abs(east) * 6e4).toISOString().slice(11, 16);
-    return `${new Date(+at + east * 6e4).toISOString().slice(0, 19).replace('T', ' ')} ${east < 0 ? '-' : '+'}${offset}`;
-  };
-  const texts = document.createTreeWalker(root, NodeFilter.SHOW_TEXT);
-  while (texts.nextNode()) {
-    const text = texts.currentNode.data.replace(/(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d) UTC/g, local);
-    if (text !== texts.currentNode.data) texts.currentNode.data = text;
-  }
-};
-localTimes(document.body);
 const renew = next => {
   const main = document.querySelector('main');
   const open = new Set([...main.querySelectorAll('details[open]')].map(d => d.id));
@@ -51,7 +36,6 @@ const look = async () => {
     size = text.length;
     if (answer.status === 401 || answer.status === 404) return location.reload();
     if (!answer.ok) throw answer.status;
-    localTimes(next.body);
     renew(next.querySelector('main'));
     document.title = next.title;
     const announcement = document.getElementById('announcement');

@@ -34,6 +34,7 @@ pub fn points(pair: &PairView, now: Now, language: Language) -> Option<Markup> {
                         }
                     }
                 }
+                @for pin in language.pins(history) { p.small { (one_line(&pin)) } }
                 p.soft.small { (one_line(&language.space_of_points(pair, history).join(" "))) }
                 @if !kept.is_empty() {
                     p.small { (language.kept_snapshots()) (language.colon()) @for one in &kept { code { (one) } " " } }

@@ -5,14 +5,14 @@
 use std::collections::BTreeMap;
 
 use understudy_core::{
-    AlertKind, FenceOutcome, JournalView, Now, PairName, Phase, ProtectionState, Purpose, Record, SiteNames, Verdict,
-    millis,
+    AlertKind, FenceOutcome, JournalView, PairName, Phase, ProtectionState, Purpose, Record, SiteNames, millis,
 };
 use understudy_words::text::{between, ended_at};
 
 use super::content::{Approval, DAY_MS, Day, Outage, PairPeriod, PeriodReport, RecordRef, RunSummary};
 use crate::store::journal::Entry;
-use crate::store::report::{Results, approver, outage_start};
+use crate::store::outage::OutageSpan;
+use crate::store::report::{Results, approver};
 
 /// Without a record, a state changes only as a copy or a drill grows old. That is checked this often.
 const STEP_MS: i64 = 60_000;
@@ -44,11 +44,9 @@ struct Tally {
     approvals: Vec<Approval>,
     omitted: u64,
     outage: Option<Outage>,
-    /// When the active site stopped being healthy.
-    first_sign: Option<Now>,
-    route_ttl_s: Option<u64>,
-    /// The record that started the open run, and the first sign of the outage that led to it.
-    run: Option<(u64, Option<Now>)>,
+    span: OutageSpan,
+    /// The record that started the open run.
+    run: Option<u64>,
 }
 
 impl Ledger {
@@ -167,22 +165,14 @@ impl Ledger {
         };
         let seq = entry.seq;
         let at_wall_ms = entry.at.wall_ms;
+        tally.span.see(entry);
         match &entry.record {
-            Record::Verdict { from: Verdict::Up, .. } => tally.first_sign = Some(entry.at),
-            Record::Verdict { to: Verdict::Up, .. } => (tally.first_sign, tally.route_ttl_s) = (None, None),
-            Record::Requested { request } => tally.route_ttl_s = request.route_ttl_s,
-            Record::RunStarted { .. } => tally.run = Some((seq, tally.first_sign)),
-            Record::RunEnded { .. } => {
-                tally.first_sign = None;
-                self.close_run(name);
-            }
+            Record::RunStarted { .. } => tally.run = Some(seq),
+            Record::RunEnded { .. } => self.close_run(name),
             Record::Alerted { alert, .. } if alert.kind == AlertKind::Outage => {
-                let start = outage_start(alert, entry.at);
-                tally.first_sign = Some(start);
-                tally.run.iter_mut().for_each(|(_, first_sign)| *first_sign = first_sign.and(Some(start)));
                 let site = alert.site.clone();
                 let cause = alert.cause.clone();
-                tally.outage.get_or_insert(Outage { seq, site, cause, at_wall_ms: start.wall_ms, took_ms: None });
+                tally.outage.get_or_insert(Outage { seq, site, cause, at_wall_ms: alert.since_wall_ms, took_ms: None });
             }
             Record::AlertResolved { kind: AlertKind::Outage, .. } => self.close_outage(name, Some(at_wall_ms)),
             Record::Answered { request, by, answer, .. } if (self.from_ms..self.to_ms).contains(&at_wall_ms) => {
@@ -206,7 +196,7 @@ impl Ledger {
 
     fn close_run(&mut self, name: &PairName) {
         let Some(tally) = self.pairs.get_mut(name) else { return };
-        let Some((seq, first_sign)) = tally.run.take() else { return };
+        let Some(seq) = tally.run.take() else { return };
         let run = self.view.stored(name).and_then(|stored| stored.run.as_ref());
         let Some(run) = run.filter(|run| (self.from_ms..self.to_ms).contains(&run.started.wall_ms)) else { return };
         let summary = RunSummary {
@@ -223,14 +213,10 @@ impl Ledger {
             },
             unfenced: matches!(run.fence, Some(FenceOutcome::Unconfirmed { .. })),
             ready_after_ms: run.ready_after_ms(),
-            targets: Results::of(run, self.view.settings_of(name), first_sign, tally.route_ttl_s),
+            targets: Results::of(run, self.view.settings_of(name), &tally.span),
         };
-        // The alert ends a few readings after users are served again.
-        let recovery_ms =
-            summary.targets.as_ref().filter(|results| !results.estimated).and_then(|results| results.recovery_ms);
-        let ended_by_run = |outage: &&mut Outage| first_sign.is_some_and(|sign| sign.wall_ms == outage.at_wall_ms);
-        if let Some(outage) = tally.outage.iter_mut().chain(tally.outages.last_mut()).find(ended_by_run) {
-            outage.took_ms = recovery_ms.or(outage.took_ms);
+        for outage in tally.outage.iter_mut().chain(tally.outages.last_mut()) {
+            outage.took_ms = tally.span.recovery_from(outage.at_wall_ms).or(outage.took_ms);
         }
         push(&mut tally.runs, &mut tally.omitted, summary);
     }

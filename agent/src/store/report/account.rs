@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 
 use understudy_core::{
-    AlertKind, Authority, CopyStatus, Drill, DurablePair, Ending, Evidence, Mode, Now, PairName, PairPolicy, Phase,
-    Record, RequestId, Run, RunId, SiteNames, Step, StepEntry, StepStatus, Verdict,
+    Authority, CopyStatus, Drill, DurablePair, Ending, Evidence, Mode, Now, PairName, PairPolicy, Phase, Record,
+    RequestId, Run, RunId, SiteNames, Step, StepEntry, StepStatus, Verdict,
 };
 use understudy_words::records::{sentence, step_word};
 use understudy_words::text::{between, ended_at};
@@ -15,10 +15,11 @@ use understudy_words::text::{between, ended_at};
 use super::content::{Answered, Loss, Moment, Outcome, Report, Stages, StepReport};
 use super::lost::LostArtifacts;
 use super::old_site::OldSiteAccount;
-use super::results::{Results, approver, outage_start};
+use super::results::{Results, approver};
 use crate::store::evidence::evidence_digest;
 use crate::store::expected::step_ms;
 use crate::store::journal::Entry;
+use crate::store::outage::OutageSpan;
 
 /// Where the report of a run stands in the journal.
 pub struct RunRange {
@@ -49,8 +50,9 @@ struct Prelude {
     at: Now,
     /// Number of the first record of that time: what changed together with a first sign belongs to the report.
     instant: u64,
-    /// The same for the time at which the pair ceased to be healthy; none if it is healthy, or if a run has ended and no sign has followed.
+    /// The same for the first sign of the current outage.
     sign: Option<u64>,
+    outage: OutageSpan,
 }
 
 impl<'a> Search<'a> {
@@ -66,18 +68,23 @@ impl<'a> Search<'a> {
             self.rules.clone_from(&policy.pairs);
         }
         let Some(pair) = entry.record.pair() else { return };
-        let lead = self.leads.entry(pair.clone()).or_insert(Prelude { at: entry.at, instant: entry.seq, sign: None });
+        let lead = self.leads.entry(pair.clone()).or_insert_with(|| Prelude {
+            at: entry.at,
+            instant: entry.seq,
+            sign: None,
+            outage: OutageSpan::default(),
+        });
         if lead.at != entry.at {
             (lead.at, lead.instant) = (entry.at, entry.seq);
         }
+        lead.outage.see(&entry);
+        lead.sign = lead.outage.began().map(|_| lead.sign.unwrap_or(lead.instant));
         match &entry.record {
-            Record::Verdict { from: Verdict::Up, .. } => lead.sign = Some(lead.instant),
-            // The daemon may have started during the outage.
-            Record::HoldDownBegan { .. } | Record::PreparationBegan { .. } | Record::Requested { .. } => {
-                lead.sign.get_or_insert(lead.instant);
-            }
-            Record::Verdict { to: Verdict::Up, .. } | Record::RunEnded { .. } => lead.sign = None,
-            Record::RunStarted { run, .. } if self.run.is_none_or(|wanted| is_named(run, wanted)) => {
+            // A preparation has a report only if it is named.
+            Record::PreparationBegan { run, .. } if self.run != Some(&run.id) => {}
+            Record::PreparationBegan { run, .. } | Record::RunStarted { run, .. }
+                if self.run.is_none_or(|wanted| is_named(run, wanted)) =>
+            {
                 let first = lead.sign.unwrap_or(lead.instant);
                 let rules = self.rules.iter().find(|rules| rules.name == *pair).cloned();
                 let sites = rules.as_ref().map(|rules| rules.sites.clone()).unwrap_or_default();
@@ -106,16 +113,13 @@ pub struct Account {
     began: Option<Now>,
     /// Number and time of the last record.
     last: Option<(u64, Now)>,
-    /// The start of the outage that the run answers, as its alert has it.
-    outage: Option<Now>,
+    outage: OutageSpan,
     /// The verdict that led to the run.
     verdict: Option<Now>,
     /// The last drill before the run.
     drill: Option<Drill>,
     /// What the last approval request before the run rested on.
     evidence: Option<Evidence>,
-    /// The TTL of the route, as that request had it.
-    route_ttl_s: Option<u64>,
     tries: BTreeMap<Step, u32>,
     answers: Vec<Answered>,
     timeline: Vec<Moment>,
@@ -131,7 +135,7 @@ enum End {
 }
 
 impl Account {
-    /// Of `story`, before its first entry.
+    /// Before the first entry of `range`.
     pub fn of(range: RunRange) -> Self {
         Self {
             range,
@@ -139,11 +143,10 @@ impl Account {
             end: End::Open,
             began: None,
             last: None,
-            outage: None,
+            outage: OutageSpan::default(),
             verdict: None,
             drill: None,
             evidence: None,
-            route_ttl_s: None,
             tries: BTreeMap::new(),
             answers: vec![],
             timeline: vec![],
@@ -183,16 +186,14 @@ impl Account {
 
     fn add(&mut self, entry: &Entry) {
         let began = *self.began.get_or_insert(entry.at);
+        self.outage.see(entry);
         match &entry.record {
             // A verdict that changed while the run was under way did not lead to it.
             Record::Verdict { to: Verdict::SiteDown, .. } if self.run().is_none_or(Run::is_preparing) => {
-                self.verdict = Some(entry.at)
+                self.verdict.get_or_insert(entry.at);
             }
             Record::Requested { request } if self.run().is_none_or(Run::is_preparing) => {
-                (self.evidence, self.route_ttl_s) = (Some(request.evidence.clone()), request.route_ttl_s);
-            }
-            Record::Alerted { alert, .. } if alert.kind == AlertKind::Outage => {
-                self.outage.get_or_insert(outage_start(alert, entry.at));
+                self.evidence = Some(request.evidence.clone());
             }
             Record::RunStarted { .. } => self.drill = self.pair.drill,
             Record::Intent { run, step, .. } if *run == self.range.run => *self.tries.entry(*step).or_default() += 1,
@@ -236,7 +237,7 @@ impl Account {
             warnings: state.warnings().map(str::to_owned).collect(),
             authority: state.authority.clone(),
             approver: approver(&state.authority),
-            targets: Results::of(state, self.range.rules.as_ref(), self.outage.or(self.began), self.route_ttl_s),
+            targets: Results::of(state, self.range.rules.as_ref(), &self.outage),
             lost_artifacts: LostArtifacts::pending(state),
             started_wall_ms: state.started.wall_ms,
             ended_wall_ms: ended_at(state).map(|at| at.wall_ms),
@@ -263,7 +264,13 @@ impl Account {
 
     fn stages(&self, run: &Run) -> Stages {
         let end = ended_at(run).or(self.last.map(|(_, at)| at)).unwrap_or(run.started);
-        let first = self.outage.filter(|_| !run.plan().planned).or(self.began).unwrap_or(run.started);
+        let first = self
+            .outage
+            .answered()
+            .or(self.outage.began())
+            .filter(|_| !run.plan().planned)
+            .or(self.began)
+            .unwrap_or(run.started);
         Stages {
             detection_ms: self.verdict.map(|at| between(first, at)),
             decision_ms: self.verdict.map(|at| between(at, run.started)),

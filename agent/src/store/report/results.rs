@@ -2,13 +2,10 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use understudy_core::{
-    Alert, Authority, Drill, LossBound, Now, PairPolicy, Run, RunKind, SCHEDULE, Step, StepStatus, estimate_recovery,
-    millis,
-};
-use understudy_words::text::between;
+use understudy_core::{Authority, Drill, LossBound, PairPolicy, Run, RunKind, SCHEDULE, estimate_recovery, millis};
 
 use crate::i18n::Language;
+use crate::store::outage::OutageSpan;
 
 /// Targets and results. Times are in milliseconds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -36,22 +33,14 @@ pub struct ResultRow {
 
 impl Results {
     /// None for a run that neither answers an outage nor rehearses one.
-    pub(crate) fn of(
-        run: &Run,
-        rules: Option<&PairPolicy>,
-        first_sign: Option<Now>,
-        route_ttl_s: Option<u64>,
-    ) -> Option<Self> {
-        let rules = rules?;
+    pub(in crate::store) fn of(run: &Run, rules: Option<&PairPolicy>, outage: &OutageSpan) -> Option<Self> {
+        let rules = rules.filter(|_| run.authority != Authority::Unapproved)?;
         let recovery_ms = match run.kind {
             RunKind::Drill => run.ready_after_ms().map(|ready_after_ms| {
                 let drill = Drill { at_wall_ms: run.started.wall_ms, ready_after_ms };
-                estimate_recovery(rules, RunKind::Takeover, Some(drill), route_ttl_s).total_ms
+                estimate_recovery(rules, RunKind::Takeover, Some(drill), None).total_ms
             }),
-            RunKind::Failover | RunKind::Takeover | RunKind::Reroute => served_at(run).map(|at| {
-                let ttl_ms = route_ttl_s.unwrap_or(0).saturating_mul(1000);
-                between(first_sign.unwrap_or(run.started), at).saturating_add(ttl_ms)
-            }),
+            RunKind::Failover | RunKind::Takeover | RunKind::Reroute => outage.recovery_ms(),
             _ => return None,
         };
         let moves_data = rules.plan.purpose.is_failover();
@@ -85,24 +74,6 @@ impl Results {
         });
         [recovery].into_iter().chain(loss).collect()
     }
-}
-
-/// When the outage of `alert` began, on the clocks of the record that reports it `at`.
-pub fn outage_start(alert: &Alert, at: Now) -> Now {
-    let before_ms = u64::try_from(at.wall_ms.saturating_sub(alert.since_wall_ms)).unwrap_or(0);
-    Now { boot_ms: at.boot_ms.saturating_sub(before_ms), wall_ms: alert.since_wall_ms, ..at }
-}
-
-/// When every route had been switched. A run that skipped one, or has none, serves once it has reported.
-fn served_at(run: &Run) -> Option<Now> {
-    let done = |status: &StepStatus| match status {
-        StepStatus::Done { at, .. } => Some(*at),
-        _ => None,
-    };
-    let routes = run.steps.iter().filter(|entry| matches!(entry.step, Step::Route(_)));
-    let switched: Option<Vec<Now>> = routes.map(|entry| done(&entry.status)).collect();
-    let last = switched.and_then(|all| all.into_iter().max_by_key(|at| at.wall_ms));
-    last.or_else(|| done(&run.entry(Step::Report)?.status))
 }
 
 /// The person who approved or started a run.

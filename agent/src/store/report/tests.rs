@@ -226,3 +226,20 @@ fn targets_stand_beside_results_and_a_miss_is_named() {
     assert!(!met.to_text().contains("MISSED"), "{}", met.to_text());
     assert_eq!(missed.to_text().matches("MISSED").count(), 1, "{}", missed.to_text());
 }
+
+#[test]
+fn the_time_to_recover_includes_a_run_that_was_cancelled_within_the_outage() {
+    let mut records = failover();
+    let Record::PolicyLoaded { policy } = &mut records[1].1 else { panic!("the second record has the settings") };
+    policy.pairs[0].rto_max = Some(std::time::Duration::from_secs(60));
+    let asked = records.iter().position(|(_, record)| matches!(record, Record::Requested { .. })).unwrap();
+    let cancelled = Run { id: "nexus-0".into(), started: at(12_000), ..run() };
+    let ended =
+        Record::RunEnded { pair: pair(), run: cancelled.id.clone(), ending: Ending::Stopped { why: "x".into() } };
+    let started = Record::RunStarted { pair: pair(), run: Box::new(cancelled) };
+    records.splice(asked..asked, [started, ended].map(|record| (at(12_000), record)));
+
+    let report = report(&entries(records), &run_id()).unwrap();
+
+    assert_eq!(report.targets.unwrap().recovery_ms, Some(20_700));
+}

@@ -90,7 +90,7 @@ impl Report {
             facts.push((language.loss_accepted(), language.no_loss().into(), ""));
             return facts;
         }
-        // A drill and a restore fence nothing, and a planned move needs no consent to a loss.
+        // A planned move needs no consent to a loss.
         let is_isolated = self.kind.is_isolated();
         let fence = match &self.fence {
             None => (language.fencing(), language.fence_not_done().into(), ""),
@@ -101,8 +101,9 @@ impl Report {
                 (language.fencing(), language.fence_confirmed(time_of_day(*at_wall_ms)), how.as_str())
             }
         };
-        facts.extend((!is_isolated && !self.kind.is_restore()).then_some(fence));
-        let is_failover = !is_isolated && !matches!(self.authority, Authority::Commanded { .. });
+        facts.extend((self.fence.is_some() || self.kind.takes_over()).then_some(fence));
+        let is_failover =
+            !is_isolated && !matches!(self.authority, Authority::Commanded { .. } | Authority::Unapproved);
         facts.extend(is_failover.then(|| (language.loss_accepted(), language.accepted(self.loss.accepted), "")));
         facts.extend(self.loss.bound.map(|bound| language.loss(bound)).map(|loss| {
             let loss = if self.kind.is_failover() { language.by_last_check(loss) } else { loss };

@@ -5,9 +5,7 @@ use std::sync::atomic::AtomicU64;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::{Registry, Unit};
-use understudy_core::{
-    CopyState, CopyStatus, DrillState, LossBound, PairView, ProtectionState, Purpose, Role, Run, SignalView, Site, View,
-};
+use understudy_core::{CopyStatus, LossBound, PairView, Purpose, Role, Run, SignalView, Site, VariantArray, View};
 use understudy_words::records::{READING_WORDS, VERDICTS, reading_word};
 
 /// The labels of any metric.
@@ -62,8 +60,7 @@ fn pairs(r: &mut Registry, view: &View) {
     let known = |value: fn(&PairView) -> Option<u64>| {
         pairs().filter_map(move |pair| value(pair).map(|ms| (pair_labels(pair), in_seconds(ms))))
     };
-    let states = pairs()
-        .flat_map(|pair| ProtectionState::ALL.map(|one| with(pair, "state", one.name(), pair.protection.state == one)));
+    let states = pairs().flat_map(|pair| one_of(pair, pair.protection.state));
     gauge(r, "protection", "Whether the pair is protected", states);
     seconds(
         r,
@@ -103,8 +100,7 @@ fn pairs(r: &mut Registry, view: &View) {
     let faults = each(|pair| pair.broken.len() as f64);
     gauge(r, "readiness_faults", "What a failover would stop at, as it was tried last", faults);
     let drilled = pairs().filter_map(|pair| Some((pair, pair.drill_status.as_ref()?.state)));
-    let states =
-        drilled.flat_map(|(pair, is)| DrillState::ALL.map(|(state, name)| with(pair, "state", name, state == is)));
+    let states = drilled.flat_map(|(pair, is)| one_of(pair, is));
     gauge(r, "drill_state", "Whether a recent drill has proven the takeover", states);
     gauge(
         r,
@@ -127,8 +123,7 @@ fn pairs(r: &mut Registry, view: &View) {
 
 fn copies(r: &mut Registry, view: &View) {
     let all = || view.pairs.iter().filter_map(|pair| Some((pair, pair.copy.as_ref()?)));
-    let states = all()
-        .flat_map(|(pair, copy)| CopyState::ALL.map(|(state, name)| with(pair, "state", name, state == copy.state)));
+    let states = all().flat_map(|(pair, copy)| one_of(pair, copy.state));
     gauge(r, "copy_state", "What the comparison of the copy with the active site has found", states);
     let age = |at: fn(&CopyStatus) -> Option<i64>| {
         all().filter_map(move |(pair, copy)| {
@@ -168,6 +163,14 @@ fn pair_labels(pair: &PairView) -> Labels {
 
 fn with(pair: &PairView, key: &'static str, value: impl ToString, on: bool) -> (Labels, f64) {
     (vec![("pair", pair.name.clone()), (key, value.to_string())], flag(on))
+}
+
+/// A sample for each state, which is 1 for the `current` one.
+fn one_of<T: VariantArray + PartialEq + std::fmt::Display>(
+    pair: &PairView,
+    current: T,
+) -> impl Iterator<Item = (Labels, f64)> {
+    T::VARIANTS.iter().map(move |state| with(pair, "state", state, *state == current))
 }
 
 fn probe_labels(pair: &PairView, signal: &SignalView) -> Labels {

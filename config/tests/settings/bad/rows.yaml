@@ -239,12 +239,12 @@ file-tls-key-for-all:
     'mode: confirm': "mode: confirm\nlisten:\n  address: '0.0.0.0:7070'\n  tls: { certificate: @DIR@/tls/api.crt, key: @DIR@/tls/for-all.key }\n  tokens: [{ subject: on-call, role: approver, token: 'file:@DIR@/secrets/on-call' }]"
   says:
     - '5: error: listen.tls.key: secret @DIR@/tls/for-all.key may be read by everybody on this machine; run chmod o-rwx @DIR@/tls/for-all.key, and change the key'
-file-tsig-whole-clause:
+file-tsig-is-no-key:
   change:
     'credentials: { user: admin, password: ''file:@DIR@/secrets/nexus-password'' }': "credentials: { user: admin, password: 'file:@DIR@/secrets/nexus-password' }\n      node_id: NODE-A"
-    'read: { url: ''https://lb.example.org/pools/nexus'', pointer: /active, expect: b }': "read: { url: 'https://lb.example.org/pools/nexus', pointer: /active, expect: b }\n      - dns_update: { server: '10.2.0.53:53', zone: example.net, name: nexus, to: [10.2.0.20], from: [10.1.0.20], key_name: k, tsig: 'file:@DIR@/secrets/tsig-clause' }"
+    'read: { url: ''https://lb.example.org/pools/nexus'', pointer: /active, expect: b }': "read: { url: 'https://lb.example.org/pools/nexus', pointer: /active, expect: b }\n      - dns_update: { server: '10.2.0.53:53', zone: example.net, name: nexus, to: [10.2.0.20], from: [10.1.0.20], key_name: k, tsig: 'file:@DIR@/secrets/tsig-unknown' }"
   says:
-    - '40: error: pairs[0].route[1].dns_update.tsig: secret file:@DIR@/secrets/tsig-clause is not base64; write there only the value of secret that tsig-keygen prints, without its quotes'
+    - '40: error: pairs[0].route[1].dns_update.tsig: secret file:@DIR@/secrets/tsig-unknown is not base64; write there what tsig-keygen prints, or only the value of its secret'
 heartbeat-in-a:
   change:
     'heartbeat: { url: ''https://deadman.example.org/'' }': 'heartbeat: { url: ''https://10.1.0.20/'' }'

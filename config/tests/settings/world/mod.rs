@@ -83,8 +83,8 @@ impl World {
             self.file(&format!("secrets/{name}"), "hunter2\n", 0o600);
         }
         self.file("secrets/on-call", "2f1c6d0e8b7a4953\n", 0o600);
-        self.file("secrets/tsig", "aHVudGVyMg==\n", 0o600);
-        self.file("secrets/tsig-clause", TSIG_CLAUSE, 0o600);
+        self.file("secrets/tsig", TSIG_CLAUSE, 0o600);
+        self.file("secrets/tsig-unknown", "hunter2 is no key\n", 0o600);
         self.file("secrets/whsec", "whsec_aHVudGVyMg==\n", 0o600);
         self.file("secrets/whsec-cut-off", "whsec_aHVudGVyMg\n", 0o600);
         self.file("secrets/for-all", "hunter2\n", 0o644);

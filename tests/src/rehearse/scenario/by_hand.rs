@@ -8,7 +8,7 @@ use anyhow::{Context as _, bail, ensure};
 use serde_json::{Value, json};
 use tokio::process::Command;
 use understudy_agent::journal::Entry;
-use understudy_core::{AlertKind, Ending, Record, RequestKind, Role, Step, StepResult, WRONG_VOLUME, Writes};
+use understudy_core::{AlertKind, Ending, Problem, Record, RequestKind, Role, Step, StepResult, Writes};
 
 use super::on_clone::{has_ended, taken_over};
 use super::versions::with_a_point;
@@ -306,7 +306,7 @@ async fn returns_with_every_upload(mut rehearsal: Rehearsal) -> anyhow::Result<T
 
 /// The alert and each refused command name `cause`.
 async fn is_unprotected(rehearsal: &mut Rehearsal, cause: &str) -> anyhow::Result<()> {
-    let names_it = |r: &Record| matches!(r, Record::Alerted { alert, .. } if alert.subject == WRONG_VOLUME && alert.cause.contains(cause));
+    let names_it = |r: &Record| matches!(r, Record::Alerted { alert, .. } if alert.problem() == Problem::WrongVolume && alert.cause.contains(cause));
     rehearsal.until("an alert names the cause", SOON, names_it).await?;
     let pair = rehearsal.testbed.world.plan.name.clone();
     let status = rehearsal.json(&["status"]).await?;

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::ensure;
 use understudy_agent::journal::Entry;
-use understudy_core::{DIFFERS, Record, RequestKind, Role, Step, StepResult, Writes};
+use understudy_core::{Problem, Record, RequestKind, Role, Step, StepResult, Writes};
 
 use super::{RUN, SOON, WORD, asked, b_serves};
 use crate::fake::side::Side;
@@ -165,7 +165,7 @@ pub async fn damaged_copy(directory: PathBuf, console: Console) -> anyhow::Resul
 
     rehearsal.mark_fault("rbd-mirror skips an object, and calls the copy complete");
     rehearsal.testbed.world.ceph.damage_copy(Side::B, &image);
-    let is_found = |r: &Record| matches!(r, Record::Alerted { alert, .. } if alert.subject == DIFFERS);
+    let is_found = |r: &Record| matches!(r, Record::Alerted { alert, .. } if alert.problem() == Problem::DifferingCopy);
     rehearsal.until("the difference is an alert", SOON, is_found).await?;
 
     rehearsal.run_cli(&["drill", &pair, "--wait"]).await?;
@@ -175,7 +175,8 @@ pub async fn damaged_copy(directory: PathBuf, console: Console) -> anyhow::Resul
     rehearsal.run_cli(&["repair", &pair, "--dry-run"]).await?;
     ensure!(!rehearsal.has(|r| matches!(r, Record::RepairBegun { .. })), "the dry run has begun a repair");
     rehearsal.run_cli(&["repair", &pair, "--wait"]).await?;
-    let is_over = |r: &Record| matches!(r, Record::AlertResolved { subject, .. } if subject == DIFFERS);
+    let is_over =
+        |r: &Record| matches!(r, Record::AlertResolved { subject, .. } if subject == Problem::DifferingCopy.name().1);
     rehearsal.until("the alert ends", SOON, is_over).await?;
     rehearsal.verify_journal().await?;
     Ok(rehearsal.table())

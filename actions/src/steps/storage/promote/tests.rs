@@ -546,7 +546,7 @@ fn a_name_in_a_path_cannot_escape_its_directory() {
 
     let image = ImageName::from("../../etc/x y");
     let settings = site.settings("");
-    let subject = Image { cli: Cli::of(&settings), image: &image };
+    let subject = Image { cli: crate::Site::local_rbd(&settings), image: &image };
 
     assert!(Promote { ctx: &ctx, subject }.folder(1).path().ends_with("promote-%2E%2E%2F%2E%2E%2Fetc%2Fx%20y-1"));
 }

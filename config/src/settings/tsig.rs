@@ -1,23 +1,22 @@
 //! Parses a TSIG key from a BIND key file, or from the bare secret.
 //!
-//! Start reading at [`Key::read`].
+//! Start reading at [`TsigKey::read`].
 
-use anyhow::{Result, bail};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
 /// A key, by its name.
-pub struct Key {
+pub struct TsigKey {
     pub name: Option<String>,
     pub algorithm: Option<String>,
     /// Base64.
     pub secret: String,
 }
 
-impl Key {
+impl TsigKey {
     /// # Errors
     /// If `text` holds no key.
-    pub fn read(text: &str) -> Result<Self> {
+    pub fn read(text: &str) -> Result<Self, &'static str> {
         let after = |word: &str| {
             let rest = &text[text.find(word)? + word.len()..];
             let value = rest.trim_start().split([';', '{', '\n']).next()?;
@@ -29,7 +28,9 @@ impl Key {
             Self { name: None, algorithm: None, secret: text.trim().to_owned() }
         };
         if key.secret.is_empty() || STANDARD.decode(&key.secret).is_err() {
-            bail!("this is no TSIG key: it takes the file that `tsig-keygen` prints, or its secret alone, in base64");
+            return Err(
+                "this is no TSIG key: it takes the file that `tsig-keygen` prints, or its secret alone, in base64",
+            );
         }
         Ok(key)
     }
@@ -42,12 +43,12 @@ mod tests {
     #[test]
     fn a_key_file_of_bind_and_a_bare_secret_are_read() {
         let text = "key \"dr\" {\n\talgorithm hmac-sha512;\n\tsecret \"c2VjcmV0\";\n};\n";
-        let key = Key::read(text).unwrap();
+        let key = TsigKey::read(text).unwrap();
         assert_eq!(
             (key.name.as_deref(), key.algorithm.as_deref(), key.secret.as_str()),
             (Some("dr"), Some("hmac-sha512"), "c2VjcmV0")
         );
-        assert_eq!(Key::read("c2VjcmV0\r\n").unwrap().secret, "c2VjcmV0");
-        assert!(Key::read("hush!").is_err());
+        assert_eq!(TsigKey::read("c2VjcmV0\r\n").unwrap().secret, "c2VjcmV0");
+        assert!(TsigKey::read("hush!").is_err());
     }
 }

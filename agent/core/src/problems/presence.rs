@@ -1,0 +1,85 @@
+//! What a rule finds, and the conditions that several rules share.
+
+use crate::detect::PairContext;
+use crate::model::{Alert, AlertKind, AlertSeverity, Now, ProbeFault, Problem, Role, Site};
+
+pub(super) enum Presence {
+    Present(Description),
+    /// It is present, and the alert of an outage or a run covers it. So only webhooks are paged.
+    Explained(Description),
+    /// Not enough is known, such as after a restart: an open alert stays open, and none opens.
+    Undecided,
+    Absent,
+}
+
+/// The parts of an [`Alert`] that a rule knows.
+#[derive(Default)]
+pub(super) struct Description {
+    pub site: Option<Site>,
+    pub cause: String,
+    pub advice: String,
+    pub state: String,
+    pub faults: Vec<ProbeFault>,
+    /// The subcommand to run next for this pair.
+    pub verb: &'static str,
+    /// A whole command line in place of that.
+    pub command: Option<String>,
+    /// None if it begins now.
+    pub since_wall_ms: Option<i64>,
+    /// It is only a warning, whatever its kind.
+    pub is_harmless: bool,
+}
+
+impl Description {
+    pub fn new(site: Site, cause: impl Into<String>, verb: &'static str) -> Self {
+        Self { site: Some(site), cause: cause.into(), verb, ..Self::default() }
+    }
+
+    pub fn advising(self, advice: impl Into<String>) -> Self {
+        Self { advice: advice.into(), ..self }
+    }
+
+    pub fn alert(&self, pair: &PairContext<'_>, (kind, subject): (AlertKind, &str)) -> Alert {
+        let command = self.command.clone().unwrap_or_else(|| format!("understudy {} {}", self.verb, pair.rules.name));
+        Alert {
+            subject: subject.into(),
+            severity: if self.is_harmless { AlertSeverity::Warning } else { kind.usual_severity() },
+            site: self.site.map_or("", |site| pair.site(site)).into(),
+            faults: self.faults.clone(),
+            advice: self.advice.clone(),
+            state: self.state.clone(),
+            ..Alert::new(kind, self.since_wall_ms.unwrap_or(pair.now.wall_ms), &self.cause, command)
+        }
+    }
+}
+
+impl From<Description> for Presence {
+    fn from(found: Description) -> Self {
+        Self::Present(found)
+    }
+}
+
+impl Presence {
+    pub fn absent_if(is_known: bool) -> Self {
+        if is_known { Self::Absent } else { Self::Undecided }
+    }
+
+    /// For a cause that takes time to be detected again after a restart or a role change.
+    pub fn absent_once_settled(pair: &PairContext<'_>) -> Self {
+        Self::absent_if(pair.now.since(pair.watch.role_since_ms) >= pair.policy.blind_page)
+    }
+}
+
+/// Whether `page_after` has passed.
+pub(super) fn has_lasted(pair: &PairContext<'_>, since: Now) -> bool {
+    pair.now.since(since.boot_ms) >= pair.policy.blind_page
+}
+
+pub(super) fn stands_by(pair: &PairContext<'_>) -> bool {
+    !pair.is_only_watched() && pair.durable.role == Role::AtRemote
+}
+
+/// Whether an outage is reported or suspected. Its alert and approval request then list the obstacles to a failover.
+pub(super) fn is_in_outage(pair: &PairContext<'_>) -> bool {
+    pair.watch.hold.is_some() || pair.durable.alert(Problem::Outage).is_some()
+}

@@ -1,0 +1,105 @@
+//! The rules about what would keep an outage from being detected, or a failover from working (L3).
+
+use super::presence::{Description, Presence, has_lasted, is_in_outage, stands_by};
+use crate::detect::PairContext;
+use crate::model::{GateState, Mode, ProbeFault, Problem, Purpose, Reading, Role, Site};
+
+pub(super) fn self_check(pair: &PairContext<'_>) -> Presence {
+    match pair.self_check.failing_since().filter(|_| pair.id.at() == 0 && pair.distrusts_readings()) {
+        None => Presence::Absent,
+        Some(since) if !has_lasted(pair, since) => Presence::Undecided,
+        Some(since) => Presence::Present(Description {
+            cause: format!("The self-check of understudy fails: {}", pair.self_check.why_in_full(pair.policy)),
+            advice: "No outage is reported and no failover starts until it succeeds".into(),
+            command: Some("understudy status".into()),
+            since_wall_ms: Some(since.wall_ms),
+            ..Description::default()
+        }),
+    }
+}
+
+pub(super) fn inconclusive_probes(pair: &PairContext<'_>) -> Presence {
+    let seen = &pair.watch.seen;
+    if pair.durable.role == Role::AtLocal || seen.assess(pair.rules, Site::Remote, pair.now).may_reach_quorum {
+        return Presence::Absent;
+    }
+    let unknown = seen.quorum(pair.rules).filter_map(|(probe, signal)| match signal.shown_state() {
+        Reading::Unknown(reason) => {
+            Some(ProbeFault { probe: probe.name.clone(), reason, detail: signal.detail.clone() })
+        }
+        Reading::Up | Reading::Down(_) => None,
+    });
+    let faults: Vec<ProbeFault> = unknown.collect();
+    let listed = faults.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
+    let why = if faults.is_empty() { "too few domains have a probe" } else { &listed };
+    let cause = format!("Probes of {} are inconclusive: {}", pair.site(Site::Remote), why);
+    let advice = match pair.is_only_watched() {
+        true => "An outage may go undetected",
+        false => "No failover would be requested in an outage",
+    };
+    let found = Description { faults, ..Description::new(Site::Remote, cause, "why").advising(advice) };
+    if is_in_outage(pair) || pair.durable.role != Role::AtRemote { Presence::Explained(found) } else { found.into() }
+}
+
+/// The active site is Down from here, and up for another source.
+pub(super) fn partition(pair: &PairContext<'_>) -> Presence {
+    let seen = &pair.watch.seen;
+    let is_down = || pair.durable.role != Role::AtLocal && seen.assess(pair.rules, Site::Remote, pair.now).quorum_down;
+    let life = seen.life_source(pair.rules).filter(|(_, at)| pair.now.since(*at) < pair.rules.veto_within && is_down());
+    let Some((who, _)) = life else { return Presence::Absent };
+    let site = pair.site(Site::Remote);
+    let cause = format!("{site} is unreachable from here, but {who} shows that it is up");
+    let advice = "No failover starts: check the network between the sites";
+    Presence::Explained(Description::new(Site::Remote, cause, "why").advising(advice))
+}
+
+pub(super) fn preflight(pair: &PairContext<'_>) -> Presence {
+    let broken = &pair.watch.broken;
+    if !stands_by(pair) || broken.is_empty() {
+        return Presence::absent_if(!stands_by(pair) || pair.watch.inputs.preflight_done);
+    }
+    let names: Vec<&str> = broken.iter().filter_map(|fault| fault.split(':').next()).collect();
+    let cause = format!("A failover would stop at: {}", broken.join("; "));
+    Description { state: names.join(", "), ..Description::new(Site::Local, cause, "preflight") }.into()
+}
+
+/// The standby of a switch runs all the time.
+pub(super) fn standby_down(pair: &PairContext<'_>) -> Presence {
+    if pair.durable.role == Role::AtLocal || pair.rules.plan.purpose != Purpose::Route {
+        return Presence::Absent;
+    }
+    let mut probes = pair.failure_histories(Site::Local, |_| true);
+    let failing = probes.clone().find(|one| one.failing).and_then(|one| one.since.zip(one.fault.clone()));
+    let Some((since, fault)) = failing else { return Presence::absent_if(probes.all(|one| one.healthy)) };
+    let cause = format!("The standby {} would not serve: {fault}", pair.site(Site::Local));
+    let found = Description::new(Site::Local, cause, "preflight");
+    Description { since_wall_ms: Some(since.wall_ms), faults: vec![fault], ..found }.into()
+}
+
+pub(super) fn closed_gate(pair: &PairContext<'_>) -> Presence {
+    // If another daemon holds the lease, that daemon would fail over.
+    let lacks_lease = pair.rules.mode != Mode::Observe && !pair.holds_lease() && pair.watch.lease_holder.is_none();
+    let lacks_other = pair.watch.missing.as_ref().is_none_or(|missing| !missing.is_empty());
+    if !stands_by(pair) || !lacks_other && !lacks_lease {
+        return Presence::Absent;
+    }
+    let gate: GateState = if lacks_other { pair.readiness_gate(true) } else { pair.lease_gate() };
+    Description::new(Site::Local, format!("No failover could start: {}: {}", gate.gate, gate.value), "why").into()
+}
+
+/// Each probe that has warned, or has an alert about that.
+pub(super) fn probe_warnings(pair: &PairContext<'_>) -> Vec<(String, Presence)> {
+    let is_removed = |name: &String| pair.rules.probes.iter().all(|probe| probe.name != *name);
+    let open = pair.durable.alerts.iter().filter(|alert| alert.problem() == Problem::ProbeWarning);
+    let removed = open.filter(|alert| is_removed(&alert.subject)).map(|alert| (&alert.subject, &None));
+    let of_probe = |(name, warning): (&String, &Option<String>)| {
+        let presence = warning.as_ref().map_or(Presence::Absent, |warning| {
+            // A daily countdown must not notify again.
+            let state = warning.replace(|c: char| c.is_ascii_digit(), "");
+            let cause = format!("probe {name}: {warning}");
+            Description { state, ..Description::new(pair.serving_site(), cause, "status") }.into()
+        });
+        (name.clone(), presence)
+    };
+    pair.watch.warned.iter().chain(removed).map(of_probe).collect()
+}

@@ -1,0 +1,116 @@
+//! The rules about which site takes writes, which volume it uses, and where the route points (X7, X9).
+
+use super::presence::{Description, Presence};
+use crate::detect::PairContext;
+use crate::model::{Domain, PageKind, Purpose, Role, Site, SitesReading, VolumeState, Writes};
+
+pub(super) fn old_site_writes(pair: &PairContext<'_>) -> Presence {
+    if pair.moved_since().is_none() {
+        return Presence::Absent;
+    }
+    let returned = pair.watch.alarms.returned;
+    // A machine that is switched off may never be read as Down.
+    let is_gone = pair.failure_histories(Site::Remote, |domain| domain == Domain::Service).all(|one| one.failing);
+    let writes = pair.watch.fence.reading.map(|(_, writers)| writers.remote);
+    let is_fenced = matches!(writes, Some(Writes::Refused | Writes::NoAnswer));
+    let holds = returned.serving && (!is_gone || writes == Some(Writes::Accepted)) || returned.both_ms.is_some();
+    let Some(cause) = pair.watch.inputs.last_page(PageKind::OldPrimaryReturned).filter(|_| holds) else {
+        return if is_fenced { Presence::Absent } else { Presence::absent_once_settled(pair) };
+    };
+    if pair.rules.plan.purpose == Purpose::Route {
+        return Description { is_harmless: true, ..Description::new(Site::Remote, cause, "return") }.into();
+    }
+    if !is_fenced || returned.serving {
+        let (state, advice) = pair.fence_advice();
+        return Description { state: state.into(), advice, ..Description::new(Site::Remote, cause, "status") }.into();
+    }
+    let (remote, name) = (pair.site(Site::Remote), &pair.rules.name);
+    // A Nexus that does not answer may still take writes.
+    let is_harmless = writes == Some(Writes::Refused);
+    let (state, cause) = match is_harmless {
+        true => ("read-only", format!("An image is primary at both sites. Nexus at {remote} is read-only")),
+        false => ("silent", format!("An image is primary at both sites. Nexus at {remote} does not answer")),
+    };
+    let advice =
+        format!("Keep it read-only or stopped, and make {remote} the standby: run `understudy reprotect {name}` there");
+    Description { is_harmless, state: state.into(), advice, ..Description::new(Site::Remote, cause, "status") }.into()
+}
+
+/// Both sites take writes, and the standing fence is not in charge: no move has left the other site behind.
+pub(super) fn standby_writes(pair: &PairContext<'_>) -> Presence {
+    if pair.moved_since().is_some() || pair.is_run_moving_users() {
+        return Presence::Absent;
+    }
+    if !pair.has_read_two_writers() {
+        let has_one =
+            |sites: &SitesReading| [Site::Local, Site::Remote].map(|site| sites.can_serve(site)).contains(&Some(false));
+        return Presence::absent_if(pair.sites().is_some_and(has_one));
+    }
+    let active = pair.durable.role.active_site();
+    let standby = pair.site(active.other());
+    let cause = format!("Nexus takes writes at {standby} too, although {} is the active site", pair.site(active));
+    let advice = format!(
+        "Make Nexus at {standby} read-only, or stop it. If users are meant to work there, run `{}`",
+        pair.declare_command(active.other())
+    );
+    Description::new(active.other(), cause, "status").advising(advice).into()
+}
+
+/// Production does not use the image that is mirrored.
+pub(super) fn wrong_volume(pair: &PairContext<'_>) -> Presence {
+    if pair.durable.open_run().is_some_and(|run| run.kind.is_restore() || run.kind.is_return()) {
+        return Presence::Undecided;
+    }
+    let stands_by = pair.durable.role == Role::AtRemote;
+    let Some(why) = pair.why_unprotected().filter(|_| stands_by) else {
+        return Presence::absent_if(pair.durable.volumes.remote != VolumeState::Unknown || !stands_by);
+    };
+    let cause = format!("The standby gets none of the new uploads: {why}");
+    let advice = match pair.durable.volumes.remote {
+        VolumeState::Overwritten { .. } => {
+            "Nexus must not run on it: see docs/on-call.md, \"An image that is partly overwritten\""
+        }
+        _ => {
+            "That is expected while the daemon there has the service on a clone, until its `return`. Otherwise see \
+             docs/on-call.md, \"The claim leads to another image\""
+        }
+    };
+    Description { state: why, ..Description::new(Site::Remote, cause, "status").advising(advice) }.into()
+}
+
+pub(super) fn stray_clone(pair: &PairContext<'_>) -> Presence {
+    let Some(why) = pair.why_clone_is_in_the_way() else {
+        let is_unread = pair.durable.volumes.local == VolumeState::Unknown && pair.durable.role == Role::AtRemote;
+        return Presence::absent_if(!is_unread || !pair.durable.leftover.is_empty());
+    };
+    let found = Description::new(Site::Local, format!("No failover can start: {why}"), "status");
+    Description { command: Some(pair.declare_command(Site::Remote)), ..found }.into()
+}
+
+/// The other site's daemon reports whether that site could take over. This daemon detects only two cases: the service runs on a
+/// clone, or the other site is down.
+pub(super) fn no_standby(pair: &PairContext<'_>) -> Presence {
+    let (here, there) = (pair.this_site(), pair.site(Site::Remote));
+    let mut probes = pair.failure_histories(Site::Remote, |domain| pair.matters_at_standby(domain));
+    let (why, advice) = match pair.durable.role {
+        Role::AtLocal if pair.rules.plan.purpose.is_failover() && pair.durable.runs_on_a_clone() => (
+            format!("it runs on a clone that is not copied to {there}"),
+            "Once the other site is up, `return` the service, or keep it here with `stay` and `reprotect`",
+        ),
+        Role::AtLocal if probes.any(|one| !one.healthy) => (format!("{there} is down"), ""),
+        _ => return Presence::Absent,
+    };
+    Description::new(Site::Local, format!("The service at {here} has no standby: {why}"), "status")
+        .advising(advice)
+        .into()
+}
+
+pub(super) fn route_mismatch(pair: &PairContext<'_>) -> Presence {
+    let active = pair.durable.role.active_site();
+    match (&pair.watch.inputs.route, pair.watch.alarms.elsewhere) {
+        (Some(cause), Some((_, true))) => Description::new(active, cause, "status").into(),
+        (_, Some(_)) => Presence::absent_if(pair.misrouted_to().is_some()),
+        (_, None) if pair.watch.alarms.routed_to == Some(active) => Presence::Absent,
+        (_, None) => Presence::absent_once_settled(pair),
+    }
+}

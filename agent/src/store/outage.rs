@@ -1,0 +1,116 @@
+//! One start and one end for an outage, which all reports share. Runs that are cancelled within it do not end it.
+//!
+//! Start reading at [`OutageSpan::see`].
+
+use std::collections::BTreeSet;
+
+use understudy_core::{AlertKind, Ending, Now, Record, Step, StepResult, Verdict};
+use understudy_words::text::between;
+
+use crate::store::journal::Entry;
+
+/// What the records of one pair say of its current outage, and of the last run that has taken over.
+#[derive(Debug, Clone, Default)]
+pub struct OutageSpan {
+    current: Current,
+    takeover: Option<Takeover>,
+}
+
+#[derive(Debug, Clone, Default)]
+struct Current {
+    /// When the pair ceased to be healthy.
+    first_sign: Option<Now>,
+    /// The first failed reading, as the alert has it.
+    alerted: Option<Now>,
+    /// A hold-down has begun. Journals of the first release have no alerts.
+    is_suspected: bool,
+    route_ttl_s: Option<u64>,
+}
+
+#[derive(Debug, Clone)]
+struct Takeover {
+    /// None if the pair was healthy when the run began.
+    outage_began: Option<Now>,
+    run_began: Now,
+    route_ttl_s: u64,
+    unswitched: BTreeSet<Step>,
+    served: Option<Now>,
+    has_ended: bool,
+}
+
+impl OutageSpan {
+    /// Takes the next record of the pair.
+    pub fn see(&mut self, Entry { record, at, .. }: &Entry) {
+        let current = &mut self.current;
+        let takeover = self.takeover.as_mut().filter(|run| !run.has_ended);
+        match (record, takeover) {
+            (Record::Verdict { to: Verdict::Up, .. }, _) if current.alerted.is_none() => *current = Current::default(),
+            (Record::Verdict { from: Verdict::Up, .. }, _) => _ = current.first_sign.get_or_insert(*at),
+            (Record::HoldDownBegan { .. } | Record::PreparationBegan { .. } | Record::Requested { .. }, _) => {
+                // The daemon may have started during the outage.
+                current.first_sign.get_or_insert(*at);
+                current.is_suspected = true;
+                if let Record::Requested { request } = record {
+                    current.route_ttl_s = request.route_ttl_s;
+                }
+            }
+            (Record::Alerted { alert, .. }, takeover) if alert.kind == AlertKind::Outage => {
+                let before_ms = u64::try_from(at.wall_ms.saturating_sub(alert.since_wall_ms)).unwrap_or(0);
+                let began = Now { boot_ms: at.boot_ms.saturating_sub(before_ms), wall_ms: alert.since_wall_ms, ..*at };
+                let began = *current.alerted.get_or_insert(began);
+                takeover
+                    .into_iter()
+                    .filter(|run| run.served.is_none())
+                    .for_each(|run| run.outage_began = run.outage_began.and(Some(began)));
+            }
+            (Record::AlertResolved { kind: AlertKind::Outage, .. }, _) => *current = Current::default(),
+            (Record::RunStarted { run, .. }, _) => {
+                let routes = run.steps.iter().map(|entry| entry.step).filter(|step| matches!(step, Step::Route(_)));
+                self.takeover = run.kind.takes_over().then(|| Takeover {
+                    outage_began: current.alerted.or(current.first_sign),
+                    run_began: run.started,
+                    route_ttl_s: current.route_ttl_s.unwrap_or(0),
+                    unswitched: routes.collect(),
+                    served: None,
+                    has_ended: false,
+                });
+            }
+            // A run that has skipped a switch, or has none, serves once it has reported.
+            (Record::Outcome { step, result: StepResult::Done { .. }, .. }, Some(run)) => {
+                let is_served = run.unswitched.remove(step) && run.unswitched.is_empty() || *step == Step::Report;
+                run.served = run.served.or(is_served.then_some(*at));
+            }
+            (Record::RunEnded { ending, .. }, takeover) => {
+                if takeover.is_some() && *ending == Ending::Succeeded
+                    || !current.is_suspected && current.alerted.is_none()
+                {
+                    *current = Current::default();
+                }
+                takeover.into_iter().for_each(|run| run.has_ended = true);
+            }
+            _ => {}
+        }
+    }
+
+    /// When the outage began that lasts now, or is suspected.
+    pub fn began(&self) -> Option<Now> {
+        self.current.alerted.or(self.current.first_sign)
+    }
+
+    /// When the outage began that the last run answers.
+    pub fn answered(&self) -> Option<Now> {
+        self.takeover.as_ref()?.outage_began
+    }
+
+    /// From then until that run had switched every route, plus the route's TTL. None until then.
+    pub fn recovery_ms(&self) -> Option<u64> {
+        let run = self.takeover.as_ref()?;
+        let until_served = between(run.outage_began.unwrap_or(run.run_began), run.served?);
+        Some(until_served.saturating_add(run.route_ttl_s.saturating_mul(1000)))
+    }
+
+    /// The same, if the last run has ended the outage that began at `wall_ms`. Its alert ends a few readings later.
+    pub fn recovery_from(&self, wall_ms: i64) -> Option<u64> {
+        self.recovery_ms().filter(|_| self.answered().is_some_and(|began| began.wall_ms == wall_ms))
+    }
+}
