@@ -99,6 +99,37 @@ async fn an_old_rbd_crashes_on_a_users_snapshot_in_the_copy_under_way_and_the_fa
     both.findings.finish();
 }
 
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs real Ceph: tests/run conformance"]
+async fn the_mirror_repeats_metadata_and_removals_and_the_fake_does_too() {
+    let both = Both::up(16).await;
+    let (snapshot, mark) = ("rbd mirror image snapshot rbd/nexus-data", "rbd image-meta get rbd/nexus-data mark");
+    let snapshots = "rbd snap ls --all rbd/nexus-data --format json";
+
+    both.change(&[
+        "rbd image-meta set rbd/nexus-data mark one",
+        "rbd snap create rbd/nexus-data@point --no-progress",
+        snapshot,
+    ])
+    .await;
+    both.until_at_standby(mark, |answer| answer.stdout.trim() == "one").await;
+    both.until_at_standby(snapshots, |answer| answer.stdout.contains("\"point\"")).await;
+
+    both.change(&[
+        "rbd image-meta remove rbd/nexus-data mark",
+        "rbd snap rm rbd/nexus-data@point --no-progress",
+        snapshot,
+    ])
+    .await;
+    both.until_at_standby(mark, |answer| answer.code == Some(2)).await;
+    both.until_at_standby(snapshots, |answer| answer.code == Some(0) && !answer.stdout.contains("\"point\"")).await;
+
+    both.change(&["rbd mirror image disable rbd/nexus-data"]).await;
+    both.until_at_standby("rbd ls rbd --format json", |answer| answer.stdout.trim() == "[]").await;
+
+    both.findings.finish();
+}
+
 /// The real clusters and the fake ones, kept in the same state.
 struct Both {
     // Dropped after `real`, whose files are in it.
@@ -311,6 +342,21 @@ impl Both {
         self.signal("kill-one", Side::B, "rbd-mirror").await;
         self.fake.signal_daemon(fake::side::Side::B, Signal::Kill);
         self.sandbox.say("both copies stand half-way");
+    }
+
+    async fn change(&self, commands: &[&str]) {
+        for command in commands {
+            self.same(Side::A, command).await;
+        }
+    }
+
+    /// Waits until both mirrors have made the answer `wanted`.
+    async fn until_at_standby(&self, question: &str, wanted: impl Fn(&Answer) -> bool) {
+        let has_both = || async {
+            (wanted(&self.ask_real(Side::B, question).await) && wanted(&self.ask_fake(Side::B, question).await))
+                .then_some(())
+        };
+        until(question, Duration::from_secs(120), has_both).await.unwrap();
     }
 
     /// Overwrites the beginning of the real image.

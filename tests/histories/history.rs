@@ -10,11 +10,20 @@ use understudy_core::{RunKind, Step};
 use understudy_tests::sim::rng::Rng;
 
 /// The words of the first line. Without any, one daemon takes a custom resource over on a clone, and Nexus has a read-only mode.
-pub const OPTIONS: [(&str, u64); 5] =
-    [("promote", 25), ("statefulset", 40), ("no-read-only-mode", 35), ("replicas", 20), ("no-python", 25)];
+///
+/// `deployment` outranks `statefulset`. With `switch` both sites run a service of their own, and the other words are ignored.
+pub const OPTIONS: [(&str, u64); 7] = [
+    ("promote", 25),
+    ("statefulset", 35),
+    ("deployment", 25),
+    ("no-read-only-mode", 35),
+    ("replicas", 20),
+    ("no-python", 25),
+    ("switch", 6),
+];
 
-/// Users and ordinary life. Users also upload and overwrite all the time.
-const LIFE: [&str; 11] = [
+/// Users, ordinary life and acts by hand. Users also upload and overwrite all the time.
+const LIFE: [&str; 13] = [
     "users delete a file",
     "users upload at the old site",
     "clean up",
@@ -24,12 +33,14 @@ const LIFE: [&str; 11] = [
     "GitOps syncs",
     "delete Nexus at the old site",
     "scale the old site to 0",
+    "end the read-only mode at the old site",
+    "publish the clone by hand",
     "damage the copy",
     "understudy reload",
 ];
 
 /// Each with what ends it.
-pub const LASTING_FAULTS: [(&str, &str); 10] = [
+pub const LASTING_FAULTS: [(&str, &str); 12] = [
     ("power off", "power on"),
     ("link off", "link on"),
     ("node loses Ceph", "node is back"),
@@ -40,6 +51,8 @@ pub const LASTING_FAULTS: [(&str, &str); 10] = [
     ("clock jumps ahead", "clock is right"),
     ("clock jumps back", "clock is right"),
     ("scale to 0", "scale to 1"),
+    ("delete Nexus and its claim", "create the claim again"),
+    ("point the route to the other site", "point the route back"),
 ];
 
 const SHORT_FAULTS: [&str; 8] = [
@@ -52,6 +65,11 @@ const SHORT_FAULTS: [&str; 8] = [
     "lose the state",
     "restore old state",
 ];
+
+/// The steps that leave production stopped or half written are disturbed most often, by one of [`INTERRUPTIONS`] or by anything.
+const DELICATE: [Step; 5] = [Step::ShutDown, Step::Overwrite, Step::CopyBack, Step::HandOver, Step::Promote];
+
+const INTERRUPTIONS: [&str; 3] = ["power off", "link off", "kill the daemon"];
 
 /// Words in capitals are filled in from `status`.
 pub const COMMANDS: [&str; 28] = [
@@ -121,6 +139,9 @@ impl History {
     pub fn of_seed(seed: u64) -> Self {
         let mut dice = Dice { rng: Rng::new(seed, 0), history: Self::default(), is_away: false, lasting: Vec::new() };
         dice.history.options = OPTIONS.iter().filter(|(_, odds)| dice.rng.chance(*odds)).map(|one| one.0).collect();
+        if dice.history.has("switch") {
+            dice.history.options = vec!["switch"];
+        }
         for _ in 0..dice.rng.between(2, 4) {
             dice.episode();
         }
@@ -192,10 +213,11 @@ impl Dice {
             let when = self.soon();
             self.add(when, act);
         }
-        let promotes = self.history.has("promote");
+        let (promotes, switches) = (self.history.has("promote"), self.history.has("switch"));
         let (start, kind) = match (self.is_away, self.rng.below(10)) {
             (true, 0) => ("stay", RunKind::Stay),
             (true, _) => ("return", if promotes { RunKind::ReturnByPromote } else { RunKind::Return }),
+            (false, _) if switches => return self.outage(),
             (false, 0..=3) => return self.outage(),
             (false, 4..=5) => ("switchover", if promotes { RunKind::SwitchoverByPromote } else { RunKind::Switchover }),
             (false, _) if promotes => return self.outage(),
@@ -212,7 +234,11 @@ impl Dice {
         self.add(when, fault);
         if self.rng.chance(45) {
             let start = self.rng.pick(&["use-point", "use-point", "deny", "failover"]);
-            let act = if self.rng.chance(60) { self.command(start) } else { self.anything() };
+            let act = match self.rng.below(10) {
+                0..=5 => self.command(start),
+                6 => "publish the clone by hand",
+                _ => self.anything(),
+            };
             self.add(When::Asked, act);
         }
         self.add(When::Asked, COMMANDS[0]);
@@ -222,11 +248,24 @@ impl Dice {
     /// Disturbs a run, and waits for its end.
     fn run(&mut self, kind: RunKind) {
         let rows = kind.plan().rows;
-        let mut at: Vec<usize> = (0..self.rng.pick(&[0, 0, 1, 1, 1, 2])).map(|_| 0).collect();
-        at.iter_mut().for_each(|n| *n = self.rng.below(rows.len() as u64) as usize);
+        let weight = |n: usize| if DELICATE.contains(&rows[n].step) { 6 } else { 1 };
+        let weighted: Vec<usize> = (0..rows.len()).flat_map(|n| vec![n; weight(n)]).collect();
+        let mut at: Vec<usize> = (0..self.rng.pick(&[0, 0, 1, 1, 1, 2])).map(|_| self.rng.pick(&weighted)).collect();
         at.sort_unstable();
         for n in at {
-            let (when, act) = (When::InStep(rows[n].step, self.rng.pick(&[0, 0, 200, 600, 1500])), self.anything());
+            let when = When::InStep(rows[n].step, self.rng.pick(&[0, 0, 200, 600, 1500, 3000]));
+            if weight(n) > 1 && self.rng.chance(50) {
+                if self.rng.chance(30) {
+                    self.add(When::InStep(rows[n].step, 0), "slow write");
+                    let (when, act) = (self.soon(), self.rng.pick(&INTERRUPTIONS));
+                    self.add(when, act);
+                } else {
+                    let act = self.rng.pick(&INTERRUPTIONS);
+                    self.add(when, act);
+                }
+                continue;
+            }
+            let act = self.anything();
             self.add(when, act);
             if self.rng.chance(25) {
                 let (when, act) = (self.soon(), self.anything());

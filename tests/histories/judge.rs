@@ -4,9 +4,13 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{bail, ensure};
+use anyhow::{Context as _, anyhow, bail, ensure};
+use serde_json::Value;
+use understudy_agent::journal::{self, Entry};
+use understudy_checker::{Checker, JournalEntry};
 use understudy_core::{
     Ending, LossBound, OperatorCommand, PairView, PointComparison, ProtectionState, Record, RecoveryPoint, Run,
     RunKind, Step,
@@ -25,6 +29,9 @@ const NOTICED_WITHIN: Duration = Duration::from_secs(90);
 /// The reading of a pool is as old, when a write follows it.
 const POOL_READ_EVERY: Duration = Duration::from_secs(15);
 
+/// The period and the timeout of a probe, and the pace of the judge.
+const FIRST_PROBE_FAILS: Duration = Duration::from_secs(12);
+
 /// How far a wrong clock is off.
 pub const CLOCK_ERROR: Duration = Duration::from_secs(120);
 
@@ -37,8 +44,12 @@ pub struct Judge {
     pub had_wrong_clock: bool,
     /// Whether a daemon has lost its exports. It then has only the files of `init`, and cannot know of an upgrade.
     pub has_lost_state: bool,
-    /// Whether an operator has declared the active site. That deletes nothing, and the image of a clone is kept.
-    has_declared: bool,
+    /// Whether an operator has declared the active site, or has set an image aside. Both keep an image.
+    has_kept_image: bool,
+    /// Such a run leaves its claim and volume at sh, which the next one uses.
+    has_cancelled_promotion: bool,
+    /// What the returns since the last successful one have listed as not copied.
+    listed: String,
     /// The open run, as it began.
     pub run: Option<Run>,
     run_began_at: Duration,
@@ -47,6 +58,14 @@ pub struct Judge {
     /// Since when gz may have writes that sh lacks.
     diverged_at: Option<Duration>,
     was_served: bool,
+    /// When users ceased to be served, for the first time and for the last.
+    down_at: Option<[Duration; 2]>,
+    /// When they were last served again.
+    served_at: Duration,
+    /// When a daemon was last not running.
+    unwatched_at: Duration,
+    /// The time to recover in the last report, until it is checked.
+    reported: Option<Duration>,
     /// Since when each of these has been true.
     since: BTreeMap<&'static str, Duration>,
     /// How many effects were judged.
@@ -56,7 +75,7 @@ pub struct Judge {
 impl Judge {
     /// Takes note of the consent in a command that the daemon has accepted. `pair` is what the operator had read.
     pub fn accepted(&mut self, command: &OperatorCommand, pair: &PairView) {
-        self.has_declared |= matches!(command, OperatorCommand::Declare { .. });
+        self.has_kept_image |= matches!(command, OperatorCommand::Declare { .. } | OperatorCommand::Reprotect { .. });
         let before = |loss: Duration| now().saturating_sub(loss + Duration::from_secs(2));
         let (is_failover, from, until) = match command {
             OperatorCommand::Approve { .. } => match pair.request.as_ref().map(|request| request.bound) {
@@ -79,6 +98,26 @@ impl Judge {
             _ => return,
         };
         self.uploads.consents.push(Consent { is_failover, from, until });
+    }
+
+    /// An operator has sent users to the prepared Nexus, and so has accepted the loss of a failover.
+    pub fn published_by_hand(&mut self) {
+        let from = self.down_at.map_or(Duration::ZERO, |[_, last]| last.saturating_sub(RPO_MAX));
+        self.uploads.consents.push(Consent { is_failover: true, from, until: Some(now()) });
+        self.diverged_at.get_or_insert(from);
+    }
+
+    /// Compares the time to recover in the last report with the time for which users were not served.
+    fn check_report(&mut self) -> anyhow::Result<()> {
+        let (Some(reported), Some([first, last])) = (self.reported.take(), self.down_at) else { return Ok(()) };
+        let (seen, at_most) = (self.served_at - last, now() - first.min(self.run_began_at));
+        let is_watched = self.unwatched_at + NOTICED_WITHIN / 3 < last && !self.had_wrong_clock && !self.has_lost_state;
+        let is_answer = last < self.run_began_at && self.served_at > self.run_began_at;
+        ensure!(
+            !is_watched || !is_answer || seen <= reported + FIRST_PROBE_FAILS && reported <= at_most + NOTICED_WITHIN,
+            "false report: it has a time to recover of {reported:?}, and users waited for {seen:?}"
+        );
+        Ok(())
     }
 
     /// The earliest time at which it may have been taken.
@@ -120,17 +159,21 @@ impl Judge {
         if has_moved {
             self.diverged_at.get_or_insert(now());
         }
+        let list =
+            |host: &Host| std::fs::read_to_string(host.state.join(format!("runs/{}/only-at-the-old-site.txt", run.id)));
+        self.listed.extend(hosts.borrow().iter().flat_map(list));
         if !has_succeeded {
+            self.has_cancelled_promotion |= !run.kind.is_takeover() && run.kind.takes_over();
             return;
         }
+        let read = |host: &Host| std::fs::read(host.state.join(format!("runs/{}/report.json", run.id))).ok();
+        let report = hosts.borrow().iter().find_map(read).and_then(|json| serde_json::from_slice::<Value>(&json).ok());
+        self.reported = report.and_then(|report| report["targets"]["recovery_ms"].as_u64()).map(Duration::from_millis);
         if let Some(point) = run.named_point().filter(|_| run.kind.is_takeover()) {
             self.uploads.give_up(self.time_of(point), &sites.world().b.nexus.volume().content());
         }
         if let Some(from) = self.diverged_at.take_if(|_| !has_moved).filter(|_| run.kind == RunKind::Return) {
-            let list = |host: &Host| {
-                std::fs::read_to_string(host.state.join(format!("runs/{}/only-at-the-old-site.txt", run.id)))
-            };
-            let listed: String = hosts.borrow().iter().flat_map(list).collect();
+            let listed = std::mem::take(&mut self.listed);
             self.uploads.carry(from..self.run_began_at, |path| self.has_not_searched || listed.contains(path));
         }
     }
@@ -160,7 +203,17 @@ impl Judge {
         if !sites.faults.borrow().is_empty() || self.run.as_ref().is_some_and(|run| !run.kind.is_isolated()) {
             self.disturbed_at = now();
         }
-        let has_stopped = std::mem::replace(&mut self.was_served, is_served) && !is_served;
+        let was_served = std::mem::replace(&mut self.was_served, is_served);
+        let has_stopped = was_served && !is_served;
+        if has_stopped {
+            self.down_at = Some([self.down_at.map_or(now(), |[first, _]| first), now()]);
+        }
+        self.served_at = if was_served { self.served_at } else { now() };
+        self.unwatched_at = if is_watching { self.unwatched_at } else { now() };
+        if is_served {
+            self.check_report()?;
+        }
+        let serving = if sites.is_switch { [false; 2] } else { serving };
         ensure!(
             !has_stopped || now() - self.disturbed_at < NOTICED_WITHIN,
             "stopped: production was stopped without a command"
@@ -177,10 +230,9 @@ impl Judge {
             two_in_view < NOTICED_WITHIN || state == ProtectionState::TwoWriters,
             "two writers: the pair is {state:?}"
         );
-        ensure!(
-            down < NOTICED_WITHIN || state < ProtectionState::AtRisk,
-            "false status: {state:?}, and users are not served"
-        );
+        // After a change of the role, the route must be read again.
+        let hidden = self.held("hidden outage", down >= NOTICED_WITHIN && state >= ProtectionState::AtRisk);
+        ensure!(hidden < NOTICED_WITHIN / 3, "false status: {state:?}, and users are not served");
         ensure!(up < 2 * NOTICED_WITHIN || state != ProtectionState::Down, "false status: Down, and users are served");
         Ok(())
     }
@@ -217,16 +269,27 @@ impl Judge {
                 "false status: {name} is called equal, and differs"
             );
         }
-        if self.has_declared {
+        if self.has_kept_image || self.has_lost_state {
             return Ok(());
         }
-        let kinds = ["Pod", "Nexus", "StatefulSet", "NetworkPolicy", "PersistentVolumeClaim", "PersistentVolume"];
+        let kinds =
+            ["Pod", "Nexus", "StatefulSet", "Deployment", "NetworkPolicy", "PersistentVolumeClaim", "PersistentVolume"];
         // A site whose image was demoted keeps its claim.
-        let kinds = &kinds[..if world.ledger.of(Kind::Demote).is_empty() { 6 } else { 4 }];
+        let kinds =
+            &kinds[..if world.ledger.of(Kind::Demote).is_empty() && !self.has_cancelled_promotion { 7 } else { 5 }];
         let left: Vec<_> = kinds.iter().filter(|kind| world.b.kube.has(kind)).collect();
         ensure!(left.is_empty(), "left over: {left:?} at sh");
         let left: Vec<_> = world.ceph.image_names(Side::B).into_iter().filter(|name| *name != image).collect();
         ensure!(left.is_empty(), "left over: {left:?} in the pool at sh");
         Ok(())
     }
+}
+
+/// Has the checker read the journal in `state`, as `understudy journal verify` does.
+pub fn check_journal(state: &Path) -> anyhow::Result<()> {
+    let mut checker = Checker::default();
+    for Entry { seq, at, record, .. } in journal::read_some(state, |_| true).context("broken journal")? {
+        checker.see(&JournalEntry { seq, at, record }).map_err(|violation| anyhow!("broken journal: {violation}"))?;
+    }
+    Ok(())
 }

@@ -128,7 +128,7 @@ fn search(histories: Vec<(String, History)>, arguments: &Arguments) -> anyhow::R
             }
             let mut results = results.lock().expect("no panic while held");
             results.push(played);
-            if results.len() % 10 == 0 {
+            if results.len() % (count / 20).max(10) == 0 {
                 eprintln!("played {} of {count} in {} s", results.len(), began.elapsed().as_secs());
             }
         }

@@ -15,7 +15,7 @@ use understudy_core::{Concern, OperatorCommand, PairView, Phase, ProtectionState
 use understudy_tests::fake::side::Side;
 
 use crate::history::{History, LASTING_FAULTS, LOST_FOR_GOOD, When};
-use crate::judge::{CLOCK_ERROR, Judge};
+use crate::judge::{CLOCK_ERROR, Judge, check_journal};
 use crate::machine::{CallFault, Host, drive, now, simulated};
 use crate::operator::Operator;
 use crate::sites::Sites;
@@ -119,7 +119,7 @@ impl Play<'_> {
                 bail!("daemon ended: {failure}");
             }
             let mut judge = self.judge.borrow_mut();
-            if second % 7 == 0 && serving[routed.index()] {
+            if second % 7 == 0 && serving[routed.index()] && !self.sites.is_switch {
                 judge.uploads.upload(routed, &self.sites.world().site(routed).nexus.volume(), false);
             }
             let is_watching = hosts.iter().all(|host| host.down_until.max(host.frozen_until) <= now());
@@ -169,8 +169,10 @@ impl Play<'_> {
         {
             bail!("lost upload: {wrong}");
         }
+        self.read_records();
+        self.operator.hosts.borrow().iter().try_for_each(|host| check_journal(&host.state))?;
         self.count(&format!("end {:?}", pair.protection.state));
-        if pair.protection.state == ProtectionState::Protected {
+        if pair.protection.state == ProtectionState::Protected && !self.sites.is_switch {
             self.judge.borrow().check_protected(world, &pair)
         } else {
             Ok(())
@@ -218,9 +220,11 @@ impl Play<'_> {
             "users delete a file" | "clean up" | "users upload at the old site" => self.act_as_user(act).await,
             _ if self.act_on_daemon(act).await? => true,
             _ => {
-                let is_overwriting =
-                    self.judge.borrow().run.as_ref().is_some_and(|run| run.kind.is_return() || run.kind.is_restore());
-                let has_effect = sites.act(act, is_overwriting).await?;
+                let run = self.judge.borrow().run.as_ref().map(|run| run.kind);
+                let has_effect = sites.act(act, run).await?;
+                if has_effect && act == "publish the clone by hand" {
+                    self.judge.borrow_mut().published_by_hand();
+                }
                 if has_effect {
                     self.judge.borrow_mut().disturbed_at = now();
                 }
@@ -241,7 +245,7 @@ impl Play<'_> {
     async fn act_as_user(&self, act: &str) -> bool {
         let is_late = act == "users upload at the old site";
         let side = if is_late { Side::A } else { self.sites.routed() };
-        if is_late && self.sites.routed() == Side::A || !self.sites.serves(side).await {
+        if self.sites.is_switch || is_late && self.sites.routed() == Side::A || !self.sites.serves(side).await {
             return false;
         }
         let (volume, uploads) = (self.sites.world().site(side).nexus.volume(), &mut self.judge.borrow_mut().uploads);
@@ -321,10 +325,26 @@ impl Play<'_> {
             return;
         };
         let quoted = protection.advice.iter().flat_map(|advice| advice.split('`'));
+        let says = |words: &str| serde_json::json!((protection, &pair.alerts)).to_string().contains(words);
+        let (sites, has_lost_state) = (self.sites, self.judge.borrow().has_lost_state);
         let has_acted = match (reason, quoted.filter(|line| line.starts_with("understudy ")).find(changes)) {
-            (Concern::StandbyWritable, _) => self.sites.delete_nexus(self.sites.routed().other()),
-            (Concern::RunAbandoned { .. } | Concern::DrillFailed { .. }, Some(line)) => {
+            (Concern::StandbyWritable, _) => sites.delete_nexus(sites.routed().other()),
+            (Concern::RunAbandoned { .. } | Concern::DrillFailed { .. } | Concern::OldSiteWritable, Some(line)) => {
                 self.enter(line, pair, host).await
+            }
+            (Concern::Outage, _) if says("Point the route back to") => {
+                sites.act("point the route back", None).await.is_ok_and(|has| has)
+            }
+            (Concern::ProbesNotUp, _) if says("`understudy reload`") => {
+                self.enter("understudy reload", pair, host).await
+            }
+            // The daemon does not know what a forgotten run has stopped or made.
+            (Concern::Outage, _) if has_lost_state && says("Repair it there") => sites.repair_gz(),
+            (Concern::NotReady { .. }, _) if has_lost_state && says("delete it and its NetworkPolicy") => {
+                let is_left = |object: &serde_json::Value| {
+                    object["kind"] == "PersistentVolumeClaim" || object["kind"] == "NetworkPolicy"
+                };
+                !sites.world().b.kube.delete_all(is_left).is_empty()
             }
             _ => false,
         };

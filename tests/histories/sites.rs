@@ -9,9 +9,11 @@ use anyhow::anyhow;
 use serde_json::{Value, json};
 use tokio::runtime::Handle;
 use tokio::time::sleep;
+use understudy_core::RunKind;
 use understudy_tests::fake::nexus::{self, Header, Version};
 use understudy_tests::fake::side::Side;
 use understudy_tests::fake::site::{Plan, World};
+use understudy_tests::fake::volume::Volume;
 use understudy_tests::fake::{ceph, kube, lb};
 use understudy_tests::rehearse::testbed::{Testbed, TestbedOptions};
 
@@ -27,6 +29,10 @@ pub struct Sites {
     /// The newest Nexus so far: 76 for 3.76.
     release: Cell<u32>,
     password: RefCell<String>,
+    /// The claim at gz, while it is deleted.
+    claim: RefCell<Option<Value>>,
+    /// Whether the pair only switches a route.
+    pub is_switch: bool,
     /// What ends the faults that last.
     pub faults: RefCell<BTreeSet<&'static str>>,
 }
@@ -53,9 +59,12 @@ impl Sites {
         }
         let resource = world.bundle().pop().map(as_written).unwrap_or_default();
         let password = std::fs::read_to_string(testbed.directory.join("secrets/nexus"))?.into();
-        let sites = Self { testbed, git: resource.into(), release: 71.into(), password, faults: RefCell::default() };
-        if history.has("statefulset") {
-            sites.remove_the_operator().await?;
+        let (claim, faults, is_switch) = (RefCell::default(), RefCell::default(), history.has("switch"));
+        let sites = Self { testbed, git: resource.into(), release: 71.into(), password, claim, is_switch, faults };
+        if is_switch {
+            sites.world().b.nexus.start(Volume::default()).await?;
+        } else if history.has("statefulset") || history.has("deployment") {
+            sites.remove_the_operator(history.has("deployment")).await?;
         }
         Ok(sites)
     }
@@ -64,11 +73,18 @@ impl Sites {
         &self.testbed.world
     }
 
-    async fn remove_the_operator(&self) -> anyhow::Result<()> {
+    async fn remove_the_operator(&self, is_deployment: bool) -> anyhow::Result<()> {
         let World { a, plan, .. } = self.world();
         let name = format!("{}-nxrm-ha", plan.name);
         let mut set = a.kube.object("StatefulSet", &plan.namespace, &name).map(as_written).unwrap_or_default();
         set["spec"]["replicas"] = json!(1);
+        if is_deployment {
+            let mut template = set["spec"]["template"].take();
+            template["spec"]["volumes"] =
+                json!([{ "name": "nexus-data", "persistentVolumeClaim": { "claimName": plan.claim() } }]);
+            set["kind"] = json!("Deployment");
+            set["spec"] = json!({ "replicas": 1, "strategy": { "type": "Recreate" }, "selector": set["spec"]["selector"], "template": template });
+        }
         a.kube.delete_all(|object| object["kind"] == "Nexus");
         a.kube.until("Pod", &plan.namespace, &format!("{name}-0"), |pod| pod.is_none()).await;
         a.kube.put(&set).map_err(|refusal| anyhow!(refusal.message))?;
@@ -83,6 +99,14 @@ impl Sites {
     /// The settings of a rehearsal, with timers near those of production.
     pub fn settings(&self, history: &History, state: &Path) -> anyhow::Result<Value> {
         let mut all: Value = serde_saphyr::from_str(&std::fs::read_to_string(self.testbed.settings())?)?;
+        if self.is_switch {
+            let (pair, at) = (&all["pairs"][0], |side| json!({ "nexus": self.world().site(side).nexus.address() }));
+            let url = "http://nexus.rehearse.test/service/rest/v1/status";
+            return Ok(json!({
+                "state": { "file": state }, "here": "sh", "sites": { "gz": at(Side::A), "sh": at(Side::B) }, "doubt": { "page_after": "1m" },
+                "pairs": [{ "name": pair["name"], "url": url, "hold_down": "20s", "route": [pair["route"][0]] }], "notify": pair["notify"],
+            }));
+        }
         all["state"]["file"] = json!(state);
         (all["site"], all["other_site"]) = (json!("sh"), json!("gz"));
         all["doubt"] = json!({ "page_after": "1m" });
@@ -93,6 +117,10 @@ impl Sites {
         for list in ["/self_checks", "/pairs/0/probes", "/pairs/0/standby_probes"] {
             for probe in all.pointer_mut(list).and_then(Value::as_array_mut).into_iter().flatten() {
                 (probe["period"], probe["timeout"]) = (json!("5s"), json!("3s"));
+                // Replicas in one process have one host name, and would write the same canaries.
+                if probe["name"] == "disk" && state.ends_with("state-1") {
+                    probe["name"] = json!("disk-1");
+                }
             }
         }
         let pair = &mut all["pairs"][0];
@@ -104,8 +132,10 @@ impl Sites {
         pair["restore"]["capture"]["every"] = json!("1m");
         pair["restore"]["bound_within"] = json!("40s");
         pair["verify"]["within"] = json!("30s");
-        if history.has("statefulset") {
-            pair["deploy"]["plural"] = json!("statefulsets");
+        match self.git.borrow()["kind"].as_str() {
+            Some("StatefulSet") => pair["deploy"]["plural"] = json!("statefulsets"),
+            Some("Deployment") => pair["deploy"]["plural"] = json!("deployments"),
+            _ => {}
         }
         // The name server and its clients have clocks of their own.
         pair["route"] = json!([pair["route"][0]]);
@@ -130,9 +160,12 @@ impl Sites {
 
     /// Plays an act that concerns the sites. Returns whether it has changed anything.
     ///
-    /// - `is_overwriting`: a return or a restore is open, for which the runbook has GitOps suspended.
-    pub async fn act(&self, act: &str, is_overwriting: bool) -> anyhow::Result<bool> {
-        let World { a, ceph, balancer, plan, .. } = self.world();
+    /// - `run`: the kind of the open run.
+    pub async fn act(&self, act: &str, run: Option<RunKind>) -> anyhow::Result<bool> {
+        // The runbook has GitOps suspended for these.
+        let is_overwriting = run.is_some_and(|kind| kind.is_return() || kind.is_restore());
+        let is_idle = run.is_none();
+        let World { a, b, ceph, balancer, plan, .. } = self.world();
         let (routed, image) = (self.routed(), plan.image());
         let has_power = !self.lacks("power on");
         match act {
@@ -149,6 +182,29 @@ impl Sites {
             "mirror catches up" => ceph.hold_sync(None),
             "route refuses" => balancer.set_fault(lb::Fault::Refuse),
             "route works" => balancer.set_fault(lb::Fault::None),
+            "point the route to the other site"
+                if is_idle && self.serves(routed).await && !self.serves(routed.other()).await =>
+            {
+                balancer.switch_by_hand(routed.other().name());
+            }
+            "point the route back" if !self.serves(routed).await && self.serves(routed.other()).await => {
+                balancer.switch_by_hand(routed.other().name());
+            }
+            _ if self.is_switch => return Ok(false),
+            "publish the clone by hand"
+                if routed == Side::A && !self.serves(Side::A).await && b.nexus.is_running().await && is_idle =>
+            {
+                b.kube.delete_all(|object| object["kind"] == "NetworkPolicy");
+                b.nexus.end_read_only_mode();
+                balancer.switch_by_hand(Side::B.name());
+            }
+            "end the read-only mode at the old site" if routed == Side::B && !is_overwriting => {
+                return Ok(a.nexus.end_read_only_mode());
+            }
+            "delete Nexus and its claim" if routed == Side::A && is_idle && self.serves(routed).await => {
+                self.delete_claim().await
+            }
+            "create the claim again" => return Ok(self.create_claim()),
             "pool at gz fills" => ceph.change(Side::A, |cluster| cluster.free_bytes = 0),
             "pool at sh fills" => ceph.change(Side::B, |cluster| cluster.free_bytes = 0),
             "pools are freed" => {
@@ -165,7 +221,12 @@ impl Sites {
             "delete Nexus at the old site" if routed == Side::B && has_power && !is_overwriting => {
                 return Ok(self.delete_nexus(Side::A));
             }
-            "GitOps syncs" if has_power && !is_overwriting && self.resource(Side::A).is_none() => {
+            "GitOps syncs"
+                if has_power
+                    && !is_overwriting
+                    && self.claim.borrow().is_none()
+                    && self.resource(Side::A).is_none() =>
+            {
                 return Ok(a.kube.put(&self.git.borrow()).is_ok());
             }
             "upgrade" | "new password" | "expand the volume" if self.serves(routed).await => {
@@ -211,6 +272,31 @@ impl Sites {
         }
     }
 
+    /// The volume has the policy `Retain`, so its image stays.
+    async fn delete_claim(&self) {
+        let World { a, plan, .. } = self.world();
+        self.claim.replace(a.kube.object("PersistentVolumeClaim", &plan.namespace, &plan.claim()).map(as_written));
+        self.delete_nexus(Side::A);
+        while a.kube.has("Pod") {
+            sleep(Duration::from_secs(1)).await;
+        }
+        a.kube.delete_all(|object| object["kind"] == "PersistentVolumeClaim");
+    }
+
+    fn create_claim(&self) -> bool {
+        let World { a, plan, .. } = self.world();
+        let volume = a.kube.object("PersistentVolume", "", &plan.volume());
+        self.edit(Side::A, volume, |volume| volume["spec"]["claimRef"]["uid"] = json!(""));
+        let is_created = self.claim.take().is_some_and(|claim| a.kube.put(&claim).is_ok());
+        is_created && (self.routed() == Side::B || a.kube.put(&self.git.borrow()).is_ok())
+    }
+
+    /// Makes Nexus at gz writable, or starts it.
+    pub fn repair_gz(&self) -> bool {
+        let gz = &self.world().a;
+        gz.nexus.end_read_only_mode() || self.resource(Side::A).is_none() && gz.kube.put(&self.git.borrow()).is_ok()
+    }
+
     /// Returns whether there was one.
     pub fn delete_nexus(&self, side: Side) -> bool {
         !self.world().site(side).kube.delete_all(|object| object["kind"] == self.git.borrow()["kind"]).is_empty()
@@ -232,7 +318,7 @@ impl Sites {
     }
 
     fn scale(&self, side: Side, replicas: u32) -> bool {
-        let set = self.resource(side).filter(|resource| resource["kind"] == "StatefulSet");
+        let set = self.resource(side).filter(|resource| resource["kind"] != "Nexus");
         self.edit(side, set, |set| set["spec"]["replicas"] = json!(replicas))
     }
 

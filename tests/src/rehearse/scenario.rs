@@ -71,14 +71,12 @@ scenarios! {
     "password-changed", served::password_changed, "the recovery point has an older password, or one that the daemon never had: `next:` leads to uploads at B";
     "promotion-cancelled", served::cancelled_promotion, "a promotion is cancelled after it has made its claim: a takeover on a clone still works";
     "restore-killed-everywhere", killed::restore_killed_everywhere, "the daemon is killed after each record and each effect of a restore: the same end each time";
-    "published-by-hand", by_hand::published, "the daemon is down, and the prepared Nexus is published by hand: the daemon comes back, keeps it, fences A, and `return` works";
-    "old-state", by_hand::old_state, "after a takeover the daemon starts on a backup from before the approval: the same";
+    "old-state", by_hand::old_state, "after a takeover the daemon starts on a backup from before the approval: it keeps the clone, fences A, and `return` brings every upload";
     "claim-moved", by_hand::claim_moved, "production's claim is bound to another image: Unprotected, and neither a drill nor a switchover starts";
     "image-overwritten", by_hand::image_overwritten, "production's image has the mark of an unfinished return: Unprotected";
     "failback-by-hand", by_hand::failback, "users are sent back to A by hand, and the route cannot be read: A is not fenced, and `declare` leads back to Protected";
     "return-stuck", by_hand::return_stuck, "a return cannot switch the route, and users upload at B again: `retry` refuses, `declare` cancels it, and the next return loses nothing";
     "moves-disturbed", by_hand::moves_disturbed, "a fence is ended in a switchover, and a mark or the route is changed in a return: each move is cancelled, and no upload is lost";
-    "wrong-route", by_hand::wrong_route, "the route of a healthy pair is pointed to the standby: an outage with the advice to point it back, and no change of roles";
     "nexus-3.91", versions::takeover_on_3_91, "a takeover of a Nexus without read-only mode, behind a proxy that hides its name; `return` is refused before any effect, and `stay` works";
     "each-version", versions::switchover_of_each, "a switchover on a clone with Nexus 3.71, 3.76, 3.81 and 3.91, also behind proxies: no upload is lost";
     "nexus-3.91-cancelled", versions::cancelled_on_3_91, "a switchover has stopped a Nexus without read-only mode, and the clone fails its check: A is started again, with every upload";

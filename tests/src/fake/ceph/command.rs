@@ -266,6 +266,7 @@ impl Session<'_> {
                     self.open(1, |_, image| image.volume.read(|all| all.repositories.is_empty())).await?;
                 Ok(print(format!("{}\n", serde_json::json!({ "images": [{ "used_size": u8::from(!is_empty) }] }))))
             }
+            ["mirror", "image", "disable", ..] => self.disable_mirroring().await,
             ["image-meta", rest @ ..] => self.metadata(rest).await,
             ["config", "image", "list", ..] => {
                 self.open(3, |_, _| ()).await?;
@@ -281,6 +282,14 @@ impl Session<'_> {
                     return Err(fail(22, "rbd: failed to update image features: (22) Invalid argument\n"));
                 }
                 self.change(&name, |image| image.has_object_map = !has);
+                Ok(print(""))
+            }
+            ["resize", ..] => {
+                self.may_write()?;
+                let (name, _) = self.open(1, |_, _| ()).await?;
+                let bytes = self.line.option("size").and_then(|size| size.strip_suffix('B')?.parse::<u64>().ok());
+                let bytes = bytes.ok_or_else(|| fail(22, "rbd: must specify --size <M/G/T>\n"))?;
+                self.change(&name, |image| image.objects = bytes / super::model::OBJECT_SIZE);
                 Ok(print(""))
             }
             ["flatten", ..] => {
@@ -483,8 +492,9 @@ impl Session<'_> {
 
     async fn remove_image(&self) -> Answer {
         self.may_write()?;
-        let (name, (in_use, has_snapshots)) =
-            self.open(1, |_, image| (!image.workloads.is_empty(), !image.snaps.is_empty())).await?;
+        let (name, (in_use, has_snapshots)) = self
+            .open(1, |_, image| (!image.workloads.is_empty(), image.snaps.iter().any(|snap| snap.mirror.is_none())))
+            .await?;
         if has_snapshots {
             return Err(fail(
                 39,

@@ -108,6 +108,7 @@ fn mirror(model: &mut Model, side: Side, timing: &Timing, hold: &Hold) {
     }
     let peer_uuid = model.at(side.other()).mirror_uuid.clone();
     let names: Vec<String> = model.at(side.other()).images.keys().cloned().collect();
+    remove_copies(model, side);
     for name in names {
         create_copy(model, side, &name);
         finish_resync(model, side, &name, timing);
@@ -142,6 +143,14 @@ fn mirror(model: &mut Model, side: Side, timing: &Timing, hold: &Hold) {
             theirs.peer_has(done);
         }
     }
+}
+
+/// A copy goes, with all its snapshots, when the peer has removed its image or no longer mirrors it.
+fn remove_copies(model: &mut Model, side: Side) {
+    let [own, peer] = model.clusters.get_disjoint_mut([side.index(), side.other().index()]).expect("two sites");
+    let is_at_peer = |name: &String| peer.images.get(name).is_some_and(|image| image.mirrored);
+    let is_copy = |image: &Image| image.newest().is_some_and(|(_, mirror)| mirror.state == MirrorState::NonPrimary);
+    own.images.retain(|name, image| !image.mirrored || !is_copy(image) || is_at_peer(name));
 }
 
 /// The peer has an image that is not here yet.

@@ -56,6 +56,16 @@ impl Session<'_> {
         }
     }
 
+    pub(super) async fn disable_mirroring(&self) -> Answer {
+        self.may_write()?;
+        let (name, ()) = self.open(3, |_, _| ()).await?;
+        self.change(&name, |image| {
+            image.snaps.retain(|snap| snap.mirror.is_none());
+            (image.mirrored, image.force_promoted, image.split_brain) = (false, false, false);
+        });
+        Ok(print("Mirroring disabled\n"))
+    }
+
     pub(super) async fn rename(&self) -> Answer {
         self.may_write()?;
         let (name, ()) = self.open(1, |_, _| ()).await?;

@@ -177,7 +177,7 @@ impl NexusOperator {
         }
     }
 
-    /// Each StatefulSet whose owner exists has its pods. Other pods are deleted.
+    /// Each StatefulSet and ReplicaSet whose owner exists has its pods. Other pods are deleted.
     fn stateful_sets(&self, store: &mut Store) {
         let owners: BTreeSet<String> =
             store.all().filter_map(|(_, object)| object["metadata"]["uid"].as_str().map(str::to_owned)).collect();
@@ -191,9 +191,9 @@ impl NexusOperator {
                 self.delete(store, "Pod", &key);
             }
         }
-        for (key, set) in self.objects(store, "StatefulSet") {
+        for (kind, key, set) in self.sets(store) {
             if orphan(&set) {
-                self.delete(store, "StatefulSet", &key);
+                self.delete(store, kind, &key);
                 continue;
             }
             let replicas = set["spec"]["replicas"].as_u64().unwrap_or(1);
@@ -208,18 +208,24 @@ impl NexusOperator {
                 }
             }
             for number in 0..replicas {
-                self.pod(store, &key, &set, number);
+                self.pod(store, (kind, &key), &set, number);
             }
         }
     }
 
-    fn pod(&self, store: &mut Store, set_key: &Key, set: &Value, number: u64) {
+    fn sets(&self, store: &Store) -> Vec<(&'static str, Key, Value)> {
+        let of_kind = |kind| self.objects(store, kind).into_iter().map(move |(key, set)| (kind, key, set));
+        ["StatefulSet", "ReplicaSet"].into_iter().flat_map(of_kind).collect()
+    }
+
+    fn pod(&self, store: &mut Store, (kind, set_key): (&str, &Key), set: &Value, number: u64) {
         let name = format!("{}-{number}", set_key.name);
-        let claim = format!("nexus-data-{name}");
+        let named = set["spec"]["template"]["spec"]["volumes"][0]["persistentVolumeClaim"]["claimName"].as_str();
+        let claim = named.filter(|_| kind == "ReplicaSet").map_or_else(|| format!("nexus-data-{name}"), str::to_owned);
         let namespace = &set_key.namespace;
         let Some(target) = self.server.target("PersistentVolumeClaim", namespace, &claim) else { return };
         let claim_key = Key::new(&target.resource, namespace, &claim);
-        if store.get(&claim_key).is_none() {
+        if store.get(&claim_key).is_none() && kind == "StatefulSet" {
             // What a claim template does: without a volume that fits it stays Pending.
             let body = json!({ "spec": {
                 "accessModes": ["ReadWriteOnce"], "resources": { "requests": { "storage": "1Gi" } },
@@ -234,7 +240,7 @@ impl NexusOperator {
             "metadata": {
                 "labels": set["metadata"]["labels"],
                 "ownerReferences": [{
-                    "apiVersion": "apps/v1", "kind": "StatefulSet", "name": set_key.name,
+                    "apiVersion": "apps/v1", "kind": kind, "name": set_key.name,
                     "uid": set["metadata"]["uid"], "controller": true,
                 }],
             },
@@ -247,19 +253,36 @@ impl NexusOperator {
         self.apply(store, "Pod", namespace, &name, &pod);
     }
 
-    /// Deployments are ready at once; the one of rbd-mirror also starts and stops the mirror daemon.
+    /// A Deployment of Nexus has a ReplicaSet. Others are ready at once; the one of rbd-mirror also starts and stops the mirror daemon.
     fn deployments(&self, store: &mut Store) {
         for (key, deployment) in self.objects(store, "Deployment") {
             let replicas = deployment["spec"]["replicas"].as_u64().unwrap_or(1);
+            let is_nexus = deployment["metadata"]["labels"][INSTANCE]
+                .as_str()
+                .is_some_and(|name| self.instances.contains_key(name));
+            let ready = if is_nexus { self.replica_set(store, &key, &deployment) } else { replicas };
             let status = json!({ "status": {
                 "observedGeneration": deployment["metadata"]["generation"], "replicas": replicas,
-                "readyReplicas": replicas, "availableReplicas": replicas, "updatedReplicas": replicas,
+                "readyReplicas": ready, "availableReplicas": ready, "updatedReplicas": replicas,
             }});
             self.write(store, "Deployment", &key.namespace, &key.name, Some("status"), &status);
             if deployment["metadata"]["labels"]["app"] == "rook-ceph-rbd-mirror" {
                 self.mirror_daemon(replicas);
             }
         }
+    }
+
+    /// Returns how many of its pods are ready.
+    fn replica_set(&self, store: &mut Store, key: &Key, deployment: &Value) -> u64 {
+        let (metadata, spec, name) = (&deployment["metadata"], &deployment["spec"], format!("{}-5d4f", key.name));
+        let owner = json!({ "apiVersion": "apps/v1", "kind": "Deployment", "name": key.name, "uid": metadata["uid"], "controller": true });
+        let set = json!({
+            "metadata": { "labels": metadata["labels"], "ownerReferences": [owner] },
+            "spec": { "replicas": spec["replicas"], "selector": spec["selector"], "template": spec["template"] },
+        });
+        self.apply(store, "ReplicaSet", &key.namespace, &name, &set);
+        let found = self.objects(store, "ReplicaSet").into_iter().find(|(key, _)| key.name == name);
+        found.and_then(|(_, set)| set["status"]["readyReplicas"].as_u64()).unwrap_or(0)
     }
 
     fn mirror_daemon(&self, replicas: u64) {
@@ -506,7 +529,7 @@ impl NexusOperator {
         for (key, pod) in self.objects(store, "Pod") {
             self.pod_status(store, &key, &pod, ready.contains(&key));
         }
-        for (key, set) in self.objects(store, "StatefulSet") {
+        for (kind, key, set) in self.sets(store) {
             let mine = |pod: &Key| pod.namespace == key.namespace && pod.name.starts_with(&format!("{}-", key.name));
             let pods = self.objects(store, "Pod").iter().filter(|(pod, _)| mine(pod)).count();
             let ready = ready.iter().filter(|pod| mine(pod)).count();
@@ -514,7 +537,7 @@ impl NexusOperator {
                 "observedGeneration": set["metadata"]["generation"], "replicas": pods,
                 "readyReplicas": ready, "availableReplicas": ready,
             }});
-            self.write(store, "StatefulSet", &key.namespace, &key.name, Some("status"), &status);
+            self.write(store, kind, &key.namespace, &key.name, Some("status"), &status);
         }
         for (key, _) in self.objects(store, "Nexus") {
             let pod = format!("{}-nxrm-ha-0", key.name);

@@ -87,6 +87,7 @@ impl Default for Registry {
             ("", "v1", "persistentvolumes", "PersistentVolume", "s"),
             ("", "v1", "persistentvolumeclaims", "PersistentVolumeClaim", "ns"),
             ("apps", "v1", "deployments", "Deployment", "nsgc"),
+            ("apps", "v1", "replicasets", "ReplicaSet", "nsgc"),
             ("apps", "v1", "statefulsets", "StatefulSet", "nsgc"),
             ("coordination.k8s.io", "v1", "leases", "Lease", "n"),
             ("discovery.k8s.io", "v1", "endpointslices", "EndpointSlice", "n"),

@@ -211,6 +211,13 @@ impl Nexus {
         self.port.thaw();
     }
 
+    /// An administrator ends the read-only mode. Returns whether it was set.
+    pub fn end_read_only_mode(&self) -> bool {
+        let mut state = self.process.lock();
+        state.volume.write(|content| content.frozen_marker = false);
+        std::mem::take(&mut state.frozen)
+    }
+
     /// Answers as another version from now on.
     pub fn set_version(&self, version: Version, header: Header) {
         let mut state = self.process.lock();

@@ -8,7 +8,7 @@ use anyhow::{Context as _, bail, ensure};
 use serde_json::{Value, json};
 use tokio::process::Command;
 use understudy_agent::journal::Entry;
-use understudy_core::{AlertKind, Ending, Problem, Record, RequestKind, Role, Step, StepResult, Writes};
+use understudy_core::{Ending, Problem, Record, RequestKind, Role, Step, StepResult, Writes};
 
 use super::on_clone::{has_ended, taken_over};
 use super::versions::with_a_point;
@@ -27,19 +27,6 @@ const LATER: &str = "raw/rehearsal/later.bin";
 
 /// Longer than the daemon takes to follow the route, or to fence a site.
 const QUIET_FOR: Duration = Duration::from_secs(8);
-
-pub async fn published(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
-    let mut rehearsal = prepared(directory, console).await?;
-    rehearsal.kill_daemon().await?;
-
-    rehearsal.say("by hand: the NetworkPolicy is deleted, the read-only mode is ended, and the route is switched");
-    rehearsal.testbed.world.b.kube.delete_all(|object| object["kind"] == "NetworkPolicy");
-    end_read_only_mode(&rehearsal, Side::B).await?;
-    route_by_hand(&rehearsal, Side::B).await?;
-    rehearsal.upload(LATER, PAYLOAD).await?;
-
-    adopts_and_returns(rehearsal, console).await
-}
 
 pub async fn old_state(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
     let mut rehearsal = prepared(directory, console).await?;
@@ -235,23 +222,6 @@ async fn set_mark(rehearsal: &Rehearsal, mark: &str) -> anyhow::Result<()> {
     rbd.args(["image-meta", "set", &image, "understudy.state", &format!("{mark}:{image}")]);
     ensure!(rbd.status().await?.success(), "the mark was not set");
     Ok(())
-}
-
-pub async fn wrong_route(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
-    let mut rehearsal = with_a_point(directory, Version::V3_71, Header::Shown, console).await?;
-
-    rehearsal.say("by hand: the route is pointed to B, where nothing runs");
-    route_by_hand(&rehearsal, Side::B).await?;
-
-    let advises = |r: &Record| matches!(r, Record::Alerted { alert, .. } if alert.kind == AlertKind::Outage && alert.advice.starts_with("Point the route back"));
-    rehearsal.until("the outage is reported", SOON, advises).await?;
-    rehearsal.never("the roles change", QUIET_FOR, |r| matches!(r, Record::RoleChanged { .. })).await?;
-    route_by_hand(&rehearsal, Side::A).await?;
-    rehearsal
-        .until("the outage is over", SOON, |r| matches!(r, Record::AlertResolved { kind: AlertKind::Outage, .. }))
-        .await?;
-    rehearsal.verify_journal().await?;
-    Ok(rehearsal.table())
 }
 
 fn route_fails_with(words: &'static str) -> impl Fn(&Record) -> bool {
