@@ -5,7 +5,7 @@
 
 use serde_json::json;
 use understudy_clients::rbd::Cli;
-use understudy_core::note::FROZEN;
+use understudy_core::note::{FROZEN, STOPPED};
 use understudy_core::{CloneEvidence, CloneUsage, FoundClone, ImageName, Routed, Step, Writes};
 
 use super::provision::Provisioned;
@@ -15,6 +15,7 @@ use crate::manifests::bundle::Claim;
 use crate::rbd::images::exists;
 use crate::rbd::{claims, marks, snapshots};
 use crate::route::current;
+use crate::workload::start::{Saved, Until};
 use crate::{Context, ReadContext, StepError};
 
 /// The clone behind the claim, for the regular reading of the sites. `None` if it leads to an ordinary image.
@@ -161,6 +162,14 @@ pub(crate) async fn confirm_writable(ctx: &ReadContext) -> Result<(), StepError>
             "Nexus on the clone at {here} takes no writes, so the service may have returned already. If it has not, start that Nexus or end \
              its read-only mode"
         )));
+    }
+    Ok(())
+}
+
+/// Starts Nexus on `clone`, if the return before this run has stopped it and was abandoned.
+pub(crate) async fn start_if_left_stopped(ctx: &Context, clone: &CloneRef) -> Result<(), StepError> {
+    if ctx.notes().leftover().get(Step::HandOver, &STOPPED)?.is_some() {
+        ctx.local().start(ctx, Saved::OfClone { made_by: &clone.run }, Until::Ready).await?;
     }
     Ok(())
 }

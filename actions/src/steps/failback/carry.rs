@@ -11,6 +11,7 @@ use understudy_core::{ImageMark, Note, RecoveryPoint, Step};
 use super::sites::{Of, ReturnSites};
 use super::users;
 use crate::clones::origin::Origin;
+use crate::clones::{CloneRef, serving};
 use crate::nexus::late_uploads::Carry;
 use crate::rbd::{marks, snapshots};
 use crate::workload::start::{Saved, Until};
@@ -25,6 +26,7 @@ pub(super) const UNWRITTEN: Note<bool> = Note::text("unwritten");
 /// [`StepError::Transient`] if a site stops answering.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     users::confirm_on_clone(ctx).await?;
+    serving::start_if_left_stopped(ctx, &CloneRef::of(ctx)?).await?;
     let sites = ReturnSites::of(ctx).await?;
     let there = sites.there.name();
     let names = snapshots::names(&sites.there.rbd()?, &sites.image).await?;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::sleep;
 use understudy_clients::clock::wall_ms;
 use understudy_clients::rbd::blocks::SCAN_WITHIN;
-use understudy_core::note::FROZEN;
+use understudy_core::note::{FROZEN, STOPPED};
 use understudy_core::{DB_FLUSH_MS, Note, RecoveryPoint, Site, Step};
 
 use super::pass::{Kind, Passes};
@@ -17,9 +17,6 @@ use crate::exports::follow_upgrade;
 use crate::nexus::App;
 use crate::rbd::{clients, recovery_point};
 use crate::{Context, StepDone, StepError};
-
-/// The note that Nexus on the clone is stopped, because it cannot be made read-only.
-pub(super) const STOPPED: Note<String> = Note::text("stopped");
 
 /// The note with the recovery point.
 pub(super) const POINT: Note<RecoveryPoint> = Note::point("point");

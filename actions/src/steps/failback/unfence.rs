@@ -1,9 +1,8 @@
 //! Step `unfence` of a cancelled return: Nexus on the clone accepts writes again.
 
-use understudy_core::note::FROZEN;
+use understudy_core::note::{FROZEN, STOPPED};
 use understudy_core::{Routed, Step};
 
-use super::hand_over::STOPPED;
 use super::users;
 use crate::clones::CloneRef;
 use crate::workload::start::{Saved, Until};

@@ -41,6 +41,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let clone = clone(ctx).await?;
     let image = clone.image()?;
     let bundle = clone.bundle(ctx)?;
+    serving::start_if_left_stopped(ctx, &clone).await?;
     // An abandoned return has left Nexus read-only.
     if ctx.has_noted(Step::HandOver, FROZEN) {
         ctx.local().app().await?.release(ctx).await?;

@@ -8,7 +8,7 @@ use super::gates::Initiator;
 use crate::detect::{FailureHistory, PairContext};
 use crate::model::{
     Alert, Domain, Ending, Gate, GateState, INTERMITTENT, MISROUTED, Mode, Now, OutageFacts, Phase, ProbeFault,
-    Problem, Reason, Run, RunKind, Site, Step, Verdict, millis,
+    Problem, Reason, Run, RunKind, Site, Step, Verdict, VolumeState, millis,
 };
 
 /// What follows an outage.
@@ -124,6 +124,15 @@ impl PairContext<'_> {
         OutageFacts { site, since_wall_ms: alerted.unwrap_or(first_failure.wall_ms), down, cause }
     }
 
+    /// The site to declare active when a clone of an unknown run is in the way, if only one can be right.
+    pub(crate) fn site_to_declare(&self) -> Option<Site> {
+        match self.durable.stray_clone()?.may_have_served() {
+            true if matches!(self.durable.volumes.remote, VolumeState::Overwritten { .. }) => Some(Site::Local),
+            true => self.sites()?.route.site().filter(|site| *site == Site::Local),
+            false => self.watch.hold.map(|_| Site::Remote),
+        }
+    }
+
     /// What follows the outage, or what an operator can do about it.
     pub(crate) fn outlook(&self) -> Outlook {
         let pair = &self.rules.name;
@@ -150,6 +159,14 @@ impl PairContext<'_> {
                     "A restore has stopped Nexus, and has partly overwritten its image. `{command}` finishes it"
                 );
                 outlook("overwritten", advice, None)
+            }
+            _ if self.site_to_declare() == Some(Site::Local) => {
+                let (here, there) = (self.site(Site::Local), self.site(Site::Remote));
+                let command = self.declare_command(Site::Local);
+                let advice = format!(
+                    "Do not start Nexus at {there}: the clone at {here} has served users, and has the newest data. `{command}` goes on with it"
+                );
+                outlook("clone", advice, None)
             }
             _ if self.was_started_by_restore(self.policy.blind_page) => {
                 outlook("restoring", "Wait: a restore has just started Nexus".into(), None)

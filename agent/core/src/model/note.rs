@@ -51,6 +51,8 @@ pub const READ_MS: Note<u64> = Note::text("read-ms");
 pub const PUBLISHED_AFTER_MS: Note<u64> = Note::text("published-after-ms");
 /// Of `fence`, `carry` and `hand-over`: the step has made this Nexus read-only.
 pub const FROZEN: Note<String> = Note::text("frozen");
+/// Of `hand-over`: the step has stopped this Nexus, which has no read-only mode.
+pub const STOPPED: Note<String> = Note::text("stopped");
 /// Of `fence` and `shut-down`: the resource of Nexus was deleted, and a copy kept.
 pub const DELETED: Note<String> = Note::text("deleted");
 /// Of `fence`, in a restart: the run whose folder has that copy.

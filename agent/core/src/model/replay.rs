@@ -454,7 +454,11 @@ impl DurablePair {
         if let Some(run) = self.run.as_ref().filter(|_| kind.continues_on_clone()) {
             let frozen = note::FROZEN.key_of(Step::HandOver);
             let notes = run.notes.iter().filter(|(key, _)| is_of(key, &[Step::Clone, Step::Fence]) || **key == frozen);
-            return notes.map(owned).collect();
+            let stopped = run.notes.get_key_value(&note::STOPPED.key_of(Step::HandOver));
+            return notes
+                .map(owned)
+                .chain(stopped.map(|(key, value)| (format!("{LEFTOVER}{key}"), value.clone())))
+                .collect();
         }
         let left = self.leftover.iter().map(|(key, value)| (format!("{LEFTOVER}{key}"), value.clone()));
         let notes = self.fence_notes.iter().chain(&self.quiesce_notes);

@@ -41,6 +41,8 @@ pub(super) fn describe(pair: &PairContext<'_>, trial: Trial<'_>) -> Protection {
         _ if reason.state() == ProtectionState::TwoWriters => Some(0),
         Concern::ApprovalPending { .. } | Concern::StepStuck { .. } | Concern::RunAbandoned { .. } => Some(1),
         Concern::ProbesNotUp if is_suspected => Some(2),
+        // Its repair also ends the findings that follow from it.
+        Concern::CopyDiffers { .. } if reason.state() == state => Some(2),
         _ => (reason.state() == state).then_some(3),
     };
     let mut ranked: Vec<(u8, &Concern)> = reasons.iter().filter_map(|reason| Some((rank(reason)?, reason))).collect();
@@ -129,6 +131,9 @@ fn next_for(pair: &PairContext<'_>, concern: &Concern, trial: Trial<'_>) -> Opti
             );
             Next::of(advice, Some((format!("understudy reprotect {name} --set-aside {image}"), order)))
         }
+        Concern::StrayClone { .. } if pair.site_to_declare() == Some(Site::Local) => {
+            Next { command: Some(pair.declare_command(Site::Local)), ..Next::default() }
+        }
         Concern::Outage => of_outage(pair),
         Concern::ProbesNotUp if pair.watch.hold.is_some() => of_outage(pair),
         Concern::Running { .. } if concern.state() < ProtectionState::AtRisk => match resume(pair) {
@@ -176,6 +181,9 @@ fn of_outage(pair: &PairContext<'_>) -> Next {
     }
     if let Some(restore) = pair.restore_to_finish() {
         return Next::of(outlook.advice, Some(restore));
+    }
+    if let Some(site) = pair.site_to_declare().filter(|_| pair.misrouted_to().is_none()) {
+        return Next { command: Some(pair.declare_command(site)), ..Next::advice(outlook.advice) };
     }
     let advice = Some(outlook.advice).filter(|advice| !advice.is_empty());
     match (outlook.verb, resume(pair)) {
