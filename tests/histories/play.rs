@@ -119,8 +119,11 @@ impl Play<'_> {
                 bail!("daemon ended: {failure}");
             }
             let mut judge = self.judge.borrow_mut();
+            let is_misrouted = routed == Side::A
+                && self.counts.borrow().contains_key("point the route to the other site")
+                && serving[Side::B.index()];
             if second % 7 == 0 && serving[routed.index()] && !self.sites.is_switch {
-                judge.uploads.upload(routed, &self.sites.world().site(routed).nexus.volume(), false);
+                judge.uploads.upload(routed, &self.sites.world().site(routed).nexus.volume(), is_misrouted);
             }
             let is_watching = hosts.iter().all(|host| host.down_until.max(host.frozen_until) <= now());
             judge.watch(self.sites, serving, status.as_ref().map(|(pair, _)| pair), is_watching)?;
@@ -339,7 +342,9 @@ impl Play<'_> {
                 self.enter("understudy reload", pair, host).await
             }
             // The daemon does not know what a forgotten run has stopped or made.
-            (Concern::Outage, _) if has_lost_state && says("Repair it there") => sites.repair_gz(),
+            (Concern::Outage, _) if has_lost_state && (says("Repair it there") || says("repair it there")) => {
+                sites.repair(sites.routed())
+            }
             (Concern::NotReady { .. }, _) if has_lost_state && says("delete it and its NetworkPolicy") => {
                 let is_left = |object: &serde_json::Value| {
                     object["kind"] == "PersistentVolumeClaim" || object["kind"] == "NetworkPolicy"
@@ -373,6 +378,9 @@ impl Play<'_> {
             let is_done = match protection.state {
                 ProtectionState::Protected => true,
                 ProtectionState::Down => false,
+                ProtectionState::TwoWriters if !self.sites.serves(self.sites.routed().other()).await => {
+                    protection.advice.iter().any(|advice| advice.contains("`understudy reprotect"))
+                }
                 _ if self.sites.serves(self.sites.routed().other()).await => false,
                 _ => self.sites.lacks("power on") || protection.reasons.iter().any(is_peers_turn),
             };

@@ -176,7 +176,7 @@ impl Sites {
             "power on" => a.restart().await?,
             "link off" if has_power => a.freeze(),
             "link on" => a.thaw(),
-            "node loses Ceph" if has_power => ceph.cut_node_off(Side::A, &image),
+            "node loses Ceph" if has_power && !self.is_switch => ceph.cut_node_off(Side::A, &image),
             "node is back" => ceph.reconnect_node(Side::A, &image),
             "mirror lags" => ceph.hold_sync(Some(1)),
             "mirror catches up" => ceph.hold_sync(None),
@@ -291,10 +291,10 @@ impl Sites {
         is_created && (self.routed() == Side::B || a.kube.put(&self.git.borrow()).is_ok())
     }
 
-    /// Makes Nexus at gz writable, or starts it.
-    pub fn repair_gz(&self) -> bool {
-        let gz = &self.world().a;
-        gz.nexus.end_read_only_mode() || self.resource(Side::A).is_none() && gz.kube.put(&self.git.borrow()).is_ok()
+    /// Makes Nexus writable, or starts it.
+    pub fn repair(&self, side: Side) -> bool {
+        let site = self.world().site(side);
+        site.nexus.end_read_only_mode() || self.resource(side).is_none() && site.kube.put(&self.git.borrow()).is_ok()
     }
 
     /// Returns whether there was one.
