@@ -60,7 +60,6 @@ pub struct DrillStatus {
 
 impl DrillStatus {
     /// Whether the pair has `takeover: promote`.
-    #[must_use]
     pub fn is_of_promotion(&self) -> bool {
         self.on_copy || self.obstacle == Some(DrillObstacle::Promote)
     }

@@ -35,7 +35,6 @@ macro_rules! kinds {
             pub const ALL: &[AlertKind] = &[$(AlertKind::$kind,)*];
 
             /// Its severity, unless the alert names a lower one.
-            #[must_use]
             pub fn usual_severity(self) -> AlertSeverity {
                 match self {
                     $(AlertKind::$kind => AlertSeverity::$severity,)*
@@ -43,7 +42,6 @@ macro_rules! kinds {
             }
 
             /// The kind of the `page` event that reports it to a webhook.
-            #[must_use]
             pub fn as_page(self) -> PageKind {
                 match self {
                     $(AlertKind::$kind => PageKind::$page,)*
@@ -100,25 +98,21 @@ kinds! {
 
 impl AlertKind {
     /// Whether it concerns the daemon and not one pair. The first pair stores it.
-    #[must_use]
     pub fn is_daemon_wide(self) -> bool {
         self == AlertKind::SelfCheck || self.is_of_process()
     }
 
     /// Whether it concerns one process and its files. Such an alert is not journaled, and no other replica takes it over.
-    #[must_use]
     pub fn is_of_process(self) -> bool {
         matches!(self, AlertKind::Halted | AlertKind::Disk | AlertKind::Settings | AlertKind::Credentials)
     }
 
     /// Its section of the runbook, where the packages install that.
-    #[must_use]
     pub fn runbook(self) -> String {
         format!("/usr/share/doc/understudy/on-call.md#{self}")
     }
 
     /// Whether a silence covers it. Planned work does not explain a pending decision or a risk to the data.
-    #[must_use]
     pub fn can_be_silenced(self) -> bool {
         use AlertKind::{Approval, OldPrimaryReturned, Stuck};
         !matches!(self, Approval | Stuck | OldPrimaryReturned) && !self.is_of_process()
@@ -187,20 +181,17 @@ impl Alert {
     }
 
     /// Whether it has this identity.
-    #[must_use]
     pub fn is_about(&self, kind: AlertKind, subject: &str) -> bool {
         self.kind == kind && self.subject == subject
     }
 
     /// Cause and advice in one text.
-    #[must_use]
     pub fn text(&self) -> String {
         let text = format!("{}.", self.cause.trim_end_matches('.'));
         if self.advice.is_empty() { text } else { format!("{text} {}.", self.advice) }
     }
 
     /// The same with the command, unless it is named already.
-    #[must_use]
     pub fn full_text(&self) -> String {
         let text = self.text();
         if text.contains(&format!("`{}`", self.command)) { text } else { format!("{text} Next: `{}`", self.command) }
@@ -221,7 +212,6 @@ pub struct ProbeFault {
 
 impl ProbeFault {
     /// Why it fails, without the probe's name, and with its detail only where that adds something, such as a status code.
-    #[must_use]
     pub fn in_short(&self) -> String {
         const MAX_DETAIL_CHARS: usize = 100;
         let what = self.reason.explanation();

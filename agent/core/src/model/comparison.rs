@@ -32,7 +32,6 @@ pub struct ComparePolicy {
 
 impl ComparePolicy {
     /// The time between two rounds while there is no new recovery point and nothing is unchecked.
-    #[must_use]
     pub fn every(self) -> Duration {
         (self.within / 100).clamp(Duration::from_secs(1), Duration::from_secs(300))
     }
@@ -120,7 +119,6 @@ impl Comparison {
     /// Begins a round.
     ///
     /// - `changed`: the objects that have changed at either site since the recovery point of `known`; none = that is unknown.
-    #[must_use]
     pub fn begin_round(
         known: Option<&Comparison>,
         of: Compared,
@@ -158,7 +156,6 @@ impl Comparison {
     }
 
     /// Whether there was a gap since it has last started over.
-    #[must_use]
     pub fn is_before_gap(&self, clients: &Clients) -> bool {
         clients.gap_wall_ms.is_some_and(|wall_ms| self.gap.is_none_or(|gap| gap.wall_ms != wall_ms))
     }
@@ -171,7 +168,6 @@ impl Comparison {
     }
 
     /// Whether a gap is the reason why not all of the image is compared.
-    #[must_use]
     pub fn is_repeated(&self, clients: &Clients) -> bool {
         self.is_before_gap(clients) || self.gap.is_some() && self.whole_wall_ms.is_none()
     }
@@ -188,19 +184,16 @@ impl Comparison {
     }
 
     /// Whether the last round has left work, so that the next one should follow at once.
-    #[must_use]
     pub fn is_behind(&self, policy: ComparePolicy) -> bool {
         !self.unchecked.is_empty() || self.cursor < self.pass_until(policy)
     }
 
     /// Whether every object was compared, and none differs.
-    #[must_use]
     pub fn is_equal(&self) -> bool {
         self.unchecked.is_empty() && self.differing.is_empty()
     }
 
     /// Whether some object was not compared within the time of `policy`.
-    #[must_use]
     pub fn is_overdue(&self, policy: ComparePolicy, now_wall_ms: i64) -> bool {
         // The last rounds of a pass may take a little longer than their share.
         let limit = signed(millis(policy.within + 10 * policy.every()));
@@ -233,13 +226,11 @@ impl Round {
 
     /// How many objects of the queue to read, however long that takes. If widely scattered changes were left over, all that lies
     /// between them would count as unchecked.
-    #[must_use]
     pub fn at_least(&self) -> u64 {
         if self.changed.ranges().len() > MAX_RANGES / 10 { self.changed.len() } else { 0 }
     }
 
     /// Ends the round, which has compared `checked` and found a difference in `differing`.
-    #[must_use]
     pub fn end(self, checked: &ObjectSet, differing: &ObjectSet) -> Comparison {
         let mut next = self.next;
         // An object that has not changed was wrong in the earlier points, too.
@@ -352,7 +343,6 @@ pub struct Preference {
 
 impl Preference {
     /// The point to clone.
-    #[must_use]
     pub fn choose(self, newest: RecoveryPoint) -> RecoveryPoint {
         let is_near = self.within_ms.is_none_or(|within| newest.taken_ms.abs_diff(self.proven.taken_ms) <= within);
         if is_near { self.proven } else { newest }

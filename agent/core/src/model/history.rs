@@ -54,7 +54,6 @@ pub struct OlderPoints {
 /// - `drilled`: the newest one that has passed a drill.
 /// - `protected`: the pinned ones, and those that a takeover needs. They stay in any case.
 /// - `is_short`: whether a pool is short of room. Then one point is given up: Ceph frees its space slowly.
-#[must_use]
 pub fn older_points(
     points: &[(RecoveryPoint, PointState)],
     keep: KeepOlder,
@@ -95,7 +94,6 @@ pub struct History {
 
 impl History {
     /// Whether nothing is known.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
     }
@@ -146,7 +144,6 @@ pub struct PoolSpace {
 
 impl PoolSpace {
     /// Whether older points must make room.
-    #[must_use]
     pub fn is_short(&self) -> bool {
         u128::from(self.free_bytes) * 100 < u128::from(self.total_bytes) * u128::from(self.keep_free_percent)
     }

@@ -111,25 +111,21 @@ impl<T> Note<T> {
     }
 
     /// Its key, without a step.
-    #[must_use]
     pub fn key(&self) -> &str {
         &self.key
     }
 
     /// Its key among the notes of a run.
-    #[must_use]
     pub fn key_of(&self, step: Step) -> String {
         format!("{step}/{}", self.key)
     }
 
     /// `value` as the journal stores it.
-    #[must_use]
     pub fn encode(&self, value: &T) -> String {
         (self.encode)(value)
     }
 
     /// Key and text among the notes of a run.
-    #[must_use]
     pub fn entry(&self, step: Step, value: &T) -> (String, String) {
         (self.key_of(step), self.encode(value))
     }
@@ -190,13 +186,11 @@ impl<'a> Notes<'a> {
     }
 
     /// Whether the image of that clone must be kept.
-    #[must_use]
     pub fn keeps_image(self) -> bool {
         self.text(KEEP_IMAGE).is_some()
     }
 
     /// Whether `step` has written `note`.
-    #[must_use]
     pub fn has<T>(self, step: Step, note: &Note<T>) -> bool {
         self.text(&note.key_of(step)).is_some()
     }
@@ -249,7 +243,6 @@ impl SentUnread {
     const NOTIFIED: &str = "a human was told in try ";
 
     /// Whether the step must send nothing in `attempt`, because an operator has to check first (S10).
-    #[must_use]
     pub fn needs_operator(self, attempt: u32) -> bool {
         match self {
             Self::UnderWay => true,

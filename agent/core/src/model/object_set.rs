@@ -32,19 +32,16 @@ impl FromIterator<u64> for ObjectSet {
 
 impl ObjectSet {
     /// Whether it has no object.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     /// The number of its objects.
-    #[must_use]
     pub fn len(&self) -> u64 {
         self.0.iter().map(|(first, end)| end - first).sum()
     }
 
     /// The objects, as ranges.
-    #[must_use]
     pub fn ranges(&self) -> &[(u64, u64)] {
         &self.0
     }

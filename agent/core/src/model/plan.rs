@@ -363,7 +363,6 @@ fn drilled(pair: &PlanPolicy) -> bool {
 
 impl RunKind {
     /// Its plan.
-    #[must_use]
     pub fn plan(self) -> &'static Plan {
         match self {
             RunKind::Failover => &FAILOVER,
@@ -384,13 +383,11 @@ impl RunKind {
     }
 
     /// The row of `step`; none = no run of this kind has it.
-    #[must_use]
     pub fn row(self, step: Step) -> Option<&'static Row> {
         self.plan().rows.iter().find(|row| row.step == step.in_tables())
     }
 
     /// The steps that a run of this kind has for a pair.
-    #[must_use]
     pub fn steps(self, pair: &PlanPolicy) -> Vec<Step> {
         let rows = self.plan().rows.iter().filter(|row| row.part != Undo && (row.has)(pair));
         rows.flat_map(|row| match row.step {
@@ -404,85 +401,71 @@ impl RunKind {
 /// Properties derived from the plan.
 impl RunKind {
     /// Whether it takes over by a forced promotion.
-    #[must_use]
     pub fn is_failover(&self) -> bool {
         self.plan().data == DataEffect::ForcedPromote
     }
 
     /// Whether it takes over on a clone from a site that is down.
-    #[must_use]
     pub fn is_takeover(self) -> bool {
         self.serves_from_clone() && !self.plan().planned
     }
 
     /// Whether users are served from a clone afterwards.
-    #[must_use]
     pub fn serves_from_clone(self) -> bool {
         self.plan().data == DataEffect::Clone
     }
 
     /// Whether it switches the route and moves no data.
-    #[must_use]
     pub fn only_routes(self) -> bool {
         self.plan().data == DataEffect::Untouched
     }
 
     /// Whether it makes this site the active one.
-    #[must_use]
     pub fn takes_over(self) -> bool {
         self.plan().destination == Some(Site::Local)
     }
 
     /// Whether it moves the service here from a site that is up.
-    #[must_use]
     pub fn is_switchover(self) -> bool {
         self.takes_over() && self.plan().planned
     }
 
     /// Whether it makes the other site the active one again.
-    #[must_use]
     pub fn is_return(self) -> bool {
         self.plan().destination == Some(Site::Remote)
     }
 
     /// Whether it proves that a takeover would work.
-    #[must_use]
     pub fn is_drill(self) -> bool {
         self.plan().data == DataEffect::TrialClone
     }
 
     /// Whether it starts an isolated Nexus in addition to the active one, and removes it again.
-    #[must_use]
     pub fn is_isolated(self) -> bool {
         matches!(self.plan().data, DataEffect::TrialClone | DataEffect::InspectedClone)
     }
 
     /// Whether it takes the active site back to a recovery point.
-    #[must_use]
     pub fn is_restore(self) -> bool {
         self.plan().data == DataEffect::Restore
     }
 
     /// Whether it works on the clone that an earlier run has made.
-    #[must_use]
     pub fn continues_on_clone(self) -> bool {
         matches!(self.plan().data, DataEffect::CopyBack | DataEffect::Flatten)
     }
 
     /// Whether the images of both sites swap their roles in it.
-    #[must_use]
     pub fn swaps_roles(self) -> bool {
         self.plan().data == DataEffect::SwapRoles
     }
 
     /// The words for a run of this kind that was cancelled before its point of no return.
-    #[must_use]
     pub fn cancelled(self) -> &'static str {
         if self.is_failover() { "cancelled before the promotion" } else { "cancelled" }
     }
 
     /// Whether `step` cannot be undone in such a run.
-    #[must_use]
     pub fn has_no_return(self, step: Step) -> bool {
         self.plan().no_return == Some(step.in_tables())
     }
@@ -490,14 +473,12 @@ impl RunKind {
 
 impl Step {
     /// Whether an operator may skip it in a run of some kind.
-    #[must_use]
     pub fn is_ever_skippable(self) -> bool {
         RunKind::VARIANTS.iter().filter_map(|kind| kind.row(self)).any(|row| row.skippable)
     }
 }
 
 /// The steps that runs of any kind may have for a pair, each once.
-#[must_use]
 pub fn possible_steps(pair: &PlanPolicy) -> Vec<Step> {
     let mut steps = Vec::new();
     let kinds = RunKind::VARIANTS.iter().copied().filter(|kind| match pair.purpose {

@@ -77,7 +77,6 @@ pub struct SiteNames {
 
 impl SiteNames {
     /// The name of `site`, or its role if it has no name.
-    #[must_use]
     pub fn name(&self, site: Site, active: Site) -> &str {
         let configured = match site {
             Site::Remote => &self.remote,
@@ -87,7 +86,6 @@ impl SiteNames {
     }
 
     /// How a command names `site`.
-    #[must_use]
     pub fn argument(&self, site: Site) -> &str {
         match site {
             Site::Remote => self.remote.as_deref().unwrap_or("remote"),
@@ -96,7 +94,6 @@ impl SiteNames {
     }
 
     /// The site that a command names. `local` and `remote` also work for sites that have names.
-    #[must_use]
     pub fn named(&self, argument: &str) -> Option<Site> {
         let named = [Site::Local, Site::Remote].into_iter().find(|site| self.argument(*site) == argument);
         named.or(match argument {
@@ -176,13 +173,11 @@ pub struct ProbePolicy {
 
 impl ProbePolicy {
     /// Whether it can report that the site is up: one that neither votes nor reads the mirror only warns.
-    #[must_use]
     pub fn shows_life(&self) -> bool {
         self.votes || self.domain == Domain::Storage
     }
 
     /// A signal whose last reading is older than this is stale.
-    #[must_use]
     pub fn fresh_for(&self) -> Duration {
         2 * self.period + self.timeout
     }
@@ -284,7 +279,6 @@ pub struct PlanPolicy {
 
 impl PlanPolicy {
     /// When drills start automatically; none = the pair has no drills.
-    #[must_use]
     pub fn drill_schedule(&self) -> Option<DrillSchedule> {
         let of_clone = |clone: &ClonePolicy| DrillSchedule { every: clone.drill_every, triggers: clone.drills };
         self.clone.as_ref().map(of_clone).or(self.drills_on_copy)
@@ -329,7 +323,6 @@ pub struct DrillPolicy {
 
 impl DrillPolicy {
     /// Whether it adds nothing to `drill_every`.
-    #[must_use]
     pub fn is_default(&self) -> bool {
         *self == Self::default()
     }

@@ -50,7 +50,6 @@ pub enum ProtectionState {
 
 impl ProtectionState {
     /// Whether it is the best state that a pair can have.
-    #[must_use]
     pub fn is_good(self) -> bool {
         matches!(self, Self::Protected | Self::Up)
     }
@@ -221,7 +220,6 @@ pub enum Concern {
 
 impl Concern {
     /// The best state that a pair with this concern can have.
-    #[must_use]
     pub fn state(&self) -> ProtectionState {
         let moves = |kind: &RunKind| kind.takes_over() || kind.is_return();
         match self {
@@ -262,7 +260,6 @@ impl Concern {
     }
 
     /// The command that ends the concern of `pair`, or explains it. None if no command of this daemon does.
-    #[must_use]
     pub fn command(&self, pair: &str) -> Option<String> {
         let arguments = match self {
             Self::ApprovalPending { request } => format!("approve {request}"),
@@ -300,7 +297,6 @@ impl Concern {
     }
 
     /// What [`Self::command`] sends to the daemon. None if it only reads, and for an approval, which its request knows.
-    #[must_use]
     pub fn order(&self) -> Option<OperatorCommand> {
         let reason = NO_REASON.to_owned();
         Some(match self {

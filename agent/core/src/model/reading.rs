@@ -61,31 +61,26 @@ pub enum Reading {
 
 impl Reading {
     /// Whether this is [`Reading::Up`].
-    #[must_use]
     pub fn is_up(self) -> bool {
         matches!(self, Reading::Up)
     }
 
     /// Whether this is [`Reading::Down`].
-    #[must_use]
     pub fn is_down(self) -> bool {
         matches!(self, Reading::Down(_))
     }
 
     /// Whether the probe has waited for its full timeout.
-    #[must_use]
     pub fn is_timeout(self) -> bool {
         matches!(self, Reading::Down(Reason::TimedOut | Reason::StorageSilent))
     }
 
     /// Whether nothing answered at all, not even with an error.
-    #[must_use]
     pub fn is_silence(self) -> bool {
         self.is_timeout() || matches!(self, Reading::Down(Reason::Refused | Reason::Reset))
     }
 
     /// Whether this is [`Reading::Unknown`].
-    #[must_use]
     pub fn is_unknown(self) -> bool {
         matches!(self, Reading::Unknown(_))
     }
@@ -172,7 +167,6 @@ pub enum Reason {
 
 impl Reason {
     /// What it means, for a reader who does not know the probes.
-    #[must_use]
     pub fn explanation(self) -> &'static str {
         match self {
             Reason::Refused => "the connection is refused",

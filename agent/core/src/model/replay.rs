@@ -62,7 +62,6 @@ impl DurablePair {
     /// The event that brings a follower to the leader's `stored` state; none if it is there already.
     ///
     /// - `records`, `last`: those that the follower lacks, and the number of the leader's last one.
-    #[must_use]
     pub fn catch_up(&self, pair: PairId, records: Vec<SharedRecord>, last: u64, stored: &Self) -> Option<Event> {
         let mut reached = self.shared();
         records.iter().for_each(|shared| reached.apply_own(&shared.record, shared.at));
@@ -599,32 +598,27 @@ impl DurablePair {
     }
 
     /// The role that the pair returns to if a run is cancelled before its promotion.
-    #[must_use]
     pub fn role_before(&self) -> Role {
         self.incomplete_run.clone().map_or(Role::AtRemote, |run| Role::Moving { run })
     }
 
     /// The mark of an image whose copy may lack an object (X5).
-    #[must_use]
     pub fn in_doubt_mark(&self, image: &ImageFacts) -> Option<&Mark> {
         self.interrupted.in_doubt_mark(image, self.open_run().map(|run| &run.id))
     }
 
     /// Whether the copy of `image` is known to lack data (X5).
-    #[must_use]
     pub fn differs(&self, image: &ImageName) -> bool {
         self.comparisons.get(image).is_some_and(|known| !known.differing.is_empty())
     }
 
     /// The run that has not ended yet, if any.
-    #[must_use]
     pub fn open_run(&self) -> Option<&Run> {
         self.run.as_ref().filter(|run| !run.has_ended())
     }
 
     /// Whether users are served from a clone at this site, so that a return is still possible. The last run counts only
     /// until the claim was read (X9).
-    #[must_use]
     pub fn runs_on_a_clone(&self) -> bool {
         if self.volumes.local != VolumeState::Unknown {
             return self.role == Role::AtLocal && self.volumes.local.served_clone().is_some();
@@ -642,7 +636,6 @@ impl DurablePair {
     }
 
     /// Whether the service may run on a clone. The step that needs the clone reads the claim again.
-    #[must_use]
     pub fn may_run_on_a_clone(&self) -> bool {
         if self.volumes.local.served_clone().is_some() {
             return true;
@@ -658,14 +651,12 @@ impl DurablePair {
     }
 
     /// Whether an operator has declared `site` active, and the route was not seen to agree since.
-    #[must_use]
     pub fn is_declared_against_route(&self, site: Site) -> bool {
         self.declared && self.route_skipped && self.role.active_site() == site
     }
 
     /// The clone at this site that no run will remove, while the other site is active. It has the names that a
     /// takeover needs.
-    #[must_use]
     pub fn stray_clone(&self) -> Option<&FoundClone> {
         let clone = self.volumes.local.as_clone().filter(|_| self.role == Role::AtRemote)?;
         // The last reading may be older than the step that has removed what an earlier run had left.
@@ -687,7 +678,6 @@ impl DurablePair {
     }
 
     /// The open run, if it takes the service over.
-    #[must_use]
     pub fn moving_run(&self) -> Option<&Run> {
         self.open_run().filter(|run| run.is_moving())
     }

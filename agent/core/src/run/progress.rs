@@ -10,7 +10,6 @@ impl Run {
     }
 
     /// Whether all that `step` needs is over. The targets of the route are switched one after the other.
-    #[must_use]
     pub fn is_ready(&self, step: Step) -> bool {
         let Some(row) = self.row(step) else { return false };
         let every_target =
@@ -26,13 +25,11 @@ impl Run {
     }
 
     /// Whether a step that writes to a site is still to come, or under way.
-    #[must_use]
     pub fn has_writes_left(&self) -> bool {
         self.steps.iter().any(|entry| !entry.status.is_over() && entry.step != Step::Report)
     }
 
     /// Whether an operator may skip `step`.
-    #[must_use]
     pub fn may_be_skipped(&self, step: Step) -> bool {
         self.row(step).is_some_and(|row| row.skippable)
     }
@@ -52,7 +49,6 @@ impl Run {
     /// Whether a permanent failure of `step` cancels the run automatically. Nothing can follow a failed preparation. In
     /// a planned move, users should not wait for an operator while the old site can serve them. A doubt cancels only a drill or a
     /// switchover, which nobody may be watching (L6).
-    #[must_use]
     pub fn is_cancelled_by(&self, step: Step) -> bool {
         if self.data_fault(step) == Some(DataFault::Doubt) && !self.kind.is_drill() && !self.kind.is_switchover() {
             return false;

@@ -72,7 +72,6 @@ impl HistoryView {
     }
 
     /// The space that the measured points take at each site, in bytes: about that much, or less.
-    #[must_use]
     pub fn changed_bytes(&self) -> Option<u64> {
         self.points.iter().filter_map(|one| one.changed_bytes).reduce(u64::saturating_add)
     }

@@ -66,26 +66,22 @@ impl JournalView {
     }
 
     /// The settings of every pair that is configured.
-    #[must_use]
     pub fn configured(&self) -> &[PairPolicy] {
         self.settings.as_ref().map_or(&[], |(policy, _)| &policy.pairs)
     }
 
     /// The settings of a pair, if it is configured.
-    #[must_use]
     pub fn settings_of(&self, name: &PairName) -> Option<&PairPolicy> {
         self.configured().get(self.pairs.get(name)?.watched.as_ref()?.0)
     }
 
     /// What is stored of a pair.
-    #[must_use]
     pub fn stored(&self, name: &PairName) -> Option<&DurablePair> {
         self.pairs.get(name).map(|pair| &pair.durable)
     }
 
     /// What a failover at `wall_ms` could have lost, in milliseconds. None if this site did not stand by, or the journal does not
     /// say.
-    #[must_use]
     pub fn possible_loss_ms(&self, name: &PairName, wall_ms: i64) -> Option<u64> {
         let rules = self.settings_of(name)?;
         let pair = self.pairs.get(name)?;
