@@ -9,7 +9,7 @@ use super::start::{begin, last_run};
 use crate::detect::PairContext;
 use crate::model::{
     Authority, GateState, KeptSnapshot, PageKind, Phase, PlannedSwitchover, Purpose, Reading, Record, RecoveryPoint,
-    Refusal, Role, Routed, RunKind, Site, Step, Verdict, millis, note, signed,
+    Refusal, Role, Routed, RunKind, Site, Step, Verdict, Writes, millis, note, signed,
 };
 
 /// How long a scheduled switchover waits for an obstacle to clear.
@@ -95,9 +95,7 @@ pub(super) fn refuse_kind(pair: &PairContext<'_>, kind: RunKind) -> Result<(), R
         RunKind::Return | RunKind::Stay if !cloned => {
             return refuse(format!("the service does not run on a clone at {local}"));
         }
-        _ if kind.is_return()
-            && pair.old_site_probes().map(Reading::is_down).reduce(|all, one| all && one) == Some(true) =>
-        {
+        _ if kind.is_return() && is_old_site_down(pair) => {
             return refuse(format!("{} does not answer: repeat the command once it is up", pair.site(Site::Remote)));
         }
         _ => {}
@@ -257,4 +255,13 @@ impl PairContext<'_> {
             self.page(PageKind::Warning, message);
         }
     }
+}
+
+/// Probes need several readings to rise, so one success, or an answer to the standing fence, counts too.
+fn is_old_site_down(pair: &PairContext<'_>) -> bool {
+    let old_site = &pair.durable.old_site;
+    let has_answered = matches!(old_site.writes, Writes::Accepted | Writes::Refused) || old_site.writable_for_ms > 0;
+    let mut probes = pair.failure_histories(Site::Remote, |domain| pair.matters_at_standby(domain));
+    let are_down = pair.old_site_probes().map(Reading::is_down).reduce(|all, one| all && one) == Some(true);
+    are_down && !has_answered && probes.all(|one| one.worked.0 == 0)
 }
