@@ -458,6 +458,7 @@ impl Session<'_> {
             image.snaps.len() < before
         });
         match removed {
+            Some(true) if self.line.flag("no-progress") => Ok(print("")),
             Some(true) => Ok(Output { stderr: b"Removing snap: 100% complete...done.\n".to_vec(), ..print("") }),
             _ => Err(fail(2, "rbd: failed to remove snapshot: (2) No such file or directory\n")),
         }
