@@ -153,6 +153,9 @@ fn dispatch(arguments: Arguments, watcher: Watcher) -> Outcome {
         Command::Completions { shell } => {
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut command(), "understudy", &mut script);
+            if shell == clap_complete::Shell::Bash {
+                script.extend(include_bytes!("cli/names.bash"));
+            }
             let script = String::from_utf8_lossy(&script);
             if json {
                 return print_json(&serde_json::json!({ "shell": shell.to_string(), "script": script }));
