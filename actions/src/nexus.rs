@@ -1,6 +1,7 @@
 //! All that is special about Nexus. Steps reach it through [`App`]; each file here adds the methods of one subject.
 
 pub(crate) mod blobs;
+pub(crate) mod divergence;
 pub(crate) mod empty_properties;
 pub mod expected;
 pub(crate) mod inside;
@@ -59,9 +60,9 @@ impl<'a> Site<'a> {
     /// Whether its Nexus takes writes.
     pub(crate) async fn writes(&self) -> Writes {
         let Ok(app) = self.app().await else { return Writes::Unknown };
-        match timeout(ANSWER_WITHIN, app.api.writable()).await {
-            Ok(Ok(Writable::Yes)) => Writes::Accepted,
-            Ok(Ok(Writable::Frozen { .. } | Writable::NotNow)) => Writes::Refused,
+        match timeout(ANSWER_WITHIN, app.api.takes_writes()).await {
+            Ok(Ok(true)) => Writes::Accepted,
+            Ok(Ok(false)) => Writes::Refused,
             Ok(Err(error)) if error.again() != Again::WhileStarting => Writes::Unknown,
             Ok(Err(_)) | Err(_) => Writes::NoAnswer,
         }
@@ -72,6 +73,11 @@ impl App<'_> {
     /// The same Nexus, on data that may be older than the password.
     pub(crate) fn on_older_data(self) -> Self {
         Self { api: self.api.with_earlier_passwords(passwords::earlier(self.site.ctx)), ..self }
+    }
+
+    /// The same Nexus, for a check that is repeated.
+    pub(crate) fn for_routine(self) -> Self {
+        Self { api: self.api.for_routine(), ..self }
     }
 
     /// The same Nexus, with this time limit for each download.

@@ -548,6 +548,9 @@ impl EventLoop {
                 self.metrics.journal_flushed(took);
             }
             self.watcher.see(record);
+            if matches!(record, Record::RoleChanged { .. } | Record::RunEnded { .. } | Record::Elected { .. }) {
+                understudy_clients::nexus::logins::end_pauses();
+            }
             self.observer.observe(now, record);
         }
         self.share(now, records);

@@ -18,7 +18,6 @@ mod schedule;
 mod testing;
 mod witness;
 
-pub use self::net::login::pause_from as login_pause;
 pub use context::shared::Shared;
 pub use error::ProbeError;
 pub use probe::Probe;

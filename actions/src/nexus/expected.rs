@@ -134,7 +134,7 @@ impl Sampler {
     /// If Nexus does not answer, or the file cannot be written. The next reading makes up for it.
     pub async fn read(&mut self, ctx: &ReadContext, now_ms: i64) -> Result<Sampling, StepError> {
         let nexus = ctx.nexus()?;
-        let api = api_of(&nexus.primary, nexus).await?;
+        let api = api_of(&nexus.primary, nexus).await?.for_routine();
         // Another replica has led meanwhile.
         let stored = Expected::load(ctx);
         if stored.read_ms > self.expected.read_ms {

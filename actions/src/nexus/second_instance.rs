@@ -76,7 +76,7 @@ pub(crate) async fn refusal(pair: &Pair, site: &str, active: &kube::Client, stat
     let nexus = pair.nexus.as_ref()?;
     // If the password cannot be read, the edition and the pod can still be checked.
     let api = match api_of(&nexus.primary, nexus).await {
-        Ok(api) => api,
+        Ok(api) => api.for_routine(),
         Err(_) => NexusApi::open(&nexus.primary, None).await.ok()?,
     };
     let pod = match Bundle::of(pair) {

@@ -22,9 +22,9 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let Some(nexus) = &ctx.pair.nexus else { return Vec::new() };
     // An unreadable password is reported by the check of the files.
     let Ok(app) = ctx.remote().app().await else { return Vec::new() };
-    let app = app.with_downloads_within(WITHIN);
+    let app = app.with_downloads_within(WITHIN).for_routine();
     let tried = app.check_settings(Instant::now() + WITHIN).await;
-    let Ok(api) = &api_of(&nexus.primary, nexus).await else { return Vec::new() };
+    let Ok(api) = &api_of(&nexus.primary, nexus).await.map(NexusApi::for_routine) else { return Vec::new() };
     if let Some((_, Err(error))) = tried.iter().find(|(_, tried)| matches!(tried, Err(StepError::Transient { .. }))) {
         // Report an unreachable Nexus once, not for every check.
         return vec![at_active("nexus", Err(StepError::transient(error.with_causes())))];

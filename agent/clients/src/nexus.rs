@@ -9,6 +9,7 @@
 mod checks;
 pub mod copy;
 pub mod known;
+pub mod logins;
 pub mod maven;
 pub mod paths;
 mod refusal;
@@ -46,6 +47,9 @@ const MAX_REFUSAL: usize = 4096;
 
 /// At most this many pages of a list are read. A page has 10 entries in Nexus 3.71, and 100 since 3.76.
 const MAX_PAGES: usize = 100;
+
+const PAUSED: &str = ": the password was refused, and logins pause for up to 35 minutes so that the user is not locked. Correct \
+                      `credentials`, or run `understudy reload` to try now";
 
 /// Every Nexus answers it, without a login. It does not check the disk.
 pub const STATUS: &str = "service/rest/v1/status";
@@ -126,7 +130,15 @@ impl NexusError {
     /// Whether Nexus has refused the login. Newer releases answer 429 after a few wrong passwords.
     #[must_use]
     pub fn is_refused_login(&self) -> bool {
-        matches!(self, Self::WrongPassword { .. } | Self::Status { status: StatusCode::TOO_MANY_REQUESTS, .. })
+        self.refusal().is_some()
+    }
+
+    fn refusal(&self) -> Option<StatusCode> {
+        match self {
+            Self::WrongPassword { .. } => Some(StatusCode::UNAUTHORIZED),
+            Self::Status { status, .. } => Some(*status).filter(|status| matches!(status.as_u16(), 401 | 429)),
+            _ => None,
+        }
     }
 
     pub fn again(&self) -> Again {
@@ -156,6 +168,10 @@ pub struct NexusApi {
     password: AtomicUsize,
     /// Whether the address has given an answer that only Nexus gives.
     recognized: AtomicBool,
+    /// The address and the login of the settings.
+    key: logins::Login,
+    /// Whether it lets a refused login rest.
+    is_routine: bool,
 }
 
 /// Whether Nexus reports that it takes writes.
@@ -294,7 +310,14 @@ impl NexusApi {
             credentials.map(|c| Ok::<_, SecretError>((c.user.clone(), vec![c.password.read()?]))).transpose()?;
         let endpoint = Endpoint::open(Reach::from(place), CALL_WITHIN)?;
         let (password, recognized) = Default::default();
-        Ok(Self { downloads: endpoint.clone(), endpoint, login, password, recognized })
+        let secret = login.as_ref().map(|(user, passwords)| (user, passwords[0].expose_secret()));
+        let key = Sha256::digest(format!("{} {:?} {secret:?}", place.url, place.connect_to)).into();
+        Ok(Self { downloads: endpoint.clone(), endpoint, login, password, recognized, key, is_routine: false })
+    }
+
+    /// For a check that is repeated: after a refusal, it asks for no list [for a while](logins).
+    pub fn for_routine(self) -> Self {
+        Self { is_routine: true, ..self }
     }
 
     /// Tries each of `earlier` once if the password is refused. Older data holds older passwords.
@@ -321,6 +344,7 @@ impl NexusApi {
         // The body of a refusal may repeat the password.
         self.check_status("the change of the password", answer.status, &answer.headers, &[]).await?;
         self.password.store(0, Ordering::Relaxed);
+        logins::note(self.key, None);
         Ok(())
     }
 
@@ -583,7 +607,16 @@ impl NexusApi {
 
     async fn list<T: DeserializeOwned>(&self, what: &str, path: &str, query: &[(&str, &str)]) -> Result<T, NexusError> {
         let request = || self.request(Method::GET, path, query);
-        let answer = self.with_each_password(what, &self.endpoint, request, MAX_LIST).await?;
+        if let Some(status) = logins::paused(&self.key).filter(|_| self.is_routine) {
+            return Err(NexusError::Status { what: self.located(what), status, reply: PAUSED.into() });
+        }
+        let answer = self.with_each_password(what, &self.endpoint, request, MAX_LIST).await;
+        match answer.as_ref().map_err(NexusError::refusal) {
+            Ok(_) if !self.uses_earlier_password() => logins::note(self.key, None),
+            Err(Some(status)) if self.is_routine => logins::note(self.key, Some(status)),
+            Ok(_) | Err(_) => {}
+        }
+        let answer = answer?;
         understood(what, &answer.body).map_err(|error| match names_nexus(&answer.headers) {
             true => error,
             false => self.not_nexus(what, answer.status, &answer.headers),

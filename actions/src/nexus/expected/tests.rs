@@ -94,6 +94,19 @@ async fn only_a_password_that_production_has_accepted_is_kept_and_never_in_plain
     assert!(!stored.windows(5).any(|part| part == b"right"));
 }
 
+#[tokio::test]
+async fn a_refused_password_is_sent_once_and_a_corrected_one_at_once() {
+    let mut site = Production::with("").await;
+    std::fs::write(site.password.path(), "a typo").unwrap();
+    assert_eq!(site.read(10).await, Sampling::Refused);
+    let asked = site.nexus.inside().asked.len();
+
+    assert_eq!((site.read(11).await, site.nexus.inside().asked.len()), (Sampling::Refused, asked));
+
+    std::fs::write(site.password.path(), "right").unwrap();
+    assert_eq!(site.read(12).await, Sampling::Unchanged);
+}
+
 struct Production {
     nexus: FakeNexus,
     ctx: ReadContext,

@@ -47,6 +47,7 @@ impl Prepared {
     /// # Errors
     /// The first setting that cannot be used, with its fix.
     pub async fn of(config: &Config, policy: &Policy, leases: Leases<'_>) -> anyhow::Result<Self> {
+        understudy_clients::nexus::logins::end_pauses();
         let clients = Clients::of(&config.clusters).await?;
         let mut shared = Shared::new();
         let self_checks = self_checks_of(config, &mut shared).await?;
