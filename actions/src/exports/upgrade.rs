@@ -30,7 +30,7 @@ fn export(ctx: &Context, resource: &Value) -> Result<(), Fault> {
     let mut workload = read_resource(&pair, deploy)?;
     let exported =
         workload.iter_mut().find(|one| resource["kind"] == one.kind && resource["metadata"]["name"] == one.name);
-    let Some(exported) = exported.filter(|one| version::numbers(&one.object) < version::numbers(resource)) else {
+    let Some(exported) = exported.filter(|one| version::may_be_upgrade(&one.object, resource)) else {
         return Ok(());
     };
     exported.object["spec"] = resource["spec"].clone();

@@ -14,6 +14,7 @@ use understudy_clients::nexus::copy::Upload;
 use understudy_clients::nexus::{Asset, Downloaded, FileInfo, NexusApi, NexusError, Repository};
 
 use super::blobs::{self, Search};
+use super::divergence::Divergence;
 use super::maven_metadata;
 use crate::context::poller::Poller;
 use crate::context::state_file::{append_line, save};
@@ -82,7 +83,8 @@ impl App<'_> {
         while let Err(error) = self.api.repositories().await {
             ctx.gate.progress(format!("waiting for Nexus at {site}, which may have uploads that the other site lacks"));
             ctx.gate.check_cancelled().await?;
-            if !poller.next().await {
+            // More attempts would lock the user.
+            if error.is_refused_login() || !poller.next().await {
                 return Ok(Err(error));
             }
         }
@@ -97,12 +99,10 @@ impl App<'_> {
         self,
         ctx: &Context,
         target: &Site<'_>,
-        diverged: Timestamp,
+        diverged: Divergence,
         mode: Carry,
     ) -> Result<StepDone, StepError> {
-        // The clock that has dated the point may have been ahead.
-        let error = Duration::from_millis(ctx.input.clock_error_ms.unwrap_or(0));
-        let diverged = diverged.saturating_sub(error).unwrap_or(diverged);
+        let diverged = diverged.by_our_clock(ahead(&self.api).await?);
         let source = self.site.clone();
         let to = target.app().await?.with_downloads_within(FILE_WITHIN).api;
         let copier = Copier {
@@ -376,9 +376,13 @@ impl Copier<'_> {
 
 /// A `time` of our own clock, by the clock of `api`.
 async fn by_clock_of(api: &NexusApi, time: Timestamp) -> Result<Timestamp, StepError> {
+    Ok(time.saturating_add(ahead(api).await?).unwrap_or(time))
+}
+
+/// How far the clock of `api` is ahead of ours.
+async fn ahead(api: &NexusApi) -> Result<SignedDuration, StepError> {
     let theirs = api.date().await.map_err(failed("read the time of Nexus"))?;
-    let ahead = theirs.map(|theirs| theirs.duration_since(clock::timestamp())).unwrap_or_default();
-    Ok(time.saturating_add(ahead).unwrap_or(time))
+    Ok(theirs.map(|theirs| theirs.duration_since(clock::timestamp())).unwrap_or_default())
 }
 
 fn is_new(asset: &Asset, diverged: Timestamp) -> bool {

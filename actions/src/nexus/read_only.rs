@@ -152,6 +152,8 @@ impl Site<'_> {
         let confirmed = || Ok(Some(Verdict::Confirmed(format!("Nexus at {site} is read-only"))));
         let unconfirmed = |why: &str| Ok(Some(Verdict::Unconfirmed(format!("Nexus at {site}: {why}"))));
         let Ok(app) = self.app().await else { return unconfirmed("its login cannot be read") };
+        // The password may have been changed at the other site since users left this one.
+        let app = app.on_older_data();
         match app.read_only().await {
             Ok(ReadOnly::Absent) => return Ok(None),
             Ok(ReadOnly::Frozen { .. }) => return confirmed(),

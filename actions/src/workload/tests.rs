@@ -207,11 +207,26 @@ async fn a_deleted_resource_is_taken_from_the_newest_of_its_copies_and_the_expor
     sites.active.take(RESOURCE);
     assert_eq!(last().await, exported);
 
-    // The time of a file may lag behind the clock by a tick of the kernel.
-    tokio::time::sleep(Duration::from_millis(50)).await;
     sites.with_images("nexus3:3.81.1", "nexus3:3.81.1").await;
     sites.active.take(RESOURCE);
     assert_eq!(last().await, "nexus3:3.81.1");
+}
+
+#[test]
+fn a_change_of_a_digest_or_to_a_tag_without_numbers_may_be_an_upgrade() {
+    let with = |image| {
+        let spec = json!({ "template": { "spec": { "containers": [{ "name": "nexus", "image": image }] } } });
+        json!({ "apiVersion": "apps/v1", "kind": "StatefulSet", "spec": spec })
+    };
+    for (from, to, expected) in [
+        ("nexus3:3.71.0", "nexus3:3.76.0", true),
+        ("nexus3:3.76.0", "nexus3:3.71.0", false),
+        ("nexus3:3.71.0", "nexus3:latest", true),
+        ("nexus3:latest@sha256:aa", "nexus3:latest@sha256:bb", true),
+        ("nexus3:latest@sha256:aa", "other.example/nexus3:latest", false),
+    ] {
+        assert_eq!(super::version::may_be_upgrade(&with(from), &with(to)), expected, "{from} to {to}");
+    }
 }
 
 #[tokio::test]

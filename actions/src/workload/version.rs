@@ -98,6 +98,14 @@ pub(crate) fn numbers(resource: &Value) -> Vec<Vec<u64>> {
     fields.iter().filter_map(of_field).collect()
 }
 
+/// Whether `to` may name a newer Nexus than `from`. A digest, or a tag such as `latest`, has no order, so each change of one counts.
+pub(crate) fn may_be_upgrade(from: &Value, to: &Value) -> bool {
+    let (before, after) = (numbers(from), numbers(to));
+    let has_no_order = before == after || after.concat().is_empty();
+    // An export adds the digest to a tag that moves.
+    before < after || has_no_order && !split(image(from)).1.starts_with(split(image(to)).1)
+}
+
 /// A field in which the resources of the two sites differ.
 struct Field<'a> {
     path: Vec<String>,

@@ -26,7 +26,6 @@ pub fn step_input(run: &str, step: Step) -> StepInput {
         silent: Vec::new(),
         accepted_doubts: Vec::new(),
         mappings: Vec::new(),
-        clock_error_ms: None,
         is_copy_suspect: false,
     }
 }

@@ -482,8 +482,8 @@ impl<'a> Cli<'a> {
 
     fn call(&self, program: &str, arguments: &[&str], words: Vec<String>) -> Call {
         let shown: Vec<&str> = arguments.iter().copied().filter(|word| !matches!(*word, "--format" | "json")).collect();
-        // Error messages are compared in English.
-        let env = vec![("LC_ALL".to_owned(), "C".to_owned())];
+        // Error messages are compared in English, and times are printed without their zone.
+        let env = [("LC_ALL", "C"), ("TZ", "UTC0")].map(|(name, value)| (name.to_owned(), value.to_owned())).into();
         Call { env, ..Call::new(format!("{program} {}", shown.join(" ")), words, self.within) }
     }
 

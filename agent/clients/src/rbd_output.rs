@@ -93,7 +93,7 @@ pub struct Info {
     pub object_prefix: String,
     /// Its bytes are spread over the objects in another way than one after the other.
     pub is_striped: bool,
-    /// When it was created at this site, in the time zone of `rbd`. A resync creates it anew.
+    /// When it was created at this site, in UTC. A toolbox may have another zone. A resync creates it anew.
     pub created: Option<DateTime>,
     /// `None` if mirroring is disabled.
     pub mirroring: Option<Mirroring>,
@@ -180,7 +180,7 @@ pub struct Snapshot {
     pub name: String,
     /// The size that the image had, in bytes.
     pub size: Option<u64>,
-    /// When it was created at this site, in the time zone of `rbd`.
+    /// When it was created at this site, in UTC. A toolbox may have another zone.
     pub created: Option<DateTime>,
     /// Its role in mirroring; none for a user's snapshot.
     pub mirror: Option<MirrorSnapshot>,

@@ -104,7 +104,7 @@ impl EventLoop {
                 self.notices.begin();
             }
             Change::Images => {
-                let read = tokio::task::block_in_place(self.reload_of(settings));
+                let read = crate::store::blocking(self.reload_of(settings));
                 self.follow(read?).context("failed to use the images that another replica has set up")?;
             }
             Change::Lead { from, is_elected, done } => {

@@ -228,7 +228,13 @@ async fn reported(ctx: &Context) -> StepResult {
     let (state, pair, run) = (ctx.state.clone(), PairName::from(ctx.pair.name.as_str()), ctx.input.run.clone());
     let written = tokio::task::spawn_blocking(move || report::file::write(&state, &pair, &run, clock::now())).await;
     match written {
-        Ok(Ok(path)) => StepResult::Done { detail: path.display().to_string(), finding: Finding::Nothing },
+        Ok(Ok(path)) => {
+            let none = || "no report: the journal of this replica lacks the beginning of the run".to_owned();
+            StepResult::Done {
+                detail: path.map_or_else(none, |path| path.display().to_string()),
+                finding: Finding::Nothing,
+            }
+        }
         Ok(Err(error)) => StepResult::Failed { failure: Failure::Transient, message: error.to_string() },
         Err(error) => StepResult::Failed { failure: Failure::Unknown, message: error.to_string() },
     }
@@ -558,7 +564,6 @@ mod tests {
             silent: vec![],
             accepted_doubts: Vec::new(),
             mappings: Vec::new(),
-            clock_error_ms: None,
             is_copy_suspect: false,
         };
         StepGate {

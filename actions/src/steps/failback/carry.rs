@@ -4,7 +4,6 @@
 //! The step `preserve` keeps a snapshot of everything, so a Nexus that does not start there is only a warning. Start
 //! reading at [`run`].
 
-use jiff::Timestamp;
 use understudy_core::note::{COPY_UPLOADS, FROZEN, SNAPSHOT, WAITS};
 use understudy_core::{ImageMark, Note, RecoveryPoint, Step};
 
@@ -12,6 +11,7 @@ use super::sites::{Of, ReturnSites};
 use super::users;
 use crate::clones::origin::Origin;
 use crate::clones::{CloneRef, serving};
+use crate::nexus::divergence::Divergence;
 use crate::nexus::late_uploads::Carry;
 use crate::rbd::{marks, snapshots};
 use crate::workload::start::{Saved, Until};
@@ -29,7 +29,8 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     serving::start_if_left_stopped(ctx, &CloneRef::of(ctx)?).await?;
     let sites = ReturnSites::of(ctx).await?;
     let there = sites.there.name();
-    let names = snapshots::names(&sites.there.rbd()?, &sites.image).await?;
+    let of_image = sites.there.rbd()?.snapshots(&sites.image).await?;
+    let names: Vec<String> = of_image.iter().map(|snapshot| snapshot.name.clone()).collect();
     let last_pass = |names: &[String]| names.iter().filter_map(|name| snapshots::time_of_pass(name)).max();
     // If the clone has had no pass, those are from the return of an earlier clone, and the old site has served since.
     let overwritten_ms = last_pass(&snapshots::names(&sites.here.rbd()?, &sites.clone).await?).and_then(|of_clone| {
@@ -59,7 +60,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         ctx.note(UNWRITTEN, &true).await?;
         return Ok(StepDone::with_detail(format!("Nexus at {there} is stopped, and has nothing that the clone lacks")));
     }
-    let Some(diverged) = diverged_ms.and_then(|ms| Timestamp::from_millisecond(ms).ok()) else {
+    let Some(diverged) = diverged_ms.and_then(|ms| Divergence::at(ms, &of_image)) else {
         return warn(
             ctx,
             format!("it is unknown from which recovery point the clone was made, so the last uploads to {there}"),
@@ -74,9 +75,10 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         sites.there.start(ctx, Saved::ByMove, Until::Created(sites.there.start_limit())).await?;
     }
     ctx.note(WAITS, &sites.there.start_limit().as_secs()).await?;
-    let old = sites.there.app().await?;
-    if old.until_it_answers(ctx).await?.is_err() {
-        return warn(ctx, format!("Nexus at {there} does not answer, so its last uploads")).await;
+    let old = sites.there.app().await?.on_older_data();
+    if let Err(error) = old.until_it_answers(ctx).await? {
+        let why = if error.is_refused_login() { "refuses each known password" } else { "does not answer" };
+        return warn(ctx, format!("Nexus at {there} {why}, so its last uploads")).await;
     }
     // Later uploads would be missing from the list.
     match old.freeze(ctx).await {

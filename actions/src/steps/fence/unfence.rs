@@ -33,7 +33,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     } else if !was_frozen {
         return Ok(StepDone::with_detail(format!("Nexus at {site} was not made read-only by this run")));
     }
-    let app = remote.app().await?;
+    let app = remote.app().await?.on_older_data();
     // A Nexus that did not answer before a takeover may not do so afterwards either.
     let is_up = was_stopped && (was_frozen || is_stopped_by_fence(ctx)) && app.has_started(ctx, START_WITHIN).await;
     if was_frozen {

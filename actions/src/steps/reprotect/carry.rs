@@ -1,11 +1,11 @@
 //! Step `carry` of a reprotect: copies the uploads that only this site has to the active one. Start reading at [`run`].
 
-use jiff::Timestamp;
 use understudy_core::note::FROZEN;
 use understudy_core::{KeepOlder, RecoveryPoint, Step};
 
 use super::{HERE, THERE, carry_mode, image_there, standby};
 use crate::k8s::pods;
+use crate::nexus::divergence::Divergence;
 use crate::rbd::{history, marks, snapshots};
 use crate::{Context, StepDone, StepError};
 
@@ -21,11 +21,11 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         Ok(diverged) => diverged,
         Err(nothing) => return Ok(StepDone::with_detail(nothing)),
     };
-    let app = ctx.local().app().await?;
+    let app = ctx.local().app().await?.on_older_data();
     app.until_it_answers(ctx).await?.map_err(|error| {
         let site = ctx.standby_site();
         let what =
-            format!("Nexus at {site} does not answer. To do without the uploads that only it has, stop it, then retry");
+            format!("Nexus at {site} does not list its repositories. To do without the uploads that only it has, stop it, then retry");
         StepError::permanent(what).because(error)
     })?;
     if app.frozen_reason().await.is_ok_and(|reason| reason.is_some()) {
@@ -34,11 +34,11 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     app.copy_late_uploads(ctx, &ctx.remote(), diverged, carry_mode(ctx, &image_there(ctx)?).await?).await
 }
 
-/// The time of the recovery point that the active site started from. A clone names it, and a promoted image has the points that had arrived.
+/// The recovery point that the active site started from. A clone names it, and a promoted image has the points that had arrived.
 ///
 /// # Errors
 /// [`StepError`] if that cannot be read. The inner error says why there is nothing to compare.
-pub(super) async fn diverged_at(ctx: &Context) -> Result<Result<Timestamp, String>, StepError> {
+pub(super) async fn diverged_at(ctx: &Context) -> Result<Result<Divergence, String>, StepError> {
     let site = ctx.standby_site();
     let bundle = ctx.bundle()?;
     let Some(here) = ctx.noted_by(Step::Survey, HERE)? else {
@@ -68,7 +68,7 @@ pub(super) async fn diverged_at(ctx: &Context) -> Result<Result<Timestamp, Strin
             points.iter().copied().filter(|point| !pinned.contains(point)).min()
         }
     };
-    let oldest = oldest.and_then(|point| Timestamp::from_millisecond(point.taken_ms).ok());
+    let oldest = oldest.and_then(|point| Divergence::at(point.taken_ms, &snapshots));
     Ok(oldest.ok_or_else(|| format!("{here} has no recovery point, so it is unknown which of its files are new")))
 }
 

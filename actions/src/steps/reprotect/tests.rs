@@ -244,7 +244,7 @@ async fn late_uploads_are_searched_from_the_origin_of_the_active_image_or_else_f
 
     let with_days = async |days| {
         let ctx = sites.context(Step::Carry, None).with(|read| Arc::make_mut(&mut read.pair).clone.keep_daily = days);
-        carry::diverged_at(&ctx).await.unwrap().unwrap().as_millisecond() / 60_000
+        carry::diverged_at(&ctx).await.unwrap().unwrap().named.as_millisecond() / 60_000
     };
     let diverged = async || with_days(7).await;
     let origin = |minute| sites.there.write("rbd/understudy-nexus-5/understudy.origin", &at(minute).to_string());

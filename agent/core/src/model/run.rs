@@ -574,9 +574,6 @@ pub struct StepInput {
     /// The mappings of the images at the other site that were not seen to be removed (X11).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub mappings: Vec<Mapping>,
-    /// How far the time of a recovery point may be off, in milliseconds; none = never measured.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub clock_error_ms: Option<u64>,
     /// Whether the copy is known to lack data, or is being compared again after a node has lost Ceph.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_copy_suspect: bool,

@@ -92,7 +92,6 @@ impl PairContext<'_> {
             other_storage_up: self.remote_storage_is_up(&run.authority),
             silent: Vec::new(),
             mappings: self.durable.clients.known_mappings().cloned().collect(),
-            clock_error_ms: self.durable.clock_error_ms,
             is_copy_suspect: self.differing_images().next().is_some() || self.is_comparison_repeated(),
             accepted_doubts: run.accepted_doubts.iter().map(|accepted| accepted.doubt.name.clone()).collect(),
         }

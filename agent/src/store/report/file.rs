@@ -17,17 +17,16 @@ const FILE_MODE: u32 = 0o640;
 
 /// Writes the report of `run`, whose last step is this one, into `state`.
 ///
-/// - Returns the text's path.
+/// - Returns the text's path. None if the journal lacks the run: a replica may have got only its state from another.
 ///
 /// # Errors
 /// With its cause in the message. Trying again is safe.
-pub fn write(state: &Path, pair: &PairName, run: &RunId, now: Now) -> anyhow::Result<PathBuf> {
-    let missing = || anyhow!("the journal knows no run {run}");
+pub fn write(state: &Path, pair: &PairName, run: &RunId, now: Now) -> anyhow::Result<Option<PathBuf>> {
     let unread = |error| anyhow!("failed to read the journal for the report: {error}");
-    let mut account = account(state, Some(run)).map_err(unread)?.ok_or_else(missing)?;
+    let Some(mut account) = account(state, Some(run)).map_err(unread)? else { return Ok(None) };
     // The report is the plan's last step: with it written the run has succeeded, and that is what it tells.
     ending(&account, pair, run, now).iter().for_each(|entry| account.see(entry));
-    save(state, &account.report().ok_or_else(missing)?)
+    account.report().map(|report| save(state, &report)).transpose()
 }
 
 /// Writes `report` as text and as JSON, and returns the path of the text.
@@ -85,7 +84,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         journal_at_the_report(dir.path());
 
-        let path = write(dir.path(), &pair(), &run_id(), at(24_000)).unwrap();
+        let path = write(dir.path(), &pair(), &run_id(), at(24_000)).unwrap().unwrap();
 
         let text = std::fs::read_to_string(&path).unwrap();
         assert!(text.starts_with("run nexus-1 of pair nexus: succeeded"), "{text}");
@@ -102,8 +101,8 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         journal_at_the_report(dir.path());
 
-        let once = write(dir.path(), &pair(), &run_id(), at(24_000)).map(std::fs::read).unwrap().unwrap();
-        let twice = write(dir.path(), &pair(), &run_id(), at(24_000)).map(std::fs::read).unwrap().unwrap();
+        let once = write(dir.path(), &pair(), &run_id(), at(24_000)).unwrap().map(std::fs::read).unwrap().unwrap();
+        let twice = write(dir.path(), &pair(), &run_id(), at(24_000)).unwrap().map(std::fs::read).unwrap().unwrap();
 
         assert_eq!(once, twice);
     }
