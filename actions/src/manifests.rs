@@ -4,6 +4,7 @@ pub mod bundle;
 pub mod ceph_csi;
 pub(crate) mod clean;
 pub(crate) mod compare;
+pub(crate) mod entrance;
 pub mod helm;
 pub mod manifest;
 pub mod references;

@@ -595,6 +595,7 @@ pub fn drill_status(state: understudy_core::DrillState) -> understudy_core::Dril
         next: Some("the command".into()),
         due_wall_ms: Some(0),
         warnings: vec!["chown took long".into()],
+        unproven: Some("that users would reach Nexus".into()),
     }
 }
 

@@ -96,8 +96,9 @@ rules:
   - { apiGroups: [""], resources: [pods/portforward], verbs: [get, create] } # the way into a Nexus that is isolated
   - { apiGroups: [""], resources: [pods/exec], verbs: [get, create] } # tests the isolation; `return` reads there what was uploaded
   - { apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: [get, list, create, patch, delete] }
-  - { apiGroups: [networking.k8s.io], resources: [ingresses], verbs: [list] }
-  - { apiGroups: [""], resources: [services], verbs: [list] }
+  # A drill sends one request through copies of them.
+  - { apiGroups: [networking.k8s.io], resources: [ingresses], verbs: [get, list, create, patch, delete] }
+  - { apiGroups: [""], resources: [services], verbs: [get, list, create, patch, delete] }
   - { apiGroups: [operator.alaudadevops.io], resources: [nexuses], verbs: [delete] }
   # Only `understudy reprotect` deletes one, for the volume that an operator has named: csi-addons then disables its mirror.
   - { apiGroups: [replication.storage.openshift.io], resources: [volumereplications], verbs: [delete] }

@@ -31,6 +31,7 @@ first_day() { # FILES
   lap "drill $(durations)"
   soon 60 "it has left nothing at b" has_only b "$before"
   expect "it read the file system and a sample" report_shows 'all [0-9]+ files and directories can be read; [1-9][0-9]* of [0-9]+ blobs'
+  expect "it has reached Nexus at the node port" report_shows "a request reached Nexus through Service with node port $port"
   expect "the copy is compared" seen '.copy.at_wall_ms != null and .copy.problem == null and .copy.state != "differs"'
   expect "preflight finds nothing broken" understudy_ preflight
   cat "$LAB/run/silent" >&2

@@ -7,7 +7,8 @@
 #   parts.sh env               shell assignments that tell the tests where the parts are
 #
 # PART: ceph, routes, alerts, lab, disk, browser, systemd, debootstrap, kernel (Debian packages, need root) | node, csi (Debian packages and Go modules) |
-# kwok (Go module) | nexus (Maven) | deny (crates.io) | k8s, helm, nextest (conda-forge if micromamba is there, otherwise from source).
+# kwok (Go module) | nexus (Maven) | deny (crates.io) | k8s, helm, nextest (conda-forge if micromamba is there, otherwise from source) |
+# traefik (conda-forge, by micromamba).
 # providers: the webhook server of external-dns (Go module), and moto with aws (PyPI).
 # UNDERSTUDY_K8S chooses another version of Kubernetes, such as v1.35.0, UNDERSTUDY_CEPH=16 of Ceph, UNDERSTUDY_LINUX=6.12 of the guest's kernel. Each is installed beside the first.
 # Ceph, and everything that is no Debian package, goes into ${XDG_CACHE_HOME:-~/.cache}/understudy/PART-VERSION and stays there.
@@ -24,7 +25,7 @@ KUBE_ROUTER=v2.1.0 OPERATOR_SDK=v1.42.0
 CSI_ADDONS=v0.12.0 PROVISIONER=v5.3.0 ROOK=v1.18.7
 NEXUS=3.71.0-06
 DENY=0.20.2
-HELM=4.2.0
+HELM=4.2.0 TRAEFIK=3.7.1
 NEXTEST=0.9.132
 EXTERNAL_DNS=v0.22.0 MOTO=5.2.7
 
@@ -33,7 +34,7 @@ cache=${XDG_CACHE_HOME:-$HOME/.cache}/understudy
 k8s_dir=$cache/k8s-$K8S csi_dir=$cache/csi-$CSI_ADDONS-$PROVISIONER nexus_dir=$cache/nexus-$NEXUS deny_dir=$cache/cargo-deny-$DENY
 node_dir=$cache/node-$KUBE_ROUTER-$OPERATOR_SDK kwok_dir=$cache/kwok-$KWOK
 external_dns_dir=$cache/external-dns-$EXTERNAL_DNS moto_dir=$cache/moto-$MOTO
-ceph_dir=$cache/ceph-$CEPH kernel_dir=$cache/linux-$LINUX helm_dir=$cache/helm-$HELM nextest_dir=$cache/cargo-nextest-$NEXTEST
+ceph_dir=$cache/ceph-$CEPH kernel_dir=$cache/linux-$LINUX helm_dir=$cache/helm-$HELM traefik_dir=$cache/traefik-$TRAEFIK nextest_dir=$cache/cargo-nextest-$NEXTEST
 # Ceph's directory has a Python that cannot make a virtual environment.
 PATH=${PATH//"$ceph_dir/bin:"/}
 packages=(patchelf fuse3 jq openssl curl util-linux e2fsprogs)
@@ -102,6 +103,7 @@ why_not() {
     deny) [ -x "$deny_dir/bin/cargo-deny" ] || echo "not built in $deny_dir" ;;
     nextest) [ -x "$nextest_dir/bin/cargo-nextest" ] || echo "not installed in $nextest_dir" ;;
     helm) [ -x "$helm_dir/bin/helm" ] || echo "not installed in $helm_dir" ;;
+    traefik) [ -x "$traefik_dir/bin/traefik" ] || echo "not installed in $traefik_dir" ;;
     browser) if p=$(not_found "${browser_programs[@]}"); then echo "no $p"; fi ;;
     systemd) if p=$(not_found systemd-analyze); then echo "no $p"; fi ;;
     debootstrap) if p=$(not_found debootstrap jq); then echo "no $p"; elif [ "$(id -u)" != 0 ]; then echo "chroot needs root"; fi ;;
@@ -188,6 +190,9 @@ get() {
       { command -v micromamba && timeout 300 micromamba create -y -p "$nextest_dir" -c conda-forge "cargo-nextest=$NEXTEST" ||
         timeout 1500 env -u CARGO_TARGET_DIR cargo install cargo-nextest --version "=$NEXTEST" --locked --debug --root "$nextest_dir"
       } >"$cache/nextest.log" 2>&1 || { tail -20 "$cache/nextest.log" >&2; return 1; } ;;
+    traefik)
+      timeout 300 micromamba create -y -p "$traefik_dir" -c conda-forge "traefik=$TRAEFIK" >"$cache/traefik.log" 2>&1 ||
+        { tail -20 "$cache/traefik.log" >&2; return 1; } ;;
     helm)
       if command -v micromamba >/dev/null; then
         timeout 300 micromamba create -y -p "$helm_dir" -c conda-forge "kubernetes-helm=$HELM" >"$cache/helm.log" 2>&1 || { tail -20 "$cache/helm.log" >&2; return 1; }
@@ -235,6 +240,6 @@ case $verb in
   env)
     printf 'export PATH=%q\n' "$ceph_dir/bin:$PATH"
     echo "export UNDERSTUDY_EXTERNAL_DNS=$external_dns_dir UNDERSTUDY_MOTO=$moto_dir UNDERSTUDY_KERNEL=$kernel_dir"
-    echo "export UNDERSTUDY_LAB=$here KUBE_BIN=$k8s_dir/bin UNDERSTUDY_NODE=$node_dir UNDERSTUDY_KWOK=$kwok_dir UNDERSTUDY_CSI=$csi_dir UNDERSTUDY_NEXUS=$nexus_dir CARGO_DENY=$deny_dir/bin/cargo-deny CARGO_NEXTEST=$nextest_dir/bin/cargo-nextest HELM=$helm_dir/bin/helm CHROMEDRIVER=$(command -v chromedriver)" ;;
-  *) sed -n '2,12s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
+    echo "export UNDERSTUDY_LAB=$here KUBE_BIN=$k8s_dir/bin UNDERSTUDY_NODE=$node_dir UNDERSTUDY_KWOK=$kwok_dir UNDERSTUDY_CSI=$csi_dir UNDERSTUDY_NEXUS=$nexus_dir CARGO_DENY=$deny_dir/bin/cargo-deny CARGO_NEXTEST=$nextest_dir/bin/cargo-nextest TRAEFIK=$traefik_dir/bin/traefik HELM=$helm_dir/bin/helm CHROMEDRIVER=$(command -v chromedriver)" ;;
+  *) sed -n '2,13s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
 esac

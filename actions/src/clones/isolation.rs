@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use super::{CloneRef, objects};
-use crate::k8s::call::{is_forbidden, shortened};
+use crate::k8s::call::{is_forbidden, is_unknown_kind, shortened};
 use crate::k8s::object::Object;
 use crate::k8s::pod_shell::Shell;
 use crate::k8s::pod_template::PodTemplate;
@@ -26,10 +26,14 @@ use crate::k8s::pods;
 use crate::k8s::watch::Watched;
 use crate::manifests::bundle::Bundle;
 use crate::manifests::references::{isolated_labels, neighbours};
+use crate::manifests::related;
 use crate::workload::deploy;
 use crate::{Context, ReadContext, StepError};
 
 pub(crate) const DIRECTIONS: [&str; 2] = ["Ingress", "Egress"];
+
+/// Ends the names of the objects that let the request of a drill in.
+const WAY: &str = "-way";
 
 /// Only the init pod has this label.
 pub(crate) const TEST_LABEL: &str = "understudy/isolation-test";
@@ -140,6 +144,56 @@ pub(crate) async fn end_test(ctx: &Context, clone: &CloneRef, bundle: &Bundle) -
     objects::delete(ctx, &exception, clone).await.map(drop)
 }
 
+/// Lets the request of a drill reach the pod with `labels`, by these `rules`.
+pub(crate) async fn let_in(
+    ctx: &Context,
+    clone: &CloneRef,
+    bundle: &Bundle,
+    labels: &Value,
+    rules: &[Value],
+) -> Result<(), StepError> {
+    let [isolation, _] = policies(ctx.standby()?, bundle, clone);
+    let spec = json!({ "podSelector": { "matchLabels": labels }, "policyTypes": ["Ingress"], "ingress": rules });
+    put(ctx, &isolation.named(&name_of_way(clone)), spec).await
+}
+
+/// Deletes all that has let the request of a drill in. An account of an earlier release may not read these kinds, and has made none.
+pub(crate) async fn close(ctx: &Context, clone: &CloneRef, bundle: &Bundle) -> Result<(), StepError> {
+    let [isolation, _] = policies(ctx.standby()?, bundle, clone);
+    let [service, ingress, route] = way(ctx.standby()?, bundle, clone);
+    // The Service is made first and goes last, so without it nothing is left.
+    match service.get().await {
+        Err(error) if is_forbidden(&error) => return Ok(()),
+        Ok(None) => return Ok(()),
+        found => found?,
+    };
+    for object in [isolation.named(&service.name), ingress, route, service] {
+        match objects::delete(ctx, &object, clone).await {
+            Err(error) if object.kind == "HTTPRoute" && (is_forbidden(&error) || is_unknown_kind(&error)) => {}
+            deleted => drop(deleted?),
+        }
+    }
+    Ok(())
+}
+
+/// The Service, the Ingress and the HTTPRoute through which a drill may send its request.
+pub(crate) fn way(client: &kube::Client, bundle: &Bundle, clone: &CloneRef) -> [Object; 3] {
+    let kinds = [("v1", "Service"), ("networking.k8s.io/v1", "Ingress"), ("gateway.networking.k8s.io/v1", "HTTPRoute")];
+    kinds.map(|(version, kind)| {
+        related::at(client, &bundle.namespace, &related::named(version, kind, None, &name_of_way(clone)))
+    })
+}
+
+/// A Service has at most 63 letters, and no dot.
+pub(crate) fn name_of_way(clone: &CloneRef) -> String {
+    format!("{:.59}{WAY}", clone.name.replace('.', "-"))
+}
+
+/// Whether it exists only for the request of a drill.
+pub(crate) fn is_of_drill(object: &impl ResourceExt) -> bool {
+    object.name_any().starts_with(super::PREFIX) && object.name_any().ends_with(WAY)
+}
+
 /// The policy that isolates, and the exception for the test.
 pub(crate) fn policies(client: &kube::Client, bundle: &Bundle, clone: &CloneRef) -> [Object; 2] {
     let resource = ApiResource::erase::<NetworkPolicy>(&());
@@ -189,7 +243,11 @@ pub(crate) async fn check_others(
         }
         all => all?.items,
     };
-    let names: Vec<String> = all.iter().filter(|policy| allows(policy, labels)).map(ResourceExt::name_any).collect();
+    let names: Vec<String> = all
+        .iter()
+        .filter(|policy| allows(policy, labels) && !is_of_drill(*policy))
+        .map(ResourceExt::name_any)
+        .collect();
     if names.is_empty() {
         return Ok(outranking(ctx, namespace, labels).await);
     }

@@ -231,6 +231,7 @@ async fn keep(ctx: &Context, clone: &CloneRef, why: &str) -> Result<String, Step
 /// Deletes Nexus and its claim. Returns the number of deleted objects.
 async fn remove_workload(ctx: &Context, clone: &CloneRef, fate: Fate) -> Result<usize, StepError> {
     let bundle = clone.bundle(ctx)?;
+    isolation::close(ctx, clone, &bundle).await?;
     let mut gone = usize::from(stop::discard(ctx, &ctx.local(), &clone.run, WITHIN).await?);
     gone += remove_related(ctx, clone, &bundle, fate).await?;
     let mut poller = Poller::within(WITHIN);

@@ -16,9 +16,10 @@ use understudy_config::{Deploy, Pair, Restore, Takeover};
 use crate::StepError;
 use crate::k8s::call::read;
 use crate::k8s::nexus_container::{self, names_external_database};
-use crate::k8s::object::Object;
+use crate::k8s::object::{Object, run_of};
 use crate::manifests::bundle::{self, Bundle, check_namespace, namespace_of};
 use crate::manifests::clean::{check_texts, clean};
+use crate::manifests::entrance::Published;
 use crate::manifests::helm;
 use crate::manifests::manifest::{Fault, Manifest, read_sealed};
 use crate::manifests::references::is_built_in;
@@ -134,6 +135,25 @@ impl WorkloadObjects {
     /// The related objects that a run creates at this stage.
     pub(crate) fn of_stage(&self, stage: Stage) -> impl Iterator<Item = &Manifest> {
         self.related.iter().filter(move |one| Stage::of(one, &self.namespace) == stage)
+    }
+
+    /// The node ports and host names that it asks for.
+    pub(crate) fn published(&self) -> Published {
+        let mut found = Published::of(&self.object["spec"]);
+        self.related.iter().for_each(|one| found.add(&one.object["spec"]));
+        found
+    }
+
+    /// What describes the way in after a failover: a custom resource, or the related objects. An existing one that no run has made is kept.
+    pub(crate) async fn after_failover(&self, client: &kube::Client) -> Vec<Value> {
+        let mut all = Vec::from_iter((!self.is_workload()).then(|| self.object.clone()));
+        for one in self.of_stage(Stage::Publish) {
+            let found = related::at(client, &self.namespace, one).get().await.ok().flatten();
+            all.push(
+                found.filter(|found| run_of(found).is_none()).map_or_else(|| one.object.clone(), |one| json!(one)),
+            );
+        }
+        all
     }
 
     /// The Helm release that installed Nexus. That of an operator is the operator's business.

@@ -1,17 +1,17 @@
 //! Whether the node ports and host names of Nexus are free at the standby site.
 //!
-//! A prepared Nexus is not published, so a drill would not find a conflict. It would only show after the fence. Start
+//! A drill tries only the way to the URL of Nexus, so another conflict would only show after the fence. Start
 //! reading at [`all`].
-
-use std::collections::BTreeSet;
 
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::networking::v1::Ingress;
 use kube::{Api, ResourceExt};
-use serde_json::{Value, json};
+use serde_json::json;
 use understudy_config::CheckResult;
 
+use crate::clones::isolation::is_of_drill;
 use crate::k8s::watch::Watched;
+use crate::manifests::entrance::Published;
 use crate::manifests::references::is_part_of;
 use crate::manifests::workload_objects::WorkloadObjects;
 use crate::workload::deploy;
@@ -19,8 +19,7 @@ use crate::{ReadContext, StepError};
 
 pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let (Some(client), Ok(resource)) = (&ctx.standby, deploy::load(ctx, None)) else { return Vec::new() };
-    let mut wanted = Published::of(&resource.object["spec"]);
-    resource.related.iter().for_each(|one| wanted.add(&one.object["spec"]));
+    let wanted = resource.published();
     if wanted.ports.is_empty() && wanted.hosts.is_empty() {
         return Vec::new();
     }
@@ -69,38 +68,9 @@ fn taken<K: ResourceExt + serde::Serialize>(
         let object = json!(one);
         let namespace = one.namespace().unwrap_or_default();
         let is_related = nexus.related.iter().any(|related| related.name == one.name_any());
-        let is_own = namespace == nexus.namespace && (is_related || is_part_of(&object, &nexus.name));
+        let is_own =
+            namespace == nexus.namespace && (is_related || is_of_drill(one) || is_part_of(&object, &nexus.name));
         let shared = shared(Published::of(&object["spec"])).filter(|_| !is_own)?;
         Some((shared, format!("{namespace}/{}", one.name_any())))
     })
-}
-
-/// The values of the keys `nodePort` and `host`, at any depth, but not below `enabled: false`.
-#[derive(Debug, Default)]
-struct Published {
-    ports: BTreeSet<String>,
-    hosts: BTreeSet<String>,
-}
-
-impl Published {
-    fn of(spec: &Value) -> Self {
-        let mut found = Self::default();
-        found.add(spec);
-        found
-    }
-
-    fn add(&mut self, value: &Value) {
-        match value {
-            Value::Object(fields) if value["enabled"] != false => {
-                if value["type"] != "ClusterIP" {
-                    let port = &value["nodePort"];
-                    self.ports.extend(port.as_u64().map(|port| port.to_string()).or(port.as_str().map(Into::into)));
-                }
-                self.hosts.extend(value["host"].as_str().map(str::to_owned));
-                fields.values().for_each(|field| self.add(field));
-            }
-            Value::Array(items) => items.iter().for_each(|item| self.add(item)),
-            _ => {}
-        }
-    }
 }

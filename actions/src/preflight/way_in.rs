@@ -7,23 +7,23 @@ use std::collections::BTreeSet;
 
 use k8s_openapi::api::networking::v1::IngressClass;
 use kube::{Api, ResourceExt};
-use serde_json::{Value, json};
+use serde_json::Value;
 use understudy_config::{CheckResult, Severity};
 
 use super::related::required;
 use crate::ReadContext;
-use crate::k8s::object::{Object, run_of};
+use crate::k8s::object::Object;
 use crate::k8s::watch::Watched;
 use crate::manifests::manifest::Manifest;
 use crate::manifests::references::{References, mentions};
-use crate::manifests::related::{self, Need, Stage, is_open_type, named};
+use crate::manifests::related::{Need, is_open_type, named};
 use crate::manifests::workload_objects::WorkloadObjects;
 use crate::workload::deploy;
 
 pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let (Some(client), Ok(objects)) = (&ctx.standby, deploy::load(ctx, None)) else { return Vec::new() };
     let (site, namespace) = (ctx.standby_site(), &objects.namespace);
-    let deployed = after_failover(client, &objects).await;
+    let deployed = objects.after_failover(client).await;
     let mut results = classes(ctx, client, &deployed).await;
     results.extend(closed(ctx, &objects));
     for one in needed(ctx, &objects, &deployed).await {
@@ -38,18 +38,6 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
         results.push(found.named(format!("{} {}", one.kind, one.name)));
     }
     results
-}
-
-/// What describes the way in after a failover: a custom resource, or the related objects. An existing one that no run has made is kept.
-async fn after_failover(client: &kube::Client, objects: &WorkloadObjects) -> Vec<Value> {
-    let mut all = Vec::from_iter((!objects.is_workload()).then(|| objects.object.clone()));
-    for one in objects.of_stage(Stage::Publish) {
-        let found = related::at(client, &objects.namespace, one).get().await.ok().flatten();
-        all.push(
-            found.filter(|found| run_of(found).is_none()).map_or_else(|| one.object.clone(), |found| json!(found)),
-        );
-    }
-    all
 }
 
 /// What must exist in advance: the objects that `init` has noted, gateways, and Secrets that an export leaves to their controller.

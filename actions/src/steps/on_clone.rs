@@ -4,7 +4,7 @@
 //! full-copy   copies the images in full, for the drill of a pair that promotes
 //! clone       clones the snapshot, and creates Secrets, a claim and a volume for it (provision); or for the copies (copy_volumes)
 //! start       starts Nexus isolated (isolation), read-only (init_pod) and unpublished (private)
-//! check       checks Nexus through a port forward (inside); a drill reads more (sample)
+//! check       checks Nexus through a port forward (inside); a drill reads more (sample), and tries the way of users (way_in)
 //! release     makes Nexus writable, publishes it, and ends the isolation
 //! discard     deletes all of it, if users never had it (serving)
 //! flatten     makes the clone independent of its parent image
@@ -27,6 +27,7 @@ pub(crate) mod private;
 pub(crate) mod release;
 mod room;
 pub(crate) mod start;
+mod way_in;
 
 #[cfg(test)]
 mod tests;

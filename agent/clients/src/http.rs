@@ -142,6 +142,19 @@ impl Endpoint {
     /// # Errors
     /// [`HttpError::Unusable`] if the URL, `connect_to` or the CA file cannot be used.
     pub fn open(reach: Reach<'_>, within: Duration) -> Result<Self, HttpError> {
+        Self::with_checks(reach, within, true)
+    }
+
+    /// Like [`Endpoint::open`], but it accepts any certificate: send nothing secret. `host` replaces the header `Host`.
+    ///
+    /// # Errors
+    /// The same.
+    pub fn unverified(reach: Reach<'_>, host: Option<&str>, within: Duration) -> Result<Self, HttpError> {
+        let endpoint = Self::with_checks(reach, within, false)?;
+        Ok(Self { host: host.and_then(|host| host.parse().ok()).or(endpoint.host), ..endpoint })
+    }
+
+    fn with_checks(reach: Reach<'_>, within: Duration, is_verified: bool) -> Result<Self, HttpError> {
         let target = shown(reach.url);
         let unusable = |why: &str, source| HttpError::Unusable { target: target.clone(), why: why.into(), source };
         let (base, host) = base_of(reach.url, reach.connect_to).map_err(|why| unusable(why, None))?;
@@ -163,6 +176,7 @@ impl Endpoint {
         builder = match reach.url.scheme() {
             // Without TLS there is no need to read any roots, which takes milliseconds and may fail.
             "http" => builder.tls_certs_only([]),
+            _ if !is_verified => builder.tls_certs_only([]).tls_danger_accept_invalid_certs(true),
             _ => {
                 let trusted = tls::trust(reach.ca);
                 builder.tls_backend_preconfigured(trusted.map_err(|source| unusable("TLS", Some(source.into())))?)

@@ -11,7 +11,7 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{ClientConfig, ClientConnection, DigitallySignedStruct, RootCertStore, SignatureScheme};
-use rustls_platform_verifier::BuilderVerifierExt;
+use rustls_platform_verifier::Verifier;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
@@ -35,17 +35,25 @@ pub enum TlsError {
 /// [`TlsError`], with the fix.
 pub fn trust(ca: Option<&Path>) -> Result<ClientConfig, TlsError> {
     let config = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions()?;
-    let mut config = match ca {
-        Some(path) => {
-            let known =
-                PinnedRoots::of(path).map_err(|why| TlsError::Roots { path: path.into(), why: why.to_string() })?;
-            config.dangerous().with_custom_certificate_verifier(Arc::new(known))
-        }
-        None => config.with_platform_verifier()?,
-    }
-    .with_no_client_auth();
+    let mut config = config.dangerous().with_custom_certificate_verifier(verifier(ca)?).with_no_client_auth();
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
     Ok(config)
+}
+
+/// Checks the chain of certificates in `pem` as if the server of `name` had sent it.
+///
+/// # Errors
+/// Why a client would refuse it.
+pub fn verify(pem: &[u8], name: &str, ca: Option<&Path>) -> Result<(), Box<dyn std::error::Error>> {
+    let chain = CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>()?;
+    let (own, issuers) = chain.split_first().ok_or("it holds no certificate")?;
+    verifier(ca)?.verify_server_cert(own, issuers, &name.try_into()?, &[], UnixTime::now())?;
+    Ok(())
+}
+
+fn verifier(ca: Option<&Path>) -> Result<Arc<dyn ServerCertVerifier>, TlsError> {
+    let Some(path) = ca else { return Ok(Arc::new(Verifier::new(provider())?)) };
+    Ok(Arc::new(PinnedRoots::of(path).map_err(|why| TlsError::Roots { path: path.into(), why: why.to_string() })?))
 }
 
 /// Whether the server of `name` behind `stream` speaks TLS or plain HTTP; `None` if its answer shows neither. Only the first message of a
@@ -159,6 +167,17 @@ impl ServerCertVerifier for PinnedRoots {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_certificate_is_valid_only_for_its_name_and_under_its_root() {
+        let made = || rcgen::generate_simple_self_signed(["nexus.example.net".to_owned()]).unwrap().cert.pem();
+        let (trusted, other, ca) = (made(), made(), tempfile::NamedTempFile::new().unwrap());
+        std::fs::write(&ca, &trusted).unwrap();
+        let is_valid = |pem: &str, name| verify(pem.as_bytes(), name, Some(ca.path())).is_ok();
+
+        assert!(is_valid(&trusted, "nexus.example.net"));
+        assert!(!is_valid(&trusted, "wiki.example.net") && !is_valid(&other, "nexus.example.net"));
+    }
 
     #[test]
     fn a_file_without_a_certificate_is_named_with_what_is_wrong() {

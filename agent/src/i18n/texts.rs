@@ -82,6 +82,7 @@ messages! {
     warnings: "Warnings", "警告";
     no_point: "No new recovery point can be taken.", "无法生成新的恢复点。";
     witness_absent(witness): "Witness {witness} gives no usable answer.", "见证者 {witness} 没有可用的应答。";
+    drill_unproven: "The last drill could not prove:", "上次演练未能验证：";
     drill_warning: "The last drill reported a warning.", "上次演练报告了警告。";
     // Hold-down and conditions.
     hold_down: "Hold-down", "确认等待";

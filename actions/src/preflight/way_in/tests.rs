@@ -2,6 +2,8 @@ use std::sync::Arc;
 
 use understudy_core::SiteNames;
 
+use serde_json::json;
+
 use super::*;
 use crate::testing::kube::{Reply, Shelf, bundle, server};
 use crate::testing::{pair, secret_file};

@@ -9,6 +9,7 @@ use understudy_core::Finding;
 use understudy_core::note::DAMAGED;
 
 use super::start::note_point;
+use super::way_in;
 use crate::clones::CloneRef;
 use crate::k8s::pods;
 use crate::nexus::second_instance::Layout;
@@ -23,7 +24,8 @@ use crate::{Context, StepDone, StepError};
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let within = ctx.pair.verify.within.0;
     let deadline = Instant::now() + within;
-    let bundle = CloneRef::of(ctx)?.bundle(ctx)?;
+    let clone = CloneRef::of(ctx)?;
+    let bundle = clone.bundle(ctx)?;
     let observe = async {
         let app = ctx.local().isolated_app(&bundle).await?.with_downloads_within(within);
         let pod = Layout::read(ctx.standby()?, &bundle).await;
@@ -38,6 +40,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     };
     if ctx.input.kind.is_drill() && !summary.has_doubts() {
         summary.results.push(app.read_sample(ctx, &bundle).await?);
+        summary.results.push(way_in::prove(ctx, &clone, &bundle).await?);
     }
     last_write::confirm_fenced(ctx).await?;
     Ok(summary.into_done(Finding::Nothing))

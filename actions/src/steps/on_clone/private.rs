@@ -13,6 +13,7 @@ use kube::ResourceExt;
 use serde_json::{Map, Value, json};
 
 use crate::StepError;
+use crate::clones::isolation::is_of_drill;
 use crate::k8s::watch::Watched;
 use crate::manifests::compare::controller_of;
 use crate::manifests::references::is_built_in;
@@ -29,7 +30,7 @@ const ONLY_IF_PUBLISHED: [&str; 5] =
 ///
 /// # Source
 /// RFC 6761, section 6.4.
-const NO_HOST: &str = ".understudy.invalid";
+pub(super) const NO_HOST: &str = ".understudy.invalid";
 
 /// `object` as it may run before the approval.
 pub(super) fn unpublished(object: &Value, private: &Value) -> Value {
@@ -112,7 +113,7 @@ pub(crate) async fn published(
     labels: &BTreeMap<String, String>,
 ) -> Result<Option<Publisher>, StepError> {
     let mut services = Watched::<Service>::of_namespace(client, "services", namespace).list().await?.items;
-    services.retain(|service| selects(service, labels));
+    services.retain(|service| selects(service, labels) && !is_of_drill(service));
     let is_outside =
         |service: &&Service| service.spec.as_ref().and_then(|spec| spec.type_.as_deref()).is_some_and(is_open_type);
     if let Some(service) = services.iter().find(is_outside) {

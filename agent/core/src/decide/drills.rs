@@ -56,6 +56,9 @@ pub struct DrillStatus {
     /// The warnings of the last drill that succeeded.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
+    /// What that drill could not prove, and why.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unproven: Option<String>,
 }
 
 impl DrillStatus {
@@ -263,6 +266,7 @@ impl PairContext<'_> {
             next: (state != DrillState::Passed).then_some(next),
             due_wall_ms: self.next_drill().filter(|_| is_planned).map(|(due, _)| due),
             warnings: drills.warnings.clone(),
+            unproven: drills.unproven.clone(),
         })
     }
 

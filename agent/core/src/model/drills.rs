@@ -21,6 +21,9 @@ pub struct Drills {
     pub failure: Option<DrillFailure>,
     /// The warnings of the last drill that succeeded.
     pub warnings: Vec<String>,
+    /// What it could not prove.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unproven: Option<String>,
     /// The version of the exported objects that a failover would use.
     pub exports: Option<String>,
     /// Changes of the exported objects that no successful drill has used.

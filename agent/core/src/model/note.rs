@@ -47,6 +47,8 @@ pub const GIVEN_UP: Note<String> = Note::text("given-up");
 pub const WRITTEN_UNTIL: Note<i64> = Note::text("written-until");
 /// Of `check`: the milliseconds that a drill has spent on its sample.
 pub const READ_MS: Note<u64> = Note::text("read-ms");
+/// Of `check`: what a drill could not prove, and why. It continues the words "not proven".
+pub const UNPROVEN: Note<String> = Note::text("unproven");
 /// Of `verify`: the milliseconds for which it waited until the cluster had published Nexus.
 pub const PUBLISHED_AFTER_MS: Note<u64> = Note::text("published-after-ms");
 /// Of `fence`, `carry` and `hand-over`: the step has made this Nexus read-only.

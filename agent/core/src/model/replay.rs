@@ -722,6 +722,7 @@ impl Drills {
         self.ended_wall_ms = Some(at.wall_ms);
         if *ending == Ending::Succeeded {
             (self.misses, self.failure, self.warnings) = (0, None, run.warnings().map(str::to_owned).collect());
+            self.unproven = run.noted(Step::Check, &note::UNPROVEN);
             self.changes = self.changes.filter(|changes| !changes.tried);
         } else {
             self.misses = self.misses.saturating_add(1);

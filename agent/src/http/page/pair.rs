@@ -163,6 +163,8 @@ fn warnings(pair: &PairView, language: Language) -> Option<Markup> {
     }));
     let of_drills = pair.drill_status.iter().flat_map(|status| &status.warnings);
     all.extend(of_drills.map(|warning| (language.drill_warning().into(), warning)));
+    let unproven = pair.drill_status.iter().flat_map(|status| &status.unproven);
+    all.extend(unproven.map(|what| (language.drill_unproven().into(), what)));
     (!all.is_empty() && pair.role == Role::AtRemote).then(|| html! {
         div.card {
             h2 { (language.warnings()) }

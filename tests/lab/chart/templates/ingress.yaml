@@ -7,6 +7,9 @@ spec:
   {{- with $v.ingress.ingressClassName }}
   ingressClassName: {{ . }}
   {{- end }}
+  {{- with $v.ingress.tls }}
+  tls: {{ toJson . }}
+  {{- end }}
   {{- /* Without a rule the API server refuses it, and the release fails. */}}
   {{- if $v.ingress.defaultRule }}
   rules:
