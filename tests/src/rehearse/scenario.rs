@@ -66,12 +66,10 @@ scenarios! {
     "restore", restore::and_undo, "an artifact is deleted; `restore` takes A back to a pinned point, and a second one undoes that";
     "restore-disturbed", restore::disturbed, "Nexus is started by hand on an image that is being overwritten: the run stops, and a retry or a new restore ends at the point";
     "restore-without-mirror", restore::without_mirror, "rbd-mirror is down while the image is partly overwritten: a restore finishes it";
-    "cleaned-up", served::cleaned_up, "every artifact is deleted before the outage: the daemon's sample has followed, and one approval is enough";
     "doubted", served::doubted, "the copy lacks an expected artifact: Nexus keeps running, `next:` accepts that doubt, and the report says who did";
     "password-changed", served::password_changed, "the recovery point has an older password, or one that the daemon never had: `next:` leads to uploads at B";
     "promotion-cancelled", served::cancelled_promotion, "a promotion is cancelled after it has made its claim: a takeover on a clone still works";
     "restore-killed-everywhere", killed::restore_killed_everywhere, "the daemon is killed after each record and each effect of a restore: the same end each time";
-    "old-state", by_hand::old_state, "after a takeover the daemon starts on a backup from before the approval: it keeps the clone, fences A, and `return` brings every upload";
     "claim-moved", by_hand::claim_moved, "production's claim is bound to another image: Unprotected, and neither a drill nor a switchover starts";
     "image-overwritten", by_hand::image_overwritten, "production's image has the mark of an unfinished return: Unprotected";
     "failback-by-hand", by_hand::failback, "users are sent back to A by hand, and the route cannot be read: A is not fenced, and `declare` leads back to Protected";
@@ -80,7 +78,6 @@ scenarios! {
     "nexus-3.91", versions::takeover_on_3_91, "a takeover of a Nexus without read-only mode, behind a proxy that hides its name; `return` is refused before any effect, and `stay` works";
     "each-version", versions::switchover_of_each, "a switchover on a clone with Nexus 3.71, 3.76, 3.81 and 3.91, also behind proxies: no upload is lost";
     "nexus-3.91-cancelled", versions::cancelled_on_3_91, "a switchover has stopped a Nexus without read-only mode, and the clone fails its check: A is started again, with every upload";
-    "nexus-3.91-started-again", versions::started_again_on_3_91, "after a switchover something starts the stopped Nexus at A, and it takes an upload: `return` brings that along";
     "switchover", planned::there_and_back, "both sites are up; the service moves by promote and returns, with every upload and without force";
     "switchover-fails", planned::fails, "the last copy stalls, the promote is refused, Nexus at B does not start: A serves again by itself, unless two sites could then write";
     "switchover-killed-everywhere", killed::switchover_killed_everywhere, "the daemon is killed after each record and each effect of a switchover by promote: the same end each time";

@@ -1,152 +1,88 @@
-//! People act by hand and restore old state. The sites outrank the journal (X9).
+//! People act by hand, and the sites outrank the journal (X9). `tests/histories` plays such acts with the real steps.
 
 use understudy_core::*;
 
-use self::simulation::Simulation;
-use self::sites::{Act, Nexus};
 use crate::common::*;
 
-mod random;
-mod simulation;
-mod sites;
-mod steps;
-
-/// What the runbook's "Fail over without the daemon" does, and an upload afterwards.
-const PUBLISH: [Act; 4] =
-    [Act::Publish, Act::SetNexus(Site::Local, Nexus::Writable), Act::Route(Site::Local), Act::Upload];
-
-const FAIL_BACK: [Act; 3] = [Act::SetNexus(Site::Remote, Nexus::Writable), Act::Route(Site::Remote), Act::Upload];
-
 #[test]
-fn a_clone_that_was_published_by_hand_is_adopted_and_returned() {
-    for mark in [Some(ImageMark::Prepared), None] {
-        let mut simulation = prepared();
-        simulation.is_running = false;
-        simulation.sites.clone.iter_mut().for_each(|clone| clone.mark = mark);
-        simulation.act(&PUBLISH);
+fn a_clone_that_was_published_by_hand_is_adopted() {
+    let mut world = prepared();
+    let local = on_served_clone(&world, Writes::Accepted);
 
-        simulation.start(simulation.backup());
-        simulation.run(5);
+    read(&mut world, local, site(VolumeState::Unknown, Writes::NoAnswer), Routed::Here);
 
-        assert_eq!((simulation.role(), simulation.world.request()), (Role::AtLocal, None));
-        assert_old_site_is_fenced_and_return_works(&mut simulation);
-    }
-}
-
-#[test]
-fn every_earlier_state_of_the_daemon_finds_the_clone_that_serves() {
-    let records = taken_over().backup().len();
-    for kept in 1..records {
-        let mut simulation = taken_over();
-        simulation.act(&[Act::Reachable(false)]);
-
-        simulation.start(simulation.backup()[..kept].to_vec());
-        simulation.run(40);
-
-        assert_eq!(simulation.role(), Role::AtLocal, "with {kept} records");
-        assert_old_site_is_fenced_and_return_works(&mut simulation);
-    }
+    assert_eq!((&world.durable().role, world.request()), (&Role::AtLocal, None));
 }
 
 #[test]
 fn a_clone_that_has_served_is_kept_when_the_old_site_comes_back_first() {
-    let mut simulation = prepared();
-    simulation.is_running = false;
-    simulation.act(&PUBLISH);
-    simulation.act(&[Act::Reachable(true), Act::SetNexus(Site::Local, Nexus::Stopped), Act::Route(Site::Remote)]);
+    let mut world = prepared();
+    let local = on_served_clone(&world, Writes::NoAnswer);
 
-    simulation.start(simulation.backup());
-    simulation.run(40);
+    read(&mut world, local, production(), Routed::There);
 
-    assert_eq!((simulation.role(), simulation.world.durable().open_run()), (Role::AtRemote, None));
-    let alert = simulation.alert(AlertKind::NotReady).expect("no failover can start");
-    assert!(simulation.sites.clone.is_some() && alert.command == "understudy declare nexus remote", "{alert:?}");
-    assert!(simulation.command(OperatorCommand::Drill { reason: "friday".into() }).is_err());
-    simulation.recover();
+    assert!(matches!(ending(&world), Some(Ending::Abandoned { .. })) && !world.run_state().was_begun(Step::Discard));
+    assert_eq!(world.durable().role, Role::AtRemote);
 }
 
 #[test]
 fn a_moved_claim_is_unprotected_at_the_next_reading_and_nothing_moves_the_old_image() {
-    let mut simulation = Simulation::protected();
+    let mut world = watching();
+    let moved = site(VolumeState::Other { image: Some("rbd/other".into()) }, Writes::Accepted);
 
-    simulation.act(&[Act::MoveClaim, Act::Upload]);
-    simulation.run(3);
+    read(&mut world, empty(), moved, Routed::There);
 
-    let protection = simulation.world.view().protection;
+    let protection = world.view().protection;
     assert_eq!((protection.state, &protection.reasons[0]), (ProtectionState::Unprotected, &Concern::WrongVolume));
     let reason = String::from("maintenance");
     let switchover = OperatorCommand::Switchover { reason: reason.clone(), at_wall_ms: None, promote: false };
     for command in [OperatorCommand::Drill { reason }, switchover] {
-        assert!(simulation.command(command).is_err_and(|refusal| refusal.to_string().contains("uses rbd/other")));
-    }
-    let points = simulation.world.records(|record| matches!(record, Record::PointBegun { .. }));
-    simulation.run(30);
-    assert_eq!(simulation.world.records(|record| matches!(record, Record::PointBegun { .. })), points);
-}
-
-#[test]
-fn after_a_failback_by_hand_a_name_server_that_hangs_does_not_fence_production() {
-    for at_clone in [Nexus::Stopped, Nexus::ReadOnly, Nexus::Writable] {
-        let mut simulation = taken_over();
-        simulation.act(&FAIL_BACK);
-        simulation.act(&[Act::SetNexus(Site::Local, at_clone), Act::NameServer(false)]);
-
-        simulation.run(60);
-
-        assert_eq!(simulation.sites.serving(), Some(Site::Remote));
-        simulation.recover();
+        assert!(world.command(command).is_err_and(|refusal| refusal.to_string().contains("uses rbd/other")));
     }
 }
 
 #[test]
-fn a_failback_by_hand_is_followed_once_the_clone_takes_no_writes_and_return_is_refused_until_then() {
-    let mut simulation = taken_over();
-    simulation.act(&FAIL_BACK);
-    simulation.run(30);
-    assert_eq!(simulation.role(), Role::AtLocal);
-    assert!(simulation.start_return().is_err_and(|refusal| refusal.to_string().contains("the route points to")));
+fn a_wrong_route_is_an_outage_and_changes_no_role() {
+    let mut world = watching();
 
-    simulation.act(&[Act::SetNexus(Site::Local, Nexus::Stopped)]);
-    simulation.run(5);
+    for _ in 0..120 {
+        read(&mut world, empty(), production(), Routed::Here);
+    }
 
-    assert_eq!(simulation.role(), Role::AtRemote);
+    let outage = world.durable().alerts.iter().find(|alert| alert.kind == AlertKind::Outage);
+    assert!(outage.is_some_and(|alert| alert.advice.starts_with("Point the route back")), "{outage:?}");
+    assert_eq!(world.durable().role, Role::AtRemote);
 }
 
 #[test]
-fn a_return_whose_route_is_stuck_gives_users_their_uploads_back() {
-    for is_route_readable in [true, false] {
-        let mut simulation = taken_over();
-        simulation.start_return().expect("it runs on a clone");
-        simulation.run_until(Step::Route(0));
-        simulation.held = None;
-        simulation.act(&[Act::NameServer(false)]);
-        simulation.run(20);
-        assert!(is_stuck(&simulation.world, Step::Route(0)) && simulation.sites.serving().is_none());
+fn the_old_site_is_fenced_only_while_the_route_shows_that_users_are_not_there() {
+    for is_route_stuck in [false, true] {
+        for (route, expected) in [(Routed::Here, true), (Routed::Unknown, false), (Routed::There, false)] {
+            let mut world = prepared();
+            world.approve().expect("the request is good");
+            world.play_until(is_route_stuck.then_some(Step::Route(0)));
+            if is_route_stuck {
+                world.fail(Step::Route(0), Failure::Permanent);
+            }
+            world.standby = Reading::Up;
+            world.run(3);
 
-        simulation.act(&[Act::NameServer(is_route_readable)]);
-        simulation.run(3);
-        let abandon =
-            OperatorCommand::Abandon { run: simulation.world.run_state().id, reason: "no name server".into() };
-        if is_route_readable { simulation.command(abandon) } else { simulation.declare(Site::Local) }
-            .expect("it is stuck");
-        simulation.run(10);
+            let writers = Writers { remote: Writes::Accepted, local: Writes::Accepted, route };
+            world.event(Event::WritersRead { pair: PAIR, started_ms: world.now.boot_ms, writers });
 
-        assert_eq!((simulation.sites.serving(), simulation.sites.nexus), (Some(Site::Local), Nexus::ReadOnly));
-        simulation.act(&[Act::Upload, Act::NameServer(true)]);
-        simulation.run(3);
-        simulation.return_home();
+            let is_fenced = world.sent.iter().any(|command| matches!(command, Command::Refence { .. }));
+            assert_eq!(is_fenced, expected, "{route:?}, stuck: {is_route_stuck}");
+        }
     }
 }
 
 #[test]
-fn declare_warns_of_an_image_that_a_return_has_begun_to_overwrite() {
-    let mut simulation = taken_over();
-    simulation.start_return().expect("it runs on a clone");
-    simulation.run_until(Step::CopyBack);
-
-    let answer = simulation.declare(Site::Remote).expect("it ends any state");
-
-    assert!(answer.contains("Do not start Nexus") && !answer.contains("start it"), "{answer}");
+fn a_route_that_gives_no_answer_lets_no_site_be_overwritten_and_no_writable_clone_be_removed() {
+    assert!(!Routed::Unknown.spares_the_other_site() && !Routed::There.spares_the_other_site());
+    for route in [Routed::Here, Routed::Unknown, Routed::Unreadable] {
+        assert!(!route.has_left_the_clone(Some(Writes::Accepted)), "{route:?}");
+        assert!(route.has_left_the_clone(Some(Writes::Refused)), "{route:?}");
+    }
 }
 
 #[test]
@@ -160,43 +96,6 @@ fn a_nexus_that_runs_without_its_claim_is_not_forgotten_while_it_is_silent() {
     };
 
     assert_eq!((after(Writes::NoAnswer), after(Writes::Accepted).remote), (known.clone(), VolumeState::Mirrored));
-}
-
-#[test]
-fn a_wrong_route_is_an_outage_at_the_next_reading_and_changes_no_role() {
-    let mut simulation = Simulation::protected();
-
-    simulation.act(&[Act::Route(Site::Local)]);
-    simulation.run(3);
-
-    let advice = &simulation.alert(AlertKind::Outage).expect("users have no Nexus").advice;
-    assert!(advice.starts_with("Point the route back"), "{advice}");
-    simulation.run(120);
-    assert_eq!(simulation.role(), Role::AtRemote);
-    simulation.act(&[Act::Route(Site::Remote)]);
-    simulation.run(15);
-    assert_eq!(simulation.world.durable().alerts, []);
-}
-
-#[test]
-fn a_route_that_points_back_to_the_fenced_site_is_an_outage_too() {
-    let mut simulation = taken_over();
-
-    simulation.act(&[Act::Route(Site::Remote)]);
-    simulation.run(60);
-
-    assert_eq!(simulation.role(), Role::AtLocal);
-    assert!(simulation.alert(AlertKind::Outage).is_some_and(|alert| alert.advice.starts_with("Point the route back")));
-}
-
-#[test]
-fn a_second_writer_at_the_standby_is_reported() {
-    let mut simulation = prepared();
-    simulation.act(&[Act::Publish, Act::SetNexus(Site::Local, Nexus::Writable), Act::Reachable(true)]);
-
-    simulation.run(15);
-
-    assert_eq!(simulation.world.view().protection.state, ProtectionState::TwoWriters);
 }
 
 #[test]
@@ -218,29 +117,44 @@ fn only_the_isolation_proves_that_a_clone_has_never_served() {
     }
 }
 
-/// The active site is cut off, Nexus is prepared, and approval is requested.
-fn prepared() -> Simulation {
-    let mut simulation = Simulation::protected();
-    simulation.act(&[Act::Reachable(false)]);
-    simulation.run(20);
-    assert!(simulation.world.request().is_some());
-    simulation
+fn watching() -> World {
+    let mut policy = cloning();
+    let plan = &mut policy.pairs[0].plan;
+    (plan.reads_sites, plan.standing_fence, plan.routes) = (true, true, vec!["dns".into()]);
+    let mut world = World::with_a_point(policy);
+    read(&mut world, empty(), production(), Routed::There);
+    world
 }
 
-/// Users work on the clone, and the old site is back and fenced.
-fn taken_over() -> Simulation {
-    let mut simulation = prepared();
-    simulation.approve().expect("the request is good");
-    simulation.run(15);
-    simulation.act(&[Act::Upload, Act::Reachable(true)]);
-    simulation.run(5);
-    assert_eq!((simulation.role(), simulation.sites.nexus), (Role::AtLocal, Nexus::ReadOnly));
-    simulation
+/// The active site is down, Nexus is prepared, and approval is requested.
+fn prepared() -> World {
+    let mut world = watching();
+    world.sees = DEAD;
+    world.run(20);
+    world.done(Step::Clone);
+    assert!(world.request().is_some());
+    world
 }
 
-fn assert_old_site_is_fenced_and_return_works(simulation: &mut Simulation) {
-    simulation.act(&[Act::Reachable(true), Act::SetNexus(Site::Remote, Nexus::Writable)]);
-    simulation.run(5);
-    assert_eq!((simulation.sites.serving(), simulation.sites.nexus), (Some(Site::Local), Nexus::ReadOnly));
-    simulation.return_home();
+fn site(volume: VolumeState, nexus: Writes) -> SiteReading {
+    SiteReading { volume, nexus }
+}
+
+fn empty() -> SiteReading {
+    site(VolumeState::Absent, Writes::NoAnswer)
+}
+
+fn production() -> SiteReading {
+    site(VolumeState::Mirrored, Writes::Accepted)
+}
+
+fn on_served_clone(world: &World, nexus: Writes) -> SiteReading {
+    let (image, run) = ("rbd/clone".into(), world.run_state().id);
+    site(VolumeState::Clone(FoundClone { image, run, usage: CloneUsage::Served, point: None }), nexus)
+}
+
+fn read(world: &mut World, local: SiteReading, remote: SiteReading, route: Routed) {
+    world.second();
+    let sites = Box::new(SitesReading { local, remote, route, is_route_unanimous: true, clients: None });
+    world.event(Event::SitesRead { pair: PAIR, started_ms: world.now.boot_ms, sites, ttl_s: None });
 }

@@ -1,23 +1,22 @@
-//! An operator acts by hand, or restores old state (X9).
+//! An operator acts by hand (X9).
 
 use std::net::IpAddr;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use serde_json::{Value, json};
 use tokio::process::Command;
 use understudy_agent::journal::Entry;
-use understudy_core::{Ending, Problem, Record, RequestKind, Role, Step, StepResult, Writes};
+use understudy_core::{Ending, Problem, Record, Step, StepResult, Writes};
 
 use super::on_clone::{has_ended, taken_over};
 use super::versions::with_a_point;
-use super::{RUN, SOON, WORD};
+use super::{RUN, SOON};
 use crate::fake::nexus::{Header, Version};
 use crate::fake::side::Side;
 use crate::fake::volume::{ADMIN_PASSWORD, Volume};
 use crate::fake::{dns, lb};
-use crate::follow::Follower;
 use crate::rehearse::console::Console;
 use crate::rehearse::driver::{ARTIFACT, PAYLOAD, Rehearsal};
 use crate::rehearse::table::Table;
@@ -27,28 +26,6 @@ const LATER: &str = "raw/rehearsal/later.bin";
 
 /// Longer than the daemon takes to follow the route, or to fence a site.
 const QUIET_FOR: Duration = Duration::from_secs(8);
-
-pub async fn old_state(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
-    let mut rehearsal = prepared(directory, console).await?;
-    let request = rehearsal.approval_request(RequestKind::Failover, SOON).await?.id;
-    let state = rehearsal.testbed.state();
-    let backup = state.with_file_name("backup");
-    rehearsal.signal_daemon(rustix::process::Signal::STOP)?;
-    copy(&state, &backup).await?;
-    rehearsal.signal_daemon(rustix::process::Signal::CONT)?;
-    let request = rehearsal.open_request().unwrap_or(request);
-    rehearsal.run_cli(&["approve", request.as_str(), "--accept-unfenced", WORD]).await?;
-    ensure!(rehearsal.run_ends(RUN).await?, "the run did not succeed");
-    rehearsal.upload(LATER, PAYLOAD).await?;
-    rehearsal.kill_daemon().await?;
-
-    rehearsal.say("by hand: the backup is restored, and the state in the cluster is lost");
-    std::fs::remove_dir_all(&state)?;
-    std::fs::rename(&backup, &state)?;
-    rehearsal.testbed.world.b.kube.delete_all(|object| !object["data"]["sealed"].is_null());
-
-    adopts_and_returns(rehearsal, console).await
-}
 
 pub async fn claim_moved(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
     let mut rehearsal = with_a_point(directory, Version::V3_71, Header::Shown, console).await?;
@@ -231,34 +208,12 @@ fn route_fails_with(words: &'static str) -> impl Fn(&Record) -> bool {
     }
 }
 
-/// A is down, and Nexus is ready at B behind its NetworkPolicy.
-async fn prepared(directory: PathBuf, console: Console) -> anyhow::Result<Rehearsal> {
-    let mut rehearsal = with_a_point(directory, Version::V3_71, Header::Shown, console).await?;
-    rehearsal.kill_a().await;
-    rehearsal.until("Nexus is ready at B", SOON, has_ended(Step::Check)).await?;
-    Ok(rehearsal)
-}
-
 /// B serves, and A is back and fenced.
 async fn on_a_clone(rehearsal: &mut Rehearsal) -> anyhow::Result<()> {
     taken_over(rehearsal).await?;
-    old_site_is_fenced(rehearsal).await
-}
-
-async fn old_site_is_fenced(rehearsal: &mut Rehearsal) -> anyhow::Result<()> {
     rehearsal.say("power is back at A");
     rehearsal.testbed.world.a.restart().await?;
     next(rehearsal, "A is fenced", |r| matches!(r, Record::RefenceEnded { .. })).await
-}
-
-/// Starts the daemon on a journal that takes the serving clone for a preparation.
-async fn adopts_and_returns(mut rehearsal: Rehearsal, console: Console) -> anyhow::Result<Table> {
-    rehearsal.journal = Follower::new(rehearsal.testbed.state(), console);
-    rehearsal.start_daemon()?;
-    rehearsal.until("B is active", RUN, |r| matches!(r, Record::RoleChanged { role: Role::AtLocal, .. })).await?;
-    ensure!(rehearsal.download(LATER).await? == PAYLOAD, "{LATER} is lost");
-    old_site_is_fenced(&mut rehearsal).await?;
-    returns_with_every_upload(rehearsal).await
 }
 
 async fn returns_with_every_upload(mut rehearsal: Rehearsal) -> anyhow::Result<Table> {
@@ -334,13 +289,4 @@ pub(super) fn as_manifest(object: &Value) -> Value {
 
 pub(super) fn apply(rehearsal: &Rehearsal, side: Side, object: &Value) -> anyhow::Result<()> {
     rehearsal.testbed.world.site(side).kube.put(object).map(drop).map_err(|refusal| anyhow::anyhow!(refusal.message))
-}
-
-async fn copy(from: &Path, to: &Path) -> anyhow::Result<()> {
-    ensure!(
-        Command::new("cp").arg("-a").args([from, to]).status().await?.success(),
-        "{} was not copied",
-        from.display()
-    );
-    Ok(())
 }

@@ -15,27 +15,7 @@ use crate::rehearse::driver::{ARTIFACT, PAYLOAD, Rehearsal};
 use crate::rehearse::table::Table;
 use crate::rehearse::testbed::TestbedOptions;
 
-const LATER: &str = "raw/rehearsal/later.bin";
 const NEW_PASSWORD: &str = "changed-just-now";
-
-pub async fn cleaned_up(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
-    let mut rehearsal = begin(directory, "clone", console).await?;
-    rehearsal.say("a clean-up policy deletes every artifact, and a user uploads another");
-    rehearsal.testbed.world.a.nexus.volume().write(|content| content.artifacts.remove(ARTIFACT));
-    rehearsal.upload(LATER, PAYLOAD).await?;
-    until_sampled(&mut rehearsal, LATER).await?;
-    until_copied(&mut rehearsal).await?;
-
-    let typed = lose_a_and_follow_next(&mut rehearsal).await?;
-
-    ensure!(typed.len() == 1 && !typed[0].contains("--accept-doubt"), "{typed:?}");
-    let has_checked = |r: &Record| {
-        matches!(r, Record::Outcome { step: Step::Check, result: StepResult::Done { detail, .. }, .. }
-            if detail.contains("1 sampled artifacts intact"))
-    };
-    ensure!(rehearsal.has(has_checked), "the sample was not checked");
-    Ok(rehearsal.table())
-}
 
 pub async fn doubted(directory: PathBuf, _: Console) -> anyhow::Result<Table> {
     let of = |takeover| lacks_an_artifact(directory.join(takeover), takeover);

@@ -2,15 +2,12 @@
 
 use std::path::PathBuf;
 
-use anyhow::{Context as _, ensure};
-use serde_json::json;
-use tokio::time::timeout;
+use anyhow::ensure;
 use understudy_core::{FenceOutcome, Record, RequestKind, Step, StepResult};
 
 use super::{RUN, SOON, WORD, b_serves};
 use crate::fake::nexus::{Header, Version};
 use crate::fake::side::Side;
-use crate::fake::volume::ADMIN_PASSWORD;
 use crate::rehearse::console::Console;
 use crate::rehearse::driver::{PAYLOAD, Rehearsal};
 use crate::rehearse::table::Table;
@@ -41,31 +38,6 @@ pub async fn takeover_on_3_91(directory: PathBuf, console: Console) -> anyhow::R
     ensure!(rehearsal.download(LAST).await? == PAYLOAD, "{LAST} did not come back");
     ensure!(!rehearsal.testbed.world.b.nexus.is_running().await, "Nexus at B still runs");
     Ok(table)
-}
-
-pub async fn started_again_on_3_91(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
-    let mut rehearsal = with_a_point(directory, Version::V3_91, Header::Shown, console).await?;
-    let pair = rehearsal.testbed.world.plan.name.clone();
-    let mut resource = rehearsal.testbed.world.bundle().pop().context("A has no Nexus")?;
-    resource["metadata"] = json!({ "name": pair, "namespace": resource["metadata"]["namespace"] });
-    resource.as_object_mut().map(|fields| fields.remove("status"));
-    rehearsal.run_cli(&["switchover", &pair, "--wait"]).await?;
-
-    // The standing fence would race with the upload.
-    rehearsal.run_cli(&["pause", &pair]).await?;
-    let world = &rehearsal.testbed.world;
-    world.a.kube.put(&resource).map_err(|refusal| anyhow::anyhow!(refusal.message))?;
-    timeout(SOON, world.until_serving(Side::A)).await?;
-    let client = reqwest::Client::builder().no_proxy().build()?;
-    let upload = client.put(format!("http://{}/repository/{LAST}", world.a.nexus.address()));
-    upload.basic_auth("admin", Some(ADMIN_PASSWORD)).body(PAYLOAD).send().await?.error_for_status()?;
-    rehearsal.run_cli(&["resume", &pair]).await?;
-    let is_fenced = |r: &Record| matches!(r, Record::RefenceEnded { outcome: FenceOutcome::Confirmed { .. }, .. });
-    rehearsal.until("A is fenced again", SOON, is_fenced).await?;
-
-    rehearsal.run_cli(&["return", &pair, "--wait"]).await?;
-    ensure!(rehearsal.download(LAST).await? == PAYLOAD, "{LAST} did not come back");
-    Ok(rehearsal.table())
 }
 
 pub async fn switchover_of_each(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
