@@ -26,7 +26,8 @@ through_traefik() {
   before=$(everything b)
 
   drill_passes "a request reached Nexus through Ingress $pair-nxrm-ha, with a valid certificate"
-  expect_not "Traefik at b has ever had a rule for the real name" grep -F "$name" "$LAB/run/b/traefik.log"
+  expect "Traefik at b has routed the made-up name" grep -F 'understudy-invalid@kubernetes' "$LAB/run/b/traefik.log"
+  expect_not "it has routed the real name" grep -F "${name//./-}@kubernetes" "$LAB/run/b/traefik.log"
 
   announce "the controller at b is stopped"
   stop_traefik b
@@ -46,7 +47,7 @@ through_traefik() {
   announce "a is killed"; send_signal KILL a
   slowly 400 "an approval is requested" seen .request
   soon 600 "Nexus is ready at b" answered
-  expect "users do not reach it yet" is_not_served through_ingress --resolve "$name:443:${address[b]}"
+  expect "users do not reach it yet" is_not_served through_ingress --insecure --resolve "$name:443:${address[b]}"
   expect "an operator approves" approve_as_shown
   soon 20 "users come through Traefik at b" comes_through b
   expect "they upload" through_ingress -u admin:admin123 -T "$LAB/users/first/1"
