@@ -22,10 +22,9 @@ pub const OPTIONS: [(&str, u64); 7] = [
     ("switch", 6),
 ];
 
-/// Users, ordinary life and acts by hand. Users also upload and overwrite all the time.
-const LIFE: [&str; 13] = [
+/// Users, ordinary life and acts by hand. Users also upload and overwrite all the time, and at the old site whenever it lets them.
+const LIFE: [&str; 12] = [
     "users delete a file",
-    "users upload at the old site",
     "clean up",
     "upgrade",
     "new password",
@@ -71,8 +70,18 @@ const DELICATE: [Step; 5] = [Step::ShutDown, Step::Overwrite, Step::CopyBack, St
 
 const INTERRUPTIONS: [&str; 3] = ["power off", "link off", "kill the daemon"];
 
+/// What makes a command possible that is otherwise refused.
+const CAUSES: [(&str, &str); 4] = [
+    ("damage the copy", "repair"),
+    ("damage the copy", "trust-copy"),
+    ("understudy pause", "resume"),
+    (LATER_SWITCHOVER, "switchover --cancel"),
+];
+
+const LATER_SWITCHOVER: &str = "understudy switchover --at 2027-01-05T00:00:00Z";
+
 /// Words in capitals are filled in from `status`.
-pub const COMMANDS: [&str; 28] = [
+pub const COMMANDS: [&str; 29] = [
     "understudy approve REQUEST",
     "understudy deny REQUEST --for 1m",
     "understudy deny REQUEST",
@@ -88,6 +97,7 @@ pub const COMMANDS: [&str; 28] = [
     "understudy return --copy-uploads",
     "understudy switchover",
     "understudy switchover --promote",
+    LATER_SWITCHOVER,
     "understudy switchover --cancel",
     "understudy stay",
     "understudy reprotect",
@@ -213,6 +223,12 @@ impl Dice {
             let when = self.soon();
             self.add(when, act);
         }
+        if self.rng.chance(15) {
+            let (cause, start) = self.rng.pick(&CAUSES);
+            let command = self.command(start);
+            self.add(When::AfterSeconds(0), cause);
+            self.add(When::AfterSeconds(45), command);
+        }
         let (promotes, switches) = (self.history.has("promote"), self.history.has("switch"));
         let (start, kind) = match (self.is_away, self.rng.below(10)) {
             (true, 0) => ("stay", RunKind::Stay),
@@ -245,9 +261,28 @@ impl Dice {
         self.run(if self.history.has("promote") { RunKind::Failover } else { RunKind::Takeover });
     }
 
+    /// Interrupts a delicate step at once, or after one of its writes has hung. The operator may have given up by then.
+    fn interrupt(&mut self, step: Step, mut when: When) {
+        if self.rng.chance(45) {
+            self.add(When::InStep(step, 0), "slow write");
+            if self.rng.chance(25) {
+                let abandon = self.command("abandon");
+                self.add(When::AfterSeconds(8), abandon);
+            }
+            when = When::AfterSeconds(self.rng.pick(&[3, 8, 45, 120]));
+        }
+        let act = self.rng.pick(&INTERRUPTIONS);
+        self.add(when, act);
+    }
+
     /// Disturbs a run, and waits for its end.
     fn run(&mut self, kind: RunKind) {
         let rows = kind.plan().rows;
+        // Only a step that is stuck can be retried or skipped.
+        let is_stuck = rows.iter().any(|row| row.step == Step::Route(0)) && self.rng.chance(6);
+        if is_stuck {
+            self.add(When::AfterSeconds(0), "route refuses");
+        }
         let weight = |n: usize| if DELICATE.contains(&rows[n].step) { 6 } else { 1 };
         let weighted: Vec<usize> = (0..rows.len()).flat_map(|n| vec![n; weight(n)]).collect();
         let mut at: Vec<usize> = (0..self.rng.pick(&[0, 0, 1, 1, 1, 2])).map(|_| self.rng.pick(&weighted)).collect();
@@ -255,14 +290,7 @@ impl Dice {
         for n in at {
             let when = When::InStep(rows[n].step, self.rng.pick(&[0, 0, 200, 600, 1500, 3000]));
             if weight(n) > 1 && self.rng.chance(50) {
-                if self.rng.chance(30) {
-                    self.add(When::InStep(rows[n].step, 0), "slow write");
-                    let (when, act) = (self.soon(), self.rng.pick(&INTERRUPTIONS));
-                    self.add(when, act);
-                } else {
-                    let act = self.rng.pick(&INTERRUPTIONS);
-                    self.add(when, act);
-                }
+                self.interrupt(rows[n].step, when);
                 continue;
             }
             let act = self.anything();
@@ -272,9 +300,15 @@ impl Dice {
                 self.add(when, act);
             }
         }
-        let act = self.rng.pick(&LIFE[..2]);
-        self.add(When::Idle, act);
+        if is_stuck {
+            let start = self.rng.pick(&["retry", "skip"]);
+            let command = self.command(start);
+            self.add(When::InStep(Step::Route(0), 40_000), "route works");
+            self.add(When::AfterSeconds(0), command);
+        }
         self.is_away = kind.takes_over() || kind == RunKind::Stay;
+        let act = if self.is_away && self.rng.chance(25) { "GitOps syncs" } else { "users delete a file" };
+        self.add(When::Idle, act);
     }
 }
 

@@ -4,6 +4,7 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::mem::take;
 use std::path::Path;
 use std::time::Duration;
 
@@ -15,6 +16,7 @@ use understudy_core::{
     Ending, LossBound, OperatorCommand, PairView, PointComparison, ProtectionState, Record, RecoveryPoint, Run,
     RunKind, Step,
 };
+use understudy_tests::fake::ceph::model::Image;
 use understudy_tests::fake::effects::Kind;
 use understudy_tests::fake::side::Side;
 use understudy_tests::fake::site::World;
@@ -53,8 +55,14 @@ pub struct Judge {
     /// The open run, as it began.
     pub run: Option<Run>,
     run_began_at: Duration,
-    /// Whether that run has said that uploads were not searched.
+    /// Whether a return since the last successful one has said that uploads were not searched, and had a reason.
     has_not_searched: bool,
+    /// When the first of them began to search. What gz takes later stays in the kept snapshot, as each return says.
+    searched_at: Option<Duration>,
+    /// How often the password was changed.
+    pub new_passwords: u32,
+    /// When the daemon first lost its link to gz. Users may still have been served there.
+    cut_off_at: Option<Duration>,
     /// Since when gz may have writes that sh lacks.
     diverged_at: Option<Duration>,
     was_served: bool,
@@ -110,7 +118,8 @@ impl Judge {
     /// Compares the time to recover in the last report with the time for which users were not served.
     fn check_report(&mut self) -> anyhow::Result<()> {
         let (Some(reported), Some([first, last])) = (self.reported.take(), self.down_at) else { return Ok(()) };
-        let (seen, at_most) = (self.served_at - last, now() - first.min(self.run_began_at));
+        let (seen, at_most) =
+            (self.served_at - last, now() - first.min(self.cut_off_at.unwrap_or(first)).min(self.run_began_at));
         let is_watched = self.unwatched_at + NOTICED_WITHIN / 3 < last && !self.had_wrong_clock && !self.has_lost_state;
         let is_answer = last < self.run_began_at && self.served_at > self.run_began_at;
         ensure!(
@@ -129,12 +138,13 @@ impl Judge {
     /// Follows the runs.
     pub fn read(&mut self, record: &Record, sites: &Sites, hosts: &RefCell<Vec<Host>>) {
         match record {
-            Record::RunStarted { run, .. } => {
-                (self.run, self.run_began_at, self.has_not_searched) = (Some((**run).clone()), now(), false)
-            }
-            Record::Noted { step: Step::Carry | Step::Preserve, value, .. } => {
-                self.has_not_searched |=
-                    ["not searched", "only in the kept snapshot"].iter().any(|words| value.contains(words));
+            Record::RunStarted { run, .. } => (self.run, self.run_began_at) = (Some((**run).clone()), now()),
+            Record::Intent { step: Step::Carry, .. } => self.searched_at = self.searched_at.or(Some(now())),
+            Record::Noted { step: Step::Carry, value, .. } => {
+                let may_lack_password = self.has_lost_state || self.new_passwords > 1;
+                self.has_not_searched |= value.contains("not searched")
+                    || value.contains("does not answer") && !sites.faults.borrow().is_empty()
+                    || value.contains("each known password") && may_lack_password;
             }
             Record::RunEnded { run, ending, .. } => {
                 if let Some(run) = self.run.take_if(|open| open.id == *run) {
@@ -172,9 +182,12 @@ impl Judge {
         if let Some(point) = run.named_point().filter(|_| run.kind.is_takeover()) {
             self.uploads.give_up(self.time_of(point), &sites.world().b.nexus.volume().content());
         }
-        if let Some(from) = self.diverged_at.take_if(|_| !has_moved).filter(|_| run.kind == RunKind::Return) {
-            let listed = std::mem::take(&mut self.listed);
-            self.uploads.carry(from..self.run_began_at, |path| self.has_not_searched || listed.contains(path));
+        if let Some(from) = self.diverged_at.take_if(|_| !has_moved) {
+            let (listed, is_excused) = (take(&mut self.listed), take(&mut self.has_not_searched));
+            if let Some(until) = self.searched_at.take().filter(|_| run.kind == RunKind::Return) {
+                self.uploads.carry(from..until, |path| is_excused || listed.contains(path));
+            }
+            self.uploads.are_home();
         }
     }
 
@@ -219,6 +232,7 @@ impl Judge {
             "stopped: production was stopped without a command"
         );
         let is_linked = !sites.lacks("link on");
+        self.cut_off_at = self.cut_off_at.or((!is_linked).then(now));
         let two_writers = self.held("two writers", is_watching && serving == [true; 2]);
         let two_in_view = self.held("two writers in view", is_watching && is_linked && serving == [true; 2]);
         let down = self.held("down", is_watching && !is_served);
@@ -229,6 +243,12 @@ impl Judge {
         ensure!(
             two_in_view < NOTICED_WITHIN || state == ProtectionState::TwoWriters,
             "two writers: the pair is {state:?}"
+        );
+        let is_marked = |copy: &Image| copy.metadata.values().any(|value| value.starts_with("overwriting"));
+        let is_mixture = sites.world().ceph.inspect(Side::B, &sites.world().plan.image(), is_marked) == Some(true);
+        ensure!(
+            !is_mixture || self.has_lost_state || pair.request.as_ref().is_none_or(|one| !one.kind.is_failover()),
+            "false status: a promotion of a partly overwritten copy is offered"
         );
         // After a change of the role, the route must be read again.
         let hidden = self.held("hidden outage", down >= NOTICED_WITHIN && state >= ProtectionState::AtRisk);

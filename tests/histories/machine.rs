@@ -32,6 +32,9 @@ const BOOTED_BEFORE: Duration = Duration::from_secs(100 * 365 * 86_400);
 /// How late a slow call takes effect.
 const SLOW: Duration = Duration::from_secs(70);
 
+/// Long enough for Ceph's schedule to make the copy much newer than the last recovery point.
+const SLOW_WRITE: Duration = Duration::from_secs(130);
+
 /// What happens to the next call that changes an image.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CallFault {
@@ -49,12 +52,19 @@ pub struct Simulated {
     clock: Option<(Instant, Duration, i64)>,
     pub ceph: Option<(Arc<Ceph>, Handle)>,
     pub call_fault: Option<CallFault>,
+    /// When the last slow write takes effect.
+    pub write_lands_at: Duration,
     /// Whether a daemon may have started a promotion.
     pub has_promoted: bool,
 }
 
-static SIMULATED: Mutex<Simulated> =
-    Mutex::new(Simulated { clock: None, ceph: None, call_fault: None, has_promoted: false });
+static SIMULATED: Mutex<Simulated> = Mutex::new(Simulated {
+    clock: None,
+    ceph: None,
+    call_fault: None,
+    write_lands_at: Duration::ZERO,
+    has_promoted: false,
+});
 
 pub fn simulated() -> MutexGuard<'static, Simulated> {
     SIMULATED.lock().expect("no panic while held")
@@ -83,6 +93,7 @@ impl Machine for ThisMachine {
         let is_python_write = args.last().is_some_and(|request| request.contains(r#""op":"write""#));
         let verbs = ["create", "snapshot", "clone", "set", "rm", "mv", "rename", "flatten", "demote", "import-diff"];
         let changes = is_python_write || args.iter().any(|word| verbs.contains(&word.as_str()));
+        let at = now();
         let mut simulated = simulated();
         let fault = simulated
             .call_fault
@@ -90,8 +101,10 @@ impl Machine for ThisMachine {
         let (ceph, sites) = simulated.ceph.clone().expect("the sites are up before a daemon");
         let call = client::Call { tool, args: args.to_vec(), ceph_args: String::new(), input: stdin.to_vec() };
         let running = sites.spawn(async move {
-            if matches!(fault, Some(CallFault::Slow | CallFault::SlowWrite)) {
-                sleep(SLOW).await;
+            match fault {
+                Some(CallFault::Slow) => sleep(SLOW).await,
+                Some(CallFault::SlowWrite) => sleep(SLOW_WRITE).await,
+                Some(CallFault::Lost) | None => {}
             }
             let client::Output { code, stdout, stderr } = ceph.run(call).await;
             if fault == Some(CallFault::Lost) {
@@ -101,6 +114,7 @@ impl Machine for ThisMachine {
         });
         let failed = "the fake Ceph has not panicked";
         if fault == Some(CallFault::SlowWrite) {
+            simulated.write_lands_at = at + SLOW_WRITE;
             return Box::pin(async { running.await.expect(failed) });
         }
         let running = AbortOnDropHandle::new(running);

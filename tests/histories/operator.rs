@@ -74,6 +74,8 @@ impl Operator<'_> {
             "OLDEST-POINT" => points.next(),
             "OLDER-POINT" => points.rev().take(2).last(),
             "NEWEST-POINT" => points.next_back(),
+            // An operator's word outranks the route, also a wrong one.
+            "ROUTED-SITE" if self.sites.lacks("point the route back") => None,
             "ROUTED-SITE" => {
                 let site = if self.sites.routed() == Side::A { Site::Remote } else { Site::Local };
                 Some(pair.sites.name(site, pair.role.active_site()).to_owned())

@@ -125,6 +125,10 @@ impl Play<'_> {
             if second % 7 == 0 && serving[routed.index()] && !self.sites.is_switch {
                 judge.uploads.upload(routed, &self.sites.world().site(routed).nexus.volume(), is_misrouted);
             }
+            // Clients with an old address.
+            if second % 2 == 0 && routed == Side::B && serving[Side::A.index()] && !self.sites.is_switch {
+                judge.uploads.upload(Side::A, &self.sites.world().a.nexus.volume(), true);
+            }
             let is_watching = hosts.iter().all(|host| host.down_until.max(host.frozen_until) <= now());
             judge.watch(self.sites, serving, status.as_ref().map(|(pair, _)| pair), is_watching)?;
         }
@@ -220,11 +224,16 @@ impl Play<'_> {
                 Some((pair, host)) => self.enter(act, &pair, host).await,
                 None => false,
             },
-            "users delete a file" | "clean up" | "users upload at the old site" => self.act_as_user(act).await,
+            "users delete a file" | "clean up" => self.act_as_user(act).await,
             _ if self.act_on_daemon(act).await? => true,
             _ => {
                 let run = self.judge.borrow().run.as_ref().map(|run| run.kind);
+                if act == "delete Nexus and its claim" {
+                    // It waits until Nexus has stopped.
+                    self.judge.borrow_mut().disturbed_at = now();
+                }
                 let has_effect = sites.act(act, run).await?;
+                self.judge.borrow_mut().new_passwords += u32::from(has_effect && act == "new password");
                 if has_effect && act == "publish the clone by hand" {
                     self.judge.borrow_mut().published_by_hand();
                 }
@@ -246,16 +255,12 @@ impl Play<'_> {
     }
 
     async fn act_as_user(&self, act: &str) -> bool {
-        let is_late = act == "users upload at the old site";
-        let side = if is_late { Side::A } else { self.sites.routed() };
-        if self.sites.is_switch || is_late && self.sites.routed() == Side::A || !self.sites.serves(side).await {
+        let side = self.sites.routed();
+        if self.sites.is_switch || !self.sites.serves(side).await {
             return false;
         }
         let (volume, uploads) = (self.sites.world().site(side).nexus.volume(), &mut self.judge.borrow_mut().uploads);
-        match is_late {
-            true => uploads.upload(side, &volume, true),
-            false => uploads.delete(side, &volume, if act == "clean up" { 20 } else { 1 }),
-        }
+        uploads.delete(side, &volume, if act == "clean up" { 20 } else { 1 });
         true
     }
 
@@ -384,11 +389,13 @@ impl Play<'_> {
                 _ if self.sites.serves(self.sites.routed().other()).await => false,
                 _ => self.sites.lacks("power on") || protection.reasons.iter().any(is_peers_turn),
             };
-            settled = if is_served && is_done { settled + 1 } else { 0 };
+            let lands_at = simulated().write_lands_at;
+            let has_landed = now() > lands_at;
+            settled = if is_served && is_done && has_landed { settled + 1 } else { 0 };
             if settled == 2 {
                 return Ok(pair);
             }
-            if settled == 0 {
+            if !is_served || !is_done {
                 self.do_next(&pair, host, last.as_ref()).await;
             }
             last = Some(pair);

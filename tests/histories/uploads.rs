@@ -102,6 +102,17 @@ impl Uploads {
         }
     }
 
+    /// All data is at gz again, so only a new consent can give up what counts now.
+    pub fn are_home(&mut self) {
+        let mut files = std::mem::take(&mut self.files);
+        for write in files.values_mut().flatten() {
+            write.is_listed = self.may_be_lost(write);
+            (write.site, write.is_late, write.is_searched) = (Side::A, false, false);
+        }
+        self.files = files;
+        self.consents.retain(|consent| consent.until.is_none());
+    }
+
     /// The first file of which users get what they must not.
     pub fn wrong(&self, served: &Content) -> Option<String> {
         self.files.iter().find_map(|(path, writes)| {

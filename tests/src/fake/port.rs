@@ -20,6 +20,9 @@ use tokio_util::task::TaskTracker;
 /// Serves one accepted connection to its end.
 pub type Handler = Arc<dyn Fn(Wire) -> BoxFuture<'static, ()> + Send + Sync>;
 
+/// The source of the connections of a port-forward.
+pub const FORWARDED_FROM: Ipv4Addr = Ipv4Addr::new(127, 0, 1, 1);
+
 /// A separate loopback address, so that another test cannot take the port while it is killed.
 pub fn loopback() -> IpAddr {
     static NEXT: AtomicU32 = AtomicU32::new(0);
@@ -186,6 +189,13 @@ impl Freezer {
 pub struct Wire {
     stream: TcpStream,
     freezer: Arc<Freezer>,
+}
+
+impl Wire {
+    /// Whether it comes from a port-forward, which no NetworkPolicy stops.
+    pub fn is_forwarded(&self) -> bool {
+        self.stream.peer_addr().is_ok_and(|peer| peer.ip() == FORWARDED_FROM)
+    }
 }
 
 impl AsyncRead for Wire {

@@ -119,6 +119,14 @@ impl Server {
         self.store.lock().expect("no panic while held")
     }
 
+    /// Whether there are NetworkPolicies, and none has a rule for incoming traffic. Their selectors are ignored.
+    fn denies_ingress(&self) -> bool {
+        let Some(policies) = self.resource("NetworkPolicy") else { return false };
+        let allows: Vec<bool> =
+            self.lock().list(&policies, "").map(|(_, one)| one["spec"]["ingress"][0].is_object()).collect();
+        !allows.is_empty() && !allows.contains(&true)
+    }
+
     fn resource(&self, kind: &str) -> Option<Resource> {
         self.registry.lock().expect("no panic while held").of_kind(kind).cloned()
     }
@@ -171,6 +179,8 @@ impl Kube {
 
     /// Forwards the ports of every pod to this Nexus.
     pub fn forward_to(&self, nexus: Arc<Nexus>) {
+        let server = Arc::downgrade(&self.server);
+        nexus.isolate_by(move || server.upgrade().is_some_and(|server| server.denies_ingress()));
         *self.server.nexus.lock().expect("no panic while held") = Some(nexus);
     }
 

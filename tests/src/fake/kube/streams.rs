@@ -12,11 +12,12 @@ use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
+use tokio::net::TcpSocket;
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 use tokio_tungstenite::tungstenite::protocol::{Message, Role};
 
+use crate::fake::port::FORWARDED_FROM;
 use crate::fake::web::{self, Answer};
 
 /// This version has JSON in the status channel.
@@ -84,7 +85,9 @@ async fn carry(socket: &mut Socket, port: u16, nexus: SocketAddr) -> anyhow::Res
     for channel in [0, 1] {
         socket.send(message(channel, &port.to_le_bytes())).await?;
     }
-    let mut inner = TcpStream::connect(nexus).await?;
+    let inner = TcpSocket::new_v4()?;
+    inner.bind((FORWARDED_FROM, 0).into())?;
+    let mut inner = inner.connect(nexus).await?;
     let mut buffer = vec![0; 16 * 1024];
     loop {
         tokio::select! {

@@ -12,14 +12,14 @@ mod version;
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use http::StatusCode;
 use tokio::time::Instant;
 
 use super::effects::Ledger;
-use super::port::Port;
+use super::port::{Handler, Port};
 use super::volume::{Disk, Volume};
 use super::web;
 
@@ -91,6 +91,7 @@ struct Process {
     timing: Timing,
     ledger: Ledger,
     state: Mutex<State>,
+    is_isolated: OnceLock<Box<dyn Fn() -> bool + Send + Sync>>,
 }
 
 struct State {
@@ -126,11 +127,27 @@ impl Nexus {
             header: Header::default(),
             blobs: "default".into(),
         };
-        let process = Arc::new(Process { name: name.to_owned(), timing, ledger, state: Mutex::new(state) });
+        let process = Arc::new(Process {
+            name: name.to_owned(),
+            timing,
+            ledger,
+            state: Mutex::new(state),
+            is_isolated: OnceLock::new(),
+        });
         let serving = process.clone();
         let service = web::service(move |request| answers::answer(serving.clone(), request));
-        let port = Port::reserve(ip, web::handler(service)).await?;
+        let (inner, guarded) = (web::handler(service), process.clone());
+        let handler: Handler = Arc::new(move |wire| {
+            let is_cut_off = !wire.is_forwarded() && guarded.is_isolated.get().is_some_and(|is_isolated| is_isolated());
+            if is_cut_off { Box::pin(async {}) } else { inner(wire) }
+        });
+        let port = Port::reserve(ip, handler).await?;
         Ok(Self { name: name.to_owned(), port, process, timing })
+    }
+
+    /// While `is_isolated` says so, it closes every connection but those of a port-forward. The first call counts.
+    pub fn isolate_by(&self, is_isolated: impl Fn() -> bool + Send + Sync + 'static) {
+        self.process.is_isolated.get_or_init(|| Box::new(is_isolated));
     }
 
     pub fn name(&self) -> &str {
