@@ -30,6 +30,8 @@ use crate::manifests::related;
 use crate::workload::deploy;
 use crate::{Context, ReadContext, StepError};
 
+pub(crate) const POLICY: (&str, &str) = ("networking.k8s.io/v1", "NetworkPolicy");
+
 pub(crate) const DIRECTIONS: [&str; 2] = ["Ingress", "Egress"];
 
 /// Ends the names of the objects that let the request of a drill in.

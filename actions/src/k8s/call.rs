@@ -199,6 +199,11 @@ pub(crate) fn is_forbidden(error: &(dyn StdError + 'static)) -> bool {
     matches!(cause(error), Some(CallFault::Refused { code: 403, message, .. }) if message.contains("\" cannot "))
 }
 
+/// Whether validation, an admission webhook or a quota has refused the object.
+pub(crate) fn is_not_admitted(error: &(dyn StdError + 'static)) -> bool {
+    matches!(cause(error), Some(CallFault::Refused { code: 400 | 403 | 404 | 422, .. })) && !is_forbidden(error)
+}
+
 /// Whether a list was answered with 404: the server has no such kind.
 pub(crate) fn is_unknown_kind(error: &(dyn StdError + 'static)) -> bool {
     matches!(cause(error), Some(CallFault::Refused { code: 404, .. }))

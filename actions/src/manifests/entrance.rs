@@ -2,10 +2,11 @@
 //!
 //! Pure. No copy has a real host name, so no DNS controller can publish one. Start reading at [`Trial::of`].
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value, json};
 
+use crate::clones::isolation::opens;
 use crate::k8s::nexus_container::items;
 use crate::manifests::references::has_labels;
 
@@ -13,8 +14,31 @@ use crate::manifests::references::has_labels;
 const PORT: u16 = 80;
 
 /// Labels and annotations with these parts would have a copy published, get a certificate for it, or give it to Helm or GitOps.
-const NOT_COPIED: [&str; 9] =
-    ["external-dns", "cert-manager", "acme", "helm", "argocd", "fluxcd", "app.kubernetes.io", "kubectl", "understudy"];
+const NOT_COPIED: [&str; 11] = [
+    "external-dns",
+    "cert-manager",
+    "acme",
+    "certresolver",
+    "tls.domains",
+    "helm",
+    "argocd",
+    "fluxcd",
+    "app.kubernetes.io",
+    "kubectl",
+    "understudy",
+];
+
+/// Alauda's load balancer finds a certificate in another namespace by this annotation: `HOST=NAMESPACE/SECRET,...`.
+const ALB_TLS: &str = "alb.networking.cpaas.io/tls";
+
+/// The ends of the annotations with which the certificate cannot be seen before the real name is published, and why.
+const CERTIFICATE_LATER: [(&str, &str); 5] = [
+    ("cert-manager.io/issuer", "cert-manager issues it after a failover"),
+    ("cert-manager.io/cluster-issuer", "cert-manager issues it after a failover"),
+    ("kubernetes.io/tls-acme", "cert-manager issues it after a failover"),
+    ("router.tls.certresolver", "Traefik requests it after a failover"),
+    (ALB_TLS, "the load balancer shows it only for a published name"),
+];
 
 /// external-dns ignores an object that names another controller.
 const DNS_CONTROLLER: &str = "external-dns.alpha.kubernetes.io/controller";
@@ -24,8 +48,10 @@ pub(crate) struct Wanted<'a> {
     /// The host names that users have.
     pub hosts: &'a [&'a str],
     pub port: u16,
+    /// The path of the request.
+    pub path: &'a str,
     /// The labels of the prepared pod.
-    pub labels: &'a Value,
+    pub labels: &'a BTreeMap<String, String>,
     pub name: &'a str,
     pub made_up_host: &'a str,
 }
@@ -38,14 +64,14 @@ pub(crate) struct Trial {
     pub service: Value,
     /// An Ingress or an HTTPRoute. None for a node port.
     pub route: Option<Value>,
-    /// The rules of a NetworkPolicy that let the request in: those of Nexus' own policies, if it has any.
+    /// The rules of a NetworkPolicy that let the request in: those of the policies that select Nexus after a failover, if any does.
     pub allowed: Vec<Value>,
-    /// Whether cert-manager makes the certificate once the real Ingress exists.
-    pub is_issued: bool,
+    /// Why a wrong certificate may still be replaced.
+    pub certificate_later: Option<&'static str>,
 }
 
 impl Trial {
-    /// - `deployed`: the Services, Ingresses, HTTPRoutes and NetworkPolicies of Nexus, as they are after a failover.
+    /// - `deployed`: the Services, Ingresses, HTTPRoutes and NetworkPolicies, as they are after a failover.
     ///
     /// # Errors
     /// Why the way cannot be tried.
@@ -61,14 +87,20 @@ impl Trial {
                 (spec["type"], spec["ports"][0]["nodePort"]) = (json!("NodePort"), json!(wanted.port));
             }
             let metadata = json!({ "name": wanted.name, "annotations": { DNS_CONTROLLER: "understudy" } });
-            let own: Vec<_> = of_kind("NetworkPolicy").filter_map(|one| one["spec"]["ingress"].as_array()).collect();
-            let all = || vec![json!({ "ports": [{ "port": target }] })];
+            let applies = |spec: &&Value| opens(spec, wanted.labels, "Ingress").is_some();
+            let policies: Vec<_> = of_kind("NetworkPolicy").map(|one| &one["spec"]).filter(applies).collect();
+            let allowed = match policies.is_empty() {
+                true => vec![json!({ "ports": [{ "port": target }] })],
+                false => policies.into_iter().flat_map(|spec| items(&spec["ingress"])).cloned().collect(),
+            };
+            let keys = || of["metadata"]["annotations"].as_object().into_iter().flat_map(Map::keys);
+            let later = CERTIFICATE_LATER.into_iter().find(|(end, _)| keys().any(|key| key.ends_with(end)));
             Self {
                 title: format!("{} {}", text(&of["kind"]), text(&of["metadata"]["name"])),
                 service: json!({ "apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": spec }),
                 route,
-                allowed: if own.is_empty() { all() } else { own.into_iter().flatten().cloned().collect() },
-                is_issued: ["cert-manager", "acme"].iter().any(|word| of["metadata"].to_string().contains(word)),
+                allowed,
+                certificate_later: later.map(|(_, why)| why),
             }
         };
         if let Some((service, port)) = ports().find(|(_, port)| port["nodePort"] == wanted.port) {
@@ -104,8 +136,7 @@ impl Trial {
 fn ingress<'a>(original: &'a Value, wanted: &Wanted<'_>) -> Option<(Value, &'a Value)> {
     let spec = &original["spec"];
     let rule = items(&spec["rules"]).find(|rule| rule["host"].is_null() || wanted.is_at(&rule["host"]))?;
-    // The shortest path leads to the API of Nexus, and longer ones to its Docker connectors.
-    let path = items(&rule["http"]["paths"]).min_by_key(|path| text(&path["path"]).len())?;
+    let path = items(&rule["http"]["paths"]).max_by_key(|path| wanted.fit(text(&path["path"])))?;
     let backend = json!({ "service": { "name": wanted.name, "port": { "number": PORT } } });
     let paths = json!([{ "path": path["path"], "pathType": path["pathType"], "backend": backend }]);
     let mut copy = json!({ "rules": [{ "host": wanted.made_up_host, "http": { "paths": paths } }] });
@@ -124,9 +155,15 @@ fn ingress<'a>(original: &'a Value, wanted: &Wanted<'_>) -> Option<(Value, &'a V
 fn route<'a>(original: &'a Value, wanted: &Wanted<'_>) -> Option<(Value, &'a Value)> {
     let spec = &original["spec"];
     let is_named = spec["hostnames"].is_null() || items(&spec["hostnames"]).any(|host| wanted.is_at(host));
-    let backend = items(&spec["rules"]).find_map(|rule| rule["backendRefs"].get(0)).filter(|_| is_named)?;
-    let rules = json!([{ "backendRefs": [{ "name": wanted.name, "port": PORT }] }]);
-    Some((json!({ "parentRefs": spec["parentRefs"], "hostnames": [wanted.made_up_host], "rules": rules }), backend))
+    let fit = |rule: &&Value| {
+        let paths = items(&rule["matches"]).map(|one| text(&one["path"]["value"]));
+        paths.map(|path| wanted.fit(path)).max().unwrap_or_else(|| wanted.fit(""))
+    };
+    let rule = items(&spec["rules"]).filter(|rule| is_named && rule["backendRefs"][0].is_object()).max_by_key(fit)?;
+    let mut copy = rule.clone();
+    copy["backendRefs"] = json!([{ "name": wanted.name, "port": PORT }]);
+    let spec = json!({ "parentRefs": spec["parentRefs"], "hostnames": [wanted.made_up_host], "rules": [copy] });
+    Some((spec, &rule["backendRefs"][0]))
 }
 
 /// It keeps the labels and annotations by which a controller selects and configures the original.
@@ -142,10 +179,20 @@ fn copy(original: &Value, spec: Value, wanted: &Wanted<'_>) -> Value {
     };
     let mut metadata = json!({ "name": wanted.name, "labels": kept("labels"), "annotations": kept("annotations") });
     metadata["annotations"][DNS_CONTROLLER] = json!("understudy");
+    let mut secrets =
+        text(&original["metadata"]["annotations"][ALB_TLS]).split(',').filter_map(|one| one.split_once('='));
+    if let Some((_, secret)) = secrets.find(|(host, _)| wanted.is_at(&json!(host.trim()))) {
+        metadata["annotations"][ALB_TLS] = json!(format!("{}={secret}", wanted.made_up_host));
+    }
     json!({ "apiVersion": original["apiVersion"], "kind": original["kind"], "metadata": metadata, "spec": spec })
 }
 
 impl Wanted<'_> {
+    /// Ranks the path of a rule: the longest prefix of the request is best. Of the others, which may be patterns, the shortest is.
+    fn fit(&self, path: &str) -> (bool, usize) {
+        if self.path.starts_with(path) { (true, path.len()) } else { (false, usize::MAX - path.len()) }
+    }
+
     /// Whether the host of a rule, which may be a wildcard, is one of ours.
     fn is_at(&self, host: &Value) -> bool {
         let host = text(host);
@@ -185,13 +232,24 @@ impl Published {
 
 /// Gives an Ingress that an operator has made at the active site the values that `deploy.patch` changes in its custom resource.
 pub(crate) fn follow_patch(ingress: &mut Value, exported: &Value, patched: &Value) {
-    for (key, new) in patched.as_object().into_iter().flatten().filter(|(key, new)| exported[*key] != **new) {
-        match (new, exported[key].as_str()) {
-            (Value::Object(_), _) => follow_patch(ingress, &exported[key], new),
-            _ if key.ends_with("ingressClassName") => ingress["spec"][key] = new.clone(),
-            (Value::String(_), Some(old)) if !old.is_empty() => replace(ingress, old, new),
-            _ => {}
+    match (exported, patched) {
+        _ if exported == patched => {}
+        (Value::String(old), Value::String(_)) if !old.is_empty() => replace(ingress, old, patched),
+        (Value::Array(old), Value::Array(new)) => {
+            old.iter().zip(new).for_each(|(old, new)| follow_patch(ingress, old, new))
         }
+        (_, Value::Object(fields)) => {
+            for (key, new) in fields.iter().filter(|(key, new)| exported[*key] != **new) {
+                if key == "ingress" && new["enabled"] == false {
+                    *ingress = Value::Null;
+                } else if key == "ingressClassName" {
+                    ingress["spec"][key] = new.clone();
+                } else {
+                    follow_patch(ingress, &exported[key], new);
+                }
+            }
+        }
+        _ => {}
     }
 }
 

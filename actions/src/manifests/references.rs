@@ -73,6 +73,15 @@ pub fn is_part_of(object: &Value, name: &str) -> bool {
     named || label("app.kubernetes.io/instance") || label("release")
 }
 
+/// Whether the operator of the custom `resource` has made `object`, and so will at the other site.
+#[must_use]
+pub fn is_made_for(object: &Value, resource: &Value) -> bool {
+    let (metadata, name) = (&object["metadata"], &resource["metadata"]["name"]);
+    let owns = items(&metadata["ownerReferences"]).any(|one| one["kind"] == resource["kind"] && one["name"] == *name);
+    let is_of_release = super::helm::release_of(object).is_some_and(|release| name == release);
+    !is_built_in(resource) && (owns || is_of_release || metadata["labels"]["app.kubernetes.io/instance"] == *name)
+}
+
 /// Whether Kubernetes runs `resource` without an operator.
 #[must_use]
 pub fn is_built_in(resource: &Value) -> bool {

@@ -16,6 +16,9 @@ use crate::k8s::pod_shell::Shell;
 use crate::k8s::pods;
 use crate::{Context, Failed, Site, StepError};
 
+/// What [`App::protection`] says of a Nexus that refuses uploads.
+pub(crate) const READ_ONLY: &str = "read-only";
+
 /// The timeout for reading the state.
 const WITHIN: Duration = Duration::from_secs(3);
 
@@ -117,7 +120,7 @@ impl App<'_> {
     pub(crate) async fn protection(&self) -> Result<&'static str, StepError> {
         let unread = |error| StepError::transient("failed to ask whether the clone is read-only").because(error);
         match self.api.read_only().await.map_err(unread)? {
-            ReadOnly::Frozen { .. } => Ok("read-only"),
+            ReadOnly::Frozen { .. } => Ok(READ_ONLY),
             ReadOnly::Absent => Ok("this Nexus has no read-only mode, so only its isolation keeps users and mail away"),
             ReadOnly::ByTask => Err(StepError::transient("Nexus on the clone is read-only only for one of its tasks")),
             ReadOnly::Off => Err(StepError::permanent(

@@ -10,8 +10,6 @@ use futures::{StreamExt, stream};
 use http::StatusCode;
 use tokio::time::{Instant, timeout, timeout_at};
 use understudy_clients::nexus::{NexusApi, NexusError};
-use understudy_core::millis;
-use understudy_core::note::READ_MS;
 
 use super::blobs::{self, Blob};
 use crate::k8s::call::shortened;
@@ -109,7 +107,6 @@ impl App<'_> {
             }
         };
         self.list_empty_properties(ctx, bundle).await?;
-        ctx.note(READ_MS, &millis(began.elapsed())).await?;
         Ok(read)
     }
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use serde_json::json;
 use understudy_config::CheckResult;
 
-use crate::clones::isolation::{DIRECTIONS, opens, spared_pods};
+use crate::clones::isolation::{DIRECTIONS, POLICY, opens, spared_pods};
 use crate::k8s::call::shortened;
 use crate::manifests::bundle::Bundle;
 use crate::manifests::manifest::Manifest;
@@ -16,8 +16,6 @@ use crate::manifests::related::is_of_daemon;
 use crate::manifests::workload_objects::WorkloadObjects;
 use crate::workload::discover;
 use crate::{ReadContext, StepError};
-
-const POLICY: (&str, &str) = ("networking.k8s.io/v1", "NetworkPolicy");
 
 /// - `labels`: those of the pod of Nexus.
 pub(super) async fn all(
@@ -59,7 +57,7 @@ async fn blocked(
     })?;
     Some(CheckResult::warning(format!(
         "NetworkPolicy {name} at {} denies Nexus all {direction} traffic, and no exported policy allows any after a failover: give \
-         Nexus a policy of its own at {}, or exclude it in the podSelector of this one (docs/clone.md, \"Network policies\")",
+         Nexus a policy of its own with matchLabels at {}, or exclude it in the podSelector of this one (docs/clone.md, \"Network policies\")",
         ctx.standby_site(),
         ctx.active_site()
     )))

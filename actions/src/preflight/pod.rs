@@ -66,8 +66,10 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
 
 /// A warning if the standby site would pull whatever the tag of Nexus means by then. An export pins it, except in a custom resource.
 fn moving_tag(ctx: &ReadContext, resource: &WorkloadObjects, active: &PodTemplate) -> Option<CheckResult> {
-    let deployed = nexus_container::of(&resource.object["spec"]["template"]["spec"])["image"].as_str();
-    let pinned = active.pinned_image.as_ref().filter(|_| deployed.is_none_or(nexus_container::has_moving_tag))?;
+    let container = nexus_container::of(&resource.object["spec"]["template"]["spec"]);
+    let deployed = container["image"].as_str().filter(|_| container["imagePullPolicy"] != "Never");
+    let pinned =
+        active.pinned_image.as_deref().or(deployed).filter(|_| deployed.is_none_or(nexus_container::has_moving_tag))?;
     let warning = format!(
         "Nexus at {} runs {pinned}, and {} would get only its tag, so another version may open the database: give it a tag with the \
          full version",

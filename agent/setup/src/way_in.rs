@@ -7,9 +7,8 @@ use std::collections::BTreeSet;
 use anyhow::Result;
 use futures::{StreamExt as _, stream};
 use serde_json::Value;
-use understudy_actions::helm;
 use understudy_actions::manifest::Manifest;
-use understudy_actions::references::{has_labels, is_built_in, mentions};
+use understudy_actions::references::{has_labels, is_built_in, is_made_for, mentions};
 use understudy_actions::related::{Need, is_generated, is_open_type, named};
 
 use crate::cluster::{Cluster, Kind};
@@ -101,7 +100,8 @@ fn trace<'a>(all: &'a [Manifest], nexus: &Workload, parts: &Parts, host: &str) -
     let runs_pods = |one: &Manifest| one.api_version == "apps/v1";
     let is_entrance = |one: &&Manifest| {
         let is_nexus = nexus.object["kind"] == one.kind && one.name == nexus.name;
-        if !is_here(one) || runs_pods(one) || is_nexus || is_generated(one) && !is_of_operator(one, nexus) {
+        if !is_here(one) || runs_pods(one) || is_nexus || is_generated(one) && !is_made_for(&one.object, &nexus.object)
+        {
             return false;
         }
         let spec = one.object["spec"].to_string();
@@ -131,7 +131,7 @@ fn trace<'a>(all: &'a [Manifest], nexus: &Workload, parts: &Parts, host: &str) -
     way
 }
 
-/// Those of `way` that are neither exported nor made by the operator of Nexus.
+/// Those of `way` that are neither exported nor made by a controller.
 fn required(way: &[&Manifest], nexus: &Workload, parts: &Parts) -> Vec<Manifest> {
     let related = || parts.related.iter().map(|one| &one.object);
     let is_exported = |one: &Manifest| {
@@ -145,7 +145,10 @@ fn required(way: &[&Manifest], nexus: &Workload, parts: &Parts) -> Vec<Manifest>
         _ if mentioned.iter().any(|mention| mention.names(&nexus.namespace, one)) => Need::Named,
         _ => Need::Used,
     };
-    way.iter().filter(|one| !is_exported(one) && !is_of_operator(one, nexus)).map(|one| need(one).mark(one)).collect()
+    // Such as the Certificate that cert-manager makes for an Ingress.
+    let is_made =
+        |one: &Manifest| is_made_for(&one.object, &nexus.object) || is_generated(one) && one.kind == "Certificate";
+    way.iter().filter(|one| !is_exported(one) && !is_made(one)).map(|one| need(one).mark(one)).collect()
 }
 
 /// Whether it is a Service of Nexus that is reached from outside, or names any Service of Nexus.
@@ -168,13 +171,6 @@ fn is_service_of(one: &Manifest, nexus: &Workload, parts: &Parts) -> bool {
     one.kind == "Service"
         && one.namespace() == Some(&nexus.namespace)
         && has_labels(pod, &one.object["spec"]["selector"])
-}
-
-/// Whether the operator of Nexus has made it, and so will at the standby site.
-fn is_of_operator(one: &Manifest, nexus: &Workload) -> bool {
-    let is_of_release = helm::release_of(&one.object) == Some(&nexus.name)
-        || one.object["metadata"]["labels"]["app.kubernetes.io/instance"] == nexus.name;
-    !is_built_in(&nexus.object) && (nexus.owns(&one.object) || is_of_release)
 }
 
 #[cfg(test)]

@@ -150,7 +150,6 @@ fn drill_facts(pair: &PairView, now: Now) -> Vec<(&'static str, String)> {
         Vec::from_iter((status.state != DrillState::Passed).then(|| ("NOT DRILLED", status.reason.clone())));
     facts.extend(status.next.iter().map(|next| ("", next.clone())));
     facts.extend(status.warnings.iter().map(|warning| ("drill warning", warning.clone())));
-    facts.extend(status.unproven.iter().map(|what| ("not proven", what.clone())));
     facts.extend(status.due_wall_ms.map(|due| match due > now.wall_ms {
         true => ("next drill", date_time(due)),
         false => ("next drill", "due: it begins once every probe is Up and no other run is open or near".into()),

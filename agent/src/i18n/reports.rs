@@ -21,7 +21,7 @@ messages! {
     semicolon: "; ", "；";
     done_active(site): "{site} is now active", "{site} 现在是主用站点";
     done_returned(site): "the service is back at {site}", "服务已切回 {site}";
-    done_drill: "a failover would work", "故障切换可以正常工作";
+    done_drill: "the drill has passed", "演练已通过";
     fence_not_confirmed: "Fencing not confirmed", "隔离未确认";
     targets_and_results: "Targets and results", "目标与结果";
     target_column: "Target", "目标";

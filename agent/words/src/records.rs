@@ -212,7 +212,7 @@ pub fn done_words(kind: RunKind, sites: &SiteNames) -> String {
             format!("{} is now active", to(sites))
         }
         RunKind::Return | RunKind::ReturnByPromote => format!("the service is back at {}", from(sites)),
-        RunKind::Drill => "a failover would work, and nothing of the drill is left".into(),
+        RunKind::Drill => "the drill has passed, and nothing of it is left".into(),
         RunKind::Inspect => "the Nexus on the snapshot is removed again".into(),
         RunKind::Restore | RunKind::RestoreUnchecked => format!("{} is back at the recovery point", from(sites)),
         RunKind::Restart => format!("Nexus at {} is started again", from(sites)),

@@ -1,9 +1,9 @@
 use super::*;
 
 fn trial(deployed: &[Value], port: u16) -> Result<Trial, String> {
-    let labels = json!({ "app": "nexus" });
+    let (labels, path) = (BTreeMap::from([("app".into(), "nexus".into())]), "/nexus/service/rest/v1/status");
     let (name, made_up_host) = ("understudy-1", "x.understudy.invalid");
-    Trial::of(deployed, &Wanted { hosts: &["nexus.example.net"], port, labels: &labels, name, made_up_host })
+    Trial::of(deployed, &Wanted { hosts: &["nexus.example.net"], port, path, labels: &labels, name, made_up_host })
 }
 
 fn object(kind: &str, spec: Value) -> Value {
@@ -17,7 +17,7 @@ fn service(service_type: &str) -> Value {
 
 fn ingress_to(service: &str) -> Value {
     let path = |path, port| json!({ "path": path, "pathType": "Prefix", "backend": { "service": { "name": service, "port": port } } });
-    let paths = [path("/v2", json!({ "number": 5000 })), path("/", json!({ "name": "http" }))];
+    let paths = [path("/v2", json!({ "number": 5000 })), path("/nexus", json!({ "name": "http" }))];
     let rules =
         ["docker.example.net", "nexus.example.net"].map(|host| json!({ "host": host, "http": { "paths": paths } }));
     let tls = json!([{ "hosts": ["docker.example.net"], "secretName": "other" }, { "hosts": ["*.example.net"], "secretName": "tls" }]);
@@ -30,15 +30,16 @@ fn the_copy_of_an_ingress_has_its_class_and_certificate_and_no_real_name() {
     ingress["metadata"]["annotations"] = json!({
         "external-dns.alpha.kubernetes.io/hostname": "other.example.net", "cert-manager.io/issuer": "a",
         "nginx.ingress.kubernetes.io/server-alias": "www.example.net", "example.org/names": "nexus.example.net",
-        "nginx.ingress.kubernetes.io/proxy-body-size": "0",
+        "nginx.ingress.kubernetes.io/proxy-body-size": "0", "traefik.ingress.kubernetes.io/router.tls.certresolver": "a",
+        ALB_TLS: "docker.example.net=system/other,nexus.example.net=system/tls",
     });
 
     let trial = trial(&[service("ClusterIP"), ingress], 443).unwrap();
 
     let copy = trial.route.unwrap();
-    assert!(!copy.to_string().contains("example.net") && trial.is_issued, "{copy}");
+    assert!(!copy.to_string().contains("example.net") && trial.certificate_later.is_some(), "{copy}");
     assert_eq!([&copy["spec"]["ingressClassName"], &copy["spec"]["tls"][0]["secretName"]], ["nginx", "tls"]);
-    let kept = json!({ DNS_CONTROLLER: "understudy", "nginx.ingress.kubernetes.io/proxy-body-size": "0" });
+    let kept = json!({ DNS_CONTROLLER: "understudy", ALB_TLS: "x.understudy.invalid=system/tls", "nginx.ingress.kubernetes.io/proxy-body-size": "0" });
     assert_eq!(copy["metadata"]["annotations"], kept);
     assert_eq!(trial.service["spec"]["ports"], json!([{ "port": 80, "targetPort": "proxy" }]));
     assert_eq!(trial.allowed, [json!({ "ports": [{ "port": "proxy" }] })]);
@@ -47,9 +48,13 @@ fn the_copy_of_an_ingress_has_its_class_and_certificate_and_no_real_name() {
 #[test]
 fn a_node_port_is_tried_as_it_is_and_behind_the_policies_of_nexus() {
     let rule = json!({ "from": [{ "ipBlock": { "cidr": "10.0.0.0/8" } }] });
-    let policy = object("NetworkPolicy", json!({ "ingress": [rule] }));
+    let policy = |app: &str, rules| {
+        object("NetworkPolicy", json!({ "podSelector": { "matchLabels": { "app": app } }, "ingress": rules }))
+    };
+    let (denial, of_other) = (policy("nexus", json!([])), policy("other", json!([{}])));
+    assert!(trial(&[service("NodePort"), denial, of_other], 30081).unwrap().allowed.is_empty());
 
-    let trial = trial(&[service("NodePort"), ingress_to("web"), policy], 30081).unwrap();
+    let trial = trial(&[service("NodePort"), ingress_to("web"), policy("nexus", json!([rule]))], 30081).unwrap();
 
     assert_eq!((trial.route, &trial.service["spec"]["ports"][0]["nodePort"]), (None, &json!(30081)));
     assert_eq!((trial.title.as_str(), trial.allowed), ("Service web", vec![rule]));
@@ -57,13 +62,14 @@ fn a_node_port_is_tried_as_it_is_and_behind_the_policies_of_nexus() {
 
 #[test]
 fn the_copy_of_a_route_has_its_gateway_and_one_that_only_redirects_is_passed_over() {
-    let route = |gateway, rule| {
-        let spec = json!({ "parentRefs": [{ "name": gateway }], "hostnames": ["nexus.example.net"], "rules": [rule] });
+    let route = |gateway, rules| {
+        let spec = json!({ "parentRefs": [{ "name": gateway }], "hostnames": ["nexus.example.net"], "rules": rules });
         object("HTTPRoute", spec)
     };
-    let backend = json!({ "backendRefs": [{ "name": "web", "port": 8080 }] });
+    let rule = |path, port| json!({ "matches": [{ "path": { "value": path } }], "backendRefs": [{ "name": "web", "port": port }] });
+    let rules = json!([rule("/v2", 5000), rule("/nexus", 8080), rule("/", 5000)]);
 
-    let trial = trial(&[service("ClusterIP"), route("plain", json!({})), route("tls", backend)], 443).unwrap();
+    let trial = trial(&[service("ClusterIP"), route("plain", json!([{}])), route("tls", rules)], 443).unwrap();
 
     let spec = &trial.route.unwrap()["spec"];
     assert_eq!([&spec["parentRefs"][0]["name"], &spec["hostnames"][0]], ["tls", "x.understudy.invalid"]);
@@ -78,10 +84,12 @@ fn a_load_balancer_and_a_way_through_another_service_are_not_tried() {
 #[test]
 fn the_ingress_of_an_operator_gets_the_values_of_the_patch() {
     let mut ingress = ingress_to("web");
-    let exported = json!({ "ingress": { "host": "nexus.example.net", "secret": "tls" } });
-    let patched = json!({ "ingress": { "host": "nexus.example.net", "secret": "tls-sh", "ingressClassName": "alb" } });
+    let exported = json!({ "ingress": { "tls": [{ "secretName": "tls" }] } });
+    let patched = json!({ "ingress": { "tls": [{ "secretName": "tls-sh" }], "ingressClassName": "alb" } });
 
     follow_patch(&mut ingress, &exported, &patched);
 
     assert_eq!([&ingress["spec"]["ingressClassName"], &ingress["spec"]["tls"][1]["secretName"]], ["alb", "tls-sh"]);
+    follow_patch(&mut ingress, &exported, &json!({ "ingress": { "enabled": false } }));
+    assert_eq!(ingress["kind"], Value::Null);
 }

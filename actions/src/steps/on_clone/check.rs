@@ -5,13 +5,14 @@
 //! it has such a mode. Nothing is uploaded. Start reading at [`run`].
 
 use tokio::time::{Instant, timeout_at};
-use understudy_core::Finding;
-use understudy_core::note::DAMAGED;
+use understudy_core::note::{DAMAGED, READ_MS};
+use understudy_core::{Finding, millis};
 
 use super::start::note_point;
 use super::way_in;
-use crate::clones::CloneRef;
+use crate::clones::{CloneRef, isolation};
 use crate::k8s::pods;
+use crate::nexus::read_only::READ_ONLY;
 use crate::nexus::second_instance::Layout;
 use crate::nexus::verify::Summary;
 use crate::nexus::{App, last_write, log};
@@ -26,6 +27,10 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let deadline = Instant::now() + within;
     let clone = CloneRef::of(ctx)?;
     let bundle = clone.bundle(ctx)?;
+    if ctx.input.kind.is_drill() {
+        // An earlier attempt may have been interrupted.
+        isolation::close(ctx, &clone, &bundle).await?;
+    }
     let observe = async {
         let app = ctx.local().isolated_app(&bundle).await?.with_downloads_within(within);
         let pod = Layout::read(ctx.standby()?, &bundle).await;
@@ -39,8 +44,11 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         checked => checked?,
     };
     if ctx.input.kind.is_drill() && !summary.has_doubts() {
+        let began = Instant::now();
         summary.results.push(app.read_sample(ctx, &bundle).await?);
-        summary.results.push(way_in::prove(ctx, &clone, &bundle).await?);
+        let is_read_only = app.protection().await? == READ_ONLY;
+        summary.results.push(way_in::prove(ctx, &clone, &bundle, is_read_only).await?);
+        ctx.note(READ_MS, &millis(began.elapsed())).await?;
     }
     last_write::confirm_fenced(ctx).await?;
     Ok(summary.into_done(Finding::Nothing))

@@ -1,8 +1,8 @@
 //! Step `discard`: deletes a clone that users never had, with Nexus and all that was created for it.
 
 use super::full_copy;
-use crate::clones::CloneRef;
 use crate::clones::removal::{WITHIN, as_preparation, leftover, remove};
+use crate::clones::{CloneRef, isolation};
 use crate::{Context, StepDone, StepError};
 
 /// Runs the step for a run that has not released its clone.
@@ -10,6 +10,12 @@ use crate::{Context, StepDone, StepError};
 /// # Errors
 /// [`StepError`] if the clone may have served, or something of it is left.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
+    // Ceph may not answer for a long time, and the way in must not stay open meanwhile.
+    if let Some(clone) = CloneRef::noted(ctx.notes())?.filter(|_| ctx.input.kind.is_drill())
+        && let Ok(bundle) = clone.bundle(ctx)
+    {
+        isolation::close(ctx, &clone, &bundle).await?;
+    }
     leftover(ctx).await?;
     // A failover may be waiting, and needs none of these names.
     if ctx.pair.drills_on_copy()

@@ -18,16 +18,19 @@ use understudy_core::Routed;
 use understudy_core::note::UNPROVEN;
 
 use super::private::NO_HOST;
-use crate::clones::{CloneRef, isolation};
+use crate::clones::CloneRef;
+use crate::clones::isolation::{self, POLICY};
 use crate::context::poller::Poller;
-use crate::k8s::call::is_forbidden;
+use crate::k8s::call::{is_forbidden, is_not_admitted};
 use crate::k8s::nexus_container::items;
 use crate::k8s::object::Object;
 use crate::k8s::pod_shell::Shell;
 use crate::k8s::pods;
 use crate::manifests::bundle::Bundle;
 use crate::manifests::entrance::{Trial, Wanted, follow_patch};
-use crate::manifests::references::is_part_of;
+use crate::manifests::manifest::Manifest;
+use crate::manifests::references::is_made_for;
+use crate::manifests::related::is_of_daemon;
 use crate::manifests::workload_objects::WorkloadObjects;
 use crate::nexus::inside::port_of;
 use crate::route::current;
@@ -49,10 +52,13 @@ type Proof = Result<String, String>;
 ///
 /// # Errors
 /// [`StepError::Permanent`] if users would not reach Nexus, or would get a wrong certificate.
-pub(super) async fn prove(ctx: &Context, clone: &CloneRef, bundle: &Bundle) -> Result<String, StepError> {
-    // An earlier attempt may have been interrupted.
-    isolation::close(ctx, clone, bundle).await?;
-    let proof = try_way(ctx, clone, bundle).await;
+pub(super) async fn prove(
+    ctx: &Context,
+    clone: &CloneRef,
+    bundle: &Bundle,
+    is_read_only: bool,
+) -> Result<String, StepError> {
+    let proof = try_way(ctx, clone, bundle, is_read_only).await;
     isolation::close(ctx, clone, bundle).await?;
     let site = ctx.standby_site();
     let proof = match proof {
@@ -67,7 +73,7 @@ pub(super) async fn prove(ctx: &Context, clone: &CloneRef, bundle: &Bundle) -> R
     }
 }
 
-async fn try_way(ctx: &Context, clone: &CloneRef, bundle: &Bundle) -> Result<Proof, StepError> {
+async fn try_way(ctx: &Context, clone: &CloneRef, bundle: &Bundle, is_read_only: bool) -> Result<Proof, StepError> {
     let (site, nexus) = (ctx.standby_site(), ctx.nexus()?);
     let unproven = |why: &str| Ok(Err(format!("that users would reach Nexus at {site}: {why}")));
     let place = &nexus.standby;
@@ -76,14 +82,18 @@ async fn try_way(ctx: &Context, clone: &CloneRef, bundle: &Bundle) -> Result<Pro
     let hosts: Vec<&str> = [place, &nexus.public].iter().filter_map(|place| place.url.domain()).collect();
     let port = place.connect_to.and_then(|to| to.port).or(place.url.port_or_known_default()).unwrap_or_default();
     let made_up_host = &format!("{}{NO_HOST}", uuid::Uuid::new_v4().simple());
-    let (labels, name) = (&json!(shell.pod.labels()), &isolation::name_of_way(clone));
+    let (labels, name) = (shell.pod.labels(), &isolation::name_of_way(clone));
+    let path = &format!("{}/{STATUS}", place.url.path().trim_end_matches('/'));
     let deployed = deployed(ctx, shell.pod, (port, port_of(shell.container))).await?;
-    let trial = match Trial::of(&deployed, &Wanted { hosts: &hosts, port, labels, name, made_up_host }) {
+    let trial = match Trial::of(&deployed, &Wanted { hosts: &hosts, port, path, labels, name, made_up_host }) {
         Ok(trial) => trial,
         Err(why) => return unproven(&why),
     };
-    if trial.route.is_none() && current::now(ctx).await.routed == Routed::Here {
-        return unproven("the route points there, so its node port would let users in");
+    if trial.route.is_none() && !is_read_only {
+        return unproven("this Nexus has no read-only mode, and its node port would let uploads in");
+    }
+    if trial.route.is_none() && current::now(ctx).await.routed != Routed::There {
+        return unproven("the route may point there, so its node port might let users in");
     }
     let caller = Caller::of(place, trial.route.as_ref().map(|_| made_up_host.as_str())).await?;
     let before = caller.ask().await.ok();
@@ -99,11 +109,11 @@ async fn try_way(ctx: &Context, clone: &CloneRef, bundle: &Bundle) -> Result<Pro
     if let Some((route, at)) = route {
         match at.apply(ctx, route).await {
             // A platform may allow only its own domains.
-            Err(error) if error.is_permanent() && !is_forbidden(&error) => return unproven(&error.with_causes()),
+            Err(error) if is_not_admitted(&error) => return unproven(&error.with_causes()),
             applied => applied?,
         };
     }
-    isolation::let_in(ctx, clone, bundle, labels, &trial.allowed).await?;
+    isolation::let_in(ctx, clone, bundle, &json!(labels), &trial.allowed).await?;
     let mut poller = Poller::within(WITHIN);
     loop {
         let answer = caller.ask().await;
@@ -139,19 +149,27 @@ async fn deployed(ctx: &Context, pod: &Pod, (port, target): (u16, u16)) -> Resul
     let objects = deploy::load(ctx, None)?;
     let (client, namespace) = (ctx.standby()?, &objects.namespace);
     let mut all = objects.after_failover(client).await;
+    let policies = discover::list(client, namespace, POLICY, None).await?;
+    all.extend(policies.into_iter().filter(|one| !is_of_daemon(one)).map(|one| one.object));
     if objects.is_workload() {
         return Ok(all);
+    }
+    let is_of_operator = |one: &Manifest| is_made_for(&one.object, &objects.object);
+    if let Some(active) = &ctx.primary {
+        let policies = discover::list(active, namespace, POLICY, None).await.unwrap_or_default();
+        all.extend(policies.into_iter().filter(is_of_operator).map(|one| one.object));
     }
     let exported = WorkloadObjects::as_exported(&ctx.pair).map_err(|fault| fault.of_setting("deploy.manifest"))?;
     if objects.published().ports.contains(&port.to_string()) {
         let spec = json!({ "selector": pod.labels(), "ports": [{ "nodePort": port, "port": target }] });
         let metadata = json!({ "name": format!("with node port {port}") });
-        return Ok(vec![json!({ "kind": "Service", "metadata": metadata, "spec": spec })]);
+        all.push(json!({ "kind": "Service", "metadata": metadata, "spec": spec }));
+        return Ok(all);
     }
     all.extend(discover::list(client, namespace, ("v1", "Service"), None).await?.into_iter().map(|one| one.object));
     let Some(active) = &ctx.primary else { return Ok(all) };
     for mut one in discover::list(active, namespace, ("networking.k8s.io/v1", "Ingress"), None).await? {
-        if is_part_of(&one.object, &objects.name) && objects.required.iter().all(|other| other.name != one.name) {
+        if is_of_operator(&one) {
             follow_patch(&mut one.object, &exported.object["spec"], &objects.object["spec"]);
             all.push(one.object);
         }
@@ -222,6 +240,9 @@ fn not_reached(
     });
     let class = class.map_or("it".to_owned(), |class| format!("its class {class}"));
     let why = match (answer, refusal) {
+        _ if trial.allowed.is_empty() => {
+            "a NetworkPolicy denies Nexus all incoming traffic: `understudy preflight` names it".into()
+        }
         (_, Some(reason)) => {
             format!("its gateway refuses it with {reason}: correct the gateway, or the route by deploy.patch")
         }
@@ -247,33 +268,30 @@ fn not_reached(
     format!("users would not reach Nexus at {site} through {title}: {why}")
 }
 
-/// Some controllers show a certificate only for a host that an Ingress has. Then the Secret itself is checked.
+/// Some controllers show a certificate only for a host that an Ingress has, so the Secret itself is checked too.
 async fn certificate(ctx: &Context, bundle: &Bundle, place: &Place, trial: &Trial) -> Result<Proof, StepError> {
     let site = ctx.standby_site();
     let reached = format!("a request reached Nexus through {}", trial.title);
     if place.url.scheme() != "https" {
         return Ok(Ok(reached));
     }
-    let Err(error) = async { status(&Endpoint::open(place.into(), ANSWER_WITHIN)?).await }.await else {
-        return Ok(Ok(format!("{reached}, with a valid certificate")));
-    };
+    let shown = async { status(&Endpoint::open(place.into(), ANSWER_WITHIN)?).await }.await;
     let name = trial.route.as_ref().and_then(|route| route["spec"]["tls"][0]["secretName"].as_str());
     let secret = match name.filter(|name| !name.is_empty()) {
         Some(name) => json!(Object::core(ctx.standby()?, &bundle.namespace, "Secret", name).get().await?),
         None => Value::Null,
     };
     let (host, name) = (place.url.host_str().unwrap_or_default(), name.unwrap_or_default());
-    let why = match secret["data"]["tls.crt"].as_str().and_then(|pem| STANDARD.decode(pem).ok()) {
-        Some(pem) => match tls::verify(&pem, host, place.ca.as_deref()) {
-            Ok(()) => return Ok(Ok(format!("{reached}; the certificate in Secret {name} is valid"))),
-            Err(error) => format!("that in Secret {name} is not valid for {host} ({error})"),
-        },
-        None => chain(&error),
+    let pem = secret["data"]["tls.crt"].as_str().and_then(|pem| STANDARD.decode(pem).ok());
+    let why = match (pem.map(|pem| tls::verify(&pem, host, place.ca.as_deref())), &shown) {
+        (None | Some(Ok(())), Ok(_)) => return Ok(Ok(format!("{reached}, with a valid certificate"))),
+        (Some(Ok(())), Err(_)) => return Ok(Ok(format!("{reached}; the certificate in Secret {name} is valid"))),
+        (Some(Err(error)), _) => format!("that in Secret {name} is not valid for {host} ({error})"),
+        (None, Err(error)) => chain(error),
     };
-    if trial.is_issued {
-        return Ok(Err(format!(
-            "that users would get a valid certificate at {site}: cert-manager issues it after a failover"
-        )));
+    // A controller with a valid default certificate may prefer that or the Secret's.
+    if let Some(why) = trial.certificate_later.or(shown.is_ok().then_some(&why)) {
+        return Ok(Err(format!("that users would get a valid certificate at {site}: {why}")));
     }
     Err(StepError::permanent(format!("users would get a wrong certificate at {site} through {}: {why}", trial.title)))
 }

@@ -45,7 +45,7 @@ pub const GIVEN_UP: Note<String> = Note::text("given-up");
 /// Of `check`: Nexus took canaries until this time, in milliseconds since the Unix epoch by its own clock. A clone of a later
 /// recovery point must have them.
 pub const WRITTEN_UNTIL: Note<i64> = Note::text("written-until");
-/// Of `check`: the milliseconds that a drill has spent on its sample.
+/// Of `check`: the milliseconds that a drill has spent on its sample and on the way of users.
 pub const READ_MS: Note<u64> = Note::text("read-ms");
 /// Of `check`: what a drill could not prove, and why. It continues the words "not proven".
 pub const UNPROVEN: Note<String> = Note::text("unproven");

@@ -35,6 +35,7 @@ pub(super) fn figures(pair: &PairView, now: Now) -> Vec<(&'static str, String)> 
     }
     facts.extend(data_facts(pair, now));
     facts.extend(pair.drill.map(|drill| ("drill", format!("passed at {}", date_time(drill.at_wall_ms)))));
+    facts.extend(pair.drill_status.iter().filter_map(|status| Some(("not proven", status.unproven.clone()?))));
     facts
 }
 

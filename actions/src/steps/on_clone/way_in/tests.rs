@@ -93,7 +93,7 @@ async fn drill(shelf: &Shelf, address: SocketAddr, has_rights: bool) -> (Result<
     let gate = Arc::<Gate>::default();
     let ctx = context(pair(&settings), Step::Check, &gate).with(|read| read.standby = Some(client));
 
-    let result = prove(&ctx, &CloneRef::named(&ctx, ctx.input.run.as_str()), &ctx.bundle().unwrap()).await;
+    let result = prove(&ctx, &CloneRef::named(&ctx, ctx.input.run.as_str()), &ctx.bundle().unwrap(), true).await;
 
     (result, gate.notes().iter().filter(|(key, _)| key == UNPROVEN.key()).count())
 }
