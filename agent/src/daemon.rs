@@ -212,7 +212,7 @@ impl Daemon {
                     }
                 },
                 Some(change) = self.event_loop.changes.recv() => {
-                    if let Err(error) = self.event_loop.take_change(change, &self.start.path) {
+                    if let Err(error) = self.event_loop.take_change(change, &self.start.path).await {
                         return Ended::StateUnusable(format!("{error:#}"));
                     }
                 }

@@ -87,7 +87,7 @@ impl EventLoop {
 
     /// # Errors
     /// Why the daemon must end.
-    pub(super) fn take_change(&mut self, change: Change, settings: &Path) -> anyhow::Result<()> {
+    pub(super) async fn take_change(&mut self, change: Change, settings: &Path) -> anyhow::Result<()> {
         match change {
             Change::Follow { leader } => self.step_down(&leader),
             Change::Copy { pair, checkpoint, has_diverged, done } => {
@@ -104,7 +104,7 @@ impl EventLoop {
                 self.notices.begin();
             }
             Change::Images => {
-                let read = crate::store::blocking(self.reload_of(settings));
+                let read = tokio::task::spawn_blocking(self.reload_of(settings)).await?;
                 self.follow(read?).context("failed to use the images that another replica has set up")?;
             }
             Change::Lead { from, is_elected, done } => {
