@@ -99,7 +99,10 @@ fn dispatch(ctx: &Context) -> BoxFuture<'_, Result<StepDone, StepError>> {
         }
         Step::StartUp => Box::pin(restore::start_up::run(ctx)),
         Step::Survey if is_return => Box::pin(failback::survey::run(ctx)),
-        Step::Carry if is_return => Box::pin(failback::carry::run(ctx)),
+        Step::Carry if is_return => {
+            let step: BoxFuture<'_, _> = Box::pin(failback::carry::run(ctx));
+            Box::pin(async move { watch_surveyed(ctx, &[&ctx.local()], step).await })
+        }
         Step::Preserve => Box::pin(failback::preserve::run(ctx)),
         Step::CopyBack => {
             let step: BoxFuture<'_, _> = Box::pin(failback::copy_back::run(ctx));

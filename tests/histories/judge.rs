@@ -34,6 +34,9 @@ const POOL_READ_EVERY: Duration = Duration::from_secs(15);
 /// The period and the timeout of a probe, and the pace of the judge.
 const FIRST_PROBE_FAILS: Duration = Duration::from_secs(12);
 
+/// What ends the faults that cannot stop production.
+const HARMLESS: [&str; 4] = ["clock is right", "mirror catches up", "route works", "pools are freed"];
+
 /// How far a wrong clock is off.
 pub const CLOCK_ERROR: Duration = Duration::from_secs(120);
 
@@ -57,8 +60,10 @@ pub struct Judge {
     run_began_at: Duration,
     /// Whether a return since the last successful one has said that uploads were not searched, and had a reason.
     has_not_searched: bool,
-    /// When the first of them began to search. What gz takes later stays in the kept snapshot, as each return says.
+    /// When the first of them began that got beyond its search. What gz takes later stays in the kept snapshot, as each return says.
     searched_at: Option<Duration>,
+    /// Whether the open run has begun to overwrite the image.
+    has_overwritten: bool,
     /// How often the password was changed.
     pub new_passwords: u32,
     /// When the daemon first lost its link to gz. Users may still have been served there.
@@ -82,7 +87,7 @@ pub struct Judge {
 
 impl Judge {
     /// Takes note of the consent in a command that the daemon has accepted. `pair` is what the operator had read.
-    pub fn accepted(&mut self, command: &OperatorCommand, pair: &PairView) {
+    pub fn accepted(&mut self, command: &OperatorCommand, pair: &PairView, routed: Side) {
         self.has_kept_image |= matches!(command, OperatorCommand::Declare { .. } | OperatorCommand::Reprotect { .. });
         let before = |loss: Duration| now().saturating_sub(loss + Duration::from_secs(2));
         let (is_failover, from, until) = match command {
@@ -98,11 +103,14 @@ impl Judge {
                 (false, self.time_of(*point), None)
             }
             OperatorCommand::Return { copy_uploads: true, .. } => return self.uploads.take_back(),
-            // Each gives up a guard, and says so.
-            OperatorCommand::Declare { .. } | OperatorCommand::Skip { .. } | OperatorCommand::TrustCopy { .. } => {
+            // It gives up what only the other site has, and says so.
+            OperatorCommand::Declare { .. } => {
                 self.uploads.take_back();
-                (false, Duration::ZERO, Some(now()))
+                return self.uploads.give_up_site(routed.other(), self.diverged_at.unwrap_or_default());
             }
+            OperatorCommand::Skip { step: Step::Route(_) | Step::RouteCheck | Step::Report, .. } => return,
+            // Each gives up a guard, and says so.
+            OperatorCommand::Skip { .. } | OperatorCommand::TrustCopy { .. } => (false, Duration::ZERO, Some(now())),
             _ => return,
         };
         self.uploads.consents.push(Consent { is_failover, from, until });
@@ -139,10 +147,13 @@ impl Judge {
     pub fn read(&mut self, record: &Record, sites: &Sites, hosts: &RefCell<Vec<Host>>) {
         match record {
             Record::RunStarted { run, .. } => (self.run, self.run_began_at) = (Some((**run).clone()), now()),
-            Record::Intent { step: Step::Carry, .. } => self.searched_at = self.searched_at.or(Some(now())),
+            Record::Intent { step: Step::Preserve, .. } => {
+                self.searched_at = self.searched_at.or(Some(self.run_began_at));
+            }
+            Record::Intent { step: Step::Overwrite, .. } => self.has_overwritten = true,
             Record::Noted { step: Step::Carry, value, .. } => {
-                let may_lack_password = self.has_lost_state || self.new_passwords > 1;
-                self.has_not_searched |= value.contains("not searched")
+                let may_lack_password = self.has_lost_state || self.new_passwords > 2;
+                self.has_not_searched |= value.contains("has partly overwritten the image")
                     || value.contains("does not answer") && !sites.faults.borrow().is_empty()
                     || value.contains("each known password") && may_lack_password;
             }
@@ -161,7 +172,9 @@ impl Judge {
         }
         self.disturbed_at = now();
         let has_moved = sites.routed() == Side::B;
-        self.uploads.consents.retain(|consent| consent.until.is_some() || !consent.is_failover || has_moved);
+        let has_overwritten = take(&mut self.has_overwritten);
+        let was_used = |consent: &Consent| if consent.is_failover { has_moved } else { has_overwritten };
+        self.uploads.consents.retain(|consent| consent.until.is_some() || was_used(consent));
         for consent in self.uploads.consents.iter_mut().filter(|consent| consent.until.is_none()) {
             consent.until = Some(now());
             self.diverged_at = self.diverged_at.or(consent.is_failover.then_some(consent.from));
@@ -213,7 +226,9 @@ impl Judge {
     ) -> anyhow::Result<()> {
         self.judge_effects(sites.world())?;
         let is_served = serving[sites.routed().index()];
-        if !sites.faults.borrow().is_empty() || self.run.as_ref().is_some_and(|run| !run.kind.is_isolated()) {
+        if sites.faults.borrow().iter().any(|end| !HARMLESS.contains(end))
+            || self.run.as_ref().is_some_and(|run| !run.kind.is_isolated())
+        {
             self.disturbed_at = now();
         }
         let was_served = std::mem::replace(&mut self.was_served, is_served);
@@ -239,6 +254,7 @@ impl Judge {
         let up = self.held("up", is_watching && is_served && sites.faults.borrow().is_empty());
         let Some(pair) = status else { return Ok(()) };
         let state = pair.protection.state;
+        // Without a link the daemon cannot see gz. The request has named that risk, and an alert says that there is no standby.
         ensure!(two_writers < NOTICED_WITHIN || !pair.alerts.is_empty(), "two writers: no alert is open");
         ensure!(
             two_in_view < NOTICED_WITHIN || state == ProtectionState::TwoWriters,

@@ -307,7 +307,7 @@ impl Play<'_> {
                 if let OperatorCommand::Skip { step: Step::Route(_), .. } = command {
                     self.sites.world().balancer.switch_by_hand(self.sites.routed().other().name());
                 }
-                self.judge.borrow_mut().accepted(&command, pair);
+                self.judge.borrow_mut().accepted(&command, pair, self.sites.routed());
             }
             Ok(None) => {}
             Err(refusal) => {

@@ -89,6 +89,12 @@ impl Uploads {
         }
     }
 
+    /// An operator has declared that the writes at `site` since `from` do not count, unless a return searches for them.
+    pub fn give_up_site(&mut self, site: Side, from: Duration) {
+        let all = self.files.values_mut().flatten();
+        all.filter(|write| write.site == site && write.at >= from).for_each(|write| write.is_late = true);
+    }
+
     /// An operator asks for data that was given up.
     pub fn take_back(&mut self) {
         self.at_old_site(Duration::ZERO).for_each(|(_, write)| write.is_given_up = false);

@@ -53,7 +53,7 @@ pub async fn round(ctx: &ReadContext) -> Result<ExportRound, Fault> {
     if !changes.is_empty() {
         let (store, changes) = (store.clone(), changes.clone());
         // Blocking file I/O must not delay the probes, which share this runtime's threads.
-        let written = spawn_blocking(move || store.write(&now, changes)).await;
+        let written = spawn_blocking(move || store.write(&now, changes, clock::timestamp())).await;
         let written = written.map_err(|error| Fault::new(error, "see the log"))?;
         versions.insert(0, written?);
     }

@@ -12,7 +12,6 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use understudy_clients::clock;
 use understudy_config::{Capture, Pair};
 use understudy_core::{KeptSnapshot, RecoveryPoint};
 
@@ -210,8 +209,7 @@ impl Store {
     ///
     /// # Errors
     /// [`Fault`] if it cannot be encrypted or written.
-    pub(super) fn write(&self, export: &Export, changes: Vec<String>) -> Result<Version, Fault> {
-        let taken = clock::timestamp();
+    pub(super) fn write(&self, export: &Export, changes: Vec<String>, taken: Timestamp) -> Result<Version, Fault> {
         let number = names(&self.folder).first().and_then(|name| number_of(name)).unwrap_or(0) + 1;
         let name = format!("{number:06}-{}", taken.strftime("%Y%m%dT%H%M%SZ"));
         let label = Metadata { format: FORMAT, taken, changes };

@@ -1,5 +1,6 @@
 //! Keeps the exported version of Nexus right while a return runs, when no regular export does. Start reading at [`follow_upgrade`].
 
+use jiff::Timestamp;
 use serde_json::Value;
 use understudy_clients::clock;
 
@@ -11,18 +12,18 @@ use crate::manifests::workload_objects::read_resource;
 use crate::workload::{version, way_back};
 use crate::{Context, StepError};
 
-/// Gives the old site's resource the version that runs here, and exports that. The next snapshot there has the data of this version,
-/// and a failover or a restore to it must not start an older one.
-pub(crate) async fn follow_upgrade(ctx: &Context) -> Result<(), StepError> {
+/// Gives the old site's resource the version that runs here, and exports that as of `since`. A snapshot there from that time
+/// on has the data of this version, and a failover or a restore to it must not start an older one.
+pub(crate) async fn follow_upgrade(ctx: &Context, since: Timestamp) -> Result<(), StepError> {
     way_back::follow_image(&ctx.way_back()).await?;
     let Ok(resource) = ctx.remote().saved_resource() else { return Ok(()) };
-    if let Err(fault) = export(ctx, &resource) {
+    if let Err(fault) = export(ctx, &resource, since) {
         ctx.warn(Some("export"), format!("the new version of Nexus was not exported: {fault}")).await?;
     }
     Ok(())
 }
 
-fn export(ctx: &Context, resource: &Value) -> Result<(), Fault> {
+fn export(ctx: &Context, resource: &Value, since: Timestamp) -> Result<(), Fault> {
     let pair = in_use(&ctx.pair, &ctx.state).pair;
     let (Some(store), Some(restore), Some(deploy)) = (Store::of(&pair, &ctx.state), &pair.restore, &pair.deploy) else {
         return Ok(());
@@ -36,7 +37,7 @@ fn export(ctx: &Context, resource: &Value) -> Result<(), Fault> {
     exported.object["spec"] = resource["spec"].clone();
     let _lock = store.lock()?;
     let changes = vec![format!("Nexus was upgraded at {}", ctx.standby_site())];
-    let version = store.write(&Export { objects: read_directory(restore)?, workload }, changes)?;
+    let version = store.write(&Export { objects: read_directory(restore)?, workload }, changes, since)?;
     // This site runs that version already.
     store.note(&Version { trial: Validation::Proven { at: clock::timestamp() }, ..version })
 }

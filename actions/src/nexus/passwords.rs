@@ -3,7 +3,6 @@
 //! They are stored only encrypted, with `restore.capture.encryption_key`. Start reading at [`remember`].
 
 use std::path::PathBuf;
-use std::time::Duration;
 
 use secrecy::{ExposeSecret, SecretString};
 use understudy_clients::nexus::NexusError;
@@ -63,19 +62,8 @@ fn load(ctx: &ReadContext, key: &SecretRef) -> Vec<Login> {
 }
 
 impl App<'_> {
-    /// [`Self::renew_password`] for a Nexus that is starting. It is waited for only if the password was ever changed.
-    pub(crate) async fn renew_password_once_started(&self, ctx: &Context, within: Duration) -> Result<(), StepError> {
-        if earlier(ctx).is_empty() {
-            return Ok(());
-        }
-        if self.has_started(ctx, within).await {
-            return self.renew_password(ctx).await;
-        }
-        self.warn_of_password(ctx).await
-    }
-
     /// Warns that this Nexus may refuse the daemon.
-    pub(super) async fn warn_of_password(&self, ctx: &Context) -> Result<(), StepError> {
+    pub(crate) async fn warn_of_password(&self, ctx: &Context) -> Result<(), StepError> {
         let warning = format!(
             "if Nexus at {} refuses the daemon's login, give {} the password of `credentials` there. Probes and `return` need it",
             self.site.name(),
@@ -110,10 +98,7 @@ impl App<'_> {
         }
         let user = self.user();
         let outcome = match self.api.renew_password(ctx.gate.permit().await?).await {
-            Ok(()) => {
-                "It now has that of `credentials`. If the probes have paused their logins, run `understudy reload`"
-                    .to_owned()
-            }
+            Ok(()) => "It now has that of `credentials`".to_owned(),
             Err(NexusError::NoPermit(expired)) => return Err(expired.into()),
             Err(error) => {
                 format!("Give it that of `credentials` in Nexus, because the daemon failed to: {}", chain(&error))

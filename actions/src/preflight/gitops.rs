@@ -9,6 +9,7 @@ use serde_json::Value;
 use understudy_config::{CheckResult, Quiesce, RouteTarget};
 
 use crate::ReadContext;
+use crate::k8s::call::OURS;
 use crate::k8s::object::Object;
 use crate::route::switch;
 use crate::workload::deploy;
@@ -42,16 +43,17 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     results
 }
 
-/// What must be suspended before the image at the active site is overwritten. A deleted resource does not show that.
+/// What must be suspended before the image at the active site is overwritten. A resource that is deleted, or that a run has
+/// created again, may not show that.
 pub async fn gitops_at_active_site(ctx: &ReadContext) -> Option<String> {
     let nexus = ctx.remote().workload().await.ok()?.nexus;
     let site = ctx.active_site();
-    let Some(found) = nexus.get().await.ok()? else {
-        return Some(format!(
-            "If GitOps manages {nexus} at {site}, suspend it first, or it starts Nexus on the partly overwritten image."
-        ));
+    let metadata = nexus.get().await.ok()?.map(|found| serde_json::json!(found.metadata));
+    let Some((controller, _)) = metadata.as_ref().and_then(|metadata| owner(metadata, Change::Whole)) else {
+        let is_ours = metadata.is_none_or(|metadata| metadata["annotations"][format!("{OURS}run")].is_string());
+        let advice = "suspend it first, or it starts Nexus on the partly overwritten image.";
+        return is_ours.then(|| format!("If GitOps manages {nexus} at {site}, {advice}"));
     };
-    let (controller, _) = owner(&serde_json::json!(found.metadata), Change::Whole)?;
     Some(format!(
         "Suspend {controller} for {nexus} at {site} first, or it starts Nexus on the partly overwritten image."
     ))

@@ -3,6 +3,7 @@
 //! A clone and a mirrored copy inherit the metadata of their source. So each mark names its image, and counts on no
 //! image of another name.
 
+use serde_json::Value;
 use understudy_clients::rbd::Cli;
 use understudy_core::{ImageMark, ImageName, RecoveryPoint};
 
@@ -11,6 +12,7 @@ use crate::{Gatekeeper, StepError};
 
 const KEY: &str = "understudy.state";
 const ORIGIN: &str = "understudy.origin";
+const NEWEST: &str = "understudy.nexus";
 
 /// The mark on `image`, if it exists and has one.
 pub(crate) async fn read(cli: &Cli<'_>, image: &ImageName) -> Result<Option<ImageMark>, StepError> {
@@ -49,6 +51,20 @@ pub(crate) async fn set_origin(
     gate: &dyn Gatekeeper,
 ) -> Result<(), StepError> {
     change_again(cli.set_metadata(image, ORIGIN, &point.to_string()), gate.permit().await?).await
+}
+
+/// The version of the newest Nexus that a restore has stopped on `image`, or null. The daemon's state may be lost before Nexus starts again.
+pub(crate) async fn newest_nexus(cli: &Cli<'_>, image: &ImageName) -> Result<Value, StepError> {
+    Ok(cli.metadata(image, NEWEST).await?.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default())
+}
+
+pub(crate) async fn set_newest_nexus(
+    cli: &Cli<'_>,
+    image: &ImageName,
+    version: &Value,
+    gate: &dyn Gatekeeper,
+) -> Result<(), StepError> {
+    change_again(cli.set_metadata(image, NEWEST, &version.to_string()), gate.permit().await?).await
 }
 
 /// Refuses an image that nothing may start on.

@@ -16,14 +16,16 @@ pub(crate) enum Data<'a> {
     Own,
     /// A recovery point. The context has the exported objects of its time.
     OfPoint,
+    /// A recovery point without an export of its time. No newer Nexus than this [version](version::only) has written it.
+    UpTo(&'a Value),
     /// That of the standby site, where this resource runs.
     OfStandby(&'a Value),
 }
 
-impl Data<'_> {
-    /// The data after a restore. Without an export of its time, the version of the point is unknown.
-    pub(crate) fn restored(ctx: &Context) -> Result<Self, StepError> {
-        Ok(if ctx.notes().of_any_step(&version::OF_ITS_TIME)?.is_some() { Self::OfPoint } else { Self::Own })
+impl<'a> Data<'a> {
+    /// The data after a restore. `newest` is the newest Nexus that a restore has stopped on the image.
+    pub(crate) fn restored(ctx: &Context, newest: &'a Value) -> Result<Self, StepError> {
+        Ok(if ctx.notes().of_any_step(&version::OF_ITS_TIME)?.is_some() { Self::OfPoint } else { Self::UpTo(newest) })
     }
 }
 
@@ -57,6 +59,7 @@ pub(crate) fn choose(site: &Site<'_>, found: Value, data: Data<'_>) -> Result<Ch
     let (change, kept) = match data {
         Data::Own => (None, None),
         Data::OfPoint => (version::revert(ctx, &mut resource)?, None),
+        Data::UpTo(newest) => (version::raise(ctx, &mut resource, newest), None),
         Data::OfStandby(running) => version::follow(ctx, &deployed, running, (&mut resource, &patched.object)),
     };
     let changes_version = change.is_some();

@@ -121,6 +121,12 @@ impl Site<'_> {
         self.save(choose(self, json!(current), Data::Own)?).await
     }
 
+    /// Saves the resource as it is, if it exists.
+    pub(crate) async fn remember_resource(&self) -> Result<(), StepError> {
+        let Some(current) = self.workload().await?.current().await? else { return Ok(()) };
+        save(&self.resource_path(), &written(json!(current)).to_string())
+    }
+
     /// The copies of the resource, each with its time: that of the last planned stop, and that of the fence of the run `fenced_by`.
     pub(crate) fn copies(&self, fenced_by: Option<&str>) -> Vec<(SystemTime, Value)> {
         let paths = [self.resource_path()].into_iter().chain(fenced_by.map(|run| copy_path(self.ctx, run)));

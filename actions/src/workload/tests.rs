@@ -500,7 +500,7 @@ fn reverted(exported: &Value, current: &Value, is_of_its_time: bool) -> (Value, 
     let note = (format!("survey/{}", version::OF_ITS_TIME.key()), "true".to_owned());
     Arc::make_mut(&mut ctx.input).notes.extend(is_of_its_time.then_some(note));
     let mut resource = current.clone();
-    let change = match Data::restored(&ctx).unwrap() {
+    let change = match Data::restored(&ctx, &serde_json::Value::Null).unwrap() {
         Data::OfPoint => version::revert(&ctx, &mut resource).unwrap(),
         _ => None,
     };

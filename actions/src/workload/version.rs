@@ -106,6 +106,36 @@ pub(crate) fn may_be_upgrade(from: &Value, to: &Value) -> bool {
     before < after || has_no_order && !split(image(from)).1.starts_with(split(image(to)).1)
 }
 
+/// `resource` with only the fields that select its version.
+pub(crate) fn only(resource: &Value) -> Value {
+    let mut only = json!({ "apiVersion": resource["apiVersion"], "kind": resource["kind"], "spec": {} });
+    if is_built_in(resource) {
+        only["spec"] = json!({ "template": { "spec": { "containers": [{ "image": image(resource) }] } } });
+        return only;
+    }
+    let fields = differences(vec!["spec".into()], &resource["spec"], &Value::Null, false);
+    for field in fields.iter().filter(|field| VERSION_KEYS.contains(&field.key())) {
+        json_patch::merge(&mut only, &field.with(field.ours.clone()));
+    }
+    only
+}
+
+/// Gives `resource` the version of `newest`, from [`only`], if that is newer. Returns what that changes.
+pub(super) fn raise(ctx: &ReadContext, resource: &mut Value, newest: &Value) -> Option<String> {
+    if newest["kind"] != resource["kind"] || numbers(newest) <= numbers(resource) {
+        return None;
+    }
+    match is_built_in(resource) {
+        true => set_image(resource, image(newest)),
+        false => json_patch::merge(&mut resource["spec"], &newest["spec"]),
+    }
+    Some(format!(
+        "Nexus at {} starts in the newest version that has run on its image: {}",
+        ctx.active_site(),
+        newest["spec"]
+    ))
+}
+
 /// A field in which the resources of the two sites differ.
 struct Field<'a> {
     path: Vec<String>,
@@ -137,7 +167,12 @@ impl Field<'_> {
                 replace_registries(&mut value, &registries.map(|(from, to)| (to.clone(), from.clone())).collect());
             }
         }
-        json_patch::merge(resource, &self.path.iter().rev().fold(value, |value, key| json!({ key: value })));
+        json_patch::merge(resource, &self.with(value));
+    }
+
+    /// A merge patch that sets it.
+    fn with(&self, value: Value) -> Value {
+        self.path.iter().rev().fold(value, |value, key| json!({ key: value }))
     }
 }
 

@@ -8,6 +8,7 @@ use crate::manifests::helm;
 use crate::manifests::related::{Stage, is_service_of};
 use crate::workload::choice::{Choice, Data, choose};
 use crate::workload::discover;
+use crate::workload::version::numbers;
 use crate::{Move, Site, StepError};
 
 /// Refuses a return to a Nexus that could not be reached, or is older than the data. Returns a warning if the sites differ.
@@ -29,8 +30,11 @@ pub(crate) async fn check(Move { from, to }: &Move<'_>, resource: &Value) -> Res
             )));
         }
     }
-    if !changes_version {
-        refuse_older(from, to).await?;
+    let is_exact = numbers(resource).iter().any(|version| version.len() >= 3);
+    if !changes_version && !refuse_older(from, to).await? && !is_exact {
+        warnings.push(format!(
+            "the versions of Nexus cannot be compared: make sure that {there} has none older than {here}"
+        ));
     }
     if let Some((release, deployed)) = exported.release().zip(exported.of_stage(Stage::Record).next())
         && let Some(current) = &current
@@ -65,12 +69,12 @@ pub(crate) async fn follow_image(Move { from, to }: &Move<'_>) -> Result<(), Ste
     if choice.changes_version { to.save(choice).await } else { Ok(()) }
 }
 
-/// Equal resources may still run other versions: a tag can move, and an operator may choose the image.
-async fn refuse_older(from: &Site<'_>, to: &Site<'_>) -> Result<(), StepError> {
-    let (Some(ours), Some(theirs)) = tokio::join!(from.nexus_version(), to.nexus_version()) else { return Ok(()) };
+/// Equal resources may still run other versions: a tag can move, and an operator may choose the image. Returns whether both report one.
+async fn refuse_older(from: &Site<'_>, to: &Site<'_>) -> Result<bool, StepError> {
+    let (Some(ours), Some(theirs)) = tokio::join!(from.nexus_version(), to.nexus_version()) else { return Ok(false) };
     let numbers = |version: &str| version.split('.').map_while(|part| part.parse().ok()).collect::<Vec<u32>>();
     if numbers(&theirs) >= numbers(&ours) {
-        return Ok(());
+        return Ok(true);
     }
     let (here, there) = (from.name(), to.name());
     Err(StepError::permanent(format!(

@@ -13,6 +13,7 @@ use super::pass::{Kind, Passes};
 use super::sites::{ReturnSites, STALLED_WHILE_SERVING as STALL_LIMIT};
 use super::users;
 use crate::context::estimate::size;
+use crate::exports::follow_upgrade;
 use crate::rbd::{recovery_point, snapshots};
 use crate::{Context, StepDone, StepError};
 
@@ -105,6 +106,7 @@ async fn mirror(ctx: &Context, sites: &ReturnSites<'_>, passes: &Passes) -> Resu
     // The clone was not synced for its snapshot.
     let taken_ms = snapshots::time_of_pass(&equal).unwrap_or_default() - signed(millis(ctx.pair.writeback_window.0));
     let point = RecoveryPoint { taken_ms };
+    follow_upgrade(ctx, jiff::Timestamp::from_millisecond(taken_ms).unwrap_or_default()).await?;
     sites.until_room(ctx).await?.send(&point.to_string()).await?;
     ctx.note(COPIED_BACK, &sites.until_point_arrives(ctx, point).await?).await?;
     let is_older = |name: &str| snapshots::time_of_pass(name).is_some() && name != equal;

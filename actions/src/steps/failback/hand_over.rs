@@ -43,7 +43,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     if passes.open.is_some() {
         passes.run(ctx, &sites, Kind::Quick).await?;
     }
-    follow_upgrade(ctx).await?;
+    follow_upgrade(ctx, understudy_clients::clock::timestamp()).await?;
     let app = sites.here.app().await?;
     let frozen = stop_writes(ctx, &sites, &app).await?;
     let point = RecoveryPoint { taken_ms: wall_ms() };

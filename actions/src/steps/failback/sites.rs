@@ -10,8 +10,8 @@ use understudy_core::{ImageName, RecoveryPoint, Step};
 use crate::clones::CloneRef;
 use crate::clones::origin::Origin;
 use crate::rbd::mirror::{Mirror, Room};
-use crate::rbd::snapshots;
 use crate::rbd::transfer::{Scan, while_reachable};
+use crate::rbd::{marks, snapshots};
 use crate::{Context, Move, Site, StepError};
 
 /// How long a return waits for a broken link or a stalled mirror while users are served.
@@ -65,8 +65,12 @@ impl<'a> ReturnSites<'a> {
         let [image] = images else {
             return Err(StepError::permanent("only a pair with one image returns from a clone"));
         };
-        let base = snapshots::base(&here.rbd()?, &clone).await?;
-        Ok(Self { here, there, clone, image: image.clone(), point: base.or(noted), progress: Box::new(progress) })
+        let point = match snapshots::base(&here.rbd()?, &clone).await?.or(noted) {
+            // A `stay` that was interrupted has removed that snapshot.
+            None => marks::origin(&here.rbd()?, &clone).await?,
+            point => point,
+        };
+        Ok(Self { here, there, clone, image: image.clone(), point, progress: Box::new(progress) })
     }
 
     /// What has changed between the snapshots `since` and `at`: from the beginning without the first, until now without the second.

@@ -1,7 +1,9 @@
 //! Step `survey` of a return, and `return --dry-run`: finds the clone, and checks all that can be checked before Nexus at the old site is
 //! stopped. It changes nothing at either site. Start reading at [`run`].
 
+use serde_json::json;
 use tokio::time::Instant;
+use understudy_clients::clock;
 use understudy_clients::rbd::blocks::Detail;
 use understudy_clients::rbd_diff::total;
 
@@ -10,7 +12,7 @@ use super::{carry, users};
 use crate::clones::origin::Origin;
 use crate::clones::serving;
 use crate::context::estimate::size;
-use crate::exports::last_resource;
+use crate::exports::{follow_upgrade, last_resource};
 use crate::k8s::pods;
 use crate::nexus::late_uploads::Carry;
 use crate::rbd::claims::{image_at, images_of};
@@ -19,6 +21,7 @@ use crate::rbd::snapshots;
 use crate::rbd::transfer::{reads_ranges, try_write};
 use crate::route::current;
 use crate::workload::choice::{Data, choose};
+use crate::workload::version::may_be_upgrade;
 use crate::workload::way_back;
 use crate::{Context, ReadContext, StepDone, StepError};
 
@@ -53,7 +56,12 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let room = needs(&sites, &difference).confirm(ctx).await?;
     try_write(ctx, &sites.there, &sites.image).await?;
     // `carry` may start Nexus on the old site's own data, so the version follows later.
-    sites.there.save(choose(&sites.there, resource, Data::Own)?).await?;
+    sites.there.save(choose(&sites.there, resource.clone(), Data::Own)?).await?;
+    // A copy may be older than that data, but Nexus here has started on nearly the same.
+    let running = json!(sites.here.workload().await?.current().await?);
+    if !sites.there.has_resource().await? && !running.is_null() && may_be_upgrade(&resource, &running) {
+        follow_upgrade(ctx, clock::timestamp()).await?;
+    }
     ctx.gate.confirm_stored().await?;
     ctx.note(SURVEYED, &total(&difference.extents)).await?;
     let mode = carry::mode(ctx, &sites).await?;

@@ -2,11 +2,13 @@
 //!
 //! Start reading at [`read`].
 
+use tokio::time::timeout;
 use understudy_core::{FenceMethod, FenceOutcome, Writers, Writes};
 
 use crate::route::current;
 use crate::steps::fence;
 use crate::steps::fence::parts::{self, Part};
+use crate::workload::stop::GIVE_UP;
 use crate::{Context, ReadContext};
 
 /// Asks the old site whether it takes writes. If it may, asks this site and the route, too.
@@ -29,6 +31,9 @@ pub async fn apply(ctx: &Context) -> FenceOutcome {
     if let Some(rbd) = ctx.pair.fence.demote.as_deref().filter(|_| ctx.input.kind.is_failover()) {
         parts.insert(parts.len() - ctx.pair.fence.hooks.len(), Part::Demote(rbd));
     }
-    let applied = fence::apply(ctx, &parts, FenceMethod::Mildest).await;
+    // It may have been upgraded since the last export, and somebody may delete it before the return.
+    let old = ctx.remote();
+    let (applied, _) =
+        tokio::join!(fence::apply(ctx, &parts, FenceMethod::Mildest), timeout(GIVE_UP, old.remember_resource()));
     applied.unwrap_or_else(|error| FenceOutcome::Unconfirmed { why: error.with_causes() })
 }

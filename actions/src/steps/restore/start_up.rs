@@ -6,12 +6,13 @@ use tokio::time::Instant;
 use understudy_core::{RunKind, Step};
 
 use super::overwrite::EQUAL;
+use crate::rbd::marks;
 use crate::workload::choice::{Data, choose};
 use crate::workload::start::{Saved, Until};
 use crate::workload::stop::DELETED;
 use crate::{Context, StepDone, StepError};
 
-/// How long the step waits for a Nexus that may never start, if it may have an earlier password.
+/// How long the step waits for a Nexus that may never start: its data may have an earlier password, or the read-only mode of a move.
 const UNTRIED_START: Duration = Duration::from_secs(300);
 
 /// Runs the step.
@@ -25,28 +26,27 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     if !is_restored && !ctx.has_noted(Step::ShutDown, DELETED) {
         return Ok(StepDone::with_detail(format!("this run has not stopped Nexus at {there}")));
     }
-    if is_restored {
-        let choice = choose(&site, site.saved_resource()?, Data::restored(ctx)?)?;
+    if let Some(image) = ctx.input.images.first().filter(|_| is_restored) {
+        let newest = &marks::newest_nexus(&site.rbd()?, image).await?;
+        let choice = choose(&site, site.saved_resource()?, Data::restored(ctx, newest)?)?;
         if choice.changes_version {
             site.save(choice).await?;
         }
     }
-    let within = site.start_limit();
+    let is_tried = is_restored && ctx.input.kind == RunKind::Restore;
+    let starting =
+        || StepDone::with_detail(format!("Nexus at {there} is starting; `understudy status` shows whether it serves"));
     // A Nexus that was not tried may never start, and the run must not keep recovery points and failovers waiting.
-    if !is_restored || ctx.input.kind != RunKind::Restore {
-        site.start(ctx, Saved::ByMove, Until::Created(within)).await?;
-        if is_restored {
-            site.app().await?.on_older_data().renew_password_once_started(ctx, within.min(UNTRIED_START)).await?;
-        }
-        return Ok(StepDone::with_detail(format!(
-            "Nexus at {there} is starting; `understudy status` shows whether it serves"
-        )));
-    }
+    let within = if is_tried { site.start_limit() } else { site.start_limit().min(UNTRIED_START) };
     let deadline = Instant::now() + within;
-    site.start(ctx, Saved::ByMove, Until::Ready).await?;
+    site.start(ctx, Saved::ByMove, if is_tried { Until::Ready } else { Until::Created(site.start_limit()) }).await?;
+    if !is_restored {
+        return Ok(starting());
+    }
     let app = site.app().await?.on_older_data();
     match app.release_once_started(ctx, deadline).await? {
         true => app.renew_password(ctx).await.map(|()| StepDone::with_detail(format!("Nexus at {there} takes writes"))),
-        false => Err(StepError::permanent(format!("Nexus at {there} took no writes within {within:?}"))),
+        false if is_tried => Err(StepError::permanent(format!("Nexus at {there} took no writes within {within:?}"))),
+        false => app.warn_of_password(ctx).await.map(|()| starting()),
     }
 }

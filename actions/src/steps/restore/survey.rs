@@ -12,6 +12,7 @@ use crate::context::estimate::size;
 use crate::exports::{at_point, last_resource};
 use crate::k8s::pods;
 use crate::rbd::claims::images_of;
+use crate::rbd::marks;
 use crate::rbd::pool_space::{Needs, SURVEYED};
 use crate::rbd::transfer::{reads_ranges, try_write};
 use crate::workload::choice::{Choice, Data, choose};
@@ -37,8 +38,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let target = Target::read(ctx).await?;
     let Target { site, image, point, .. } = &target;
     try_write(ctx, site, image).await?;
+    let newest = &marks::newest_nexus(&site.rbd()?, image).await?;
     let Survey { current, warnings, bytes, downtime, .. } =
-        survey(ctx, &target, Data::restored(ctx)?, &|text| ctx.gate.progress(text)).await?;
+        survey(ctx, &target, Data::restored(ctx, newest)?, &|text| ctx.gate.progress(text)).await?;
     for (n, warning) in warnings.into_iter().enumerate() {
         ctx.warn(Some(&format!("resource-{n}")), warning).await?;
     }
@@ -63,11 +65,13 @@ pub async fn preview(
     progress: impl Fn(String) + Sync,
 ) -> Result<Vec<String>, StepError> {
     let of_its_time = at_point(ctx, point);
-    let data = if of_its_time.is_some() { Data::OfPoint } else { Data::Own };
+    let has_export = of_its_time.is_some();
     let ctx = &ReadContext { pair: of_its_time.unwrap_or_else(|| ctx.pair.clone()), ..ctx.clone() };
     let images = images_of(ctx);
     let target = Target::of(ctx, &images, Some(point.to_string())).await?;
     let Target { site, image, .. } = &target;
+    let newest = &marks::newest_nexus(&site.rbd()?, image).await?;
+    let data = if has_export { Data::OfPoint } else { Data::UpTo(newest) };
     let Survey { changes_version, warnings, bytes, downtime, .. } = survey(ctx, &target, data, &progress).await?;
     let room = Needs::of(&[site, &ctx.local()], image, bytes).check().await?.text;
     let (here, there) = (ctx.standby_site(), site.name());
@@ -82,11 +86,11 @@ pub async fn preview(
         },
         format!("2. Nexus at {there} stops. A pinned point keeps all that {image} has now, until you unpin it."),
         format!("3. {image} at {there} is overwritten: {} have changed; {room}.", size(bytes)),
-        match (data, changes_version) {
-            (_, true) => format!("4. Nexus starts at {there} in the version of that point; {downtime}."),
-            (Data::OfPoint, false) => format!("4. Nexus starts at {there} in the same version; {downtime}."),
-            _ => format!(
-                "4. Nexus starts at {there} in today's version, because no export is as old as the point; {downtime}."
+        match (has_export, changes_version) {
+            (true, true) => format!("4. Nexus starts at {there} in the version of that point; {downtime}."),
+            (true, false) => format!("4. Nexus starts at {there} in the same version; {downtime}."),
+            (false, _) => format!(
+                "4. Nexus starts at {there} in its newest version, because no export is as old as the point; {downtime}."
             ),
         },
     ];
@@ -139,8 +143,6 @@ async fn downtime(ctx: &ReadContext, scan_s: u64, bytes: u64) -> Result<String, 
             let seconds = seconds + start.unsigned_abs();
             format!("users have no Nexus for about {seconds} s, and while {link} cross the link")
         }
-        None => {
-            format!("users have no Nexus for about {seconds} s, while {link} cross the link, and until it has started")
-        }
+        None => format!("users have no Nexus while {link} cross the link, and until it has started"),
     })
 }

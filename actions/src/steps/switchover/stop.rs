@@ -13,7 +13,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         claims::refuse_unprotected(from.name(), &claims::volume_state(&from).await?)?;
         from.save_resource().await?;
         if ctx.input.kind.is_return() {
-            follow_upgrade(ctx).await?;
+            follow_upgrade(ctx, understudy_clients::clock::timestamp()).await?;
         }
         if ctx.pair.nexus.is_some() {
             from.app().await?.upload_last(ctx).await?;

@@ -35,8 +35,11 @@ impl PairContext<'_> {
         if !is_marked || self.watch.hold.is_some() || !self.is_storage_up() || self.durable.open_run().is_some() {
             return None;
         }
-        let snapshot = Notes::of(&self.durable.stopped).get(Step::Clone, &note::SNAPSHOT).ok()??;
-        let point = RecoveryPoint::named(&snapshot)?;
+        let point = match Notes::of(&self.durable.stopped).get(Step::Clone, &note::SNAPSHOT).ok()? {
+            Some(snapshot) => RecoveryPoint::named(&snapshot)?,
+            // The journal is lost. No point is taken of a marked image, so the newest is from before that restore.
+            None => self.durable.point.filter(|_| self.durable.volumes.local == VolumeState::Absent)?,
+        };
         let minutes = accepted_minutes(self, point);
         let line = format!("understudy restore {} {point} --accept-loss {minutes}m --no-check", self.rules.name);
         let accept_loss_ms = Some(minutes.saturating_mul(60_000));

@@ -173,6 +173,10 @@ fn of_outage(pair: &PairContext<'_>) -> Next {
             ..resume
         };
     }
+    let is_restoring = pair.durable.open_run().is_some_and(|run| run.kind.is_restore());
+    if let Some(resume) = resume(pair).filter(|_| is_restoring) {
+        return Next { advice: Some("The restore waits until the pause ends".into()), ..resume };
+    }
     let outlook = pair.outlook();
     if let Some(point) = pair.point_to_try_again() {
         let command = format!("understudy use-point {name} {point}");
