@@ -73,7 +73,7 @@ impl PairContext<'_> {
 
     /// The input for an attempt that resumes no earlier one.
     pub(crate) fn input_for(&self, run: &Run, step: Step, attempt: u32) -> StepInput {
-        // The other site's daemon numbers its runs in the same way, so the key includes the destination.
+        // The other site's daemon numbers its runs in the same way, and so does one that has lost its state.
         let to: String = run.destination.iter().map(|site| format!("/{site}")).collect();
         StepInput {
             run: run.id.clone(),
@@ -81,7 +81,7 @@ impl PairContext<'_> {
             step,
             attempt,
             epoch: run.epoch,
-            key: run.key(step) + &to,
+            key: format!("{}{to}/{}", run.key(step), run.started.wall_ms),
             resumed: false,
             images: self.rules.images.clone(),
             points: run.points.clone(),
