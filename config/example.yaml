@@ -201,6 +201,7 @@ pairs:                                 # the protected pairs; one daemon can hav
       prepare: true                    # start Nexus on a clone at the first suspicion of an outage (default)
       licensed: false                  # Nexus Pro: Sonatype has confirmed that a second instance may run (default)
       drill_on_copy: false             # with takeover: promote: drills on full copies of the images (default false)
+      hold_hourly: false               # with takeover: promote: a recovery point each hour, held at the standby (default false)
       drill_every: 168h                # time between two drills that begin by themselves (default: only `understudy drill`)
       first_drill: true                # with drill_every: the first drill follows the first recovery point at once (default); false: after drill_every
       drill_on_change: true            # drill after the exported objects have changed; needs restore.capture (default false)

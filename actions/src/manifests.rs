@@ -7,6 +7,7 @@ pub(crate) mod compare;
 pub(crate) mod entrance;
 pub mod helm;
 pub mod manifest;
+pub(crate) mod network_policy;
 pub mod references;
 pub mod related;
 pub(crate) mod sealed;

@@ -8,7 +8,6 @@ mod ceph;
 mod clocks;
 mod clone;
 mod data_loss;
-mod deletion;
 mod dependencies;
 mod drills;
 mod exports;
@@ -19,6 +18,7 @@ mod nexus;
 mod nodes;
 mod pace;
 mod pod;
+mod points;
 mod published;
 mod receivers;
 mod related;
@@ -62,8 +62,8 @@ pub async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
         ("storage", Box::pin(images(ctx))),
         ("ceph", Box::pin(ceph::all(ctx))),
         ("mirror pace", Box::pin(pace::all(ctx))),
-        ("deleted volume", Box::pin(deletion::all(ctx))),
-        ("older points", Box::pin(deletion::of_rule(ctx))),
+        ("held points", Box::pin(points::held(ctx))),
+        ("older points", Box::pin(points::of_rule(ctx))),
         ("objects", Box::pin(dry_run::all(ctx))),
         ("related objects", Box::pin(related::all(ctx))),
         ("way in", Box::pin(way_in::all(ctx))),
@@ -95,7 +95,7 @@ async fn images(ctx: &ReadContext) -> Vec<CheckResult> {
     let pair = &ctx.pair;
     let site = ctx.standby_site();
     let found = match storage::images(pair, site).await {
-        Ok(faults) if faults.is_empty() => CheckResult::ok("every image is there, and its pool has room".into()),
+        Ok(faults) if faults.is_empty() => CheckResult::ok("the data is there, and its pool has room".into()),
         Ok(faults) => CheckResult::error(faults.join("; ")),
         Err(fault) => CheckResult::error(fault),
     };

@@ -10,6 +10,7 @@ pub(crate) mod clients;
 pub mod compare;
 pub(crate) mod copying;
 pub mod demote;
+pub(crate) mod held;
 pub mod history;
 pub(crate) mod images;
 pub mod images_in_use;

@@ -75,7 +75,9 @@ fn dispatch(ctx: &Context) -> BoxFuture<'_, Result<StepDone, StepError>> {
             Ok(StepDone::with_detail(""))
         }),
         Step::FullCopy => Box::pin(on_clone::full_copy::run(ctx)),
-        Step::Clone if ctx.pair.drills_on_copy() => Box::pin(on_clone::copy_volumes::run(ctx)),
+        Step::Clone if ctx.pair.drills_on_copy() && ctx.input.kind.is_drill() => {
+            Box::pin(on_clone::copy_volumes::run(ctx))
+        }
         Step::Clone => Box::pin(on_clone::clone::run(ctx)),
         Step::Start => Box::pin(on_clone::start::run(ctx)),
         Step::Check => Box::pin(on_clone::check::run(ctx)),

@@ -71,7 +71,7 @@ case "$*" in
     mkdir "$at"; cp "$dir/cloned.info" "$at/info"; echo "[]" > "$at/snaps";;
   "image-meta get "*) cat "$dir/$3/$4" 2> /dev/null || exit 2;;
   "image-meta set "*) at="$dir/$3/$4"; shift 4; echo "$*" > "$at";;
-  "config image list "*) exists; cat "$dir/config";;
+  "ls "*) echo "[$(ls "$at" | sed 's/.*/"&"/' | paste -sd,)]";;
   "rename "*) mv "$dir/$2" "$dir/$3";;
   "trash mv "*) exists; rm -r "$at"; status="expired at"; [ "$3" != --expires-at ] || status="protected until"
     echo "{\"id\":\"1\",\"name\":\"${image##*/}\",\"status\":\"$status then\"}" >> "$dir/trash";;

@@ -196,19 +196,10 @@ fn looked(at_ms: u64) -> Finding {
 pub fn mirror_facts() -> MirrorFacts {
     MirrorFacts {
         images: vec![ImageFacts {
-            image: "pool/image".into(),
-            primary: false,
             newest_complete: Some(7),
-            syncing: None,
             progress: Some((10, 10)),
             source_time_ms: Some(1_700_000_000_000),
-            orphan: false,
-            peer_primary: false,
-            half_demoted: false,
-            id: None,
-            recovery: None,
-            points: Vec::new(),
-            kept: Vec::new(),
+            ..ImageFacts::named("pool/image".into())
         }],
     }
 }
@@ -416,6 +407,7 @@ pub fn with_history() -> PairView {
         compared,
         drilled: is_first,
         pinned: is_first,
+        held_only: false,
         changed_bytes: mib.map(|mib| mib << 20),
     };
     let points = vec![
@@ -426,7 +418,7 @@ pub fn with_history() -> PairView {
     let pool =
         |site, gib: u64| PoolSpace { site, free_bytes: gib << 30, total_bytes: 100 << 30, keep_free_percent: 15 };
     let pools = vec![pool(Site::Remote, 50), pool(Site::Local, 10)];
-    let history = HistoryView { pins: Vec::new(), chosen: Some(points[1].point), points, pools };
+    let history = HistoryView { pins: Vec::new(), chosen: Some(points[1].point), points, pools, held_bytes: None };
     let mut mirror = mirror_facts();
     mirror.images[0].kept = vec![KeptSnapshot { taken_s: 1_699_913_600, size_mib: 12 }];
     PairView { history: Some(history), mirror: Some(mirror), ..view().pairs.remove(0) }
@@ -549,6 +541,7 @@ pub fn policy() -> Policy {
         overlap: None,
         clone: None,
         drills_on_copy: None,
+        holds_hourly: false,
     };
     Policy {
         config_digest: "d1".into(),

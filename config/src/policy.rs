@@ -254,6 +254,7 @@ fn plan(pair: &Pair) -> core::PlanPolicy {
             every: pair.clone.drill_every.map(|every| every.0),
             triggers: pair.clone.drills(),
         }),
+        holds_hourly: pair.takeover == Takeover::Promote && pair.clone.hold_hourly,
         clone: (pair.takeover == Takeover::Clone).then(|| core::ClonePolicy {
             every: pair.clone.every.0,
             prepare: pair.clone.prepare,

@@ -55,6 +55,7 @@ pub fn plan_changed(old: &Pair, new: &Pair) -> Vec<&'static str> {
         ("storage", discriminant(&old.storage) != discriminant(&new.storage)),
         ("takeover", old.takeover != new.takeover),
         ("clone.drill_on_copy", old.drills_on_copy() != new.drills_on_copy() && old.takeover == new.takeover),
+        ("clone.hold_hourly", old.takes_points() != new.takes_points() && old.takeover == new.takeover),
         ("restore", old.restore.is_some() != new.restore.is_some()),
         ("deploy", old.deploy.is_some() != new.deploy.is_some()),
         ("route", targets_changed(&old.route, &new.route)),

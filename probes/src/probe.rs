@@ -123,7 +123,8 @@ impl Prober {
             Kind::Nexus(settings) => Prober::Nexus(Box::new(Nexus::new(*settings, place, shared)?)),
             Kind::Kubernetes(which) => Prober::Kubernetes(Box::new(Kubernetes::new(*which, place, shared).await?)),
             Kind::RbdMirror(settings) => {
-                Prober::RbdMirror(RbdMirror::new(settings, &place.pair("rbd_mirror")?.0.storage)?)
+                let (pair, _) = place.pair("rbd_mirror")?;
+                Prober::RbdMirror(RbdMirror::new(settings, &pair.storage, pair.takes_points())?)
             }
             Kind::Rook(settings) => Prober::Rook(Box::new(Rook::new(settings, place, shared).await?)),
             Kind::Ceph(settings) => Prober::Ceph(Ceph::new(settings)?),

@@ -38,6 +38,12 @@ const LIFE: [&str; 12] = [
     "understudy reload",
 ];
 
+/// What takes points or the copy from sh. The first is the most frequent.
+const ACCIDENTS: [&str; 4] = ["delete the volume", "remove the snapshots at gz", "disable the mirror at gz", "resync"];
+
+/// With `promote`, the pair has `clone.hold_hourly`.
+const HOURLY: &str = "hourly";
+
 /// Each with what ends it.
 pub const LASTING_FAULTS: [(&str, &str); 12] = [
     ("power off", "power on"),
@@ -119,7 +125,13 @@ pub const LOST_FOR_GOOD: &str = "gz is lost for good";
 /// Everything that a line can do.
 pub fn all_acts() -> Vec<&'static str> {
     let lasting = LASTING_FAULTS.into_iter().flat_map(<[&str; 2]>::from);
-    LIFE.into_iter().chain(lasting).chain(SHORT_FAULTS).chain(COMMANDS).chain([LOST_FOR_GOOD]).collect()
+    LIFE.into_iter()
+        .chain(lasting)
+        .chain(SHORT_FAULTS)
+        .chain(ACCIDENTS)
+        .chain(COMMANDS)
+        .chain([LOST_FOR_GOOD])
+        .collect()
 }
 
 /// When a line is played, counted from the line before. If that moment does not come, it is played all the same.
@@ -159,6 +171,7 @@ impl History {
             let when = dice.soon();
             dice.add(when, LOST_FOR_GOOD);
         }
+        dice.accident();
         dice.history
     }
 
@@ -243,6 +256,18 @@ impl Dice {
         let command = self.command(start);
         self.add(When::AfterSeconds(20), command);
         self.run(kind);
+    }
+
+    fn accident(&mut self) {
+        if self.history.has("switch") || !self.rng.chance(30) {
+            return;
+        }
+        if self.history.has("promote") {
+            self.history.options.push(HOURLY);
+        }
+        let act = if self.rng.chance(40) { ACCIDENTS[0] } else { self.rng.pick(&ACCIDENTS) };
+        let (when, before) = (self.soon(), self.rng.below(self.history.lines.len() as u64));
+        self.history.lines.insert(usize::try_from(before).unwrap_or_default(), (when, act));
     }
 
     fn outage(&mut self) {
@@ -331,8 +356,12 @@ impl FromStr for History {
         let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
         let words =
             lines.next().and_then(|line| line.strip_prefix("pair:")).context("the first line is not `pair:`")?;
-        let options: Vec<_> =
-            OPTIONS.map(|one| one.0).into_iter().filter(|one| words.split(' ').any(|word| word == *one)).collect();
+        let options: Vec<_> = OPTIONS
+            .map(|one| one.0)
+            .into_iter()
+            .chain([HOURLY])
+            .filter(|one| words.split(' ').any(|word| word == *one))
+            .collect();
         ensure!(options.len() == words.split_whitespace().count(), "unknown option in{words}");
         let line = |line: &str| {
             let (when, act) = line.split_once(": ").with_context(|| format!("{line:?} is not `WHEN: WHAT`"))?;

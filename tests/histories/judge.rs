@@ -95,9 +95,12 @@ impl Judge {
                 Some(LossBound::AtMost(ms)) => (true, before(Duration::from_millis(ms)), None),
                 _ => (true, Duration::ZERO, None),
             },
-            OperatorCommand::Failover { accept_loss_ms, .. } => {
-                (true, before(accept_loss_ms.map_or(RPO_MAX, |ms| Duration::from_millis(ms.min(1 << 40)))), None)
-            }
+            // The offered consent has a wide margin, so the loss that was shown beside it counts.
+            OperatorCommand::Failover { accept_loss_ms, .. } => match (accept_loss_ms, pair.bound) {
+                (None, _) => (true, before(RPO_MAX), None),
+                (Some(_), LossBound::AtMost(ms)) => (true, before(Duration::from_millis(ms)), None),
+                (Some(_), LossBound::Infinite) => (true, Duration::ZERO, None),
+            },
             OperatorCommand::Restore { point, .. } => {
                 self.uploads.take_back();
                 (false, self.time_of(*point), None)
@@ -113,6 +116,10 @@ impl Judge {
             OperatorCommand::Skip { .. } | OperatorCommand::TrustCopy { .. } => (false, Duration::ZERO, Some(now())),
             _ => return,
         };
+        // A point from before a return may have what an earlier failover had left behind.
+        if is_failover && from < self.uploads.home_at {
+            self.uploads.take_back();
+        }
         self.uploads.consents.push(Consent { is_failover, from, until });
     }
 
@@ -266,6 +273,21 @@ impl Judge {
             !is_mixture || self.has_lost_state || pair.request.as_ref().is_none_or(|one| !one.kind.is_failover()),
             "false status: a promotion of a partly overwritten copy is offered"
         );
+        let (ceph, image) = (&sites.world().ceph, sites.world().plan.image());
+        let exists = |name: String, time: String| {
+            ceph.inspect(Side::B, &image, |copy| copy.snaps.iter().any(|snap| snap.name == name)) == Some(true)
+                || ceph.holders(Side::B).iter().any(|holder| holder.contains(&time))
+        };
+        let oldest = pair.history.as_ref().and_then(|history| history.points.first());
+        let is_gone =
+            oldest.is_some_and(|one| one.held_only && !exists(one.point.to_string(), one.point.taken_ms.to_string()));
+        ensure!(
+            self.held("lists a point that is gone", is_gone) < NOTICED_WITHIN,
+            "false status: a held point is gone"
+        );
+        let is_unsaid = state >= ProtectionState::AtRisk && !sites.is_switch && !sites.has_image(Side::B);
+        let unsaid = self.held("hidden deletion", is_unsaid && sites.routed() == Side::A && is_watching);
+        ensure!(unsaid < NOTICED_WITHIN / 3, "false status: {state:?}, and sh has no copy");
         // After a change of the role, the route must be read again.
         let hidden = self.held("hidden outage", down >= NOTICED_WITHIN && state >= ProtectionState::AtRisk);
         ensure!(hidden < NOTICED_WITHIN / 3, "false status: {state:?}, and users are not served");
@@ -305,6 +327,12 @@ impl Judge {
                 "false status: {name} is called equal, and differs"
             );
         }
+        let holders = world.ceph.holders(Side::B);
+        let listed = pair.history.as_ref().map_or(0, |history| history.points.len());
+        ensure!(
+            holders.len() <= listed + 1 && (holders.is_empty() == (listed == 0)),
+            "left over: {holders:?} hold {listed} points"
+        );
         if self.has_kept_image || self.has_lost_state {
             return Ok(());
         }

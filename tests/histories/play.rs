@@ -228,7 +228,7 @@ impl Play<'_> {
             _ if self.act_on_daemon(act).await? => true,
             _ => {
                 let run = self.judge.borrow().run.as_ref().map(|run| run.kind);
-                if act == "delete Nexus and its claim" {
+                if act == "delete Nexus and its claim" || act == "delete the volume" {
                     // It waits until Nexus has stopped.
                     self.judge.borrow_mut().disturbed_at = now();
                 }
@@ -339,6 +339,9 @@ impl Play<'_> {
             (Concern::StandbyWritable, _) => sites.delete_nexus(sites.routed().other()),
             (Concern::RunAbandoned { .. } | Concern::DrillFailed { .. } | Concern::OldSiteWritable, Some(line)) => {
                 self.enter(line, pair, host).await
+            }
+            (Concern::Outage, Some(line)) if protection.offers_force && !sites.has_image(Side::A) => {
+                self.enter(&format!("{line} --accept-loss unknown"), pair, host).await
             }
             (Concern::Outage, _) if says("Point the route back to") => {
                 sites.act("point the route back", None).await.is_ok_and(|has| has)

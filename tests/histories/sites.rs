@@ -8,8 +8,9 @@ use std::time::Duration;
 use anyhow::anyhow;
 use serde_json::{Value, json};
 use tokio::runtime::Handle;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use understudy_core::RunKind;
+use understudy_tests::fake::ceph::model::Image;
 use understudy_tests::fake::nexus::{self, Header, Version};
 use understudy_tests::fake::side::Side;
 use understudy_tests::fake::site::{Plan, World};
@@ -129,6 +130,7 @@ impl Sites {
         pair["limits"] = json!({ "step_overdue": "2m", "promote_overdue": "1m" });
         pair["storage"]["rbd"]["timeout"] = json!("10s");
         pair["clone"]["every"] = json!("20s");
+        pair["clone"]["hold_hourly"] = json!(history.has("hourly"));
         pair["restore"]["capture"]["every"] = json!("1m");
         pair["restore"]["bound_within"] = json!("40s");
         pair["verify"]["within"] = json!("30s");
@@ -204,6 +206,27 @@ impl Sites {
             "delete Nexus and its claim" if routed == Side::A && is_idle && self.serves(routed).await => {
                 self.delete_claim().await
             }
+            // Without a held point, only a backup would help.
+            "delete the volume"
+                if has_power && !self.lacks("link on") && (routed == Side::B || !ceph.holders(Side::B).is_empty()) =>
+            {
+                self.delete_claim().await;
+                self.faults.borrow_mut().remove("create the claim again");
+                a.kube.delete_all(|object| object["kind"] == "PersistentVolume");
+                return Ok(ceph.change(Side::A, |cluster| cluster.images.remove(&image)).is_some());
+            }
+            "remove the snapshots at gz" | "disable the mirror at gz" if has_power && is_idle && routed == Side::A => {
+                let is_mirror = act == "disable the mirror at gz";
+                let change = |image: &mut Image| {
+                    image.snaps.retain(|snap| snap.mirror.is_some() != is_mirror);
+                    image.mirrored &= !is_mirror;
+                };
+                return Ok(ceph.change(Side::A, |cluster| cluster.images.get_mut(&image).map(change)).is_some());
+            }
+            "resync" if is_idle && routed == Side::A => {
+                let flag = |image: &mut Image| image.resync = (!image.primary()).then(Instant::now);
+                return Ok(ceph.change(Side::B, |cluster| cluster.images.get_mut(&image).map(flag)).is_some());
+            }
             "create the claim again" => return Ok(self.create_claim()),
             "pool at gz fills" => ceph.change(Side::A, |cluster| cluster.free_bytes = 0),
             "pool at sh fills" => ceph.change(Side::B, |cluster| cluster.free_bytes = 0),
@@ -272,10 +295,15 @@ impl Sites {
         }
     }
 
+    pub fn has_image(&self, side: Side) -> bool {
+        self.world().ceph.inspect(side, &self.world().plan.image(), |_| ()).is_some()
+    }
+
     /// The volume has the policy `Retain`, so its image stays.
     async fn delete_claim(&self) {
         let World { a, plan, .. } = self.world();
-        self.claim.replace(a.kube.object("PersistentVolumeClaim", &plan.namespace, &plan.claim()).map(as_written));
+        let claim = a.kube.object("PersistentVolumeClaim", &plan.namespace, &plan.claim()).map(as_written);
+        self.claim.replace(claim.or(self.claim.take()));
         self.delete_nexus(Side::A);
         while a.kube.has("Pod") {
             sleep(Duration::from_secs(1)).await;

@@ -42,6 +42,8 @@ pub struct Consent {
 pub struct Uploads {
     files: BTreeMap<String, Vec<Write>>,
     count: usize,
+    /// When the last return ended.
+    pub home_at: Duration,
     pub consents: Vec<Consent>,
 }
 
@@ -115,7 +117,7 @@ impl Uploads {
             write.is_listed = self.may_be_lost(write);
             (write.site, write.is_late, write.is_searched) = (Side::A, false, false);
         }
-        self.files = files;
+        (self.files, self.home_at) = (files, now());
         self.consents.retain(|consent| consent.until.is_none());
     }
 

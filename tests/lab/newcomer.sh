@@ -146,7 +146,7 @@ exports_follow_changes() {
   exec {lock}<&-
 }
 
-objects_and_images() { kubectl_at "$1" get nexus,sts,pv,pvc,svc,ingress,networkpolicy -A -o name && rbd_at "$1" ls rbd; } # SITE
+objects_and_images() { kubectl_at "$1" get nexus,sts,pv,pvc,svc,ingress,networkpolicy -A -o name && images_at "$1"; } # SITE
 has_only() { diff <(echo "$2") <(objects_and_images "$1"); } # SITE LIST
 is_provisioned() { # SITE
   kubectl_at "$1" get pv "$(volume "$1")" -o json |

@@ -110,7 +110,7 @@ clear_standby() {
   "${b[@]}" delete pod --all --grace-period 1 --timeout 150s
   "${b[@]}" delete pvc,networkpolicy,secret --all --timeout 60s
   pause=0.5 wait_until 120 is_detached b
-  for clone in $(rbd_at b ls rbd | grep -vx "$image"); do
+  for clone in $(images_at b | grep -vx "$image"); do
     rbd_at b snap purge "rbd/$clone"; pause=1 wait_until 30 rbd_at b rm "rbd/$clone"
   done
   kubectl_at b delete pv --all --timeout 60s

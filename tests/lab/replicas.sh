@@ -90,7 +90,7 @@ replicas_return() {
   soon 20 "users download from a what they had uploaded to b" comes_from a replicas/at-b
   expect "and what a had before" comes_from a first/1
   expect "users upload to a" upload replicas/returned
-  expect "no clone is left at b" test "$(rbd_at b ls rbd)" = "$image"
+  expect "no clone is left at b" test "$(images_at b)" = "$image"
 }
 
 replicas_alone() {
@@ -216,7 +216,7 @@ has_taken_over() {
   run_succeeds clone start check recheck fence release verify route-0 route-check
   soon 20 "users download from b what they had uploaded to a" comes_from b replicas/at-a
   expect "users upload to b" upload replicas/taken-over
-  expect "b has one clone" test "$(rbd_at b ls rbd | grep -cvx "$image")" = 1
+  expect "b has one clone" test "$(images_at b | grep -cvx "$image")" = 1
   expect_not "the mirrored image at b was promoted" primary_at b
 }
 run_succeeds() { # STEP...: those that the report must show

@@ -76,13 +76,16 @@ change_password() { # FILE
   printf %s changed-just-now >"$1"
 }
 
-# Types each command that changes something, until b is the active site.
-type_next() {
-  local deadline=$((SECONDS + 900)) words
-  until silent recorded '.record == "run_ended" and .ending.ending == "succeeded"' && silent seen '.role.role == "at_b"'; do
-    [ $SECONDS -lt $deadline ] || { understudy_ status >&2 || true; failed "users are not served"; }
+# Until a run has made b the active site.
+type_next() { type_next_until 900 '.role.role == "at_b" and .run.phase.phase == "ended"'; }
+
+# Types each command that changes something.
+type_next_until() { # SECONDS FILTER
+  local deadline=$((SECONDS + $1)) words
+  until silent seen "$2"; do
+    [ $SECONDS -lt $deadline ] || failed "typing next has not led to $2"
     read -ra words < <(understudy_ status | sed -n 's/^ *next: understudy //p'; echo)
-    if [[ ${words[0]:-} == @(approve|retry|abandon|use-point|restore) ]]; then
+    if [[ ${words[0]:-} == @(approve|retry|abandon|use-point|restore|failover|stay|reprotect|drill) ]]; then
       understudy_ status >&2 || true
       say "  typed: understudy ${words[*]}"
       understudy_ "${words[@]}" >&2 || true

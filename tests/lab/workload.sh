@@ -112,5 +112,5 @@ is_upgraded() { # SITE REVISION
 has_revision() { local all; all=$(helm_at "$1" list -o json) && [ "$(jq -r '.[].revision' <<<"$all")" = "$2" ]; } # SITE NUMBER
 has_none() { local all; all=$(kubectl_at "$1" -n "$namespace" get "$2" -o name) && [ -z "$all" ]; } # SITE KINDS
 everything() { # SITE
-  kubectl_at "$1" -n "$namespace" get sts,deploy,rs,pod,svc,ingress,networkpolicy,sa,secret,cm,pvc,pv -o name && rbd_at "$1" ls rbd; }
+  kubectl_at "$1" -n "$namespace" get sts,deploy,rs,pod,svc,ingress,networkpolicy,sa,secret,cm,pvc,pv -o name && images_at "$1"; }
 has_nothing_new() { local now; now=$(everything "$1") && diff <(echo "$before") <(echo "$now"); } # SITE

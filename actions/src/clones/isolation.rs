@@ -10,9 +10,7 @@ use std::time::Duration;
 
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use k8s_openapi::api::networking::v1::NetworkPolicy;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use kube::api::{ApiResource, DynamicObject, GroupVersionKind};
-use kube::core::{Selector, SelectorExt};
 use kube::{Api, ResourceExt};
 use serde_json::{Value, json};
 use tokio::time::timeout;
@@ -25,14 +23,11 @@ use crate::k8s::pod_template::PodTemplate;
 use crate::k8s::pods;
 use crate::k8s::watch::Watched;
 use crate::manifests::bundle::Bundle;
+use crate::manifests::network_policy::{DIRECTIONS, opens, selects};
 use crate::manifests::references::{isolated_labels, neighbours};
 use crate::manifests::related;
 use crate::workload::deploy;
 use crate::{Context, ReadContext, StepError};
-
-pub(crate) const POLICY: (&str, &str) = ("networking.k8s.io/v1", "NetworkPolicy");
-
-pub(crate) const DIRECTIONS: [&str; 2] = ["Ingress", "Egress"];
 
 /// Ends the names of the objects that let the request of a drill in.
 const WAY: &str = "-way";
@@ -264,20 +259,6 @@ pub(crate) async fn check_others(
 fn allows(policy: &NetworkPolicy, labels: &BTreeMap<String, String>) -> bool {
     let spec = json!(policy.spec);
     DIRECTIONS.iter().any(|direction| opens(&spec, labels, direction) == Some(true))
-}
-
-/// Whether a policy with `spec` allows a pod with `labels` any traffic in one of the [`DIRECTIONS`]; `None` if it does not apply.
-pub(crate) fn opens(spec: &Value, labels: &BTreeMap<String, String>, direction: &str) -> Option<bool> {
-    let has_rule = spec[direction.to_lowercase()].as_array().is_some_and(|rules| !rules.is_empty());
-    let by_default = has_rule || direction == "Ingress";
-    let applies = spec["policyTypes"].as_array().map_or(by_default, |types| types.contains(&json!(direction)));
-    (applies && selects(&spec["podSelector"], labels)).then_some(has_rule)
-}
-
-/// A selector that cannot be read counts as one that selects.
-fn selects(selector: &Value, labels: &BTreeMap<String, String>) -> bool {
-    let selector = serde_json::from_value::<LabelSelector>(selector.clone()).ok();
-    selector.and_then(|selector| Selector::try_from(selector).ok()).is_none_or(|selector| selector.matches(labels))
 }
 
 /// A warning if an AdminNetworkPolicy allows traffic of a pod with `labels`. It is no refusal: platforms allow their monitoring and

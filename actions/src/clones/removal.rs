@@ -86,7 +86,8 @@ pub(crate) async fn of_cancelled_promotion(ctx: &Context, bundle: &Bundle, image
         let is_restored = found.data["spec"]["volumeName"] == claim.volume.name.as_str();
         let Some(run) = run_of(&found).filter(|_| is_restored).map(|run| CloneRef::named(ctx, run)) else { continue };
         let volume = Object::volume(client, &claim.volume.name);
-        let is_copy = cli(ctx)?.info(image).await?.mirroring.is_some_and(|mirroring| !mirroring.primary);
+        let is_copy = !exists(&cli(ctx)?, image).await?
+            || cli(ctx)?.info(image).await?.mirroring.is_some_and(|mirroring| !mirroring.primary);
         let is_retained =
             volume.get().await?.is_none_or(|one| one.data["spec"]["persistentVolumeReclaimPolicy"] == "Retain");
         if !is_copy || !is_retained || serving::has_nexus(ctx).await? {

@@ -51,7 +51,7 @@ impl ReadContext {
 
     /// The end of an advice: how to do without an isolated Nexus beside the active one.
     pub(crate) fn without_second_nexus(&self) -> &'static str {
-        if self.uses_clone() { "set takeover: promote" } else { "remove clone.drill_on_copy" }
+        without_second_nexus(&self.pair)
     }
 
     #[must_use]
@@ -78,5 +78,13 @@ impl ReadContext {
     /// Where the files of `run` are kept.
     pub(crate) fn folder_of(&self, run: &str) -> PathBuf {
         self.state.join("runs").join(run)
+    }
+}
+
+pub(crate) fn without_second_nexus(pair: &Pair) -> &'static str {
+    match pair.takeover {
+        Takeover::Clone => "set takeover: promote",
+        Takeover::Promote if pair.clone.hold_hourly => "remove clone.drill_on_copy and clone.hold_hourly",
+        Takeover::Promote => "remove clone.drill_on_copy",
     }
 }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use understudy_clients::clock;
 use understudy_config::Pair;
-use understudy_core::note::SNAPSHOT;
+use understudy_core::note::{HELD_POINT, SNAPSHOT};
 use understudy_core::{Note, RecoveryPoint, Step};
 
 use super::store::{Validation, Version, time_of_snapshot, versions, with_version};
@@ -112,7 +112,9 @@ fn with_newer_nexus(ctx: &Context, chosen: &Pair) -> Option<Arc<Pair>> {
 
 /// The version of the snapshot that the run was told to use, if there is one.
 async fn of_named_snapshot(ctx: &mut Context) -> Result<Option<Version>, StepError> {
-    let Some(snapshot) = ctx.noted_by(Step::Clone, SNAPSHOT)? else { return Ok(None) };
+    // After a deletion, GitOps may have installed another Nexus.
+    let held = ctx.noted_by(Step::Clone, HELD_POINT)?.map(|point| point.to_string());
+    let Some(snapshot) = ctx.noted_by(Step::Clone, SNAPSHOT)?.or(held) else { return Ok(None) };
     let Some(time) = time_of_snapshot(&snapshot) else { return Ok(None) };
     let mut usable = usable(ctx);
     if let Some(version) = usable.iter().find(|version| version.was_current_at(time)) {

@@ -99,11 +99,14 @@ pub async fn before_snapshot(ctx: &ReadContext) -> bool {
 
 /// The times of the snapshots that Nexus can be started on. None if they cannot be listed, so that no version may go.
 async fn times_of_snapshots(ctx: &ReadContext) -> Option<Vec<Timestamp>> {
-    let (true, [image]) = (ctx.uses_clone(), &images_of(ctx)[..]) else { return Some(Vec::new()) };
-    let names = snapshots::names(&ctx.local().rbd().ok()?, image).await.ok()?;
+    let (true, [image]) = (ctx.pair.takes_points(), &images_of(ctx)[..]) else { return Some(Vec::new()) };
+    let cli = ctx.local_rbd().ok()?;
+    let mut names = snapshots::names(&cli, image).await.ok()?;
+    let has_own = names.iter().any(|name| time_of_snapshot(name).is_some());
+    names.extend(cli.holders(image).await.ok()?.iter().map(|holder| holder.point.to_string()));
     let times: Vec<Timestamp> = names.iter().filter_map(|name| time_of_snapshot(name)).collect();
     // During a resync only the active site has the points.
-    (!times.is_empty()).then_some(times)
+    has_own.then_some(times)
 }
 
 /// What has changed at the active site since the newest version. Nothing is written.

@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value, json};
 
-use crate::clones::isolation::opens;
 use crate::k8s::nexus_container::items;
+use crate::manifests::network_policy::opens;
 use crate::manifests::references::has_labels;
 
 /// The port of the trial's own Service.

@@ -76,10 +76,11 @@ pub fn is_part_of(object: &Value, name: &str) -> bool {
 /// Whether the operator of the custom `resource` has made `object`, and so will at the other site.
 #[must_use]
 pub fn is_made_for(object: &Value, resource: &Value) -> bool {
-    let (metadata, name) = (&object["metadata"], &resource["metadata"]["name"]);
-    let owns = items(&metadata["ownerReferences"]).any(|one| one["kind"] == resource["kind"] && one["name"] == *name);
-    let is_of_release = super::helm::release_of(object).is_some_and(|release| name == release);
-    !is_built_in(resource) && (owns || is_of_release || metadata["labels"]["app.kubernetes.io/instance"] == *name)
+    let (metadata, name) = (&object["metadata"], resource["metadata"]["name"].as_str().unwrap_or_default());
+    let owns = items(&metadata["ownerReferences"]).any(|one| one["kind"] == resource["kind"] && one["name"] == name);
+    let is_of_release =
+        super::helm::release_of(object) == Some(name) || metadata["labels"]["app.kubernetes.io/instance"] == name;
+    !is_built_in(resource) && (owns || is_of_release)
 }
 
 /// Whether Kubernetes runs `resource` without an operator.

@@ -1,11 +1,6 @@
 //! The time from which the old site may have uploads that the other site lacks. Start reading at [`Divergence::by_our_clock`].
 
-use jiff::tz::Offset;
 use jiff::{SignedDuration, Timestamp};
-use understudy_clients::rbd_output::Snapshot;
-use understudy_core::RecoveryPoint;
-
-use crate::rbd::snapshots::time_of_pass;
 
 /// Ceph and Nexus both tell their time in whole seconds.
 const ROUNDING: SignedDuration = SignedDuration::from_secs(2);
@@ -23,15 +18,6 @@ pub(crate) struct Divergence {
 }
 
 impl Divergence {
-    /// - `named_ms`: the time in the name of a recovery point or a pass.
-    /// - `snapshots`: those of the image at the old site.
-    pub(crate) fn at(named_ms: i64, snapshots: &[Snapshot]) -> Option<Self> {
-        let time_in = |name: &str| RecoveryPoint::named(name).map(|point| point.taken_ms).or(time_of_pass(name));
-        let created = snapshots.iter().find(|one| time_in(&one.name) == Some(named_ms)).and_then(|one| one.created);
-        let taken = created.and_then(|created| Offset::UTC.to_timestamp(created).ok());
-        Some(Self { named: Timestamp::from_millisecond(named_ms).ok()?, taken })
-    }
-
     /// A snapshot is named before it is taken. If it seems to be named later, the daemon's clock was ahead, and Ceph's time counts.
     ///
     /// - `ahead`: how far the clock of the old site is ahead of ours now.

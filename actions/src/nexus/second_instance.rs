@@ -14,6 +14,7 @@ use understudy_config::Pair;
 
 pub(crate) use self::pod::Layout;
 use crate::StepError;
+use crate::context::read::without_second_nexus;
 use crate::context::state_file::{load, save};
 use crate::manifests::bundle::Bundle;
 use crate::nexus::{App, api_of};
@@ -104,12 +105,7 @@ pub(crate) async fn refusal(pair: &Pair, site: &str, active: &kube::Client, stat
 
 /// The message for a database or blob store that a clone would share with the active Nexus.
 pub(crate) fn shared(pair: &Pair, why: &str) -> String {
-    match pair.drills_on_copy() {
-        true => {
-            format!("{why}, so the Nexus of a drill would share it with the active one: remove clone.drill_on_copy")
-        }
-        false => format!("{why}, so Nexus on a clone would share it with the active one: write takeover: promote"),
-    }
+    format!("{why}, so a second Nexus would share it with the active one: {}", without_second_nexus(pair))
 }
 
 fn licence(pair: &Pair, site: &str, installation: &Result<Installation, NexusError>) -> Suitability {

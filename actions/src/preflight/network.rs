@@ -7,10 +7,11 @@ use std::collections::BTreeMap;
 use serde_json::json;
 use understudy_config::CheckResult;
 
-use crate::clones::isolation::{DIRECTIONS, POLICY, opens, spared_pods};
+use crate::clones::isolation::spared_pods;
 use crate::k8s::call::shortened;
 use crate::manifests::bundle::Bundle;
 use crate::manifests::manifest::Manifest;
+use crate::manifests::network_policy::{DIRECTIONS, POLICY, opens};
 use crate::manifests::references::isolated_labels;
 use crate::manifests::related::is_of_daemon;
 use crate::manifests::workload_objects::WorkloadObjects;

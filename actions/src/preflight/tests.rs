@@ -8,7 +8,6 @@ use super::*;
 use crate::testing::kube::{Ledger, Reply, Shelf, bundle, manifest, server};
 use crate::testing::nexus::FakeNexus;
 use crate::testing::{pair, secret_file};
-use crate::testing_rbd::Site as Ceph;
 
 const NAMESPACE: &str = "/api/v1/namespaces/nexus-dr";
 const VOLUME: &str = "/api/v1/persistentvolumes/pv-1";
@@ -106,32 +105,6 @@ async fn the_lease_is_tried_by_the_write_that_takes_it() {
 
     let broken = broken(&results);
     assert!(broken[0].contains("lease understudy-nexus in namespace") && broken[0].contains("403"), "{results:?}");
-}
-
-#[tokio::test]
-async fn a_delay_of_mirrored_deletions_is_advised_where_older_points_are_kept() {
-    let unset = include_str!("../../../probes/tests/fixtures/ceph/agent-user-config-image-list-default.json");
-    let set = include_str!("../../../probes/tests/fixtures/ceph/agent-user-config-image-list-delete-delay.json");
-    let ceph = Ceph::with(&["rbd/team/data"]);
-    let found = async |keep_daily, answer| {
-        let mut pair = Pair { takeover: Takeover::Clone, storage: Storage::Rbd(ceph.settings("")), ..pair("") };
-        pair.clone.keep_daily = keep_daily;
-        ceph.write("config", answer);
-        deletion::all(&ReadContext::new(Arc::new(pair), SiteNames::default())).await
-    };
-
-    for (answer, severity, words) in [
-        (unset, Severity::Warning, "`rbd config pool set rbd rbd_mirroring_delete_delay 604800`"),
-        (set, Severity::Ok, "for 604800 s"),
-        ("[]", Severity::Skipped, "no rbd_mirroring_delete_delay"),
-    ] {
-        let results = found(7, answer).await;
-        assert!(
-            matches!(&results[..], [one] if one.severity == severity && one.to_string().contains(words)),
-            "{results:?}"
-        );
-    }
-    assert!(found(0, unset).await.is_empty());
 }
 
 /// The results of a Nexus at the active site, whose login is `admin`.

@@ -10,7 +10,7 @@ use understudy_clients::rbd_diff::total;
 use understudy_core::{HistoryReading, ImageName, KeepOlder, PoolSpace, RecoveryPoint};
 
 use crate::rbd::transfer::Scan;
-use crate::rbd::{change_with_lock, claims};
+use crate::rbd::{change_with_lock, claims, held};
 use crate::{Gatekeeper, ReadContext, StepError};
 
 /// Its value has the names of the points, separated by spaces.
@@ -115,7 +115,7 @@ pub(crate) async fn change_pins(
     Ok(pins)
 }
 
-/// How many bytes have changed between two points. Without `fast-diff` it asks every object of the copy at this site.
+/// How many bytes have changed between two points, or all data of a held point that is both. Without `fast-diff` it asks every object of the copy at this site.
 ///
 /// # Errors
 /// [`StepError`] if that cannot be read.
@@ -124,6 +124,13 @@ pub async fn measure(ctx: &ReadContext, from: RecoveryPoint, to: RecoveryPoint) 
     let image = images.first().ok_or_else(|| StepError::permanent("the pair has no RBD images"))?;
     let (since, at) = (from.to_string(), to.to_string());
     let site = &ctx.local();
+    if from == to {
+        let holder = held::holder_of(&site.rbd()?, image, from).await?;
+        let image = &holder.ok_or_else(|| StepError::transient(format!("{from} is no longer held")))?;
+        return Ok(total(
+            &Scan { site, image, since: None, at: None, detail: Detail::Objects }.run(false, &drop).await?,
+        ));
+    }
     let detail = if site.rbd()?.info(image).await?.has_object_map { Detail::Objects } else { Detail::Bytes };
     let scan = Scan { site, image, since: Some(&since), at: Some(&at), detail };
     Ok(total(&scan.run(false, &drop).await?))

@@ -14,10 +14,11 @@ use kube::ResourceExt;
 use tokio::time::timeout;
 use understudy_clients::clock::wall_ms;
 use understudy_clients::rbd::Cli;
+use understudy_clients::rbd::holders::points_of;
 use understudy_clients::rbd_output::{Snapshot, recovery_points};
 use understudy_core::{
-    HistoryInput, HistoryReading, ImageName, Mapping, OlderPoints, PointState, RecoveryPoint, Retention, Site,
-    VolumeState, millis, older_points, retention, signed,
+    HOURLY_MS, HistoryInput, HistoryReading, ImageName, Mapping, OlderPoints, PointState, RecoveryPoint, Retention,
+    Site, VolumeState, millis, older_points, retention, signed,
 };
 
 use crate::k8s::pod_shell::Shell;
@@ -26,7 +27,7 @@ use crate::k8s::pods;
 use crate::manifests::bundle::Bundle;
 use crate::nexus::second_instance;
 use crate::rbd::mirror::{Mirror, Room, newest_copied};
-use crate::rbd::{beside_writer, change_with_lock, claims, history, marks, snapshots};
+use crate::rbd::{beside_writer, change_with_lock, claims, held, history, marks, snapshots};
 use crate::{Context, Gatekeeper, ReadContext, StepError};
 
 /// After large uploads a sync takes long. The next point waits for it, Nexus does not.
@@ -41,7 +42,7 @@ const SYNC: &str = r#"for _ in 1 2; do sync -f "$1" 2>/dev/null || sync; done"#;
 /// Whether and how a recovery point was taken.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Taken {
-    /// After a sync.
+    /// After a sync, or it was not due yet.
     Synced,
     /// Without one, for this reason. It is dated back by the write-back window.
     Unsynced(String),
@@ -49,7 +50,7 @@ pub enum Taken {
     Postponed,
 }
 
-/// Removes the recovery points that have expired, and takes a new one if there is room for it.
+/// Holds the recovery points that stay, removes those that have expired, and takes a new one if it is due and there is room for it.
 ///
 /// - `protected`: points that must not expire.
 /// - `reading`: gets the pins and the space of the pools, also if no point can be taken.
@@ -87,18 +88,34 @@ async fn expire_and_take(
     let refusal = second_instance::refusal(pair, site, ctx.primary()?, &ctx.state).await;
     let mirror = mirror(ctx, &image, gate)?;
     let has_room = mirror.room().await?.is_some();
-    let Inventory { points, copied, .. } = Inventory::read(ctx).await?;
+    let Inventory { points, copied, arrived, .. } = Inventory::read(ctx).await?;
+    let standby = ctx.local_rbd()?;
+    let mut holders = standby.holders(&image).await?;
     let keep = usize::try_from(pair.clone.keep).unwrap_or(usize::MAX);
     let exists = |point: &RecoveryPoint| points.iter().any(|(other, _)| other == point);
     let rule = history::rule(ctx, &image, gate).await?;
-    let found = history::read(ctx, &image, rule, &input.pins, exists, gate).await?;
+    let mut found = history::read(ctx, &image, rule, &input.pins, exists, gate).await?;
+    // Nothing at the active site takes the pin off a held point.
+    let change = |point| input.pins.iter().find(|(other, _)| *other == point).map(|(_, is_pinned)| *is_pinned);
+    found.pinned.extend(holders.iter().filter(|one| change(one.point).unwrap_or(one.is_pinned)).map(|one| one.point));
     let HistoryReading { pinned, pools, .. } =
-        reading.insert(HistoryReading { is_clone_refused: refusal.is_some(), ..found });
-    let protected: Vec<RecoveryPoint> =
-        protected.iter().filter(|_| refusal.is_none()).chain(&*pinned).copied().collect();
+        &*reading.insert(HistoryReading { is_clone_refused: refusal.is_some(), ..found });
+    let needed = protected.iter().chain(arrived.last().filter(|newest| exists(newest))).filter(|_| refusal.is_none());
+    let protected: Vec<RecoveryPoint> = needed.chain(pinned).copied().collect();
     // The standby site gets no room from a removal that the mirror does not repeat.
-    let is_short = pools.iter().any(|pool| pool.is_short() && (has_room || pool.site == Site::Remote));
-    let OlderPoints { kept, given_up } = older_points(&points, rule.0, input.drilled, &protected, is_short);
+    let short = pools.iter().filter(|pool| pool.is_short() && (has_room || pool.site == Site::Remote));
+    let short: Vec<Site> = short.map(|pool| pool.site).collect();
+    let OlderPoints { mut kept, given_up } =
+        older_points(&points, &points_of(&holders), rule.0, input.drilled, &protected, &short);
+    let held = held::follow(&standby, &image, &mut holders, (&kept, pinned), &arrived, gate).await;
+    // The points themselves matter more, so they go on.
+    let unless_unheld = |taken| match &held {
+        Ok(()) => Ok(taken),
+        Err(error) => {
+            Err(StepError::transient(format!("they are not held at {}: {}", ctx.standby_site(), error.with_causes())))
+        }
+    };
+    kept.extend(points_of(&holders));
     if let Some(why) = refusal {
         // A failover promotes then, so the copy must stay fresh. The older points stay for a restore without a check.
         mirror.remove_copied(|name| RecoveryPoint::named(name).is_some_and(|point| !kept.contains(&point))).await?;
@@ -124,6 +141,10 @@ async fn expire_and_take(
     for name in expired.iter().map(ToString::to_string).chain(of_return) {
         change_with_lock(cli.remove_snapshot(&format!("{image}@{name}")), gate).await?;
     }
+    let newest = points.iter().rfind(|(_, state)| *state != PointState::Failed);
+    if !ctx.uses_clone() && newest.is_some_and(|(newest, _)| newest.taken_ms.abs_diff(point.taken_ms) < HOURLY_MS) {
+        return unless_unheld(Taken::Synced);
+    }
     if !may_take {
         // A point whose own mirror snapshot has failed would never arrive.
         if let Some(room) = mirror.room().await?.filter(Room::has_unsent) {
@@ -141,7 +162,7 @@ async fn expire_and_take(
     // Ceph's schedule may have used the room during the sync.
     let Some(room) = mirror.room().await? else { return Ok(Taken::Postponed) };
     room.send(&point.to_string()).await?;
-    Ok(taken)
+    unless_unheld(taken)
 }
 
 /// Takes a recovery point after a sync, as soon as the mirror has room for it: a switchover waits for it.
@@ -171,6 +192,8 @@ pub(crate) struct Inventory {
     pub points: Vec<(RecoveryPoint, PointState)>,
     /// The names of all snapshots that rbd-mirror is done with.
     copied: Vec<String>,
+    /// The recovery points that are complete at the standby site, oldest first.
+    arrived: Vec<RecoveryPoint>,
     /// The snapshot and the object at which rbd-mirror is.
     pub position: (Option<u64>, Option<u64>),
 }
@@ -197,7 +220,8 @@ impl Inventory {
         let copied = active.iter().filter(|snapshot| is_copied(snapshot)).map(|snapshot| snapshot.name.clone());
         let newest = standby.iter().rev().find_map(|snapshot| snapshot.mirror.as_ref());
         let position = newest.map(|copy| (copy.primary_snap_id, copy.last_copied_object_number)).unwrap_or_default();
-        Self { points: active.iter().filter_map(with_state).collect(), copied: copied.collect(), position }
+        let points = active.iter().filter_map(with_state).collect();
+        Self { points, copied: copied.collect(), arrived: complete, position }
     }
 }
 

@@ -1,9 +1,13 @@
 //! The snapshots that a return and a drill work with, and the schedule of mirror snapshots. Recovery points and kept snapshots have their names from the core.
 
+use jiff::Timestamp;
+use jiff::tz::Offset;
 use understudy_clients::clock::wall_ms;
 use understudy_clients::rbd::Cli;
+use understudy_clients::rbd_output::Snapshot;
 use understudy_core::{ImageName, RecoveryPoint};
 
+use crate::nexus::divergence::Divergence;
 use crate::rbd::{change, change_with_lock};
 use crate::{Context, Gatekeeper, StepError};
 
@@ -33,6 +37,15 @@ pub(crate) fn new_pass(number: u32) -> String {
 /// When the snapshot `name` was named, in milliseconds since the Unix epoch, if it is that of a pass.
 pub(crate) fn time_of_pass(name: &str) -> Option<i64> {
     name.strip_prefix(PASS)?.split_once('-')?.0.parse().ok()
+}
+
+/// - `named_ms`: the time in the name of a recovery point or a pass.
+/// - `snapshots`: those of the image at the old site.
+pub(crate) fn divergence_at(named_ms: i64, snapshots: &[Snapshot]) -> Option<Divergence> {
+    let time_in = |name: &str| RecoveryPoint::named(name).map(|point| point.taken_ms).or(time_of_pass(name));
+    let created = snapshots.iter().find(|one| time_in(&one.name) == Some(named_ms)).and_then(|one| one.created);
+    let taken = created.and_then(|created| Offset::UTC.to_timestamp(created).ok());
+    Some(Divergence { named: Timestamp::from_millisecond(named_ms).ok()?, taken })
 }
 
 /// Whether the snapshot is a base or belongs to a pass.

@@ -24,12 +24,14 @@ pub(crate) mod quiesce;
 pub(crate) mod undo_point;
 pub(crate) mod volume_replication;
 
+use understudy_clients::rbd::ENOENT;
 use understudy_clients::rbd_output::Pool;
 use understudy_config::{CheckResult, Pair, Rbd, Storage};
 use understudy_core::ImageName;
 
 use crate::manifests::bundle::{Bundle, Item};
 use crate::manifests::ceph_csi::Handle;
+use crate::rbd::held;
 use crate::{Context, ReadContext, StepDone, StepError};
 
 pub use self::hooks::copy_age;
@@ -60,17 +62,28 @@ async fn fitness(pair: &Pair, site: &str, standby: Option<&kube::Client>) -> Res
 /// Checks the images alone.
 pub(crate) async fn images(pair: &Pair, site: &str) -> Result<Vec<String>, String> {
     match pair.storage.rbd() {
-        Some(settings) => Ok(in_other_pools(pair, settings, site, &check_images(settings, site).await?)),
+        Some(settings) => Ok(in_other_pools(pair, settings, site, &check_images(pair, settings, site).await?)),
         None => Ok(Vec::new()),
     }
 }
 
 /// The pools of the standby site.
-async fn check_images(settings: &Rbd, site: &str) -> Result<Vec<Pool>, String> {
+async fn check_images(pair: &Pair, settings: &Rbd, site: &str) -> Result<Vec<Pool>, String> {
     let cli = crate::Site::local_rbd(settings);
     for image in &settings.images {
-        let seen = cli.info(&ImageName::from(image.as_str())).await;
-        seen.map_err(|error| format!("image {image} at {site}: {}", StepError::from(error).with_causes()))?;
+        let image = &ImageName::from(image.as_str());
+        let Err(error) = cli.info(image).await else { continue };
+        let is_missing = error.code() == Some(ENOENT);
+        // A failover can use held points, and the missing copy has an alert of its own.
+        if is_missing && pair.takes_points() && held::is_only_held(&cli, image).await.unwrap_or(false) {
+            continue;
+        }
+        let fault = format!("image {image} at {site}: {}", StepError::from(error).with_causes());
+        return Err(if is_missing {
+            format!("{fault}. If it is not mirrored yet, run `understudy reprotect`")
+        } else {
+            fault
+        });
     }
     // A full pool answers every read, but hangs at the first write of a failover.
     let pools =
@@ -241,5 +254,6 @@ mod tests {
         let fault = fitness(&pair(&site), "sh", None).await.expect_err("it is not fit");
 
         assert!(fault.starts_with("image rbd/data at sh: ") && fault.contains("no such pool or image"), "{fault}");
+        assert!(fault.ends_with("run `understudy reprotect`"), "{fault}");
     }
 }

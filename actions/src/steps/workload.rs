@@ -1,5 +1,6 @@
 //! The steps that bring Nexus up at the standby site, in their order: `restore`, `bound`, `deploy`.
 
+use crate::rbd::held;
 use crate::workload::deploy::{self, Ready};
 use crate::workload::{bound, restore};
 use crate::{Context, StepDone, StepError};
@@ -31,6 +32,7 @@ pub(crate) async fn bound(ctx: &Context) -> Result<StepDone, StepError> {
 /// # Errors
 /// [`StepError::Permanent`] if it does not become ready in time, or if no pod mounts the restored volume.
 pub(crate) async fn deploy(ctx: &Context) -> Result<StepDone, StepError> {
+    held::release_or_warn(ctx, &ctx.local(), true).await?;
     if ctx.pair.deploy.is_none() {
         return Ok(StepDone::with_detail("the pair has no deploy.manifest: nothing to deploy"));
     }

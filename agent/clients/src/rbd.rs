@@ -6,6 +6,7 @@
 //! permit. Start reading at [`Cli`].
 
 pub mod blocks;
+pub mod holders;
 pub mod monitors;
 pub mod objects;
 pub mod trash;
@@ -307,13 +308,6 @@ impl<'a> Cli<'a> {
             Err(error) if error.code() == Some(ENOENT) => Ok(None),
             found => Ok(Some(String::from_utf8_lossy(&found?.stdout).trim().to_owned())),
         }
-    }
-
-    /// For how many seconds rbd-mirror keeps this copy in the trash once the image is deleted at the other site. It does not see a
-    /// value that is set for rbd-mirror alone.
-    pub async fn delete_delay(&self, image: &ImageName) -> Result<u64, RbdError> {
-        let call = self.rbd_call(&["config", "image", "list", image.as_str(), "--format", "json"]);
-        Ok(output::delete_delay(&answer(call).await?.stdout)?)
     }
 
     /// Sets a key in the metadata of an image. Safe to repeat.

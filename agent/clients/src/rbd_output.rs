@@ -520,22 +520,6 @@ pub fn room(json: &[u8], pool: &str) -> Result<Space, Unreadable> {
     found.map(|pool| space(pool.stats)).ok_or_else(|| Unreadable { what: WHAT, why: format!("no pool {pool}") })
 }
 
-/// Reads `rbd_mirroring_delete_delay` from `rbd config image list`, in seconds.
-///
-/// # Errors
-/// [`Unreadable`].
-pub fn delete_delay(json: &[u8]) -> Result<u64, Unreadable> {
-    const WHAT: &str = "rbd config image list";
-    #[derive(Deserialize)]
-    struct Setting {
-        name: String,
-        value: String,
-    }
-    let found = parse::<Vec<Setting>>(WHAT, json)?.into_iter().find(|one| one.name == "rbd_mirroring_delete_delay");
-    let seconds = found.and_then(|setting| setting.value.parse().ok());
-    seconds.ok_or_else(|| Unreadable { what: WHAT, why: "no rbd_mirroring_delete_delay".into() })
-}
-
 /// The space of a pool, in bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Space {
@@ -583,7 +567,6 @@ pub fn facts(
     let source_time_s =
         status.and_then(|status| status.replay.as_ref()).and_then(|replay| replay.local_snapshot_timestamp);
     Ok(ImageFacts {
-        image: image.clone(),
         primary: mirroring.primary,
         newest_complete,
         syncing: syncing.and_then(|copy| copy.primary_snap_id),
@@ -596,6 +579,7 @@ pub fn facts(
         recovery: recovery_points(snapshots).last().copied(),
         points: recovery_points(snapshots),
         kept: snapshots.iter().filter_map(|snapshot| KeptSnapshot::named(&snapshot.name)).collect(),
+        ..ImageFacts::named(image.clone())
     })
 }
 

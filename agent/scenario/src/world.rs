@@ -387,19 +387,12 @@ impl Image {
     fn facts(&self, storage_up: bool) -> ImageFacts {
         let newest = self.complete.then_some(self.newest);
         ImageFacts {
-            image: self.name.clone(),
-            primary: false,
             newest_complete: newest,
             syncing: self.syncing.then_some(self.newest + 1),
-            progress: None,
             source_time_ms: newest.filter(|_| self.times && storage_up).map(|_| self.source_ms),
             orphan: self.orphan,
-            peer_primary: false,
-            half_demoted: false,
-            id: None,
             recovery: self.points[0],
-            points: Vec::new(),
-            kept: Vec::new(),
+            ..ImageFacts::named(self.name.clone())
         }
     }
 

@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_nexus_without_an_operator_gets_rights_for_its_services_and_none_for_roles() {
+    fn only_a_nexus_without_an_operator_gets_rights_for_its_service_accounts_and_none_for_roles() {
         let verbs = |workload: &Workload, resource: &str| {
             let objects = own(workload, &[]).unwrap().objects;
             let rules = objects.iter().flat_map(|one| items(&one["rules"]));
@@ -173,8 +173,8 @@ mod tests {
         };
         let with_operator = Workload { group: "example.org".into(), ..workload() };
 
-        assert!(verbs(&workload(), "services").contains(&json!("create")));
-        assert!(!verbs(&with_operator, "services").contains(&json!("create")));
+        assert!(verbs(&workload(), "serviceaccounts").contains(&json!("create")));
+        assert!(!verbs(&with_operator, "serviceaccounts").contains(&json!("create")));
         for resource in ["roles", "rolebindings", "clusterroles", "clusterrolebindings"] {
             assert_eq!(verbs(&workload(), resource), ["get"]);
         }

@@ -156,8 +156,9 @@ impl Settings {
 
     fn drill_lines(&self) -> Vec<String> {
         let on_copy = remarked("      drill_on_copy: true", "it needs room there for a full copy of the data");
+        let hourly = remarked("      hold_hourly: true", "a recovery point each hour, which outlives a deleted volume");
         let older = vec![
-            remarked("      keep_hourly: 24", "older recovery points, for `understudy restore`: a day of hours"),
+            remarked("      keep_hourly: 24", "older recovery points: a day of hours"),
             remarked("      keep_daily: 7", "and a week of days"),
         ];
         if let Some(why) = self.takeover.no_drill {
@@ -166,7 +167,11 @@ impl Settings {
         }
         [remarked("    clone:", "a drill starts an isolated Nexus at the standby, checks it and removes it")]
             .into_iter()
-            .chain(if self.takeover.no_clone.is_some() { vec![on_copy] } else { older })
+            .chain(match self.takeover.no_clone {
+                None => older,
+                Some(_) if self.images.len() == 1 => [vec![on_copy, hourly], older].concat(),
+                Some(_) => vec![on_copy],
+            })
             .chain([
                 remarked(&format!("      first_drill: {}", self.first_drill), "true: as soon as it can"),
                 remarked("      drill_every: 168h", "each week"),

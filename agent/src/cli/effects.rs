@@ -22,6 +22,14 @@ pub fn effects(pair: &PairPolicy) -> Vec<String> {
             ));
         }
     }
+    if pair.plan.takes_points() && pair.mode != Mode::Observe {
+        let hourly =
+            format!("at {active}: every hour, runs `sync` in the pod of Nexus and takes a snapshot of its volume");
+        lines.extend(pair.plan.holds_hourly.then_some(hourly));
+        lines.push(format!(
+            "at {standby}: holds those snapshots by empty clones, so that they outlive a deleted volume"
+        ));
+    }
     if let Some(when) = pair.plan.drill_schedule().filter(|_| pair.mode != Mode::Observe).and_then(drills) {
         lines.push(match clone {
             Some(_) => format!("at {standby}: starts such a Nexus for a drill, {when}"),

@@ -192,6 +192,9 @@ fn image_words(image: &ImageFacts) -> String {
     if image.image.as_str() == COPY {
         return copy_words(image.source_time_ms);
     }
+    if image.gone {
+        return format!("{} does not exist at this site", image.image);
+    }
     let role = if image.primary { "PRIMARY here" } else { "copy" };
     let newest =
         image.newest_complete.map_or("no complete snapshot".into(), |id| format!("complete up to snapshot {id}"));

@@ -19,6 +19,7 @@ messages! {
     alert_blind(site): "the probes cannot tell whether {site} is up", "无法通过探测判断 {site} 是否正常";
     alert_standby_down(site): "the standby site {site} cannot serve users", "备用站点 {site} 无法提供服务";
     alert_wrong_volume(site): "the mirrored volume does not hold the data of Nexus at {site}", "被镜像的卷不包含 {site} 的 Nexus 的数据";
+    alert_missing_copy(site): "{site} has no copy of the volume", "{site} 没有该卷的副本";
     alert_drill: "a drill has failed, and a takeover would probably fail at the same step", "演练失败，接管很可能在同一步骤失败";
     alert_not_ready: "a failover would fail now", "现在进行故障切换将会失败";
     alert_points: "recovery points are not taken as configured", "恢复点未能按配置生成";
@@ -69,6 +70,7 @@ fn headline(alert: &Alert, language: Language) -> String {
         Problem::InconclusiveProbes | Problem::Partition => language.alert_blind(site),
         Problem::StandbyDown => language.alert_standby_down(site),
         Problem::WrongVolume => language.alert_wrong_volume(site),
+        Problem::MissingCopy => language.alert_missing_copy(site),
         Problem::FailedDrill => language.alert_drill().into(),
         Problem::FailedPreflight | Problem::NotReady | Problem::StrayClone => language.alert_not_ready().into(),
         Problem::FailingPoints => language.alert_points().into(),

@@ -1,6 +1,6 @@
 //! The recovery points in words: the same in `points`, `status` and the web UI.
 
-use understudy_core::{HistoryView, PairView, Pin, PointComparison, PointView, Purpose, Role, Site};
+use understudy_core::{Concern, HistoryView, PairView, Pin, PointComparison, PointView, Purpose, Role, Site};
 use understudy_words::text::date_time;
 
 use super::copy::size;
@@ -17,6 +17,10 @@ messages! {
     pinned_column: "Pinned", "已固定";
     changed_column: "Changed", "变更量";
     point_chosen: "a failover uses this one", "故障切换将使用此恢复点";
+    point_held_only: "only held here", "仅在本站点保留";
+    some_held_only(reach, count): "{reach}; {count} only held here", "{reach}；其中 {count} 个仅在本站点保留";
+    held_only(count, here, there): "{count} points are gone at {there}, and only held at {here}. They can be inspected and failed over to, but not restored.", "有 {count} 个恢复点在 {there} 已不存在，仅在 {here} 保留。可以查看或故障切换到这些恢复点，但不能还原。";
+    held_only_take(size): "They take about {size} there if the copy was deleted or made anew, and otherwise less.", "若副本已被删除或重新复制，它们约占 {size}，否则更少。";
     kept_snapshots: "Snapshots that a return or a restore has kept", "切回或还原时保留的快照";
     pinned_by(time, by, reason): "The point of {time} was pinned by {by}: {reason}", "{time} 的恢复点由 {by} 固定：{reason}";
     point_equal: "equal", "一致";
@@ -28,7 +32,7 @@ messages! {
     pool_is_short(percent): "That is less than {percent} %, so the oldest unpinned points are removed.", "剩余空间不足 {percent}%，因此会删除最早的未固定恢复点。";
     no_points_without_storage(pair): "{pair} has no recovery points: it has no mirrored image.", "{pair} 没有恢复点：它没有镜像的卷。";
     no_points_while_active(site): "There are no recovery points to use here: they are listed at the standby site, and {site} does not stand by.", "此处没有可用的恢复点：恢复点在备用站点列出，而 {site} 当前不是备用站点。";
-    no_points_by_promote: "There are no recovery points: they are taken only with `takeover: clone`.", "没有恢复点：只有设置 `takeover: clone` 才会生成恢复点。";
+    no_points_by_promote: "There are no recovery points: they are taken only with `takeover: clone` or `clone.hold_hourly`.", "没有恢复点：只有设置 `takeover: clone` 或 `clone.hold_hourly` 才会生成恢复点。";
     no_points_yet(site, pair): "No recovery point is complete at {site} yet. If none arrives within minutes, see `understudy status {pair}`.", "{site} 尚无完整的恢复点。若几分钟内仍没有，请查看 `understudy status {pair}`。";
 }
 
@@ -38,6 +42,8 @@ impl Language {
         let oldest_ms = history.points.first().map_or(now_ms, |oldest| oldest.point.taken_ms);
         let age = self.time_ago(u64::try_from(now_ms.saturating_sub(oldest_ms)).unwrap_or(0));
         let reach = self.points_reach(history.points.len(), age);
+        let held_only = history.points.iter().filter(|one| one.held_only).count();
+        let reach = if held_only > 0 { self.some_held_only(reach, held_only) } else { reach };
         history.changed_bytes().map(|bytes| self.points_in_short(&reach, size(bytes))).unwrap_or(reach)
     }
 
@@ -71,6 +77,15 @@ impl Language {
     pub(crate) fn space_of_points(self, pair: &PairView, history: &HistoryView) -> Vec<String> {
         let taken = history.changed_bytes().map(|bytes| self.points_take(size(bytes)));
         let mut lines = vec![taken.unwrap_or_else(|| self.points_not_measured().into())];
+        let held_only = history.points.iter().filter(|one| one.held_only).count();
+        if held_only > 0 {
+            lines.push(self.held_only(
+                held_only,
+                site_name(pair, Site::Local, self),
+                site_name(pair, Site::Remote, self),
+            ));
+            lines.extend(history.held_bytes.map(|bytes| self.held_only_take(size(bytes))));
+        }
         for pool in &history.pools {
             let site = site_name(pair, pool.site, self);
             lines.push(self.pool_has_free(site, size(pool.free_bytes), size(pool.total_bytes)));
@@ -84,6 +99,11 @@ impl Language {
         let here = site_name(pair, Site::Local, self);
         match &pair.drill_status {
             _ if pair.purpose != Purpose::Failover => self.no_points_without_storage(&pair.name),
+            _ if let Some(missing) =
+                pair.protection.reasons.iter().find(|one| matches!(one, Concern::CopyMissing { .. })) =>
+            {
+                self.concern(pair, missing, 0)
+            }
             _ if pair.role != Role::AtRemote => self.no_points_while_active(here),
             Some(drills) if drills.is_of_promotion() => self.no_points_by_promote().into(),
             _ => self.no_points_yet(here, &pair.name),

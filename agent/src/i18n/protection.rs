@@ -24,6 +24,8 @@ messages! {
     old_site_not_fenced(site): "{site} has confirmed no fence. Users who can still reach it may upload there.", "{site} 的隔离未得到确认。仍能访问它的用户可能继续向其上传。";
     time_and_age(time, age): "{time} ({age} ago)", "{time}（{age}前）";
     wrong_volume(active): "There is no standby: the mirrored image does not hold the data of Nexus at {active}.", "没有备用站点：被镜像的卷不包含 {active} 的 Nexus 的数据。";
+    copy_gone(here, image, there): "{here} has no copy of {image}: {there} has deleted that image, or does not mirror it.", "{here} 没有 {image} 的副本：{there} 已删除该镜像，或没有对其进行镜像复制。";
+    copy_is_new(here, image): "{here} has no complete copy of {image}: it is being copied anew. Its earlier recovery points are held.", "{here} 没有 {image} 的完整副本：正在重新复制。先前的恢复点仍被保留。";
     partly_overwritten(active): "A restore or a return has partly overwritten the image at {active}. Nexus must not start on it.", "还原或切回已部分覆盖 {active} 的镜像。不得在其上启动 Nexus。";
     stray_clone(standby): "No failover can start: an earlier clone is in the way at {standby}. Declare which site is active.", "无法启动故障切换：{standby} 上留有先前的克隆卷。请声明哪个站点是主用站点。";
     users_not_served(site): "Users are not served at {site}.", "{site} 无法为用户提供服务。";
@@ -105,6 +107,10 @@ pub fn shown_state(signal: &SignalView) -> Reading {
     if signal.state == Reading::Unknown(Reason::NotYet) { signal.last } else { signal.state }
 }
 
+fn is_gone(pair: &PairView) -> bool {
+    pair.mirror.iter().flat_map(|mirror| &mirror.images).any(|image| image.gone)
+}
+
 fn is_overwritten(pair: &PairView) -> bool {
     pair.reading.iter().any(|reading| matches!(reading.sites.at(Site::Remote).volume, VolumeState::Overwritten { .. }))
 }
@@ -151,6 +157,8 @@ impl Language {
             }
             Concern::WrongVolume if is_overwritten(pair) => self.partly_overwritten(remote),
             Concern::WrongVolume => self.wrong_volume(remote),
+            Concern::CopyMissing { image } if is_gone(pair) => self.copy_gone(local, image, remote),
+            Concern::CopyMissing { image } => self.copy_is_new(local, image),
             Concern::StrayClone { .. } => self.stray_clone(local),
             Concern::Outage | Concern::ProbesNotUp if let Some(outage) = &pair.protection.outage => {
                 self.outage_words(outage, &|ms| self.moment(ms, now_ms))

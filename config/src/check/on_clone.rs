@@ -1,4 +1,4 @@
-//! `takeover: clone` and `clone.drill_on_copy`: whether snapshots can be taken, and a second Nexus be started on one.
+//! `takeover: clone`, `clone.hold_hourly` and `clone.drill_on_copy`: whether snapshots can be taken, and a second Nexus be started on one.
 
 use std::time::Duration;
 
@@ -17,13 +17,14 @@ pub(super) fn check(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
     }
     let (cause, way_out) = match pair.takeover {
         Takeover::Clone => (at.key("takeover"), "write takeover: promote"),
+        Takeover::Promote if pair.clone.hold_hourly => (at.key("clone").key("hold_hourly"), "remove clone.hold_hourly"),
         Takeover::Promote => (at.key("clone").key("drill_on_copy"), "remove clone.drill_on_copy"),
     };
     let clone = &pair.clone;
     let at = at.key("clone");
     check_volume(lint, pair, &cause, way_out);
     check_access(lint, pair, &at, &cause, way_out);
-    if pair.takeover == Takeover::Clone {
+    if pair.takes_points() {
         check_points(lint, pair, &at, &cause);
     }
     if let Some(every) = clone.drill_every {
@@ -70,7 +71,7 @@ fn check_points(lint: &mut Lint<'_>, pair: &Pair, at: &Key, takeover: &Key) {
             "write 1 to 99",
         );
     }
-    if let Err(why) = pair.route_back() {
+    if let (Takeover::Clone, Err(why)) = (pair.takeover, pair.route_back()) {
         lint.warn(takeover, format!("`understudy return` will not work: {why}"), "or switch the route back by hand");
     }
 }
@@ -81,7 +82,7 @@ fn check_points(lint: &mut Lint<'_>, pair: &Pair, at: &Key, takeover: &Key) {
 fn check_volume(lint: &mut Lint<'_>, pair: &Pair, cause: &Key, way_out: &str) {
     match pair.storage.rbd().map(|rbd| rbd.images.len()) {
         None => lint.error(cause, "only an image of Ceph can be cloned, and the storage has hooks", way_out),
-        Some(images) if images > 1 && pair.takeover == Takeover::Clone => {
+        Some(images) if images > 1 && pair.takes_points() => {
             let message = format!(
                 "a recovery point holds one image, and the pair has {images}: they would have to be frozen together"
             );

@@ -226,6 +226,7 @@ impl Canonical for OnClone {
             drill_every,
             private,
             drill_on_copy,
+            hold_hourly,
             first_drill: _,
             drill_on_change: _,
             drill_retry: _,
@@ -242,7 +243,8 @@ impl Canonical for OnClone {
         ];
         let drills = (!self.drills().is_default()).then(|| ("drills", self.drills().text()));
         let on_copy = drill_on_copy.then(|| ("drill_on_copy", drill_on_copy.text()));
-        record("OnClone", fields.into_iter().chain(drills).chain(on_copy))
+        let hourly = hold_hourly.then(|| ("hold_hourly", hold_hourly.text()));
+        record("OnClone", fields.into_iter().chain(drills).chain(on_copy).chain(hourly))
     }
 }
 

@@ -161,10 +161,16 @@ impl Pair {
         self.takeover == Takeover::Promote && self.clone.drill_on_copy
     }
 
+    /// Whether it has recovery points.
+    #[must_use]
+    pub fn takes_points(&self) -> bool {
+        self.takeover == Takeover::Clone || self.clone.hold_hourly
+    }
+
     /// Whether an isolated Nexus may be started at the standby site, beside the active one.
     #[must_use]
     pub fn has_second_nexus(&self) -> bool {
-        self.takeover == Takeover::Clone || self.clone.drill_on_copy
+        self.takes_points() || self.clone.drill_on_copy
     }
 
     /// The `rbd` that may take snapshots at the active site.

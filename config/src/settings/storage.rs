@@ -238,6 +238,8 @@ pub struct OnClone {
     pub licensed: bool,
     /// With `takeover: promote`: whether the pair has drills. Each makes a full copy of its images at the standby site.
     pub drill_on_copy: bool,
+    /// With `takeover: promote`: whether a recovery point is taken each hour, and held at the standby site. It outlives a deleted volume.
+    pub hold_hourly: bool,
     /// The interval of automatic drills.
     pub drill_every: Option<Span>,
     /// With `drill_every`: whether the first drill begins as soon as it can. Otherwise it comes after that time, or with `drill_on_copy`
@@ -284,6 +286,7 @@ impl Default for OnClone {
             prepare: true,
             licensed: false,
             drill_on_copy: false,
+            hold_hourly: false,
             drill_every: None,
             first_drill: true,
             drill_on_change: false,

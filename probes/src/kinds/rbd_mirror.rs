@@ -11,23 +11,26 @@
 //! | outcome | reading |
 //! |---|---|
 //! | every image could be read | facts; Unknown(NoAdvance) until the core has compared them |
+//! | an image does not exist, and its pool does | facts that say so |
 //! | `(13) Permission denied` with exit 0: the user may not see the daemons | Unknown(Forbidden) |
 //! | exit 13 or 108 | Unknown(Forbidden) |
 //! | exit 110 or 111, or killed after the timeout: *our* cluster is silent | Unknown(TimedOut) |
-//! | exit 2 (no such image), 22 (not mirrored), anything else | Unknown(Unmapped) |
+//! | exit 2 (no such pool), 22 (not mirrored), anything else | Unknown(Unmapped) |
 //! | not mirrored, mirrored by a journal, or unknown output | Unknown(Unparsable) |
 //! | more than 16 MiB | Unknown(TooLarge) |
 //! | no program, or it does not know our options | Unknown(ToolMissing) |
 //! | no `ceph.conf`, or the program could not be started | Unknown(LocalFault) |
 
+use std::sync::Mutex;
 use std::time::Duration;
 
 use futures::StreamExt;
 use tokio::time::Instant;
-use understudy_clients::rbd::{Cli, RbdError};
+use understudy_clients::rbd::holders::points_of;
+use understudy_clients::rbd::{Cli, ENOENT, RbdError};
 use understudy_clients::rbd_output::facts;
 use understudy_config::{RbdMirrorProbe, Storage};
-use understudy_core::{ImageFacts, ImageName, MirrorFacts, Reason};
+use understudy_core::{ImageFacts, ImageName, MirrorFacts, Reason, RecoveryPoint};
 
 use crate::ProbeError;
 use crate::measurement::Measurement;
@@ -40,10 +43,13 @@ const AT_ONCE: usize = 4;
 pub(crate) struct RbdMirror {
     command: Vec<String>,
     images: Vec<ImageName>,
+    takes_points: bool,
+    /// The points of the last reading, if the image had all of them. While it has the same, none can be only held.
+    unchanged: Mutex<Option<Vec<RecoveryPoint>>>,
 }
 
 impl RbdMirror {
-    pub(crate) fn new(settings: &RbdMirrorProbe, storage: &Storage) -> Result<Self, ProbeError> {
+    pub(crate) fn new(settings: &RbdMirrorProbe, storage: &Storage, takes_points: bool) -> Result<Self, ProbeError> {
         let wrong = |why: String| Err(ProbeError::Setting { what: "rbd_mirror", why });
         let Some(rbd) = storage.rbd() else {
             return wrong("the pair's storage is not rbd, so that it has no images".into());
@@ -55,7 +61,8 @@ impl RbdMirror {
         if rbd.rbd.is_empty() {
             return wrong("storage.rbd.rbd is empty: write a program".into());
         }
-        Ok(Self { command: rbd.rbd.clone(), images: rbd.images.iter().cloned().map(ImageName::from).collect() })
+        let images = rbd.images.iter().cloned().map(ImageName::from).collect();
+        Ok(Self { command: rbd.rbd.clone(), images, takes_points, unchanged: Mutex::default() })
     }
 
     pub(crate) async fn measure(&self, within: Duration) -> Measurement {
@@ -76,14 +83,30 @@ impl RbdMirror {
             reason => unknown(reason, &error.to_string()),
         };
         let cli = || Cli::of_rbd(&self.command, end.saturating_duration_since(Instant::now()));
-        let (status, sees_daemons) = cli().status(image).await.map_err(failed)?;
+        let (status, sees_daemons) = match cli().status(image).await {
+            Err(error) if error.code() == Some(ENOENT) => {
+                let held = points_of(&cli().holders(image).await.map_err(failed)?);
+                let held = if self.takes_points { &held[..] } else { &[] };
+                return Ok(ImageFacts { gone: true, ..ImageFacts::named(image.clone()) }.with_held(held));
+            }
+            status => status.map_err(failed)?,
+        };
         if !sees_daemons {
             let remedy = "the user may not see the mirror daemons: give it mon 'profile rbd, allow r'";
             return Err(unknown(Reason::Forbidden, remedy));
         }
         let info = cli().info(image).await.map_err(failed)?;
         let snapshots = cli().snapshots(image).await.map_err(failed)?;
-        facts(image, Some(&status), &info, &snapshots).map_err(|error| failed(error.into()))
+        let facts = facts(image, Some(&status), &info, &snapshots).map_err(|error| failed(error.into()))?;
+        let unchanged = || self.unchanged.lock().expect("no panic while held");
+        if !self.takes_points
+            || unchanged().as_ref().is_some_and(|points| *points == facts.points && !points.is_empty())
+        {
+            return Ok(facts);
+        }
+        let facts = facts.with_held(&points_of(&cli().holders(image).await.map_err(failed)?));
+        *unchanged() = facts.held_only.is_empty().then(|| facts.points.clone());
+        Ok(facts)
     }
 }
 

@@ -1,7 +1,7 @@
 """soak.py PROGRAM FOLDER [POINTS [IMAGES]] - provokes each known way in which a copy is damaged, again and again.
 
 It fails if a recovery point that the daemon calls proven differs, if the daemon's verdict on the first point after a fault is wrong,
-if a repair does not end a difference, or if a write at the active site is lost.
+if a repair does not end a difference, if a resync takes the held points away, or if a write at the active site is lost.
 """
 
 import contextlib
@@ -139,13 +139,22 @@ def resync() -> None:
             return str(json.loads(lab("rbd", "b", "info", writer.name, "--format", "json"))["id"])
         return None
 
+    def newest_held(writer: Writer) -> int:
+        start = f"understudy-held-{writer.name}-"
+        points = [int(name.removeprefix(start)) for name in lab("rbd", "b", "ls").split() if name.startswith(start)]
+        if not any(points) or len(points) > 6:
+            fail(f"{writer.name} has the held points {points}")
+        return max(points)
+
     with trimming_held_up():
         time.sleep(25)
         with RESYNC:
-            before = each(id_of)
+            before, held = each(id_of), each(newest_held)
             each(lambda writer: lab("rbd", "b", "mirror", "image", "resync", writer.name))
             until("the images are new", lambda: not set(each(id_of)) & {None, *before}, pause=3)
             until_in_sync()
+            if any(now < then for now, then in zip(each(newest_held), held)):
+                fail(f"held points are gone: {held}")
             after = each(id_of)
             until("the daemon has read the new images", lambda: DAEMON.has_seen(after), pause=2)
 

@@ -190,7 +190,7 @@ def serve_from_clone(pair: Pair, pause: float) -> str:
     until("the clone has its claim", lambda: pair.sh.has("pvc"))
     pair.stop(signal.SIGKILL)
     pair.writer.stop()
-    (clone,) = (name for name in lab("rbd", "b", "ls").split() if "understudy" in name and pair.name in name)
+    (clone,) = (name for name in lab("rbd", "b", "ls").split() if "understudy" in name and pair.name in name and not name.startswith("understudy-held-"))
     lab("rbd", "b", "image-meta", "set", clone, "understudy.state", f"released:rbd/{clone}")
     pair.sh.kubectl("delete", "networkpolicy", "--all")
     pair.sh.kubectl("apply", "-f", str(pair.folder / f"{pair.name}.yaml"))
@@ -224,6 +224,25 @@ def stay(pair: Pair, _kind: str) -> None:
     assert "parent" not in info and "exclusive-lock" not in info["features"] and not pair.writer.errors, info
 
 
+def held(pair: Pair, _kind: str) -> None:
+    """The image is deleted, and the kernel mounts a clone of a held point, made as the daemon makes it."""
+    pair.writer.stop()
+    GUEST.run(f"mke2fs -F {pair.device} && mkdir -p /volume && mount -t ext4 {pair.device} /volume && echo kept >/volume/file && umount /volume")
+    assert pair.until_judged() == "equal"
+    point = pair.copy()["proven"]
+    holder, clone = f"understudy-held-{pair.name}-{point}", f"{pair.name}-clone"
+    until("the proven point is held", lambda: holder in lab("rbd", "b", "ls").split(), pause=1)
+    pair.must("pause", pair.name, "--reason", "lab")
+    pair.stop_nexus(pair.gz)
+    lab("rbd", "a", "mirror", "image", "disable", pair.name)
+    until("the daemon has no copy", lambda: pair.has_reason("copy_missing"), pause=1)
+    assert json.loads(lab("rbd", "b", "info", holder, "--format", "json"))["parent"]["trash"]
+    assert point in [one["point"] for one in pair.status()["history"]["points"] if one["held_only"]]
+    lab("rbd", "b", "snap", "create", f"{holder}@point")
+    lab("rbd", "b", "clone", "--rbd-default-clone-format", "2", "--image-feature=layering", f"{holder}@point", clone)
+    assert GUEST.run(f"mount -t ext4 {GUEST.map(clone, 'b')} /volume && cat /volume/file && umount /volume") == "kept"
+
+
 BOTH = ["plain", "locked"]
 CASES: dict[str, tuple[Callable[[Pair, str], None], str, list[str]]] = {
     "cut": (cut, "clone", BOTH),
@@ -235,6 +254,7 @@ CASES: dict[str, tuple[Callable[[Pair, str], None], str, list[str]]] = {
     "late-write": (late_write, "clone", ["plain"]),
     "return": (go_back, "clone", BOTH),
     "stay": (stay, "clone", ["locked"]),
+    "held": (held, "clone", BOTH),
     "cuts": (cuts, "clone", ["plain"]),
 }
 

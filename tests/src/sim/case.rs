@@ -353,6 +353,7 @@ fn policy(rng: &mut Rng, environment: &Environment) -> Policy {
                 overlap: Some(secs(1)),
                 clone: None,
                 drills_on_copy: None,
+                holds_hourly: false,
             },
         }],
     }

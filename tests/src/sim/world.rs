@@ -149,7 +149,6 @@ impl Image {
     pub fn facts(&self, reports_time: bool) -> ImageFacts {
         let newest = self.intact.last().filter(|_| !self.primary_b);
         ImageFacts {
-            image: self.name.clone(),
             primary: self.primary_b,
             newest_complete: newest.map(|s| s.id),
             syncing: self.syncing.map(|(s, _)| s.id),
@@ -159,12 +158,9 @@ impl Image {
                 .filter(|_| reports_time && self.primary_a)
                 .map(|s| s.taken_wall_ms.div_euclid(1000) * 1000),
             orphan: self.orphan,
-            peer_primary: false,
             half_demoted: self.is_half_demoted(),
-            id: None,
             recovery: self.point.map(|(point, _)| point),
-            points: Vec::new(),
-            kept: Vec::new(),
+            ..ImageFacts::named(self.name.clone())
         }
     }
 

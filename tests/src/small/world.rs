@@ -381,19 +381,11 @@ impl World {
         // A takes a snapshot each second. The first ones seen predate this world.
         let source_ms = 1000 * i64::try_from(self.around.newest).unwrap_or(0) - 20_000;
         let image = ImageFacts {
-            image: "rbd/data".into(),
-            primary: false,
             newest_complete: Some(self.around.newest),
             syncing: self.around.syncing.then_some(self.around.newest + 1),
-            progress: None,
             source_time_ms: Some(START.wall_ms + source_ms),
-            orphan: false,
-            peer_primary: false,
-            half_demoted: false,
-            id: None,
             recovery: Some(RecoveryPoint { taken_ms: START.wall_ms + source_ms }),
-            points: Vec::new(),
-            kept: Vec::new(),
+            ..ImageFacts::named("rbd/data".into())
         };
         MirrorFacts { images: vec![image] }
     }

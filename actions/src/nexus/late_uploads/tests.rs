@@ -43,7 +43,12 @@ impl Sites {
             .app()
             .await
             .unwrap()
-            .copy_late_uploads(&ctx, &ctx.remote(), Divergence::at(PARTED * 1000, &[]).unwrap(), mode)
+            .copy_late_uploads(
+                &ctx,
+                &ctx.remote(),
+                Divergence { named: Timestamp::from_second(PARTED).unwrap(), taken: None },
+                mode,
+            )
             .await
             .unwrap();
         (done.detail, std::fs::read_to_string(ctx.folder_of(ctx.input.run.as_str()).join(LIST)).unwrap())

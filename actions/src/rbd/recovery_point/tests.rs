@@ -2,6 +2,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde_json::{Value, json};
+use understudy_config::Takeover;
 use understudy_core::SiteNames;
 
 use super::*;
@@ -206,6 +207,56 @@ async fn without_a_licence_for_a_second_nexus_a_pinned_point_stays() {
     assert_eq!(sites.removed(), [at(1)]);
 }
 
+#[tokio::test]
+async fn the_newest_point_and_the_hourly_and_pinned_ones_are_held() {
+    let sites = Sites::at_minutes(&[1, 2, 60, 61, 62], &[]).await.keeping_hours(24);
+
+    sites.take_with(pins(&[(2, true)])).await.0.unwrap();
+
+    assert_eq!(sites.held(), ["120000-pinned", "3600000", "3720000", "60000"]);
+}
+
+#[tokio::test]
+async fn held_points_and_their_pins_outlive_all_that_the_image_had_and_an_operator_releases_one() {
+    let sites = Sites::at_minutes(&[1, 2, 60], &[]).await.keeping_hours(24);
+    sites.take_with(pins(&[(2, true)])).await.0.unwrap();
+    sites.active.write(PINS, "");
+    for site in [&sites.active, &sites.standby] {
+        site.write("rbd/data/snaps", "[]");
+    }
+
+    let (_, reading) = sites.take_with(HistoryInput::default()).await;
+    assert_eq!(sites.held(), ["120000-pinned", "3600000", "60000"]);
+    assert_eq!(reading.unwrap().pinned, [at(2)].into());
+
+    sites.take_with(pins(&[(2, false)])).await.0.unwrap();
+    assert_eq!(sites.held(), ["3600000", "60000"]);
+}
+
+#[tokio::test]
+async fn if_no_holder_can_be_made_the_last_one_stays_and_points_go_on() {
+    let sites = Sites::at_minutes(&[1, 2], &[]).await;
+    std::fs::create_dir(sites.standby.path("rbd/understudy-held-data-60000")).unwrap();
+    sites.standby.break_call("clone", "echo 'rbd: clone error: (28) No space left on device' >&2; exit 28");
+
+    let fault = sites.take().await.unwrap_err().with_causes();
+
+    assert!(fault.contains("not held at"), "{fault}");
+    assert_eq!(sites.held(), ["60000"]);
+    assert_eq!(sites.active.calls("rbd snap create").len(), 1);
+}
+
+#[tokio::test]
+async fn a_pair_that_promotes_takes_one_point_an_hour() {
+    for (minute, taken) in [(59, 0), (61, 1)] {
+        let sites = Sites { takeover: Takeover::Promote, ..Sites::at_minutes(&[minute], &[]).await };
+
+        sites.take().await.unwrap();
+
+        assert_eq!((sites.active.calls("rbd snap create").len(), sites.held().len()), (taken, 1), "{minute}");
+    }
+}
+
 /// Two sites whose active API server answers only with errors.
 struct Sites {
     active: Site,
@@ -213,6 +264,7 @@ struct Sites {
     nexus: FakeNexus,
     keep_hourly: u32,
     allow_fewer_points: bool,
+    takeover: Takeover,
 }
 
 impl Sites {
@@ -227,7 +279,14 @@ impl Sites {
         for call in ["snap rm", "snap create", "mirror image snapshot"] {
             active.break_call(call, "exit 0");
         }
-        Self { active, standby, nexus: FakeNexus::start().await, keep_hourly: 0, allow_fewer_points: false }
+        Self {
+            active,
+            standby,
+            nexus: FakeNexus::start().await,
+            keep_hourly: 0,
+            allow_fewer_points: false,
+            takeover: Takeover::Clone,
+        }
     }
 
     /// With the points of these minutes. Each pending one has a mirror snapshot, so that two fill the mirror.
@@ -251,6 +310,13 @@ impl Sites {
         named.collect::<BTreeSet<_>>().into_iter().collect()
     }
 
+    /// The ends of the names of the holders, as text sorts.
+    fn held(&self) -> Vec<String> {
+        let names = std::fs::read_dir(self.standby.path("rbd")).unwrap().map(|entry| entry.unwrap().file_name());
+        let ends = names.filter_map(|name| Some(name.to_str()?.strip_prefix("understudy-held-data-")?.to_owned()));
+        ends.collect::<BTreeSet<_>>().into_iter().collect()
+    }
+
     /// The calls that have changed something at the active site.
     fn changes(&self) -> Vec<String> {
         self.active
@@ -271,6 +337,7 @@ impl Sites {
         let place = format!("{{ url: '{}' }}", self.nexus.url());
         let mut pair = pair(&format!("nexus: {{ primary: {place}, standby: {place}, public: {place} }},"));
         pair.clone.rbd = Some(self.active.settings("").rbd);
+        pair.takeover = self.takeover;
         pair.clone.keep_hourly = self.keep_hourly;
         pair.clone.allow_fewer_points = self.allow_fewer_points;
         pair.storage = understudy_config::Storage::Rbd(self.standby.settings(""));

@@ -11,7 +11,6 @@ use super::sites::{Of, ReturnSites};
 use super::users;
 use crate::clones::origin::Origin;
 use crate::clones::{CloneRef, serving};
-use crate::nexus::divergence::Divergence;
 use crate::nexus::late_uploads::Carry;
 use crate::rbd::{marks, snapshots};
 use crate::workload::start::{Saved, Until};
@@ -60,7 +59,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         ctx.note(UNWRITTEN, &true).await?;
         return Ok(StepDone::with_detail(format!("Nexus at {there} is stopped, and has nothing that the clone lacks")));
     }
-    let Some(diverged) = diverged_ms.and_then(|ms| Divergence::at(ms, &of_image)) else {
+    let Some(diverged) = diverged_ms.and_then(|ms| snapshots::divergence_at(ms, &of_image)) else {
         return warn(
             ctx,
             format!("it is unknown from which recovery point the clone was made, so the last uploads to {there}"),

@@ -1,16 +1,17 @@
 //! Step `clone`: a clone of a recovery point, with Secrets, a volume and a claim of its own.
 //!
-//! It only needs the mirrored image at the standby site. Each name is noted before the object is created, and the step
+//! It only needs the mirrored image at the standby site, or a point that is held there. Each name is noted before the object is created, and the step
 //! ends when the claim is Bound to the clone. Start reading at [`run`].
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 use understudy_clients::rbd::Cli;
-use understudy_clients::rbd_output::{Snapshot, complete, recovery_points};
-use understudy_core::note::{MADE_BY, OLDER_THAN, PREFERRED, SNAPSHOT};
+use understudy_clients::rbd_output::{Snapshot, complete};
+use understudy_core::note::{HELD_POINT, MADE_BY, OLDER_THAN, PREFERRED, SNAPSHOT};
 use understudy_core::{Finding, ImageMark, ImageName, ImagePoint, Preference, RecoveryPoint};
 
+use super::flatten;
 use crate::clones::origin::Origin;
 use crate::clones::provision::{self, Provisioned, exists_already};
 use crate::clones::{CloneRef, IMAGE, NAME, POINT, VOLUME, cli, isolation, objects, removal, serving};
@@ -20,7 +21,7 @@ use crate::k8s::object::{Object, run_of};
 use crate::manifests::bundle::{Bundle, Claim};
 use crate::manifests::ceph_csi::is_encrypted;
 use crate::rbd::images::exists;
-use crate::rbd::{change, change_again, marks, snapshots};
+use crate::rbd::{change, change_again, held, marks, snapshots};
 use crate::workload::{bound, restore};
 use crate::{Context, ReadContext, StepDone, StepError};
 
@@ -37,6 +38,9 @@ const DEMOTED_AT: &str = ".rbd.image.creation_time";
 const ARRIVES_WITHIN: Duration = Duration::from_secs(30);
 /// A copy that stalls for this long will not complete.
 const STALLED: Duration = Duration::from_secs(3);
+
+/// The longest time that a step may wait. A copy that makes no progress is ended long before.
+const COPIED_WITHIN: Duration = Duration::from_secs(24 * 3600);
 
 /// Runs the step.
 ///
@@ -68,12 +72,19 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         choose_volume(ctx, &cli, &mut clone, &exported, claim, source).await?;
     }
     let image = clone.image()?;
-    let is_made = exists(&cli, image).await? && cli.info(image).await?.is_clone;
+    let is_made =
+        exists(&cli, image).await? && (cli.info(image).await?.is_clone || marks::read(&cli, image).await?.is_some());
     let snapshot = match ctx.noted(POINT)? {
         Some(snapshot) if is_made => snapshot,
         // A point that was noted earlier may have been pruned since.
         _ => make(ctx, &cli, source, &clone).await?,
     };
+    // The nodes of a pair that promotes may be too old for a clone.
+    if !ctx.uses_clone() {
+        ctx.may_wait("copy", COPIED_WITHIN).await?;
+        marks::set(&cli, image, ImageMark::Prepared, &*ctx.gate).await?;
+        flatten::room_for(ctx, image).await?.watch(Box::pin(flatten::copy(ctx, image, &exported))).await?;
+    }
     let point = RecoveryPoint::named(&snapshot);
     if let Some(point) = point {
         // A return needs this snapshot to find what has changed. Nothing has mounted the clone yet.
@@ -189,26 +200,34 @@ async fn make(ctx: &Context, cli: &Cli<'_>, source: &ImageName, clone: &CloneRef
     if let Some(volume) = &clone.provisioned {
         provision::vacate(ctx, cli, volume).await?;
     }
-    let point = chosen(ctx, cli, source).await?;
+    let (source, point) = &chosen(ctx, cli, source).await?;
+    // A holder gets its snapshot when it is first needed.
+    snapshots::ensure(cli, source, point, &*ctx.gate).await?;
     // Otherwise all data would go into the pool that is meant for metadata.
     let of_class = clone.provisioned.as_ref().and_then(|volume| volume.csi["volumeAttributes"]["dataPool"].as_str());
     let parent = cli.info(source).await?;
     let data_pool = of_class.or(parent.data_pool.as_deref());
-    ctx.note(POINT, &point).await?;
+    ctx.note(POINT, point).await?;
     ctx.gate.progress(format!("cloning {source}@{point}"));
     let call = cli.clone_snapshot(&format!("{source}@{point}"), &parent, image, data_pool);
     change(call, ctx.gate.permit().await?).await?;
     marks::set(cli, image, ImageMark::Prepared, &*ctx.gate).await?;
-    Ok(point)
+    Ok(point.clone())
 }
 
-/// The name of the snapshot to clone: the one that an operator has named, or the recovery point that the core prefers.
-async fn chosen(ctx: &Context, cli: &Cli<'_>, source: &ImageName) -> Result<String, StepError> {
-    let all = cli.snapshots(source).await?;
-    match ctx.noted(SNAPSHOT)? {
-        None => Ok(newest_usable(ctx, source, &recovery_points(&all))?.to_string()),
-        Some(named) if complete(&all).any(|name| name == named) => Ok(named),
-        Some(named) => Err(StepError::permanent(format!("{source}@{named} is not complete at {}", ctx.standby_site()))),
+/// The image and the snapshot to clone: the one that an operator has named, or the recovery point that the core prefers.
+async fn chosen(ctx: &Context, cli: &Cli<'_>, source: &ImageName) -> Result<(ImageName, String), StepError> {
+    let name = match (ctx.noted(SNAPSHOT)?, ctx.noted(HELD_POINT)?) {
+        (Some(named), _) => named,
+        (None, Some(held)) => held.to_string(),
+        (None, None) => newest_usable(ctx, source, &held::all_points(cli, source).await?)?.to_string(),
+    };
+    if complete(&held::snapshots_if_any(cli, source).await?).any(|other| other == name) {
+        return Ok((source.clone(), name));
+    }
+    match RecoveryPoint::named(&name) {
+        Some(point) if let Some(holder) = held::holder_of(cli, source, point).await? => Ok((holder, name)),
+        _ => Err(StepError::permanent(format!("{source}@{name} is not complete at {}", ctx.standby_site()))),
     }
 }
 
@@ -249,7 +268,7 @@ async fn arrived(ctx: &Context, cli: &Cli<'_>, source: &ImageName) -> Result<(),
     let mut seen = None;
     let mut moved = Instant::now();
     loop {
-        let snapshots = cli.snapshots(source).await?;
+        let snapshots = held::snapshots_if_any(cli, source).await?;
         let copied = under_way(&snapshots);
         if copied != seen {
             (seen, moved) = (copied, Instant::now());

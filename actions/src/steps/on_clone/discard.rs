@@ -19,6 +19,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     leftover(ctx).await?;
     // A failover may be waiting, and needs none of these names.
     if ctx.pair.drills_on_copy()
+        && ctx.input.kind.is_drill()
         && let Err(error) = full_copy::clean_up(ctx).await
     {
         ctx.warn(Some("copy"), format!("a copy or a snapshot is left until the next drill: {}", error.with_causes()))

@@ -23,7 +23,7 @@ use crate::k8s::watch::Watched;
 use crate::manifests::bundle::Bundle;
 use crate::rbd::pool_space::Needs;
 use crate::rbd::transfer::Scan;
-use crate::rbd::{marks, snapshots};
+use crate::rbd::{held, marks, snapshots};
 use crate::{Context, Gatekeeper, StepDone, StepError};
 
 /// For one percent of the image. That of a terabyte takes a minute (measured: 6 s for each GiB).
@@ -47,13 +47,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         ctx.local().app().await?.release(ctx).await?;
     }
     // A refusal must leave the snapshots, or a return would have to copy all data.
-    let here = ctx.local();
-    let info = cli.info(image).await?;
-    let advice = "free space there. If `rbd flatten` runs in a toolbox, end it there first";
-    let needs = Needs { advice, ..Needs::of(&[&here], image, info.size) };
-    let needs =
-        if info.is_clone { needs.or_measured(shared_bytes(ctx, image)).await? } else { Needs::of(&[], image, 0) };
-    needs.confirm(ctx).await?;
+    let needs = room_for(ctx, image).await?;
     // `reprotect` at the other site needs it, to find the uploads that only that site has.
     if let Some(point) = snapshots::base(&cli, image).await? {
         marks::set_origin(&cli, image, point, &*ctx.gate).await?;
@@ -61,7 +55,18 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     // A snapshot would still depend on the parent image.
     snapshots::remove(&cli, image, snapshots::is_temporary, &*ctx.gate).await?;
     needs.watch(Box::pin(copy(ctx, image, &bundle))).await?;
+    held::release_or_warn(ctx, &ctx.local(), false).await?;
     Ok(StepDone::with_detail(format!("{image} no longer depends on another image")))
+}
+
+/// What the copy needs, once the pool is known to have that.
+pub(super) async fn room_for<'a>(ctx: &'a Context, image: &ImageName) -> Result<Needs<'a>, StepError> {
+    let info = cli(ctx)?.info(image).await?;
+    let advice = "free space there. If `rbd flatten` runs in a toolbox, end it there first";
+    let needs = Needs { advice, ..Needs::of(&[&ctx.local()], image, info.size) };
+    let needs =
+        if info.is_clone { needs.or_measured(shared_bytes(ctx, image)).await? } else { Needs::of(&[], image, 0) };
+    needs.confirm(ctx).await.map(|_| needs)
 }
 
 /// How much of its data the clone reads from its parent image.
@@ -71,7 +76,7 @@ async fn shared_bytes(ctx: &Context, image: &ImageName) -> Result<u64, StepError
     Ok(all.saturating_sub(cli(ctx)?.used(image).await?))
 }
 
-async fn copy(ctx: &Context, image: &ImageName, bundle: &Bundle) -> Result<(), StepError> {
+pub(super) async fn copy(ctx: &Context, image: &ImageName, bundle: &Bundle) -> Result<(), StepError> {
     let cli = cli(ctx)?;
     let watched = Watched::of_namespace(ctx.standby()?, "pods", &bundle.namespace);
     while cli.info(image).await?.is_clone {

@@ -18,8 +18,7 @@ use understudy_core::Routed;
 use understudy_core::note::UNPROVEN;
 
 use super::private::NO_HOST;
-use crate::clones::CloneRef;
-use crate::clones::isolation::{self, POLICY};
+use crate::clones::{CloneRef, isolation};
 use crate::context::poller::Poller;
 use crate::k8s::call::{is_forbidden, is_not_admitted};
 use crate::k8s::nexus_container::items;
@@ -29,6 +28,7 @@ use crate::k8s::pods;
 use crate::manifests::bundle::Bundle;
 use crate::manifests::entrance::{Trial, Wanted, follow_patch};
 use crate::manifests::manifest::Manifest;
+use crate::manifests::network_policy::POLICY;
 use crate::manifests::references::is_made_for;
 use crate::manifests::related::is_of_daemon;
 use crate::manifests::workload_objects::WorkloadObjects;

@@ -68,7 +68,7 @@ pub(super) async fn diverged_at(ctx: &Context) -> Result<Result<Divergence, Stri
             points.iter().copied().filter(|point| !pinned.contains(point)).min()
         }
     };
-    let oldest = oldest.and_then(|point| Divergence::at(point.taken_ms, &snapshots));
+    let oldest = oldest.and_then(|point| snapshots::divergence_at(point.taken_ms, &snapshots));
     Ok(oldest.ok_or_else(|| format!("{here} has no recovery point, so it is unknown which of its files are new")))
 }
 

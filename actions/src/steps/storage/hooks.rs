@@ -177,19 +177,9 @@ pub(crate) fn age_in(reported: &str) -> Result<Duration, StepError> {
 /// Snapshots have numbers; a copy without numbers is identified by its time.
 fn copy_as_of(as_of_ms: Option<i64>) -> MirrorFacts {
     let copy = ImageFacts {
-        image: COPY.into(),
-        primary: false,
         newest_complete: as_of_ms.and_then(|ms| u64::try_from(ms).ok()),
-        syncing: None,
-        progress: None,
         source_time_ms: as_of_ms,
-        orphan: false,
-        peer_primary: false,
-        half_demoted: false,
-        id: None,
-        recovery: None,
-        points: Vec::new(),
-        kept: Vec::new(),
+        ..ImageFacts::named(COPY.into())
     };
     MirrorFacts { images: vec![copy] }
 }

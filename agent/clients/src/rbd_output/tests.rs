@@ -363,15 +363,6 @@ fn a_quota_limits_the_room_of_a_pool() {
 
 /// Recorded on Ceph 18.2.7.
 #[test]
-fn the_delete_delay_of_the_mirror_is_read() {
-    let default = include_bytes!("../../../../probes/tests/fixtures/ceph/agent-user-config-image-list-default.json");
-    let week = include_bytes!("../../../../probes/tests/fixtures/ceph/agent-user-config-image-list-delete-delay.json");
-
-    assert_eq!((delete_delay(default).unwrap(), delete_delay(week).unwrap()), (0, 604_800));
-    assert!(delete_delay(b"[]").is_err());
-}
-
-#[test]
 fn a_number_that_is_not_finite_spoils_only_its_own_field() {
     let listed = br#"[{"pool_name":"a\"inf\\","flags_names":"nan","read_balance":{"a":inf,"b":[-inf, nan,-nan]}}]"#;
 

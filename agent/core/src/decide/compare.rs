@@ -28,7 +28,11 @@ impl PairContext<'_> {
             return;
         }
         let awaits_point = self.rules.plan.clone.is_some() && point.is_none() && self.watch.points.problem.is_none();
-        if awaits_point || self.durable.clients.absence.is_some() || !self.may_compare() {
+        if awaits_point
+            || self.missing_copy().is_some()
+            || self.durable.clients.absence.is_some()
+            || !self.may_compare()
+        {
             return;
         }
         let images = self.rules.images.iter().map(|image| (image.clone(), self.known_comparison(image))).collect();

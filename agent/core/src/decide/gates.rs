@@ -37,7 +37,7 @@ impl PairContext<'_> {
             if automatic { self.preflight_gate() } else { self.readiness_gate(true) },
             self.lease_gate(),
         ];
-        if let Some(why) = self.why_no_promotion().filter(|_| !forced) {
+        if let Some(why) = self.why_no_promotion().filter(|_| !forced || self.missing_copy().is_some()) {
             gates.push(T::of(Gate::Readiness, false, || why));
         }
         if self.rules.plan.purpose.is_failover() {

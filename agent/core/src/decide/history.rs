@@ -22,9 +22,9 @@ impl PairContext<'_> {
     /// Refuses unless this site stands by, and has `point`.
     pub(super) fn refuse_unlisted(&self, point: RecoveryPoint) -> Result<(), Refusal> {
         let here = self.site(Site::Local);
-        if self.durable.role != Role::AtRemote || self.rules.plan.clone.is_none() {
+        if self.durable.role != Role::AtRemote || !self.rules.plan.takes_points() {
             return Err(Refusal::new(format!(
-                "recovery points can be used only while {here} stands by with `takeover: clone`"
+                "recovery points can be used only while {here} stands by with `takeover: clone` or `clone.hold_hourly`"
             )));
         }
         if self.watch.seen.mirror.is_none() {
@@ -43,6 +43,12 @@ impl PairContext<'_> {
     /// Handles `pin` and `unpin`. The pin is written with the next recovery point, which is due at once.
     pub(super) fn pin(&mut self, point: RecoveryPoint, pinned: bool, consent: Consent) -> Result<String, Refusal> {
         self.refuse_unlisted(point)?;
+        if self.is_copy_gone() {
+            return Err(Refusal::new(format!(
+                "the copy at {} is gone, and no held point expires meanwhile",
+                self.site(Site::Local)
+            )));
+        }
         let pins = &self.durable.history.pinned;
         if pinned && !pins.contains(&point) && pins.len() >= MAX_PINS {
             return Err(Refusal::new(format!("{MAX_PINS} points are pinned already: unpin one first")));
@@ -110,7 +116,8 @@ impl PairContext<'_> {
         Ok(format!("a failover in this outage uses {point}. Its possible loss is {}", self.bound_on(point)))
     }
 
-    /// Measures one older point at a time: how much has changed between it and the next one. Called on every tick.
+    /// Measures one older point at a time: how much has changed between it and the next one. Of the newest point that is only
+    /// held, all data is measured. Called on every tick.
     pub(crate) fn measure_points(&mut self) {
         if self.watch.history.measuring_since_ms.is_some()
             || self.now.boot_ms < self.watch.history.measure_from_ms
@@ -119,13 +126,15 @@ impl PairContext<'_> {
         {
             return;
         }
-        let is_due = |from: RecoveryPoint, to: RecoveryPoint| {
-            self.watch.history.measured.iter().find(|known| known.from == from).is_none_or(|known| {
-                (known.to != to || known.bytes.is_none()) && self.now.since(known.at_ms) >= MEASURED_AGAIN
+        let is_due = |(from, to): &(RecoveryPoint, RecoveryPoint)| {
+            self.watch.history.measured.iter().find(|known| known.is_of(*from, *to)).is_none_or(|known| {
+                (known.to != *to || known.bytes.is_none()) && self.now.since(known.at_ms) >= MEASURED_AGAIN
             })
         };
-        let mut spans = self.listed_points().windows(2).map(|two| (two[0], two[1]));
-        if let Some((from, to)) = spans.find(|(from, to)| self.is_older(*from) && is_due(*from, *to)) {
+        let spans = self.listed_points().windows(2).filter(|two| !two.iter().any(|one| self.held_only().contains(one)));
+        let spans = spans.map(|two| (two[0], two[1])).filter(|(from, _)| self.is_older(*from));
+        let mut all = self.held_only().last().map(|newest| (*newest, *newest)).into_iter().chain(spans);
+        if let Some((from, to)) = all.find(is_due) {
             self.watch.history.measuring_since_ms = Some(self.now.boot_ms);
             self.out.push(Command::MeasurePoints { pair: self.id, from, to });
         }
@@ -134,7 +143,7 @@ impl PairContext<'_> {
     /// A measurement has ended.
     pub(crate) fn points_measured(&mut self, from: RecoveryPoint, to: RecoveryPoint, bytes: Option<u64>) {
         let mut measured = std::mem::take(&mut self.watch.history.measured);
-        measured.retain(|known| known.from != from && self.listed_points().contains(&known.from));
+        measured.retain(|known| !known.is_of(from, to) && self.listed_points().contains(&known.from));
         measured.push(Measured { from, to, bytes, at_ms: self.now.boot_ms });
         self.watch.history.measured = measured;
         let took = self.watch.history.measuring_since_ms.take().map_or(Duration::ZERO, |since| self.now.since(since));

@@ -12,6 +12,7 @@ mod drills;
 mod evidence;
 mod gates;
 mod history;
+mod no_copy;
 mod outage;
 mod overlap;
 mod planned;

@@ -160,6 +160,17 @@ impl PairContext<'_> {
                 );
                 outlook("overwritten", advice, None)
             }
+            _ if let Some((advice, command)) =
+                self.way_without_copy().filter(|_| self.watch.verdict != Verdict::Up) =>
+            {
+                let advice = match command {
+                    Some(_) => {
+                        format!("Its volume is gone. {} holds a recovery point to fail over to", self.site(Site::Local))
+                    }
+                    None => advice,
+                };
+                outlook("deleted", advice, Some("status"))
+            }
             _ if self.site_to_declare() == Some(Site::Local) => {
                 let (here, there) = (self.site(Site::Local), self.site(Site::Remote));
                 let command = self.declare_command(Site::Local);

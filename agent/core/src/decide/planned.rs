@@ -47,7 +47,7 @@ pub(super) fn refuse_kind(pair: &PairContext<'_>, kind: RunKind) -> Result<(), R
     let refuse = |why: String| Err(Refusal::new(why));
     let rerouted = pair.rules.plan.purpose == Purpose::Route && pair.durable.role == Role::AtLocal;
     let is_routed_away = pair.durable.role == Role::AtRemote && pair.watch.alarms.routed_to == Some(Site::Remote);
-    let may_be_cloned = pair.rules.plan.clone.is_some() && pair.durable.may_run_on_a_clone() && !is_routed_away;
+    let may_be_cloned = pair.rules.plan.takes_points() && pair.durable.may_run_on_a_clone() && !is_routed_away;
     let local = pair.site(Site::Local).to_owned();
     let cloned = may_be_cloned || rerouted;
     if kind.is_switchover() {
@@ -60,7 +60,7 @@ pub(super) fn refuse_kind(pair: &PairContext<'_>, kind: RunKind) -> Result<(), R
             let verdict = pair.watch.verdict;
             return refuse(format!("{remote} must be up for it, and the verdict is {verdict}: see `understudy why`"));
         }
-        RunKind::Inspect if pair.durable.role != Role::AtRemote || pair.rules.plan.clone.is_none() => {
+        RunKind::Inspect if pair.durable.role != Role::AtRemote || !pair.rules.plan.takes_points() => {
             return refuse(format!("a snapshot can be opened only while {local} stands by with `takeover: clone`"));
         }
         RunKind::Drill if pair.durable.role != Role::AtRemote => {
@@ -95,6 +95,9 @@ pub(super) fn refuse_kind(pair: &PairContext<'_>, kind: RunKind) -> Result<(), R
         RunKind::Return | RunKind::Stay if !cloned => {
             return refuse(format!("the service does not run on a clone at {local}"));
         }
+        RunKind::Return if let Some(why) = pair.why_no_return() => {
+            return refuse(format!("{why}: `understudy stay {}` keeps the service at {local}", pair.rules.name));
+        }
         _ if kind.is_return() && is_old_site_down(pair) => {
             return refuse(format!("{} does not answer: repeat the command once it is up", pair.site(Site::Remote)));
         }
@@ -118,7 +121,9 @@ pub(super) fn refuse_kind(pair: &PairContext<'_>, kind: RunKind) -> Result<(), R
 fn refuse_by_sites(pair: &PairContext<'_>, kind: RunKind) -> Result<(), Refusal> {
     let needs_copy = kind.is_switchover() || kind.is_drill();
     let needs_names = kind.is_switchover() || kind.is_isolated() || kind == RunKind::Restore;
-    let obstacle = pair.why_unprotected().filter(|_| needs_copy);
+    let missing = pair.missing_copy().map(|copy| &copy.image);
+    let missing = missing.map(|name| format!("{} has no copy of {name}", pair.site(Site::Local)));
+    let obstacle = pair.why_unprotected().or(missing).filter(|_| needs_copy);
     if let Some(why) = obstacle.or_else(|| pair.why_clone_is_in_the_way().filter(|_| needs_names)) {
         return Err(Refusal::new(why));
     }

@@ -2,25 +2,36 @@
 //!
 //! Start reading at [`PairContext::take_points`].
 
+use std::time::Duration;
+
 use crate::detect::PairContext;
-use crate::model::{
-    ClonePolicy, Command, HistoryInput, Record, RecoveryPoint, Run, Site, Step, Verdict, millis, signed,
-};
+use crate::model::{Command, HOURLY_MS, HistoryInput, Record, RecoveryPoint, Run, Site, Step, Verdict, millis, signed};
 
 /// More than can be on their way to this site at once.
 const MAX_POINTS_IN_TRANSIT: usize = 8;
 
+/// A pair that promotes repeats a request no sooner.
+const HOURLY_RETRY: Duration = Duration::from_secs(60);
+
 impl PairContext<'_> {
     /// Called on every tick.
     pub(crate) fn take_points(&mut self) {
-        let Some(ClonePolicy { every, .. }) = &self.rules.plan.clone else { return };
+        if !self.rules.plan.takes_points() {
+            return;
+        }
+        let every = self.rules.plan.clone.as_ref().map_or(HOURLY_RETRY, |clone| clone.every);
         let points = &mut self.watch.points;
         if self.watch.verdict == Verdict::Up {
             points.healthy = self.durable.point;
         }
+        let is_recent = self.durable.point.is_some_and(|newest| self.now.wall_ms.abs_diff(newest.taken_ms) < HOURLY_MS);
+        let is_done =
+            self.rules.plan.holds_hourly && is_recent && points.held == self.durable.point && points.problem.is_none();
         let is_due = !points.under_way
-            && (points.requested_ms.is_none_or(|at| self.now.since(at) >= *every) || self.watch.history.has_new_pins);
+            && (!is_done && points.requested_ms.is_none_or(|at| self.now.since(at) >= every)
+                || self.watch.history.has_new_pins);
         if !is_due
+            || self.is_copy_gone()
             || !self.may_write()
             || !self.durable.open_run().is_none_or(leaves_image_alone)
             || !self.is_storage_up()
@@ -30,6 +41,7 @@ impl PairContext<'_> {
             return;
         }
         (self.watch.points.requested_ms, self.watch.points.under_way) = (Some(self.now.boot_ms), true);
+        self.watch.points.held = self.durable.point.filter(|_| self.rules.plan.holds_hourly);
         let point = RecoveryPoint { taken_ms: self.now.wall_ms };
         let protected = self.protected_points();
         self.note_health_at(point);
@@ -67,7 +79,9 @@ impl PairContext<'_> {
 
     /// Points go at the mirror's pace. That is a fault only if the newest one misses `rpo_max`, or there is none.
     pub(crate) fn point_postponed(&mut self) {
-        let oldest_ms = self.now.wall_ms.saturating_sub(signed(millis(self.rules.rpo_max)));
+        let allowed_ms = millis(self.rules.rpo_max) + if self.rules.plan.holds_hourly { HOURLY_MS } else { 0 };
+        let oldest_ms = self.now.wall_ms.saturating_sub(signed(allowed_ms));
+        self.watch.points.held = None;
         if self.durable.point.is_some_and(|point| point.taken_ms >= oldest_ms) {
             self.watch.points.under_way = false;
             return;

@@ -20,6 +20,13 @@ pub(super) fn restore(
 ) -> Result<String, Refusal> {
     pair.refuse_unlisted(point)?;
     let there = pair.site(Site::Remote);
+    if pair.rules.plan.clone.is_none() || pair.held_only().contains(&point) {
+        return Err(Refusal::new(format!(
+            "a restore needs `takeover: clone`, and the point at {there}. `understudy inspect {} {point}` opens this one, and in an outage \
+             `use-point` chooses it",
+            pair.rules.name
+        )));
+    }
     if pair.watch.hold.is_some() || !pair.is_storage_up() {
         return Err(Refusal::new(format!(
             "a restore needs Ceph and Kubernetes at {there}. If that site is lost, `understudy use-point {} {point}` has a failover \

@@ -150,6 +150,8 @@ pub(super) fn new_run(pair: &PairContext<'_>, kind: RunKind, authority: Authorit
     notes.extend(chosen.map(|point| note::SNAPSHOT.entry(Step::Clone, &point.to_string())));
     if kind.is_takeover() && chosen.is_none() {
         notes.extend(pair.damaged_point().map(|point| note::OLDER_THAN.entry(Step::Clone, &point)));
+        let held = pair.point_to_clone().filter(|point| pair.held_only().contains(point));
+        notes.extend(held.map(|point| note::HELD_POINT.entry(Step::Clone, &point)));
     }
     if let Some(why) = pair.why_point_was_given_up().filter(|_| kind.is_takeover()) {
         let broken = pair.durable.run.as_ref().and_then(|run| run.noted(Step::Check, &note::BROKEN));

@@ -6,9 +6,9 @@ use super::context::PairContext;
 use crate::model::{Comparison, CopyState, CopyStatus, ImageName, Role};
 
 impl PairContext<'_> {
-    /// None where this site does not stand by with mirrored images.
+    /// None where this site does not stand by with a copy of the images.
     pub fn copy_status(&self) -> Option<CopyStatus> {
-        if !self.rules.plan.mirrored || self.durable.role != Role::AtRemote {
+        if !self.rules.plan.mirrored || self.durable.role != Role::AtRemote || self.is_copy_gone() {
             return None;
         }
         let all = || self.rules.images.iter().map(|image| self.durable.comparisons.get(image));

@@ -6,15 +6,37 @@ use std::collections::BTreeSet;
 
 use super::context::PairContext;
 use crate::model::{
-    Ending, History, HistoryReading, PageKind, Phase, PoolSpace, RECENT_MS, Record, RecoveryPoint, Role, Run, Site,
-    Verdict,
+    Ending, History, HistoryReading, ImageFacts, PageKind, Phase, PoolSpace, RECENT_MS, Record, RecoveryPoint, Role,
+    Run, Site, Verdict,
 };
 
 impl PairContext<'_> {
     /// The points that are complete at this site, oldest first.
     pub fn listed_points(&self) -> &[RecoveryPoint] {
-        let facts = self.watch.seen.mirror.as_ref().filter(|_| self.rules.plan.clone.is_some());
+        let facts = self.watch.seen.mirror.as_ref().filter(|_| self.rules.plan.takes_points());
         facts.and_then(|(_, facts)| facts.images.first()).map_or(&[], |image| &image.points)
+    }
+
+    /// Those of them that the image no longer has.
+    pub fn held_only(&self) -> &[RecoveryPoint] {
+        self.watch
+            .seen
+            .mirror
+            .as_ref()
+            .and_then(|(_, facts)| facts.images.first())
+            .map_or(&[], |image| &image.held_only)
+    }
+
+    /// An image that is gone at this site, or is being copied anew while its earlier points are held.
+    pub fn missing_copy(&self) -> Option<&ImageFacts> {
+        let is_new =
+            |image: &ImageFacts| image.newest_complete.is_none() && !image.primary && !image.held_only.is_empty();
+        self.watch.seen.mirror.as_ref()?.1.images.iter().find(|image| image.gone || is_new(image))
+    }
+
+    /// Whether an image of the pair does not exist at this site.
+    pub fn is_copy_gone(&self) -> bool {
+        self.missing_copy().is_some_and(|image| image.gone)
     }
 
     /// Whether `point` will outlast the next few points.
@@ -34,6 +56,15 @@ impl PairContext<'_> {
         equal.retain(|_| history.image_id == self.durable.history.image_id);
         equal.extend(self.comparison_of_points().and_then(|comparison| comparison.proven));
         self.watch.history.equal = equal;
+        let removed = history.held_only.difference(&self.durable.history.held_only).count();
+        if removed > 0 && self.missing_copy().is_none() && self.durable.role == Role::AtRemote {
+            let (here, there) = (self.site(Site::Local), self.site(Site::Remote));
+            let message = format!(
+                "Something has removed {removed} recovery points at {there}. {here} still holds them, for `inspect` and a failover. Find out \
+                 what removes snapshots there"
+            );
+            self.page(PageKind::Warning, message);
+        }
         if history != self.durable.history {
             self.journal(Record::HistoryChanged { pair: self.name(), history: Box::new(history) });
         }
@@ -46,8 +77,10 @@ impl PairContext<'_> {
         let pinned = self.watch.history.reading.as_ref().map_or(&known.pinned, |reading| &reading.pinned).clone();
         let is_clone_refused =
             self.watch.history.reading.as_ref().map_or(known.is_clone_refused, |reading| reading.is_clone_refused);
+        let held_only: BTreeSet<_> = self.held_only().iter().copied().collect();
         if image_id != known.image_id {
-            return History { image_id, pinned, is_clone_refused, ..History::default() };
+            let differing = &known.differing & &held_only;
+            return History { image_id, differing, pinned, is_clone_refused, held_only, ..History::default() };
         }
         let those =
             |holds: &dyn Fn(&RecoveryPoint) -> bool| -> BTreeSet<_> { listed.iter().copied().filter(holds).collect() };
@@ -64,7 +97,7 @@ impl PairContext<'_> {
         let drill = self.durable.run.as_ref().filter(|run| run.kind.is_drill()).filter(has_passed);
         let drilled =
             those(&|point| known.drilled.contains(point) || drill.and_then(Run::cloned_point) == Some(*point));
-        History { image_id, equal, differing, drilled, pinned, is_clone_refused }
+        History { image_id, equal, differing, drilled, pinned, is_clone_refused, held_only }
     }
 
     /// Whether a comparison has found `point` equal at both sites, and no later one casts doubt on that.

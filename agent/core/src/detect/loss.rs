@@ -149,6 +149,10 @@ impl PairContext<'_> {
     /// Why this image makes the loss unknown, if it does.
     fn why_of(&self, image: &ImageFacts) -> Option<String> {
         let name = &image.image;
+        if image.gone {
+            return (!self.run_kind().is_takeover())
+                .then(|| format!("{} has no copy of {name}", self.site(Site::Local)));
+        }
         if image.orphan {
             return Some(format!("{name} has the marker of a forced promotion that did not finish"));
         }

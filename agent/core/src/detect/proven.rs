@@ -47,7 +47,8 @@ impl PairContext<'_> {
     }
 
     pub(super) fn proven_point(&self) -> Option<RecoveryPoint> {
-        self.comparison_of_points()?.proven.filter(|point| self.is_kept(*point))
+        let exists = |point: &RecoveryPoint| self.listed_points().is_empty() || self.listed_points().contains(point);
+        self.comparison_of_points()?.proven.filter(|point| self.is_kept(*point) && exists(point))
     }
 
     /// A snapshot uses more space at the active site each day, so the comparison keeps none for longer than a pass may take.

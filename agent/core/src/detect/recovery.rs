@@ -35,7 +35,11 @@ impl PairContext<'_> {
     }
 
     pub(crate) fn has_point_to_clone(&self) -> bool {
-        self.rules.plan.clone.is_some() && self.durable.point.is_some() && !self.durable.history.is_clone_refused
+        let is_needed =
+            self.rules.plan.holds_hourly && (self.chosen_point().is_some() || self.missing_copy().is_some());
+        (self.rules.plan.clone.is_some() || is_needed)
+            && self.durable.point.is_some()
+            && !self.durable.history.is_clone_refused
     }
 
     /// Whether the mirrored image has the mark of an overwrite, so that its copy may be a mixture.
@@ -123,7 +127,13 @@ impl PairContext<'_> {
     /// Records a new recovery point once every volume has it. The order of the snapshots decides which one is the
     /// newest, not their times, because a clock may have been set back.
     pub(super) fn learn_point(&mut self, facts: &MirrorFacts) {
-        let Some(newest) = facts.images.iter().map(|image| image.recovery).min() else { return };
+        // After a resync, only the history knows which of the held points may lack data.
+        let is_sound = |point: &RecoveryPoint| !self.durable.history.differing.contains(point);
+        let newest = |image: &ImageFacts| match image.points == image.held_only {
+            true => image.held_only.iter().copied().rfind(is_sound).or(image.recovery),
+            false => image.recovery,
+        };
+        let Some(newest) = facts.images.iter().map(newest).min() else { return };
         let is_cloned = self.durable.open_run().is_some_and(|run| run.was_begun(Step::Clone));
         match newest {
             Some(point) => self.know_point(point),
@@ -153,12 +163,13 @@ impl PairContext<'_> {
         if self.durable.point == Some(point) {
             return;
         }
-        if self.rules.plan.clone.is_some() {
+        if self.rules.plan.takes_points() {
             let arrived = &mut self.watch.points.arrived;
             // Only this daemon's own points show its pace.
             arrived.retain(|(before, _)| *before < point && self.durable.role == Role::AtRemote);
             arrived.drain(..arrived.len().saturating_sub(2));
-            arrived.extend(self.watch.points.requested_ms.map(|_| (point, self.now.wall_ms)));
+            let is_paced = self.watch.points.requested_ms.is_some() && self.rules.plan.clone.is_some();
+            self.watch.points.arrived.extend(is_paced.then_some((point, self.now.wall_ms)));
             self.journal(Record::PointArrived { pair: self.name(), point });
         }
     }

@@ -45,6 +45,9 @@ pub(crate) struct Points {
     /// The last three that have arrived, oldest first, each with the time of that in milliseconds since the Unix epoch.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub arrived: Vec<(RecoveryPoint, i64)>,
+    /// The newest one that was complete here when the last one was requested. That request holds it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub held: Option<RecoveryPoint>,
     /// Whether their times may come from a clock that was corrected since.
     #[serde(default)]
     pub clock: ClockDoubt,
@@ -85,6 +88,13 @@ pub(crate) struct Measured {
     pub bytes: Option<u64>,
     /// In milliseconds of `Now::boot_ms`.
     pub at_ms: u64,
+}
+
+impl Measured {
+    /// Whether a measurement between these points replaces it. One from a point to itself is that of all its data.
+    pub fn is_of(&self, from: RecoveryPoint, to: RecoveryPoint) -> bool {
+        self.from == from && (self.from == self.to) == (from == to)
+    }
 }
 
 impl Points {

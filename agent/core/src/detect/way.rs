@@ -15,6 +15,7 @@ impl PairContext<'_> {
         let failed = self.failed_takeover();
         let force = format!("understudy failover {pair} --force --reason promote-anyway");
         let why = match failed {
+            _ if self.missing_copy().is_some() => format!("{} has no copy to promote", self.site(Site::Local)),
             _ if self.is_copy_marked() => {
                 format!("the copy at {} is partly overwritten, and must not be promoted", self.site(Site::Local))
             }

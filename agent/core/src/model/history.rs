@@ -16,6 +16,9 @@ const DAY_MS: i64 = 24 * HOUR_MS;
 /// A point that is this much older than the newest one is not among those that each new point replaces.
 pub const RECENT_MS: i64 = HOUR_MS / 2;
 
+/// The time between two points of a pair that promotes.
+pub const HOURLY_MS: u64 = HOUR_MS.unsigned_abs();
+
 /// With the limit of the settings, this leaves room below the 510 snapshots that the kernel's client can map.
 pub const MAX_PINS: usize = 50;
 
@@ -51,25 +54,33 @@ pub struct OlderPoints {
 /// Only hours and days that have a point count, so neither a pause nor a wrong clock expires them all.
 ///
 /// - `points`: those at the active site, oldest first.
+/// - `held`: those that are held at the standby site. They count like the others, also if the active site no longer has them.
 /// - `drilled`: the newest one that has passed a drill.
 /// - `protected`: the pinned ones, and those that a takeover needs. They stay in any case.
-/// - `is_short`: whether a pool is short of room. Then one point is given up: Ceph frees its space slowly.
+/// - `short`: the sites whose pool is short of room. Then one point is given up: Ceph frees its space slowly.
 pub fn older_points(
     points: &[(RecoveryPoint, PointState)],
+    held: &[RecoveryPoint],
     keep: KeepOlder,
     drilled: Option<RecoveryPoint>,
     protected: &[RecoveryPoint],
-    is_short: bool,
+    short: &[Site],
 ) -> OlderPoints {
-    let complete = || points.iter().filter(|(_, state)| *state == PointState::Complete).map(|(point, _)| *point);
+    let complete = points.iter().filter(|(_, state)| *state == PointState::Complete).map(|(point, _)| *point);
+    let complete = RecoveryPoint::merged(complete.collect(), held);
     let first_of_each = |span_ms: i64, count: usize| {
-        let mut firsts: Vec<RecoveryPoint> = complete().collect();
+        let mut firsts = complete.clone();
         firsts.dedup_by_key(|point| point.taken_ms.div_euclid(span_ms));
         firsts.into_iter().rev().take(count)
     };
     let mut wanted: BTreeSet<_> = first_of_each(HOUR_MS, keep.hours).chain(first_of_each(DAY_MS, keep.days)).collect();
     wanted.extend(drilled.filter(|_| keep != KeepOlder::default()));
-    let given_up = complete().find(|point| is_short && wanted.contains(point) && !protected.contains(point));
+    let is_at_active_site = |point: &RecoveryPoint| points.iter().any(|(other, _)| other == point);
+    let makes_room =
+        |point: &RecoveryPoint| short.contains(&Site::Local) || !short.is_empty() && is_at_active_site(point);
+    let may_go =
+        |point: &RecoveryPoint| wanted.contains(point) && !protected.contains(point) && complete.last() != Some(point);
+    let given_up = complete.iter().copied().find(|point| makes_room(point) && may_go(point));
     let kept = wanted.into_iter().filter(|point| Some(*point) != given_up).chain(protected.iter().copied());
     OlderPoints { kept: kept.collect(), given_up }
 }
@@ -90,6 +101,9 @@ pub struct History {
     pub pinned: BTreeSet<RecoveryPoint>,
     /// No second Nexus may be started on any of them, as it was last read there.
     pub is_clone_refused: bool,
+    /// Those that the image no longer has, and that are held at this site.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub held_only: BTreeSet<RecoveryPoint>,
 }
 
 impl History {
@@ -176,7 +190,7 @@ mod tests {
     fn a_clock_that_jumps_ahead_expires_one_hour() {
         let points = complete(&[0, 60, 120, 1_000_000]);
 
-        let kept = older_points(&points, KeepOlder { hours: 3, days: 0 }, None, &[], false).kept;
+        let kept = older_points(&points, &[], KeepOlder { hours: 3, days: 0 }, None, &[], &[]).kept;
 
         assert_eq!(kept, [60, 120, 1_000_000].map(at));
     }
@@ -185,10 +199,22 @@ mod tests {
     fn a_pool_that_is_short_of_room_loses_the_oldest_point_that_is_not_protected() {
         let points = complete(&[0, 60, 120]);
 
-        let older = older_points(&points, WEEK, Some(at(60)), &[at(0)], true);
+        let older = older_points(&points, &[], WEEK, Some(at(60)), &[at(0)], &[Site::Remote]);
 
         assert_eq!(older.given_up, Some(at(60)));
         assert!(older.kept.contains(&at(0)) && older.kept.contains(&at(120)) && !older.kept.contains(&at(60)));
+    }
+
+    #[test]
+    fn a_point_that_is_only_held_expires_in_its_turn_and_gives_way_to_the_pool_at_this_site_alone() {
+        let (points, held) = (complete(&[120, 180]), [0, 60].map(at));
+        let older =
+            |hours, short: &[Site]| older_points(&points, &held, KeepOlder { hours, days: 0 }, None, &[], short);
+
+        assert_eq!(older(3, &[]).kept, [60, 120, 180].map(at));
+        assert_eq!(older(4, &[Site::Remote]).given_up, Some(at(120)));
+        assert_eq!(older(4, &[Site::Local]).given_up, Some(at(0)));
+        assert_eq!(older_points(&[], &[at(0)], WEEK, None, &[], &[Site::Local]).kept, [at(0)]);
     }
 
     /// The minutes of the points that are left after one was taken each minute.
@@ -196,7 +222,7 @@ mod tests {
         let mut minutes = Vec::new();
         for minute in 0..=last {
             let points = complete(&minutes);
-            let kept = older_points(&points, keep, drilled.map(at), &[], false).kept;
+            let kept = older_points(&points, &[], keep, drilled.map(at), &[], &[]).kept;
             let expired = retention(&points, 3, &kept).expired;
             minutes.retain(|minute| !expired.contains(&at(*minute)));
             minutes.push(minute);

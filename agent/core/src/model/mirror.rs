@@ -57,6 +57,44 @@ pub struct ImageFacts {
     /// The snapshots that returns have kept, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub kept: Vec<KeptSnapshot>,
+    /// Those of `points` that the image no longer has, and that are held at this site.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub held_only: Vec<RecoveryPoint>,
+    /// There is no such image at this site.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub gone: bool,
+}
+
+impl ImageFacts {
+    /// An image of which nothing but its name is known.
+    #[must_use]
+    pub fn named(image: ImageName) -> Self {
+        Self {
+            image,
+            primary: false,
+            newest_complete: None,
+            syncing: None,
+            progress: None,
+            source_time_ms: None,
+            orphan: false,
+            peer_primary: false,
+            half_demoted: false,
+            id: None,
+            recovery: None,
+            points: Vec::new(),
+            kept: Vec::new(),
+            held_only: Vec::new(),
+            gone: false,
+        }
+    }
+
+    /// The same, with the points that are `held`, oldest first.
+    #[must_use]
+    pub fn with_held(self, held: &[RecoveryPoint]) -> Self {
+        let held_only = held.iter().copied().filter(|point| !self.points.contains(point)).collect();
+        let recovery = self.recovery.or(held.last().copied());
+        Self { points: RecoveryPoint::merged(self.points, held), held_only, recovery, ..self }
+    }
 }
 
 /// When the remote site took its snapshots. This can be read only while that site is up, so it is recorded.

@@ -28,6 +28,8 @@ pub const OLDER_THAN: Note<RecoveryPoint> = Note::point("older-than");
 pub const PREFERRED: Note<Preference> = Note::new("preferred", Preference::encode, Preference::decode);
 /// Of `clone`: the snapshot to use instead of the newest recovery point. A restore goes back to it.
 pub const SNAPSHOT: Note<String> = Note::text("snapshot");
+/// Of `clone`: the point to clone, if no operator has named one and it is only held at this site.
+pub const HELD_POINT: Note<RecoveryPoint> = Note::point("held-point");
 /// Of `clone`: the snapshot that the clone holds: a recovery point, or a kept snapshot.
 pub const POINT: Note<String> = Note::text("point");
 /// Of `start` and `check`: the database, the file system or an artifact of this recovery point is damaged.

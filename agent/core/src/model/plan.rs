@@ -164,18 +164,18 @@ const FAILOVER: Plan = Plan {
 const TAKEOVER: Plan = Plan {
     destination: Some(Site::Local), planned: false, data: DataEffect::Clone, fence: FenceMethod::Mildest, no_return: Some(Release),
     rows: &[
-    row(Clone,            cloned,           &[],                                           (Prepare, Free),      false, Some(Discard)),
-    row(Start,            cloned,           &[Clone],                                      (Prepare, Free),      false, None),
-    row(Check,            cloned,           &[Start],                                      (Prepare, Free),      false, None),
+    row(Clone,            has_points,       &[],                                           (Prepare, Free),      false, Some(Discard)),
+    row(Start,            has_points,       &[Clone],                                      (Prepare, Free),      false, None),
+    row(Check,            has_points,       &[Start],                                      (Prepare, Free),      false, None),
     row(Recheck,          |_| true,         &[Check],                                      (Commit, Free),       false, None),
     row(Fence,            |_| true,         &[Recheck],                                    (Commit, Free),       false, Some(Unfence)),
-    row(Release,          cloned,           &[Recheck, Fence],                             (Commit, Rechecked),  false, None),
+    row(Release,          has_points,       &[Recheck, Fence],                             (Commit, Rechecked),  false, None),
     row(Verify,           |_| true,         &[Release],                                    (Commit, Free),       false, None),
     row(Route(0),         |_| true,         &[Verify],                                     (Commit, Verified),   true,  None),
     row(RouteCheck,       |p| p.route_check, &[Verify, Route(0)],                          (Commit, Verified),   true,  None),
     row(Report,           |_| true,         &[Verify, Route(0), RouteCheck],               (Settle, Free),       true,  None),
-    row(Unfence,          cloned,           &[],                                           (Undo, Free),         true,  None),
-    row(Discard,          cloned,           &[],                                           (Undo, Free),         true,  None),
+    row(Unfence,          has_points,       &[],                                           (Undo, Free),         true,  None),
+    row(Discard,          has_points,       &[],                                           (Undo, Free),         true,  None),
 ]};
 
 /// The preparation of a takeover, without touching production. A pair that promotes gets full copies in place of a clone.
@@ -196,10 +196,10 @@ const DRILL: Plan = Plan {
 const INSPECT: Plan = Plan {
     destination: None, planned: false, data: DataEffect::InspectedClone, fence: FenceMethod::NotFenced, no_return: None,
     rows: &[
-    row(Clone,            cloned,           &[],                                           (Prepare, Free),      false, Some(Discard)),
-    row(Start,            cloned,           &[Clone],                                      (Prepare, Free),      false, None),
-    row(Hold,             cloned,           &[Start],                                      (Prepare, Free),      false, None),
-    row(Discard,          cloned,           &[Hold],                                       (Settle, Free),       true,  None),
+    row(Clone,            has_points,       &[],                                           (Prepare, Free),      false, Some(Discard)),
+    row(Start,            has_points,       &[Clone],                                      (Prepare, Free),      false, None),
+    row(Hold,             has_points,       &[Start],                                      (Prepare, Free),      false, None),
+    row(Discard,          has_points,       &[Hold],                                       (Settle, Free),       true,  None),
     row(Report,           |_| true,         &[Discard],                                    (Settle, Free),       true,  None),
 ]};
 
@@ -357,6 +357,10 @@ fn cloned(pair: &PlanPolicy) -> bool {
     pair.clone.is_some()
 }
 
+fn has_points(pair: &PlanPolicy) -> bool {
+    pair.takes_points()
+}
+
 fn drilled(pair: &PlanPolicy) -> bool {
     pair.drill_schedule().is_some()
 }
@@ -487,6 +491,9 @@ pub fn possible_steps(pair: &PlanPolicy) -> Vec<Step> {
         Purpose::Failover if *kind == RunKind::Restart => pair.kubernetes,
         Purpose::Failover if kind.swaps_roles() => pair.demotes,
         Purpose::Failover if kind.is_drill() => drilled(pair),
+        Purpose::Failover if matches!(kind, RunKind::Takeover | RunKind::Inspect | RunKind::Stay) => {
+            pair.takes_points()
+        }
         Purpose::Failover => !kind.only_routes() && (kind.is_failover() || pair.clone.is_some()),
     });
     for step in kinds.flat_map(|kind| kind.steps(pair)) {

@@ -272,12 +272,20 @@ pub struct PlanPolicy {
     /// When a pair that promotes is drilled, on full copies of its images; none = it has no drills.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drills_on_copy: Option<DrillSchedule>,
+    /// Whether a pair that promotes takes a recovery point each hour, for when the copy is gone.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub holds_hourly: bool,
     /// How the copy is compared with the active site; none = it is not.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub compare: Option<ComparePolicy>,
 }
 
 impl PlanPolicy {
+    /// Whether the pair has recovery points.
+    pub fn takes_points(&self) -> bool {
+        self.clone.is_some() || self.holds_hourly
+    }
+
     /// When drills start automatically; none = the pair has no drills.
     pub fn drill_schedule(&self) -> Option<DrillSchedule> {
         let of_clone = |clone: &ClonePolicy| DrillSchedule { every: clone.drill_every, triggers: clone.drills };

@@ -58,6 +58,7 @@ problems! {
     FailedDrill = NotReady "drill", state: AtRisk;
     StandbyDown = NotReady "service", state: Unprotected;
     WrongVolume = NotReady "volume", state: Unprotected;
+    MissingCopy = NotReady "copy", state: Unprotected, repeats: [Concern::CopyMissing { .. }];
     StrayClone = NotReady "clone", state: Unprotected;
     OldCopy = StaleCopy "", state: AtRisk;
     FailingPoints = StaleCopy "points", state: AtRisk, adds: Concern::RecoveryPointsFail;

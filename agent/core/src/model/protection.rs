@@ -129,6 +129,11 @@ pub enum Concern {
     NotReplicated,
     /// Nexus at the active site does not use the mirrored image, or that image is partly overwritten.
     WrongVolume,
+    /// This site has no copy of an image, or is getting a new one. It may still hold recovery points.
+    CopyMissing {
+        /// The image.
+        image: ImageName,
+    },
     /// A clone at this site is in the way of a takeover, and an operator must say which site is active.
     StrayClone {
         /// How a command names the site that counts as active.
@@ -224,7 +229,9 @@ impl Concern {
         let moves = |kind: &RunKind| kind.takes_over() || kind.is_return();
         match self {
             Self::OldSiteWritable | Self::StandbyWritable => ProtectionState::TwoWriters,
-            Self::WrongVolume | Self::StrayClone { .. } | Self::OldSiteNotFenced => ProtectionState::Unprotected,
+            Self::WrongVolume | Self::CopyMissing { .. } | Self::StrayClone { .. } | Self::OldSiteNotFenced => {
+                ProtectionState::Unprotected
+            }
             Self::Outage | Self::ApprovalPending { .. } => ProtectionState::Down,
             Self::Running { kind, .. } | Self::StepStuck { kind, .. } if moves(kind) => ProtectionState::Moving,
             Self::Running { kind, .. } if kind.is_isolated() => ProtectionState::Protected,
@@ -281,6 +288,7 @@ impl Concern {
             | Self::StandbyWritable
             | Self::OldSiteNotFenced
             | Self::WrongVolume
+            | Self::CopyMissing { .. }
             | Self::Running { .. }
             | Self::NotReplicated
             | Self::JudgedByPeer

@@ -29,6 +29,17 @@ impl RecoveryPoint {
         let taken_ms = digits.parse().ok().filter(|_| digits.bytes().all(|byte| byte.is_ascii_digit()))?;
         Some(Self { taken_ms })
     }
+
+    /// The points of an image in the order of their snapshots, and between them those that are only `held`, by their times.
+    #[must_use]
+    pub fn merged(mut points: Vec<Self>, held: &[Self]) -> Vec<Self> {
+        for point in held {
+            if !points.contains(point) {
+                points.insert(points.iter().position(|other| other > point).unwrap_or(points.len()), *point);
+            }
+        }
+        points
+    }
 }
 
 /// The name of its snapshot.

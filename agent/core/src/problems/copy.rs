@@ -24,12 +24,29 @@ pub(crate) fn missed_rpo(pair: &PairContext<'_>, loss: Option<LossBound>) -> Opt
     }
 }
 
+pub(super) fn missing(pair: &PairContext<'_>) -> Presence {
+    let Some(copy) = pair.missing_copy().filter(|_| stands_by(pair)) else {
+        return Presence::absent_if(pair.watch.seen.mirror.is_some() || !stands_by(pair) || !pair.rules.plan.mirrored);
+    };
+    let (here, there, image) = (pair.site(Site::Local), pair.site(Site::Remote), &copy.image);
+    let cause = match copy.gone {
+        true => format!("{here} has no copy of {image}: {there} has deleted that image, or does not mirror it"),
+        false => format!("{here} has no complete copy of {image}: it is being copied anew"),
+    };
+    let advice = match copy.held_only.is_empty() {
+        true => "No failover is possible",
+        false => "A failover would use a recovery point that is held there",
+    };
+    Description { state: copy.gone.to_string(), ..Description::new(Site::Local, cause, "status").advising(advice) }
+        .into()
+}
+
 pub(super) fn too_old(pair: &PairContext<'_>) -> Presence {
     if !stands_by(pair) || !pair.rules.plan.mirrored && !pair.rules.plan.aged {
         return Presence::Absent;
     }
-    // A copy that differs has an alert of its own.
-    if pair.watch.hold.is_some() || pair.differing_images().next().is_some() {
+    // A copy that differs or is missing has an alert of its own.
+    if pair.watch.hold.is_some() || pair.missing_copy().is_some() || pair.differing_images().next().is_some() {
         return Presence::Undecided;
     }
     let bound = pair.bound();
@@ -50,7 +67,7 @@ pub(super) fn too_old(pair: &PairContext<'_>) -> Presence {
 
 pub(super) fn failing_points(pair: &PairContext<'_>) -> Presence {
     let points = &pair.watch.points;
-    if !stands_by(pair) || pair.rules.plan.clone.is_none() || pair.rules.mode == Mode::Observe {
+    if !stands_by(pair) || !pair.rules.plan.takes_points() || pair.rules.mode == Mode::Observe {
         return Presence::Absent;
     }
     let Some((since, problem)) = points.failing_since.zip(points.problem.as_ref()) else {
@@ -114,7 +131,7 @@ pub(super) fn pool_space(pair: &PairContext<'_>) -> Presence {
 }
 
 fn space_for_points(pair: &PairContext<'_>) -> Presence {
-    if !stands_by(pair) || pair.rules.plan.clone.is_none() {
+    if !stands_by(pair) || !pair.rules.plan.takes_points() {
         return Presence::Absent;
     }
     let Some(reading) = &pair.watch.history.reading else { return Presence::Undecided };

@@ -55,6 +55,7 @@ const RULES: &[Rule] = &[
     (Problem::FailingComparison, copy::failing_comparison, Reported::AtOnce),
     (Problem::StandbyWrites, sites::standby_writes, Reported::AtOnce),
     (Problem::WrongVolume, sites::wrong_volume, Reported::AtOnce),
+    (Problem::MissingCopy, copy::missing, Reported::AtOnce),
     (Problem::StrayClone, sites::stray_clone, Reported::AtOnce),
 ];
 

@@ -95,7 +95,10 @@ pub(super) fn no_standby(pair: &PairContext<'_>) -> Presence {
     let (why, advice) = match pair.durable.role {
         Role::AtLocal if pair.rules.plan.purpose.is_failover() && pair.durable.runs_on_a_clone() => (
             format!("it runs on a clone that is not copied to {there}"),
-            "Once the other site is up, `return` the service, or keep it here with `stay` and `reprotect`",
+            match pair.why_no_return() {
+                Some(_) => "Keep it here with `stay`, and make the other site the standby",
+                None => "Once the other site is up, `return` the service, or keep it here with `stay` and `reprotect`",
+            },
         ),
         Role::AtLocal if probes.any(|one| !one.healthy) => (format!("{there} is down"), ""),
         _ => return Presence::Absent,

@@ -20,7 +20,18 @@ impl PairContext<'_> {
             (line, OperatorCommand::Retry { run: id.clone(), step: Some(step), accept_doubts: Doubt::names(doubts) })
         };
         let may_cancel = run.phase == Phase::Forward && !run.is_past_no_return();
+        let abandon = |reason: &str| {
+            let line = format!("understudy abandon {id} --reason {reason}");
+            (line, OperatorCommand::Abandon { run: id.clone(), reason: reason.into() })
+        };
+        let needs_image =
+            run.kind.is_restore() || run.kind.is_return() || run.kind.is_switchover() || run.kind.is_failover();
         let (advice, command) = match run.data_fault(step) {
+            _ if needs_image && run.phase == Phase::Forward && self.is_copy_gone() => {
+                let abandon = abandon("the-image-is-gone");
+                let advice = format!("The mirrored image is gone, so a retry cannot succeed. Run `{}`", abandon.0);
+                (advice, Some(abandon))
+            }
             Some(DataFault::Doubt) => {
                 let accept = retry(&run.doubts);
                 let advice = format!(
@@ -31,10 +42,9 @@ impl PairContext<'_> {
                 (advice, Some(accept))
             }
             Some(DataFault::Damage) if may_cancel && run.kind.is_failover() && self.has_point_to_clone() => {
-                let reason = "the-copy-is-damaged";
-                let line = format!("understudy abandon {id} --reason {reason}");
+                let (line, order) = abandon("the-copy-is-damaged");
                 let advice = format!("A retry cannot succeed. After `{line}` the next request uses a recovery point");
-                (advice, Some((line, OperatorCommand::Abandon { run: id.clone(), reason: reason.into() })))
+                (advice, Some((line, order)))
             }
             Some(DataFault::Damage) => (
                 format!(

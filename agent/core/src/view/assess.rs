@@ -98,6 +98,8 @@ pub(super) fn assess(pair: &PairContext<'_>, observed: Observed) -> Protection {
     } else if pair.durable.role == Role::AtLocal && pair.durable.open_run().is_none() {
         reasons.extend(while_active(pair, &observed).into_iter().filter(|one| *one != Concern::JudgedByPeer));
     }
+    let missing = pair.missing_copy().filter(|_| pair.durable.role == Role::AtRemote);
+    reasons.extend(missing.map(|copy| Concern::CopyMissing { image: copy.image.clone() }));
     reasons.sort_by_key(Concern::state);
     let state = reasons.first().map_or(ProtectionState::Protected, Concern::state);
     Protection { state, reasons, ..Protection::default() }
@@ -208,6 +210,9 @@ fn risks(pair: &PairContext<'_>, observed: Observed) -> Vec<Concern> {
     reasons.extend(copies_in_doubt.into_iter().map(|image| Concern::CopyInDoubt { image }));
     reasons.extend(missed_rpo(pair, loss));
     reasons.extend(missed_rto(pair));
+    if pair.missing_copy().is_some() {
+        return reasons;
+    }
     reasons.extend(missing_drill(pair));
     let is_failing = pair.durable.alert(Problem::FailingComparison).is_some();
     let why = if pair.is_comparison_repeated() { Concern::CopyComparedAgain } else { Concern::CopyNotCompared };

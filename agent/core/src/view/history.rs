@@ -19,6 +19,9 @@ pub struct HistoryView {
     /// The pools that hold older points, as they were read with the last recovery point.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pools: Vec<PoolSpace>,
+    /// The data of the newest point that is only held, in bytes; none = not measured. Such points take about that much space, or less.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub held_bytes: Option<u64>,
 }
 
 /// One recovery point.
@@ -32,6 +35,9 @@ pub struct PointView {
     pub drilled: bool,
     /// Whether it stays until an operator unpins it.
     pub pinned: bool,
+    /// Whether it is only held at this site, because the image no longer has it. It can be opened and failed over to, but not restored.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub held_only: bool,
     /// What has changed between it and the next point, in bytes; none = not measured. It takes about that much space at each site, or less.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub changed_bytes: Option<u64>,
@@ -63,12 +69,19 @@ impl HistoryView {
             },
             drilled: known.drilled.contains(point),
             pinned: known.pinned.contains(point),
-            changed_bytes: watch.measured.iter().find(|one| one.from == *point).and_then(|one| one.bytes),
+            held_only: pair.held_only().contains(point),
+            changed_bytes: watch
+                .measured
+                .iter()
+                .find(|one| one.from == *point && one.to != *point)
+                .and_then(|one| one.bytes),
         };
         let points: Vec<PointView> = pair.listed_points().iter().map(view).collect();
         let pools = watch.reading.iter().flat_map(|reading| &reading.pools).copied().collect();
         let pins = pair.durable.pins.iter().filter(|pin| known.pinned.contains(&pin.point)).cloned().collect();
-        (!points.is_empty()).then(|| Self { points, chosen: pair.chosen_point(), pins, pools })
+        let whole = watch.measured.iter().rfind(|one| one.from == one.to && pair.held_only().contains(&one.from));
+        let held_bytes = whole.and_then(|one| one.bytes);
+        (!points.is_empty()).then(|| Self { points, chosen: pair.chosen_point(), pins, pools, held_bytes })
     }
 
     /// The space that the measured points take at each site, in bytes: about that much, or less.

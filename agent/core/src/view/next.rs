@@ -41,6 +41,7 @@ pub(super) fn describe(pair: &PairContext<'_>, trial: Trial<'_>) -> Protection {
         _ if reason.state() == ProtectionState::TwoWriters => Some(0),
         Concern::ApprovalPending { .. } | Concern::StepStuck { .. } | Concern::RunAbandoned { .. } => Some(1),
         Concern::ProbesNotUp if is_suspected => Some(2),
+        Concern::CopyMissing { .. } => Some(2),
         // Its repair also ends the findings that follow from it.
         Concern::CopyDiffers { .. } if reason.state() == state => Some(2),
         _ => (reason.state() == state).then_some(3),
@@ -134,6 +135,18 @@ fn next_for(pair: &PairContext<'_>, concern: &Concern, trial: Trial<'_>) -> Opti
         Concern::StrayClone { .. } if pair.site_to_declare() == Some(Site::Local) => {
             Next { command: Some(pair.declare_command(Site::Local)), ..Next::default() }
         }
+        Concern::CopyMissing { .. } => pair.way_without_copy().map(|(advice, command)| Next::of(advice, command))?,
+        Concern::OnClone if let Some(why) = pair.why_no_return() => Next::of(
+            format!(
+                "The service cannot return, because {why}. The next command keeps it at {}",
+                pair.site(Site::Local)
+            ),
+            Some((format!("understudy stay {name} --wait"), OperatorCommand::Stay { reason: NO_REASON.into() })),
+        ),
+        Concern::NotReplicated if pair.is_copy_gone() => Next::advice(format!(
+            "If {} has lost its namespace or more, run `understudy init` again first: see docs/replace-a-site.md",
+            pair.site(Site::Remote)
+        )),
         Concern::Outage => of_outage(pair),
         Concern::ProbesNotUp if pair.watch.hold.is_some() => of_outage(pair),
         Concern::Running { .. } if concern.state() < ProtectionState::AtRisk => match resume(pair) {

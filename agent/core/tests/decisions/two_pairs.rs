@@ -125,19 +125,9 @@ impl Two {
 
 fn facts() -> MirrorFacts {
     let image = ImageFacts {
-        image: "rbd/data".into(),
-        primary: false,
         newest_complete: Some(10),
-        syncing: None,
-        progress: None,
         source_time_ms: Some(1_800_000_000_000),
-        orphan: false,
-        peer_primary: false,
-        half_demoted: false,
-        id: None,
-        recovery: None,
-        points: Vec::new(),
-        kept: Vec::new(),
+        ..ImageFacts::named("rbd/data".into())
     };
     MirrorFacts { images: vec![image] }
 }

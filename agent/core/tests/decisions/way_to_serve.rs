@@ -215,6 +215,51 @@ fn find_doubt(world: &mut World, step: Step) {
     world.end(step, world.status(step).attempt(), StepResult::Doubted { detail: String::new(), doubts: vec![doubt()] });
 }
 
+#[test]
+fn after_a_deletion_next_leads_to_the_newest_held_point_and_then_to_stay() {
+    let mut world = World::with_points(cloning(), &[120, 60, 1]);
+    (world.is_gone, world.sees.web) = (true, DOWN);
+    world.run(120);
+    read(&mut world, VolumeState::Absent);
+
+    assert!(world.durable().alert(Problem::MissingCopy).is_some());
+    assert!(world.view().history.unwrap().points.iter().all(|point| point.held_only));
+    assert!(world.command(restore(world.points[0], Some(ANY_LOSS))).is_err_and(|no| no.why.contains("inspect")));
+    type_next(&mut world);
+
+    assert_eq!(world.run_state().noted(Step::Clone, &note::HELD_POINT), world.point);
+    world.play_until(None);
+    world.run(2);
+    assert_eq!(next(&world).0, "understudy stay nexus --wait");
+}
+
+#[test]
+fn a_copy_that_is_gone_beside_a_working_nexus_is_made_again_and_nothing_is_offered_without_a_point() {
+    let mut world = World::healthy(cloning());
+    world.is_gone = true;
+    world.run(5);
+    assert_eq!(next(&world).0, "understudy reprotect nexus --wait");
+
+    world.sees.web = DOWN;
+    world.run(30);
+    read(&mut world, VolumeState::Absent);
+
+    assert_eq!(world.view().protection.order, None);
+    assert!(world.force(Some(ANY_LOSS)).is_err_and(|no| no.why.contains("no copy")));
+}
+
+#[test]
+fn a_run_that_is_stuck_without_its_image_is_to_be_abandoned() {
+    let mut world = World::with_points(cloning(), &[120, 60, 1]);
+    world.command(restore(world.points[1], Some(24 * 3_600_000))).unwrap();
+    world.play_until(Some(Step::Overwrite));
+    world.is_gone = true;
+    world.run(2);
+    world.fail(Step::Overwrite, Failure::Permanent);
+
+    assert!(next(&world).0.starts_with("understudy abandon"), "{:?}", next(&world));
+}
+
 /// Ends the removal of a clone.
 fn clean_up(world: &mut World) {
     world.run(world.policy.pairs[0].plan.lease_margin.as_secs() + 1);

@@ -20,7 +20,8 @@ pub fn page(pair: &PairView, now: &Zoned) -> Page {
         rows.extend(history.points.iter().map(|listed| {
             let chosen = (history.chosen == Some(listed.point)).then(|| format!("<- {}", English.point_chosen()));
             let cells = when(listed.point.taken_ms).into_iter().chain(English.point_cells(listed));
-            cells.chain([listed.point.to_string()]).chain(chosen).collect::<Vec<_>>()
+            let held = listed.held_only.then(|| English.point_held_only().to_owned());
+            cells.chain([listed.point.to_string()]).chain(held).chain(chosen).collect::<Vec<_>>()
         }));
         page.table("", &rows);
         page.line("");
@@ -55,6 +56,7 @@ pub fn json(pair: &PairView) -> Value {
         "pins": history.iter().flat_map(|history| &history.pins).collect::<Vec<_>>(),
         "chosen": history.and_then(|history| history.chosen),
         "changed_bytes": history.and_then(HistoryView::changed_bytes),
+        "held_bytes": history.and_then(|history| history.held_bytes),
         "pools": history.iter().flat_map(|history| &history.pools).collect::<Vec<_>>(),
         "kept": kept(pair).map(|kept| named(json!(kept), kept.to_string())).collect::<Vec<_>>(),
     })

@@ -97,7 +97,8 @@ impl Action {
             Self::Abandon => open_run(pair).is_some_and(|run| run.phase == Phase::Forward && !run.is_preparing()),
             Self::Return => {
                 let has_moved = has(Concern::OnClone) || has(Concern::Rerouted) || has_swapped(pair);
-                can_start && has_moved && !has(Concern::StandbyDown)
+                let must_stay = matches!(pair.protection.order, Some(OperatorCommand::Stay { .. }));
+                can_start && has_moved && !must_stay && !has(Concern::StandbyDown)
             }
             Self::Force => can_start && pair.protection.offers_force,
             Self::LiftDenial => pair.protection.order == Some(OperatorCommand::Unblock),

@@ -26,6 +26,7 @@ pub fn points(pair: &PairView, now: Now, language: Language) -> Option<Markup> {
                                     td.number {
                                         (date_time(listed.point.taken_ms))
                                         div.soft.small { (listed.point) }
+                                        @if listed.held_only { span.badge { (language.point_held_only()) } }
                                         @if history.chosen == Some(listed.point) { span.badge.warn { (language.point_chosen()) } }
                                     }
                                     @for cell in language.point_cells(listed) { td.number { (cell) } }

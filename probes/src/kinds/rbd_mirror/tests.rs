@@ -155,7 +155,8 @@ async fn an_rbd_that_is_missing_or_too_old_is_reported_with_the_remedy() {
         ),
     ];
     for (words, expected) in table {
-        let mirror = RbdMirror::new(&RbdMirrorProbe { pool: "rbd".into() }, &storage(words, &["rbd/data"])).unwrap();
+        let mirror =
+            RbdMirror::new(&RbdMirrorProbe { pool: "rbd".into() }, &storage(words, &["rbd/data"]), false).unwrap();
 
         let measurement = mirror.measure(PATIENCE).await;
 
@@ -179,11 +180,23 @@ async fn an_image_that_is_not_mirrored_is_named() {
     assert!(measurement.detail.unwrap().contains("rbd/nexus-data is not mirrored"));
 }
 
+#[tokio::test]
+async fn an_image_that_is_gone_has_only_its_held_points() {
+    let script =
+        Script::new(r#"[ "$1" = ls ] || exit 2; echo '["understudy-held-data-0", "understudy-held-data-17"]'"#);
+    let mirror = RbdMirror::new(&RbdMirrorProbe { pool: "rbd".into() }, &storage(script.words(), &["rbd/data"]), true);
+
+    let image = mirror.unwrap().measure(PATIENCE).await.mirror.unwrap().images.remove(0);
+
+    let held = vec![RecoveryPoint { taken_ms: 17 }];
+    assert_eq!((image.gone, &image.points, &image.held_only), (true, &held, &held));
+}
+
 #[test]
 fn a_pool_without_any_of_the_images_is_refused() {
     let seen = RbdMirrorProbe { pool: "elsewhere".into() };
 
-    let error = RbdMirror::new(&seen, &storage(vec!["rbd".into()], &["rbd/nexus-data"])).err().unwrap();
+    let error = RbdMirror::new(&seen, &storage(vec!["rbd".into()], &["rbd/nexus-data"]), false).err().unwrap();
 
     assert!(error.to_string().contains("none of the pair's images is in pool elsewhere"), "{error}");
 }
@@ -207,7 +220,7 @@ fn answers(status: &str, info: &str, snapshots: &str) -> String {
 }
 
 fn mirror(script: &Script, images: &[&str]) -> RbdMirror {
-    RbdMirror::new(&RbdMirrorProbe { pool: "rbd".into() }, &storage(script.words(), images)).unwrap()
+    RbdMirror::new(&RbdMirrorProbe { pool: "rbd".into() }, &storage(script.words(), images), false).unwrap()
 }
 
 fn storage(rbd: Vec<String>, images: &[&str]) -> Storage {

@@ -20,9 +20,6 @@ use crate::fake::volume::{Content, Volume};
 
 const VERSION: &str = "ceph version 16.2.15 (618f440892089921c3e944a991122ddc44e60516) pacific (stable)\n";
 
-/// The only one of the settings that the daemon reads.
-const DEFAULT_CONFIG: &str = r#"[{"name":"rbd_mirroring_delete_delay","value":"0","source":"config"}]"#;
-
 /// Runs one call to its end. Dropping the future is SIGKILL to the program.
 pub(super) async fn run(shared: &Shared, call: Call) -> Output {
     // Python's own arguments are `-c PROGRAM`.
@@ -267,11 +264,8 @@ impl Session<'_> {
                 Ok(print(format!("{}\n", serde_json::json!({ "images": [{ "used_size": u8::from(!is_empty) }] }))))
             }
             ["mirror", "image", "disable", ..] => self.disable_mirroring().await,
+            ["mirror", "image", "enable", ..] => self.enable_mirroring().await,
             ["image-meta", rest @ ..] => self.metadata(rest).await,
-            ["config", "image", "list", ..] => {
-                self.open(3, |_, _| ()).await?;
-                Ok(print(DEFAULT_CONFIG))
-            }
             ["rename", ..] => self.rename().await,
             ["trash", "mv", ..] => self.move_to_trash().await,
             ["trash", "ls", ..] => self.list_trash(),
@@ -487,7 +481,7 @@ impl Session<'_> {
         image.metadata = metadata;
         image.parent = keeps_parent.then(|| format!("{source}@{snap}"));
         images.insert(name.clone(), image);
-        self.shared.ledger.record(Kind::Clone, self.side.name(), &name, None, &snap);
+        self.record_image(&name, &snap);
         Ok(print(""))
     }
 
@@ -506,8 +500,15 @@ impl Session<'_> {
             return Err(fail(16, "rbd: error: image still has watchers\n"));
         }
         self.shared.lock().model.at_mut(self.side).images.remove(&name);
-        self.shared.ledger.record(Kind::Clone, self.side.name(), &name, None, "removed");
+        self.record_image(&name, "removed");
         Ok(print(""))
+    }
+
+    /// Holders come and go with the recovery points, and are no effect of a run.
+    fn record_image(&self, name: &str, detail: &str) {
+        if !name.starts_with(super::HOLDER) {
+            self.shared.ledger.record(Kind::Clone, self.side.name(), name, None, detail);
+        }
     }
 
     pub(super) fn change<T>(&self, name: &str, change: impl FnOnce(&mut Image) -> T) -> Option<T> {

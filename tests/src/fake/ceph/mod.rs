@@ -35,6 +35,9 @@ use super::effects::Ledger;
 use super::side::Side;
 use super::volume::Volume;
 
+/// What the names of the images that hold recovery points begin with.
+const HOLDER: &str = "understudy-held-";
+
 /// How long things take. The defaults are shortened; the measured times are in the comments.
 #[derive(Debug, Clone, Copy)]
 pub struct Timing {

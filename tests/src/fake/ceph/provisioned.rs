@@ -40,7 +40,26 @@ impl Ceph {
     pub fn image_names(&self, side: Side) -> Vec<String> {
         let state = self.shared.lock();
         let cluster = state.model.at(side);
-        cluster.images.keys().chain(cluster.image_ids.keys()).cloned().collect()
+        cluster
+            .images
+            .keys()
+            .filter(|name| !name.starts_with(super::HOLDER))
+            .chain(cluster.image_ids.keys())
+            .cloned()
+            .collect()
+    }
+
+    /// The names of the images that hold recovery points, which [`Self::image_names`] leaves out.
+    pub fn holders(&self, side: Side) -> Vec<String> {
+        self.shared
+            .lock()
+            .model
+            .at(side)
+            .images
+            .keys()
+            .filter(|name| name.starts_with(super::HOLDER))
+            .cloned()
+            .collect()
     }
 }
 

@@ -2,11 +2,13 @@
 //!
 //! In: the command lines `rbd image-meta`, `rbd rename`, `rbd trash` and `ceph rbd task`. Out: what Ceph 16.2.15 answered.
 
+use std::time::Duration;
+
 use serde_json::{Value, json};
 
 use super::Ceph;
 use super::command::{Answer, Session, fail, print};
-use super::model::Image;
+use super::model::{Image, MirrorState};
 use crate::fake::effects::Kind;
 use crate::fake::side::Side;
 use crate::fake::volume::Content;
@@ -54,6 +56,16 @@ impl Session<'_> {
             }
             _ => Err(fail(1, "rbd: error parsing command 'image-meta'\n")),
         }
+    }
+
+    pub(super) async fn enable_mirroring(&self) -> Answer {
+        self.may_write()?;
+        let (name, peer) = self.open(3, |view, _| view.cluster.peer_uuid.clone()).await?;
+        self.change(&name, |image| {
+            image.mirrored = true;
+            image.snap_primary(MirrorState::Primary, &peer, Duration::ZERO)
+        });
+        Ok(print("Mirroring enabled\n"))
     }
 
     pub(super) async fn disable_mirroring(&self) -> Answer {

@@ -72,6 +72,8 @@ pub struct World {
     pub point: Option<RecoveryPoint>,
     /// All of them, oldest first. Empty in tests that need only the newest.
     pub points: Vec<RecoveryPoint>,
+    /// Whether the image is gone at the standby site, so that those are only held.
+    pub is_gone: bool,
     tickets: u64,
 }
 
@@ -99,6 +101,7 @@ impl World {
             advancing: false,
             point: None,
             points: vec![],
+            is_gone: false,
             tickets: 0,
         };
         world.resume(state);
@@ -233,22 +236,19 @@ impl World {
     }
 
     pub fn image(&self) -> ImageFacts {
+        if self.is_gone {
+            return ImageFacts { gone: true, ..ImageFacts::named("rbd/data".into()) }.with_held(&self.points);
+        }
         let alive = self.sees.ceph.is_up();
         ImageFacts {
-            image: "rbd/data".into(),
             primary: self.primary,
             newest_complete: Some(self.newest).filter(|_| !self.primary),
             syncing: self.syncing,
-            progress: None,
             // The snapshot before the first reading is as old as this world.
             source_time_ms: (alive && !self.primary).then_some(1_800_000_000_000),
-            orphan: false,
-            peer_primary: false,
-            half_demoted: false,
-            id: None,
             recovery: self.point,
             points: self.points.clone(),
-            kept: Vec::new(),
+            ..ImageFacts::named("rbd/data".into())
         }
     }
 

@@ -98,6 +98,7 @@ pub fn policy() -> Policy {
                 overlap: None,
                 clone: None,
                 drills_on_copy: None,
+                holds_hourly: false,
             },
         }],
     }

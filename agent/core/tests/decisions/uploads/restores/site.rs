@@ -183,7 +183,14 @@ impl ActiveSite {
         let pinned = self.pinned.iter().filter(|_| !self.omits(Omitted::PinnedPoints));
         let protected: Vec<_> = protected.chain(pinned).copied().collect();
         let drilled = input.drilled.filter(|_| !self.omits(Omitted::DrilledPoint));
-        let older = older_points(&points, KEEP_OLDER, drilled, &protected, self.is_short_of_room);
+        let older = older_points(
+            &points,
+            &[],
+            KEEP_OLDER,
+            drilled,
+            &protected,
+            self.is_short_of_room.then_some(understudy_core::Site::Remote).as_slice(),
+        );
         let Retention { expired, may_take } = retention(&points, KEEP, &older.kept);
 
         self.drilled.take_if(|drilled| Some(*drilled) == older.given_up);

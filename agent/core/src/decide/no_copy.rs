@@ -1,0 +1,76 @@
+//! What follows when the copy at this site is gone, because the active site has deleted its image or no longer mirrors it (L6).
+//!
+//! Start reading at [`PairContext::way_without_copy`].
+
+use std::time::Duration;
+
+use super::outage::in_words;
+use super::stopped::accepted_minutes;
+use crate::detect::PairContext;
+use crate::model::{ANY_LOSS, LossBound, NO_REASON, OperatorCommand, Role, Site, Verdict, VolumeState, Writes};
+
+/// What the offered consent allows for the full copy of a pair that promotes. Nobody uploads meanwhile, but the possible loss grows.
+const FULL_COPY_MINUTES: u64 = 12 * 60;
+
+impl PairContext<'_> {
+    /// The advice, and the command as a line and as the API takes it. None if the usual advice holds.
+    pub(crate) fn way_without_copy(&self) -> Option<(String, Option<(String, OperatorCommand)>)> {
+        let is_idle = self.durable.open_run().is_none() && self.watch.hold.is_none();
+        if !self.is_copy_gone() || !is_idle || self.durable.role != Role::AtRemote {
+            return None;
+        }
+        let (pair, here, there) = (&self.rules.name, self.site(Site::Local), self.site(Site::Remote));
+        if self.watch.verdict == Verdict::Up {
+            let order = OperatorCommand::Reprotect { reason: NO_REASON.into(), set_aside: None, copy_uploads: false };
+            let advice = format!("Nexus at {there} works. The next command mirrors its image to {here}");
+            return Some((advice, Some((format!("understudy reprotect {pair} --wait"), order))));
+        }
+        let active = &self.sites()?.remote;
+        if active.volume == VolumeState::Mirrored
+            || active.volume == VolumeState::Unknown && active.nexus == Writes::Accepted
+        {
+            return None;
+        }
+        let Some(point) = self.point_to_clone().filter(|_| self.run_kind().is_takeover()) else {
+            let advice = format!(
+                "{here} has no data to fail over to. Look for the image at {there}, also in the trash, or restore a backup"
+            );
+            return Some((advice, None));
+        };
+        let minutes =
+            accepted_minutes(self, point) + if self.rules.plan.clone.is_some() { 0 } else { FULL_COPY_MINUTES };
+        let (accepted, accept_loss_ms, loss) = match self.bound() {
+            LossBound::AtMost(ms) => {
+                let minutes = minutes.max(ms.div_ceil(60_000));
+                (format!("{minutes}m"), minutes.saturating_mul(60_000), in_words(Duration::from_millis(ms)))
+            }
+            LossBound::Infinite => ("unknown".into(), ANY_LOSS, "unknown".into()),
+        };
+        let reason = "the-volume-is-deleted";
+        let advice = format!(
+            "The next command starts Nexus at {here} on {point}, which is held there. Later uploads are lost; the possible loss is {loss}. \
+             If {there} still has the image, also in its trash, you may bring that back instead"
+        );
+        let order = OperatorCommand::Failover {
+            force: true,
+            reason: reason.into(),
+            accept_unfenced: None,
+            accept_loss_ms: Some(accept_loss_ms),
+            accept_doubts: Vec::new(),
+        };
+        Some((
+            advice,
+            Some((format!("understudy failover {pair} --force --reason {reason} --accept-loss {accepted}"), order)),
+        ))
+    }
+
+    /// Why the service cannot return from its clone, so that it must stay.
+    pub(crate) fn why_no_return(&self) -> Option<String> {
+        let there = self.site(Site::Remote);
+        match () {
+            () if self.is_copy_gone() => Some(format!("{there} has deleted its image, or no longer mirrors it")),
+            () if self.rules.plan.holds_hourly => Some("a pair that promotes cannot copy its changes back".into()),
+            () => None,
+        }
+    }
+}
