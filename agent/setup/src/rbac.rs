@@ -110,7 +110,9 @@ fn account([base, related]: [&str; 2], workload: &Workload, namespaces: &[String
             .for_each(|rule| rule["resourceNames"] = json!([workload.name]));
     }
     objects.iter_mut().for_each(|object| rename(object, workload));
-    let made: Vec<String> = objects.iter().filter(|one| one["kind"] == "Namespace").filter_map(name_of).collect();
+    let made = objects.iter().filter(|one| one["kind"] == "Namespace").filter_map(name_of);
+    // The daemon's own account comes first, and makes the namespace of Nexus.
+    let made: Vec<String> = made.chain([workload.namespace.clone()]).collect();
     let exists = |object: &Value| {
         let space = object["metadata"]["namespace"].as_str();
         space.is_none_or(|space| made.iter().chain(namespaces).any(|known| known == space))
@@ -200,6 +202,11 @@ mod tests {
             ["ClusterRole", "ClusterRoleBinding", "Role", "RoleBinding"]
         );
         assert_eq!([&objects[0]["rules"], &objects[2]["rules"]], [&rules("issuer"), &rules("route")]);
+    }
+
+    #[test]
+    fn a_site_needs_no_namespace_yet() {
+        assert_eq!(other(&workload(), &[]).unwrap().namespace, workload().namespace);
     }
 
     #[test]
