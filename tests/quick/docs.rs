@@ -76,6 +76,16 @@ fn every_link_of_the_manual_leads_to_a_file_and_its_heading() {
 }
 
 #[test]
+fn the_chinese_practice_has_the_commands_and_output_of_the_english_one() {
+    let blocks = |page: &str| {
+        let text = fs::read_to_string(root().join(page)).unwrap();
+        text.split("```").skip(1).step_by(2).map(str::to_owned).collect::<Vec<_>>()
+    };
+
+    assert_eq!(blocks("docs/zh-CN/practice.md"), blocks("docs/practice.md"));
+}
+
+#[test]
 fn the_index_links_to_every_page() {
     let index = fs::read_to_string(root().join("docs/README.md")).unwrap();
 

@@ -103,6 +103,18 @@ fn the_lines_in_the_table_of_the_manual_are_complete_and_reversible_routes() {
 }
 
 #[test]
+fn the_webhook_of_the_installation_guide_is_a_complete_and_reversible_route() {
+    let guide = include_str!("../../../docs/install.md");
+    let route = guide.split("```yaml\n    route:").nth(1).unwrap().split("```").next().unwrap();
+
+    let loaded = loaded(&with_route(route), "sh");
+
+    let pair = &loaded.config.pairs[0];
+    assert_eq!((errors(&loaded), pair.purpose()), (vec![], Purpose::Route));
+    assert_ne!(pair.route_back().unwrap(), pair.route);
+}
+
+#[test]
 fn a_cname_is_the_only_record_and_never_the_zone_or_the_name_itself() {
     let with = |keys: &str| SWITCH.replace("zone: example.net,", &format!("zone: example.net, {keys},"));
     for (keys, expected) in

@@ -56,7 +56,7 @@ macro_rules! scenarios {
 scenarios! {
     "ready-before-the-yes", on_clone::ready_before_approval, "site A goes down; Nexus starts on a clone at B, and serves after the approval";
     "there-and-back", on_clone::there_and_back, "the same, and once A is back the uploads at B are copied there, although rbd-mirror passes two snapshots over, and the route is switched back";
-    "manual", manual::walkthrough, "the outage and the return of docs/practice.md, typed as written, print what it shows";
+    "manual", manual::walkthrough, "the outage, the return and the restore of docs/practice.md, typed as written, print what it shows";
     "follow-next", manual::follow_next, "a damaged copy, a cut link and a stuck step: the commands that `status` offers lead back to Protected";
     "false-alarm", on_clone::false_alarm, "A comes back before the approval: the clone and its objects are removed";
     "clone-killed-everywhere", killed::clone_killed_everywhere, "the daemon is killed after each record and each effect of a takeover on a clone: the same end each time";

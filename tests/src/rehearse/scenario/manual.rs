@@ -27,7 +27,7 @@ pub async fn walkthrough(directory: PathBuf, console: Console) -> anyhow::Result
             None => exchanges.last_mut().context("a block begins without a command")?.1.push(line),
         }
     }
-    let mut next = None;
+    let (mut next, mut pinned) = (None, String::new());
     for (typed, expected) in exchanges {
         console.event(typed);
         if typed == STATUS {
@@ -37,7 +37,11 @@ pub async fn walkthrough(directory: PathBuf, console: Console) -> anyhow::Result
         // The number of a request or a run may differ from the manual's.
         let offered = next.take().filter(|next: &String| without_numbers(typed).starts_with(&without_numbers(next)));
         let typed = offered.map_or(typed.into(), |next| next + if typed.ends_with(" --wait") { " --wait" } else { "" });
+        let typed = point_in(&typed).map_or(typed.clone(), |point| typed.replace(point, &pinned));
         let output = practice.act(&typed.replace("--wait --wait", "--wait")).await?;
+        if typed.starts_with("understudy pin") {
+            point_in(&output).context("`pin` names no point")?.clone_into(&mut pinned);
+        }
         if let Some(line) = lacking(&output, &expected) {
             bail!("`{typed}` does not print {line:?}:\n{output}");
         }
@@ -89,6 +93,10 @@ async fn status_with(practice: &mut Practice, expected: &[&str]) -> anyhow::Resu
             ticks.tick().await;
         }
     }
+}
+
+fn point_in(text: &str) -> Option<&str> {
+    text.split_whitespace().find(|word| word.starts_with("understudy-point-"))
 }
 
 fn next_of(status: &str) -> Option<String> {
