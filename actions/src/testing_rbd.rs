@@ -89,6 +89,7 @@ esac
 const RADOS: &str = r#"
 case "$*" in
   *" listwatchers rbd_mirroring") cat "$dir/mirrors";;
+  *" listomapkeys rbd_directory") ls "$dir/rbd" | sed 's/^/name_/';;
   *" stat "*.0000000000000000) for object in "$@"; do :; done
     [ -f "$dir/written" ] || { echo " error stat-ing rbd/$object: (2) No such file or directory
 command terminated with exit code 1" >&2; exit 1; };;

@@ -285,7 +285,8 @@ impl Judge {
             self.held("lists a point that is gone", is_gone) < NOTICED_WITHIN,
             "false status: a held point is gone"
         );
-        let is_unsaid = state >= ProtectionState::AtRisk && !sites.is_switch && !sites.has_image(Side::B);
+        let is_unsaid =
+            state >= ProtectionState::AtRisk && !sites.is_switch && ceph.inspect(Side::B, &image, |_| ()).is_none();
         let unsaid = self.held("hidden deletion", is_unsaid && sites.routed() == Side::A && is_watching);
         ensure!(unsaid < NOTICED_WITHIN / 3, "false status: {state:?}, and sh has no copy");
         // After a change of the role, the route must be read again.

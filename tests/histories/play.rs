@@ -301,6 +301,8 @@ impl Play<'_> {
 
     /// Returns whether the daemon has accepted it.
     async fn enter(&self, line: &str, pair: &PairView, host: usize) -> bool {
+        // The end of an earlier run must not use up the consent of this command.
+        self.read_records();
         match self.operator.enter(line, pair, host).await {
             Ok(Some(command)) => {
                 // "Done by hand" must be true.
@@ -340,7 +342,9 @@ impl Play<'_> {
             (Concern::RunAbandoned { .. } | Concern::DrillFailed { .. } | Concern::OldSiteWritable, Some(line)) => {
                 self.enter(line, pair, host).await
             }
-            (Concern::Outage, Some(line)) if protection.offers_force && !sites.has_image(Side::A) => {
+            (Concern::Outage, Some(line))
+                if protection.offers_force && !sites.world().a.kube.has("PersistentVolume") =>
+            {
                 self.enter(&format!("{line} --accept-loss unknown"), pair, host).await
             }
             (Concern::Outage, _) if says("Point the route back to") => {

@@ -295,10 +295,6 @@ impl Sites {
         }
     }
 
-    pub fn has_image(&self, side: Side) -> bool {
-        self.world().ceph.inspect(side, &self.world().plan.image(), |_| ()).is_some()
-    }
-
     /// The volume has the policy `Retain`, so its image stays.
     async fn delete_claim(&self) {
         let World { a, plan, .. } = self.world();

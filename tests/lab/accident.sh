@@ -49,7 +49,7 @@ lose_namespace() {
   expect "it is deleted" kubectl_at a delete namespace "$namespace" --wait=false
   slowly 400 "the mirror has removed the copy" ends_with 1 has_image b "$image"
   soon 60 "status says so" status_shows "sh has no copy of rbd/$image"
-  soon 60 "and so does an alert" pager_received alert "sh has no copy"
+  soon 60 "and so does an alert" pager_received page "sh has no copy"
   expect "the points are still listed" seen '(.history.points | length > 0 and all(.held_only))'
   understudy_ points >&2
   expect "the oldest can be opened" understudy_ inspect "understudy-point-$(seen '.history.points[0].point')" --for 1s --wait
@@ -73,7 +73,8 @@ rebuild_a() {
 }
 
 protect_by_a() {
-  local files=$LAB/again
+  local files=$LAB/again site
+  for site in gz sh; do install -D -m 600 "$LAB/newcomer/sh/secrets/nexus" "$files/$site/secrets/nexus"; done
   expect_status 5 "init sets the pair up with b as the active site, and finds no copy" at us "$programs/understudy" init "$files" --yes --apply --drill \
     --active "sh=$LAB/k8s/site-b/admin.kubeconfig" --standby "gz=$LAB/k8s/site-a/admin.kubeconfig" \
     --ceph "gz=$LAB/ceph/a/ceph.conf" --ceph "sh=$LAB/ceph/b/ceph.conf" --address "gz=${address[a]}" \

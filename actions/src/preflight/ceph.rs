@@ -28,7 +28,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     };
     let mut results =
         vec![here.named("ceph images"), blocklist(&cli, ctx.standby_site()).await.named("ceph blocklist")];
-    if let (true, Ok(cli)) = (ctx.uses_clone(), ctx.remote_rbd_to_write()) {
+    if let (true, Ok(cli)) = (ctx.pair.takes_points(), ctx.remote_rbd_to_write()) {
         let there = match read_only(&cli, settings, ctx.active_site()).await {
             Err(fault) => CheckResult::skipped(fault),
             Ok(Some(why)) => CheckResult::warning(format!("{why}. Until then there are no recovery points")),
@@ -164,7 +164,7 @@ mod tests {
 
         assert!(results.iter().all(|result| result.severity == Severity::Ok), "{results:?}");
         let calls = site.calls("");
-        assert_eq!(calls.len(), 8, "one for each site and pool, the blocklist, the versions and the list: {calls:?}");
+        assert_eq!(calls.len(), 9, "one for each site and pool, the blocklist, the versions and the lists: {calls:?}");
         assert!(site.path("rbd/data").is_dir() && site.path("rbd/db").is_dir());
     }
 

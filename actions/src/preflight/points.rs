@@ -25,9 +25,13 @@ pub(super) async fn of_rule(ctx: &ReadContext) -> Vec<CheckResult> {
 
 pub(super) async fn held(ctx: &ReadContext) -> Vec<CheckResult> {
     let (standby, images) = (ctx.local(), images_of(ctx));
-    let (true, Ok(cli), [image]) = (ctx.pair.takes_points(), standby.rbd(), &images[..]) else { return Vec::new() };
+    let (Ok(cli), [image]) = (standby.rbd(), &images[..]) else { return Vec::new() };
     let (here, there) = (ctx.standby_site(), ctx.active_site());
     let found = match (cli.holders(image).await.map(|all| points_of(&all).len()), exists(&cli, image).await) {
+        (Ok(0) | Err(_), _) if !ctx.pair.takes_points() => return Vec::new(),
+        (Ok(count), _) if !ctx.pair.takes_points() => CheckResult::warning(format!(
+            "{here} holds {count} recovery points that no longer expire: see docs/history.md, \"Release held points\""
+        )),
         (Err(error), _) => CheckResult::skipped(error.to_string()),
         (Ok(0), _) => CheckResult::skipped(format!("{here} holds none yet")),
         (Ok(count), Ok(false)) => {

@@ -5,28 +5,34 @@
 
 use std::collections::BTreeSet;
 
+use serde_json::json;
 use understudy_clients::rbd::holders::{Holder, names_of, points_of};
 use understudy_clients::rbd::{Cli, RbdError};
 use understudy_clients::rbd_output::{Snapshot, recovery_points};
 use understudy_core::{ImageName, RecoveryPoint};
 
+use crate::k8s::pod_template::PodTemplate;
 use crate::rbd::images::exists;
 use crate::rbd::{change_again, snapshots};
-use crate::{Context, Gatekeeper, Site, StepError};
+use crate::{Context, Gatekeeper, ReadContext, Site, StepError};
+
+/// The key of a holder's metadata that has the [`PodTemplate`]. Without a copy to promote, a lost state would leave no way to start Nexus.
+const POD: &str = "understudy.pod";
 
 /// Makes, renames and releases holders until they hold the points that are `kept`. The newest one is never released.
 ///
 /// - `holders`: those that exist. It is kept true, also after an error.
 /// - `arrived`: the points that are complete on the image.
 pub(super) async fn follow(
-    cli: &Cli<'_>,
+    ctx: &ReadContext,
     image: &ImageName,
     holders: &mut Vec<Holder>,
     (kept, pinned): (&[RecoveryPoint], &BTreeSet<RecoveryPoint>),
     arrived: &[RecoveryPoint],
     gate: &dyn Gatekeeper,
 ) -> Result<(), StepError> {
-    let held = hold(cli, image, holders, (kept, pinned), arrived, gate).await;
+    let cli = &ctx.local_rbd()?;
+    let held = hold(ctx, image, holders, (kept, pinned), arrived, gate).await;
     // Also if none could be made: the pool may be full.
     let is_any_kept = holders.iter().any(|holder| kept.contains(&holder.point));
     let last = holders.last().copied().filter(|_| held.is_err() || !is_any_kept && !kept.is_empty());
@@ -39,13 +45,14 @@ pub(super) async fn follow(
 }
 
 async fn hold(
-    cli: &Cli<'_>,
+    ctx: &ReadContext,
     image: &ImageName,
     holders: &mut Vec<Holder>,
     (kept, pinned): (&[RecoveryPoint], &BTreeSet<RecoveryPoint>),
     arrived: &[RecoveryPoint],
     gate: &dyn Gatekeeper,
 ) -> Result<(), StepError> {
+    let cli = &ctx.local_rbd()?;
     if holders.contains(&Holder::UNFINISHED) && release(cli, image, Holder::UNFINISHED, gate).await? {
         holders.retain(|other| *other != Holder::UNFINISHED);
     }
@@ -55,6 +62,10 @@ async fn hold(
             Some(found) if *found != wanted => *found,
             None if arrived.contains(&point) => {
                 change_again(cli.begin_holder(image, &cli.info(image).await?, point), gate.permit().await?).await?;
+                if let Ok(pod) = PodTemplate::read(&ctx.state, &ctx.pair) {
+                    let keep = cli.set_metadata(&Holder::UNFINISHED.name(image), POD, &json!(pod).to_string());
+                    change_again(keep, gate.permit().await?).await?;
+                }
                 Holder::UNFINISHED
             }
             Some(_) | None => continue,
@@ -81,46 +92,72 @@ async fn release(cli: &Cli<'_>, image: &ImageName, holder: Holder, gate: &dyn Ga
     change_again(cli.remove_holder(image, holder), gate.permit().await?).await.map(|()| true)
 }
 
-/// Releases the points of a site that has become the active one for good. Returns a sentence about those that stay.
-///
-/// - `is_promoted`: whether Nexus is to use the image itself. A kernel that cannot map a clone cannot map its parent either, so a pair that
-///   promotes releases all. Otherwise only those go that the image has as snapshots.
-async fn release_at(ctx: &Context, site: &Site<'_>, is_promoted: bool) -> Result<Option<String>, StepError> {
-    let (true, [image]) = (ctx.pair.takes_points(), &ctx.input.images[..]) else { return Ok(None) };
-    let cli = site.rbd()?;
-    let holders = cli.holders(image).await?;
-    if holders.is_empty() {
-        return Ok(None);
+/// Gives a state directory that lacks the [`PodTemplate`] that of the newest holder.
+pub(crate) async fn recover_pod(ctx: &ReadContext, image: &ImageName) -> Result<(), StepError> {
+    if PodTemplate::read(&ctx.state, &ctx.pair).is_ok() {
+        return Ok(());
     }
-    let names: Vec<String> = snapshots_if_any(&cli, image).await?.into_iter().map(|one| one.name).collect();
-    let goes = |holder: &&Holder| {
-        is_promoted && !ctx.uses_clone() || **holder == Holder::UNFINISHED || names.contains(&holder.point.to_string())
-    };
-    let mut left = holders.len();
-    // One after the other would add a second for every few of them to an outage.
-    for some in holders.iter().filter(goes).collect::<Vec<_>>().chunks(8) {
-        let released = some.iter().map(|holder| release(&cli, image, **holder, &*ctx.gate));
-        left -= futures::future::try_join_all(released).await?.into_iter().filter(|is_gone| *is_gone).count();
+    let cli = ctx.local_rbd()?;
+    for holder in cli.holders(image).await?.iter().rev() {
+        let kept = cli.metadata(&holder.name(image), POD).await?;
+        if let Some(pod) = kept.and_then(|text| serde_json::from_str::<PodTemplate>(&text).ok()) {
+            return pod.store(&ctx.state, &ctx.pair);
+        }
     }
-    let (site, names) = (site.name(), names_of(image));
-    Ok((left > 0).then(|| {
-        format!("{left} recovery points stay held at {site}, as the images {names}*. docs/history.md says how to release them")
-    }))
+    Ok(())
 }
 
-/// The same within a step that goes on in any case. What stays is a warning.
-pub(crate) async fn release_or_warn(ctx: &Context, site: &Site<'_>, is_promoted: bool) -> Result<(), StepError> {
-    let warning = match release_at(ctx, site, is_promoted).await {
-        Err(error) if is_promoted && !ctx.uses_clone() => return Err(error),
-        Err(error) => {
-            Some(format!("the held recovery points at {} were not released: {}", site.name(), error.with_causes()))
-        }
-        Ok(left) => left,
-    };
-    match warning {
-        Some(warning) => ctx.warn(Some("held"), warning).await.map(drop),
-        None => Ok(()),
+/// Releases the points of a site that has become the active one for good.
+///
+/// - `all`: otherwise only those go that the image has as snapshots.
+async fn release_at(ctx: &Context, site: &Site<'_>, image: &ImageName, all: bool) -> Result<(), StepError> {
+    let cli = site.rbd()?;
+    let mut holders = cli.holders(image).await?;
+    if holders.is_empty() {
+        return Ok(());
     }
+    let of_image = recovery_points(&snapshots_if_any(&cli, image).await?);
+    let only_held = points_of(&holders).iter().filter(|point| !of_image.contains(point)).count();
+    if all && only_held > 0 {
+        let warning =
+            format!("{only_held} recovery points that only {} held are removed by the promotion", site.name());
+        ctx.warn(Some("released"), warning).await?;
+    }
+    holders.retain(|holder| all || *holder == Holder::UNFINISHED || of_image.contains(&holder.point));
+    // One after the other would add a second for every few of them to an outage.
+    for some in holders.chunks(8) {
+        futures::future::try_join_all(some.iter().map(|holder| release(&cli, image, *holder, &*ctx.gate))).await?;
+    }
+    warn_of_held(ctx, site, image).await
+}
+
+/// The same, whatever the settings say today. A failure is a warning, unless Nexus could not start then.
+///
+/// - `is_promoted`: whether Nexus is to use the image itself. A kernel that cannot map a clone cannot map its parent either, so a pair that
+///   promotes releases all.
+pub(crate) async fn release_or_warn(ctx: &Context, site: &Site<'_>, is_promoted: bool) -> Result<(), StepError> {
+    let (Some(_), [image]) = (ctx.pair.storage.rbd(), &ctx.input.images[..]) else { return Ok(()) };
+    let all = is_promoted && !ctx.uses_clone();
+    match release_at(ctx, site, image, all).await {
+        Err(error) if !(all && ctx.pair.takes_points()) => {
+            let warning =
+                format!("the held recovery points at {} were not released: {}", site.name(), error.with_causes());
+            ctx.warn(Some("held"), warning).await.map(drop)
+        }
+        released => released,
+    }
+}
+
+/// Names the holders of an image that the pair no longer follows.
+pub(crate) async fn warn_of_held(ctx: &Context, site: &Site<'_>, image: &ImageName) -> Result<(), StepError> {
+    let (left, site, names) = (site.rbd()?.holders(image).await?.len(), site.name(), names_of(image));
+    if left == 0 {
+        return Ok(());
+    }
+    let warning = format!(
+        "{left} recovery points stay held at {site}, as the images {names}*. docs/history.md says how to release them"
+    );
+    ctx.warn(Some("held"), warning).await.map(drop)
 }
 
 /// The snapshots of `image`; none if it is gone.

@@ -89,8 +89,7 @@ async fn expire_and_take(
     let mirror = mirror(ctx, &image, gate)?;
     let has_room = mirror.room().await?.is_some();
     let Inventory { points, copied, arrived, .. } = Inventory::read(ctx).await?;
-    let standby = ctx.local_rbd()?;
-    let mut holders = standby.holders(&image).await?;
+    let mut holders = ctx.local_rbd()?.holders(&image).await?;
     let keep = usize::try_from(pair.clone.keep).unwrap_or(usize::MAX);
     let exists = |point: &RecoveryPoint| points.iter().any(|(other, _)| other == point);
     let rule = history::rule(ctx, &image, gate).await?;
@@ -107,7 +106,7 @@ async fn expire_and_take(
     let short: Vec<Site> = short.map(|pool| pool.site).collect();
     let OlderPoints { mut kept, given_up } =
         older_points(&points, &points_of(&holders), rule.0, input.drilled, &protected, &short);
-    let held = held::follow(&standby, &image, &mut holders, (&kept, pinned), &arrived, gate).await;
+    let held = held::follow(ctx, &image, &mut holders, (&kept, pinned), &arrived, gate).await;
     // The points themselves matter more, so they go on.
     let unless_unheld = |taken| match &held {
         Ok(()) => Ok(taken),

@@ -20,7 +20,7 @@ messages! {
     point_held_only: "only held here", "仅在本站点保留";
     some_held_only(reach, count): "{reach}; {count} only held here", "{reach}；其中 {count} 个仅在本站点保留";
     held_only(count, here, there): "{count} points are gone at {there}, and only held at {here}. They can be inspected and failed over to, but not restored.", "有 {count} 个恢复点在 {there} 已不存在，仅在 {here} 保留。可以查看或故障切换到这些恢复点，但不能还原。";
-    held_only_take(size): "They take about {size} there if the copy was deleted or made anew, and otherwise less.", "若副本已被删除或重新复制，它们约占 {size}，否则更少。";
+    held_points_take(size): "Held points keep up to {size} beside the copy, until they expire or are unpinned.", "保留的恢复点在副本之外最多占用 {size}，直到它们过期或被取消固定。";
     kept_snapshots: "Snapshots that a return or a restore has kept", "切回或还原时保留的快照";
     pinned_by(time, by, reason): "The point of {time} was pinned by {by}: {reason}", "{time} 的恢复点由 {by} 固定：{reason}";
     point_equal: "equal", "一致";
@@ -84,8 +84,8 @@ impl Language {
                 site_name(pair, Site::Local, self),
                 site_name(pair, Site::Remote, self),
             ));
-            lines.extend(history.held_bytes.map(|bytes| self.held_only_take(size(bytes))));
         }
+        lines.extend(history.held_bytes.map(|bytes| self.held_points_take(size(bytes))));
         for pool in &history.pools {
             let site = site_name(pair, pool.site, self);
             lines.push(self.pool_has_free(site, size(pool.free_bytes), size(pool.total_bytes)));

@@ -96,7 +96,8 @@ async fn a_refusal_is_kept_while_nexus_does_not_answer_and_ends_when_its_cause_d
 
 async fn refused(url: &str, container: Value, state: &Path) -> Option<String> {
     let ((_files, settings), place) = (bundle(), format!("{{ url: '{url}' }}"));
-    let pair = pair(&format!("{settings} nexus: {{ primary: {place}, standby: {place}, public: {place} }},"));
+    let pair =
+        pair(&format!("{settings} takeover: clone, nexus: {{ primary: {place}, standby: {place}, public: {place} }},"));
     let (active, _) = server(move |_| Reply::list(vec![pod(container.clone())]));
     refusal(&pair, "gz", &active, state).await
 }

@@ -173,7 +173,7 @@ async fn a_short_pool_costs_neither_the_newest_complete_point_nor_a_pending_one(
 
 #[tokio::test]
 async fn settings_that_keep_fewer_points_remove_none_without_a_consent() {
-    let sites = Sites::at_minutes(&[0, 60, 120, 180, 240], &[]).await.keeping_hours(24);
+    let sites = Sites::at_minutes(&[1, 60, 120, 180, 240], &[]).await.keeping_hours(24);
     sites.take().await.unwrap();
 
     let sites = sites.keeping_hours(0);
@@ -182,7 +182,7 @@ async fn settings_that_keep_fewer_points_remove_none_without_a_consent() {
 
     let sites = Sites { allow_fewer_points: true, ..sites };
     sites.take().await.unwrap();
-    assert_eq!(sites.removed(), [0, 60, 120].map(at));
+    assert_eq!(sites.removed(), [1, 60, 120].map(at));
 }
 
 #[tokio::test]

@@ -52,6 +52,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let [source] = &ctx.input.images[..] else {
         return Err(StepError::permanent("only a pair with one image can be cloned: set takeover: promote"));
     };
+    held::recover_pod(ctx, source).await?;
     let exported = ctx.bundle()?;
     let claim = cloneable(&exported)?;
     removal::of_cancelled_promotion(ctx, &exported, source).await?;

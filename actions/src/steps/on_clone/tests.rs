@@ -89,6 +89,7 @@ impl Site {
 
     fn context(&self, step: Step) -> Context {
         let mut settings = pair(&self.settings);
+        settings.takeover = understudy_config::Takeover::Clone;
         settings.storage = understudy_config::Storage::Rbd(self.ceph.settings(""));
         let notes = self.ceph.gate.notes().into_iter().map(|(key, value)| (format!("clone/{key}"), value));
         let base = context(settings, step, &self.ceph.gate);

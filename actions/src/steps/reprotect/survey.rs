@@ -8,6 +8,7 @@ use understudy_core::note::SET_ASIDE;
 
 use super::{HERE, THERE, active, carry_mode, standby};
 use crate::rbd::claims::image_at;
+use crate::rbd::held;
 use crate::rbd::images::exists;
 use crate::{Context, StepDone, StepError};
 
@@ -44,6 +45,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         _ => None,
     };
     ctx.note(THERE, &there).await?;
+    for replaced in ctx.input.images.iter().filter(|image| **image != there) {
+        held::warn_of_held(ctx, &ctx.local(), replaced).await?;
+    }
     let Some(here) = here else {
         return Ok(StepDone::with_detail(format!("{elsewhere} uses {there}; {site} has no volume of Nexus")));
     };

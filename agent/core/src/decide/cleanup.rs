@@ -8,15 +8,22 @@ use crate::model::{BY_OUTAGE, Ending, PageKind, Phase, Record, Role, Run, RunKin
 use crate::run::RunState;
 
 impl PairContext<'_> {
-    /// Ends the open run if the active site is down, and the run only waits for that site or for a step that has failed.
+    /// Ends the open run if the active site is down or has lost its volume, and the run only waits for that site or for a step that has failed.
     pub(crate) fn yield_to_outage(&mut self, memory: &mut RunState) {
-        if self.watch.verdict != Verdict::SiteDown || self.durable.pause.is_some() || !self.holds_lease() {
+        let is_down = self.watch.verdict == Verdict::SiteDown;
+        if !is_down && !self.is_volume_deleted() || self.durable.pause.is_some() || !self.holds_lease() {
             return;
         }
         let Some(run) = self.durable.open_run() else { return };
-        let why = format!("{} is down", self.site(Site::Remote));
+        let there = self.site(Site::Remote);
+        let why = if is_down {
+            format!("{there} is down")
+        } else {
+            format!("{there} has deleted its image, or no longer mirrors it")
+        };
         match run.phase {
             Phase::RollingBack { .. } => self.skip_undo(why),
+            _ if !is_down => {}
             Phase::Forward if run.kind == RunKind::Restart => self.overrule_run(memory, BY_OUTAGE, why),
             // The recovery points at this site are intact, so a takeover on a clone needs nothing of the run.
             Phase::Forward if run.kind.is_restore() && run.is_past_no_return() => {

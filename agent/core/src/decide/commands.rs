@@ -5,7 +5,6 @@ use std::time::Duration;
 use super::advice::{after_restore, how_to_continue, no_return};
 use super::declare::{cancel_run, declare, is_switching, is_unswitched};
 use super::gates::{Initiator, refuse_if_closed};
-use super::outage::in_words;
 use super::planned;
 use super::restore::restore;
 use super::start::{last_run, start};
@@ -13,7 +12,7 @@ use crate::detect::PairContext;
 use crate::model::{
     ANY_LOSS, Answer, Authority, Command, Consent, Doubt, Ending, ImageName, LossBound, OperatorCommand, PageKind,
     PairPolicy, Pause, Phase, PlannedSwitchover, Purpose, Record, Refusal, Request, RequestId, RequestKind, Role,
-    Routed, Run, RunId, RunKind, Site, Step, StepStatus, Ticket, millis, note, signed,
+    Routed, Run, RunId, RunKind, Site, Step, StepStatus, Ticket, in_words, millis, note, signed,
 };
 use crate::run::RunState;
 

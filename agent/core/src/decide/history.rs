@@ -133,7 +133,7 @@ impl PairContext<'_> {
         };
         let spans = self.listed_points().windows(2).filter(|two| !two.iter().any(|one| self.held_only().contains(one)));
         let spans = spans.map(|two| (two[0], two[1])).filter(|(from, _)| self.is_older(*from));
-        let mut all = self.held_only().last().map(|newest| (*newest, *newest)).into_iter().chain(spans);
+        let mut all = self.held_apart().map(|point| (point, point)).into_iter().chain(spans);
         if let Some((from, to)) = all.find(is_due) {
             self.watch.history.measuring_since_ms = Some(self.now.boot_ms);
             self.out.push(Command::MeasurePoints { pair: self.id, from, to });

@@ -33,4 +33,3 @@ pub(crate) use self::gates::Initiator;
 pub(crate) use self::start::block;
 pub(crate) use self::state::DecisionState;
 pub(crate) use advice::how_to_continue;
-pub(crate) use outage::in_words;

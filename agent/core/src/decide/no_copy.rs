@@ -4,10 +4,11 @@
 
 use std::time::Duration;
 
-use super::outage::in_words;
 use super::stopped::accepted_minutes;
 use crate::detect::PairContext;
-use crate::model::{ANY_LOSS, LossBound, NO_REASON, OperatorCommand, Role, Site, Verdict, VolumeState, Writes};
+use crate::model::{
+    ANY_LOSS, LossBound, NO_REASON, OperatorCommand, Role, Site, Verdict, VolumeState, Writes, in_words,
+};
 
 /// What the offered consent allows for the full copy of a pair that promotes. Nobody uploads meanwhile, but the possible loss grows.
 const FULL_COPY_MINUTES: u64 = 12 * 60;
@@ -20,20 +21,24 @@ impl PairContext<'_> {
             return None;
         }
         let (pair, here, there) = (&self.rules.name, self.site(Site::Local), self.site(Site::Remote));
+        if self.watch.verdict == Verdict::Up && self.unprotected_volume().is_some() {
+            let advice = format!(
+                "Nexus at {there} runs on another volume. If that has all data, `understudy reprotect {pair}` protects it. If it was \
+                 installed anew, stop it, and look here again for a failover to a held point"
+            );
+            return Some((advice, None));
+        }
         if self.watch.verdict == Verdict::Up {
             let order = OperatorCommand::Reprotect { reason: NO_REASON.into(), set_aside: None, copy_uploads: false };
             let advice = format!("Nexus at {there} works. The next command mirrors its image to {here}");
             return Some((advice, Some((format!("understudy reprotect {pair} --wait"), order))));
         }
-        let active = &self.sites()?.remote;
-        if active.volume == VolumeState::Mirrored
-            || active.volume == VolumeState::Unknown && active.nexus == Writes::Accepted
-        {
+        if !self.is_volume_deleted() {
             return None;
         }
         let Some(point) = self.point_to_clone().filter(|_| self.run_kind().is_takeover()) else {
             let advice = format!(
-                "{here} has no data to fail over to. Look for the image at {there}, also in the trash, or restore a backup"
+                "{here} has no recovery point on which Nexus can start. Look for the image at {there}, also in the trash, or restore a backup"
             );
             return Some((advice, None));
         };
@@ -41,8 +46,9 @@ impl PairContext<'_> {
             accepted_minutes(self, point) + if self.rules.plan.clone.is_some() { 0 } else { FULL_COPY_MINUTES };
         let (accepted, accept_loss_ms, loss) = match self.bound() {
             LossBound::AtMost(ms) => {
-                let minutes = minutes.max(ms.div_ceil(60_000));
-                (format!("{minutes}m"), minutes.saturating_mul(60_000), in_words(Duration::from_millis(ms)))
+                let lost = ms.div_ceil(60_000);
+                let minutes = minutes.max(lost);
+                (format!("{minutes}m"), minutes.saturating_mul(60_000), in_words(Duration::from_secs(lost * 60)))
             }
             LossBound::Infinite => ("unknown".into(), ANY_LOSS, "unknown".into()),
         };
@@ -62,6 +68,14 @@ impl PairContext<'_> {
             advice,
             Some((format!("understudy failover {pair} --force --reason {reason} --accept-loss {accepted}"), order)),
         ))
+    }
+
+    /// Whether the copy is gone, and nothing shows that the active site still has the volume.
+    pub(crate) fn is_volume_deleted(&self) -> bool {
+        let Some(active) = self.sites().map(|sites| &sites.remote) else { return false };
+        let is_there = active.volume == VolumeState::Mirrored
+            || active.volume == VolumeState::Unknown && active.nexus == Writes::Accepted;
+        self.is_copy_gone() && !is_there && self.watch.verdict != Verdict::Up
     }
 
     /// Why the service cannot return from its clone, so that it must stay.

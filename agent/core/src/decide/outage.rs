@@ -297,11 +297,3 @@ fn hint_on_settings(faults: &[ProbeFault]) -> &'static str {
         _ => "",
     }
 }
-
-pub(crate) fn in_words(time: Duration) -> String {
-    match time.as_secs() {
-        seconds @ 0..120 => format!("{seconds} s"),
-        seconds @ 120..7200 => format!("{} min", seconds / 60),
-        seconds => format!("{} h {} min", seconds / 3600, seconds / 60 % 60),
-    }
-}

@@ -130,6 +130,17 @@ fn refuse_by_sites(pair: &PairContext<'_>, kind: RunKind) -> Result<(), Refusal>
     if let Some(why) = pair.why_copy_is_suspect().filter(|_| kind.is_switchover()) {
         return Err(Refusal::new(why));
     }
+    let is_pinned = |point: &&RecoveryPoint| pair.durable.history.pinned.contains(point);
+    if let Some(point) = pair
+        .held_only()
+        .iter()
+        .find(is_pinned)
+        .filter(|_| kind.swaps_roles() && kind.is_switchover() && pair.rules.plan.holds_hourly)
+    {
+        return Err(Refusal::new(format!(
+            "a promotion releases the pinned {point}, which is only held: unpin it first"
+        )));
+    }
     // Its steps would find that only after they have stopped Nexus.
     let stops_nexus = kind.is_switchover() || kind.is_restore();
     if let Some(mapping) = pair.durable.clients.second_mapping().filter(|_| stops_nexus) {

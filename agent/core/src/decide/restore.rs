@@ -4,11 +4,10 @@
 
 use std::time::Duration;
 
-use super::outage::in_words;
 use super::planned::{refuse_kind, start_kind};
 use super::stopped::accepted_minutes;
 use crate::detect::PairContext;
-use crate::model::{ANY_LOSS, RecoveryPoint, Refusal, RunKind, Site, Step, note};
+use crate::model::{ANY_LOSS, RecoveryPoint, Refusal, RunKind, Site, Step, in_words, note};
 
 /// Starts a restore, or says what it would undo and which command accepts that.
 pub(super) fn restore(

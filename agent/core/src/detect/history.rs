@@ -6,39 +6,11 @@ use std::collections::BTreeSet;
 
 use super::context::PairContext;
 use crate::model::{
-    Ending, History, HistoryReading, ImageFacts, PageKind, Phase, PoolSpace, RECENT_MS, Record, RecoveryPoint, Role,
-    Run, Site, Verdict,
+    Ending, History, HistoryReading, PageKind, Phase, PoolSpace, RECENT_MS, Record, RecoveryPoint, Role, Run, Site,
+    Verdict,
 };
 
 impl PairContext<'_> {
-    /// The points that are complete at this site, oldest first.
-    pub fn listed_points(&self) -> &[RecoveryPoint] {
-        let facts = self.watch.seen.mirror.as_ref().filter(|_| self.rules.plan.takes_points());
-        facts.and_then(|(_, facts)| facts.images.first()).map_or(&[], |image| &image.points)
-    }
-
-    /// Those of them that the image no longer has.
-    pub fn held_only(&self) -> &[RecoveryPoint] {
-        self.watch
-            .seen
-            .mirror
-            .as_ref()
-            .and_then(|(_, facts)| facts.images.first())
-            .map_or(&[], |image| &image.held_only)
-    }
-
-    /// An image that is gone at this site, or is being copied anew while its earlier points are held.
-    pub fn missing_copy(&self) -> Option<&ImageFacts> {
-        let is_new =
-            |image: &ImageFacts| image.newest_complete.is_none() && !image.primary && !image.held_only.is_empty();
-        self.watch.seen.mirror.as_ref()?.1.images.iter().find(|image| image.gone || is_new(image))
-    }
-
-    /// Whether an image of the pair does not exist at this site.
-    pub fn is_copy_gone(&self) -> bool {
-        self.missing_copy().is_some_and(|image| image.gone)
-    }
-
     /// Whether `point` will outlast the next few points.
     pub fn is_older(&self, point: RecoveryPoint) -> bool {
         let is_aged = |newest: &RecoveryPoint| newest.taken_ms.saturating_sub(point.taken_ms) > RECENT_MS;
@@ -78,12 +50,22 @@ impl PairContext<'_> {
         let is_clone_refused =
             self.watch.history.reading.as_ref().map_or(known.is_clone_refused, |reading| reading.is_clone_refused);
         let held_only: BTreeSet<_> = self.held_only().iter().copied().collect();
-        if image_id != known.image_id {
-            let differing = &known.differing & &held_only;
-            return History { image_id, differing, pinned, is_clone_refused, held_only, ..History::default() };
-        }
         let those =
             |holds: &dyn Fn(&RecoveryPoint) -> bool| -> BTreeSet<_> { listed.iter().copied().filter(holds).collect() };
+        if image_id != known.image_id {
+            // Holders keep what the old copy had, damage included.
+            let differing = those(&|point| known.differing.contains(point));
+            let of_old_copy = those(&|_| known.image_id.is_some() || !known.held_only.is_empty());
+            return History {
+                image_id,
+                differing,
+                pinned,
+                is_clone_refused,
+                held_only,
+                of_old_copy,
+                ..History::default()
+            };
+        }
 
         // Nothing shows when the copy was damaged, only that it was after the proven point.
         let difference = self.comparison_of_points().filter(|comparison| !comparison.differing.is_empty());
@@ -97,7 +79,8 @@ impl PairContext<'_> {
         let drill = self.durable.run.as_ref().filter(|run| run.kind.is_drill()).filter(has_passed);
         let drilled =
             those(&|point| known.drilled.contains(point) || drill.and_then(Run::cloned_point) == Some(*point));
-        History { image_id, equal, differing, drilled, pinned, is_clone_refused, held_only }
+        let of_old_copy = those(&|point| known.of_old_copy.contains(point));
+        History { image_id, equal, differing, drilled, pinned, is_clone_refused, held_only, of_old_copy }
     }
 
     /// Whether a comparison has found `point` equal at both sites, and no later one casts doubt on that.

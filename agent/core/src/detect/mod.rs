@@ -11,6 +11,7 @@ mod current;
 mod failure_history;
 mod history;
 mod hold_down;
+mod listed;
 mod loss;
 mod observations;
 mod old_site;

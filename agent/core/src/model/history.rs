@@ -104,6 +104,9 @@ pub struct History {
     /// Those that the image no longer has, and that are held at this site.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub held_only: BTreeSet<RecoveryPoint>,
+    /// Those that were held before the copy was made anew. They keep the old copy.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub of_old_copy: BTreeSet<RecoveryPoint>,
 }
 
 impl History {

@@ -33,9 +33,9 @@ pub(super) fn missing(pair: &PairContext<'_>) -> Presence {
         true => format!("{here} has no copy of {image}: {there} has deleted that image, or does not mirror it"),
         false => format!("{here} has no complete copy of {image}: it is being copied anew"),
     };
-    let advice = match copy.held_only.is_empty() {
-        true => "No failover is possible",
-        false => "A failover would use a recovery point that is held there",
+    let advice = match pair.has_point_to_clone() && !copy.held_only.is_empty() {
+        true => "A failover would use a recovery point that is held there",
+        false => "No failover is possible",
     };
     Description { state: copy.gone.to_string(), ..Description::new(Site::Local, cause, "status").advising(advice) }
         .into()

@@ -7,10 +7,9 @@ use std::time::Duration;
 
 use super::presence::{Description, Presence, has_lasted};
 use super::report::{conclude, page_kind};
-use crate::decide::in_words;
 use crate::detect::PairContext;
 use crate::model::{
-    Alert, INTERMITTENT, MISROUTED, Notice, PageKind, Problem, Role, Run, RunKind, Site, Step, Verdict,
+    Alert, INTERMITTENT, MISROUTED, Notice, PageKind, Problem, Role, Run, RunKind, Site, Step, Verdict, in_words,
 };
 
 /// The slowest probe of Nexus needs about this long to notice that it works again.

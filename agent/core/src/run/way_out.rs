@@ -28,9 +28,8 @@ impl PairContext<'_> {
             run.kind.is_restore() || run.kind.is_return() || run.kind.is_switchover() || run.kind.is_failover();
         let (advice, command) = match run.data_fault(step) {
             _ if needs_image && run.phase == Phase::Forward && self.is_copy_gone() => {
-                let abandon = abandon("the-image-is-gone");
-                let advice = format!("The mirrored image is gone, so a retry cannot succeed. Run `{}`", abandon.0);
-                (advice, Some(abandon))
+                let (line, order) = abandon("the-image-is-gone");
+                (format!("The mirrored image is gone, so a retry cannot succeed. Run `{line}`"), Some((line, order)))
             }
             Some(DataFault::Doubt) => {
                 let accept = retry(&run.doubts);

@@ -19,7 +19,7 @@ pub struct HistoryView {
     /// The pools that hold older points, as they were read with the last recovery point.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pools: Vec<PoolSpace>,
-    /// The data of the newest point that is only held, in bytes; none = not measured. Such points take about that much space, or less.
+    /// The data that held points keep beside the copy, in bytes; none = none, or not measured. They take about that much space, or less.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub held_bytes: Option<u64>,
 }
@@ -79,7 +79,7 @@ impl HistoryView {
         let points: Vec<PointView> = pair.listed_points().iter().map(view).collect();
         let pools = watch.reading.iter().flat_map(|reading| &reading.pools).copied().collect();
         let pins = pair.durable.pins.iter().filter(|pin| known.pinned.contains(&pin.point)).cloned().collect();
-        let whole = watch.measured.iter().rfind(|one| one.from == one.to && pair.held_only().contains(&one.from));
+        let whole = watch.measured.iter().rfind(|one| one.from == one.to).filter(|_| pair.held_apart().is_some());
         let held_bytes = whole.and_then(|one| one.bytes);
         (!points.is_empty()).then(|| Self { points, chosen: pair.chosen_point(), pins, pools, held_bytes })
     }

@@ -3,11 +3,11 @@
 //! A command is offered only after it was tried on a copy of the state, so the daemon accepts it. Start reading at [`describe`].
 
 use super::assess::{Observed, assess, promoted_image};
-use crate::decide::{how_to_continue, in_words};
+use crate::decide::how_to_continue;
 use crate::detect::PairContext;
 use crate::model::{
     AlertKind, Concern, NO_REASON, OperatorCommand, Protection, ProtectionState, Reading, Refusal, Role, Routed,
-    RunKind, Site,
+    RunKind, Site, in_words,
 };
 
 /// Executes a command on a copy of the pair's state.

@@ -216,7 +216,7 @@ fn find_doubt(world: &mut World, step: Step) {
 }
 
 #[test]
-fn after_a_deletion_next_leads_to_the_newest_held_point_and_then_to_stay() {
+fn after_a_deletion_next_leads_to_the_newest_held_point() {
     let mut world = World::with_points(cloning(), &[120, 60, 1]);
     (world.is_gone, world.sees.web) = (true, DOWN);
     world.run(120);
@@ -228,9 +228,6 @@ fn after_a_deletion_next_leads_to_the_newest_held_point_and_then_to_stay() {
     type_next(&mut world);
 
     assert_eq!(world.run_state().noted(Step::Clone, &note::HELD_POINT), world.point);
-    world.play_until(None);
-    world.run(2);
-    assert_eq!(next(&world).0, "understudy stay nexus --wait");
 }
 
 #[test]
@@ -240,11 +237,14 @@ fn a_copy_that_is_gone_beside_a_working_nexus_is_made_again_and_nothing_is_offer
     world.run(5);
     assert_eq!(next(&world).0, "understudy reprotect nexus --wait");
 
+    read(&mut world, VolumeState::Other { image: Some("rbd/empty".into()) });
+    assert_eq!(world.view().protection.order, None, "GitOps may have installed an empty Nexus");
+
     world.sees.web = DOWN;
     world.run(30);
     read(&mut world, VolumeState::Absent);
 
-    assert_eq!(world.view().protection.order, None);
+    assert!(world.view().protection.advice.unwrap().contains("no recovery point"));
     assert!(world.force(Some(ANY_LOSS)).is_err_and(|no| no.why.contains("no copy")));
 }
 

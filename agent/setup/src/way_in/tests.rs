@@ -62,7 +62,10 @@ fn of_an_exported_ingress_only_what_it_names_is_required_and_an_operator_exports
 { apiVersion: traefik.io/v1alpha1, kind: Middleware, metadata: { name: to-https, namespace: edge } }";
 
     assert_eq!(found("Deployment", objects, &["web", "door"]), ["Middleware to-https Named"]);
-    assert_eq!(found("Nexus", objects, &[]), ["Ingress door Publishes", "Middleware to-https Used"]);
+    assert_eq!(
+        found("Nexus", objects, &[]),
+        ["Ingress door Publishes", "Service web Used", "Middleware to-https Used"]
+    );
 }
 
 /// What is required of `objects`, if Nexus is of this `kind`.

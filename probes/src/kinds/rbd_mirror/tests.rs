@@ -71,7 +71,7 @@ async fn every_image_is_there_in_the_files_order_or_none() {
     let answers =
         answers("1-healthy-standby-image-status", "1-healthy-standby-image-info", "1-healthy-standby-snap-ls-all");
     let all = Script::new(&answers);
-    let one_missing = Script::new(&format!("case \"$*\" in *rbd/d*) exit 2;; esac\n{answers}"));
+    let one_missing = Script::new(&format!("case \"$*\" in *rbd/d*) exit 22;; esac\n{answers}"));
     let names = ["rbd/e", "rbd/d", "rbd/c", "rbd/b", "rbd/a", "other/f"];
 
     let seen = mirror(&all, &names).measure(PATIENCE).await;
@@ -80,7 +80,7 @@ async fn every_image_is_there_in_the_files_order_or_none() {
     let images = seen.mirror.unwrap().images;
     assert_eq!(images.iter().map(|image| image.image.as_str()).collect::<Vec<_>>(), names);
     assert_eq!((blind.reading, blind.mirror), (Unknown(Reason::Unmapped), None));
-    assert!(blind.detail.unwrap().starts_with("rbd/d: rbd mirror image status rbd/d failed with exit 2, no such"));
+    assert!(blind.detail.unwrap().starts_with("rbd/d: rbd mirror image status rbd/d failed with exit 22"));
 }
 
 #[tokio::test]
