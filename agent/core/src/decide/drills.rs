@@ -136,7 +136,8 @@ impl PairContext<'_> {
         let move_is_near = self.durable.planned.as_ref().is_some_and(|plan| plan.at_wall_ms < self.ahead(HOUR));
         let is_calm =
             self.watch.hold.is_none() && self.watch.verdict == Verdict::Up && self.unprotected_volume().is_none();
-        if due <= self.now.wall_ms && is_calm && !move_is_near && self.is_idle() {
+        let has_copy = self.watch.seen.mirror.is_some() && self.missing_copy().is_none();
+        if due <= self.now.wall_ms && is_calm && has_copy && !move_is_near && self.is_idle() {
             begin(
                 self,
                 RunKind::Drill,

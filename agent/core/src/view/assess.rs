@@ -119,7 +119,11 @@ fn of_watchdog(pair: &PairContext<'_>, observed: &Observed) -> Protection {
 fn incidents(pair: &PairContext<'_>, observed: &Observed) -> Vec<Concern> {
     let durable = &*pair.durable;
     let restore = durable.open_run().filter(|run| run.kind.is_restore());
-    let is_shut_down = restore.is_some_and(|run| run.was_begun(Step::ShutDown) && !run.is_over(Step::StartUp));
+    let is_stopping = |run: &Run| run.was_begun(Step::ShutDown) && !run.is_over(Step::StartUp);
+    // The first step may hang before Nexus stops, and the last one after it has started.
+    let is_certain = |run: &Run| run.is_over(Step::ShutDown) && !run.was_begun(Step::StartUp);
+    let is_shut_down =
+        restore.is_some_and(|run| is_stopping(run) && (is_certain(run) || observed.verdict != Verdict::Up));
     // Until it stops Nexus, a restore changes nothing for users or for a failover.
     let is_trying = restore.is_some_and(|run| !run.was_begun(Step::ShutDown) && run.stuck().next().is_none());
     let run = durable.open_run().filter(|run| !run.is_preparing() && !is_trying).map(|run| {

@@ -135,6 +135,10 @@ fn next_for(pair: &PairContext<'_>, concern: &Concern, trial: Trial<'_>) -> Opti
         Concern::StrayClone { .. } if pair.site_to_declare() == Some(Site::Local) => {
             Next { command: Some(pair.declare_command(Site::Local)), ..Next::default() }
         }
+        Concern::WrongVolume if let Some(restore) = pair.restore_to_finish() => Next::of(
+            "The next command finishes the restore. It undoes what Nexus has taken on that image since",
+            Some(restore),
+        ),
         Concern::CopyMissing { .. } => pair.way_without_copy().map(|(advice, command)| Next::of(advice, command))?,
         Concern::OnClone if let Some(why) = pair.why_no_return() => Next::of(
             format!(
