@@ -40,7 +40,7 @@ pub async fn and_undo(directory: PathBuf, console: Console) -> anyhow::Result<Ta
     rehearsal.until("the point is pinned", SOON, is_pinned).await?;
 
     let (code, plan) = rehearsal.command(&["restore", &pair, &name, "--dry-run"]).await?;
-    ensure!(code == 0 && plan.contains("have changed") && plan.contains("users have no Nexus for"), "{plan}");
+    ensure!(code == 0 && plan.contains("have changed") && plan.contains("users have no Nexus while"), "{plan}");
     let (code, refusal) = rehearsal.command(&["restore", &pair, &name]).await?;
     let offered = refusal.split('`').find(|part| part.starts_with("understudy restore ")).filter(|_| code != 0);
     let offered: Vec<&str> = offered.with_context(|| format!("no consent was asked: {refusal}"))?.split(' ').collect();
