@@ -90,7 +90,6 @@ impl DerefMut for Context {
 
 impl Context {
     /// The same step with other settings or clients.
-    #[must_use]
     pub fn with(mut self, change: impl FnOnce(&mut ReadContext)) -> Self {
         change(&mut self.read);
         self

@@ -52,14 +52,12 @@ use crate::http::api::SOCKET;
 use crate::i18n::Language;
 
 /// The binary `understudy`.
-#[must_use]
 pub fn main() -> ExitCode {
     let words: Vec<OsString> = std::env::args_os().collect();
     main_with(&words, Watcher::nobody())
 }
 
 /// The binary with these arguments, the program's name first. `watcher` sees each record of the daemon.
-#[must_use]
 pub fn main_with<W>(words: &[W], watcher: Watcher) -> ExitCode
 where
     W: Clone + Into<OsString>,
@@ -88,7 +86,6 @@ where
 }
 
 /// The commands and their help texts, from which the reference and the man pages are made.
-#[must_use]
 pub fn command() -> clap::Command {
     arguments::grouped(Arguments::command())
 }

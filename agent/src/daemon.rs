@@ -137,7 +137,6 @@ impl Daemon {
     }
 
     /// The progress of all running steps.
-    #[must_use]
     pub fn progress(&self) -> Progress {
         self.event_loop.runner.progress()
     }

@@ -59,7 +59,6 @@ struct ReceiverTask {
 
 impl Notices {
     /// Reads the outboxes, and starts to deliver what they hold.
-    #[must_use]
     pub fn new(loaded: &Arc<Loaded>, metrics: Arc<Metrics>) -> Self {
         let shared = Arc::new(Shared::new(loaded, metrics));
         let local = Arc::new(LocalAlerts::new(shared.site.clone()));

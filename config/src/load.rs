@@ -159,13 +159,11 @@ impl From<InvalidVariable> for LoadError {
 
 impl Loaded {
     /// The position of `key` in the file, or of the nearest enclosing key if it is not written.
-    #[must_use]
     pub fn place(&self, key: &Key) -> Position {
         self.written.tree().place(key)
     }
 
     /// The file's name, as it was given.
-    #[must_use]
     pub fn file(&self) -> &str {
         self.sources.first().map_or("", String::as_str)
     }
@@ -173,7 +171,6 @@ impl Loaded {
 
 /// Parser options for manifests, which are larger than settings and follow Kubernetes' rules. Errors have no snippet,
 /// because it may show a secret.
-#[must_use]
 pub fn manifest_options() -> serde_saphyr::Options {
     serde_saphyr::options! {
         with_snippet: false,

@@ -25,7 +25,6 @@ const OVERLAP: Duration = Duration::from_secs(2);
 
 impl Loaded {
     /// What the core decides by.
-    #[must_use]
     pub fn policy(&self) -> Policy {
         let config = &self.config;
         let SelfCheckLimits { stall, clock_jump, blind_for, page_after, automatic_max, automatic_window } =
@@ -62,7 +61,6 @@ impl Probe {
 
 impl SelfCheck {
     /// The group it belongs to: what looks at the world outside may stand in for another such look, our own cluster may not.
-    #[must_use]
     pub fn effective_group(&self) -> Option<&str> {
         match (&self.group, &self.kind) {
             (Some(group), _) => Some(group),
@@ -74,7 +72,6 @@ impl SelfCheck {
 
 impl Pair {
     /// What may be done without a human: the lesser of what the file and the pair allow.
-    #[must_use]
     pub fn effective_mode(&self, global: Mode) -> Mode {
         let rank = |mode| match mode {
             Mode::Observe => 0,
@@ -98,7 +95,6 @@ impl Pair {
     ///
     /// If left out: a third of the hold-down, but not less than the time for which the slowest probe's Up stays fresh, since what
     /// is still believed has to count as life; and not more than the hold-down, in which every probe of the quorum is read anew.
-    #[must_use]
     pub fn effective_veto_within(&self) -> Duration {
         let hold_down = self.hold_down.0;
         let longest_fresh = self.life().map(|probe| probe.fresh_for()).max().unwrap_or_default();
@@ -108,7 +104,6 @@ impl Pair {
 
 impl RouteTarget {
     /// How the target is called in status and reports.
-    #[must_use]
     pub fn name(&self) -> String {
         match self {
             RouteTarget::Webhook(webhook) => format!("webhook {}", webhook.call.url.host()),
@@ -120,7 +115,6 @@ impl RouteTarget {
 
 impl crate::DnsUpdate {
     /// The name with its zone, without a dot at its end.
-    #[must_use]
     pub fn absolute_name(&self) -> String {
         let name = self.name.trim_end_matches('.');
         let zone = self.zone.trim_end_matches('.');
@@ -178,7 +172,6 @@ fn pair_policy(pair: &Pair, config: &Config) -> core::PairPolicy {
 
 impl Pair {
     /// The address of a service that is only watched.
-    #[must_use]
     pub fn watched_url(&self) -> Option<&url::Url> {
         let of_probe = self.probes.iter().find_map(|probe| match &probe.kind {
             ProbeKind::Http(http) => Some(&http.url),

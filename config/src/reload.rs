@@ -49,7 +49,6 @@ fn volumes(pair: &Pair) -> (Option<&[String]>, &[ReplicatedVolume]) {
 ///
 /// The steps of a run are numbered when it starts, and each step uses the current settings. A target that is added,
 /// removed or reordered would therefore be skipped or switched twice (S9). Correcting a value is allowed.
-#[must_use]
 pub fn plan_changed(old: &Pair, new: &Pair) -> Vec<&'static str> {
     let changed = [
         ("storage", discriminant(&old.storage) != discriminant(&new.storage)),

@@ -80,13 +80,11 @@ impl Probe {
     }
 
     /// The time from one start to the next.
-    #[must_use]
     pub fn period(&self) -> Duration {
         self.period
     }
 
     /// Total timeout of one run.
-    #[must_use]
     pub fn timeout(&self) -> Duration {
         self.timeout
     }

@@ -68,7 +68,6 @@ impl StepError {
     }
 
     /// Adds a cause. Only for transient, unknown and permanent errors; the others hold just a text.
-    #[must_use]
     pub(crate) fn because(mut self, cause: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Self {
         if let Self::Transient { source, .. } | Self::Unknown { source, .. } | Self::Permanent { source, .. } =
             &mut self
@@ -79,7 +78,6 @@ impl StepError {
     }
 
     /// Classifies the failure for the core.
-    #[must_use]
     pub fn failure(&self) -> Failure {
         match self {
             StepError::NoLease(_) | StepError::NotNoted(_) | StepError::Transient { .. } => Failure::Transient,
@@ -98,13 +96,11 @@ impl StepError {
 
     /// The error with its causes, on one line of at most `MAX_MESSAGE_CHARS` characters: a cause may contain a complete
     /// response of another program, and the journal is never shortened.
-    #[must_use]
     pub fn with_causes(&self) -> String {
         one_line(&chain(self), MAX_MESSAGE_CHARS)
     }
 
     /// The error with its causes, for the journal.
-    #[must_use]
     pub fn into_result(self) -> StepResult {
         StepResult::Failed { failure: self.failure(), message: self.with_causes() }
     }

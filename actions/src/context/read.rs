@@ -27,19 +27,16 @@ pub struct ReadContext {
 
 impl ReadContext {
     /// A context without API servers and state directory.
-    #[must_use]
     pub fn new(pair: Arc<Pair>, sites: SiteNames) -> Self {
         Self { pair, sites, primary: None, standby: None, state: PathBuf::new() }
     }
 
     /// The name of the site that this daemon takes over from, also during a return.
-    #[must_use]
     pub fn active_site(&self) -> &str {
         self.sites.name(Site::Remote, Site::Remote)
     }
 
     /// The name of the site of this daemon.
-    #[must_use]
     pub fn standby_site(&self) -> &str {
         self.sites.name(Site::Local, Site::Remote)
     }
@@ -54,7 +51,6 @@ impl ReadContext {
         without_second_nexus(&self.pair)
     }
 
-    #[must_use]
     pub fn limits(&self) -> &Limits {
         &self.pair.limits
     }

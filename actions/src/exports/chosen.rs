@@ -42,7 +42,6 @@ pub struct InUse {
 }
 
 /// What a failover of `pair` would use now. The active site is not asked.
-#[must_use]
 pub fn in_use(pair: &Arc<Pair>, state: &Path) -> InUse {
     proven_by(pair, state, Timestamp::MAX)
 }

@@ -87,7 +87,6 @@ struct Metadata {
 }
 
 /// The versions of a pair, the newest first. A failover uses none that cannot be read.
-#[must_use]
 pub fn versions(pair: &Pair, state: &Path) -> Vec<Version> {
     let folder = folder_of(pair, state);
     names(&folder).into_iter().map(|name| read(&folder, name)).collect()
@@ -117,7 +116,6 @@ pub(super) fn with_version(pair: &Pair, state: &Path, name: &str) -> Pair {
 }
 
 /// Why the versions of `pair` are protected by file permissions alone, or cannot be written.
-#[must_use]
 pub fn unprotected(pair: &Pair) -> Option<Fault> {
     let capture = pair.restore.as_ref()?.capture.as_ref()?;
     let Some(key) = &capture.encryption_key else {

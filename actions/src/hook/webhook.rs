@@ -61,7 +61,6 @@ pub enum WebhookError {
 
 impl WebhookError {
     /// As the error of a call that changes nothing.
-    #[must_use]
     pub fn of_read(self, what: impl Into<String>) -> StepError {
         match self {
             WebhookError::Http(error) => error.of_read(what),
@@ -71,7 +70,6 @@ impl WebhookError {
     }
 
     /// As the error of a call that may have changed something.
-    #[must_use]
     pub fn of_write(self, what: impl Into<String>) -> StepError {
         match self {
             WebhookError::Http(error) => error.of_write(what),
@@ -82,7 +80,6 @@ impl WebhookError {
 
     /// Whether the receiver cannot have done anything, because the call never reached it. Answers are judged
     /// elsewhere.
-    #[must_use]
     pub fn nothing_was_sent(&self) -> bool {
         matches!(
             self,
@@ -91,13 +88,11 @@ impl WebhookError {
     }
 
     /// How long the receiver asks us to wait before a retry.
-    #[must_use]
     pub fn retry_after(&self) -> Option<Duration> {
         if let WebhookError::NotNow { after, .. } = self { *after } else { None }
     }
 
     /// Whether a retry may soon have another result.
-    #[must_use]
     pub fn is_transient(&self) -> bool {
         match self {
             WebhookError::Unusable { .. }

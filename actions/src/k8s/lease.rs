@@ -30,7 +30,6 @@ const EPOCH: &str = "understudy/epoch";
 const PAIRS: &str = "understudy/pairs";
 
 /// The name of a pair's lease.
-#[must_use]
 pub fn name(pair: &str) -> String {
     format!("understudy-{pair}")
 }
@@ -108,7 +107,6 @@ impl LeaseHolder {
     /// A holder of the lease `name` in `namespace`.
     ///
     /// - `holder`: the same for every process that uses one state directory on one machine, and for no other.
-    #[must_use]
     pub fn new(client: &kube::Client, namespace: &str, name: String, holder: String, lasts: Duration) -> Self {
         let leases = Mutex::new(Api::namespaced(client.clone(), namespace));
         let state = Mutex::default();
@@ -117,14 +115,12 @@ impl LeaseHolder {
     }
 
     /// Names these pairs in the lease while we hold it.
-    #[must_use]
     pub fn for_pairs(mut self, pairs: &[String]) -> Self {
         self.pairs.0 = Some(pairs.join(","));
         self
     }
 
     /// Whether the holder that was last read has a pair for which `is_ours` holds. One that names no pairs may have any.
-    #[must_use]
     pub fn holder_has_pair(&self, is_ours: impl Fn(&str) -> bool) -> bool {
         let theirs = self.pairs.1.lock().unwrap_or_else(PoisonError::into_inner);
         theirs.as_ref().is_none_or(|pairs| pairs.split(',').any(is_ours))

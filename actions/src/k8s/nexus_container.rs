@@ -18,19 +18,16 @@ pub const PORT: u64 = 8081;
 const VARIABLES: [&str; 3] = ["INSTALL4J_ADD_VM_PARAMS", "NEXUS_DATA", "NEXUS_SECURITY_RANDOMPASSWORD"];
 
 /// The container in the `spec` of a pod with the most signs of Nexus; the first of equals.
-#[must_use]
 pub fn of(spec: &Value) -> &Value {
     items(&spec["containers"]).min_by_key(|one| Reverse(evidence(one))).unwrap_or(&Value::Null)
 }
 
 /// How much speaks for it. It is only good for a comparison.
-#[must_use]
 pub fn evidence(container: &Value) -> usize {
     2 * signs(container).into_iter().filter(|sign| *sign).count() + usize::from(container["ports"].is_array())
 }
 
 /// Whether it has the image of Nexus, or else two other signs.
-#[must_use]
 pub fn is_nexus(container: &Value) -> bool {
     let [has_image, others @ ..] = signs(container);
     has_image || others.into_iter().filter(|sign| *sign).count() >= 2

@@ -92,7 +92,6 @@ pub(crate) fn old_kernel(node: &Node) -> Option<&str> {
 /// # Source
 /// ceph-csi flattens every clone first below 5.1, or RHEL's 4.18.0-193 (`internal/rbd/nodeserver.go`). Until 5.4 the kernel refuses
 /// a parent with a feature that it does not know, such as `non-primary`.
-#[must_use]
 pub fn maps_clones(kernel: &str) -> Option<bool> {
     let numbers: Vec<u32> = kernel.split(['.', '-', '+']).map_while(|part| part.parse().ok()).collect();
     match numbers[..] {

@@ -65,7 +65,6 @@ impl References {
 }
 
 /// Whether `object` belongs to the Nexus `name`, by its own name or its labels.
-#[must_use]
 pub fn is_part_of(object: &Value, name: &str) -> bool {
     let metadata = &object["metadata"];
     let label = |key: &str| metadata["labels"][key].as_str() == Some(name);
@@ -74,7 +73,6 @@ pub fn is_part_of(object: &Value, name: &str) -> bool {
 }
 
 /// Whether the operator of the custom `resource` has made `object`, and so will at the other site.
-#[must_use]
 pub fn is_made_for(object: &Value, resource: &Value) -> bool {
     let (metadata, name) = (&object["metadata"], resource["metadata"]["name"].as_str().unwrap_or_default());
     let owns = items(&metadata["ownerReferences"]).any(|one| one["kind"] == resource["kind"] && one["name"] == name);
@@ -84,13 +82,11 @@ pub fn is_made_for(object: &Value, resource: &Value) -> bool {
 }
 
 /// Whether Kubernetes runs `resource` without an operator.
-#[must_use]
 pub fn is_built_in(resource: &Value) -> bool {
     resource["apiVersion"] == "apps/v1" && (resource["kind"] == "StatefulSet" || resource["kind"] == "Deployment")
 }
 
 /// Whether `pod` is one of the Nexus with this `resource`. Only for a custom resource that is a guess.
-#[must_use]
 pub fn is_pod_of(pod: &Value, resource: &Value) -> bool {
     match &resource["spec"]["selector"]["matchLabels"] {
         selector if is_built_in(resource) && selector.is_object() => has_labels(pod, selector),
@@ -101,7 +97,6 @@ pub fn is_pod_of(pod: &Value, resource: &Value) -> bool {
 /// The labels by which the isolation of a prepared Nexus selects its pods. Without any it selects all pods of the namespace.
 ///
 /// - `labels`: those of the pod at the active site. They show whether an operator labels what it makes with the name of its resource.
-#[must_use]
 pub fn isolated_labels(resource: &Value, labels: &Value) -> Value {
     let name = &resource["metadata"]["name"];
     let candidates = match is_built_in(resource) {
@@ -116,7 +111,6 @@ pub fn isolated_labels(resource: &Value, labels: &Value) -> Value {
 ///
 /// - `selector`: from [`isolated_labels`].
 /// - `claims`: those of Nexus.
-#[must_use]
 pub fn neighbours(pods: &[Value], resource: &Value, selector: &Value, claims: &[&str]) -> [Vec<String>; 2] {
     let is_own = |pod: &Value| {
         let mounts = |volume: &Value| claims.iter().any(|claim| volume["persistentVolumeClaim"]["claimName"] == *claim);
@@ -144,7 +138,6 @@ pub fn pin_image(resource: &mut Value, pods: &[Value]) {
 }
 
 /// Whether `object` has all of these `labels`, and there are some.
-#[must_use]
 pub fn has_labels(object: &Value, labels: &Value) -> bool {
     let has = |(key, value): (&String, &Value)| object["metadata"]["labels"][key] == *value;
     labels.as_object().is_some_and(|labels| !labels.is_empty() && labels.iter().all(has))

@@ -35,7 +35,6 @@ pub enum Stage {
 
 impl Stage {
     /// That of an object of the Nexus in `namespace`.
-    #[must_use]
     pub fn of(manifest: &Manifest, namespace: &str) -> Self {
         let kind = (manifest.api_version.as_str(), manifest.kind.as_str());
         match kind.1 {
@@ -71,14 +70,12 @@ impl Need {
     }
 
     /// That with which `manifest` is marked.
-    #[must_use]
     pub fn of(manifest: &Manifest) -> Option<Self> {
         let word = manifest.object["metadata"]["annotations"][Self::ANNOTATION].as_str()?;
         Some([Self::Named, Self::Publishes].into_iter().find(|need| need.word() == word).unwrap_or(Self::Used))
     }
 
     /// The kind and the name of `manifest`, with this mark.
-    #[must_use]
     pub fn mark(self, manifest: &Manifest) -> Manifest {
         let mut marked = name_only(manifest);
         marked.object["metadata"]["annotations"] = json!({ Self::ANNOTATION: self.word() });
@@ -133,7 +130,6 @@ pub(crate) fn is_service_of(manifest: &Manifest, resource: &Value) -> bool {
 }
 
 /// Whether a controller has made it, and so will at the other site too.
-#[must_use]
 pub fn is_generated(manifest: &Manifest) -> bool {
     items(&manifest.object["metadata"]["ownerReferences"]).any(|owner| owner["controller"] == true)
 }
@@ -146,13 +142,11 @@ pub(crate) fn lets_traffic_in(manifest: &Manifest, resource: &Value) -> bool {
 }
 
 /// The first of the related objects that runs pods of its own: the release is then not only that of Nexus.
-#[must_use]
 pub fn other_workload(related: &[Manifest]) -> Option<&Manifest> {
     related.iter().find(|one| matches!(one.kind.as_str(), "StatefulSet" | "Deployment" | "DaemonSet"))
 }
 
 /// Whether a Service of this type is reached from outside its cluster.
-#[must_use]
 pub fn is_open_type(service_type: &str) -> bool {
     matches!(service_type, "NodePort" | "LoadBalancer")
 }
@@ -170,7 +164,6 @@ pub(crate) fn name_only(manifest: &Manifest) -> Manifest {
 }
 
 /// An object of which nothing else is known.
-#[must_use]
 pub fn named(api_version: &str, kind: &str, namespace: Option<&str>, name: &str) -> Manifest {
     let mut object = json!({ "apiVersion": api_version, "kind": kind, "metadata": { "name": name } });
     if let Some(namespace) = namespace {
@@ -180,7 +173,6 @@ pub fn named(api_version: &str, kind: &str, namespace: Option<&str>, name: &str)
 }
 
 /// Whether the spec of an HTTPRoute has no backend, as one that only redirects to https.
-#[must_use]
 pub fn is_redirect(spec: &Value) -> bool {
     items(&spec["rules"]).all(|rule| items(&rule["backendRefs"]).next().is_none())
 }

@@ -183,7 +183,6 @@ impl WorkloadObjects {
     }
 
     /// Secrets that it uses and that are not in the bundle: this stops no step, but its pods may not start.
-    #[must_use]
     pub fn warnings(&self, bundle: &Bundle) -> Vec<Fault> {
         let mut named = BTreeSet::new();
         secrets_named_in(&self.object, &mut named);

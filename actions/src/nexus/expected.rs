@@ -122,7 +122,6 @@ pub enum Sampling {
 
 impl Sampler {
     /// Continues with what is stored.
-    #[must_use]
     pub fn open(ctx: &ReadContext) -> Self {
         let expected = Expected::load(ctx);
         Self { stored: expected.clone(), expected, turn: 0, unfit: BTreeSet::new(), checksums: BTreeMap::new() }

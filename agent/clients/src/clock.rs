@@ -14,13 +14,11 @@ use understudy_core::{Now, millis, signed};
 use crate::simulation::machine;
 
 /// Reads the clocks.
-#[must_use]
 pub fn now() -> Now {
     Now { boot_ms: boot_ms(), wall_ms: wall_ms(), boot_id: *BOOT_ID }
 }
 
 /// Time since the machine's boot, including suspended time.
-#[must_use]
 pub fn since_boot() -> Duration {
     if let Some(machine) = machine() {
         return machine.since_boot();
@@ -30,31 +28,26 @@ pub fn since_boot() -> Duration {
 }
 
 /// [`since_boot`] in milliseconds. It is the same in every process of this machine.
-#[must_use]
 pub fn boot_ms() -> u64 {
     millis(since_boot())
 }
 
 /// The wall clock.
-#[must_use]
 pub fn system_time() -> SystemTime {
     machine().map_or_else(SystemTime::now, |machine| machine.system_time())
 }
 
 /// The wall clock, for calendars and texts.
-#[must_use]
 pub fn timestamp() -> Timestamp {
     Timestamp::try_from(system_time()).unwrap_or_default()
 }
 
 /// Time since the Unix epoch, for signatures; zero if the clock is set before 1970.
-#[must_use]
 pub fn since_1970() -> Duration {
     system_time().duration_since(UNIX_EPOCH).unwrap_or_default()
 }
 
 /// Milliseconds since the Unix epoch; negative if the clock is set before 1970.
-#[must_use]
 pub fn wall_ms() -> i64 {
     match system_time().duration_since(UNIX_EPOCH) {
         Ok(after) => signed(millis(after)),

@@ -97,14 +97,12 @@ impl<'a> From<&'a HttpProbe> for Reach<'a> {
 
 impl<'a> Reach<'a> {
     /// `url` with the roots and the proxy of `hook`.
-    #[must_use]
     pub fn like(hook: &'a Webhook, url: &'a Url) -> Self {
         Self { url, connect_to: None, ca: hook.ca.as_deref(), proxy: hook.proxy.as_ref() }
     }
 }
 
 /// Scheme, host and port of a URL, or where it is if it is a secret.
-#[must_use]
 pub fn shown_call(url: &CallUrl) -> String {
     match url {
         CallUrl::Plain(url) => shown(url),
@@ -289,21 +287,18 @@ impl Endpoint {
     }
 
     /// A copy whose timeout is at most `limit`, which is the time left for a write.
-    #[must_use]
     pub fn at_most(mut self, limit: Duration) -> Self {
         self.within = self.within.min(limit);
         self
     }
 
     /// A copy with the timeout `within`. The connect timeout is unchanged.
-    #[must_use]
     pub fn within(mut self, within: Duration) -> Self {
         self.within = within;
         self
     }
 
     /// Scheme, host and port, for messages.
-    #[must_use]
     pub fn target(&self) -> &str {
         &self.target
     }
@@ -321,7 +316,6 @@ pub struct Streamed {
 
 impl Streamed {
     /// The answer with this part of its `body`, with the secrets of the request hidden.
-    #[must_use]
     pub fn with(self, body: bytes::Bytes) -> Answer {
         Answer { status: self.status, headers: self.headers, body: self.secrets.hide(body) }
     }
@@ -335,14 +329,12 @@ fn bare(error: reqwest::Error) -> Box<dyn std::error::Error + Send + Sync> {
 pub const MAX_REDIRECTS: usize = 10;
 
 /// The target of a redirect from `from`; `None` if the response is no redirect or its status is in `expected`.
-#[must_use]
 pub fn redirect(from: &Url, status: StatusCode, headers: &HeaderMap, expected: &[u16]) -> Option<Url> {
     let is_followed = matches!(status.as_u16(), 301..=303 | 307 | 308) && !expected.contains(&status.as_u16());
     from.join(&String::from_utf8_lossy(headers.get("location").filter(|_| is_followed)?.as_bytes())).ok()
 }
 
 /// Whether the login for `own` may be sent to `other`: it is the same server, perhaps over TLS.
-#[must_use]
 pub fn shares_login(own: &Url, other: &Url) -> bool {
     let is_upgrade =
         other.host() == own.host() && other.scheme() == "https" && (own.port(), other.port()) == (None, None);
@@ -350,7 +342,6 @@ pub fn shares_login(own: &Url, other: &Url) -> bool {
 }
 
 /// Scheme, host and port of `url`.
-#[must_use]
 pub fn shown(url: &Url) -> String {
     url.origin().ascii_serialization()
 }

@@ -75,7 +75,6 @@ pub enum Responder {
 }
 
 impl Responder {
-    #[must_use]
     pub fn of(server: &str) -> Self {
         match server {
             server if server.starts_with(NAME) => Responder::Nexus,
@@ -128,7 +127,6 @@ pub enum Again {
 
 impl NexusError {
     /// Whether Nexus has refused the login. Newer releases answer 429 after a few wrong passwords.
-    #[must_use]
     pub fn is_refused_login(&self) -> bool {
         self.refusal().is_some()
     }
@@ -267,7 +265,6 @@ pub struct Repository {
 
 impl Repository {
     /// Whether Nexus may fetch its files from elsewhere.
-    #[must_use]
     pub fn is_fetching(&self) -> bool {
         matches!(self.sort.as_str(), "proxy" | "group")
     }

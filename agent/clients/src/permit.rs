@@ -21,7 +21,6 @@ pub struct Change(pub(crate) Call);
 
 impl Change {
     /// The name of the program for messages.
-    #[must_use]
     pub fn name(&self) -> &str {
         &self.0.name
     }
@@ -72,20 +71,17 @@ pub struct Permit {
 
 impl Permit {
     /// Only the holder of the lease makes permits.
-    #[must_use]
     pub fn until(deadline: Instant) -> Self {
         Self { deadline, begin_by: deadline, begin_by_boot_ms: u64::MAX }
     }
 
     /// The same permit, for a write that starts within `margin`.
-    #[must_use]
     pub fn begun_within(self, margin: Duration) -> Self {
         let begin_by_boot_ms = self.begin_by_boot_ms.min(boot_ms().saturating_add(millis(margin)));
         Self { begin_by: self.begin_by.min(Instant::now() + margin), begin_by_boot_ms, ..self }
     }
 
     /// A permit for a write that both allow.
-    #[must_use]
     pub fn and(self, other: &Self) -> Self {
         Self {
             deadline: self.deadline.min(other.deadline),
@@ -95,7 +91,6 @@ impl Permit {
     }
 
     /// The time left for the write; zero if it did not start in time.
-    #[must_use]
     pub fn remaining(&self) -> Duration {
         if self.to_begin().is_zero() { Duration::ZERO } else { self.deadline.saturating_duration_since(Instant::now()) }
     }
@@ -109,7 +104,6 @@ impl Permit {
     }
 
     /// The time left to start the write.
-    #[must_use]
     pub fn to_begin(&self) -> Duration {
         let by_boot = Duration::from_millis(self.begin_by_boot_ms.saturating_sub(boot_ms()));
         self.begin_by.saturating_duration_since(Instant::now()).min(by_boot)

@@ -55,7 +55,6 @@ pub struct Call {
 
 impl Call {
     /// A call with our own environment and the longest output. It may leave no daemon behind.
-    #[must_use]
     pub fn new(name: impl Into<String>, words: Vec<String>, within: Duration) -> Self {
         let (name, env, stdin) = (name.into(), Vec::new(), Vec::new());
         Self { name, words, env, stdin, within, max_bytes: MAX_ANSWER_BYTES, may_start_daemons: false, progress: None }
@@ -129,7 +128,6 @@ pub enum CallError {
 
 impl CallError {
     /// Whether it is certain that the program did nothing.
-    #[must_use]
     pub fn nothing_was_run(&self) -> bool {
         matches!(self, CallError::Missing { .. } | CallError::NotStarted { .. })
     }
@@ -244,7 +242,6 @@ async fn read(
 }
 
 /// The last lines of a program's standard error on one line, without control characters.
-#[must_use]
 pub fn last_words(stderr: &[u8]) -> String {
     let text = String::from_utf8_lossy(&stderr[stderr.len().saturating_sub(TAIL_BYTES)..]);
     let lines: Vec<&str> = text.split(['\n', '\r']).map(str::trim).filter(|line| !line.is_empty()).collect();

@@ -85,7 +85,6 @@ pub enum RbdError {
 
 impl RbdError {
     /// The error for the program `name`, which did not exit with 0.
-    #[must_use]
     pub fn of(name: String, answer: &Answer) -> Self {
         let complaint = String::from_utf8_lossy(&answer.stderr);
         let last_words = last_words(&answer.stderr);
@@ -120,7 +119,6 @@ impl RbdError {
     }
 
     /// The exit code of a program that understood its command and failed.
-    #[must_use]
     pub fn code(&self) -> Option<i32> {
         match self {
             RbdError::Failed { exit: Exit::Code(code), .. } => Some(*code),
@@ -129,7 +127,6 @@ impl RbdError {
     }
 
     /// Whether the cluster did not answer.
-    #[must_use]
     pub fn is_silence(&self) -> bool {
         matches!(self, RbdError::Call(CallError::Silent { .. }))
             || matches!(self.code(), Some(ETIMEDOUT | ECONNREFUSED))
@@ -157,19 +154,16 @@ pub struct Cli<'a> {
 
 impl<'a> Cli<'a> {
     /// The programs that mirror the images of a pair.
-    #[must_use]
     pub fn of(settings: &'a Rbd) -> Self {
         Self { rbd: &settings.rbd, ceph: &settings.ceph, within: settings.timeout.0 }
     }
 
     /// `rbd` alone: the program with its leading arguments.
-    #[must_use]
     pub fn of_rbd(rbd: &'a [String], within: Duration) -> Self {
         Self { rbd, ceph: &[], within }
     }
 
     /// Sets the `ceph` command.
-    #[must_use]
     pub fn with_ceph(self, ceph: &'a [String]) -> Self {
         Self { ceph, ..self }
     }
@@ -424,13 +418,11 @@ impl<'a> Cli<'a> {
 
     /// The command line of a forced promotion. Only connecting has a timeout, because then nothing was sent: an
     /// interrupted promotion would stay incomplete.
-    #[must_use]
     pub fn promote_words(&self, image: &ImageName) -> Vec<String> {
         self.promote(&["--force", image.as_str()])
     }
 
     /// The command line of a promotion without force.
-    #[must_use]
     pub fn clean_promote_words(&self, image: &ImageName) -> Vec<String> {
         self.promote(&[image.as_str()])
     }
@@ -497,20 +489,17 @@ pub async fn answer(call: Call) -> Result<Answer, RbdError> {
 }
 
 /// The newest figure in the progress that `rbd` prints, such as `Image flatten: 12% complete...`.
-#[must_use]
 pub fn percent_done(progress: &str) -> Option<u64> {
     progress.rsplit_once("% complete")?.0.rsplit(' ').next()?.parse().ok()
 }
 
 /// The pool of `POOL/IMAGE` or `POOL/NAMESPACE/IMAGE`, with its namespace.
-#[must_use]
 pub fn pool_of(image: &ImageName) -> &str {
     image.as_str().rsplit_once('/').map_or("rbd", |(pool, _)| pool)
 }
 
 /// The command line of `rbd` with `rados` or `ceph` in its place: they come in one package, and take the same options to connect. None
 /// if the line runs no program named `rbd`.
-#[must_use]
 pub fn beside(rbd: &[String], other: &str) -> Option<Vec<String>> {
     let n = position_of_rbd(rbd)?;
     let mut words = rbd.to_vec();

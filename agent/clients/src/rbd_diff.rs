@@ -25,14 +25,12 @@ pub struct Extent {
 
 impl Extent {
     /// The offset after its last byte.
-    #[must_use]
     pub fn end(self) -> u64 {
         self.offset.saturating_add(self.length)
     }
 }
 
 /// The parts of `extents` within `from..to`, sorted and merged.
-#[must_use]
 pub fn union(extents: Vec<Extent>, from: u64, to: u64) -> Vec<Extent> {
     let clipped = extents.into_iter().map(|extent| extent.offset.max(from)..extent.end().min(to));
     let all: rangemap::RangeSet<u64> = clipped.filter(|range| !range.is_empty()).collect();
@@ -40,7 +38,6 @@ pub fn union(extents: Vec<Extent>, from: u64, to: u64) -> Vec<Extent> {
 }
 
 /// How many bytes `extents` have.
-#[must_use]
 pub fn total(extents: &[Extent]) -> u64 {
     extents.iter().fold(0, |sum, extent| sum.saturating_add(extent.length))
 }
@@ -53,7 +50,6 @@ pub struct Block {
 }
 
 impl Block {
-    #[must_use]
     pub fn extent(&self) -> Extent {
         Extent { offset: self.offset, length: self.bytes.len() as u64 }
     }
@@ -77,12 +73,10 @@ impl Diff {
     }
 
     /// Its size so far, in bytes.
-    #[must_use]
     pub fn size(&self) -> usize {
         self.0.len()
     }
 
-    #[must_use]
     pub fn finish(mut self) -> Vec<u8> {
         self.0.push(b'e');
         self.0
@@ -103,13 +97,11 @@ pub struct Reader {
 
 impl Reader {
     /// For the output of `rbd export-diff`.
-    #[must_use]
     pub fn of_diff() -> Self {
         Self { wanted: None, rest: Extent { offset: 0, length: 0 }, is_zeros: false, has_begun: false }
     }
 
     /// For the output of `rbd export`. Only the extents in `wanted` are returned, which must come from [`union`].
-    #[must_use]
     pub fn of_image(mut wanted: Vec<Extent>) -> Self {
         wanted.reverse();
         Self { wanted: Some(wanted), ..Self::of_diff() }

@@ -221,13 +221,11 @@ pub enum MirrorState {
 
 impl MirrorSnapshot {
     /// Whether it copies a snapshot of the peer.
-    #[must_use]
     pub fn is_copy(&self) -> bool {
         !self.primary_mirror_uuid.is_empty()
     }
 
     /// Whether it is the snapshot that a forced promotion creates until it is finished.
-    #[must_use]
     pub fn is_orphan(&self) -> bool {
         !self.is_copy() && self.state == MirrorState::NonPrimary
     }
@@ -390,14 +388,12 @@ impl Watcher {
     ///
     /// # Source
     /// Linux, `CEPH_LINGER_ID_START`.
-    #[must_use]
     pub fn is_kernel(&self) -> bool {
         !(1 << 20..0xffff_0000_0000_0000).contains(&self.cookie)
     }
 }
 
 /// The client numbers in the output of `rados listwatchers`.
-#[must_use]
 pub fn watching_clients(text: &[u8]) -> Vec<u64> {
     let text = String::from_utf8_lossy(text);
     text.split_whitespace().filter_map(|word| word.strip_prefix("client.")?.parse().ok()).collect()
@@ -584,7 +580,6 @@ pub fn facts(
 }
 
 /// The recovery points that are complete at this site, oldest first.
-#[must_use]
 pub fn recovery_points(snapshots: &[Snapshot]) -> Vec<RecoveryPoint> {
     complete(snapshots).filter_map(RecoveryPoint::named).collect()
 }
@@ -601,7 +596,6 @@ pub fn complete(snapshots: &[Snapshot]) -> impl Iterator<Item = &str> {
 ///
 /// # Source
 /// Ceph 16.2.15 counts these against its limit. A snapshot that rbd-mirror has released stays, without peers, until the next one is taken.
-#[must_use]
 pub fn held_for_the_peer(snapshots: &[Snapshot]) -> Vec<u64> {
     let mirror = snapshots.iter().filter_map(|snapshot| Some((snapshot.id, snapshot.mirror.as_ref()?)));
     let since_promotion = mirror.rev().take_while(|(_, of)| of.state == MirrorState::Primary);
@@ -615,7 +609,6 @@ pub fn held_for_the_peer(snapshots: &[Snapshot]) -> Vec<u64> {
 ///
 /// # Source
 /// Ceph 16.2.15: `rbd mirror image demote` takes one last snapshot, whose copy is called `demoted`.
-#[must_use]
 pub fn is_left_by_a_demotion(snapshots: &[Snapshot]) -> bool {
     let newest = copies(snapshots).pop();
     newest.is_some_and(|copy| copy.is_copy() && copy.complete && copy.state == MirrorState::Demoted)
@@ -626,7 +619,6 @@ pub fn is_left_by_a_demotion(snapshots: &[Snapshot]) -> bool {
 ///
 /// # Source
 /// Ceph 16.2.15, 18.2.7 and 20.2.4. rbd-mirror creates the first snapshot right after the image.
-#[must_use]
 pub fn may_roll_back_to_nothing(info: &Info, snapshots: &[Snapshot]) -> bool {
     /// More than a change to daylight saving time.
     const CLEARLY_LATER: SignedDuration = SignedDuration::from_hours(2);
@@ -641,7 +633,6 @@ pub fn may_roll_back_to_nothing(info: &Info, snapshots: &[Snapshot]) -> bool {
 ///
 /// # Source
 /// Ceph 16.2.15, `get_rollback_snap_id` in librbd; ceph pull request 61906.
-#[must_use]
 pub fn crashes_a_promote(snapshots: &[Snapshot]) -> Option<&Snapshot> {
     let is_passed = |snapshot: &Snapshot| {
         snapshot.mirror.as_ref().is_some_and(|of| of.state == MirrorState::NonPrimary && !of.complete)
@@ -660,7 +651,6 @@ impl Release {
     ///
     /// # Source
     /// Rook, "CephX Keys and Rotation".
-    #[must_use]
     pub fn has_key_types(self) -> bool {
         self >= Release(20, 2, 4) || self.0 == 19 && self >= Release(19, 2, 6)
     }
@@ -669,7 +659,6 @@ impl Release {
     ///
     /// # Source
     /// Ceph pull requests 62045 and 62044.
-    #[must_use]
     pub fn promotes_past_any_snapshot(self) -> bool {
         match self.0 {
             18 => self >= Release(18, 2, 5),

@@ -85,7 +85,6 @@ pub fn install_provider() {
 }
 
 /// The one provider of cryptography.
-#[must_use]
 pub fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }

@@ -55,7 +55,6 @@ impl Drop for TempDir {
 
 impl Ceph {
     /// Logs in with a `ceph.conf`, and with a keyring if that file names none.
-    #[must_use]
     pub fn of_files(conf: &Path, keyring: Option<&Path>) -> Self {
         let mut words = vec!["ceph".to_owned(), "--conf".into(), conf.display().to_string()];
         words.extend(keyring.iter().flat_map(|keyring| ["--keyring".to_owned(), keyring.display().to_string()]));

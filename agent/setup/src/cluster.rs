@@ -281,7 +281,6 @@ fn pem(certificates: &[Vec<u8>]) -> String {
 }
 
 /// `ClusterRole understudy`, for messages.
-#[must_use]
 pub fn name_of(object: &Value) -> String {
     let text = |pointer: &str| object.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
     match text("/metadata/namespace") {

@@ -208,7 +208,6 @@ impl Settings {
 
     /// # Panics
     /// Never: writing to a string does not fail.
-    #[must_use]
     pub fn text(&self) -> String {
         let mut text = String::new();
         let mut line = |line: String| writeln!(text, "{line}").expect("a text takes everything");

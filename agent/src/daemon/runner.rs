@@ -62,7 +62,6 @@ impl Runner {
     /// - `program`: this program, which keeps promotes as a process of its own.
     /// - `halted`: once set, no step writes any more.
     /// - `sound`: no step writes before the whole journal has been checked.
-    #[must_use]
     pub fn new(
         state: PathBuf,
         program: PathBuf,
@@ -76,7 +75,6 @@ impl Runner {
     }
 
     /// The progress of all running steps.
-    #[must_use]
     pub fn progress(&self) -> Progress {
         self.progress.clone()
     }

@@ -35,7 +35,6 @@ messages! {
 }
 
 /// What is wrong, in a sentence. A translation begins with a headline, because the cause may quote other programs in English.
-#[must_use]
 pub fn alert_cause(alert: &Alert, language: Language) -> String {
     if language == Language::English || alert.kind == AlertKind::Outage {
         return alert_summary(alert, language);
@@ -44,7 +43,6 @@ pub fn alert_cause(alert: &Alert, language: Language) -> String {
 }
 
 /// The same without details.
-#[must_use]
 pub fn alert_summary(alert: &Alert, language: Language) -> String {
     if language == Language::English { alert.cause.clone() } else { language.sentence(headline(alert, language)) }
 }

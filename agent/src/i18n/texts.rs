@@ -197,7 +197,6 @@ impl Language {
     }
 
     /// What may be lost.
-    #[must_use]
     pub fn loss(self, bound: LossBound) -> String {
         match bound {
             LossBound::AtMost(ms) => self.at_most(self.rounded(ms)),

@@ -78,7 +78,6 @@ pub struct Rules<'a> {
 
 impl<'a> Rules<'a> {
     /// Of these settings.
-    #[must_use]
     pub fn of(loaded: &'a Loaded, policy: &'a Policy) -> Self {
         Self { config: &loaded.config, policy }
     }
@@ -100,7 +99,6 @@ impl Drop for Monitor {
 
 impl Monitor {
     /// A guard without tasks.
-    #[must_use]
     pub fn new(inbox: &Inbox, metrics: &Arc<Metrics>) -> Self {
         let stop = CancellationToken::new();
         let tasks = TaskTracker::new();
@@ -124,7 +122,6 @@ impl Monitor {
     }
 
     /// What replaces the probes of the settings in force.
-    #[must_use]
     pub fn renewal(&self) -> ProbeRenewal {
         let slots = |set: &ProbeSet| (set.probes.clone(), set.witnesses.clone());
         ProbeRenewal { self_checks: self.self_checks.probes.clone(), pairs: self.pairs.iter().map(slots).collect() }
@@ -136,7 +133,6 @@ impl Monitor {
     }
 
     /// The leases of the pairs, by their places.
-    #[must_use]
     pub fn leases(&self) -> Vec<Lease> {
         self.leases.iter().map(|(_, lease)| lease.clone()).collect()
     }

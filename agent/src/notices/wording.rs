@@ -222,7 +222,6 @@ impl<'a> Wording<'a> {
 }
 
 /// The message of `understudy notify test`.
-#[must_use]
 pub fn test_message(to: &Receiver, site: &str, pair: &str, link: String) -> Message {
     let language = language_of(to);
     let message = language.test_text(pair, site);

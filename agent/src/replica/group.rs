@@ -177,7 +177,6 @@ impl Replica {
     /// A follower that knows no leader yet, and the changes for its event loop.
     ///
     /// - `directory`, `last_seq`: the random name of the state directory, and the number of its journal's last record.
-    #[must_use]
     pub fn new(
         loaded: Arc<Loaded>,
         secrets: SecretStore,
@@ -213,12 +212,10 @@ impl Replica {
     }
 
     /// The name under which all replicas hold the leases of the pairs: a new leader need not wait for them.
-    #[must_use]
     pub fn lease_holder(&self) -> String {
         leader_lease(&self.loaded.config.pairs[0].name)
     }
 
-    #[must_use]
     pub fn status(&self) -> ReplicaStatus {
         let status = lock(&self.status).clone();
         match status.role == ReplicaRole::Leader && self.election.has_expired() {
@@ -260,7 +257,6 @@ impl Replica {
         format!("{prefix}{}", self.loaded.config.pairs[pair.at()].name)
     }
 
-    #[must_use]
     pub fn position(&self, pair: &str) -> Option<PairId> {
         self.positions.get(pair).copied()
     }
@@ -277,13 +273,11 @@ impl Replica {
     }
 
     /// The records of `checkpoint` that a state lacks which includes number `copied`.
-    #[must_use]
     pub fn records_to_copy(&self, checkpoint: &Checkpoint, copied: u64) -> Vec<SharedRecord> {
         checkpoint.records_after(copied, &self.author.directory, self.opened.0.wall_ms)
     }
 
     /// How far the API server's clock is ahead of ours at `now`, in milliseconds.
-    #[must_use]
     pub fn server_ahead_ms(&self, now: Now) -> Option<i64> {
         lock(&self.server_boot_ms).map(|boot_ms| boot_ms + signed(now.boot_ms) - now.wall_ms)
     }

@@ -65,7 +65,6 @@ pub enum Incoming {
 
 impl Incoming {
     /// The event to be judged, if it is one and still counts.
-    #[must_use]
     pub fn into_event(self) -> Option<Event> {
         match self {
             Incoming::Event(event) => Some(event),
@@ -94,14 +93,12 @@ pub struct Inbox {
 
 impl Inbox {
     /// An inbox and the end that the loop reads.
-    #[must_use]
     pub fn new() -> (Self, mpsc::Receiver<Incoming>) {
         let (sender, receiver) = mpsc::channel(INBOX);
         (Self { sender, cancel: None }, receiver)
     }
 
     /// The same for a guard: what it sent is not taken any more once it is relieved.
-    #[must_use]
     pub fn of_monitor(&self, cancel: CancellationToken) -> Self {
         Self { sender: self.sender.clone(), cancel: Some(cancel) }
     }

@@ -47,7 +47,6 @@ pub const OUTAGE: &str = "outage";
 const ONGOING: &str = "ongoing";
 
 /// All of them in these entries; only those of `pair`, if one is named.
-#[must_use]
 pub fn history(entries: &[Entry], pair: Option<&str>) -> Vec<HistoryItem> {
     let mut events: Vec<(HistoryItem, understudy_core::Now)> = vec![];
     let ours = |entry: &&Entry| entry.record.pair().is_some_and(|named| pair.is_none_or(|p| named.as_str() == p));
@@ -185,7 +184,6 @@ fn close(events: &mut [(HistoryItem, understudy_core::Now)], entry: &Entry) {
 }
 
 /// The events as a table.
-#[must_use]
 pub fn to_text(events: &[HistoryItem]) -> String {
     if events.is_empty() {
         return "no outages, runs or approval requests yet\n".into();

@@ -102,7 +102,6 @@ impl Journal {
     }
 
     /// How many bytes of a torn last record were cut off when the journal was opened.
-    #[must_use]
     pub fn cut_bytes(&self) -> u64 {
         self.cut_bytes
     }
@@ -138,7 +137,6 @@ impl Journal {
     }
 
     /// Whether the segment is full, so that [`rotate`](Journal::rotate) is due.
-    #[must_use]
     pub fn is_full(&self) -> bool {
         // A snapshot longer than a segment may be must not make every record rotate.
         self.sizes.bytes > self.segment_bytes.max(2 * self.sizes.first_bytes)
@@ -174,13 +172,11 @@ impl Journal {
     }
 
     /// Number and hash of the last record.
-    #[must_use]
     pub fn end(&self) -> &Link {
         &self.end
     }
 
     /// Number of the last record; none yet = 0.
-    #[must_use]
     pub fn last_seq(&self) -> u64 {
         self.end.seq
     }

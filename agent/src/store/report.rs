@@ -21,7 +21,6 @@ pub use content::{Answered, Loss, Moment, OldSiteReport, Outcome, Report, Stages
 pub use results::{Results, approver};
 
 /// The report of `run`; none if these entries do not hold its start.
-#[must_use]
 pub fn report(entries: &[Entry], run: &RunId) -> Option<Report> {
     let mut search = Search::of(Some(run));
     entries.iter().for_each(|entry| search.see(entry));

@@ -231,7 +231,6 @@ impl Metrics {
     }
 
     /// OpenMetrics text of everything counted and of the state `view`.
-    #[must_use]
     pub fn encode(&self, view: &View) -> String {
         self.encode_as(view, self.replica.get().map(|one| one.status().role == ReplicaRole::Leader))
     }
@@ -247,7 +246,6 @@ impl Metrics {
 }
 
 /// The same series in Prometheus' text format 0.0.4, which names a family as its samples are named, and has no info type.
-#[must_use]
 pub fn as_classic_text(open_metrics: &str) -> String {
     let mut text = String::with_capacity(open_metrics.len());
     let mut help = "";

@@ -36,7 +36,6 @@ struct OpenStep {
 
 impl Observer {
     /// An observer that counts in `metrics`.
-    #[must_use]
     pub fn new(metrics: Arc<Metrics>) -> Self {
         Self { metrics, sites: Sites::default(), runs: BTreeMap::new() }
     }
@@ -50,7 +49,6 @@ impl Observer {
     }
 
     /// The span of a step that is under way: what is done for it belongs in there.
-    #[must_use]
     pub fn span(&self, run: &RunId, step: Step) -> Span {
         let open = self.runs.get(run).and_then(|open| open.steps.get(&step));
         open.map_or_else(Span::none, |open| open.span.clone())

@@ -137,13 +137,11 @@ pub fn bar(done: u64, whole: u64, width: usize) -> String {
 }
 
 /// `text` on one line: characters that break a line, control a terminal or change the reading direction are shown as numbers.
-#[must_use]
 pub fn one_line(text: &str) -> Cow<'_, str> {
     shown(text, is_hidden)
 }
 
 /// The same for text of several lines that is our own.
-#[must_use]
 pub fn printable(text: &str) -> Cow<'_, str> {
     shown(text, |c| c != '\n' && is_hidden(c))
 }

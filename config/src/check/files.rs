@@ -24,7 +24,6 @@ const MAX_PEM_BYTES: u64 = 1024 * 1024;
 /// What is wrong with the files, secrets and programs that a failover of `pair` needs. Manifests are not among them.
 ///
 /// - `at`: the key of the pair in the settings.
-#[must_use]
 pub fn check_failover_files(pair: &Pair, at: &Key) -> Vec<CheckResult> {
     let mut files = Files::default();
     check_failover(&mut files, pair, at);

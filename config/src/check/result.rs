@@ -51,31 +51,26 @@ pub struct Location {
 
 impl CheckResult {
     /// A result for the setting `key`.
-    #[must_use]
     pub fn of_setting(severity: Severity, key: &Key, message: String, remedy: String) -> Self {
         Self { key: key.to_string(), remedy, setting: Some(key.clone()), ..Self::unnamed(severity, message) }
     }
 
     /// A passed check. Like the next three, it gets its key from [`CheckResult::named`].
-    #[must_use]
     pub fn ok(message: String) -> Self {
         Self::unnamed(Severity::Ok, message)
     }
 
     /// A check that could not be run.
-    #[must_use]
     pub fn skipped(message: String) -> Self {
         Self::unnamed(Severity::Skipped, message)
     }
 
     /// A problem that a failover tolerates.
-    #[must_use]
     pub fn warning(message: String) -> Self {
         Self::unnamed(Severity::Warning, message)
     }
 
     /// A problem that would stop a failover.
-    #[must_use]
     pub fn error(message: String) -> Self {
         Self::unnamed(Severity::Error, message)
     }
@@ -85,13 +80,11 @@ impl CheckResult {
     }
 
     /// Sets the name of the check.
-    #[must_use]
     pub fn named(self, name: impl Into<String>) -> Self {
         Self { key: name.into(), ..self }
     }
 
     /// Adds file and line to a result for a setting, and spells its key as the file does.
-    #[must_use]
     pub fn located(self, loaded: &Loaded) -> Self {
         let Some(key) = &self.setting else { return self };
         Self {
@@ -104,19 +97,16 @@ impl CheckResult {
     }
 
     /// Whether the severity is [`Severity::Error`].
-    #[must_use]
     pub fn is_error(&self) -> bool {
         self.severity == Severity::Error
     }
 
     /// The line of the setting; 0 if the result has no location.
-    #[must_use]
     pub fn line(&self) -> u64 {
         self.location.as_ref().map_or(0, |location| location.line)
     }
 
     /// The message, followed by the remedy if there is one.
-    #[must_use]
     pub fn detail(&self) -> String {
         if self.remedy.is_empty() { self.message.clone() } else { format!("{}; {}", self.message, self.remedy) }
     }

@@ -137,7 +137,6 @@ impl Pair {
     }
 
     /// The request of the first HTTP probe of the active site. It verifies that site before a switch routes traffic back to it.
-    #[must_use]
     pub fn request_to_active(&self) -> Option<&HttpProbe> {
         self.probes.iter().find_map(|probe| match &probe.kind {
             ProbeKind::Http(request) => Some(request),
@@ -146,7 +145,6 @@ impl Pair {
     }
 
     /// What it is there for.
-    #[must_use]
     pub fn purpose(&self) -> Purpose {
         match (&self.storage, self.route.is_empty()) {
             (Storage::None, true) => Purpose::Watch,
@@ -156,31 +154,26 @@ impl Pair {
     }
 
     /// Whether it takes over by a promotion, and is drilled on full copies of its images.
-    #[must_use]
     pub fn drills_on_copy(&self) -> bool {
         self.takeover == Takeover::Promote && self.clone.drill_on_copy
     }
 
     /// Whether it has recovery points.
-    #[must_use]
     pub fn takes_points(&self) -> bool {
         self.takeover == Takeover::Clone || self.clone.hold_hourly
     }
 
     /// Whether an isolated Nexus may be started at the standby site, beside the active one.
-    #[must_use]
     pub fn has_second_nexus(&self) -> bool {
         self.takes_points() || self.clone.drill_on_copy
     }
 
     /// The `rbd` that may take snapshots at the active site.
-    #[must_use]
     pub fn active_rbd(&self) -> Option<&[String]> {
         self.clone.rbd.as_deref().or(self.fence.demote.as_deref())
     }
 
     /// That `rbd`, or else the one of a probe: to read is enough where csi-addons demotes and promotes.
-    #[must_use]
     pub fn rbd_to_read_active(&self) -> Option<Vec<String>> {
         let of_probe = |probe: &Probe| match &probe.kind {
             ProbeKind::Ceph(look) => Some(look.command()),
@@ -232,7 +225,6 @@ settings! {
 
 impl Nexus {
     /// Whether each of `checks` must exist. Of the default list, written or not, only those count that this Nexus has.
-    #[must_use]
     pub fn requires_every_check(&self) -> bool {
         self.checks != defaults::checks()
     }
@@ -250,7 +242,6 @@ pub enum NodeId {
 
 impl NodeId {
     /// Whether the node `id` belongs to it.
-    #[must_use]
     pub fn includes(&self, id: &str) -> bool {
         match self {
             NodeId::One(own) => own == id,

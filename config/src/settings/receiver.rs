@@ -63,7 +63,6 @@ pub enum EventName {
 
 impl EventName {
     /// Its name in the settings.
-    #[must_use]
     pub fn as_str(self) -> &'static str {
         self.into()
     }
@@ -82,7 +81,6 @@ pub enum NoticeLanguage {
 
 impl ReceiverOptions {
     /// The zone of `time_zone`, that of this machine if it is left out; `None` if this machine does not know it.
-    #[must_use]
     pub fn zone(&self) -> Option<TimeZone> {
         let Some(name) = &self.time_zone else { return Some(TimeZone::system()) };
         let offset = || jiff::fmt::strtime::parse("%:z", name).ok()?.offset().map(Offset::to_time_zone);
@@ -92,13 +90,11 @@ impl ReceiverOptions {
 
 impl Receiver {
     /// The receivers of `list`, one for each server, with their positions in it.
-    #[must_use]
     pub fn numbered(list: &[Self]) -> Vec<(usize, Self)> {
         list.iter().enumerate().flat_map(|(n, one)| one.each_server().into_iter().map(move |one| (n, one))).collect()
     }
 
     /// One receiver for each server: every member of an Alertmanager cluster is updated separately.
-    #[must_use]
     pub fn each_server(&self) -> Vec<Receiver> {
         let Notify::Alertmanager(cluster) = &self.to else { return vec![self.clone()] };
         let member = |url: &url::Url| {

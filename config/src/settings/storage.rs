@@ -28,7 +28,6 @@ pub enum Storage {
 
 impl Storage {
     /// The hook that reports the age of the copy, if there is one.
-    #[must_use]
     pub fn copy_age(&self) -> Option<&Hook> {
         match self {
             Storage::Rbd(_) | Storage::VolumeReplication(_) | Storage::None => None,
@@ -37,7 +36,6 @@ impl Storage {
     }
 
     /// The RBD settings, whether `rbd` or csi-addons promotes the images.
-    #[must_use]
     pub fn rbd(&self) -> Option<&Rbd> {
         match self {
             Storage::Rbd(rbd) => Some(rbd),
@@ -47,7 +45,6 @@ impl Storage {
     }
 
     /// The key of [`Storage::rbd`] below `storage`.
-    #[must_use]
     pub fn key_of_rbd(&self, storage: &Key) -> Key {
         match self {
             Storage::VolumeReplication(_) => storage.key("volume_replication").key("rbd"),
@@ -113,7 +110,6 @@ settings! {
 
 impl ReplicatedVolume {
     /// The name of its VolumeReplication.
-    #[must_use]
     pub fn object(&self) -> &str {
         self.name.as_deref().unwrap_or(&self.claim)
     }
@@ -182,7 +178,6 @@ pub enum Hook {
 
 impl Hook {
     /// Its timeout, which does not apply to a promotion.
-    #[must_use]
     pub fn timeout(&self) -> Duration {
         match self {
             Hook::Command(command) => command.timeout.0,
@@ -259,14 +254,12 @@ pub struct OnClone {
 
 impl OnClone {
     /// How many older recovery points are kept.
-    #[must_use]
     pub fn keep_older(&self) -> KeepOlder {
         let count = |count| usize::try_from(count).unwrap_or(usize::MAX);
         KeepOlder { hours: count(self.keep_hourly), days: count(self.keep_daily) }
     }
 
     /// When automatic drills start, in addition to `drill_every`.
-    #[must_use]
     pub fn drills(&self) -> DrillPolicy {
         let retry = self.drill_retry.map(|retry| retry.0);
         DrillPolicy { defer_first: !self.first_drill, on_change: self.drill_on_change, retry }
@@ -346,7 +339,6 @@ settings! {
 
 impl Restore {
     /// The key of encrypted exports.
-    #[must_use]
     pub fn encryption_key(&self) -> Option<&SecretRef> {
         self.capture.as_ref()?.encryption_key.as_ref()
     }

@@ -161,13 +161,11 @@ impl Testbed {
     }
 
     /// The daemon's configuration file.
-    #[must_use]
     pub fn settings(&self) -> PathBuf {
         self.directory.join("understudy.yaml")
     }
 
     /// The daemon's state directory.
-    #[must_use]
     pub fn state(&self) -> PathBuf {
         self.directory.join("state")
     }
@@ -183,7 +181,6 @@ impl Testbed {
     }
 
     /// The witness' configuration file.
-    #[must_use]
     pub fn witness_settings(&self) -> PathBuf {
         self.directory.join("witness.yaml")
     }

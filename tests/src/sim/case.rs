@@ -66,7 +66,6 @@ impl OperatorKind {
         [Self::Prompt, Self::Late, Self::Twice, Self::Wrong, Self::Denies, Self::Never, Self::Forces];
 
     /// A description for the statistics.
-    #[must_use]
     pub fn words(self) -> &'static str {
         match self {
             Self::Prompt => "a question to a human who answers in time",
@@ -137,7 +136,6 @@ pub struct Case {
 
 impl Case {
     /// The case of a seed.
-    #[must_use]
     pub fn of(seed: u64) -> Self {
         let mut case = Self { narrow: false, ..Self::narrow(seed) };
         let mut rng = Rng::new(seed, 3);
@@ -178,7 +176,6 @@ impl Case {
     }
 
     /// The same with two replicas, whose leader is lost up to three times.
-    #[must_use]
     pub fn with_replicas(mut self) -> Self {
         let mut rng = Rng::new(self.seed, 44);
         let plan = &self.policy.pairs[0].plan;
@@ -200,7 +197,6 @@ impl Case {
     }
 
     /// The case of a seed, without the newer features.
-    #[must_use]
     pub fn narrow(seed: u64) -> Self {
         let mut rng = Rng::new(seed, 1);
         let environment = environment(&mut rng);
@@ -210,13 +206,11 @@ impl Case {
     }
 
     /// Whether the pair's storage is promoted by hooks, and not images that `rbd` mirrors.
-    #[must_use]
     pub fn by_hooks(&self) -> bool {
         !self.policy.pairs[0].plan.mirrored
     }
 
     /// The same with only some of its faults.
-    #[must_use]
     pub fn with(&self, faults: Vec<Fault>) -> Self {
         Self { faults, ..self.clone() }
     }
@@ -227,7 +221,6 @@ const STEPS_ON_A_CLONE: [Step; 7] =
     [Step::Clone, Step::Start, Step::Check, Step::Release, Step::Discard, Step::Unfence, Step::LastPoint];
 
 /// Every step that a case may have.
-#[must_use]
 pub fn steps() -> Vec<Step> {
     let mut plan = Case::narrow(0).policy.pairs.remove(0).plan;
     (plan.kubernetes, plan.undo_point, plan.route_check) = (true, true, true);

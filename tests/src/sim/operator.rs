@@ -239,7 +239,6 @@ fn approval(request: &Request, accepts_unfenced: bool, by_hooks: bool) -> Operat
 }
 
 /// A notification as text.
-#[must_use]
 pub fn words(notice: &Notice) -> String {
     match notice {
         Notice::Request { request, escalated } => {

@@ -44,7 +44,6 @@ impl ActiveFaults {
     }
 
     /// Whether the fault is active. This does not mark it as effective.
-    #[must_use]
     pub fn on(&self, kind: Kind) -> bool {
         self.count[kind.at()] > 0
     }
@@ -145,7 +144,6 @@ impl Image {
     }
 
     /// What `rbd` at B reports. A primary image reports no copies.
-    #[must_use]
     pub fn facts(&self, reports_time: bool) -> ImageFacts {
         let newest = self.intact.last().filter(|_| !self.primary_b);
         ImageFacts {
@@ -165,14 +163,12 @@ impl Image {
     }
 
     /// Whether the copy under way is that of a demotion: a promote would leave a mixture.
-    #[must_use]
     pub fn is_half_demoted(&self) -> bool {
         let copying = self.syncing.map(|(snapshot, _)| snapshot.id);
         !self.primary_b && copying.is_some() && copying == self.last.map(|(last, _)| last.id)
     }
 
     /// What the quiesce notes of a copy that it may interrupt, and once it has.
-    #[must_use]
     pub fn copy_note(&self) -> CopyNote {
         match self.syncing {
             None if !self.lacks_object => CopyNote::Intact,
@@ -187,7 +183,6 @@ impl Image {
 
     /// What the age hook at B reports, by B's wall clock: whole seconds plus one for the truncation. A snapshot from
     /// the future has no age.
-    #[must_use]
     pub fn age_facts(&self, wall_ms: i64, reports: bool) -> ImageFacts {
         let age_ms = self.intact.last().filter(|_| reports).map(|s| wall_ms - s.taken_wall_ms);
         let as_of_ms = age_ms.filter(|age| *age >= 0).map(|age| wall_ms - age / 1000 * 1000 - 1000);
@@ -197,14 +192,12 @@ impl Image {
     }
 
     /// Whether the copy is the one that was read at the consistency point.
-    #[must_use]
     pub fn is_copy_of(&self, points: &[ImagePoint]) -> bool {
         let now = (self.intact.last().map(|s| s.id), self.syncing.is_some());
         points.iter().any(|point| point.image == self.name && (point.newest_complete, point.mid_sync) == now)
     }
 
     /// Whether the copy has everything that A had at its demotion. A primary image was promoted from such a copy.
-    #[must_use]
     pub fn is_left_by_a_demotion(&self) -> bool {
         self.primary_b || self.last.is_some() && !self.lacks_last()
     }
@@ -223,7 +216,6 @@ impl Image {
 
     /// Whether the first copy after the initial one is, or was last, under way. The age of the promoted content is then
     /// unknown.
-    #[must_use]
     pub fn is_in_first_copy(&self) -> bool {
         self.was_in_first_copy || (self.syncing.is_some() && self.intact.len() <= 1)
     }
@@ -312,13 +304,11 @@ impl Drift {
     }
 
     /// The current error of the wall clock.
-    #[must_use]
     pub fn wall(&self, t: Ms) -> i64 {
         self.wall + self.of_late(t)
     }
 
     /// The current error of the boot clock.
-    #[must_use]
     pub fn boot(&self, t: Ms) -> i64 {
         self.boot + self.of_late(t)
     }
@@ -360,7 +350,6 @@ impl Taken {
     }
 
     /// The time of the first write at or after `from` and before `to`.
-    #[must_use]
     pub fn first_within(&self, from: Ms, to: Ms) -> Option<Ms> {
         let open = self.since.map(|since| (since, Ms::MAX));
         let within = self.past.iter().copied().chain(open).filter_map(|(begin, end)| {
@@ -373,7 +362,6 @@ impl Taken {
 
 impl World {
     /// A healthy world in which A is the active site. Without images there is a copy that hooks promote.
-    #[must_use]
     pub fn new(images: &[ImageName], environment: &Environment) -> Self {
         let by_hooks = images.is_empty().then(|| ImageName::from(COPY));
         Self {
@@ -404,20 +392,17 @@ impl World {
     }
 
     /// Whether all of A is off or frozen.
-    #[must_use]
     pub fn a_is_still(&self) -> bool {
         self.faults.on(Kind::SiteCrash) || self.faults.on(Kind::SiteFreezes)
     }
 
     /// Whether Nexus at A answers.
-    #[must_use]
     pub fn nexus_a_runs(&self) -> bool {
         let flapped = self.faults.on(Kind::Flaps) && !((self.t - self.flap_since) / FLAP_EVERY).is_multiple_of(2);
         self.cr_at_a && !self.a_is_still() && !self.faults.on(Kind::NexusCrash) && !flapped
     }
 
     /// Whether Nexus at A acknowledges writes.
-    #[must_use]
     pub fn a_takes_writes(&self) -> bool {
         self.nexus_a_runs()
             && !self.a_frozen
@@ -426,7 +411,6 @@ impl World {
     }
 
     /// Whether Nexus at B is up.
-    #[must_use]
     pub fn nexus_b_serves(&self) -> bool {
         let up = self.nexus_b_up_at.is_some_and(|at| at <= self.t);
         let promoted = up && self.images.iter().all(|i| i.primary_b && !i.half);
@@ -529,7 +513,6 @@ impl World {
     }
 
     /// How far each recovery point at A has come.
-    #[must_use]
     pub fn point_states(&self) -> Vec<(RecoveryPoint, PointState)> {
         let complete = self.points_at_a.iter().rposition(|point| Some(*point) == self.images[0].point);
         let state = |n| if Some(n) <= complete { PointState::Complete } else { PointState::Pending };
@@ -546,7 +529,6 @@ impl World {
     }
 
     /// Whether rbd-mirror at B copies at all.
-    #[must_use]
     pub fn copies(&self) -> bool {
         let f = &self.faults;
         let linked = !f.on(Kind::SiteCut) && !f.on(Kind::CutThere) && !f.on(Kind::CutBack);

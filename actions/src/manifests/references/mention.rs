@@ -28,13 +28,11 @@ pub struct Mention {
 
 impl Mention {
     /// Whether it may name an object of this kind.
-    #[must_use]
     pub fn is_of_kind(&self, kind: &str) -> bool {
         self.word.ends_with(kind.to_lowercase().trim_end_matches('s'))
     }
 
     /// Whether it names `other`, from an object in `namespace`.
-    #[must_use]
     pub fn names(&self, namespace: &str, other: &Manifest) -> bool {
         let is_there = other.namespace().is_none_or(|own| own == self.namespace.as_deref().unwrap_or(namespace));
         self.name == other.name && is_there && self.is_of_kind(&other.kind)
@@ -42,7 +40,6 @@ impl Mention {
 }
 
 /// The mentions in the `spec` and the annotations of `object`, but not below `enabled: false`.
-#[must_use]
 pub fn mentions(object: &Value) -> Vec<Mention> {
     let mut found = Vec::new();
     walk("", &object["spec"], &mut found);

@@ -3,7 +3,6 @@
 use super::Repository;
 
 /// Why the file at `path` of `repository` makes a bad known artifact, if it does.
-#[must_use]
 pub fn objection(repository: &Repository, path: &str) -> Option<&'static str> {
     if repository.is_fetching() {
         return Some(

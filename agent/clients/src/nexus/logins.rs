@@ -31,7 +31,6 @@ static REFUSED: Mutex<BTreeMap<Login, (StatusCode, Duration)>> = Mutex::new(BTre
 static GENERATION: AtomicU64 = AtomicU64::new(0);
 
 /// For how long a login rests that was refused at `wall_ms`.
-#[must_use]
 pub fn pause_from(wall_ms: u64) -> Duration {
     Duration::from_millis((wall_ms + LOCK_MS).next_multiple_of(ROUND_MS) - wall_ms)
 }

@@ -157,7 +157,6 @@ impl Cli<'_> {
     ///
     /// With `since`, bytes that have not changed since that snapshot may be left out, and changes outside of the ranges may be included.
     /// Where Python cannot be run, `rbd` is used, which visits every object.
-    #[must_use]
     pub fn read_ranges(&self, image: Image<'_>, at: Option<&str>, since: Option<&str>, ranges: Vec<Extent>) -> Blocks {
         let cli = self.patient();
         let calls = ranges.chunks(MAX_RANGES).map(|some| cli.export_call(image, at, since, some)).collect();

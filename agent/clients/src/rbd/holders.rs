@@ -24,7 +24,6 @@ impl Holder {
     pub const UNFINISHED: Self = Self { point: RecoveryPoint { taken_ms: 0 }, is_pinned: false };
 
     /// Its name, if it holds a point of `image`.
-    #[must_use]
     pub fn name(self, image: &ImageName) -> ImageName {
         format!("{}{}{}", names_of(image), self.point.taken_ms, if self.is_pinned { PINNED } else { "" }).into()
     }
@@ -38,13 +37,11 @@ impl Holder {
 }
 
 /// What the names of the holders of `image` begin with.
-#[must_use]
 pub fn names_of(image: &ImageName) -> String {
     format!("{}/{PREFIX}{}-", pool_of(image), image.as_str().rsplit('/').next().unwrap_or_default())
 }
 
 /// The points that `holders` hold, in their order.
-#[must_use]
 pub fn points_of(holders: &[Holder]) -> Vec<RecoveryPoint> {
     holders.iter().filter(|holder| **holder != Holder::UNFINISHED).map(|holder| holder.point).collect()
 }

@@ -28,7 +28,6 @@ pub struct Drift {
 
 impl Drift {
     /// Compares the addresses of a file with the monitors of its cluster.
-    #[must_use]
     pub fn between(listed: &[Listed], monitors: &[Monitor]) -> Self {
         let names = |(ip, port): &Listed, monitor: &Monitor| {
             monitor.iter().any(|address| address.ip() == *ip && port.is_none_or(|port| port == address.port()))
@@ -50,7 +49,6 @@ impl Cli<'_> {
     }
 
     /// The `ceph.conf` on this machine that the command line of `rbd` names. A toolbox keeps its own up to date.
-    #[must_use]
     pub fn conf(&self) -> Option<&Path> {
         position_of_rbd(self.rbd).filter(|position| *position == 0)?;
         let attached = self.rbd.iter().find_map(|word| word.strip_prefix("--conf="));
@@ -61,7 +59,6 @@ impl Cli<'_> {
 
 /// The line of a `ceph.conf` that sets `mon_host`, and its addresses. `None` without one, or if it has a host name, which its owner
 /// keeps up to date in the DNS.
-#[must_use]
 pub fn mon_host(conf: &str) -> Option<(&str, Vec<Listed>)> {
     let (line, value) = conf.lines().find_map(|line| {
         let (key, value) = line.split_once('=')?;

@@ -23,7 +23,6 @@ pub struct TrashEntry {
 
 impl TrashEntry {
     /// Whether Ceph allows its removal.
-    #[must_use]
     pub fn has_expired(&self) -> bool {
         self.status.starts_with("expired at")
     }

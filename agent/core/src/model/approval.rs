@@ -116,7 +116,6 @@ pub struct Consents {
 
 impl Consents {
     /// Whether the answer needs a reason.
-    #[must_use]
     pub fn needs_reason(self) -> bool {
         self.unfenced || self.loss == Some(LossBound::Infinite)
     }
@@ -124,7 +123,6 @@ impl Consents {
 
 impl LossBound {
     /// As an operator accepts it: the word after `--accept-loss`, and its value in a command.
-    #[must_use]
     pub fn as_consent(self) -> (String, u64) {
         match self {
             LossBound::AtMost(ms) => (format!("{}s", ms.div_ceil(1000)), ms.div_ceil(1000).saturating_mul(1000)),
@@ -135,7 +133,6 @@ impl LossBound {
 
 impl Request {
     /// Whether the old site can be fenced.
-    #[must_use]
     pub fn fence_outlook(&self) -> FenceOutlook {
         self.fence.unwrap_or(match self.request_kind {
             RequestKind::Unfenced => FenceOutlook::Failed,
@@ -145,7 +142,6 @@ impl Request {
     }
 
     /// The consents with which one approval is enough.
-    #[must_use]
     pub fn consents(&self) -> Consents {
         Consents {
             loss: self.needs_loss_consent.then_some(self.bound_at_expiry),
@@ -154,20 +150,17 @@ impl Request {
     }
 
     /// The time of the data that users will get, in milliseconds since the Unix epoch. With several images, the oldest.
-    #[must_use]
     pub fn data_wall_ms(&self) -> Option<i64> {
         let times = self.evidence.points.iter().map(|point| point.source_time_ms);
         times.min().flatten().filter(|_| !self.kind.only_routes())
     }
 
     /// The start of the outage, in milliseconds since the Unix epoch.
-    #[must_use]
     pub fn down_since_wall_ms(&self) -> i64 {
         self.outage.as_ref().map_or(self.evidence.down_since_wall_ms, |outage| outage.since_wall_ms)
     }
 
     /// The approval with every consent that it needs.
-    #[must_use]
     pub fn approval(&self) -> OperatorCommand {
         let consents = self.consents();
         OperatorCommand::Approve {
@@ -180,7 +173,6 @@ impl Request {
     }
 
     /// [`Self::approval`] as a command line.
-    #[must_use]
     pub fn approve_command(&self) -> String {
         let consents = self.consents();
         let mut words = vec!["understudy".to_owned(), "approve".to_owned(), self.id.to_string()];
@@ -197,7 +189,6 @@ impl Request {
     }
 
     /// The command line that denies: for some minutes, where the daemon can ask again.
-    #[must_use]
     pub fn deny_command(&self) -> String {
         match self.request_kind {
             RequestKind::Failover => format!("understudy deny {} --for {ASK_AGAIN_MINUTES}m", self.id),

@@ -33,7 +33,6 @@ pub struct Mapping {
 
 impl Mapping {
     /// Whether both are the same watch.
-    #[must_use]
     pub fn is_watch(&self, other: &Self) -> bool {
         self.is_of_client(other) && self.cookie == other.cookie
     }
@@ -92,19 +91,16 @@ pub struct Clients {
 
 impl Clients {
     /// Whether nothing is known.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
     }
 
     /// Whether the node of Nexus has lost Ceph.
-    #[must_use]
     pub fn is_silent(&self) -> bool {
         self.absence.is_some_and(|absence| absence.has_pod || absence.is_gap)
     }
 
     /// A mapping that may write again beside the one that Nexus uses now.
-    #[must_use]
     pub fn second_mapping(&self) -> Option<&Mapping> {
         let has_pod = self.open.iter().any(|mapping| mapping.pod.is_some());
         let has_returned = self.open.iter().find(|mapping| has_pod && mapping.pod.is_none());
@@ -119,7 +115,6 @@ impl Clients {
     /// The same, with what `reading` has found at `wall_ms`.
     ///
     /// - `has_missed_readings`: the reading before it is so old that a gap and a restart may both lie between them.
-    #[must_use]
     pub fn updated(&self, reading: &ClientsReading, wall_ms: i64, has_missed_readings: bool) -> Self {
         let open: Vec<Mapping> = reading.mappings.iter().map(|found| self.completed(found, reading)).collect();
         let has_gone = |old: &&Mapping| !open.iter().any(|new| old.is_watch(new));

@@ -161,7 +161,6 @@ impl Comparison {
     }
 
     /// Starts over after `gap`. The proven point stays: it was taken before the gap, so no late write has changed it.
-    #[must_use]
     pub fn after_gap(&self, gap: Gap, now_wall_ms: i64) -> Self {
         let unchecked = (0..self.objects).into();
         Self { gap: Some(gap), unchecked, cursor: 0, pass_wall_ms: now_wall_ms, whole_wall_ms: None, ..self.clone() }

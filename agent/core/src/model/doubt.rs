@@ -24,19 +24,16 @@ pub struct Doubt {
 
 impl Doubt {
     /// The texts of `doubts`, on one line.
-    #[must_use]
     pub fn describe(doubts: &[Self]) -> String {
         doubts.iter().map(|doubt| doubt.text.as_str()).collect::<Vec<_>>().join("; ")
     }
 
     /// The names of `doubts`.
-    #[must_use]
     pub fn names(doubts: &[Self]) -> Vec<String> {
         doubts.iter().map(|doubt| doubt.name.clone()).collect()
     }
 
     /// The options that accept `doubts`, each after a space.
-    #[must_use]
     pub fn options(doubts: &[Self]) -> String {
         doubts.iter().flat_map(|doubt| [" --accept-doubt ", &doubt.name]).collect()
     }

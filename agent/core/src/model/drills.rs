@@ -41,7 +41,6 @@ pub struct DrillFailure {
 
 impl DrillFailure {
     /// The failure of a drill, if one of its steps is stuck.
-    #[must_use]
     pub fn of(run: &Run) -> Option<Self> {
         run.failure().map(|(step, message)| Self { run: run.id.clone(), why: format!("{step}: {message}") })
     }
@@ -60,7 +59,6 @@ pub struct ExportChanges {
 
 impl Drills {
     /// Whether nothing is known.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
     }

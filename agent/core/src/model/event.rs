@@ -445,7 +445,6 @@ impl Refusal {
 
 impl Command {
     /// Whether the journal must be on disk before it is carried out.
-    #[must_use]
     pub fn has_effect(&self) -> bool {
         !matches!(
             self,

@@ -34,7 +34,6 @@ pub struct KeepOlder {
 impl KeepOlder {
     /// The rule that applies if these are the settings, and `before` has applied so far. Only a consent lowers it: a key may have been
     /// forgotten, or a replica may have old settings.
-    #[must_use]
     pub fn after(self, before: Self, may_lower: bool) -> Self {
         if may_lower { self } else { Self { hours: self.hours.max(before.hours), days: self.days.max(before.days) } }
     }

@@ -67,7 +67,6 @@ pub struct ImageFacts {
 
 impl ImageFacts {
     /// An image of which nothing but its name is known.
-    #[must_use]
     pub fn named(image: ImageName) -> Self {
         Self {
             image,
@@ -89,7 +88,6 @@ impl ImageFacts {
     }
 
     /// The same, with the points that are `held`, oldest first.
-    #[must_use]
     pub fn with_held(self, held: &[RecoveryPoint]) -> Self {
         let held_only = held.iter().copied().filter(|point| !self.points.contains(point)).collect();
         let recovery = self.recovery.or(held.last().copied());
@@ -121,7 +119,6 @@ impl From<SourceTimes> for BTreeMap<ImageName, Vec<(u64, i64)>> {
 
 impl SourceTimes {
     /// Whether `time_ms` is later than the known time of this snapshot, if any.
-    #[must_use]
     pub fn is_newer(&self, image: &ImageName, snapshot: u64, time_ms: i64) -> bool {
         self.get(image, snapshot).is_none_or(|known| time_ms > known)
     }
@@ -161,7 +158,6 @@ impl SourceTimes {
     }
 
     /// When the primary took `snapshot`.
-    #[must_use]
     pub fn get(&self, image: &ImageName, snapshot: u64) -> Option<i64> {
         self.0.get(image)?.get(&snapshot).copied()
     }
@@ -224,7 +220,6 @@ pub struct ImagePoint {
 
 impl ImagePoint {
     /// What a clone of a recovery point holds.
-    #[must_use]
     pub fn cloned(image: ImageName, point: RecoveryPoint) -> Self {
         let source_time_ms = Some(point.taken_ms);
         Self { image, newest_complete: None, mid_sync: false, snapshot: None, source_time_ms }
@@ -256,7 +251,6 @@ pub type Promoted = BTreeMap<ImageName, ImagePoint>;
 /// The point is unknown for a partly copied demotion and for a copy in doubt (X5).
 ///
 /// - `in_doubt`: whether a copy may lack an object, whatever Ceph reports.
-#[must_use]
 pub fn consistency_point(
     facts: &MirrorFacts,
     times: &SourceTimes,

@@ -96,19 +96,16 @@ pub struct Note<T> {
 
 impl<T> Note<T> {
     /// A note with an encoding of its own.
-    #[must_use]
     pub const fn new(key: &'static str, encode: fn(&T) -> String, decode: fn(&str) -> Option<T>) -> Self {
         Self { key: Cow::Borrowed(key), encode, decode }
     }
 
     /// The same encoding under a key that is only known at run time.
-    #[must_use]
     pub fn with_key(self, key: impl Into<String>) -> Self {
         Self { key: Cow::Owned(key.into()), ..self }
     }
 
     /// One of several notes of this kind in one step: `KEY-SUBJECT`.
-    #[must_use]
     pub fn about(self, subject: impl fmt::Display) -> Self {
         let key = format!("{}-{subject}", self.key);
         self.with_key(key)
@@ -137,7 +134,6 @@ impl<T> Note<T> {
 
 impl<T: fmt::Display + FromStr> Note<T> {
     /// A note that is stored as it is displayed.
-    #[must_use]
     pub const fn text(key: &'static str) -> Self {
         Self::new(key, ToString::to_string, |text| text.parse().ok())
     }
@@ -145,7 +141,6 @@ impl<T: fmt::Display + FromStr> Note<T> {
 
 impl Note<ImageName> {
     /// A note with the name of an image.
-    #[must_use]
     pub const fn image(key: &'static str) -> Self {
         Self::new(key, ToString::to_string, |text| Some(text.into()))
     }
@@ -153,7 +148,6 @@ impl Note<ImageName> {
 
 impl Note<RecoveryPoint> {
     /// A note with a recovery point.
-    #[must_use]
     pub const fn point(key: &'static str) -> Self {
         Self::new(key, ToString::to_string, RecoveryPoint::named)
     }
@@ -178,13 +172,11 @@ pub struct Notes<'a> {
 
 impl<'a> Notes<'a> {
     /// The notes of a run or of a step's input.
-    #[must_use]
     pub fn of(all: &'a BTreeMap<String, String>) -> Self {
         Self { all, prefix: "" }
     }
 
     /// The notes of the earlier run whose clone is left over.
-    #[must_use]
     pub fn leftover(self) -> Self {
         Self { prefix: LEFTOVER, ..self }
     }

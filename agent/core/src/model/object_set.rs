@@ -52,13 +52,11 @@ impl ObjectSet {
     }
 
     /// The objects of both sets.
-    #[must_use]
     pub fn with(&self, other: &Self) -> Self {
         [&self.0[..], &other.0].concat().into()
     }
 
     /// Its objects that are not in `other`.
-    #[must_use]
     pub fn without(&self, other: &Self) -> Self {
         let removed: RangeSet<u64> = other.0.iter().map(|&(first, end)| first..end).collect();
         let ranges: Vec<_> = self.0.iter().map(|&(first, end)| first..end).collect();
@@ -66,13 +64,11 @@ impl ObjectSet {
     }
 
     /// Its objects below `end`.
-    #[must_use]
     pub fn below(&self, end: u64) -> Self {
         self.without(&(end..u64::MAX).into())
     }
 
     /// The smallest set of at most `max_ranges` ranges that contains this one.
-    #[must_use]
     pub fn coarsened(&self, max_ranges: usize) -> Self {
         let mut gaps: Vec<(u64, u64)> = self.0.windows(2).map(|pair| (pair[0].1, pair[1].0)).collect();
         gaps.sort_by_key(|(first, end)| end - first);

@@ -38,7 +38,6 @@ pub enum Site {
 
 impl Site {
     /// The other of the two.
-    #[must_use]
     pub fn other(self) -> Self {
         match self {
             Site::Remote => Site::Local,

@@ -698,7 +698,6 @@ pub enum Record {
 
 impl Record {
     /// Whether the record cannot be learnt again by reading, so that it needs a flush of its own.
-    #[must_use]
     pub fn needs_flush(&self) -> bool {
         !matches!(
             self,
@@ -717,7 +716,6 @@ impl Record {
     }
 
     /// The pair that the record is about.
-    #[must_use]
     pub fn pair(&self) -> Option<&PairName> {
         match self {
             Record::Started { .. }

@@ -23,7 +23,6 @@ impl RecoveryPoint {
     const PREFIX: &str = "understudy-point-";
 
     /// The point whose snapshot has this name; none = the snapshot is not a recovery point.
-    #[must_use]
     pub fn named(snapshot: &str) -> Option<Self> {
         let digits = snapshot.strip_prefix(Self::PREFIX)?;
         let taken_ms = digits.parse().ok().filter(|_| digits.bytes().all(|byte| byte.is_ascii_digit()))?;
@@ -31,7 +30,6 @@ impl RecoveryPoint {
     }
 
     /// The points of an image in the order of their snapshots, and between them those that are only `held`, by their times.
-    #[must_use]
     pub fn merged(mut points: Vec<Self>, held: &[Self]) -> Vec<Self> {
         for point in held {
             if !points.contains(point) {
@@ -64,7 +62,6 @@ impl KeptSnapshot {
     const PREFIX: &str = "understudy-kept-";
 
     /// Parses the name of a kept snapshot; none = it is another kind of snapshot.
-    #[must_use]
     pub fn named(snapshot: &str) -> Option<Self> {
         let (taken, size) = snapshot.strip_prefix(Self::PREFIX)?.strip_suffix("MiB")?.split_once('-')?;
         Some(Self { taken_s: taken.parse().ok()?, size_mib: size.parse().ok()? })

@@ -112,37 +112,31 @@ fn any_skew() -> u64 {
 
 impl Run {
     /// What `step` has noted. The core cannot fail, so here a note that cannot be read counts as missing. For a step it is an error.
-    #[must_use]
     pub fn noted<T>(&self, step: Step, note: &Note<T>) -> Option<T> {
         Notes::of(&self.notes).get(step, note).ok().flatten()
     }
 
     /// Which recovery point it clones, if not the newest.
-    #[must_use]
     pub fn preference(&self) -> Option<Preference> {
         self.noted(Step::Clone, &note::PREFERRED)
     }
 
     /// The recovery point that it was told to use in place of the newest.
-    #[must_use]
     pub fn named_point(&self) -> Option<RecoveryPoint> {
         RecoveryPoint::named(&self.noted(Step::Clone, &note::SNAPSHOT)?)
     }
 
     /// The recovery point that it has cloned.
-    #[must_use]
     pub fn cloned_point(&self) -> Option<RecoveryPoint> {
         Some(RecoveryPoint { taken_ms: self.points.first()?.source_time_ms? })
     }
 
     /// The plan of its kind.
-    #[must_use]
     pub fn plan(&self) -> &'static Plan {
         self.kind.plan()
     }
 
     /// The entry of `step`, if the plan has it.
-    #[must_use]
     pub fn entry(&self, step: Step) -> Option<&StepEntry> {
         self.steps.iter().find(|entry| entry.step == step)
     }
@@ -152,19 +146,16 @@ impl Run {
     }
 
     /// Whether `step` is done or skipped; a step that the plan lacks counts as over.
-    #[must_use]
     pub fn is_over(&self, step: Step) -> bool {
         self.entry(step).is_none_or(|entry| entry.status.is_over())
     }
 
     /// Whether `step` was begun at all.
-    #[must_use]
     pub fn was_begun(&self, step: Step) -> bool {
         self.entry(step).is_some_and(|entry| entry.began.is_some())
     }
 
     /// Whether an attempt of `step` is pending and due.
-    #[must_use]
     pub fn is_due(&self, step: Step, now: Now) -> bool {
         match self.entry(step).map(|entry| &entry.status) {
             Some(StepStatus::Pending) => true,
@@ -179,7 +170,6 @@ impl Run {
     }
 
     /// Whether an irreversible step has started, so that the run can no longer be cancelled.
-    #[must_use]
     pub fn is_past_no_return(&self) -> bool {
         self.steps.iter().any(|entry| self.kind.has_no_return(entry.step) && entry.began.is_some())
     }
@@ -190,7 +180,6 @@ impl Run {
     }
 
     /// When the fence ended, with any outcome.
-    #[must_use]
     pub fn fence_ended(&self) -> Option<Now> {
         match self.entry(Step::Fence).map(|entry| &entry.status) {
             Some(StepStatus::Done { at, .. }) => Some(*at),
@@ -199,13 +188,11 @@ impl Run {
     }
 
     /// When the fenced site itself confirmed the fence, if it did.
-    #[must_use]
     pub fn fence_confirmed(&self) -> Option<Now> {
         self.fence_ended().filter(|_| matches!(self.fence, Some(FenceOutcome::Confirmed { .. })))
     }
 
     /// Since when Nexus is ready on its clone, if it is.
-    #[must_use]
     pub fn ready_at(&self) -> Option<Now> {
         self.done_at(Step::Check)
     }
@@ -218,13 +205,11 @@ impl Run {
     }
 
     /// Whether it clones an older recovery point because the newer ones differ.
-    #[must_use]
     pub fn avoids_damage(&self) -> bool {
         self.preference().is_some_and(|preference| preference.within_ms.is_none())
     }
 
     /// How long it took until Nexus was ready, without what only a drill copies and reads.
-    #[must_use]
     pub fn ready_after_ms(&self) -> Option<u64> {
         let read_ms = self.noted(Step::Check, &note::READ_MS).unwrap_or(0);
         let ready = self.ready_at()?;
@@ -237,31 +222,26 @@ impl Run {
     }
 
     /// Whether `step` is done, as opposed to skipped.
-    #[must_use]
     pub fn is_done(&self, step: Step) -> bool {
         matches!(self.entry(step).map(|entry| &entry.status), Some(StepStatus::Done { .. }))
     }
 
     /// Whether an earlier release started it as a file-based return, which can miss data.
-    #[must_use]
     pub fn returns_by_files(&self) -> bool {
         self.entry(Step::HandOver).is_some() && self.entry(Step::CopyBack).is_none()
     }
 
     /// Whether it has no approval yet. It then does not touch production, and can be discarded at any time (X3).
-    #[must_use]
     pub fn is_preparing(&self) -> bool {
         self.authority == Authority::Unapproved
     }
 
     /// Whether it takes the service over, and is authorized to.
-    #[must_use]
     pub fn is_moving(&self) -> bool {
         self.kind.takes_over() && !self.is_preparing()
     }
 
     /// Whether the daemon started it on its own schedule.
-    #[must_use]
     pub fn is_scheduled(&self) -> bool {
         matches!(&self.authority, Authority::Commanded { by, .. } if by == SCHEDULE)
     }
@@ -278,7 +258,6 @@ impl Run {
     }
 
     /// Whether the run has ended.
-    #[must_use]
     pub fn has_ended(&self) -> bool {
         matches!(self.phase, Phase::Ended { .. })
     }
@@ -314,7 +293,6 @@ impl Run {
     }
 
     /// Whether a promotion may be in progress: it is running, or it was overdue and was not seen to end.
-    #[must_use]
     pub fn may_be_promoting(&self) -> bool {
         let at_work = |entry: &StepEntry| entry.unended || matches!(entry.status, StepStatus::Running { .. });
         self.entry(Step::Promote).is_some_and(at_work)
@@ -332,7 +310,6 @@ impl Run {
     }
 
     /// What the last attempt of `step` has found in the data.
-    #[must_use]
     pub fn data_fault(&self, step: Step) -> Option<DataFault> {
         self.entry(step)?.data_fault
     }
@@ -346,7 +323,6 @@ impl Run {
     }
 
     /// The idempotency key of `step`: the same for every attempt and across restarts.
-    #[must_use]
     pub fn key(&self, step: Step) -> String {
         format!("{}/{step}", self.id)
     }
@@ -391,7 +367,6 @@ pub enum Authority {
 
 impl Authority {
     /// Whether this run ignores the verdict.
-    #[must_use]
     pub fn is_forced(&self) -> bool {
         matches!(self, Authority::Forced { .. })
     }
@@ -514,7 +489,6 @@ pub enum StepStatus {
 
 impl StepStatus {
     /// The number of the attempt that this state refers to.
-    #[must_use]
     pub fn attempt(&self) -> u32 {
         match self {
             StepStatus::Running { attempt, .. } | StepStatus::Stuck { attempt, .. } => *attempt,
@@ -524,7 +498,6 @@ impl StepStatus {
     }
 
     /// Whether successors may start.
-    #[must_use]
     pub fn is_over(&self) -> bool {
         matches!(self, StepStatus::Done { .. } | StepStatus::Skipped { .. })
     }

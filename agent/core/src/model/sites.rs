@@ -29,7 +29,6 @@ pub struct SitesReading {
 
 impl SitesReading {
     /// What was found at `site`.
-    #[must_use]
     pub fn at(&self, site: Site) -> &SiteReading {
         match site {
             Site::Local => &self.local,
@@ -38,7 +37,6 @@ impl SitesReading {
     }
 
     /// Whether users can work at `site`. `None` if the reading does not show it.
-    #[must_use]
     pub fn can_serve(&self, site: Site) -> Option<bool> {
         let SiteReading { volume, nexus } = self.at(site);
         match (volume, nexus) {
@@ -90,19 +88,16 @@ pub enum VolumeState {
 
 impl VolumeState {
     /// The clone, if it is one.
-    #[must_use]
     pub fn as_clone(&self) -> Option<&FoundClone> {
         if let Self::Clone(clone) = self { Some(clone) } else { None }
     }
 
     /// The clone, if users may have written to it.
-    #[must_use]
     pub fn served_clone(&self) -> Option<&FoundClone> {
         self.as_clone().filter(|clone| clone.may_have_served())
     }
 
     /// Whether snapshots of the pair's images would not hold the data of this Nexus.
-    #[must_use]
     pub fn is_unprotected(&self) -> bool {
         matches!(self, Self::Other { .. } | Self::Overwritten { .. })
     }
@@ -124,7 +119,6 @@ pub struct FoundClone {
 
 impl FoundClone {
     /// Whether it may hold the only copy of an upload.
-    #[must_use]
     pub fn may_have_served(&self) -> bool {
         self.usage != CloneUsage::Prepared
     }
@@ -169,7 +163,6 @@ pub struct CloneEvidence {
 impl CloneEvidence {
     /// Only the isolation proves that a clone has never served: it begins before the claim exists, and ends after the
     /// image is gone.
-    #[must_use]
     pub fn usage(self) -> CloneUsage {
         match self.mark {
             Some(ImageMark::Released | ImageMark::Overwriting) => CloneUsage::Served,
@@ -182,7 +175,6 @@ impl CloneEvidence {
 
 impl Routed {
     /// The site that it points to, if that is known.
-    #[must_use]
     pub fn site(self) -> Option<Site> {
         match self {
             Routed::Here => Some(Site::Local),
@@ -193,7 +185,6 @@ impl Routed {
 
     /// Whether a return may freeze, stop or overwrite the other site. Where no target can ever be read, the operator
     /// who starts the return vouches for it.
-    #[must_use]
     pub fn spares_the_other_site(self) -> bool {
         matches!(self, Routed::Here | Routed::Unreadable)
     }
@@ -201,7 +192,6 @@ impl Routed {
     /// Whether Nexus on a clone that has served may be deleted, after a return or an operator's declaration.
     ///
     /// - `nexus_here`: what it answers; none if its resource is gone. One that is silent may only be slow.
-    #[must_use]
     pub fn has_left_the_clone(self, nexus_here: Option<Writes>) -> bool {
         match nexus_here {
             None | Some(Writes::Refused) => true,
@@ -222,13 +212,11 @@ pub struct Volumes {
 
 impl Volumes {
     /// Whether nothing is known.
-    #[must_use]
     pub fn is_unknown(&self) -> bool {
         *self == Self::default()
     }
 
     /// The same, with what `reading` has found.
-    #[must_use]
     pub fn updated(&self, reading: &SitesReading) -> Self {
         let newer = |old: &VolumeState, new: &VolumeState| if *new == VolumeState::Unknown { old } else { new }.clone();
         // Only a Nexus that answers shows that it runs without its claim. One that is silent does not show the opposite.

@@ -20,13 +20,11 @@ pub const UNKNOWN_MS: u64 = u64::MAX;
 
 impl Now {
     /// The time since `boot_ms`; zero if that is in the future.
-    #[must_use]
     pub fn since(self, boot_ms: u64) -> Duration {
         Duration::from_millis(self.boot_ms.saturating_sub(boot_ms))
     }
 
     /// The time of this boot at which the wall clock shows `wall_ms`; zero if that was before the boot.
-    #[must_use]
     pub fn boot_ms_at(self, wall_ms: i64) -> u64 {
         self.boot_ms.saturating_add_signed(wall_ms.saturating_sub(self.wall_ms))
     }
@@ -34,7 +32,6 @@ impl Now {
     /// By how many milliseconds the wall clock has jumped relative to the monotonic clock since `earlier`. This cannot
     /// be measured across a reboot. If the boot seems to have begun before `earlier`, the clock was set back, and the
     /// result is [`UNKNOWN_MS`]. Otherwise the difference counts as elapsed time.
-    #[must_use]
     pub fn clock_jump_since(self, earlier: Now) -> u64 {
         if self.boot_id != earlier.boot_id {
             let booted_wall_ms = self.wall_ms.saturating_sub(signed(self.boot_ms));
@@ -56,7 +53,6 @@ impl std::ops::Add<Duration> for Now {
 }
 
 /// `d` in whole milliseconds; the longest representable time where it does not fit.
-#[must_use]
 pub fn millis(d: Duration) -> u64 {
     u64::try_from(d.as_millis()).unwrap_or(u64::MAX)
 }
@@ -71,13 +67,11 @@ pub(crate) fn in_words(time: Duration) -> String {
 }
 
 /// `ms` as a signed number; the largest one where it does not fit.
-#[must_use]
 pub fn signed(ms: u64) -> i64 {
     i64::try_from(ms).unwrap_or(i64::MAX)
 }
 
 /// Doubles `first` for each attempt after the first, up to 64 times it.
-#[must_use]
 pub fn backoff(first: Duration, attempt: u32) -> Duration {
     first * 2u32.pow(attempt.saturating_sub(1).min(6))
 }

@@ -260,7 +260,6 @@ pub(super) fn buttons(pair: &PairView, actions: &[Action], has_main: bool, reade
 }
 
 /// The page that says what `action` will do, with the form that does it.
-#[must_use]
 pub fn confirmation(pair: &PairView, action: Action, reader: &Reader) -> String {
     let language = reader.language;
     let path = action.path(pair);

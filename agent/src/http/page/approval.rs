@@ -23,7 +23,6 @@ pub fn short(pair: &PairView, request: &Request, now: Now, reader: &Reader) -> M
 /// The page that a link to one approval request opens: the approval request alone.
 ///
 /// - `path`: that of the link, which also takes the answer.
-#[must_use]
 pub fn alone(site: &str, pair: &PairView, request: &Request, now: Now, path: &str, reader: &Reader) -> String {
     let title = [pair.name.as_str(), &reader.language.question(request, &pair.sites)].join(reader.language.colon());
     let mut parts = vec![("question".to_owned(), card(pair, request, now, path, reader))];

@@ -58,7 +58,6 @@ pub struct Reader {
 
 impl Reader {
     /// The address of `path` for this reader.
-    #[must_use]
     pub fn link(&self, path: &str) -> String {
         if self.has_chosen { format!("{path}?lang={}", self.language.tag()) } else { path.to_owned() }
     }
@@ -80,7 +79,6 @@ pub struct Page<'a> {
 
 impl Page<'_> {
     /// The page as HTML.
-    #[must_use]
     pub fn render(&self, reader: &Reader) -> String {
         let language = reader.language;
         let site = self.of.map(|(site, _)| site);

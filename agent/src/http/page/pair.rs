@@ -23,7 +23,6 @@ use crate::http::bodies::Status;
 use crate::i18n::{Language, alert_summary, diagnostic};
 
 /// The page of `pair`, which is one of `status`.
-#[must_use]
 pub fn pair(status: &Status, pair: &PairView, traces: &Traces, days: &Days, reader: &Reader) -> String {
     let now = status.view.now;
     let language = reader.language;

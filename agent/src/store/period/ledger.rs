@@ -51,7 +51,6 @@ struct Tally {
 
 impl Ledger {
     /// For the time from `from_ms` until `to_ms`, and for one pair or all.
-    #[must_use]
     pub fn new(from_ms: i64, to_ms: i64, only: Option<&str>) -> Self {
         let view = JournalView::default();
         let pairs = BTreeMap::new();
@@ -65,7 +64,6 @@ impl Ledger {
     }
 
     /// The number of the last record that it has taken.
-    #[must_use]
     pub fn last_seq(&self) -> u64 {
         self.last.0
     }
@@ -99,7 +97,6 @@ impl Ledger {
     }
 
     /// The report, with the time since the last record.
-    #[must_use]
     pub fn report(mut self, period: &str, is_running: bool) -> PeriodReport {
         if is_running {
             self.count_all(self.to_ms, true);

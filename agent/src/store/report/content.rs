@@ -71,7 +71,6 @@ pub struct Report {
 
 impl Report {
     /// Whether it went on although the old site did not confirm its fence.
-    #[must_use]
     pub fn is_unfenced(&self) -> bool {
         matches!(self.fence, Some(FenceOutcome::Unconfirmed { .. }))
     }

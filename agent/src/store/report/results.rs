@@ -77,7 +77,6 @@ impl Results {
 }
 
 /// The person who approved or started a run.
-#[must_use]
 pub fn approver(authority: &Authority) -> Option<String> {
     match authority {
         Authority::Approved { by, .. } | Authority::Forced { by, .. } | Authority::Commanded { by, .. } => {

@@ -14,7 +14,6 @@ pub type Fact<'a> = (&'static str, String, &'a str);
 
 impl Report {
     /// The report as text; whatever others wrote stays on its line.
-    #[must_use]
     pub fn to_text(&self) -> String {
         let mut page = Page::default();
         page.line(format!("run {} of pair {}: {}", self.run, self.pair, self.outcome_words()));
