@@ -1,12 +1,16 @@
 //! Compares the answers of the fake `rbd` and `ceph` with those of two real clusters in the same state.
 
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
 use serde_json::Value;
 use tokio::process::Command;
+use understudy_clients::rbd::connection::keep_connections;
+use understudy_clients::rbd::{Cli, beside, pool_of};
 use understudy_clients::rbd_output::release;
+use understudy_core::ImageName;
 use understudy_tests::fake;
 use understudy_tests::fake::ceph::Signal;
 use understudy_tests::fake::ceph::model::Image;
@@ -37,6 +41,7 @@ async fn rbd_and_ceph_answer_alike_in_sync_and_after_the_primary_died() {
 
     both.compare_in_sync().await;
     both.compare_errors().await;
+    both.compare_connection().await;
 
     both.kill_primary().await;
     both.compare_after_outage().await;
@@ -52,6 +57,7 @@ async fn rbd_answers_alike_in_the_middle_of_a_sync_and_after_a_promote_there() {
     both.stop_in_the_middle_of_a_sync().await;
     both.same(Side::B, "rbd snap ls --all rbd/nexus-data --format json").await;
     both.same(Side::B, "rbd mirror image status rbd/nexus-data --format json").await;
+    both.same_by_connection(Side::B, &["rbd/nexus-data"]).await;
     both.blocklist_the_daemon().await;
     both.same(Side::B, "rbd mirror image promote --force rbd/nexus-data").await;
 
@@ -69,6 +75,7 @@ async fn rbd_promotes_half_of_a_demotion_and_the_fake_does_too() {
     both.stop_half_way(&["rbd mirror image demote rbd/nexus-data"]).await;
     both.same(Side::B, "rbd snap ls --all rbd/nexus-data --format json").await;
     both.same_value(Side::B, "rbd snap ls --all rbd/nexus-data --format json", "/1/namespace/state").await;
+    both.same_by_connection(Side::B, &["rbd/nexus-data"]).await;
     both.same(Side::B, "rbd mirror image promote rbd/nexus-data").await;
 
     both.same(Side::B, "rbd info rbd/nexus-data --format json").await;
@@ -138,7 +145,7 @@ struct Both {
     fake: fake::ceph::Ceph,
     programs: PathBuf,
     findings: Findings,
-    _dir: tempfile::TempDir,
+    dir: tempfile::TempDir,
 }
 
 /// The exit code and output of a program.
@@ -161,7 +168,7 @@ impl Both {
         fake.create_image(fake::side::Side::A, IMAGE, Volume::new(Content::default()), objects.into());
         let programs = fake.write_programs(Path::new(PROGRAM)).unwrap();
         sandbox.say("two real clusters, and two that stand in");
-        Self { sandbox, real, fake, programs, findings: Findings::default(), _dir: dir }
+        Self { sandbox, real, fake, programs, findings: Findings::default(), dir }
     }
 
     async fn in_sync(&self) {
@@ -222,6 +229,68 @@ impl Both {
                 self.same_value(side, question, pointer).await;
             }
         }
+    }
+
+    /// With a clone whose data is in another pool, whose parent snapshot is in the trash, and which is not mirrored.
+    async fn compare_connection(&self) {
+        for change in [
+            "ceph osd pool create data 1 1",
+            "rbd namespace create rbd/team",
+            "rbd create --size 8 --stripe-unit 65536 --stripe-count 2 rbd/team/parent",
+            "rbd snap create --no-progress rbd/team/parent@gone",
+            "rbd clone --rbd-default-clone-format 2 --data-pool data rbd/team/parent@gone rbd/team/child",
+            "rbd snap rm --no-progress rbd/team/parent@gone",
+            "rbd image-meta set rbd/team/child mark 标记",
+        ] {
+            let answer = self.ask_real(Side::A, change).await;
+            assert_eq!(answer.code, Some(0), "{change}: {}", answer.stderr);
+        }
+        self.same_by_connection(Side::A, &["rbd/nexus-data", "rbd/team/parent", "rbd/team/child"]).await;
+        self.same_by_connection(Side::B, &["rbd/nexus-data"]).await;
+    }
+
+    /// Compares the readings of the daemon's own connection with those of the real programs.
+    async fn same_by_connection(&self, side: Side, images: &[&str]) {
+        keep_connections();
+        // Without Python beside it no connection is kept. Beside Python, the programs are then taken away.
+        let (plain, kept) = (self.programs_in("plain", side, false), self.programs_in("kept", side, true));
+        let cephs = [&plain, &kept].map(|rbd| beside(rbd, "ceph").unwrap());
+        let by_program = Cli::of_rbd(&plain, Duration::from_secs(30)).with_ceph(&cephs[0]);
+        let by_connection = Cli::of_rbd(&kept, Duration::from_secs(30)).with_ceph(&cephs[1]);
+        let mirrored = &"rbd/nexus-data".into();
+        by_connection.info(mirrored).await.unwrap();
+        [&kept[0], &cephs[1][0]].into_iter().for_each(|program| std::fs::remove_file(program).unwrap());
+        until("the connection", Duration::from_secs(30), || async { by_connection.list("rbd").await.ok() })
+            .await
+            .unwrap();
+
+        let read = async |cli: Cli<'_>| {
+            let status = cli.status(mirrored).await.unwrap();
+            let status =
+                (status.0.state, status.0.peer_primary, status.0.replay.map(|replay| replay.replay_state), status.1);
+            let mut all = vec![format!("{:?}", (status, cli.pools().await.unwrap(), cli.space("rbd").await.is_ok()))];
+            for image in images.iter().map(|image| ImageName::from(*image)) {
+                let (info, snapshots) = (cli.info(&image).await.unwrap(), cli.snapshots(&image).await.unwrap());
+                let (mark, watchers) =
+                    (cli.metadata(&image, "mark").await.unwrap(), cli.watchers(&image).await.unwrap());
+                let names = cli.list_as_new_client(pool_of(&image)).await.unwrap();
+                all.push(format!("{:?}", (info, snapshots, mark, watchers, names)));
+            }
+            all
+        };
+        assert_eq!(read(by_connection).await, read(by_program).await);
+    }
+
+    /// The command line of an `rbd` in a new folder, with `ceph` beside it.
+    fn programs_in(&self, name: &str, side: Side, has_python: bool) -> Vec<String> {
+        let folder = self.dir.path().join(format!("{name}-{side:?}"));
+        std::fs::create_dir(&folder).unwrap();
+        for program in ["rbd", "ceph", "python3"] {
+            let real = if program == "python3" && !has_python { "false" } else { program };
+            std::fs::write(folder.join(program), format!("#!/bin/sh\nexec {real} \"$@\"\n")).unwrap();
+            std::fs::set_permissions(folder.join(program), PermissionsExt::from_mode(0o700)).unwrap();
+        }
+        [folder.join("rbd"), "-c".into(), self.real.conf(side)].map(|word| word.display().to_string()).into()
     }
 
     async fn compare_errors(&self) {

@@ -6,6 +6,7 @@
 //! permit. Start reading at [`Cli`].
 
 pub mod blocks;
+pub mod connection;
 pub mod holders;
 pub mod monitors;
 pub mod objects;
@@ -13,6 +14,7 @@ pub mod trash;
 
 use std::time::Duration;
 
+use serde_json::{Value, json};
 use tokio::sync::watch;
 use understudy_config::Rbd;
 use understudy_core::ImageName;
@@ -183,22 +185,32 @@ impl<'a> Cli<'a> {
 
     /// `rbd ls`: reads an object of the pool from its OSD.
     pub async fn list(&self, pool: &str) -> Result<Vec<String>, RbdError> {
-        Ok(output::images(&self.read(&["ls", pool]).await?.stdout)?)
+        Ok(output::images(&self.read_by(of_pool("images", pool), &["ls", pool]).await?.stdout)?)
+    }
+
+    /// The same after a new login, which needs the monitors too.
+    pub async fn list_as_new_client(&self, pool: &str) -> Result<Vec<String>, RbdError> {
+        let mut request = of_pool("images", pool);
+        request["as_new_client"] = true.into();
+        Ok(output::images(&self.read_by(request, &["ls", pool]).await?.stdout)?)
     }
 
     /// `rbd info`.
     pub async fn info(&self, image: &ImageName) -> Result<Info, RbdError> {
-        Ok(output::info(&self.read(&["info", image.as_str()]).await?.stdout)?)
+        let info = output::info(&self.read_by(of_image("info", image), &["info", image.as_str()]).await?.stdout)?;
+        self.connect(image, &info.id);
+        Ok(info)
     }
 
     /// `rbd snap ls --all`.
     pub async fn snapshots(&self, image: &ImageName) -> Result<Vec<Snapshot>, RbdError> {
-        Ok(output::snapshots(&self.read(&["snap", "ls", "--all", image.as_str()]).await?.stdout)?)
+        let answer = self.read_by(of_image("snapshots", image), &["snap", "ls", "--all", image.as_str()]).await?;
+        Ok(output::snapshots(&answer.stdout)?)
     }
 
-    /// `rbd mirror image status`, and whether the Ceph user may see the mirror daemons.
+    /// `rbd mirror image status`, and whether the Ceph user may see the mirror daemons. A peer that has never reported may be left out.
     pub async fn status(&self, image: &ImageName) -> Result<(ImageStatus, bool), RbdError> {
-        let answer = self.read(&["mirror", "image", "status", image.as_str()]).await?;
+        let answer = self.read_by(of_image("status", image), &["mirror", "image", "status", image.as_str()]).await?;
         let sees_daemons = !String::from_utf8_lossy(&answer.stderr).contains("(13) Permission denied");
         Ok((output::image_status(&answer.stdout)?, sees_daemons))
     }
@@ -212,7 +224,7 @@ impl<'a> Cli<'a> {
 
     /// The clients that have the image open for writing: `rbd status`.
     pub async fn watchers(&self, image: &ImageName) -> Result<Vec<Watcher>, RbdError> {
-        Ok(output::watchers(&self.read(&["status", image.as_str()]).await?.stdout)?)
+        Ok(output::watchers(&self.read_by(of_image("watchers", image), &["status", image.as_str()]).await?.stdout)?)
     }
 
     /// The client numbers of the rbd-mirror daemons of both sites that follow the pool of `image`. Of several daemons of one site, only
@@ -232,8 +244,7 @@ impl<'a> Cli<'a> {
 
     /// `ceph osd pool ls detail`.
     pub async fn pools(&self) -> Result<Vec<Pool>, RbdError> {
-        let call = self.ceph_call(&["osd", "pool", "ls", "detail", "--format", "json"]);
-        Ok(output::pools(&answer(call).await?.stdout)?)
+        Ok(output::pools(&self.in_detail(&["osd", "pool", "ls"]).await?.stdout)?)
     }
 
     /// The space of the pool that holds the data of `image`.
@@ -244,8 +255,7 @@ impl<'a> Cli<'a> {
     /// The space of a pool.
     pub async fn space(&self, pool: &str) -> Result<output::Space, RbdError> {
         let pool = pool.split('/').next().unwrap_or_default();
-        let call = self.ceph_call(&["df", "detail", "--format", "json"]);
-        Ok(output::room(&answer(call).await?.stdout, pool)?)
+        Ok(output::room(&self.in_detail(&["df"]).await?.stdout, pool)?)
     }
 
     /// The space that `image` and its snapshots use, in bytes: `rbd du`. Without `fast-diff` that visits every object.
@@ -298,7 +308,9 @@ impl<'a> Cli<'a> {
 
     /// The value of `key` in the metadata of an image. `None` if it has no such key, or there is no such image.
     pub async fn metadata(&self, image: &ImageName, key: &str) -> Result<Option<String>, RbdError> {
-        match answer(self.rbd_call(&["image-meta", "get", image.as_str(), key])).await {
+        let mut request = of_image("metadata", image);
+        request["key"] = key.into();
+        match self.answer_by(request, self.rbd_call(&["image-meta", "get", image.as_str(), key])).await {
             Err(error) if error.code() == Some(ENOENT) => Ok(None),
             found => Ok(Some(String::from_utf8_lossy(&found?.stdout).trim().to_owned())),
         }
@@ -436,6 +448,20 @@ impl<'a> Cli<'a> {
         answer(self.rbd_call(&[arguments, &["--format", "json"]].concat())).await
     }
 
+    async fn read_by(&self, request: Value, arguments: &[&str]) -> Result<Answer, RbdError> {
+        self.answer_by(request, self.rbd_call(&[arguments, &["--format", "json"]].concat())).await
+    }
+
+    /// `ceph COMMAND detail`. A `ceph` with other options than `rbd` may have other rights.
+    async fn in_detail(&self, command: &[&str]) -> Result<Answer, RbdError> {
+        let call = self.ceph_call(&[command, &["detail", "--format", "json"]].concat());
+        if beside(self.rbd, "ceph").is_none_or(|ceph| ceph != self.ceph) {
+            return answer(call).await;
+        }
+        let command = json!({ "prefix": command.join(" "), "detail": "detail" });
+        self.answer_by(json!({ "op": "monitor", "command": command }), call).await
+    }
+
     fn rbd_call(&self, arguments: &[&str]) -> Call {
         self.limited("rbd", self.rbd, arguments)
     }
@@ -510,6 +536,19 @@ pub fn beside(rbd: &[String], other: &str) -> Option<Vec<String>> {
 fn position_of_rbd(words: &[String]) -> Option<usize> {
     let is_value = |n: usize| n > 0 && words[n - 1].starts_with('-') && words[n - 1] != "--";
     (0..words.len()).find(|n| words[*n].rsplit('/').next() == Some("rbd") && !is_value(*n))
+}
+
+/// The request `op` to the connection, for an image.
+fn of_image(op: &str, image: &ImageName) -> Value {
+    let mut request = of_pool(op, pool_of(image));
+    request["image"] = image.as_str().rsplit('/').next().into();
+    request
+}
+
+/// The request `op` to the connection, for `POOL` or `POOL/NAMESPACE`.
+fn of_pool(op: &str, pool: &str) -> Value {
+    let (pool, namespace) = pool.split_once('/').unwrap_or((pool, ""));
+    json!({ "op": op, "pool": pool, "namespace": namespace })
 }
 
 /// The image as options for the schedule commands.

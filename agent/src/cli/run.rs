@@ -36,6 +36,7 @@ pub enum RunAs {
 
 /// `run` and `witness`. `written` is checked only once logging works, so that warnings are seen.
 pub fn start(path: &Path, written: Loaded, watcher: Watcher, role: RunAs) -> Outcome {
+    understudy_clients::rbd::connection::keep_connections();
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().context("failed to start")?;
     let outcome = runtime.block_on(async {
         let config = &written.config;

@@ -1,8 +1,8 @@
 //! Reads from an OSD of a Ceph cluster, with a read-only user and a time limit. Domain: `storage`. The only probe that
 //! can report that the storage of a site is down.
 //!
-//! It runs `rbd ls POOL`, which reads the object `rbd_directory` of the pool from its OSD. `ceph health` is not enough:
-//! it stays HEALTH_OK for 15 minutes after the only OSD has failed, because no other OSD reports it.
+//! It logs in anew and does what `rbd ls POOL` does: it reads the object `rbd_directory` of the pool from its OSD. `ceph health` is not
+//! enough: it stays HEALTH_OK for 15 minutes after the only OSD has failed, because no other OSD reports it.
 //!
 //! | outcome | reading |
 //! |---|---|
@@ -41,7 +41,7 @@ impl Ceph {
     }
 
     pub(crate) async fn measure(&self, within: Duration) -> Measurement {
-        match Cli::of_rbd(&self.command, within).list(&self.pool).await {
+        match Cli::of_rbd(&self.command, within).list_as_new_client(&self.pool).await {
             Ok(_images) => Measurement::up(),
             Err(error) => of_error(&error),
         }

@@ -1,7 +1,7 @@
 //! Reads the output of a program while it runs, for output that does not fit into memory. Start reading at [`Stream::start`].
 
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt, BufReader};
-use tokio::process::Child;
+use tokio::process::{Child, ChildStdin};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
@@ -48,6 +48,14 @@ impl Stream {
                 Ok(Self { name, stdout: BufReader::new(Box::new(stdout)), program: Program::Real(group, child) })
             }
             None => Err(CallError::Lost { name, source: std::io::Error::other("its pipe is gone") }),
+        }
+    }
+
+    /// The pipe to its input, if the call has any. Nothing was written to it.
+    pub fn stdin(&mut self) -> Option<ChildStdin> {
+        match &mut self.program {
+            Program::Real(_, child) => child.stdin.take(),
+            Program::Simulated(_) => None,
         }
     }
 

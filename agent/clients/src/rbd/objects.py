@@ -254,7 +254,14 @@ def scan(io: c.c_void_p, request: Request) -> Dict[str, Any]:
 def ask_monitor(rados: Any, cluster: c.c_void_p, command: Dict[str, Any], what: str) -> bytes:
     words, out, length = (c.c_char_p * 1)(json.dumps(command).encode()), c.c_void_p(), c.c_size_t()
     check(rados.rados_mon_command(cluster, words, c.c_size_t(1), b"", c.c_size_t(0), c.byref(out), c.byref(length), None, None), what)
-    return c.string_at(out, length.value)
+    return taken(rados, out, length)
+
+
+def taken(rados: Any, buffer: c.c_void_p, length: c.c_size_t) -> bytes:
+    """The content of a buffer that librados has allocated, which is freed."""
+    content = c.string_at(buffer, length.value)
+    rados.rados_buffer_free(buffer)
+    return content
 
 
 def has_cache_tier(rados: Any, cluster: c.c_void_p, pool: str) -> bool:
@@ -341,7 +348,7 @@ def ping(rados: Any, io: c.c_void_p, header: bytes, request: Request) -> Dict[st
     owner, out, length = lock_owner(rados, io, header), c.c_void_p(), c.c_size_t()
     sent = rados.rados_notify2(io, header, b"", 0, c.c_uint64(int(1000 * request["seconds"])), c.byref(out), c.byref(length))
     check(0 if length.value else sent, "notify the watchers")
-    reply, at = c.string_at(out, length.value), 0
+    reply, at = taken(rados, out, length), 0
     found: Dict[str, Any] = {"answered": [], "silent": []}
     for group, layout in ("answered", "<QQI"), ("silent", "<QQ"):
         (count,), at = struct.unpack_from("<I", reply, at), at + 4
@@ -437,8 +444,9 @@ def main() -> None:
         rados.rados_shutdown(cluster)
 
 
-try:
-    main()
-except (CephError, OSError) as failure:
-    print(failure, file=sys.stderr)
-    sys.exit(failure.code if isinstance(failure, CephError) else 1)
+if __name__ == "__main__":
+    try:
+        main()
+    except (CephError, OSError) as failure:
+        print(failure, file=sys.stderr)
+        sys.exit(failure.code if isinstance(failure, CephError) else 1)

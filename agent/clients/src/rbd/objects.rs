@@ -7,6 +7,7 @@
 use std::path::Path;
 use std::time::Duration;
 
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use understudy_core::ImageName;
 
@@ -16,7 +17,7 @@ use crate::process::Call;
 use crate::rbd_diff::{Diff, Extent};
 use crate::rbd_output::{Info, Watcher, parse};
 
-const PROGRAM: &str = include_str!("objects.py");
+pub(super) const PROGRAM: &str = include_str!("objects.py");
 /// For one [`Diff`].
 pub(super) const IMPORT_WITHIN: Duration = Duration::from_secs(600);
 /// For calls without a limit of their rate.
@@ -119,8 +120,7 @@ impl Cli<'_> {
         }
         let op = if unit == Unit::Block { "block_sums" } else { "sums" };
         let cli = self.patient();
-        let call = cli.python_call(image, &Request { snapshot, ..cli.request(op, image, &ranges, pace) });
-        Ok(parse("python3", &answer(call).await?.stdout)?)
+        cli.read_by_python(image, &Request { snapshot, ..cli.request(op, image, &ranges, pace) }).await
     }
 
     /// Writes the first of the byte `ranges` again, each piece only if it still has the bytes that were read. Safe to repeat.
@@ -131,8 +131,7 @@ impl Cli<'_> {
 
     /// Notifies the clients of an image, and waits for their answers `within` this time. It takes no lock and changes nothing.
     pub async fn ping(&self, image: Image<'_>, within: Duration) -> Result<Ping, RbdError> {
-        let request = self.request("ping", image, &[], Pace { time: within, ..UNPACED });
-        Ok(parse("python3", &answer(self.python_call(image, &request)).await?.stdout)?)
+        self.read_by_python(image, &self.request("ping", image, &[], Pace { time: within, ..UNPACED })).await
     }
 
     /// Makes `attempt` the only one whose writes can land, whichever machine has sent the others. A writer of an earlier one that has not
@@ -209,16 +208,25 @@ impl Cli<'_> {
         }
     }
 
+    async fn read_by_python<T: DeserializeOwned>(
+        &self,
+        image: Image<'_>,
+        request: &Request<'_>,
+    ) -> Result<T, RbdError> {
+        let answer = self.answer_by(serde_json::json!(request), self.python_call(image, request)).await?;
+        Ok(parse("python3", &answer.stdout)?)
+    }
+
     fn python_call(&self, image: Image<'_>, request: &Request<'_>) -> Call {
-        let mut words = python(self.rbd);
+        let mut words = python(self.rbd, PROGRAM);
         words.push(serde_json::json!(request).to_string());
         let call = self.call("python3", &["with librados, for", image.name.as_str()], words);
         Call { within: self.within + Duration::from_secs_f64(request.seconds), ..call }
     }
 }
 
-/// The command line of `rbd` with Python and the program in its place.
-fn python(rbd: &[String]) -> Vec<String> {
+/// The command line of `rbd` with Python and `program` in its place.
+pub(super) fn python(rbd: &[String], program: &str) -> Vec<String> {
     let (before, python, options) = match position_of_rbd(rbd) {
         Some(n) => {
             let beside = format!("{}python3", rbd[n].trim_end_matches("rbd"));
@@ -228,7 +236,7 @@ fn python(rbd: &[String]) -> Vec<String> {
         // As for `rados`: a wrapper script with another name needs a second one.
         None => (&[][..], format!("{}-python3", rbd.first().map_or("rbd", String::as_str)), &[][..]),
     };
-    [before, &owned(&[&python, "-c", PROGRAM]), options].concat()
+    [before, &owned(&[&python, "-c", program]), options].concat()
 }
 
 #[cfg(test)]
@@ -246,7 +254,7 @@ mod tests {
         for (rbd, expected) in table {
             let rbd: Vec<String> = rbd.split(' ').map(str::to_owned).collect();
 
-            assert_eq!(python(&rbd).join(" ").replace(PROGRAM, "PROGRAM"), expected);
+            assert_eq!(python(&rbd, "PROGRAM").join(" "), expected);
         }
     }
 }

@@ -1,0 +1,202 @@
+//! One connection to each Ceph cluster, over which the daemon reads. Starting `rbd` costs many times the CPU and the round trips of the
+//! reading itself.
+//!
+//! `connection.py` runs in place of `rbd` in the same command line, and asks the OSDs for each reading. It is only a shortcut: if it is
+//! not connected, fails or is slow, the program runs, and its errors are those that users see. Writes always start a program, which is
+//! killed when its permit ends. Start reading at [`Cli::answer_by`].
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::time::Duration;
+
+use serde::Deserialize;
+use serde_json::{Value, json};
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt};
+use tokio::sync::{Notify, mpsc, oneshot};
+use tokio::time::{Instant, sleep, timeout};
+use understudy_core::ImageName;
+
+use super::objects::{self, python};
+use super::{Cli, ENOENT, RbdError, answer, of_image};
+use crate::process::stream::Stream;
+use crate::process::{Answer, Call, Exit, last_words};
+use crate::rbd_output::info;
+
+/// Reads the modules from the first line of the input: `kubectl exec` would put them into its URL.
+const LOADER: &str = "import json, sys, types
+for name, text in json.loads(sys.stdin.readline()):
+    module = sys.modules[name] = types.ModuleType(name)
+    exec(text, module.__dict__)
+module.serve()";
+
+/// The shortest time between two starts for one cluster, and the longest for connecting.
+const RETRY: Duration = Duration::from_secs(60);
+/// Ends a connection that the settings no longer name, and frees what Ceph's libraries leak.
+const LIFETIME: Duration = Duration::from_secs(3600);
+/// More readings than this at once start programs.
+const QUEUE: usize = 256;
+
+/// By the command line of `rbd`.
+static CONNECTIONS: OnceLock<Mutex<HashMap<Vec<String>, Arc<Connection>>>> = OnceLock::new();
+
+/// Lets this process keep connections. A command that ends soon would gain nothing.
+pub fn keep_connections() {
+    CONNECTIONS.get_or_init(Mutex::default);
+}
+
+type Question = (Value, oneshot::Sender<Reply>);
+
+#[derive(Default)]
+struct Connection {
+    state: Mutex<State>,
+    distrusted: Notify,
+}
+
+#[derive(Default)]
+struct State {
+    /// While it is connected.
+    questions: Option<mpsc::Sender<Question>>,
+    /// While it runs or pauses.
+    is_started: bool,
+    /// Why it has not worked since it last did. That is logged once.
+    problem: Option<String>,
+}
+
+#[derive(Deserialize)]
+struct Reply {
+    #[serde(default)]
+    n: u64,
+    out: Option<String>,
+    error: Option<i32>,
+    why: Option<String>,
+}
+
+impl Cli<'_> {
+    /// The answer of `call`, which only reads, or the same by `request` over the connection. It takes no longer than `call` may.
+    pub(super) async fn answer_by(&self, request: Value, call: Call) -> Result<Answer, RbdError> {
+        let Some((connection, questions)) = self.connection() else { return answer(call).await };
+        let (began, within, name) = (Instant::now(), call.within, call.name.clone());
+        let may_lack = request["op"] == "metadata";
+        let (reply, replied) = oneshot::channel();
+        drop(questions.try_send((request, reply)));
+        let failed = Notify::new();
+        let by_connection = async {
+            match replied.await {
+                Ok(Reply { out: Some(out), .. }) => {
+                    return Ok(Answer { exit: Exit::SUCCESS, stdout: out.into_bytes(), stderr: Vec::new() });
+                }
+                Ok(Reply { error: Some(ENOENT), .. }) if may_lack => {
+                    return Err(RbdError::Failed { name, exit: Exit::Code(ENOENT), last_words: String::new() });
+                }
+                Ok(Reply { why, .. }) => tracing::debug!("{name} is run, because the connection answers {why:?}"),
+                Err(_ended) => {}
+            }
+            failed.notify_one();
+            std::future::pending().await
+        };
+        let by_program = async {
+            drop(timeout(within / 3, failed.notified()).await);
+            let answered = answer(Call { within: within.saturating_sub(began.elapsed()), ..call }).await;
+            // A missing image fails both ways.
+            if answered.as_ref().err().is_none_or(|error| error.code().is_none() || error.is_silence()) {
+                connection.distrusted.notify_waiters();
+            }
+            answered
+        };
+        tokio::select! {
+            answered = by_connection => answered,
+            answered = by_program => answered,
+        }
+    }
+
+    /// Starts the connection of this site, unless it runs. It is used only if it finds the same `id` for `image` as `rbd` has: `rbd` may be
+    /// a script that chooses another cluster than Python does.
+    pub(super) fn connect(&self, image: &ImageName, id: &str) {
+        let Some(all) = CONNECTIONS.get().filter(|_| !id.is_empty()) else { return };
+        let connection = locked(all).entry(self.rbd.to_vec()).or_default().clone();
+        if std::mem::replace(&mut locked(&connection.state).is_started, true) {
+            return;
+        }
+        let mut call = self.call("python3", &["with librados, for", image.as_str()], python(self.rbd, LOADER));
+        let modules = [["objects", objects::PROGRAM], ["connection", include_str!("connection.py")]];
+        call.stdin = format!("{}\n{}\n", json!(modules), of_image("info", image)).into_bytes();
+        tokio::spawn(connection.run(call, id.to_owned()));
+    }
+
+    /// The connection of this site, if it is ready.
+    fn connection(&self) -> Option<(Arc<Connection>, mpsc::Sender<Question>)> {
+        let connection = locked(CONNECTIONS.get()?).get(self.rbd)?.clone();
+        let questions = locked(&connection.state).questions.clone()?;
+        Some((connection, questions))
+    }
+}
+
+impl Connection {
+    async fn run(self: Arc<Self>, call: Call, id: String) {
+        let pause = sleep(RETRY);
+        let problem = tokio::select! {
+            Err(problem) = self.serve(&call, &id) => Some(problem),
+            () = self.distrusted.notified() => Some("has failed a reading".to_owned()),
+            () = sleep(LIFETIME) => None,
+        };
+        {
+            let mut state = locked(&self.state);
+            state.questions = None;
+            if let (Some(problem), None) = (&problem, &state.problem) {
+                tracing::info!(
+                    "each reading of one Ceph cluster starts a program now, because {} {problem}",
+                    call.name
+                );
+            }
+            state.problem = problem;
+        }
+        pause.await;
+        locked(&self.state).is_started = false;
+    }
+
+    /// Returns only why it has ended.
+    async fn serve(&self, call: &Call, id: &str) -> Result<(), String> {
+        let mut program = Stream::start(call).map_err(|error| format!("has not started: {error}"))?;
+        let mut input = program.stdin().ok_or("has no input")?;
+        let (sender, mut questions) = mpsc::channel::<Question>(QUEUE);
+        let waiting = Mutex::new(HashMap::new());
+        let ask = async {
+            input.write_all(&call.stdin).await.ok()?;
+            for n in 1_u64.. {
+                let (mut request, reply) = questions.recv().await?;
+                request["n"] = n.into();
+                locked(&waiting).insert(n, reply);
+                input.write_all(format!("{request}\n").as_bytes()).await.ok()?;
+            }
+            Some(())
+        };
+        let listen = async {
+            let mut lines = (&mut program.stdout).lines();
+            let first: Reply = serde_json::from_str(&timeout(RETRY, lines.next_line()).await.ok()?.ok()??).ok()?;
+            if first.out.and_then(|out| info(out.as_bytes()).ok()).is_none_or(|info| info.id != id) {
+                return Some(format!("does not find the image that `rbd` shows {}", first.why.unwrap_or_default()));
+            }
+            *locked(&self.state) = State { questions: Some(sender), is_started: true, problem: None };
+            while let Ok(reply) = serde_json::from_str::<Reply>(&lines.next_line().await.ok()??) {
+                // Its caller may be gone.
+                drop(locked(&waiting).remove(&reply.n)?.send(reply));
+            }
+            None
+        };
+        tokio::select! {
+            _ = ask => {}
+            problem = listen => problem.map_or(Ok(()), Err)?,
+        }
+        locked(&self.state).questions = None;
+        drop((questions, waiting));
+        let words = program.ended().await.map(|ended| last_words(&ended.stderr)).unwrap_or_default();
+        Err(format!("has ended: {}", words.rsplit("; ").next().unwrap_or_default()))
+    }
+}
+
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests;

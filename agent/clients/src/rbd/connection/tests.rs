@@ -1,0 +1,109 @@
+//! Who answers a reading: the connection, or the program. `tests/conformance` compares their answers on real Ceph.
+
+use std::os::unix::fs::PermissionsExt;
+
+use super::*;
+
+const WITHIN: Duration = Duration::from_secs(60);
+
+#[tokio::test]
+async fn a_reading_starts_no_program_once_the_connection_is_ready() {
+    let site = Site::connected(r#"printf '{"n":%s,"out":"[\\"connection\\"]"}\n' "$n""#, "exit 99").await;
+
+    assert_eq!(site.cli(WITHIN).list("rbd").await.unwrap(), ["connection"]);
+    assert_eq!(site.cli(WITHIN).list("rbd").await.unwrap(), ["connection"]);
+}
+
+#[tokio::test]
+async fn the_program_answers_if_the_connection_fails_ends_or_prints_something_else() {
+    for reply in [r#"printf '{"n":%s,"error":108}\n' "$n""#, "exit 1", "echo nonsense"] {
+        let site = Site::connected(reply, r#"echo '["program"]'"#).await;
+
+        assert_eq!(site.cli(WITHIN).list("rbd").await.unwrap(), ["program"], "{reply}");
+        site.until_connected(false).await;
+    }
+}
+
+#[tokio::test]
+async fn a_connection_that_hangs_is_not_taken_for_a_silent_cluster() {
+    let site = Site::connected(":", r#"echo '["program"]'"#).await;
+
+    assert_eq!(site.cli(Duration::from_secs(6)).list("rbd").await.unwrap(), ["program"]);
+    site.until_connected(false).await;
+}
+
+#[tokio::test]
+async fn a_silent_cluster_is_silent_both_ways() {
+    let site = Site::connected(":", "exec sleep 600").await;
+
+    assert!(site.cli(Duration::from_millis(300)).list("rbd").await.unwrap_err().is_silence());
+}
+
+#[tokio::test]
+async fn an_error_has_the_words_of_the_program_and_keeps_the_connection() {
+    let site = Site::connected(r#"printf '{"n":%s,"error":2}\n' "$n""#, "echo 'no such image' >&2; exit 2").await;
+    let image = "rbd/data".into();
+
+    assert!(site.cli(WITHIN).info(&image).await.unwrap_err().to_string().ends_with("no such image"));
+    assert_eq!(site.cli(WITHIN).metadata(&image, "key").await.unwrap(), None);
+    assert!(site.cli(WITHIN).connection().is_some());
+}
+
+#[tokio::test]
+async fn a_connection_to_another_cluster_is_never_used() {
+    let site = Site::started("other", "exit 1", "exit 99");
+    let connection = locked(CONNECTIONS.get().unwrap())[&site.rbd].clone();
+
+    until(|| locked(&connection.state).problem.is_some()).await;
+
+    assert!(locked(&connection.state).problem.as_ref().unwrap().contains("does not find the image"));
+    assert!(site.cli(WITHIN).connection().is_none());
+}
+
+struct Site {
+    rbd: Vec<String>,
+    _folder: tempfile::TempDir,
+}
+
+impl Site {
+    async fn connected(reply: &str, rbd: &str) -> Self {
+        let site = Self::started("10ab", reply, rbd);
+        site.until_connected(true).await;
+        site
+    }
+
+    /// The connection finds this `id`. Then it runs `reply` for each request, with its number in `$n`.
+    fn started(id: &str, reply: &str, rbd: &str) -> Self {
+        keep_connections();
+        let folder = tempfile::tempdir().unwrap();
+        let first = json!({ "out": json!({ "id": id, "objects": 1, "features": [] }).to_string() });
+        let python = format!(
+            "read -r _; read -r _; printf '%s\\n' '{first}'; n=1; while read -r _; do {reply}; n=$((n + 1)); done"
+        );
+        for (name, script) in [("rbd", rbd), ("python3", &python)] {
+            let path = folder.path().join(name);
+            std::fs::write(&path, format!("#!/bin/sh\n{script}\n")).unwrap();
+            std::fs::set_permissions(path, PermissionsExt::from_mode(0o700)).unwrap();
+        }
+        let site = Self { rbd: vec![folder.path().join("rbd").display().to_string()], _folder: folder };
+        site.cli(WITHIN).connect(&"rbd/data".into(), "10ab");
+        site
+    }
+
+    fn cli(&self, within: Duration) -> Cli<'_> {
+        Cli::of_rbd(&self.rbd, within)
+    }
+
+    async fn until_connected(&self, wanted: bool) {
+        until(|| self.cli(WITHIN).connection().is_some() == wanted).await;
+    }
+}
+
+async fn until(holds: impl Fn() -> bool) {
+    let reached = async {
+        while !holds() {
+            tokio::task::yield_now().await;
+        }
+    };
+    timeout(WITHIN / 2, reached).await.unwrap();
+}
