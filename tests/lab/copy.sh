@@ -1,13 +1,15 @@
 #!/usr/bin/env bash
-# copy.sh - the daemon's comparison of the copy, on two real Ceph clusters in a network namespace of their own.
+# copy.sh - the daemon on two real Ceph clusters in a network namespace of their own.
 #
 #   copy.sh PROGRAM soak [POINTS [IMAGES]]   damages the copies of IMAGES (6) in each known way, until POINTS (200) proven points were checked
 #   copy.sh PROGRAM cost                     the seconds, bytes and memory of a comparison, at two sizes
+#   copy.sh PROGRAM idle [OTHER]             what one idle pair costs, and ten; beside the release OTHER
+#   copy.sh PROGRAM monitors                 replaces every monitor of the active site
 #
 # PROGRAM is understudy. Needs root, and `parts.sh get ceph k8s lab`. After a failure the daemon's log and state are kept.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
-case ${2:-} in soak | cost) ;; *) sed -n '2,7s/^# \{0,1\}//p' "$0" >&2; exit 2 ;; esac
+case ${2:-} in soak | cost | idle | monitors) ;; *) sed -n '2,9s/^# \{0,1\}//p' "$0" >&2; exit 2 ;; esac
 # Every process of the lab ends with the first one of the namespace.
 [ $$ = 1 ] || exec unshare --net --pid --fork --kill-child --mount-proc "$0" "$@"
 

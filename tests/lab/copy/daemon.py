@@ -25,6 +25,7 @@ class Daemon:
         (folder / "state").mkdir(mode=0o700, parents=True)
         for site in "ab":
             self.write(f"{site}.keyring", lab("ceph", site, "auth", "get-or-create", "client.understudy", *RIGHTS))
+            self.write(f"{site}.conf", (LAB / site / "ceph.conf").read_text())
         clusters = Path(os.environ["LAB_DIR"])
         settings = {
             "site": "sh",
@@ -47,8 +48,16 @@ class Daemon:
         path.write_text(text)
         return str(path)
 
+    def conf(self, site: str) -> Path:
+        return self.folder / f"{site}.conf"
+
     def at(self, site: str, program: str) -> list[str]:
-        return [program, "-c", str(LAB / site / "ceph.conf"), "--id", "understudy", "--keyring", str(self.folder / f"{site}.keyring")]
+        return [program, "--conf", str(self.conf(site)), "--name", "client.understudy", "--keyring", str(self.folder / f"{site}.keyring")]
+
+    def ceph_probe(self) -> dict[str, Any]:
+        """As the short settings have it."""
+        ceph = {"config": str(self.conf("a")), "user": "client.understudy", "keyring": str(self.folder / "a.keyring"), "pool": "rbd"}
+        return {"name": "ceph", "ceph": ceph, "period": "10s", "timeout": "8s", "fall": 2}
 
     def pair(self, name: str) -> dict[str, Any]:
         claim = {"accessModes": ["ReadWriteOnce"], "storageClassName": "", "resources": {"requests": {"storage": "1Gi"}}, "volumeName": name}
@@ -91,7 +100,8 @@ class Daemon:
 
     def start(self) -> None:
         with (self.folder / "log").open("a") as log:
-            self.process = subprocess.Popen(self.command("run"), stdout=log, stderr=log, group=GROUP)
+            path = {"PATH": os.environ.get("DAEMON_PATH", os.environ["PATH"])}
+            self.process = subprocess.Popen(self.command("run"), stdout=log, stderr=log, group=GROUP, env=os.environ | path)
         until("the daemon answers", lambda: self.process.poll() is not None or self.pairs(), 60)
         if self.process.returncode is not None:
             raise RuntimeError((self.folder / "log").read_text()[-3000:])

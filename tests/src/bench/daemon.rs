@@ -154,6 +154,17 @@ impl Daemon {
         }
     }
 
+    /// Waits until its local socket accepts a connection.
+    pub async fn until_answering(&mut self, within: Duration) -> anyhow::Result<()> {
+        let end = Instant::now() + within;
+        while tokio::net::UnixStream::connect(self.state.join("understudy.sock")).await.is_err() {
+            self.check_alive()?;
+            anyhow::ensure!(Instant::now() < end, "no answer within {within:?}\n{}", self.log());
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+        Ok(())
+    }
+
     /// Fails if the daemon has exited.
     pub fn check_alive(&mut self) -> anyhow::Result<()> {
         match self.process.try_wait()? {

@@ -18,6 +18,7 @@ pub mod report;
 pub mod serve;
 pub mod simulate;
 pub mod step;
+pub mod years;
 
 use std::fmt;
 

@@ -5,17 +5,18 @@ use std::process::ExitCode;
 use clap::Parser;
 use understudy_tests::bench::{
     Row, detection, failover, growth, haproxy, history, listeners, memory, pages, period, probes, report, serve,
-    simulate, step,
+    simulate, step, years,
 };
 use understudy_tests::roles;
 
-const PARTS: [&str; 13] = [
+const PARTS: [&str; 14] = [
     "step",
     "growth",
     "simulate",
     "history",
     "report",
     "year",
+    "years",
     "looks",
     "whole",
     "detection",
@@ -29,7 +30,7 @@ const PARTS: [&str; 13] = [
 #[derive(Debug, Parser)]
 #[command(
     name = "bench",
-    after_help = "Parts: step, growth, simulate, history, report, year, looks, whole, detection, memory, doors, pages, failover"
+    after_help = "Parts: step, growth, simulate, history, report, year, years, looks, whole, detection, memory, doors, pages, failover"
 )]
 struct Arguments {
     /// Only these parts.
@@ -113,6 +114,7 @@ async fn measure(arguments: &Arguments) -> Vec<Row> {
             "history" => history::rows(),
             "report" => report::rows(),
             "year" => period::rows(),
+            "years" => years::rows().await,
             "looks" => probes::rows().await,
             "whole" => haproxy::rows().await,
             "detection" => detection::rows().await,

@@ -1,9 +1,6 @@
-//! Packed segments: nothing is lost, damage is found, and years fit the chart's volume.
-
-use understudy_core::{Comparison, RecoveryPoint, SharedRecord};
+//! Packed segments: nothing is lost, and damage is found.
 
 use super::*;
-use crate::samples::pair;
 
 #[test]
 fn a_packed_journal_reads_as_before_and_goes_on() {
@@ -76,72 +73,6 @@ fn a_packed_segment_that_is_changed_replaced_or_missing_is_found_and_only_the_ol
         fs::remove_file(file(&dir, number, "jsonl")).unwrap();
     }
     assert!(matches!(Journal::open(dir.path(), ROOMY), Err(JournalError::Damaged { .. })), "its end is lost");
-}
-
-/// Each segment is packed by itself, so the space of a day gives that of years.
-#[test]
-fn five_years_of_points_leave_room_on_the_volume_of_the_chart() {
-    const MINUTES: u64 = 24 * 60;
-    for is_follower in [false, true] {
-        let (mut plain, mut end) = (Vec::new(), Link::start());
-        for (at, record) in (0..MINUTES).flat_map(routine) {
-            let shared = SharedRecord { number: end.seq, replica: "understudy-0".into(), at, record: record.clone() };
-            let later =
-                Now { boot_id: 7, boot_ms: at.boot_ms + 86_400_000, ..at } + Duration::from_millis(noise(end.seq, 500));
-            let copied = (later, Record::Copied { pair: pair(), shared: Box::new(shared) });
-            let (at, record) = if is_follower { copied } else { (at, record) };
-            let (line, next) = line::encode(&end, at, &record);
-            plain.extend(line);
-            end = next;
-        }
-
-        let [plain, packed] = [plain.len(), packed::pack(&plain).unwrap().len()].map(|bytes| bytes as u64 / MINUTES);
-
-        let mib = (packed * MINUTES * 1826) >> 20;
-        println!("follower: {is_follower}; a point takes {plain} bytes, packed {packed}; five years {mib} MiB");
-        assert!(plain >= 2350, "a real point takes 2.4 kB, and this one {plain} bytes");
-        assert!(mib < 700, "{mib} MiB");
-    }
-}
-
-/// What a healthy pair journals in a minute, with times that vary as real ones do.
-fn routine(minute: u64) -> Vec<(Now, Record)> {
-    let time = |minute: u64, second: u64| Now {
-        boot_id: 2_978_309_438_636_264_367,
-        ..at(minute * 60_000 + second * 1000 + noise(minute * 60 + second, 1000))
-    };
-    let point = |ago: u64| RecoveryPoint { taken_ms: time(minute.saturating_sub(ago), 0).wall_ms + 3 };
-    let image = || "block/csi-vol-459e6f28-a158-4ae9-b5da-163448c35119".into();
-    let copied = |n: u64| {
-        let time_ms = time(minute, n * 30).wall_ms / 1000 * 1000;
-        Record::SourceTime { pair: pair(), image: image(), snapshot: minute * 3 + n, time_ms }
-    };
-    let comparison = Comparison {
-        image_id: "1083aa8bb7ec".into(),
-        objects: 262_144,
-        object_bytes: 4 << 20,
-        at_wall_ms: time(minute, 25).wall_ms,
-        point: Some(point(0)),
-        proven: Some(point(0)),
-        covers: minute * 3,
-        cursor: minute * 26,
-        pass_wall_ms: at(0).wall_ms,
-        whole_wall_ms: Some(at(0).wall_ms),
-        ..Comparison::default()
-    };
-    let begun = RecoveryPoint { taken_ms: time(minute, 0).wall_ms };
-    vec![
-        (time(minute, 0), Record::PointBegun { pair: pair(), point: begun, protected: Some(vec![point(2), point(1)]) }),
-        (time(minute, 20), copied(0)),
-        (time(minute, 20), Record::PointArrived { pair: pair(), point: point(0) }),
-        (time(minute, 27), Record::Compared { pair: pair(), image: image(), comparison: Box::new(comparison) }),
-        (time(minute, 50), copied(1)),
-        (time(minute, 55), Record::ClockError { pair: pair(), error_ms: Some(1000 + noise(minute, 1000)) }),
-    ]
-}
-
-fn noise(seed: u64, below: u64) -> u64 {
-    u64::from_str_radix(&line::sha256(&seed.to_le_bytes())[..8], 16).unwrap() % below
 }
 
 /// A closed journal of so many segments, each with a record of every kind.

@@ -1,0 +1,90 @@
+"""idle.py PROGRAM FOLDER [OTHER] - what idle pairs cost, with all programs that the daemon starts.
+
+The probes of Ceph, the recovery points and the comparison are set as by `init`. OTHER is another release of understudy, which is
+measured in turns with PROGRAM. It fails if one pair takes more than 3 % of a core, or starts more than 15 programs a minute.
+"""
+
+import os
+import shutil
+import signal
+import sys
+import time
+from collections import Counter
+from pathlib import Path
+from typing import Any
+
+from daemon import GROUP, Daemon
+from sites import LAYERING, Writer, until
+
+SECONDS = 120
+WORK = Path(sys.argv[2])
+STARTS = WORK / "starts"
+
+
+def count_starts() -> None:
+    """Each program of Ceph first leaves a line in a file: its name, and the word after its three options."""
+    wrappers = WORK / "bin"
+    wrappers.mkdir(parents=True)
+    for name in "rbd", "rados", "ceph", "python3":
+        (wrappers / name).write_text(f'#!/bin/sh\necho {name} "$7" >>{STARTS}\nexec {shutil.which(name)} "$@"\n')
+        (wrappers / name).chmod(0o755)
+    os.environ["DAEMON_PATH"] = f"{wrappers}:{os.environ['PATH']}"
+
+
+def usage() -> tuple[float, float]:
+    """The seconds of CPU of the daemon's processes and their ended children, and their proportional memory in MiB."""
+    ticks = kib = 0
+    for process in Path("/proc").glob("[0-9]*"):
+        try:
+            if process.stat().st_gid == GROUP:
+                ticks += sum(map(int, (process / "stat").read_text().rpartition(") ")[2].split()[11:15]))
+                kib += sum(int(line.split()[1]) for line in (process / "smaps_rollup").read_text().splitlines() if line.startswith("Pss:"))
+        except OSError:
+            continue
+    return ticks / os.sysconf("SC_CLK_TCK"), kib / 1024
+
+
+class AsByInit(Daemon):
+    def pair(self, name: str) -> dict[str, Any]:
+        probes = [{"name": "api", "kubernetes": "primary"}, self.ceph_probe(), {"name": "mirror", "rbd_mirror": {"pool": "rbd"}}]
+        return super().pair(name) | {"probes": probes, "takeover": "clone", "clone": {"keep_hourly": 24, "keep_daily": 7}}
+
+
+def measure(program: str, label: str, names: list[str]) -> tuple[float, float]:
+    began = time.monotonic()
+    daemon = AsByInit(program, WORK / f"{label}-{len(names)}", {name: {} for name in names})
+    until("each copy is compared", lambda: [copy["state"] for copy in daemon.copies().values()] == ["equal"] * len(names), 600, 5)
+    # The first preflight runs a minute after the start, and the next one long after the measurement.
+    time.sleep(max(0, began + 80 - time.monotonic()))
+    STARTS.write_text("")
+    (before, most), end = usage(), time.monotonic() + SECONDS
+    while time.monotonic() < end:
+        time.sleep(0.5)
+        most = max(most, usage()[1])
+    percent, starts = (usage()[0] - before) / SECONDS * 100, Counter(STARTS.read_text().splitlines())
+    ages = [time.time() - pair["point"] / 1000 for pair in daemon.pairs().values()]
+    daemon.stop(signal.SIGTERM)
+    if max(ages) > 150:
+        raise RuntimeError(f"the newest recovery points are {ages} s old")
+    per_minute = starts.total() * 60 / SECONDS
+    print(f"| {label} | {len(names)} | {percent:.1f} | {per_minute:.0f} | {most:.0f} |", dict(starts))
+    return percent, per_minute
+
+
+def main() -> None:
+    count_starts()
+    programs = {"this": sys.argv[1]} | ({"other": sys.argv[3]} if len(sys.argv) > 3 else {})
+    print("| release | pairs | % of a core | programs a minute | most MiB |\n|---|---|---|---|---|")
+    rows = {}
+    for pairs in 1, 10:
+        for label, program in programs.items():
+            # A release must not meet the snapshots of another one.
+            writers = [Writer(f"{label}-{pairs}-{n}", LAYERING, discards=False) for n in range(pairs)]
+            rows[label, pairs] = measure(program, label, [writer.name for writer in writers])
+            for writer in writers:
+                writer.stopped.set()
+    percent, per_minute = rows["this", 1]
+    os._exit(int(percent > 3 or per_minute > 15))
+
+
+main()
