@@ -4,7 +4,7 @@ pub mod evidence;
 pub mod expected;
 pub mod history;
 pub mod journal;
-mod outage;
+pub(crate) mod outage;
 pub mod period;
 pub mod recording;
 pub mod replay;

@@ -33,14 +33,14 @@ pub async fn check(browser: &Browser, name: &str, address: &str) -> BTreeSet<Str
     faults
 }
 
-/// Puts the overview on a phone beside a protected pair on a desktop, for the front page of the manual, if pictures are wanted.
+/// Puts an approval request on a phone beside a protected pair on a desktop, for the front page of the manual, if pictures are wanted.
 pub async fn show_both(browser: &Browser) {
     /// Of both, with room around them.
-    const TABLE: Screen = Screen { name: "both", width: 1185, height: 740, is_phone: false };
+    const TABLE: Screen = Screen { name: "both", width: 1400, height: 900, is_phone: false };
     let Some(place) = pictures() else { return };
     browser.show_on(TABLE).await.expect("it has a size");
     for (language, name) in [("en", "page.png"), ("zh", "page.zh-CN.png")] {
-        let shown = [("well-phone", 335), ("protected-desktop", 810)].map(|(screen, width)| {
+        let shown = [("question-phone", 360), ("protected-desktop", 1000)].map(|(screen, width)| {
             let picture = std::fs::read(place.join(format!("{screen}-light-{language}.png"))).expect("it was taken");
             format!("['data:image/png;base64,{}', {width}]", STANDARD.encode(picture))
         });
@@ -57,6 +57,7 @@ const SIDE_BY_SIDE: &str = "
     Object.assign(document.body.style, { display: 'flex', gap: '16px', padding: '12px', background: '#c9ced8' });
     document.body.replaceChildren(...[SHOWN].map(([src, width]) => {
         const picture = Object.assign(new Image(), { src });
-        Object.assign(picture.style, { width: width + 'px', height: '716px', objectFit: 'cover', objectPosition: 'top', borderRadius: '12px' });
+        Object.assign(picture.style, { width: width + 'px', height: '876px', objectFit: 'cover', objectPosition: 'top',
+            objectViewBox: width > 400 ? 'inset(0 9.5%)' : 'none', borderRadius: '12px' });
         return picture;
     }))";

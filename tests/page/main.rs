@@ -1,8 +1,8 @@
 //! An outage as its operators meet it on the daemon's page: in a real browser, over TLS, after a log-in.
 //!
-//! The real daemon runs between two stand-in sites. Nobody reloads the page: what changes on it comes by itself.
+//! The real daemon runs between two fake sites. Nobody reloads the page: what changes on it comes by itself.
 //!
-//! The last test leaves a picture of every screen in the directory that `UNDERSTUDY_PICTURES` names. To renew those of the README:
+//! The tests `every_screen_…` leave a picture of every screen in the directory that `UNDERSTUDY_PICTURES` names. To renew those of the README:
 //!
 //! ```sh
 //! UNDERSTUDY_PICTURES=/tmp cargo test --workspace --test page every_screen -- --ignored
@@ -15,13 +15,15 @@ use std::path::Path;
 use std::time::Duration;
 
 use checks::{check, show_both};
+use serde_json::json;
 use tempfile::TempDir;
 use understudy_core::{Record, RequestKind};
 use understudy_tests::browser::{Browser, DESKTOP, ENTER, PHONE, Screen};
 use understudy_tests::fake::lb::Fault;
+use understudy_tests::fake::side::Side;
 use understudy_tests::on_call::Person;
 use understudy_tests::rehearse::console::Console;
-use understudy_tests::rehearse::driver::Rehearsal;
+use understudy_tests::rehearse::driver::{ARTIFACT, PAYLOAD, Rehearsal};
 use understudy_tests::rehearse::testbed::{APPROVER, TestbedOptions, VIEWER};
 
 /// What is there, or comes with the next answer.
@@ -130,6 +132,7 @@ async fn every_screen_leads_an_operator_from_at_risk_through_an_outage_back_to_p
     faults.extend(check(browser, "confirm", &format!("{pair}/actions/drill")).await);
     browser.click("[name=confirm]").await.unwrap();
     becomes(browser, "Protected").await;
+    pin_the_newest_point(browser, "before the upgrade").await;
     faults.extend(check(browser, "well", &home).await);
     faults.extend(check(browser, "protected", &pair).await);
 
@@ -139,6 +142,8 @@ async fn every_screen_leads_an_operator_from_at_risk_through_an_outage_back_to_p
     becomes(browser, "Down").await;
     faults.extend(check(browser, "asked", &home).await);
     faults.extend(check(browser, "question", &pair).await);
+    browser.until("return !!document.querySelector('#outage svg')", NOW).await.unwrap();
+    assert_eq!(browser.run(APPROVE_IS_VISIBLE).await.unwrap(), true, "on a phone, without scrolling");
     approve(browser, &pair).await;
 
     browser.reads("Retry the step", RUN).await.unwrap();
@@ -178,6 +183,53 @@ async fn every_screen_leads_an_operator_from_at_risk_through_an_outage_back_to_p
 
     show_both(browser).await;
     assert!(faults.is_empty(), "{}", faults.into_iter().collect::<Vec<_>>().join("\n"));
+}
+
+const APPROVE_IS_VISIBLE: &str =
+    "scrollTo(0, 0); return document.querySelector('[value=approve]').getBoundingClientRect().bottom <= innerHeight";
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a browser: tests/lab/parts.sh get browser"]
+async fn every_screen_of_a_restore_by_clicks_and_of_a_deleted_volume() {
+    let mut outage = Outage::with_an_operator().await;
+    let pair = format!("{}pairs/nexus-ddrs", outage.address());
+    let browser = &outage.visitor(DESKTOP, "en-GB", APPROVER).await;
+    browser.reads("No drill has proven the takeover yet", SOON).await.unwrap();
+    browser.go(&pair).await.unwrap();
+    let point = pin_the_newest_point(browser, "before the clean-up").await;
+    outage.rehearsal.testbed.world.a.nexus.volume().write(|content| content.artifacts.remove(ARTIFACT));
+
+    browser.click(&format!("[data-action=restore-{point}]")).await.unwrap();
+    browser.reads("Suspend GitOps first", NOW).await.unwrap();
+    let mut faults = check(browser, "confirm-restore", &format!("{pair}/actions/restore-{point}")).await;
+    let consent = browser.run("return document.getElementById('consent').textContent").await.unwrap();
+    browser.fill("[name=loss]", consent.as_str().unwrap()).await.unwrap();
+    browser.click("[name=confirm]").await.unwrap();
+    browser.reads("Restore of gz to a recovery point", NOW).await.unwrap();
+    faults.extend(check(browser, "restoring", &pair).await);
+    browser.reads("Succeeded", RUN).await.unwrap();
+    assert_eq!(outage.rehearsal.download(ARTIFACT).await.unwrap(), PAYLOAD);
+
+    let world = &outage.rehearsal.testbed.world;
+    world.ceph.change(Side::A, |cluster| cluster.images.remove(&world.plan.image()));
+    browser.reads("only held here", RUN).await.unwrap();
+    assert_eq!(browser.run("return document.querySelector('[data-action^=restore]')").await.unwrap(), json!(null));
+    faults.extend(check(browser, "copy-gone", &pair).await);
+    outage.rehearsal.verify_journal().await.unwrap();
+    assert!(faults.is_empty(), "{}", faults.into_iter().collect::<Vec<_>>().join("\n"));
+}
+
+/// On the page of a pair. Returns its time.
+async fn pin_the_newest_point(browser: &Browser, reason: &str) -> String {
+    browser.until("return !!document.querySelector('[data-action^=pin-]')", SOON).await.unwrap();
+    let click =
+        "const pin = document.querySelector('[data-action^=pin-]'); pin.click(); return pin.dataset.action.slice(4)";
+    let point = browser.run(click).await.unwrap();
+    browser.reads("is kept until it is unpinned", NOW).await.unwrap();
+    browser.fill("[name=reason]", reason).await.unwrap();
+    browser.click("[name=confirm]").await.unwrap();
+    browser.reads(reason, SOON).await.unwrap();
+    point.as_str().unwrap().to_owned()
 }
 
 /// On a busy machine the daemon's self-check may fail, which withdraws the request. Then the next one is answered.

@@ -32,7 +32,7 @@ async fn an_outage_is_read_answered_and_followed_on_the_page() {
     let path = format!("/pairs/{}", request.pair);
     assert!(browser.get("/").await.contains(&format!("href=\"{path}\"")));
     let asked = browser.get(&path).await;
-    assert!(asked.contains("Start the failover to") && asked.contains("Site down"), "{asked}");
+    assert!(asked.contains("Start the failover to") && asked.contains("Down for"), "{asked}");
 
     let answer = format!("request={}&answer=approve&unfenced=yes&reason=the+power+is+off", request.id);
     assert_eq!(browser.post(&format!("{path}/answer"), &answer).await, StatusCode::SEE_OTHER);

@@ -61,7 +61,7 @@ pub struct Screen {
 /// That of a phone.
 pub const PHONE: Screen = Screen { name: "phone", width: 390, height: 844, is_phone: true };
 /// That of a desk.
-pub const DESKTOP: Screen = Screen { name: "desktop", width: 1080, height: 900, is_phone: false };
+pub const DESKTOP: Screen = Screen { name: "desktop", width: 1400, height: 900, is_phone: false };
 
 /// A browser with one page; it ends when dropped.
 pub struct Browser {

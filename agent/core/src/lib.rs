@@ -15,7 +15,7 @@
 //!
 //! Each layer calls only those below it. Start reading at [`step()`].
 //!
-//! Comments name the invariant that a line enforces: S1 to S12, X1 to X11, L1 to L5. `docs/safety.md` explains each.
+//! Comments name the invariant that a line enforces: S1 to S12, X1 to X11, L1 to L5. `docs/internals/safety.md` explains each.
 
 mod decide;
 mod detect;
@@ -26,7 +26,7 @@ mod run;
 mod step;
 mod view;
 
-pub use decide::{DrillObstacle, DrillState, DrillStatus};
+pub use decide::{DrillObstacle, DrillState, DrillStatus, restore_minutes};
 pub use detect::{DomainState, MIN_ROUNDS};
 pub use model::*;
 pub use step::{State, resume, step};

@@ -14,6 +14,7 @@ mod note;
 mod overview;
 mod pair;
 mod period;
+mod point_actions;
 mod points;
 mod probes;
 mod report;
@@ -22,6 +23,7 @@ mod runbook;
 mod sites;
 mod state;
 mod targets;
+mod trend;
 
 pub use actions::{Action, confirmation, situation};
 pub use approval::alone as approval;

@@ -12,10 +12,8 @@ messages! {
     points_reach(count, age): "{count}, the oldest of {age}", "共 {count} 个，最早的在 {age}";
     points_in_short(reach, size): "{reach}; about {size} at each site", "{reach}；每个站点约占 {size}";
     uses_older_point(time): "A failover uses the older recovery point of {time}, and loses what came after it.", "故障切换将使用 {time}的较早恢复点，此后的数据会丢失。";
-    compared_column: "Compared", "比较";
     drilled_column: "Drilled", "已演练";
     pinned_column: "Pinned", "已固定";
-    changed_column: "Changed", "变更量";
     point_chosen: "a failover uses this one", "故障切换将使用此恢复点";
     point_held_only: "only held here", "仅在本站点保留";
     some_held_only(reach, count): "{reach}; {count} only held here", "{reach}；其中 {count} 个仅在本站点保留";

@@ -96,10 +96,17 @@ pub fn site_name(pair: &PairView, site: Site, language: Language) -> &str {
     name.as_deref().unwrap_or(if is_active { language.the_active_site() } else { language.the_standby_site() })
 }
 
-/// Whether a probe fails only because Nexus does not run at the standby site before it takes over.
+/// Whether a probe fails only because Nexus does not run at the standby site before it takes over, or is fenced at the old site.
 pub fn is_idle(pair: &PairView, signal: &SignalView) -> bool {
     let is_cold = pair.purpose.is_failover() && pair.role == Role::AtRemote && signal.site == Some(Site::Local);
-    is_cold && signal.domain == Some(understudy_core::Domain::Service) && !signal.state.is_up()
+    let is_stopped = is_cold || is_fenced(pair) && signal.site == Some(Site::Remote);
+    is_stopped && signal.domain == Some(understudy_core::Domain::Service) && !signal.state.is_up()
+}
+
+/// Whether the service has moved here, and the other site is known to take no uploads.
+pub fn is_fenced(pair: &PairView) -> bool {
+    let may_write = |reason: &Concern| matches!(reason, Concern::OldSiteWritable | Concern::OldSiteNotFenced);
+    pair.purpose.is_failover() && pair.role == Role::AtLocal && !pair.protection.reasons.iter().any(may_write)
 }
 
 /// The state to show for a probe. One that has fewer readings than it needs for a state shows its last reading.
@@ -250,6 +257,7 @@ impl Language {
     pub(crate) fn rounded(self, ms: u64) -> String {
         let exact = self.length(ms.div_ceil(1000).saturating_mul(1000));
         match exact.split(' ').collect::<Vec<_>>()[..] {
+            [number, "分", "00", _] => format!("{number} 分钟"),
             [number, unit, "00", _] => format!("{number} {unit}"),
             ["0", _] => self.rounded(1).replacen('1', "0", 1),
             _ => exact.replace(".0 ", " "),
@@ -295,6 +303,6 @@ mod tests {
         let rounded = [0, 29_001, 61_000, 900_000, 7_200_000].map(|ms| Language::English.rounded(ms));
 
         assert_eq!(rounded, ["0 s", "30 s", "1 min 01 s", "15 min", "2 h"]);
-        assert_eq!(Language::Chinese.rounded(900_000), "15 分");
+        assert_eq!(Language::Chinese.rounded(900_000), "15 分钟");
     }
 }

@@ -7,7 +7,7 @@ use super::copy::is_before_proven;
 use super::language::{Language, capitalized, messages};
 
 messages! {
-    ask_failover(site): "Start the failover to {site}?", "是否启动到 {site} 的故障切换？";
+    ask_failover(site): "Start the failover to {site}?", "是否切换到 {site}？";
     ask_unfenced(site): "Fencing of {site} is not confirmed. Continue anyway?", "{site} 的隔离未得到确认。仍要继续吗？";
     outage: "Outage", "故障";
     outage_since(cause, time): "{cause}, since {time}.", "{cause}，开始于 {time}。";

@@ -1,6 +1,6 @@
 //! The general texts of the web UI, and the names of steps and runs.
 
-use understudy_core::{Domain, DomainState, LossBound, Mode, RunKind, Step, Verdict};
+use understudy_core::{Domain, DomainState, LossBound, Mode, RunKind, Step};
 
 use super::language::{Language, messages};
 
@@ -20,12 +20,6 @@ messages! {
     self_check_failed: "Self-check failed: failover is suspended.", "自检失败：故障切换已暂停。";
     undelivered(receiver): "Notifications are not delivered to {receiver}", "通知无法送达 {receiver}";
     // What the probes say of the active site.
-    badge_up: "Up", "正常";
-    badge_suspect: "Suspect", "可疑";
-    badge_service: "Service down", "服务中断";
-    badge_storage: "Storage down", "存储中断";
-    badge_site: "Site down", "站点中断";
-    badge_blind: "Not known", "无法判断";
     says_up(site): "{site} is up.", "{site} 运行正常。";
     probes_fail(site, probes): "Not every probe of {site} succeeds. {probes}.", "{site} 的探测并非全部成功。{probes}。";
     probes_unsteady(site): "The probes of {site} have not been steady for long enough.", "{site} 的探测结果尚未稳定。";
@@ -70,7 +64,7 @@ messages! {
     approve: "Approve", "批准";
     not_yet(time): "Ask again in {time}", "{time}之后再询问";
     reject: "Reject the failover", "拒绝故障切换";
-    reject_effect: "The prepared Nexus is removed, and the daemon does not ask again in this outage. “understudy unblock” lifts that.", "已准备好的 Nexus 将被删除，本次故障期间不再发起审批。执行 “understudy unblock” 可撤销。";
+    reject_effect: "Users stay without service, and the daemon does not ask again in this outage. A prepared Nexus is kept until the outage ends, and an operator can lift the denial.", "用户将继续无法使用服务，本次故障期间不再发起审批。已准备好的 Nexus 会保留到故障结束，操作员可以撤销拒绝。";
     reject_confirm: "Yes, reject it", "确认拒绝";
     reject_run: "Reject, and cancel the run", "拒绝并取消运行";
     reason: "Reason, for the journal", "原因（写入日志）";
@@ -92,7 +86,6 @@ messages! {
     met: "met", "满足";
     not_met: "not met", "未满足";
     // Sites and probes.
-    sites: "Sites", "站点";
     active: "Active", "主用";
     standby: "Standby", "备用";
     moving: "Moving", "切换中";
@@ -100,7 +93,6 @@ messages! {
     the_standby_site: "the standby site", "备用站点";
     service: "Service", "服务";
     standby_not_ready: "Not ready", "未就绪";
-    cold_standby: "Nexus runs here only after a takeover.", "接管之后 Nexus 才会在此运行。";
     idle: "Idle", "待命";
     control_plane: "API server", "API 服务器";
     storage: "Storage", "存储";
@@ -109,7 +101,6 @@ messages! {
     partly: "Partly down", "部分中断";
     unknown: "unknown", "未知";
     not_probed: "not probed", "未探测";
-    last_life: "Last sign of life", "最近一次存活迹象";
     ago(time): "{time} ago", "{time}前";
     never: "never", "从未";
     probes: "Probes", "探测";
@@ -121,7 +112,6 @@ messages! {
     prevents_only: "can only prevent a failover", "只能阻止故障切换";
     witness_blind: "its own self-check fails", "其自检失败";
     at_most(time): "at most {time}", "最多 {time}";
-    recovery_point: "Recovery point", "恢复点";
     mode: "Mode", "模式";
     mode_observe: "observes only", "仅观察";
     mode_confirm: "asks an operator", "询问操作员";
@@ -134,7 +124,6 @@ messages! {
     run: "Run", "运行";
     report_of(run): "Report of {run}", "{run} 的报告";
     detection: "Detection", "发现";
-    decision: "Decision", "决定";
     total: "Total", "总计";
     facts: "Facts", "概要";
     steps: "Steps", "步骤";
@@ -201,17 +190,6 @@ impl Language {
         match bound {
             LossBound::AtMost(ms) => self.at_most(self.rounded(ms)),
             LossBound::Infinite => self.unknown().to_owned(),
-        }
-    }
-
-    pub(crate) fn badge(self, verdict: Verdict) -> &'static str {
-        match verdict {
-            Verdict::Up => self.badge_up(),
-            Verdict::Suspect => self.badge_suspect(),
-            Verdict::ServiceDown => self.badge_service(),
-            Verdict::StorageDown => self.badge_storage(),
-            Verdict::SiteDown => self.badge_site(),
-            Verdict::Blind => self.badge_blind(),
         }
     }
 

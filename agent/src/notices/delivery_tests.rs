@@ -257,11 +257,11 @@ async fn people_read_cause_time_and_next_command_in_their_language_and_time_zone
         "gz is down: the connection is refused",
         "2023-11-14 22:13:20 UTC",
         "understudy status nexus",
-        "/on-call.md#outage",
+        "https://dr.example.net/runbook?lang=en#outage",
     ] {
         assert!(english.contains(part), "{english}");
     }
-    for part in ["连接被拒绝", "2023-11-15 06:13:20 +08:00", "understudy status nexus", "/zh-CN/on-call.md#outage"]
+    for part in ["连接被拒绝", "2023-11-15 06:13:20 +08:00", "understudy status nexus", "/runbook?lang=zh#outage"]
     {
         assert!(chinese.contains(part), "{chinese}");
     }

@@ -12,7 +12,7 @@ use secrecy::ExposeSecret;
 use sha2::Sha256;
 use understudy_actions::state_file::{PRIVATE, replace};
 use understudy_config::Config;
-use understudy_core::{Now, Request};
+use understudy_core::{AlertKind, Now, Request};
 use url::Url;
 use uuid::Uuid;
 
@@ -60,6 +60,11 @@ impl Links {
     #[must_use]
     pub fn pair(&self, pair: &str) -> String {
         page_of(&self.public, pair)
+    }
+
+    /// A section of the runbook in the web UI.
+    pub fn runbook(&self, language: &str, section: AlertKind) -> String {
+        format!("{}?lang={language}#{section}", at(&self.public, "/runbook"))
     }
 
     /// The page of one approval request, until it expires.

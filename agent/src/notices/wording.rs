@@ -109,7 +109,7 @@ impl<'a> Wording<'a> {
                 language.alert_resolved(language.length(ms), since, alert_cause(alert, language).trim_end_matches('.'))
             }
             (Audience::People, None) if language == Language::English => {
-                format!("{}\nSince {since}. Runbook: {}", state.text, alert.kind.runbook())
+                format!("{}\nSince {since}. Runbook: {}", state.text, self.runbook(alert.kind))
             }
             (Audience::People, None) => {
                 let advice = (!alert.advice.is_empty()).then(|| language.sentence(language.reported(&alert.advice)));
@@ -192,6 +192,7 @@ impl<'a> Wording<'a> {
     /// The section of an alert in the runbook of the reader's language.
     fn runbook(&self, kind: AlertKind) -> String {
         match self.language {
+            language if let Some(links) = &self.shared.links => links.runbook(language.tag(), kind),
             Language::English => kind.runbook(),
             Language::Chinese => kind.runbook().replace("on-call.md", "zh-CN/on-call.md"),
         }

@@ -24,6 +24,8 @@ struct Current {
     alerted: Option<Now>,
     /// A hold-down has begun. Journals of the first release have no alerts.
     is_suspected: bool,
+    /// The first approval request.
+    asked_ms: Option<i64>,
     route_ttl_s: Option<u64>,
 }
 
@@ -32,10 +34,23 @@ struct Takeover {
     /// None if the pair was healthy when the run began.
     outage_began: Option<Now>,
     run_began: Now,
+    asked_ms: Option<i64>,
+    /// A prepared run has begun before its approval.
+    started_ms: i64,
     route_ttl_s: u64,
     unswitched: BTreeSet<Step>,
     served: Option<Now>,
     has_ended: bool,
+}
+
+/// The course of an outage so far, in milliseconds since the Unix epoch.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct OutageTimes {
+    pub began_ms: i64,
+    pub asked_ms: Option<i64>,
+    pub started_ms: Option<i64>,
+    /// When every route was switched.
+    pub served_ms: Option<i64>,
 }
 
 impl OutageSpan {
@@ -52,6 +67,7 @@ impl OutageSpan {
                 current.is_suspected = true;
                 if let Record::Requested { request } = record {
                     current.route_ttl_s = request.route_ttl_s;
+                    current.asked_ms.get_or_insert(at.wall_ms);
                 }
             }
             (Record::Alerted { alert, .. }, takeover) if alert.kind == AlertKind::Outage => {
@@ -69,6 +85,8 @@ impl OutageSpan {
                 self.takeover = run.kind.takes_over().then(|| Takeover {
                     outage_began: current.alerted.or(current.first_sign),
                     run_began: run.started,
+                    asked_ms: current.asked_ms,
+                    started_ms: at.wall_ms,
                     route_ttl_s: current.route_ttl_s.unwrap_or(0),
                     unswitched: routes.collect(),
                     served: None,
@@ -95,6 +113,16 @@ impl OutageSpan {
     /// When the outage began that lasts now, or is suspected.
     pub fn began(&self) -> Option<Now> {
         self.current.alerted.or(self.current.first_sign)
+    }
+
+    /// Those of the outage that the last run answers, or else of the current one.
+    pub fn times(&self) -> Option<OutageTimes> {
+        let Some(run) = self.takeover.as_ref().filter(|run| !run.has_ended || run.served.is_some()) else {
+            let (began_ms, asked_ms) = (self.began()?.wall_ms, self.current.asked_ms);
+            return Some(OutageTimes { began_ms, asked_ms, started_ms: None, served_ms: None });
+        };
+        let (began_ms, served_ms) = (run.outage_began?.wall_ms, run.served.map(|at| at.wall_ms));
+        Some(OutageTimes { began_ms, asked_ms: run.asked_ms, started_ms: Some(run.started_ms), served_ms })
     }
 
     /// When the outage began that the last run answers.

@@ -14,7 +14,7 @@ use jiff::tz::TimeZone;
 use jiff::{Timestamp, ToSpan as _};
 
 pub use self::content::{DAY_MS, Day, PairPeriod, PeriodReport, RunSummary};
-pub use self::ledger::Ledger;
+pub use self::ledger::{Ledger, Recent};
 use crate::store::journal::{JournalError, read_some};
 
 /// A calendar month or year in UTC.

@@ -226,9 +226,6 @@ fn deny(
         }
         (RequestKind::Failover, None) => {
             pair.watch.denied = pair.watch.hold.map(|hold| hold.since);
-            if let Some(run) = pair.durable.open_run().filter(|run| run.phase == Phase::Forward) {
-                pair.watch.declined = Some(run.id.clone());
-            }
             "denied: the daemon does not ask again while every probe stays down. `understudy failover` still starts one"
                 .into()
         }

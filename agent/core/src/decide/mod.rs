@@ -32,4 +32,5 @@ pub use self::drills::{DrillObstacle, DrillState, DrillStatus};
 pub(crate) use self::gates::Initiator;
 pub(crate) use self::start::block;
 pub(crate) use self::state::DecisionState;
+pub use self::stopped::restore_minutes;
 pub(crate) use advice::how_to_continue;

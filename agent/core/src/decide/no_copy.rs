@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use super::stopped::accepted_minutes;
+use super::stopped::restore_minutes;
 use crate::detect::PairContext;
 use crate::model::{
     ANY_LOSS, LossBound, NO_REASON, OperatorCommand, Role, Site, Verdict, VolumeState, Writes, in_words,
@@ -42,8 +42,8 @@ impl PairContext<'_> {
             );
             return Some((advice, None));
         };
-        let minutes =
-            accepted_minutes(self, point) + if self.rules.plan.clone.is_some() { 0 } else { FULL_COPY_MINUTES };
+        let minutes = restore_minutes(self.durable.drill, point, self.now)
+            + if self.rules.plan.clone.is_some() { 0 } else { FULL_COPY_MINUTES };
         let (accepted, accept_loss_ms, loss) = match self.bound() {
             LossBound::AtMost(ms) => {
                 let lost = ms.div_ceil(60_000);

@@ -47,9 +47,9 @@ impl DecisionState {
         wanted && hold.is_some() && pair.run_kind().is_takeover()
     }
 
-    /// Why the preparation is no longer needed, if so. It outlasts a broken hold-down, which may start again at once.
+    /// Why the preparation is no longer needed, if so. It outlasts a denial, and a broken hold-down, which may start again at once.
     fn why_unneeded(&mut self, pair: &PairContext<'_>) -> Option<&'static str> {
-        let Some(hold) = pair.watch.hold else {
+        if pair.watch.hold.is_none() {
             // Without a sign of life, a failed self-check or an inconclusive probe does not end the outage.
             let is_silent = pair
                 .watch
@@ -62,10 +62,9 @@ impl DecisionState {
             let over = due(&mut self.unsuspected, pair.now, pair.rules.hold_down).is_some();
             let well = pair.watch.verdict == Verdict::Up || pair.is_restart_due();
             return (over || well || !self.is_wanted(pair)).then_some("nothing points to an outage any more");
-        };
+        }
         self.unsuspected = None;
         match () {
-            () if pair.watch.denied == Some(hold.since) => Some("an operator declined the failover"),
             () if !self.is_wanted(pair) => Some("the settings no longer ask for it"),
             () if !pair.run_kind().is_takeover() => Some("a promotion would lose less"),
             () => None,

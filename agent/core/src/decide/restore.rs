@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use super::planned::{refuse_kind, start_kind};
-use super::stopped::accepted_minutes;
+use super::stopped::restore_minutes;
 use crate::detect::PairContext;
 use crate::model::{ANY_LOSS, RecoveryPoint, Refusal, RunKind, Site, Step, in_words, note};
 
@@ -53,7 +53,7 @@ pub(super) fn restore(
 fn what_it_undoes(pair: &PairContext<'_>, kind: RunKind, point: RecoveryPoint, age_ms: u64) -> String {
     let there = pair.site(Site::Remote);
     let age = in_words(Duration::from_millis(age_ms));
-    let minutes = accepted_minutes(pair, point);
+    let minutes = restore_minutes(pair.durable.drill, point, pair.now);
     let (proof, flag) = match kind {
         RunKind::Restore => (format!("First Nexus is tried on that point at {}", pair.site(Site::Local)), ""),
         _ => ("Nothing checks that Nexus starts on that point".to_owned(), " --no-check"),

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use crate::detect::PairContext;
 use crate::model::{
-    NO_REASON, Notes, OperatorCommand, RecoveryPoint, Routed, Step, Verdict, VolumeState, Writes, millis, note,
+    Drill, NO_REASON, Notes, Now, OperatorCommand, RecoveryPoint, Routed, Step, Verdict, VolumeState, Writes, millis,
+    note,
 };
 
 /// What the offered consent allows for beside the start of Nexus: a scan of several terabytes, and a graceful stop.
@@ -40,7 +41,7 @@ impl PairContext<'_> {
             // The journal is lost. No point is taken of a marked image, so the newest is from before that restore.
             None => self.durable.point.filter(|_| self.durable.volumes.local == VolumeState::Absent)?,
         };
-        let minutes = accepted_minutes(self, point);
+        let minutes = restore_minutes(self.durable.drill, point, self.now);
         let line = format!("understudy restore {} {point} --accept-loss {minutes}m --no-check", self.rules.name);
         let accept_loss_ms = Some(minutes.saturating_mul(60_000));
         Some((line, OperatorCommand::Restore { reason: NO_REASON.into(), point, accept_loss_ms, no_check: true }))
@@ -49,8 +50,8 @@ impl PairContext<'_> {
 
 /// The value that is offered for `--accept-loss`. Users go on while the operator reads it, Nexus starts on the clone, and Nexus stops at
 /// the active site.
-pub(super) fn accepted_minutes(pair: &PairContext<'_>, point: RecoveryPoint) -> u64 {
-    let of_drill = Duration::from_millis(pair.durable.drill.map_or(0, |drill| drill.ready_after_ms));
+pub fn restore_minutes(drill: Option<Drill>, point: RecoveryPoint, now: Now) -> u64 {
+    let of_drill = Duration::from_millis(drill.map_or(0, |drill| drill.ready_after_ms));
     let until_stopped = UNTIL_STOPPED + of_drill.saturating_mul(2);
-    pair.now.wall_ms.abs_diff(point.taken_ms).saturating_add(millis(until_stopped)).div_ceil(60_000)
+    now.wall_ms.abs_diff(point.taken_ms).saturating_add(millis(until_stopped)).div_ceil(60_000)
 }

@@ -91,13 +91,10 @@ impl PairContext<'_> {
     fn has_clone_failed(&self) -> bool {
         // Once an operator has accepted the difference, a newer point is worth a try.
         let is_outdated = |run: &Run| run.avoids_damage() && self.differing_images().next().is_none();
-        // A denial removes the preparation, which says nothing against a clone.
-        let is_denied = |run: &Run| self.watch.declined.as_ref() == Some(&run.id);
-        // Nor does a proven point that was abandoned when it was ready: a promotion would use the copy that differs.
-        let has_worked = |run: &Run| run.avoids_damage() && run.ready_at().is_some();
-        let was_declined = |run: &Run| run.is_preparing() && (is_denied(run) || has_worked(run));
+        // A proven point that was abandoned when it was ready says nothing against a clone: a promotion would use the copy that differs.
+        let has_worked = |run: &Run| run.is_preparing() && run.avoids_damage() && run.ready_at().is_some();
         let is_superseded = |run: &Run| self.watch.history.superseded.as_ref() == Some(&run.id);
-        self.tried(RunKind::Takeover).is_some_and(|run| !is_outdated(run) && !was_declined(run) && !is_superseded(run))
+        self.tried(RunKind::Takeover).is_some_and(|run| !is_outdated(run) && !has_worked(run) && !is_superseded(run))
             && self.damaged_point().is_none_or(|damaged| self.listed_points().first() == Some(&damaged))
     }
 

@@ -184,9 +184,6 @@ pub(crate) struct WatchState {
     /// The start of the hold-down in which an operator denied the failover.
     #[serde(default)]
     pub denied: Option<Now>,
-    /// The preparation that the last denial has removed. It stays known when the denial is lifted.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub declined: Option<RunId>,
     /// What the standby site lacks to take over; none = not checked yet.
     pub missing: Option<Vec<String>>,
     /// The failures of the last preflight.
@@ -243,7 +240,6 @@ impl WatchState {
             hold: None,
             deferred_until: None,
             denied: None,
-            declined: None,
             missing: None,
             broken: Vec::new(),
             warned: BTreeMap::new(),

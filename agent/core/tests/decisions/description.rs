@@ -118,14 +118,14 @@ fn a_request_ends_where_the_loss_would_pass_the_limit_and_asks_for_no_consent() 
 }
 
 #[test]
-fn a_failover_after_a_denial_still_uses_a_clone() {
+fn a_failover_after_a_denial_uses_the_prepared_clone() {
     let mut world = World::with_a_point(cloning());
     world.sees = DEAD;
     world.run(20);
     let request = world.request().expect("it is open").id;
     world.command(OperatorCommand::Deny { request, reason: "no".into(), for_ms: None }).expect("it is open");
-    world.play_until(None);
-    assert!(world.run_state().has_ended(), "the preparation is removed");
+    world.run(20);
+    let prepared = world.run_state().id.clone();
 
     let reason = "decided after all".to_owned();
     world
@@ -138,22 +138,22 @@ fn a_failover_after_a_denial_still_uses_a_clone() {
         })
         .expect("gz is down");
 
-    assert_eq!(world.run_state().kind, RunKind::Takeover);
+    assert_eq!((world.run_state().kind, &world.run_state().id), (RunKind::Takeover, &prepared));
 }
 
 #[test]
-fn a_clone_is_prepared_again_when_a_denial_is_lifted() {
+fn a_clone_is_offered_again_when_a_denial_is_lifted() {
     let mut world = World::with_a_point(cloning());
     world.sees = DEAD;
     world.run(20);
     let request = world.request().expect("it is open").id;
     world.command(OperatorCommand::Deny { request, reason: "no".into(), for_ms: None }).expect("it is open");
-    world.play_until(None);
+    world.run(20);
 
     world.command(protection(&world).order.expect("it is offered")).expect("it is denied");
     world.run(5);
 
-    assert_eq!(world.durable().open_run().map(|run| run.kind), Some(RunKind::Takeover));
+    assert_eq!(world.request().map(|request| request.kind), Some(RunKind::Takeover));
 }
 
 #[test]

@@ -79,12 +79,7 @@ fn nothing_is_prepared_in_observe_or_if_the_settings_say_so() {
 
 #[test]
 fn a_preparation_is_removed_when_the_suspicion_ends_and_does_not_restart() {
-    let deny: Change = |world| {
-        let request = world.request().expect("it is open").id;
-        world.command(OperatorCommand::Deny { request, reason: "no".into(), for_ms: None }).expect("it is open");
-    };
-    let cases: [(Change, &str); 3] = [
-        (deny, "an operator declined the failover"),
+    let cases: [(Change, &str); 2] = [
         (observe, "the settings no longer ask for it"),
         (|world| world.sees = ALIVE, "nothing points to an outage any more"),
     ];
@@ -99,6 +94,20 @@ fn a_preparation_is_removed_when_the_suspicion_ends_and_does_not_restart() {
         world.run(3);
         assert_eq!(world.durable().open_run(), None, "{why}");
     }
+}
+
+#[test]
+fn a_preparation_outlasts_a_denial_for_as_long_as_the_outage() {
+    let mut world = prepared();
+    let request = world.request().expect("it is open").id;
+
+    world.command(OperatorCommand::Deny { request, reason: "no".into(), for_ms: None }).expect("it is open");
+    world.run(60);
+    assert_eq!((world.request(), world.run_state().phase), (None, Phase::Forward));
+
+    world.sees = ALIVE;
+    world.run(4);
+    assert!(matches!(world.run_state().phase, Phase::RollingBack { .. }));
 }
 
 #[test]

@@ -23,7 +23,7 @@ pub async fn confirm(
 ) -> Result<Response, Response> {
     let view = state.view().await.map_err(|error| browser.error_page(error, "/"))?;
     let (pair, action) = find(&browser, &view, &target).map_err(|page| *page)?;
-    Ok(html(StatusCode::OK, confirmation(pair, action, &browser.reader)))
+    Ok(html(StatusCode::OK, confirmation(pair, action, view.now, &browser.reader)))
 }
 
 /// Sends the command in the visitor's name.
@@ -43,7 +43,7 @@ pub async fn carry_out(
     if fields.get("situation") != situation(pair) {
         return Err(refuse(StatusCode::CONFLICT, language.not_offered(), language.not_offered_how()));
     }
-    let command = action.command(pair, fields.get("reason"), fields.get("hours").parse().ok());
+    let command = action.command(pair, fields.get("reason"), fields.get("hours").parse().ok(), fields.get("loss"));
     let command =
         command.ok_or_else(|| refuse(StatusCode::BAD_REQUEST, language.missing(), language.action_needs_reason()))?;
     let answer = state.command(caller, PairName::from(pair.name.as_str()), command).await;
@@ -60,6 +60,5 @@ fn find<'v>(
     let pair = pair_of(view, name).map_err(|error| browser.error_page(error, "/"))?;
     let (reader, back) = (&browser.reader, format!("/pairs/{}", pair.name));
     let gone = || note(reader.language.not_offered(), reader.language.not_offered_how(), Some(&back), reader);
-    let offered = Action::offered(pair).find(|offered| offered.name() == action);
-    Ok((pair, offered.ok_or_else(|| html(StatusCode::CONFLICT, gone()))?))
+    Ok((pair, Action::named(pair, action).ok_or_else(|| html(StatusCode::CONFLICT, gone()))?))
 }

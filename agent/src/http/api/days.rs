@@ -1,8 +1,7 @@
-//! The last 30 days of each pair, for the bars of the web UI.
+//! The last 30 days of each pair, for the charts of the web UI.
 //!
 //! The journal is read in the background, only while somebody looks, and from where the last reading ended.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -16,7 +15,7 @@ use crate::store::period::{DAY_MS, Ledger};
 /// A page waits this long for a new reading. Then it shows the last one.
 const WAIT: Duration = Duration::from_millis(500);
 /// The pause after a reading is this many times as long as the reading ...
-const PAUSE_FACTOR: u32 = 100;
+const PAUSE_FACTOR: u32 = 30;
 /// ... and at least this long.
 const MIN_PAUSE: Duration = Duration::from_secs(5);
 
@@ -62,7 +61,6 @@ impl Reader {
             ledger.see(entry);
             false
         })?;
-        let pairs = ledger.clone().report("", true).pairs.into_iter();
-        Ok(pairs.map(|pair| (pair.pair.to_string(), pair.days)).collect::<BTreeMap<_, _>>())
+        Ok(ledger.recent())
     }
 }

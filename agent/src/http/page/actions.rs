@@ -2,13 +2,15 @@
 
 use maud::{Markup, html};
 use understudy_core::{
-    Concern, Doubt, DrillState, DrillStatus, Mode, NO_REASON, OperatorCommand, PairView, Phase, Purpose, Role, Run,
-    Step, Verdict,
+    Concern, Doubt, DrillState, DrillStatus, Mode, NO_REASON, Now, OperatorCommand, PairView, Phase, PointView,
+    Purpose, RecoveryPoint, Role, Run, Step, Verdict, restore_minutes,
 };
 use understudy_words::text::one_line;
 
 use super::frame::{Page, Reader};
-use super::state::{badge, old_and_new_site};
+use super::point_actions::OnPoint;
+use super::sites::lacks_copy;
+use super::state::{badge, old_and_new_site, with_code};
 use crate::i18n::Language;
 
 const HOUR_MS: u64 = 3_600_000;
@@ -33,6 +35,7 @@ pub enum Action {
     Resume,
     Silence,
     EndSilence,
+    On(OnPoint, RecoveryPoint),
 }
 
 /// Each action with its name in addresses.
@@ -56,13 +59,28 @@ const NAMES: [(Action, &str); 16] = [
 ];
 
 impl Action {
-    pub fn name(self) -> &'static str {
-        NAMES.iter().find(|(action, _)| *action == self).map_or("", |(_, name)| name)
+    pub fn name(self) -> String {
+        match self {
+            Self::On(action, point) => format!("{}-{}", action.name(), point.taken_ms),
+            _ => NAMES.iter().find(|(action, _)| *action == self).map_or("", |(_, name)| name).to_owned(),
+        }
     }
 
-    /// The actions that fit the state of `pair`. The core may still refuse one.
-    pub fn offered(pair: &PairView) -> impl Iterator<Item = Self> {
+    /// The actions that fit the state of `pair`, without those on a point. The core may still refuse one.
+    pub(super) fn offered(pair: &PairView) -> impl Iterator<Item = Self> {
         NAMES.into_iter().map(|(action, _)| action).filter(|action| action.fits(pair))
+    }
+
+    /// Those that fit a recovery point.
+    pub(super) fn of_point(pair: &PairView, listed: &PointView) -> Vec<Self> {
+        let fitting = OnPoint::ALL.into_iter().filter(|action| action.fits(pair, listed));
+        fitting.map(|action| Self::On(action, listed.point)).collect()
+    }
+
+    /// The action of this name, if it fits.
+    pub fn named(pair: &PairView, name: &str) -> Option<Self> {
+        let points = pair.history.iter().flat_map(|history| &history.points);
+        Self::offered(pair).chain(points.flat_map(|listed| Self::of_point(pair, listed))).find(|one| one.name() == name)
     }
 
     /// Whether it belongs to the open run.
@@ -88,7 +106,7 @@ impl Action {
     pub(super) fn fits(self, pair: &PairView) -> bool {
         let moves = pair.purpose != Purpose::Watch;
         let can_start = moves && pair.mode != Mode::Observe && open_run(pair).is_none();
-        let stands_by = can_start && pair.purpose.is_failover() && pair.role == Role::AtRemote;
+        let stands_by = can_start && pair.purpose.is_failover() && pair.role == Role::AtRemote && !lacks_copy(pair);
         let has = |concern| pair.protection.reasons.contains(&concern);
         match self {
             Self::Retry => stuck(pair).is_some(),
@@ -113,6 +131,7 @@ impl Action {
             Self::Resume => pair.pause.is_some(),
             Self::Silence => pair.silence.is_none(),
             Self::EndSilence => pair.silence.is_some(),
+            Self::On(..) => false,
         }
     }
 
@@ -121,7 +140,7 @@ impl Action {
     }
 
     /// The command; none if the form lacks something.
-    pub fn command(self, pair: &PairView, reason: &str, hours: Option<u64>) -> Option<OperatorCommand> {
+    pub fn command(self, pair: &PairView, reason: &str, hours: Option<u64>, loss: &str) -> Option<OperatorCommand> {
         if reason.is_empty() && self.needs_reason() {
             return None;
         }
@@ -153,6 +172,7 @@ impl Action {
             Self::Resume => OperatorCommand::Resume,
             Self::Silence => OperatorCommand::Silence { for_ms: for_ms?, reason },
             Self::EndSilence => OperatorCommand::EndSilence,
+            Self::On(action, point) => action.command(point, reason, loss)?,
         })
     }
 
@@ -175,6 +195,7 @@ impl Action {
             Self::Resume => language.do_resume().into(),
             Self::Silence => language.do_silence().into(),
             Self::EndSilence => language.do_end_silence().into(),
+            Self::On(action, _) => action.label(language).into(),
         }
     }
 
@@ -210,6 +231,7 @@ impl Action {
             Self::Resume => language.resume_effect().into(),
             Self::Silence => language.silence_effect().into(),
             Self::EndSilence => language.end_silence_effect().into(),
+            Self::On(action, point) => action.effect(pair, point, language),
         }
     }
 
@@ -260,7 +282,7 @@ pub(super) fn buttons(pair: &PairView, actions: &[Action], has_main: bool, reade
 }
 
 /// The page that says what `action` will do, with the form that does it.
-pub fn confirmation(pair: &PairView, action: Action, reader: &Reader) -> String {
+pub fn confirmation(pair: &PairView, action: Action, now: Now, reader: &Reader) -> String {
     let language = reader.language;
     let path = action.path(pair);
     let back = reader.link(&format!("/pairs/{}", pair.name));
@@ -273,7 +295,7 @@ pub fn confirmation(pair: &PairView, action: Action, reader: &Reader) -> String 
         div.card.narrow {
             div.line { strong { (pair.name) } (badge(pair.protection.state, language)) }
             h1 { (one_line(&title)) }
-            div { p.soft.small { (language.what_happens()) } p { (one_line(&action.effect(pair, language))) } }
+            div { p.soft.small { (language.what_happens()) } p { (with_code(&action.effect(pair, language))) } }
             @if reader.may_operate {
                 form.answer method="post" action=(reader.link(&path)) {
                     input type="hidden" name="form" value=(reader.form);
@@ -285,6 +307,12 @@ pub fn confirmation(pair: &PairView, action: Action, reader: &Reader) -> String 
                                 @for hours in HOURS { option value=(hours) { (language.rounded(hours * HOUR_MS)) } }
                                 @if action == Action::Pause { option value="" { (language.until_resumed()) } }
                             }
+                        }
+                    }
+                    @if let Action::On(OnPoint::Restore, point) = action {
+                        label {
+                            span { (language.type_undone()) " " code #consent { (restore_minutes(pair.drill, point, now)) "m" } }
+                            input name="loss" required pattern="[0-9]+m" autocomplete="off" autocapitalize="none";
                         }
                     }
                     @if takes_reason {

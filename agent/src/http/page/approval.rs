@@ -1,12 +1,12 @@
 //! An open approval request: what the approver must know, and the form.
 
 use maud::{Markup, html};
-use understudy_core::{ASK_AGAIN_MINUTES, Now, PairView, Request, RequestKind};
+use understudy_core::{ASK_AGAIN_MINUTES, LossBound, Now, PairView, Request, RequestKind};
 use understudy_words::text::one_line;
 
 use super::entrance;
 use super::frame::{Page, Reader};
-use super::state::old_and_new_site;
+use super::state::{old_and_new_site, short_time, with_code};
 
 /// For the overview: the question, and the way to answer it.
 pub fn short(pair: &PairView, request: &Request, now: Now, reader: &Reader) -> Markup {
@@ -37,7 +37,23 @@ pub fn alone(site: &str, pair: &PairView, request: &Request, now: Now, path: &st
 /// - `action`: what takes the answer.
 pub fn card(pair: &PairView, request: &Request, now: Now, action: &str, reader: &Reader) -> Markup {
     let language = reader.language;
-    let lines = language.request_lines(request, &pair.sites, &|ms| language.moment(ms, now.wall_ms));
+    let lines = language.request_lines(request, &pair.sites, &|ms| short_time(ms, now));
+    let list = |is_warning: bool| {
+        html! {
+            dl.decision.warning[is_warning] {
+                @for line in lines.iter().filter(|line| line.is_warning == is_warning) {
+                    div { dt { (line.label) } dd { (with_code(&line.text)) } }
+                }
+            }
+        }
+    };
+    let since_ms = request.outage.as_ref().map(|outage| outage.since_wall_ms);
+    let since_ms = since_ms.or((request.request_kind == RequestKind::Failover).then(|| request.down_since_wall_ms()));
+    let loss = match request.bound {
+        _ if request.kind.only_routes() => language.no_data_moves().into(),
+        LossBound::AtMost(ms) => language.rounded(ms),
+        LossBound::Infinite => language.unknown().into(),
+    };
     html! {
         div.card.ask {
             div.line.between {
@@ -46,16 +62,18 @@ pub fn card(pair: &PairView, request: &Request, now: Now, action: &str, reader: 
                 (expiry(request, now, reader))
             }
             h2 { (one_line(&language.question(request, &pair.sites))) }
-            dl.decision {
-                @for line in &lines {
-                    div.warning[line.is_warning] { dt { (line.label) } dd { (one_line(&line.text)) } }
-                }
+            dl.large {
+                @if let Some(ms) = since_ms { div.bad { dt { (language.down_for()) } dd { (language.rounded(now.wall_ms.abs_diff(ms))) } } }
+                div class=(if request.needs_loss_consent { "bad" } else { "warn" }) { dt { (language.loses_up_to()) } dd { (loss) } }
             }
+            // What speaks against an approval is read before its button.
+            (list(true))
             @if reader.may_answer {
                 (form(pair, request, action, reader))
             } @else {
                 p.badge.warn { @if reader.name.is_some() { (language.viewer_only()) } @else { (language.log_in_to_answer()) } }
             }
+            (list(false))
         }
     }
 }

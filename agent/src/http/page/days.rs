@@ -8,6 +8,7 @@ use understudy_words::text::date_time;
 
 use super::state::Tone;
 use crate::i18n::Language;
+pub(super) use crate::store::period::Recent;
 use crate::store::period::{DAY_MS, Day};
 
 /// How many days the bar of a pair has.
@@ -17,13 +18,13 @@ const MONTH: i64 = 31;
 /// A state that is no outage colours its day only after this long: a restart or one failed reading does not.
 const NOTABLE_MS: u64 = 300_000;
 
-/// The days of each pair, by its name.
-pub type Days = BTreeMap<String, Vec<Day>>;
+/// The recent past of each pair, by its name.
+pub type Days = BTreeMap<String, Recent>;
 
 /// The last [`DAYS`] days of a pair, with their labels.
 pub fn recent(days: &Days, pair: &PairView, now_ms: i64, language: Language) -> Markup {
     let today_ms = now_ms - now_ms.rem_euclid(DAY_MS);
-    let mut days = days.get(&pair.name).cloned().unwrap_or_default();
+    let mut days = days.get(&pair.name).map(|recent| recent.days.clone()).unwrap_or_default();
     // The journal is read only now and then, but an outage shows at once.
     if let Some(today) = days.last_mut().filter(|day| day.wall_ms == today_ms) {
         today.time_ms.entry(pair.protection.state).or_default();

@@ -7,7 +7,7 @@ use understudy_words::text::one_line;
 use super::approval;
 use super::days::{Days, recent};
 use super::frame::{Page, Reader};
-use super::state::{Tone, badge};
+use super::state::{Tone, badge, with_code};
 use super::targets::figures;
 use crate::http::bodies::Status;
 use crate::i18n::{Language, diagnostic};
@@ -23,9 +23,10 @@ pub fn overview(status: &Status, days: &Days, reader: &Reader) -> String {
     let mut pairs: Vec<&PairView> = view.pairs.iter().collect();
     // Pairs of the same state stay in the order of the settings.
     pairs.sort_by_key(|pair| (pair.request.is_none(), pair.protection.state));
-    let troubled = pairs.iter().filter(|pair| !pair.protection.state.is_good()).count();
+    let troubled = pairs.iter().filter(|pair| !pair.protection.state.is_good() || !pair.alerts.is_empty()).count();
     let announcement = match pairs[..] {
         _ if troubled == 0 => language.all_well().to_owned(),
+        [pair] if pair.protection.state.is_good() => [&pair.name, language.alerts()].join(language.colon()),
         [pair] => [&pair.name, language.state(pair.protection.state)].join(language.colon()),
         _ => language.counts(pairs.len(), troubled),
     };
@@ -65,7 +66,7 @@ fn row(pair: &PairView, days: Option<&Days>, now: Now, reader: &Reader) -> Marku
             span.line.between { strong { (pair.name) } (badge(state, language)) }
             @if let Some(days) = days {
                 @if let Some(url) = &pair.url { span.soft.small { (one_line(url)) } }
-                span { (one_line(&language.summary(pair, now.wall_ms))) }
+                span { (with_code(&language.summary(pair, now.wall_ms))) }
                 (figures(pair, days, now, false, language))
                 (recent(days, pair, now.wall_ms, language))
             }

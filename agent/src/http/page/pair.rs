@@ -1,4 +1,4 @@
-//! The page of one pair: its state with the reasons and the next step, then what is asked or under way, then the details.
+//! The page of one pair: what is asked, its state with the reasons and the next step, what is under way, then the details.
 
 use std::collections::BTreeMap;
 
@@ -10,15 +10,15 @@ use understudy_core::{
 use understudy_words::text::{date_time, one_line};
 
 use super::actions::{Action, buttons};
-use super::days::{Days, recent};
+use super::days::{Days, Recent, recent};
 use super::frame::{Page, Reader};
 use super::overview::notes;
 use super::points::points;
 use super::probes::{Traces, probes};
-use super::sites::sites;
-use super::state::Tone;
+use super::sites::picture;
+use super::state::{Tone, with_code};
 use super::targets::figures;
-use super::{approval, run};
+use super::{approval, run, trend};
 use crate::http::bodies::Status;
 use crate::i18n::{Language, alert_summary, diagnostic};
 
@@ -27,12 +27,14 @@ pub fn pair(status: &Status, pair: &PairView, traces: &Traces, days: &Days, read
     let now = status.view.now;
     let language = reader.language;
     let moves = pair.purpose != Purpose::Watch;
-    let mut parts = vec![("head".to_owned(), head(pair, now, reader))];
-    parts.extend(notes(status, language));
+    let mut parts = Vec::from_iter(notes(status, language));
     if let Some(request) = &pair.request {
         let action = format!("/pairs/{}/answer", pair.name);
         parts.push((format!("question-{}", request.id), approval::card(pair, request, now, &action, reader)));
     }
+    parts.push(("head".to_owned(), head(pair, now, reader)));
+    let unread = Recent::default();
+    let past = days.get(&pair.name).unwrap_or(&unread);
     let none = BTreeMap::new();
     let progress = status.progress.get(&PairName::from(pair.name.as_str())).unwrap_or(&none);
     let run = pair.run.as_ref().map(|run| run::run(pair, run, now, progress, reader));
@@ -42,10 +44,10 @@ pub fn pair(status: &Status, pair: &PairView, traces: &Traces, days: &Days, read
     let is_decided = pair.request.is_some() || pair.run.as_ref().is_some_and(|run| is_open && !run.is_preparing());
     let sections = [
         ("hold", pair.hold.filter(|_| !is_decided && pair.role == Role::AtRemote).map(|_| hold(pair, language))),
+        ("outage", trend::outage(pair, past, now, language).filter(|_| moves)),
         ("run", early),
-        ("targets", Some(targets(pair, days, now, language))),
-        ("sites", moves.then(|| sites(pair, now, language))),
-        ("points", points(pair, now, language)),
+        ("targets", Some(targets(pair, days, past, now, language))),
+        ("points", points(pair, past, now, reader)),
         ("actions", actions(pair, reader)),
         ("alerts", alerts(pair, language)),
         ("warnings", warnings(pair, language)),
@@ -70,7 +72,7 @@ pub fn pair(status: &Status, pair: &PairView, traces: &Traces, days: &Days, read
 fn head(pair: &PairView, now: Now, reader: &Reader) -> Markup {
     let language = reader.language;
     let protection = &pair.protection;
-    // The request stands right below, and begins with the outage.
+    // The request stands right above, and begins with the outage.
     let is_in_request = |reason: &&Concern| matches!(reason, Concern::ApprovalPending { .. } | Concern::Outage);
     let reasons = protection.reasons.iter().filter(|reason| pair.request.is_none() || !is_in_request(reason));
     // Only the command that the core has tried is offered as the next step.
@@ -83,39 +85,43 @@ fn head(pair: &PairView, now: Now, reader: &Reader) -> Markup {
             @if let Some(alert) = section { a.small href={ (reader.link("/runbook")) "#" (alert.kind) } { (language.runbook()) } }
         }
         div class={ "card state " (Tone::of(protection.state).class()) } {
-            h1 { span.name { (pair.name) } " " span #state .word { (language.state(protection.state)) } }
-            @if let Some(url) = &pair.url { p.soft.small { (one_line(url)) } }
-            @if let Some(text) = language.assurance(pair) { p { (one_line(&text)) } }
-            @for reason in reasons {
-                p.soft[reason.state() == ProtectionState::Protected] { (one_line(&language.concern(pair, reason, now.wall_ms))) }
-                @if let Concern::NotReady { findings } = reason {
-                    ul.small { @for finding in findings { li { (diagnostic(finding, language)) } } }
+            div.words {
+                h1 { span.name { (pair.name) } " " span #state .word { (language.state(protection.state)) } }
+                @if let Some(url) = &pair.url { p.soft.small { (one_line(url)) } }
+                @if let Some(text) = language.assurance(pair) { p { (one_line(&text)) } }
+                @for reason in reasons {
+                    p.soft[reason.state() == ProtectionState::Protected] { (with_code(&language.concern(pair, reason, now.wall_ms))) }
+                    @if let Concern::NotReady { findings } = reason {
+                        ul.small { @for finding in findings { li { (diagnostic(finding, language)) } } }
+                    }
+                }
+                @if let Some(choice) = language.choice_words(pair, now.wall_ms) { p { strong { (choice) } } }
+                @if let Some(advice) = language.advice(pair) { p.advice { (with_code(&advice)) } }
+                (buttons(pair, &remedies, true, reader))
+                @if let Some(command) = protection.next.as_ref().filter(|_| !has_button) {
+                    p.small { (language.next_step()) (language.colon()) code { (one_line(command)) } }
+                }
+                @if let Some(pause) = &pair.pause {
+                    p.badge.warn { (one_line(&language.paused(language.person(&pause.by), &pause.reason))) }
+                }
+                @if let Some(silence) = &pair.silence {
+                    @let (by, until) = (language.person(&silence.by), date_time(silence.until_wall_ms.unwrap_or_default()));
+                    p.badge.warn { (one_line(&language.silenced(by, until, language.given_reason(&silence.reason)))) }
+                }
+                @if let Some(plan) = &pair.planned {
+                    p.badge.busy { (one_line(&language.planned(date_time(plan.at_wall_ms), language.person(&plan.by)))) }
                 }
             }
-            @if let Some(choice) = language.choice_words(pair, now.wall_ms) { p { strong { (choice) } } }
-            @if let Some(advice) = language.advice(pair) { p.advice { (one_line(&advice)) } }
-            (buttons(pair, &remedies, true, reader))
-            @if let Some(command) = protection.next.as_ref().filter(|_| !has_button) {
-                p.small { (language.next_step()) (language.colon()) code { (one_line(command)) } }
-            }
-            @if let Some(pause) = &pair.pause {
-                p.badge.warn { (one_line(&language.paused(language.person(&pause.by), &pause.reason))) }
-            }
-            @if let Some(silence) = &pair.silence {
-                @let (by, until) = (language.person(&silence.by), date_time(silence.until_wall_ms.unwrap_or_default()));
-                p.badge.warn { (one_line(&language.silenced(by, until, language.given_reason(&silence.reason)))) }
-            }
-            @if let Some(plan) = &pair.planned {
-                p.badge.busy { (one_line(&language.planned(date_time(plan.at_wall_ms), language.person(&plan.by)))) }
-            }
+            @if pair.purpose != Purpose::Watch { (picture(pair, now, language)) }
         }
     }
 }
 
-fn targets(pair: &PairView, days: &Days, now: Now, language: Language) -> Markup {
+fn targets(pair: &PairView, days: &Days, past: &Recent, now: Now, language: Language) -> Markup {
     html! {
         div.card {
             (figures(pair, days, now, true, language))
+            @if let Some(chart) = trend::loss(pair, past, now, language) { (chart) }
             (recent(days, pair, now.wall_ms, language))
         }
     }
@@ -141,7 +147,7 @@ fn alerts(pair: &PairView, language: Language) -> Option<Markup> {
                             @if alert.silenced { span.badge { (language.held_back()) } }
                             span.soft.small { (date_time(alert.since_wall_ms)) }
                         }
-                        div { (one_line(&alert_summary(alert, language))) }
+                        div { (with_code(&alert_summary(alert, language))) }
                         @if language != Language::English && alert.kind != AlertKind::Outage {
                             details.small id={ "alert-" (n) } { summary { (language.diagnostic()) } (diagnostic(&alert.cause, language)) }
                         }

@@ -5,6 +5,7 @@ use understudy_words::text::{one_line, time_of_day};
 
 use super::frame::{Page, Reader, file};
 use super::state::Tone;
+use super::trend;
 use crate::i18n::{Language, diagnostic};
 use crate::store::report::{Outcome, Report, StepReport};
 
@@ -135,18 +136,14 @@ fn head(report: &Report, language: Language, reader: Option<&Reader>) -> Markup 
 
 fn facts(report: &Report, language: Language) -> Markup {
     let stages = &report.stages;
-    let times = [
-        (language.detection(), stages.detection_ms),
-        (language.decision(), stages.decision_ms),
-        (language.run(), Some(stages.run_ms)),
-        (language.total(), Some(stages.total_ms)),
-    ];
+    let times = [(language.run(), stages.run_ms), (language.total(), stages.total_ms)];
     html! {
         div.card {
             h2 { (language.facts()) }
+            @if stages.detection_ms.is_some() { (trend::bar([stages.detection_ms, stages.decision_ms, Some(stages.run_ms)], language)) }
             dl.facts {
                 @for (name, took) in times {
-                    div { dt { (name) } dd.price { (took.map_or("–".into(), |ms| language.length(ms))) } }
+                    div { dt { (name) } dd.price { (language.length(took)) } }
                 }
                 @for (name, value, quote) in report.facts(language) {
                     div {

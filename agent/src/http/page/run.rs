@@ -73,7 +73,7 @@ fn step(run: &Run, entry: &StepEntry, now: Now, progress: Option<&String>, langu
             (mark(class))
             span {
                 strong { (language.step_name(entry.step)) }
-                @if let Step::Route(_) = entry.step { " " span.soft.small { (entry.step) } }
+                @if let (Step::Route(n), Some(_)) = (entry.step, run.entry(Step::Route(1))) { " " span.soft.small { (u64::from(n) + 1) } }
                 span.hidden { ": " (state) }
             }
             span.number.soft { (time) }

@@ -18,22 +18,22 @@ pub fn runbook(reader: &Reader) -> String {
     Page { of: None, title: language.runbook(), path: "/runbook", announcement: None, parts }.render(reader)
 }
 
-/// Headings get the anchors that the Markdown links to. Links to other documents become plain text.
+/// Headings get the anchors that the Markdown links to. A link to another document becomes its text and that path.
 fn to_html(markdown: &str) -> String {
     let with_anchor = |line: &str| match line.strip_prefix("## ").or_else(|| line.strip_prefix("### ")) {
         Some(title) => format!("{line} {{#{}}}\n", title.to_lowercase().replace(' ', "-")),
         None => format!("{line}\n"),
     };
     let markdown: String = markdown.lines().map(with_anchor).collect();
-    let mut is_outside = false;
+    let mut outside = None;
     let events = Parser::new_ext(&markdown, Options::ENABLE_TABLES | Options::ENABLE_HEADING_ATTRIBUTES);
-    let events = events.filter(|event| match event {
-        Event::Start(Tag::Link { dest_url, .. }) => {
-            is_outside = !dest_url.starts_with('#');
-            !is_outside
+    let events = events.filter_map(|event| match event {
+        Event::Start(Tag::Link { dest_url, .. }) if !dest_url.starts_with('#') => {
+            outside = Some(format!(" ({dest_url})"));
+            None
         }
-        Event::End(TagEnd::Link) => !is_outside,
-        _ => true,
+        Event::End(TagEnd::Link) => Some(outside.take().map_or(event, |path| Event::Text(path.into()))),
+        _ => Some(event),
     });
     let mut html = String::new();
     pulldown_cmark::html::push_html(&mut html, events);

@@ -1,8 +1,10 @@
 //! The state of a pair as a colour and a badge, and its run in words.
 
+use jiff::Timestamp;
 use maud::{Markup, html};
 use understudy_core::{Ending, FenceOutcome, Now, PairView, Phase, ProtectionState, Run};
-use understudy_words::text::between;
+use understudy_words::people::zone;
+use understudy_words::text::{between, one_line};
 
 use crate::i18n::Language;
 
@@ -46,6 +48,19 @@ impl Tone {
 
 pub fn badge(state: ProtectionState, language: Language) -> Markup {
     html! { span class={ "badge " (Tone::of(state).class()) } { (language.state(state)) } }
+}
+
+/// A time in the daemon's zone, without the date if that is today's.
+pub fn short_time(wall_ms: i64, now: Now) -> String {
+    let [time, now] =
+        [wall_ms, now.wall_ms].map(|ms| Timestamp::from_millisecond(ms).unwrap_or_default().to_zoned(zone()));
+    time.strftime(if time.date() == now.date() { "%H:%M:%S" } else { "%Y\u{2011}%m\u{2011}%d %H:%M" }).to_string()
+}
+
+/// A message on one line, with what stands between backticks as code.
+pub fn with_code(text: &str) -> Markup {
+    let text = one_line(text);
+    html! { @for (n, part) in text.split('`').enumerate() { @if n % 2 == 1 { code { (part) } } @else { (part) } } }
 }
 
 /// The site that an outage would be of, and the one that takes over.

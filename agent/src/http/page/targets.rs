@@ -43,7 +43,7 @@ pub fn figures(pair: &PairView, days: &Days, now: Now, in_full: bool, language: 
 
 /// The uptime counts only the time in which the service was known to be up or down.
 fn of_watched(pair: &PairView, days: &Days, language: Language) -> Markup {
-    let days = days.get(&pair.name).map_or(&[][..], Vec::as_slice);
+    let days = days.get(&pair.name).map_or(&[][..], |recent| &recent.days);
     let time_ms = |state| days.iter().filter_map(|day| day.time_ms.get(&state)).sum::<u64>();
     let up_ms = time_ms(ProtectionState::Up);
     let uptime = (up_ms * 10_000).checked_div(up_ms + time_ms(ProtectionState::Down));

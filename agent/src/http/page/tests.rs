@@ -6,7 +6,7 @@ use super::*;
 use crate::http::bodies::Status;
 use crate::i18n::Language;
 use crate::samples::{entries, failover, protection, request, run, run_id, view};
-use crate::store::period::{DAY_MS, Day};
+use crate::store::period::{DAY_MS, Day, Recent};
 
 /// What somebody says to become part of the page, or to look like another line of it.
 const FORGED: &str = "</p><script>alert(1)</script>\" onload=\"x\u{202e}";
@@ -40,7 +40,7 @@ fn whatever_others_have_said_stays_text_on_every_page() {
             pair(&status, &status.view.pairs[0], &BTreeMap::new(), &Days::new(), &reader),
             report(&told, &reader),
             report_file(&told, language),
-            confirmation(&status.view.pairs[0], Action::Return, &reader),
+            confirmation(&status.view.pairs[0], Action::Return, status.view.now, &reader),
             error(FORGED, FORGED, "/", &reader),
             note(FORGED, FORGED, None, &reader),
             log_in(FORGED, None, &reader),
@@ -58,8 +58,8 @@ fn the_page_of_a_pair_lists_its_points_and_names_an_older_one_that_a_failover_us
     let page = |language| pair(&status, &status.view.pairs[0], &BTreeMap::new(), &Days::new(), &reader(language));
 
     for (language, parts) in [
-        (Language::English, ["2023-11-14 20:13:20 UTC", "DIFFERS", "uses the older recovery point", "about 312 MiB"]),
-        (Language::Chinese, ["understudy-kept-1699913600-12MiB", "不一致", "较早恢复点", "约占 312 MiB"]),
+        (Language::English, ["2023-11-14 20:13:20 UTC", "Damaged", "uses the older recovery point", "about 312 MiB"]),
+        (Language::Chinese, ["understudy-kept-1699913600-12MiB", "已损坏", "较早恢复点", "约占 312 MiB"]),
     ] {
         let page = page(language);
 
@@ -139,7 +139,7 @@ fn the_whole_page_is_in_the_language_of_its_reader() {
 
     let page = pair(&status, &status.view.pairs[0], &BTreeMap::new(), &Days::new(), &reader(Language::Chinese));
 
-    assert!(page.contains("lang=\"zh\"") && page.contains("是否启动到 sh 的故障切换？"), "{page}");
+    assert!(page.contains("lang=\"zh\"") && page.contains("是否切换到 sh？"), "{page}");
     assert!(page.contains("href=\"/?lang=zh\""), "links keep the language");
 }
 
@@ -170,7 +170,15 @@ fn after_a_failover_the_state_the_result_and_the_next_step_come_first_and_the_si
     let page = pair(&status, &status.view.pairs[0], &BTreeMap::new(), &Days::new(), &reader(Language::English));
 
     let main = page.split_once("<main").unwrap().1;
-    let parts = [">Unprotected<", "Return to gz", "fencing of gz was not confirmed", "<h3>gz", "<h3>sh", "Stay at sh"];
+    let parts = [
+        ">Unprotected<",
+        "Return to gz",
+        "gz</h3>",
+        ">Fenced<",
+        "sh</h3>",
+        "fencing of gz was not confirmed",
+        "Stay at sh",
+    ];
     let places = parts.map(|part| main.find(part).unwrap_or_else(|| panic!("{part} is not in {main}")));
     assert!(places.is_sorted() && !main.contains("Succeeded"), "{places:?}");
 }
@@ -202,7 +210,11 @@ fn an_outage_colours_today_before_the_journal_was_read_again() {
     let today =
         Day { wall_ms, time_ms: [(understudy_core::ProtectionState::Protected, 1000)].into(), ..Day::default() };
 
-    let page = overview(&status, &[("nexus".to_owned(), vec![today])].into(), &reader(Language::English));
+    let page = overview(
+        &status,
+        &[("nexus".to_owned(), Recent { days: vec![today], ..Recent::default() })].into(),
+        &reader(Language::English),
+    );
 
     assert!(page.contains("<rect class=\"bad\" x=\"145\""), "{page}");
 }
@@ -223,6 +235,25 @@ fn a_pair_offers_only_the_actions_that_fit_its_state() {
     assert_eq!(offered(|pair| pair.verdict = understudy_core::Verdict::Up), "switchover pause silence");
     assert_eq!(offered(|pair| stuck_at(pair, understudy_core::Step::Route(0))), "retry skip abandon pause silence");
     assert_eq!(offered(|pair| stuck_at(pair, understudy_core::Step::Promote)), "retry abandon pause silence");
+}
+
+#[test]
+fn a_point_is_restored_only_with_a_typed_loss_and_in_an_outage_it_can_only_be_chosen() {
+    let mut pair = PairView { verdict: understudy_core::Verdict::Up, hold: None, ..crate::samples::with_history() };
+    let oldest = pair.history.as_ref().unwrap().points[0].point;
+    let offered = |pair: &PairView| {
+        let names = ["use-point", "pin", "unpin", "inspect", "restore"].into_iter();
+        names.filter(|name| Action::named(pair, &format!("{name}-{}", oldest.taken_ms)).is_some()).collect::<Vec<_>>()
+    };
+    assert_eq!(offered(&pair), ["unpin", "inspect", "restore"]);
+
+    let restore = Action::named(&pair, &format!("restore-{}", oldest.taken_ms)).unwrap();
+    assert_eq!(restore.command(&pair, "", None, ""), None);
+    let accepted = serde_json::json!(restore.command(&pair, "", None, "150m"));
+    assert_eq!(accepted["accept_loss_ms"], 9_000_000);
+
+    (pair.verdict, pair.hold) = (understudy_core::Verdict::SiteDown, view().pairs[0].hold);
+    assert_eq!(offered(&pair), ["use-point"]);
 }
 
 fn reader(language: Language) -> Reader {

@@ -11,7 +11,7 @@ use understudy_words::text::{between, ended_at};
 
 use super::content::{Approval, DAY_MS, Day, Outage, PairPeriod, PeriodReport, RecordRef, RunSummary};
 use crate::store::journal::Entry;
-use crate::store::outage::OutageSpan;
+use crate::store::outage::{OutageSpan, OutageTimes};
 use crate::store::report::{Results, approver};
 
 /// Without a record, a state changes only as a copy or a drill grows old. That is checked this often.
@@ -47,6 +47,21 @@ struct Tally {
     span: OutageSpan,
     /// The record that started the open run.
     run: Option<u64>,
+    losses: Vec<(i64, Option<u64>)>,
+}
+
+/// The recent past of a pair, for the web UI.
+#[derive(Debug, Clone, Default)]
+pub struct Recent {
+    /// When the journal was read.
+    pub until_ms: i64,
+    pub days: Vec<Day>,
+    /// For the last day: the highest possible loss from each time until the next one.
+    pub losses: Vec<(i64, Option<u64>)>,
+    pub outages: Vec<Outage>,
+    pub runs: Vec<RunSummary>,
+    /// The current outage, or the one that the last run has ended.
+    pub outage: Option<OutageTimes>,
 }
 
 impl Ledger {
@@ -117,6 +132,21 @@ impl Ledger {
         }
     }
 
+    /// The recent past of each pair, by its name.
+    pub fn recent(&self) -> BTreeMap<String, Recent> {
+        let mut ledger = self.clone();
+        ledger.count_all(self.to_ms, true);
+        let of = |(name, tally): (&PairName, &mut Tally)| {
+            (name.clone(), (std::mem::take(&mut tally.losses), tally.span.times()))
+        };
+        let mut more: BTreeMap<_, _> = ledger.pairs.iter_mut().map(of).collect();
+        let of = |PairPeriod { pair, days, outages, runs, .. }| {
+            let (losses, outage) = more.remove(&pair).unwrap_or_default();
+            (pair.to_string(), Recent { until_ms: self.to_ms, days, losses, outages, runs, outage })
+        };
+        ledger.report("", true).pairs.into_iter().map(of).collect()
+    }
+
     /// The daemon ran until its last record, and not from then until `until_ms`.
     fn count_gap(&mut self, until_ms: i64) {
         self.count_all(self.last.1, true);
@@ -151,6 +181,9 @@ impl Ledger {
                         (day.max_loss_ms, day.rpo_max_ms) = (loss, Some(rpo_max_ms));
                     }
                 }
+            }
+            if tally.purpose.is_failover() && next_ms > self.to_ms - DAY_MS {
+                tally.note_loss(at_ms, self.view.possible_loss_ms(name, next_ms).filter(|_| observed));
             }
             at_ms = next_ms;
         }
@@ -228,6 +261,17 @@ fn push<T>(list: &mut Vec<T>, omitted: &mut u64, event: T) {
 }
 
 impl Tally {
+    /// The steps grow to five minutes with the time that is covered, so that a new daemon shows its first minutes in detail.
+    fn note_loss(&mut self, at_ms: i64, loss_ms: Option<u64>) {
+        let step_ms = self.losses.first().map_or(0, |(first_ms, _)| (at_ms - first_ms) / 60).clamp(500, 300_000);
+        match self.losses.last_mut().filter(|(last_ms, _)| at_ms - last_ms < step_ms) {
+            Some((_, highest)) => *highest = loss_ms.max(*highest),
+            None => self.losses.push((at_ms, loss_ms)),
+        }
+        let expired = self.losses.iter().skip(1).take_while(|(next_ms, _)| *next_ms < at_ms - DAY_MS).count();
+        self.losses.drain(..expired);
+    }
+
     fn into_period(self, pair: PairName, period_ms: u64) -> PairPeriod {
         let mut time_ms = BTreeMap::new();
         for (state, ms) in self.days.values().flat_map(|day| &day.time_ms) {

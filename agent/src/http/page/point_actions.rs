@@ -1,0 +1,83 @@
+//! What an operator can do with one recovery point.
+
+use understudy_core::{DrillStatus, Mode, OperatorCommand, PairView, PointView, RecoveryPoint, Role, Run, Verdict};
+use understudy_words::text::date_time;
+
+use super::state::old_and_new_site;
+use crate::i18n::Language;
+
+/// As for the command `inspect`.
+const INSPECTED_MS: u64 = 3_600_000;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OnPoint {
+    Use,
+    Pin,
+    Unpin,
+    Inspect,
+    Restore,
+}
+
+impl OnPoint {
+    pub(super) const ALL: [Self; 5] = [Self::Use, Self::Pin, Self::Unpin, Self::Inspect, Self::Restore];
+
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Use => "use-point",
+            Self::Pin => "pin",
+            Self::Unpin => "unpin",
+            Self::Inspect => "inspect",
+            Self::Restore => "restore",
+        }
+    }
+
+    pub(super) fn fits(self, pair: &PairView, listed: &PointView) -> bool {
+        let run = pair.run.as_ref().filter(|run| !run.has_ended());
+        let is_outage = pair.verdict != Verdict::Up && (pair.hold.is_some() || pair.protection.outage.is_some());
+        let chosen = pair.history.as_ref().and_then(|history| history.chosen.or(Some(history.points.last()?.point)));
+        let promotes = pair.drill_status.as_ref().is_some_and(DrillStatus::is_of_promotion);
+        let fits = match self {
+            Self::Use => is_outage && chosen != Some(listed.point) && run.is_none_or(Run::is_preparing),
+            Self::Pin => !listed.pinned && pair.hold.is_none(),
+            Self::Unpin => listed.pinned && pair.hold.is_none(),
+            Self::Inspect => run.is_none() && pair.hold.is_none(),
+            Self::Restore => run.is_none() && pair.hold.is_none() && !listed.held_only && !promotes,
+        };
+        fits && pair.role == Role::AtRemote && pair.mode != Mode::Observe
+    }
+
+    /// None if a restore lacks its consent, which is a number of minutes such as `32m`.
+    pub(super) fn command(self, point: RecoveryPoint, reason: String, loss: &str) -> Option<OperatorCommand> {
+        Some(match self {
+            Self::Use => OperatorCommand::UsePoint { reason, point },
+            Self::Pin | Self::Unpin => OperatorCommand::Pin { reason, point, pinned: self == Self::Pin },
+            Self::Inspect => OperatorCommand::Inspect { reason, snapshot: point.to_string(), for_ms: INSPECTED_MS },
+            Self::Restore => {
+                let minutes: u32 = loss.strip_suffix(['m', 'M'])?.trim().parse().ok()?;
+                let accept_loss_ms = Some(u64::from(minutes) * 60_000);
+                OperatorCommand::Restore { reason, point, accept_loss_ms, no_check: false }
+            }
+        })
+    }
+
+    pub(super) fn label(self, language: Language) -> &'static str {
+        match self {
+            Self::Use => language.do_use_point(),
+            Self::Pin => language.do_pin(),
+            Self::Unpin => language.do_unpin(),
+            Self::Inspect => language.do_inspect(),
+            Self::Restore => language.do_restore(),
+        }
+    }
+
+    pub(super) fn effect(self, pair: &PairView, point: RecoveryPoint, language: Language) -> String {
+        let ((from, to), time) = (old_and_new_site(pair, language), date_time(point.taken_ms));
+        match self {
+            Self::Use => language.use_point_effect(time),
+            Self::Pin => language.pin_effect(time),
+            Self::Unpin => language.unpin_effect(time),
+            Self::Inspect => language.inspect_effect(time, to),
+            Self::Restore => language.restore_effect(time, from, to, &pair.name, point),
+        }
+    }
+}
