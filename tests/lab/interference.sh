@@ -124,6 +124,6 @@ UPDATE
 }
 # The shell blocks of a section of the runbook, without the line that names the example.
 runbook_commands() { # TITLE
-  awk -v title="### $1" '/^##/ { inside = $0 == title } inside && /```/ { code = !code; next } inside && code' "$root/docs/on-call.md" |
+  awk -v title="$1" '/^##/ { sub(/^#+ /, ""); inside = $0 == title } inside && /```/ { code = !code; next } inside && code' "$root"/docs/{on-call,repairs}.md |
     grep -v '# yours'
 }

@@ -1,4 +1,4 @@
-//! The workspace matches `docs/architecture.md`: dependencies between packages, shared settings, and the lints of the
+//! The workspace matches `docs/internals/architecture.md`: dependencies between packages, shared settings, and the lints of the
 //! core.
 
 use std::collections::BTreeSet;

@@ -6,7 +6,8 @@ use understudy_core::{Step, StepResult};
 
 use crate::steps::{Gate, step};
 
-const MANUAL: &str = include_str!("../../../docs/routes.md");
+const MANUAL: &str =
+    concat!(include_str!("../../../docs/routes.md"), include_str!("../../../docs/reference/routes.md"));
 
 /// The settings under `heading`, with the replacements of `instead`.
 pub fn settings(heading: &str, instead: &[(&str, &str)]) -> String {

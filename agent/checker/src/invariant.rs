@@ -1,4 +1,4 @@
-//! The invariants, each with a one-sentence statement. `docs/safety.md` explains how each is enforced and tested.
+//! The invariants, each with a one-sentence statement. `docs/internals/safety.md` explains how each is enforced and tested.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -56,7 +56,7 @@ pub enum Invariant {
 }
 
 impl Invariant {
-    /// Every invariant, in the order of `docs/safety.md`.
+    /// Every invariant, in the order of `docs/internals/safety.md`.
     pub const ALL: [Invariant; 22] = [
         Invariant::S1,
         Invariant::S2,

@@ -1,7 +1,7 @@
 //! Scenarios test a policy. Each is a timeline of readings and commands, with expectations about the daemon.
 //!
 //! Input: `SCENARIO.yaml`. Output: whether the real core, with simulated time, decides as the file expects, and a
-//! chart. Only [`load`] opens files. `docs/scenarios.md` is the manual. Start reading at [`play`].
+//! chart. Only [`load`] opens files. `docs/reference/scenarios.md` is the manual. Start reading at [`play`].
 
 mod chart;
 pub mod expect;

@@ -233,7 +233,7 @@ pub enum Command {
     /// No daemon and no site is needed.
     ///
     /// A scenario file lists what probes and witnesses see over time, and what you expect: verdicts, approval requests,
-    /// failovers, alerts. Days are simulated in a moment, by the code that decides in the daemon. See docs/scenarios.md.
+    /// failovers, alerts. Days are simulated in a moment, by the code that decides in the daemon. See docs/reference/scenarios.md.
     #[command(after_help = SCENARIOS)]
     Test {
         /// Scenario files, or directories of them.
@@ -288,7 +288,7 @@ pub enum Command {
 
 const SCENARIOS: &str = "\
 Example, site-lost.yaml:
-  config: /etc/understudy/understudy.yaml    # without it: a sample site, see docs/scenarios.md
+  config: /etc/understudy/understudy.yaml    # without it: a sample site, see docs/reference/scenarios.md
   timeline:
     - { at: 0s, see: { a: down(timed out) } }
     - { at: 1m, expect: { verdict: Suspect, asked: nothing } }

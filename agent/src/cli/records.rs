@@ -92,7 +92,10 @@ pub fn verify(directory: &Path, as_json: bool) -> Outcome {
             ));
             let times = |n: u64| if n == 0 { "never".to_owned() } else { n.to_string() };
             let checked: Vec<String> = counts.iter().map(|(one, n)| format!("{one} {}", times(*n))).collect();
-            print_text(&format!("how often each rule of docs/safety.md was checked: {}\n", checked.join(", ")));
+            print_text(&format!(
+                "how often each rule of docs/internals/safety.md was checked: {}\n",
+                checked.join(", ")
+            ));
         }
         Err(violation) => {
             print_line(&format!("NOT SOUND: {violation}"));

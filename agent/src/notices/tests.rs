@@ -122,7 +122,7 @@ fn the_digest_is_the_same_while_nothing_changes_and_another_when_anything_does()
 
 #[test]
 fn the_manual_names_every_field_of_a_question() {
-    let manual = include_str!("../../../docs/automation.md");
+    let manual = include_str!("../../../docs/reference/formats.md");
 
     for field in told(request(), &pair()).as_object().unwrap().keys() {
         assert!(manual.contains(&format!("`{field}`")), "{field}");

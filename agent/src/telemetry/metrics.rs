@@ -370,7 +370,7 @@ mod tests {
 
     #[test]
     fn every_page_that_a_metric_shows_has_an_alert_of_its_name() {
-        let manual = include_str!("../../../docs/on-call.md");
+        let manual = include_str!("../../../docs/reference/formats.md");
         let rules = include_str!("../../../deploy/alerts.yaml").to_lowercase();
         let pages = manual.split("\n## ").find(|section| section.starts_with("Kinds in webhooks")).unwrap();
         let kinds = pages.lines().filter_map(|line| line.strip_prefix("| `")?.split('`').next());

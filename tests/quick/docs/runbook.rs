@@ -30,8 +30,8 @@ fn every_prometheus_rule_links_to_a_section() {
 }
 
 #[test]
-fn every_script_of_the_runbook_exists() {
-    for runbook in RUNBOOKS {
+fn every_script_of_the_repairs_exists() {
+    for runbook in ["docs/repairs.md", "docs/zh-CN/repairs.md"] {
         let text = std::fs::read_to_string(root().join(runbook)).unwrap();
         let scripts = text.split("/usr/share/understudy/").skip(1).filter_map(|rest| rest.split([' ', '`']).next());
         let scripts: Vec<&str> = scripts.filter(|name| !name.is_empty()).collect();

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::schema::list;
 
-const PAGE: &str = include_str!("../../../docs/security.md");
+const PAGE: &str = include_str!("../../../docs/reference/rights.md");
 
 /// Each pair of resource and verb in the roles of a manifest.
 fn granted(manifest: &str) -> BTreeSet<(String, String)> {
@@ -44,6 +44,9 @@ fn the_page_lists_every_right_at_both_sites_and_no_other() {
         let (granted, documented) = (granted(manifest), documented(heading));
 
         let differing: Vec<_> = granted.symmetric_difference(&documented).collect();
-        assert!(granted.len() > more_than && differing.is_empty(), "docs/security.md, {heading}: {differing:?}");
+        assert!(
+            granted.len() > more_than && differing.is_empty(),
+            "docs/reference/rights.md, {heading}: {differing:?}"
+        );
     }
 }

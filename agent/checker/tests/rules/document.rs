@@ -1,11 +1,11 @@
-//! `docs/safety.md`, `docs/internals/enforcement.md` and the code agree.
+//! `docs/internals/safety.md`, `docs/internals/enforcement.md` and the code agree.
 
 use std::fs;
 use std::path::Path;
 
 use understudy_checker::Invariant;
 
-const PROMISES: &str = include_str!("../../../../docs/safety.md");
+const PROMISES: &str = include_str!("../../../../docs/internals/safety.md");
 const GUARDS: &str = include_str!("../../../../docs/internals/enforcement.md");
 const PROOF: &str = include_str!("../../../../docs/internals/verification.md");
 
