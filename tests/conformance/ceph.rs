@@ -281,13 +281,13 @@ impl Both {
         assert_eq!(read(by_connection).await, read(by_program).await);
     }
 
-    /// The command line of an `rbd` in a new folder, with `ceph` beside it.
+    /// The command line of an `rbd` in a new folder, with `ceph` beside it. Like a toolbox, it has a time zone of its own.
     fn programs_in(&self, name: &str, side: Side, has_python: bool) -> Vec<String> {
         let folder = self.dir.path().join(format!("{name}-{side:?}"));
         std::fs::create_dir(&folder).unwrap();
         for program in ["rbd", "ceph", "python3"] {
             let real = if program == "python3" && !has_python { "false" } else { program };
-            std::fs::write(folder.join(program), format!("#!/bin/sh\nexec {real} \"$@\"\n")).unwrap();
+            std::fs::write(folder.join(program), format!("#!/bin/sh\nTZ=CST-8 exec {real} \"$@\"\n")).unwrap();
             std::fs::set_permissions(folder.join(program), PermissionsExt::from_mode(0o700)).unwrap();
         }
         [folder.join("rbd"), "-c".into(), self.real.conf(side)].map(|word| word.display().to_string()).into()

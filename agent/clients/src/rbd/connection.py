@@ -60,7 +60,6 @@ class Cluster:
     def __init__(self) -> None:
         self.handle = c.c_void_p()
         self.handle = connect(rados, sys.argv[1:], OPERATION_SECONDS)
-        self.sees_daemons = False
 
     def __del__(self) -> None:
         if self.handle:
@@ -117,7 +116,8 @@ def text(function: Any, *before: Any) -> str:
 
 
 def date(moment: Any) -> str:
-    return time.asctime(time.gmtime(moment.seconds)) if moment.seconds else ""
+    """In the zone that `rbd` uses here, because the times of both are compared."""
+    return time.asctime(time.localtime(moment.seconds)) if moment.seconds else ""
 
 
 def images(reading: Reading) -> List[str]:
@@ -184,11 +184,11 @@ def status(reading: Reading) -> Dict[str, Any]:
     reading.callback(rbd.rbd_mirror_image_global_status_cleanup, c.byref(found))
     if found.mirroring.state == MIRRORING_DISABLED:
         raise CephError(errno.EINVAL, "read the status of an image that is not mirrored")
-    # `rbd` asks for the daemons too, and so shows a user who lacks that right.
-    reading.cluster.sees_daemons = reading.cluster.sees_daemons or bool(reading.ask_monitor({"prefix": "service dump"}))
+    # `rbd` asks for the daemons too, and so shows a user who lacks that right, and monitors that are gone.
+    reading.ask_monitor({"prefix": "service dump"})
     sites = {one.uuid: {"state": ("up+" if one.up else "down+") + STATUSES[one.state], "description": one.description.decode()}
              for one in found.sites[:found.count]}
-    return dict(sites.pop(b""), peer_sites=list(sites.values()))
+    return dict(sites.pop(b"", {"state": "down+unknown", "description": "status not found"}), peer_sites=list(sites.values()))
 
 
 def watchers(reading: Reading) -> Dict[str, Any]:

@@ -12,7 +12,7 @@ use std::time::Duration;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt};
-use tokio::sync::{Notify, mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout};
 use understudy_core::ImageName;
 
@@ -49,7 +49,8 @@ type Question = (Value, oneshot::Sender<Reply>);
 #[derive(Default)]
 struct Connection {
     state: Mutex<State>,
-    distrusted: Notify,
+    /// The last reading that it has failed, and how.
+    distrusted: watch::Sender<String>,
 }
 
 #[derive(Default)]
@@ -79,27 +80,29 @@ impl Cli<'_> {
         let may_lack = request["op"] == "metadata";
         let (reply, replied) = oneshot::channel();
         drop(questions.try_send((request, reply)));
-        let failed = Notify::new();
+        let (fail, failed) = oneshot::channel();
         let by_connection = async {
             match replied.await {
                 Ok(Reply { out: Some(out), .. }) => {
                     return Ok(Answer { exit: Exit::SUCCESS, stdout: out.into_bytes(), stderr: Vec::new() });
                 }
                 Ok(Reply { error: Some(ENOENT), .. }) if may_lack => {
-                    return Err(RbdError::Failed { name, exit: Exit::Code(ENOENT), last_words: String::new() });
+                    return Err(RbdError::Failed {
+                        name: name.clone(),
+                        exit: Exit::Code(ENOENT),
+                        last_words: String::new(),
+                    });
                 }
-                Ok(Reply { why, .. }) => tracing::debug!("{name} is run, because the connection answers {why:?}"),
-                Err(_ended) => {}
+                reply => drop(fail.send(reply.ok().and_then(|reply| reply.why))),
             }
-            failed.notify_one();
             std::future::pending().await
         };
         let by_program = async {
-            drop(timeout(within / 3, failed.notified()).await);
+            let why = timeout(within / 3, failed).await.ok().and_then(|why| why.ok()?);
             let answered = answer(Call { within: within.saturating_sub(began.elapsed()), ..call }).await;
             // A missing image fails both ways.
             if answered.as_ref().err().is_none_or(|error| error.code().is_none() || error.is_silence()) {
-                connection.distrusted.notify_waiters();
+                connection.distrusted.send_replace(format!("{name}: {}", why.as_deref().unwrap_or("no answer")));
             }
             answered
         };
@@ -133,10 +136,10 @@ impl Cli<'_> {
 
 impl Connection {
     async fn run(self: Arc<Self>, call: Call, id: String) {
-        let pause = sleep(RETRY);
+        let (pause, mut distrusted) = (sleep(RETRY), self.distrusted.subscribe());
         let problem = tokio::select! {
             Err(problem) = self.serve(&call, &id) => Some(problem),
-            () = self.distrusted.notified() => Some("has failed a reading".to_owned()),
+            _ = distrusted.changed() => Some(format!("has failed the reading {}", *distrusted.borrow())),
             () = sleep(LIFETIME) => None,
         };
         {
@@ -189,8 +192,9 @@ impl Connection {
         }
         locked(&self.state).questions = None;
         drop((questions, waiting));
-        let words = program.ended().await.map(|ended| last_words(&ended.stderr)).unwrap_or_default();
-        Err(format!("has ended: {}", words.rsplit("; ").next().unwrap_or_default()))
+        let ended = program.ended().await.ok_or("has stopped answering")?;
+        let words = last_words(&ended.stderr);
+        Err(format!("has ended with {}: {}", ended.exit, words.rsplit("; ").next().unwrap_or_default()))
     }
 }
 

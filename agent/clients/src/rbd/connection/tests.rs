@@ -33,6 +33,17 @@ async fn a_connection_that_hangs_is_not_taken_for_a_silent_cluster() {
 }
 
 #[tokio::test]
+async fn the_cause_of_a_dropped_connection_is_kept_for_the_log() {
+    let site = Site::connected(r#"printf '{"n":%s,"error":13,"why":"no right"}\n' "$n""#, "echo '[]'").await;
+    let (connection, _) = site.cli(WITHIN).connection().unwrap();
+
+    site.cli(WITHIN).list("rbd").await.unwrap();
+    site.until_connected(false).await;
+
+    assert!(locked(&connection.state).problem.as_ref().unwrap().ends_with(": no right"));
+}
+
+#[tokio::test]
 async fn a_silent_cluster_is_silent_both_ways() {
     let site = Site::connected(":", "exec sleep 600").await;
 
