@@ -185,7 +185,7 @@ async fn has_user(place: &Place, admin: &Login) -> Result<bool> {
 }
 
 /// Whether Nexus accepts this password for the daemon's user. Nexus also locks a name that it does not know. So `admin` looks for the
-/// user first, and without one the password counts as refused for a while once it was refused twice.
+/// user first. The password counts as refused for a while once it was refused twice.
 ///
 /// # Errors
 /// If Nexus does not answer.
@@ -195,9 +195,11 @@ pub(crate) async fn takes(
     admin: Option<&Login>,
     folder: &Folder,
 ) -> Result<bool> {
+    let refused = refusals(folder, USER).iter().filter(|at| now_s().abs_diff(**at) <= LOCK_S).count();
     let may_try = match admin {
+        _ if refused >= MAX_GUESSES => false,
         Some(admin) => has_user(place, admin).await?,
-        None => refusals(folder, USER).iter().filter(|at| now_s().abs_diff(**at) <= LOCK_S).count() < MAX_GUESSES,
+        None => true,
     };
     let login = Login { user: USER.into(), password: password.clone(), secret: None };
     Ok(may_try && guess(place, &login, folder, USER).await?)
@@ -273,6 +275,8 @@ mod tests {
         for _ in 0..5 {
             assert!(!takes(&place, &"new".into(), None, &folder).await.unwrap());
         }
+        let admin = Login { user: "admin".into(), password: "right".into(), secret: None };
+        assert!(!takes(&place, &"new".into(), Some(&admin), &folder).await.unwrap());
         assert_eq!(logins.load(Ordering::Relaxed), 2);
     }
 
