@@ -31,17 +31,19 @@ def count_starts() -> None:
     os.environ["DAEMON_PATH"] = f"{wrappers}:{os.environ['PATH']}"
 
 
-def usage() -> tuple[float, float]:
-    """The seconds of CPU of the daemon's processes and their ended children, and their proportional memory in MiB."""
-    ticks = kib = 0
+def usage() -> tuple[Counter[str], float]:
+    """The ticks of CPU of the daemon's processes, by their names, and of their ended children; and their proportional memory in MiB."""
+    ticks, kib = Counter[str](), 0
     for process in Path("/proc").glob("[0-9]*"):
         try:
             if process.stat().st_gid == GROUP:
-                ticks += sum(map(int, (process / "stat").read_text().rpartition(") ")[2].split()[11:15]))
+                name, _, rest = (process / "stat").read_text().partition("(")[2].rpartition(") ")
+                times = [int(field) for field in rest.split()[11:15]]
+                ticks.update({name: sum(times[:2]), "ended": sum(times[2:])})
                 kib += sum(int(line.split()[1]) for line in (process / "smaps_rollup").read_text().splitlines() if line.startswith("Pss:"))
         except OSError:
             continue
-    return ticks / os.sysconf("SC_CLK_TCK"), kib / 1024
+    return ticks, kib / 1024
 
 
 class AsByInit(Daemon):
@@ -61,13 +63,16 @@ def measure(program: str, label: str, names: list[str]) -> tuple[float, float]:
     while time.monotonic() < end:
         time.sleep(0.5)
         most = max(most, usage()[1])
-    percent, starts = (usage()[0] - before) / SECONDS * 100, Counter(STARTS.read_text().splitlines())
+    ticks, starts = usage()[0], Counter(STARTS.read_text().splitlines())
+    ticks.subtract(before)
+    shares = {name: round(used / os.sysconf("SC_CLK_TCK") / SECONDS * 100, 2) for name, used in ticks.items()}
+    percent = sum(shares.values())
     ages = [time.time() - pair["point"] / 1000 for pair in daemon.pairs().values()]
     daemon.stop(signal.SIGTERM)
     if max(ages) > 150:
         raise RuntimeError(f"the newest recovery points are {ages} s old")
     per_minute = starts.total() * 60 / SECONDS
-    print(f"| {label} | {len(names)} | {percent:.1f} | {per_minute:.0f} | {most:.0f} |", dict(starts))
+    print(f"| {label} | {len(names)} | {percent:.1f} | {per_minute:.0f} | {most:.0f} |", shares, dict(starts), flush=True)
     return percent, per_minute
 
 

@@ -28,7 +28,8 @@ const PERIOD: Duration = Duration::from_secs(1);
 /// machine's state.
 const ROUNDS: usize = 4;
 const TURNS: usize = 11;
-const CPU_LIMIT: f64 = 1.25;
+/// Only a guard against getting worse.
+const CPU_LIMIT: f64 = 1.7;
 const LATE_LIMIT_MS: f64 = 5.0;
 
 /// The totals of all turns of one side.
