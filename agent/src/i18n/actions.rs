@@ -14,7 +14,7 @@ messages! {
     action_needs_reason: "The reason or the accepted loss is missing. Nothing was changed.", "缺少原因或所接受的丢失量。没有产生任何影响。";
 
     do_use_point: "Fail over to this", "切换到此恢复点";
-    use_point_effect(time): "A failover in this outage uses the recovery point of {time}, and loses what came after it. Nexus is prepared on it, and you are asked for approval again.", "本次故障的切换将使用 {time} 的恢复点，此后的数据会丢失。Nexus 将基于它重新准备，并再次请求审批。";
+    use_point_effect(time): "A failover in this outage uses the recovery point of {time}, and loses what came after it. Nexus is prepared on it, and you are asked for approval again. If the failover was denied, lift that denial too.", "本次故障的切换将使用 {time} 的恢复点，此后的数据会丢失。Nexus 将基于它重新准备，并再次请求审批。如果已拒绝切换，还需要撤销拒绝。";
     do_pin: "Pin", "固定";
     pin_effect(time): "The recovery point of {time} is kept until it is unpinned. Its space grows as the data changes. The pin shows once the next point is taken.", "{time} 的恢复点将一直保留到取消固定，占用的空间会随数据变更而增长。生成下一个恢复点后才会显示为已固定。";
     do_unpin: "Unpin", "取消固定";
@@ -22,8 +22,8 @@ messages! {
     do_inspect: "Inspect", "查看";
     inspect_effect(time, to): "An isolated Nexus runs at {to} for an hour, on the data of {time}. The run shows how to reach it. Users notice nothing.", "在 {to} 基于 {time} 的数据运行一个与外界断开的 Nexus，持续一小时。运行中会显示访问方法。用户不受影响。";
     do_restore: "Restore", "还原";
-    restore_effect(time, from, to, pair, point): "All changes in Nexus at {from} since {time} are undone: uploads, deletions, users, settings and upgrades. First Nexus is tried on that point at {to}. Then users have no Nexus while the changes are overwritten. A pinned point keeps today's state. Suspend GitOps first, or it starts Nexus too early. `understudy restore {pair} {point} --dry-run` shows how long it takes.", "{from} 的 Nexus 自 {time} 以来的全部变更都将被撤销：上传、删除、用户、设置和升级。先在 {to} 试运行该恢复点，随后覆盖变更，期间用户无法使用 Nexus。当前状态会保留为一个已固定的恢复点。请先暂停 GitOps，否则它会过早启动 Nexus。`understudy restore {pair} {point} --dry-run` 会显示所需时间。";
-    type_undone: "To undo this much, with a margin until Nexus has stopped, type", "如接受撤销这段时间（含 Nexus 停止前的余量）的变更，请输入";
+    restore_effect(time, from, to, pair, point): "All changes in Nexus at {from} since {time} are undone: uploads, deletions, users, settings and upgrades. First Nexus is tried on that point at {to}. Then users have no Nexus while the changes are overwritten. A pinned point keeps the current state. Suspend GitOps first, or it starts Nexus too early. `understudy restore {pair} {point} --dry-run` shows how long it takes.", "{from} 的 Nexus 自 {time} 以来的全部变更都将被撤销：上传、删除、用户、设置和升级。先在 {to} 试运行该恢复点，随后覆盖变更，期间用户无法使用 Nexus。当前状态会保留为一个已固定的恢复点。请先暂停 GitOps，否则它会过早启动 Nexus。`understudy restore {pair} {point} --dry-run` 会显示所需时间。";
+    type_undone: "Users keep working until Nexus stops, and those changes are undone too. To accept undoing at most this long, type", "Nexus 停止之前用户仍在使用，这些变更也会被撤销。如接受最多撤销以下时长的变更，请输入";
 
     do_lift_denial: "Lift the denial", "撤销拒绝";
     lift_denial_effect: "The daemon asks for approval again. In mode auto it may fail over at once, also if an earlier failover had blocked that.", "守护进程将再次请求审批。在 auto 模式下，它可能立即执行故障切换，即使先前的故障切换曾阻止这样做。";

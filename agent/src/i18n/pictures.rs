@@ -14,6 +14,7 @@ messages! {
     isolated: "Isolated", "与外界断开";
     being_restored: "Restoring", "还原中";
     proven: "Proven", "已证实";
+    not_compared: "Not proven", "未证实";
     damaged: "Damaged", "已损坏";
     copy_missing: "Missing", "不存在";
     mirror_label: "Mirror", "同步";

@@ -70,9 +70,7 @@ fn data_facts(pair: &PairView, now: Now) -> Vec<(&'static str, String)> {
 
 pub(super) fn phase_words(pair: &PairView, run: &Run) -> String {
     match &run.phase {
-        Phase::Forward if run.is_preparing() && run.ready_at().is_some() => {
-            "Nexus is ready, and waits for approval".into()
-        }
+        Phase::Forward if run.is_preparing() && run.ready_at().is_some() => "Nexus is ready, and isolated".into(),
         Phase::Forward if run.is_preparing() => "Nexus is being prepared, before any approval".into(),
         Phase::Forward if run.stuck().next().is_some() => "stuck".into(),
         Phase::Forward => "under way".into(),

@@ -126,7 +126,7 @@ impl Browser {
         let language = self.reader.language;
         let what = match status {
             StatusCode::NOT_FOUND => language.nothing_here(),
-            StatusCode::CONFLICT => language.refused(),
+            StatusCode::CONFLICT | StatusCode::BAD_REQUEST => language.refused(),
             StatusCode::FORBIDDEN => language.not_allowed(),
             _ => language.no_answer(),
         };

@@ -123,7 +123,9 @@ impl Action {
             Self::Repair => pair.protection.reasons.iter().any(|reason| matches!(reason, Concern::CopyDiffers { .. })),
             Self::Stay => can_start && has(Concern::OnClone),
             Self::Drill => {
-                stands_by && pair.drill_status.as_ref().is_some_and(|one| one.state != DrillState::Impossible)
+                stands_by
+                    && pair.hold.is_none()
+                    && pair.drill_status.as_ref().is_some_and(|one| one.state != DrillState::Impossible)
             }
             Self::Switchover => stands_by && pair.verdict == Verdict::Up,
             Self::CancelSwitchover => pair.planned.is_some(),

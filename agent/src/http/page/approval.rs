@@ -37,7 +37,11 @@ pub fn alone(site: &str, pair: &PairView, request: &Request, now: Now, path: &st
 /// - `action`: what takes the answer.
 pub fn card(pair: &PairView, request: &Request, now: Now, action: &str, reader: &Reader) -> Markup {
     let language = reader.language;
-    let lines = language.request_lines(request, &pair.sites, &|ms| short_time(ms, now));
+    let mut lines = language.request_lines(request, &pair.sites, &|ms| short_time(ms, now));
+    // The warning about the loss refers to the time of the data.
+    if let Some(data) = lines.iter_mut().find(|line| line.label == language.data()) {
+        data.is_warning |= request.needs_loss_consent;
+    }
     let list = |is_warning: bool| {
         html! {
             dl.decision.warning[is_warning] {

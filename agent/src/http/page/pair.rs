@@ -42,8 +42,11 @@ pub fn pair(status: &Status, pair: &PairView, traces: &Traces, days: &Days, read
     // An open run matters now, and so does the one that has moved the service.
     let (early, late) = if is_open || pair.role != Role::AtRemote { (run, None) } else { (None, run) };
     let is_decided = pair.request.is_some() || pair.run.as_ref().is_some_and(|run| is_open && !run.is_preparing());
+    let is_held = |hold: &understudy_core::HoldView| {
+        !is_decided && (hold.held_ms < hold.needed_ms || hold.rounds < hold.rounds_needed)
+    };
     let sections = [
-        ("hold", pair.hold.filter(|_| !is_decided && pair.role == Role::AtRemote).map(|_| hold(pair, language))),
+        ("hold", pair.hold.filter(|hold| is_held(hold) && pair.role == Role::AtRemote).map(|_| hold(pair, language))),
         ("outage", trend::outage(pair, past, now, language).filter(|_| moves)),
         ("run", early),
         ("targets", Some(targets(pair, days, past, now, language))),

@@ -34,10 +34,11 @@ impl OnPoint {
     pub(super) fn fits(self, pair: &PairView, listed: &PointView) -> bool {
         let run = pair.run.as_ref().filter(|run| !run.has_ended());
         let is_outage = pair.verdict != Verdict::Up && (pair.hold.is_some() || pair.protection.outage.is_some());
-        let chosen = pair.history.as_ref().and_then(|history| history.chosen.or(Some(history.points.last()?.point)));
+        let proven = pair.copy.as_ref().filter(|copy| copy.uses_proven).and_then(|copy| copy.proven);
+        let used = pair.history.as_ref().and_then(|all| all.chosen.or(proven).or(Some(all.points.last()?.point)));
         let promotes = pair.drill_status.as_ref().is_some_and(DrillStatus::is_of_promotion);
         let fits = match self {
-            Self::Use => is_outage && chosen != Some(listed.point) && run.is_none_or(Run::is_preparing),
+            Self::Use => is_outage && used != Some(listed.point) && run.is_none_or(Run::is_preparing),
             Self::Pin => !listed.pinned && pair.hold.is_none(),
             Self::Unpin => listed.pinned && pair.hold.is_none(),
             Self::Inspect => run.is_none() && pair.hold.is_none(),

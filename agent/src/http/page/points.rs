@@ -98,7 +98,7 @@ fn axis(history: &HistoryView, recent: &Recent, now: Now, language: Language) ->
             }
         }
         ul.legend.small {
-            li.good { (language.proven()) } li.idle { (language.unproven()) } li.pin { (language.pinned_column()) }
+            li.good { (language.proven()) } li.idle { (language.not_compared()) } li.pin { (language.pinned_column()) }
             li.good.drill { (language.drill_mark()) } li.bad.span { (language.outage()) }
         }
     }

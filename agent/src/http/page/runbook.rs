@@ -1,4 +1,4 @@
-//! The runbook as a page, so that it can be read on the phone that shows the alert.
+//! The runbook and the rare repairs as one page, so that they can be read on the phone that shows the alert.
 
 use maud::{PreEscaped, html};
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
@@ -6,8 +6,13 @@ use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 use super::frame::{Page, Reader};
 use crate::i18n::Language;
 
-const ENGLISH: &str = include_str!("../../../../docs/on-call.md");
-const CHINESE: &str = include_str!("../../../../docs/zh-CN/on-call.md");
+const ENGLISH: &str =
+    concat!(include_str!("../../../../docs/on-call.md"), "\n#", include_str!("../../../../docs/repairs.md"));
+const CHINESE: &str = concat!(
+    include_str!("../../../../docs/zh-CN/on-call.md"),
+    "\n#",
+    include_str!("../../../../docs/zh-CN/repairs.md")
+);
 
 /// The page.
 #[must_use]
@@ -24,6 +29,7 @@ fn to_html(markdown: &str) -> String {
         Some(title) => format!("{line} {{#{}}}\n", title.to_lowercase().replace(' ', "-")),
         None => format!("{line}\n"),
     };
+    let markdown = markdown.replace("](repairs.md#", "](#").replace("](on-call.md#", "](#");
     let markdown: String = markdown.lines().map(with_anchor).collect();
     let mut outside = None;
     let events = Parser::new_ext(&markdown, Options::ENABLE_TABLES | Options::ENABLE_HEADING_ATTRIBUTES);
@@ -54,6 +60,7 @@ mod tests {
 
             assert!(missing.is_empty(), "{missing:?}");
             assert_eq!(html.matches("href=\"").count(), html.matches("href=\"#").count());
+            assert!(!html.contains("(repairs.md#"));
         }
     }
 }

@@ -17,7 +17,8 @@ type Part = (&'static str, &'static str, Tone);
 
 pub fn picture(pair: &PairView, now: Now, language: Language) -> Markup {
     let routed = routed(pair);
-    let is_down = pair.protection.state == ProtectionState::Down;
+    let is_down = pair.protection.state == ProtectionState::Down
+        || (routed == Site::Remote && pair.role != Role::AtLocal && is_down(pair, Domain::Service));
     let wire = |site| match (site == routed, is_down) {
         (true, false) => "good flows",
         (true, true) => "bad",
@@ -60,6 +61,10 @@ fn routed(pair: &PairView) -> Site {
 
 fn has(pair: &PairView, concern: &Concern) -> bool {
     pair.protection.reasons.contains(concern)
+}
+
+fn is_down(pair: &PairView, domain: Domain) -> bool {
+    pair.domains.contains(&(domain, DomainState::Down))
 }
 
 fn open_run(pair: &PairView) -> Option<&Run> {
@@ -120,6 +125,9 @@ fn standby(pair: &PairView, language: Language) -> (&'static str, Tone, Vec<Part
     }
     let (nexus, of_nexus) = match open_run(pair) {
         _ if has(pair, &Concern::StandbyWritable) => (language.takes_uploads(), Tone::Bad),
+        Some(run) if run.kind.is_restore() && (!run.was_begun(Step::Start) || run.is_over(Step::Discard)) => {
+            (language.idle(), Tone::Idle)
+        }
         Some(run) if run.kind.is_restore() || matches!(run.kind, RunKind::Drill | RunKind::Inspect) => {
             (language.isolated(), Tone::Busy)
         }
@@ -127,11 +135,12 @@ fn standby(pair: &PairView, language: Language) -> (&'static str, Tone, Vec<Part
         Some(run) if run.is_preparing() || run.is_moving() => (language.starting(), Tone::Busy),
         _ => (language.idle(), Tone::Idle),
     };
+    let uses_unproven = pair.request.iter().flat_map(|request| &request.copy).any(|copy| !copy.uses_proven);
     let (copy, of_copy) = match pair.copy.as_ref().map(|copy| copy.state) {
         _ if lacks_copy(pair) => (language.copy_missing(), Tone::Bad),
-        Some(CopyState::Equal) => (language.proven(), Tone::Good),
+        Some(CopyState::Equal) if !uses_unproven => (language.proven(), Tone::Good),
         Some(CopyState::Differs) => (language.damaged(), Tone::Bad),
-        Some(CopyState::Off | CopyState::Incomplete) | None => (language.unproven(), Tone::Idle),
+        _ => (language.not_compared(), Tone::Idle),
     };
     let copy = (pair.role == Role::AtRemote).then_some((language.copy_label(), copy, of_copy));
     (role, tone, [(language.service(), nexus, of_nexus)].into_iter().chain(copy).collect())
@@ -157,7 +166,9 @@ fn old_site(pair: &PairView, language: Language) -> (&'static str, Tone, Vec<Par
 
 fn mirror(pair: &PairView, now: Now, language: Language) -> Markup {
     let is_late = |reason: &Concern| matches!(reason, Concern::LossOverTarget { .. } | Concern::LossUnknown);
-    let taken_ms = pair.points.iter().filter_map(|point| point.source_time_ms).min();
+    // A takeover may use an older point than the newest.
+    let newest_ms = pair.history.as_ref().and_then(|history| Some(history.points.last()?.point.taken_ms));
+    let taken_ms = pair.points.iter().filter_map(|point| point.source_time_ms).min().max(newest_ms);
     let age = taken_ms.map(|ms| language.ago(language.rounded(now.wall_ms.abs_diff(ms))));
     let (class, words) = match () {
         () if open_run(pair).is_some_and(|run| run.kind == RunKind::Return) => {
@@ -167,7 +178,7 @@ fn mirror(pair: &PairView, now: Now, language: Language) -> Markup {
         () if matches!(pair.role, Role::Moving { .. }) => ("unused", None),
         () if pair.role == Role::AtLocal => ("unused", Some(language.mirror_unused().into())),
         () if lacks_copy(pair) || has(pair, &Concern::WrongVolume) => ("bad", Some(language.mirror_unused().into())),
-        () if pair.protection.state == ProtectionState::Down => ("idle", age),
+        () if pair.protection.state == ProtectionState::Down || is_down(pair, Domain::Storage) => ("idle", age),
         () if pair.protection.reasons.iter().any(is_late) => ("warn", age),
         () => ("busy flows", age),
     };

@@ -254,6 +254,12 @@ fn a_point_is_restored_only_with_a_typed_loss_and_in_an_outage_it_can_only_be_ch
 
     (pair.verdict, pair.hold) = (understudy_core::Verdict::SiteDown, view().pairs[0].hold);
     assert_eq!(offered(&pair), ["use-point"]);
+
+    pair.history.as_mut().unwrap().chosen = None;
+    pair.copy = Some(understudy_core::CopyStatus { uses_proven: true, proven: Some(oldest), ..crate::samples::copy() });
+    let newest = pair.history.as_ref().unwrap().points.last().unwrap().point;
+    assert!(offered(&pair).is_empty(), "the takeover uses it anyway");
+    assert!(Action::named(&pair, &format!("use-point-{}", newest.taken_ms)).is_some());
 }
 
 fn reader(language: Language) -> Reader {

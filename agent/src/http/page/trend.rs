@@ -65,6 +65,7 @@ pub(super) fn logarithmic(value: u64, unit: u64, most: u64) -> f64 {
 /// The outage that lasts now, or that has moved the service here.
 pub fn outage(pair: &PairView, recent: &Recent, now: Now, language: Language) -> Option<Markup> {
     let times = match pair.protection.outage.as_ref().filter(|_| pair.protection.state == ProtectionState::Down) {
+        Some(_) if pair.run.as_ref().is_some_and(|run| run.kind.is_restore() && !run.has_ended()) => return None,
         Some(outage) => {
             let read = recent.outage.filter(|times| times.served_ms.is_none());
             let run = pair.run.as_ref().filter(|run| !run.has_ended() && run.is_moving());
@@ -72,7 +73,13 @@ pub fn outage(pair: &PairView, recent: &Recent, now: Now, language: Language) ->
             let started_ms = run.map(|run| run.started.wall_ms);
             OutageTimes { began_ms: outage.since_wall_ms, asked_ms, started_ms, served_ms: None }
         }
-        None => recent.outage.filter(|_| pair.role != Role::AtRemote)?,
+        None => {
+            // The journal is read only now and then.
+            let mut times = recent.outage.filter(|_| pair.role != Role::AtRemote)?;
+            let run = pair.run.as_ref().filter(|run| run.is_moving() && times.served_ms.is_none());
+            times.started_ms = times.started_ms.or(run.map(|run| run.started.wall_ms));
+            times
+        }
     };
     let end_ms = times.served_ms.unwrap_or(now.wall_ms);
     let decided_ms = times.asked_ms.or(times.started_ms);
