@@ -201,8 +201,12 @@ def damage_without_points() -> None:
         newest = mirror_snapshot(PROMOTED.name)
         until("rbd-mirror has caught up", lambda: has_arrived(PROMOTED.name, newest))
 
+    def says(key: str, value: object) -> bool:
+        """False while another thread has killed the daemon."""
+        return bool(DAEMON.copies().get(PROMOTED.name, {}).get(key) == value)
+
     def until_state(state: str) -> None:
-        until(f"the copy without points is {state}", lambda: DAEMON.copies()[PROMOTED.name]["state"] == state, 700, pause=2)
+        until(f"the copy without points is {state}", lambda: says("state", state), 700, pause=2)
 
     send()
     until_state("equal")
@@ -211,7 +215,7 @@ def damage_without_points() -> None:
         STANDBY.remove_object(f"{image.block_name_prefix()}.{first:016x}")
     until_state("differs")
     repair(PROMOTED)
-    until("the repair has ended", lambda: not DAEMON.copies()[PROMOTED.name]["repairing"])
+    until("the repair has ended", lambda: says("repairing", False))
     send()
     until_state("equal")
     if not PROMOTED.is_equal(None):
