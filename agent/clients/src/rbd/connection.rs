@@ -3,7 +3,7 @@
 //!
 //! `connection.py` runs in place of `rbd` in the same command line, and asks the OSDs for each reading. It is only a shortcut: if it is
 //! not connected, fails or is slow, the program runs, and its errors are those that users see. Writes always start a program, which is
-//! killed when its permit ends. Start reading at [`Cli::answer_by`].
+//! killed when its permit ends. Start reading at `Cli::answer_by`.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
