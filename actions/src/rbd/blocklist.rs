@@ -2,7 +2,7 @@
 //!
 //! A forced promotion hangs if rbd-mirror runs in the middle of a sync, and a killed daemon leaves a watch and locks
 //! until they time out. Blocklisting this client ends both at once. An rbd-mirror is recognized by the `instance_id`
-//! that the pool reports. Every other client that has an image open is a workload and is never blocked.
+//! that the pool reports. The other site's only reads. Every other client that has an image open is a workload and is never blocked.
 //!
 //! In: the images. Out: no watcher on any of them. Start reading at [`clear`].
 
@@ -60,12 +60,24 @@ pub(crate) async fn opened(cli: &Cli<'_>, images: &[ImageName]) -> Result<Vec<Im
     }
     // After the watchers, so that the number of a daemon that started meanwhile is known.
     let mirrors = mirrors(cli, images).await?;
-    let open = |image: &ImageName, watcher: Watcher| ImageClient {
-        mirror: mirrors.contains(&watcher.client),
-        address: watcher.address,
-        image: image.clone(),
-    };
-    Ok(images.iter().zip(watchers).flat_map(|(image, of)| of.into_iter().map(|w| open(image, w))).collect())
+    let mut clients = Vec::new();
+    for (image, watchers) in images.iter().zip(watchers) {
+        for watcher in watchers {
+            let mirror = mirrors.contains(&watcher.client);
+            if mirror || !is_reading_peer(cli, image, &watcher).await {
+                clients.push(ImageClient { mirror, address: watcher.address, image: image.clone() });
+            }
+        }
+    }
+    Ok(clients)
+}
+
+/// Whether `watcher` is the rbd-mirror of the other site, which copies an image that is primary here already. If that cannot be read, it
+/// counts as a workload.
+async fn is_reading_peer(cli: &Cli<'_>, image: &ImageName, watcher: &Watcher) -> bool {
+    !watcher.is_kernel()
+        && cli.info(image).await.is_ok_and(|info| info.mirroring.is_some_and(|mirroring| mirroring.primary))
+        && cli.mirror_clients(image).await.is_ok_and(|mirrors| mirrors.contains(&watcher.client))
 }
 
 /// The client number of every rbd-mirror of this site that the pools report.
