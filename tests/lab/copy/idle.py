@@ -56,8 +56,9 @@ def measure(program: str, label: str, names: list[str]) -> tuple[float, float]:
     began = time.monotonic()
     daemon = AsByInit(program, WORK / f"{label}-{len(names)}", {name: {} for name in names})
     until("each copy is compared", lambda: [copy["state"] for copy in daemon.copies().values()] == ["equal"] * len(names), 600, 5)
-    # The first preflight runs a minute after the start, and the next one long after the measurement.
-    time.sleep(max(0, began + 80 - time.monotonic()))
+    # The first preflight runs a minute after the start. It finds no Nexus here, so the next one follows after 5 minutes instead of an hour.
+    time.sleep(max(0, began + 60 - time.monotonic()))
+    until("each pair has had its preflight", lambda: all(pair.get("broken") for pair in daemon.pairs().values()), 600, 2)
     STARTS.write_text("")
     (before, most), end = usage(), time.monotonic() + SECONDS
     while time.monotonic() < end:
