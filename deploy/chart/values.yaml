@@ -107,7 +107,7 @@ securityContext:
   readOnlyRootFilesystem: true
   capabilities: { drop: [ALL] }
 # `true` leaves the ids 10001 out, so that OpenShift assigns its own. `auto` does so if the cluster has the API security.openshift.io/v1,
-# unless pods already run with those ids.
+# unless pods already run with those ids. `helm template` cannot see that API: write `true`.
 openshift: auto
 
 serviceAccount: { labels: {}, annotations: {} }
