@@ -13,7 +13,7 @@ use understudy_words::text::{Page, date_time, print_json_line, print_line, print
 use super::outcome::{Exit, Failure, Outcome, print, print_json};
 use crate::http::page::report_file;
 use crate::i18n::Language;
-use crate::store::journal::{self, Entry, JournalError};
+use crate::store::journal::{self, Entry, JournalError, Routine};
 use crate::store::recording::compare;
 use crate::store::report::Outcome as RunOutcome;
 
@@ -22,7 +22,7 @@ const LEAD: usize = 10;
 
 /// `history`.
 pub fn history(directory: &Path, pair: Option<&str>, json: bool) -> Outcome {
-    let decisions = read_some(directory, |entry| crate::store::history::is_relevant(&entry.record))?;
+    let decisions = read_some(directory, &Routine::Nowhere, |entry| crate::store::history::is_relevant(&entry.record))?;
     print(json, &crate::store::history::history(&decisions, pair), |events| crate::store::history::to_text(events))
 }
 
@@ -53,7 +53,7 @@ pub(super) fn exit_of(outcome: RunOutcome) -> Exit {
 pub fn verify(directory: &Path, as_json: bool) -> Outcome {
     let (mut checker, mut broken, mut records, mut runs) = (Checker::default(), None, 0_u64, 0_u64);
     // Years of records do not fit into memory.
-    let read = read_some(directory, |Entry { seq, at, record, .. }| {
+    let read = read_some(directory, &Routine::Everywhere, |Entry { seq, at, record, .. }| {
         records += 1;
         runs += u64::from(matches!(record, Record::RunStarted { .. }));
         if broken.is_none() {
@@ -108,7 +108,7 @@ pub fn verify(directory: &Path, as_json: bool) -> Outcome {
 /// The last records of `pair` up to record `seq`, that one included; of all pairs without one.
 fn lead_to(seq: u64, pair: Option<&PairName>, directory: &Path) -> Result<Page, Failure> {
     let (mut last, mut sites) = (VecDeque::new(), Sites::default());
-    read_some(directory, |entry| {
+    read_some(directory, &Routine::AtNumbers(0..seq + 1), |entry| {
         if entry.seq <= seq {
             sites.learn(&entry.record);
             last.extend((pair.is_none() || entry.record.pair() == pair).then(|| entry.clone()));
@@ -131,8 +131,9 @@ fn in_words(entry: &Entry, sites: &Sites) -> String {
 /// `journal show`.
 pub fn show(directory: &Path, after: u64, pair: Option<&str>, json: bool) -> Outcome {
     let mut sites = Sites::default();
+    // The names of the sites may stand in a record before `after`.
     let is_needed = |entry: &Entry| entry.seq > after || entry.record.pair().is_none();
-    for entry in read_some(directory, is_needed)? {
+    for entry in read_some(directory, &Routine::AtNumbers(after..u64::MAX), is_needed)? {
         sites.learn(&entry.record);
         if entry.seq <= after || pair.is_some() && entry.record.pair().map(PairName::as_str) != pair {
             continue;
@@ -182,9 +183,9 @@ fn bookkeeping(record: &Record) -> String {
 }
 
 /// The entries that `keep` accepts.
-fn read_some(directory: &Path, mut keep: impl FnMut(&Entry) -> bool) -> Result<Vec<Entry>, Failure> {
+fn read_some(directory: &Path, routine: &Routine, mut keep: impl FnMut(&Entry) -> bool) -> Result<Vec<Entry>, Failure> {
     let mut is_empty = true;
-    let kept = journal::read_some(directory, |entry| {
+    let kept = journal::read_some_from(directory, 0, routine, |entry| {
         is_empty = false;
         keep(entry)
     });

@@ -17,6 +17,7 @@ mod error;
 pub mod line;
 mod lock;
 mod packed;
+mod routine;
 pub(crate) mod segment;
 #[cfg(test)]
 mod tests;
@@ -33,6 +34,7 @@ pub use error::JournalError;
 pub use line::Entry;
 use line::Link;
 use lock::{FILE_MODE, Lock};
+pub use routine::Routine;
 use segment::{Held, Segment, Sizes};
 pub use segment::{read_after, read_all, read_back, read_some, read_some_from};
 

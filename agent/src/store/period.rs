@@ -15,7 +15,7 @@ use jiff::{Timestamp, ToSpan as _};
 
 pub use self::content::{DAY_MS, Day, PairPeriod, PeriodReport, RunSummary};
 pub use self::ledger::{Ledger, Recent};
-use crate::store::journal::{JournalError, read_some};
+use crate::store::journal::{JournalError, Routine, read_some_from};
 
 /// A calendar month or year in UTC.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -69,7 +69,7 @@ pub fn read(
     is_running: bool,
 ) -> Result<PeriodReport, JournalError> {
     let mut ledger = Ledger::new(period.from_wall_ms, period.to_wall_ms.min(now_wall_ms), pair);
-    read_some(directory, |entry| {
+    read_some_from(directory, 0, &Routine::AtTimes(period.from_wall_ms..period.to_wall_ms), |entry| {
         ledger.see(entry);
         false
     })?;

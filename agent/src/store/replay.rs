@@ -14,7 +14,7 @@ use understudy_core::{Command, Event, Now, PairId, Policy, Record, State, step};
 use understudy_words::records::sentence;
 use understudy_words::sites::Sites;
 
-use crate::store::journal::{Entry, read_all};
+use crate::store::journal::{Entry, Routine, read_some_from};
 use crate::store::recording::{self, Recorded, RecordingError};
 
 /// The side that has a decision alone.
@@ -69,7 +69,10 @@ pub fn replay(path: &Path, rules: Option<&Policy>) -> anyhow::Result<Replayed> {
     };
     // The newest recording first, then the journal: a daemon that is running meanwhile has journaled what it recorded before.
     let newest = files.last().map(|file| read_written(file)).transpose()?;
-    let entries = read_all(&directory)?;
+    // The journal may be years older than the recordings.
+    let oldest = files.iter().find_map(|file| read_written(file).transpose()).transpose()?;
+    let after = oldest.map_or(u64::MAX, |oldest| oldest.head.journal_seq);
+    let entries = read_some_from(&directory, after, &Routine::Everywhere, |entry| entry.seq >= after)?;
     let mut out = Replayed::default();
     let mut before: Option<(Recorded, State)> = None;
     let earlier = files.iter().rev().skip(1).rev().map(|file| read_written(file));

@@ -15,7 +15,7 @@ use std::path::Path;
 
 use understudy_core::RunId;
 
-use crate::store::journal::{Entry, JournalError, read_some, read_some_from};
+use crate::store::journal::{Entry, JournalError, Routine, read_some_from};
 use account::{Account, Search};
 pub use content::{Answered, Loss, Moment, OldSiteReport, Outcome, Report, Stages, StepReport};
 pub use results::{Results, approver};
@@ -47,14 +47,14 @@ pub fn read(directory: &Path, run: Option<&RunId>) -> Result<Option<Report>, Jou
 /// before it.
 fn account(directory: &Path, run: Option<&RunId>) -> Result<Option<Account>, JournalError> {
     let mut search = Search::of(run);
-    read_some(directory, |entry| {
+    read_some_from(directory, 0, &Routine::Nowhere, |entry| {
         search.see(entry);
         false
     })?;
     let Some(range) = search.found else { return Ok(None) };
-    let first = range.first;
+    let (first, routine) = (range.first, Routine::AtNumbers(range.first..range.end));
     let mut account = Account::of(range);
-    read_some_from(directory, first, |entry| {
+    read_some_from(directory, first, &routine, |entry| {
         account.see(entry);
         false
     })?;

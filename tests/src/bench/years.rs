@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::Context as _;
 use sha2::{Digest, Sha256};
 use understudy_agent::journal::{Journal, earlier, pack_oldest};
+use understudy_agent::report;
 use understudy_core::{Comparison, DurablePair, Now, PairName, Record, RecoveryPoint, SharedRecord};
 
 use super::Row;
@@ -18,6 +19,8 @@ const SEGMENT_BYTES: u64 = 16 << 20;
 /// The chart's volume has 1 GiB. The rest is for recordings and exports.
 const LIMIT_MIB: f64 = 700.0;
 const START_LIMIT_S: f64 = 5.0;
+/// A request to the API may take this long.
+const SEARCH_LIMIT_S: f64 = 20.0;
 
 /// At a replica that follows, whose records are the larger ones.
 pub async fn rows() -> anyhow::Result<Vec<Row>> {
@@ -35,11 +38,22 @@ pub async fn rows() -> anyhow::Result<Vec<Row>> {
     let start_s = began.elapsed().as_secs_f64();
 
     let began = Instant::now();
+    report::read(&state, None)?;
+    let search_s = began.elapsed().as_secs_f64();
+
+    let began = Instant::now();
     anyhow::ensure!(earlier::check(state)?.0.is_known().await, "the journal is not sound");
     let note = format!("until its socket answers; checking all earlier segments takes {:.1?}", began.elapsed());
     Ok(vec![
         Row::at_most("journal of five years", mib, LIMIT_MIB, "MiB", format!("{MINUTES} points, at a follower")),
         Row::at_most("start on that journal", start_s, START_LIMIT_S, "s", note),
+        Row::at_most(
+            "search for a run in that journal",
+            search_s,
+            SEARCH_LIMIT_S,
+            "s",
+            "as the step `report` does".into(),
+        ),
     ])
 }
 

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::{Mutex, watch};
 
 use crate::http::page::{DAYS, Days};
-use crate::store::journal::{JournalError, read_some_from};
+use crate::store::journal::{JournalError, Routine, read_some_from};
 use crate::store::period::{DAY_MS, Ledger};
 
 /// A page waits this long for a new reading. Then it shows the last one.
@@ -57,7 +57,7 @@ impl Reader {
         let from_ms = (now_ms.div_euclid(DAY_MS) - (DAYS - 1)) * DAY_MS;
         let ledger = self.ledger.get_or_insert_with(|| Ledger::new(from_ms, now_ms, None));
         ledger.slide(from_ms, now_ms);
-        read_some_from(directory, ledger.last_seq() + 1, |entry| {
+        read_some_from(directory, ledger.last_seq() + 1, &Routine::AtTimes(from_ms..i64::MAX), |entry| {
             ledger.see(entry);
             false
         })?;

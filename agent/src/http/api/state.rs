@@ -30,7 +30,7 @@ use crate::http::bodies::{ErrorBody, Status};
 use crate::notices::links::Links;
 use crate::resources::handle::{Handle, LoopUnavailable};
 use crate::store::history::{HistoryItem, history, is_relevant};
-use crate::store::journal::{JournalError, read_some};
+use crate::store::journal::{JournalError, Routine, read_some_from};
 use crate::store::period::{self, Period, PeriodReport};
 use crate::store::report::{self, Report};
 use crate::telemetry::metrics::Metrics;
@@ -178,7 +178,8 @@ impl State {
 
     /// Runs and approval requests of one pair, or of all.
     pub async fn history(&self, pair: Option<String>) -> Result<Vec<HistoryItem>, ApiError> {
-        self.read(move |dir| Ok(history(&read_some(&dir, |entry| is_relevant(&entry.record))?, pair.as_deref()))).await
+        let relevant = |dir: PathBuf| read_some_from(&dir, 0, &Routine::Nowhere, |entry| is_relevant(&entry.record));
+        self.read(move |dir| Ok(history(&relevant(dir)?, pair.as_deref()))).await
     }
 
     /// The report of a run, if there is such a run.

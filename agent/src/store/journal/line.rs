@@ -185,6 +185,18 @@ pub(super) fn unchained(line: &[u8]) -> Option<Vec<u8>> {
     Some(format!("{{\"at\":{at}{RECORD_KEY}{record}}}\n").into_bytes())
 }
 
+/// Reads what [`unchained`] has made of line `seq`. The entry has no hashes.
+pub(super) fn decode_unchained(seq: u64, unchained: &str) -> Result<Entry, BadLine> {
+    #[derive(Deserialize)]
+    struct Unchained {
+        at: Now,
+        record: Record,
+    }
+    let Unchained { at, record } =
+        serde_json::from_str(unchained).map_err(|e| BadLine::Unknown(format!("unknown record: {}", brief(&e))))?;
+    Ok(Entry { seq, at, record, hash: String::new(), prev: String::new() })
+}
+
 /// The line that [`unchained`] was given, if it continued `end`.
 pub(super) fn chained(end: &Link, unchained: &[u8]) -> Option<(Vec<u8>, Link)> {
     let (at, record) =

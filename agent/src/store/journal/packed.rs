@@ -11,7 +11,8 @@ use flate2::bufread::GzDecoder;
 use flate2::write::GzEncoder;
 use serde::{Deserialize, Serialize};
 
-use super::line::{self, BadLine, Link};
+use super::line::{self, BadLine, Entry, Link};
+use super::routine::is_routine;
 
 /// Version of the file's form. A reader refuses any other.
 const VERSION: u32 = 1;
@@ -74,6 +75,26 @@ impl Unpacked {
         gzip.set_position(gzip_at as u64);
         let records = BufReader::new(GzDecoder::new(gzip));
         Ok(Self { end: head.before.clone(), head, records, line: Cursor::default() })
+    }
+
+    /// Hands each record that is not routine to `see`, without its hashes. The digest of the file vouches for it.
+    ///
+    /// # Errors
+    /// The number of a line that cannot be read, and why.
+    pub fn skim(mut self, mut see: impl FnMut(Entry)) -> Result<(), (u64, BadLine)> {
+        let mut text = String::new();
+        for number in 1.. {
+            text.clear();
+            match self.records.read_line(&mut text) {
+                Ok(0) => break,
+                Ok(_) if is_routine(&text) => {}
+                Ok(_) => {
+                    see(line::decode_unchained(self.head.before.seq + number, &text).map_err(|bad| (number, bad))?)
+                }
+                Err(error) => return Err((number, BadLine::Damaged(error.to_string()))),
+            }
+        }
+        Ok(())
     }
 }
 

@@ -9,7 +9,8 @@ use understudy_core::Record;
 
 use super::error::JournalError;
 use super::line::{self, BadLine, Entry, Link};
-use super::packed::Unpacked;
+use super::packed::{Head, Unpacked};
+use super::routine::Routine;
 
 const PREFIX: &str = "journal-";
 const SUFFIX: &str = ".jsonl";
@@ -75,7 +76,7 @@ pub struct Sizes {
 pub fn read_needed(directory: &Path) -> Result<(Segment, Held), JournalError> {
     let segments = list(directory)?;
     let before = segments.iter().nth_back(1).map(last_link).transpose()?;
-    let held = read_chain(&segments[segments.len().saturating_sub(1)..], before, |_| true)?;
+    let held = read_chain(&segments[segments.len().saturating_sub(1)..], before, &Routine::Everywhere, |_| true)?;
     let last = segments.last().cloned().unwrap_or_else(|| Segment::numbered(directory, 1));
     match held.entries.first().map(|entry| &entry.record) {
         // Only a segment that others follow is packed.
@@ -103,7 +104,7 @@ pub fn read_all(directory: &Path) -> Result<Vec<Entry>, JournalError> {
 /// # Errors
 /// [`JournalError`], with file and line.
 pub fn read_some(directory: &Path, keep: impl FnMut(&mut Entry) -> bool) -> Result<Vec<Entry>, JournalError> {
-    Ok(read_chain(&list(directory)?, None, keep)?.entries)
+    read_some_from(directory, 0, &Routine::Everywhere, keep)
 }
 
 /// Checks the whole chain in a time that hardly grows with its age. The lines of a packed segment were checked when it was packed, so its
@@ -113,36 +114,47 @@ pub(super) fn check(directory: &Path) -> Result<(), JournalError> {
     let (packed, plain) = segments.split_at(segments.iter().take_while(|segment| segment.is_packed()).count());
     let mut end = None;
     for segment in packed {
-        let head = unpack(segment)?.head;
-        if end.or_else(|| (segment.number == 1).then(Link::start)).is_some_and(|end| end != head.before) {
-            return Err(damaged(segment, 1, "it does not continue the chain of the file before it".into()));
-        }
-        end = Some(head.end);
+        end = Some(continued(segment, end, &unpack(segment)?.head)?);
     }
-    read_chain(plain, end, |_| false).map(drop)
+    read_chain(plain, end, &Routine::Everywhere, |_| false).map(drop)
+}
+
+/// The end of the chain after a packed segment, if that continues `end`.
+fn continued(segment: &Segment, end: Option<Link>, head: &Head) -> Result<Link, JournalError> {
+    if end.or_else(|| (segment.number == 1).then(Link::start)).is_some_and(|end| end != head.before) {
+        return Err(damaged(segment, 1, "it does not continue the chain of the file before it".into()));
+    }
+    Ok(head.end.clone())
 }
 
 /// The same as [`read_some`], from the segment on that holds record `seq`; it begins with the state that the records before it left.
+/// Entries outside of `routine` may lack their hashes.
 ///
 /// # Errors
 /// [`JournalError`], with file and line.
 pub fn read_some_from(
     directory: &Path,
     seq: u64,
+    routine: &Routine,
     keep: impl FnMut(&mut Entry) -> bool,
 ) -> Result<Vec<Entry>, JournalError> {
     let segments = list(directory)?;
-    Ok(read_chain(&segments[holding(&segments, seq)?..], None, keep)?.entries)
+    Ok(read_chain(&segments[holding(&segments, seq)?..], None, routine, keep)?.entries)
 }
 
-/// What `find` makes of the newest record that it knows, from the last segment back.
+/// What `find` makes of the newest record that it knows, from the last segment back. That must not be a routine record.
 ///
 /// # Errors
 /// [`JournalError`], with file and line.
 pub fn read_back<T>(directory: &Path, find: impl Fn(&Record) -> Option<T>) -> Result<Option<T>, JournalError> {
     let segments = list(directory)?;
     for segment in segments.iter().rev() {
-        let entries = read_lines(segment, segments.last() == Some(segment))?;
+        let mut entries = vec![];
+        if segment.is_packed() {
+            unpack(segment)?.skim(|entry| entries.push(entry)).map_err(|(line, bad)| refuse(segment, line, bad))?;
+        } else {
+            entries = read_lines(segment, segments.last() == Some(segment))?;
+        }
         if let Some(found) = entries.iter().rev().find_map(|entry| find(&entry.record)) {
             return Ok(Some(found));
         }
@@ -171,7 +183,7 @@ pub fn read_after(directory: &Path, after: u64, limit: usize) -> Result<Vec<Entr
 
 /// The place in `segments` of the one that holds record `seq`; of the first or the last, if none does.
 fn holding(segments: &[Segment], seq: u64) -> Result<usize, JournalError> {
-    let mut at = segments.len().saturating_sub(1);
+    let mut at = if seq <= 1 { 0 } else { segments.len().saturating_sub(1) };
     while at > 0 && first_entry(&segments[at])?.is_none_or(|entry| entry.seq > seq) {
         at -= 1;
     }
@@ -189,7 +201,10 @@ pub(super) fn list(directory: &Path) -> Result<Vec<Segment>, JournalError> {
     let found = |number| match Segment::numbered(directory, number) {
         // A listing may miss both names of a segment that is being packed.
         segment if numbers.contains(&number) || segment.packed_path().exists() => Ok(segment),
-        segment => Err(damaged(&segment, 1, "the file is missing".into())),
+        segment => {
+            let archive = "If you have archived it, move all files with lower numbers to the archive too, and ignore what follows";
+            Err(damaged(&segment, 1, format!("the file is missing. {archive}")))
+        }
     };
     (*first..=*last).map(found).collect()
 }
@@ -216,12 +231,20 @@ fn first_entry(segment: &Segment) -> Result<Option<Entry>, JournalError> {
 fn read_chain(
     segments: &[Segment],
     before: Option<Link>,
+    routine: &Routine,
     mut keep: impl FnMut(&mut Entry) -> bool,
 ) -> Result<Held, JournalError> {
     let mut end = before;
     let mut entries = vec![];
     let mut sizes = Sizes::default();
     for (at, segment) in segments.iter().enumerate() {
+        if may_skim(segment, segments.get(at + 1), routine)? {
+            let unpacked = unpack(segment)?;
+            end = Some(continued(segment, end, &unpacked.head)?);
+            let see = |mut entry| entries.extend(keep(&mut entry).then_some(entry));
+            unpacked.skim(see).map_err(|(line, bad)| refuse(segment, line, bad))?;
+            continue;
+        }
         sizes = each_line(segment, BufReader::new(open(segment)?), at + 1 == segments.len(), |number, mut entry| {
             // The oldest segment at hand has nothing to continue, unless it is the very first.
             let known = end.get_or_insert_with(|| match segment.number {
@@ -237,6 +260,14 @@ fn read_chain(
         })?;
     }
     Ok(Held { entries, end: end.unwrap_or_else(Link::start), sizes })
+}
+
+/// Whether the routine records of `segment` can be left out.
+fn may_skim(segment: &Segment, next: Option<&Segment>, routine: &Routine) -> Result<bool, JournalError> {
+    let Some(next) = next.filter(|_| segment.is_packed() && !matches!(routine, Routine::Everywhere)) else {
+        return Ok(false);
+    };
+    Ok(first_entry(segment)?.zip(first_entry(next)?).is_some_and(|(first, next)| !routine.is_needed(&first, &next)))
 }
 
 /// The records of the first and only segment of a journal, whose file holds `content`; for [`crate::boundary`].

@@ -197,12 +197,12 @@ fn a_journal_is_read_from_the_segment_on_that_holds_a_record() {
     let (dir, journal) = rotated_journal();
     drop(journal);
     let from = |seq| -> Vec<u64> {
-        read_some_from(dir.path(), seq, |_| true).unwrap().iter().map(|entry| entry.seq).collect()
+        read_some_from(dir.path(), seq, &Routine::Everywhere, |_| true).unwrap().iter().map(|entry| entry.seq).collect()
     };
 
     assert_eq!([from(1), from(2)], [[1, 2, 3, 4], [1, 2, 3, 4]]);
     assert_eq!([from(3), from(4), from(9)], [[3, 4], [3, 4], [3, 4]]);
-    assert_eq!(read_some_from(tempfile::tempdir().unwrap().path(), 1, |_| true).unwrap(), []);
+    assert_eq!(read_some_from(tempfile::tempdir().unwrap().path(), 1, &Routine::Everywhere, |_| true).unwrap(), []);
 }
 
 #[test]

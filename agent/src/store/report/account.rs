@@ -27,6 +27,8 @@ pub struct RunRange {
     pair: PairName,
     /// Number of its first record: the first sign, or what came with the start.
     pub first: u64,
+    /// Number of the record after its end; the highest one while it is open.
+    pub end: u64,
     /// What the sites were called then.
     sites: SiteNames,
     /// The settings of the pair then.
@@ -88,7 +90,11 @@ impl<'a> Search<'a> {
                 let first = lead.sign.unwrap_or(lead.instant);
                 let rules = self.rules.iter().find(|rules| rules.name == *pair).cloned();
                 let sites = rules.as_ref().map(|rules| rules.sites.clone()).unwrap_or_default();
-                self.found = Some(RunRange { run: run.id.clone(), pair: pair.clone(), first, sites, rules });
+                self.found =
+                    Some(RunRange { run: run.id.clone(), pair: pair.clone(), first, end: u64::MAX, sites, rules });
+            }
+            Record::RunEnded { run, .. } => {
+                self.found.iter_mut().filter(|found| found.run == *run).for_each(|found| found.end = entry.seq + 1);
             }
             _ => {}
         }

@@ -17,6 +17,37 @@ fn a_packed_journal_reads_as_before_and_goes_on() {
 }
 
 #[test]
+fn a_reader_gets_the_routine_records_of_packed_segments_only_where_it_needs_them() {
+    let dir = tempfile::tempdir().unwrap();
+    let (mut journal, _) = Journal::open(dir.path(), ROOMY).unwrap();
+    let routine = Record::ClockError { pair: "nexus".into(), error_ms: None };
+    let quoting = Record::SelfCheckFailure { why: Some(serde_json::to_string(&routine).unwrap()) };
+    let copied = |record: &Record| {
+        let shared =
+            understudy_core::SharedRecord { number: 1, replica: "b".into(), at: at(0), record: record.clone() };
+        Record::Copied { pair: "nexus".into(), shared: Box::new(shared) }
+    };
+    for n in 0..5 {
+        journal
+            .append(at(n * 1000), &[routine.clone(), copied(&routine), quoting.clone(), copied(&quoting)], false)
+            .unwrap();
+        journal.rotate(at(n * 1000 + 999), &snapshot()).unwrap();
+    }
+    assert_eq!(pack_all(dir.path()), 4);
+    let all = read_all(dir.path()).unwrap();
+    let left_out = |routine: Routine| {
+        let read = read_some_from(dir.path(), 0, &routine, |_| true).unwrap();
+        let is_read =
+            |entry: &Entry| read.iter().any(|it| (it.seq, it.at, &it.record) == (entry.seq, entry.at, &entry.record));
+        all.iter().filter(|entry| !is_read(entry)).map(|entry| entry.seq).collect::<Vec<_>>()
+    };
+
+    assert_eq!(left_out(Routine::Nowhere), [1, 2, 6, 7, 11, 12, 16, 17]);
+    assert_eq!(left_out(Routine::AtNumbers(9..11)), [1, 2, 16, 17]);
+    assert_eq!(left_out(Routine::AtTimes(at(2000).wall_ms..at(2500).wall_ms)), [1, 2, 6, 7, 16, 17]);
+}
+
+#[test]
 fn the_journals_of_earlier_releases_can_be_packed() {
     let stored = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/format-1")).unwrap();
     let journals = stored.filter_map(|folder| fs::read(folder.unwrap().path().join("journal-000001.jsonl")).ok());
@@ -56,7 +87,8 @@ fn a_packed_segment_that_is_changed_replaced_or_missing_is_found_and_only_the_ol
     let (path, intact) = (file(&dir, 2, "packed"), fs::read(file(&dir, 2, "packed")).unwrap());
     let flipped = |at: usize| intact.iter().enumerate().map(|(n, byte)| byte ^ u8::from(n == at)).collect::<Vec<_>>();
     let is_damaged = || {
-        let results = [segment::check(dir.path()), read_all(dir.path()).map(drop)];
+        let skimmed = read_some_from(dir.path(), 0, &Routine::Nowhere, |_| false).map(drop);
+        let results = [segment::check(dir.path()), read_all(dir.path()).map(drop), skimmed];
         results.iter().all(|result| matches!(result, Err(JournalError::Damaged { .. })))
     };
 
