@@ -20,7 +20,9 @@ use understudy_agent::journal::{Journal, read_all};
 use understudy_agent::replay::replay;
 use understudy_checker::{Checker, JournalEntry};
 use understudy_config::fuzzing::example;
-use understudy_core::{Ending, Now, PairId, Phase, Record, Role, RunKind, State, Step, StepStatus, resume};
+use understudy_core::{
+    DurablePair, Ending, Now, PairId, Phase, Record, Role, RunKind, State, Step, StepStatus, resume,
+};
 
 #[test]
 fn a_journal_of_the_first_release_is_whole_and_keeps_every_rule() {
@@ -41,6 +43,32 @@ fn a_journal_of_the_first_release_is_whole_and_keeps_every_rule() {
         for entry in entries {
             let seen = JournalEntry { seq: entry.seq, at: entry.at, record: entry.record };
             assert_eq!(checker.see(&seen), Ok(()), "{name}");
+        }
+    }
+}
+
+#[test]
+fn a_journal_keeps_every_rule_wherever_its_older_part_was_archived() {
+    for name in ["ended", "clone-ended", "return-open", "replica-open", "restore-open", "point-chosen"] {
+        let entries = read_all(&stored(name)).unwrap();
+        let mut pairs = std::collections::BTreeMap::<_, DurablePair>::new();
+        for (index, last) in entries.iter().enumerate() {
+            if let Some(pair) = last.record.pair() {
+                pairs.entry(pair.clone()).or_default().apply(&last.record, last.at);
+            }
+            let rest = &entries[index + 1..];
+            // The records of one event are never separated.
+            if pairs.is_empty() || rest.first().is_none_or(|next| next.at == last.at) {
+                continue;
+            }
+            let snapshot =
+                JournalEntry { seq: last.seq, at: last.at, record: Record::Snapshot { pairs: pairs.clone() } };
+            let rest =
+                rest.iter().map(|entry| JournalEntry { seq: entry.seq, at: entry.at, record: entry.record.clone() });
+
+            let checked = understudy_checker::check([snapshot].into_iter().chain(rest));
+
+            assert_eq!(checked.err(), None, "{name}, archived up to record {}", last.seq);
         }
     }
 }

@@ -75,7 +75,7 @@ impl Pair {
 
     fn check_failover_request(&self, context: &mut Context<'_>, request: &Request) -> Checked {
         let (id, verdict) = (&request.id, self.observed.verdict);
-        let stands = verdict == Some(Verdict::SiteDown) && request.evidence.verdict == Verdict::SiteDown;
+        let stands = self.observed.may_be_site_down() && request.evidence.verdict == Verdict::SiteDown;
         context.rule(Invariant::S2, stands, || format!("{id} was requested at verdict {verdict:?}"))?;
         self.observed.check_no_sign_of_life(context, "a failover was requested")?;
         let Some(rules) = context.rules else { return Ok(()) };
@@ -135,13 +135,14 @@ impl Pair {
     fn check_evidence(&self, context: &mut Context<'_>, id: &RequestId, evidence: &Evidence) -> Checked {
         let observed = &self.observed;
         let verdict = observed.verdict;
-        context.rule(Invariant::S2, verdict == Some(Verdict::SiteDown), || {
-            format!("{id} was approved at verdict {verdict:?}")
-        })?;
+        context
+            .rule(Invariant::S2, observed.may_be_site_down(), || format!("{id} was approved at verdict {verdict:?}"))?;
         context.self_check(|| format!("{id} was approved"))?;
         observed.check_no_sign_of_life(context, "an approval was taken")?;
         let same_hold = observed.hold.as_ref().is_some_and(|hold| hold.since.wall_ms == evidence.down_since_wall_ms);
-        context.rule(Invariant::S2, same_hold, || format!("{id} was approved for another hold-down"))?;
+        context.rule(Invariant::S2, same_hold || observed.is_partial, || {
+            format!("{id} was approved for another hold-down")
+        })?;
         let changed = evidence
             .signals
             .iter()

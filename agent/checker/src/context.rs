@@ -13,10 +13,15 @@ pub struct Context<'a> {
     pub rules: Option<&'a PairPolicy>,
     /// When the record was written.
     pub at: Now,
+    /// The readings that a decision rests on may be missing, so S4 and S5 cannot be judged.
+    pub lacks_readings: bool,
 }
 
 impl Context<'_> {
     pub fn rule(&mut self, invariant: Invariant, holds: bool, what: impl FnOnce() -> String) -> Checked {
+        if self.lacks_readings && matches!(invariant, Invariant::S4 | Invariant::S5) {
+            return Ok(());
+        }
         self.tally.rule(invariant, holds, what)
     }
 

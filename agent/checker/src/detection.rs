@@ -102,6 +102,7 @@ impl Pair {
         context.rule(Invariant::X2, known.is_none_or(|known| known == from), || {
             format!("the verdict changes from {from}, which was not its state")
         })?;
+        self.observed.is_partial &= from != Verdict::Up && to != Verdict::Up;
         self.permission.approvals.clear();
         self.permission.denied &= to != Verdict::Up || self.follows;
         if matches!(to, Verdict::SiteDown | Verdict::ServiceDown | Verdict::StorageDown) {

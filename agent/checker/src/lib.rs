@@ -157,7 +157,8 @@ impl Checker {
         self.check_time(at)?;
         let pair = self.pairs.entry(name.clone()).or_default();
         let rules = self.daemon.rules_of(name);
-        pair.take(&mut Context { tally: &mut self.tally, daemon: &self.daemon, rules, at }, record)?;
+        let lacks_readings = pair.observed.is_partial;
+        pair.take(&mut Context { tally: &mut self.tally, daemon: &self.daemon, rules, at, lacks_readings }, record)?;
         if let Record::Intent { step: Step::MirrorBack, .. } = record {
             let others = self.pairs.iter_mut().filter(|(other, _)| *other != name);
             others.for_each(|(_, other)| other.run.iter_mut().for_each(TrackedRun::note_mirror_restored));
@@ -188,7 +189,8 @@ impl Checker {
         }
         for (name, pair) in &mut self.pairs {
             let rules = self.daemon.rules_of(name);
-            pair.check_time(&mut Context { tally: &mut self.tally, daemon: &self.daemon, rules, at })?;
+            let lacks_readings = pair.observed.is_partial;
+            pair.check_time(&mut Context { tally: &mut self.tally, daemon: &self.daemon, rules, at, lacks_readings })?;
         }
         Ok(())
     }

@@ -28,6 +28,8 @@ pub struct Observed {
     pub writable: Option<Now>,
     /// A return was reported since the last role change or the last long silence of the old primary.
     pub return_reported: bool,
+    /// The journal begins in a snapshot, maybe during an outage whose readings were archived.
+    pub is_partial: bool,
 }
 
 /// The last report of a witness.
@@ -50,6 +52,11 @@ pub struct Hold {
 }
 
 impl Observed {
+    /// Whether the verdict is `SiteDown`, or was reached in records that are missing.
+    pub fn may_be_site_down(&self) -> bool {
+        self.verdict.map_or(self.is_partial, |verdict| verdict == Verdict::SiteDown)
+    }
+
     fn is_down(&self, probe: &str) -> bool {
         self.signals.get(probe).is_some_and(|reading| reading.is_down())
     }

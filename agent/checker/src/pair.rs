@@ -56,7 +56,7 @@ impl Pair {
             at_home: durable.at_home,
             lacks_clone: lacks_clone(&durable.volumes),
             incomplete_run: durable.incomplete_run.clone(),
-            observed: Observed::default(),
+            observed: Observed { is_partial: true, ..Observed::default() },
             permission: Permission {
                 open_request: durable.request.clone().map(|request| OpenRequest { request, answerable: true }),
                 requests: durable.requests,

@@ -2,7 +2,7 @@
 
 use understudy_core::{
     Authority, Consent, Evidence, Gate, ImagePoint, LossBound, Mode, PairPolicy, Purpose, RequestId, Role, Run, Step,
-    Verdict, note,
+    note,
 };
 
 use crate::approval::check_accepted;
@@ -63,7 +63,8 @@ impl Pair {
         let free = self.open_run().is_none() && self.permission.pause.is_none() && self.role == Role::AtRemote;
         context.rule(Invariant::X3, free, || format!("run {id} prepares where nothing may be prepared"))?;
         context.rule(Invariant::S1, run.epoch > epoch, || format!("run {id} does not raise the epoch"))?;
-        let suspected = self.observed.hold.as_ref().is_some_and(|hold| hold.sign_of_life.is_none());
+        let suspected =
+            self.observed.hold.as_ref().map_or(self.observed.is_partial, |hold| hold.sign_of_life.is_none());
         context.rule(Invariant::X3, suspected, || format!("run {id} prepares although nothing points to an outage"))?;
         let observes = context.rules.is_some_and(|rules| rules.mode == Mode::Observe);
         context.rule(Invariant::X3, !observes, || format!("run {id} prepares in observe"))?;
@@ -138,7 +139,7 @@ impl Pair {
         }
         let id = &run.id;
         let verdict = self.observed.verdict;
-        context.rule(Invariant::S2, verdict == Some(Verdict::SiteDown), || {
+        context.rule(Invariant::S2, self.observed.may_be_site_down(), || {
             format!("run {id} was started at verdict {verdict:?}")
         })?;
         context.self_check(|| format!("run {id} was started"))?;
