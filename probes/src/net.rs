@@ -13,7 +13,7 @@ pub(crate) mod tunnel;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError, Weak};
 
 use rustls::ClientConfig;
 use rustls::client::Resumption;
@@ -36,6 +36,12 @@ struct Cache {
 }
 
 impl Net {
+    /// All of these share their refused logins.
+    pub(crate) fn of_daemon() -> Self {
+        static REFUSALS: LazyLock<Arc<Refusals>> = LazyLock::new(Arc::default);
+        Self(Arc::new(Mutex::new(Cache { refusals: REFUSALS.clone(), ..Cache::default() })))
+    }
+
     /// A TLS configuration for servers whose certificate is signed by a root in `ca`, or by one of the system's.
     pub(crate) fn trust(&mut self, ca: Option<&Path>) -> Result<Arc<ClientConfig>, ProbeError> {
         let ca = ca.map(Path::to_owned);

@@ -22,6 +22,12 @@ impl Shared {
         Self::default()
     }
 
+    /// For the probes of a daemon, which remember refused logins also when they are made again.
+    #[must_use]
+    pub fn of_daemon() -> Self {
+        Self { net: Net::of_daemon(), ..Self::default() }
+    }
+
     /// How the cluster `which` of the settings is reached.
     pub(crate) async fn access(&mut self, which: WhichCluster, clusters: &Clusters) -> Result<Arc<Access>, ProbeError> {
         let (what, cluster) = match which {

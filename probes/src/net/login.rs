@@ -1,7 +1,7 @@
 //! Remembers refused logins, so that probes neither lock their user nor keep it locked.
 //!
-//! In: each refusal. Out: whether a login is paused. Probes are created anew, without this memory, when a password changes on disk and
-//! at a reload. Start reading at [`Refusals::pause`].
+//! In: each refusal. Out: whether a login is paused. Another password is another login, and a reload ends all pauses.
+//! Start reading at [`Refusals::pause`].
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};

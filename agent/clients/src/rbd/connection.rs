@@ -33,7 +33,7 @@ module.serve()";
 const RETRY: Duration = Duration::from_secs(60);
 /// Ends a connection that the settings no longer name, and frees what Ceph's libraries leak.
 const LIFETIME: Duration = Duration::from_secs(3600);
-/// More readings than this at once start programs.
+/// If the program stops reading its input, this many readings wait for it. Further ones start programs.
 const QUEUE: usize = 256;
 
 /// By the command line of `rbd`.

@@ -180,7 +180,7 @@ impl Reason {
             Reason::StorageSilent => "the storage does not answer",
             Reason::ProgramSaysDown => "the check program reports a failure",
             Reason::WrongAnswer => "the name does not have the expected address",
-            Reason::Unauthorized => "the login is missing or not accepted",
+            Reason::Unauthorized => "the login is missing, wrong or locked",
             Reason::Forbidden => "access is denied",
             Reason::Tls => "the TLS connection fails",
             Reason::LocalDns => "the name cannot be resolved",

@@ -49,7 +49,7 @@ impl Prepared {
     pub async fn of(config: &Config, policy: &Policy, leases: Leases<'_>) -> anyhow::Result<Self> {
         understudy_clients::nexus::logins::end_pauses();
         let clients = Clients::of(&config.clusters).await?;
-        let mut shared = Shared::new();
+        let mut shared = Shared::of_daemon();
         let self_checks = self_checks_of(config, &mut shared).await?;
         let mut pairs = Vec::new();
         let state = Arc::<Path>::from(config.state.file.as_path());
@@ -117,7 +117,7 @@ impl ProbeRenewal {
             slots.iter().zip(renewed).for_each(|(slot, renewed)| slot.replace(renewed));
         }
         let config = &loaded.config;
-        let mut shared = Shared::new();
+        let mut shared = Shared::of_daemon();
         let mut result = self_checks_of(config, &mut shared).await.map(|renewed| replace(&self.self_checks, renewed));
         for (pair, (probe_slots, witness_slots)) in config.pairs.iter().zip(&self.pairs) {
             let renewed = probes_of(pair, config, &mut shared).await;
