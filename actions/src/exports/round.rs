@@ -11,6 +11,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use understudy_clients::clock;
 use understudy_config::Severity;
+use understudy_core::RecoveryPoint;
 
 use super::chosen::{in_use, readable};
 use super::drift::between;
@@ -25,6 +26,7 @@ use crate::manifests::manifest::Fault;
 use crate::manifests::workload_objects::{WorkloadObjects, read_resource};
 use crate::rbd::claims::images_of;
 use crate::rbd::snapshots;
+use crate::workload::version;
 
 /// A recovery point waits no longer for the pod to be read, and for a round.
 const POD_WITHIN: Duration = Duration::from_secs(3);
@@ -51,9 +53,9 @@ pub async fn round(ctx: &ReadContext) -> Result<ExportRound, Fault> {
     let mut versions = versions(&ctx.pair, &ctx.state);
     let changes = changes_of(before.as_ref(), &now, versions.is_empty());
     if !changes.is_empty() {
-        let (store, changes) = (store.clone(), changes.clone());
+        let (store, changes, taken) = (store.clone(), changes.clone(), dated(&store, before.as_ref(), &now));
         // Blocking file I/O must not delay the probes, which share this runtime's threads.
-        let written = spawn_blocking(move || store.write(&now, changes, clock::timestamp())).await;
+        let written = spawn_blocking(move || store.write(&now, changes, taken)).await;
         let written = written.map_err(|error| Fault::new(error, "see the log"))?;
         versions.insert(0, written?);
     }
@@ -70,6 +72,22 @@ pub async fn round(ctx: &ReadContext) -> Result<ExportRound, Fault> {
         store.prune(&mut versions, &points);
     }
     Ok(ExportRound { changes, versions })
+}
+
+/// The time from which the export `now` counts. An upgrade counts from right after the last recovery point that this state directory knows.
+/// If that directory is from a backup, there are later points, and no older Nexus must open their data.
+fn dated(store: &Store, before: Option<&Export>, now: &Export) -> Timestamp {
+    let versions = |export: &Export| export.workload.first().map(|resource| version::numbers(&resource.object));
+    let is_upgrade = before.and_then(versions).is_some_and(|before| Some(before) < versions(now));
+    let after_point = store.last_point().and_then(|point| Timestamp::from_millisecond(point.taken_ms + 1).ok());
+    after_point.filter(|_| is_upgrade).map_or_else(clock::timestamp, |after| after.min(clock::timestamp()))
+}
+
+/// Notes that `point` is taken with the objects that are exported now.
+pub async fn note_point(ctx: &ReadContext, point: RecoveryPoint) {
+    if let Some(store) = Store::of(&ctx.pair, &ctx.state) {
+        drop(spawn_blocking(move || store.note_point(point)).await);
+    }
 }
 
 /// Does a round if the pod of Nexus has another image than at the last recovery point, so that the next point gets the objects of

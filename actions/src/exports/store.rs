@@ -26,6 +26,8 @@ const OBJECTS: &str = "objects";
 const RESOURCE: &str = "resource.json";
 const VERSION: &str = "version.json";
 const TRIAL: &str = "trial.json";
+/// Beside the versions. It has the name of the last recovery point.
+const LAST_POINT: &str = "last-point";
 
 /// Marks a version that is being written, or that a crash left incomplete.
 const UNNAMED: &str = "new";
@@ -181,10 +183,7 @@ impl Store {
     /// # Errors
     /// [`Fault`] if another writer holds the lock, or the state directory cannot be written.
     pub(super) fn lock(&self) -> Result<File, Fault> {
-        let exports = self.folder.parent().unwrap_or(&self.state);
-        for folder in [exports, &self.folder] {
-            self.make(folder).map_err(|error| unwritable(folder, &error))?;
-        }
+        self.make_folders()?;
         let file = File::open(&self.folder).map_err(|error| unwritable(&self.folder, &error))?;
         match file.try_lock() {
             Ok(()) => Ok(file),
@@ -193,6 +192,26 @@ impl Store {
             }
             Err(TryLockError::Error(error)) => Err(unwritable(&self.folder, &error)),
         }
+    }
+
+    /// The last recovery point that a daemon has begun with this state directory.
+    pub(super) fn last_point(&self) -> Option<RecoveryPoint> {
+        RecoveryPoint::named(&std::fs::read_to_string(self.folder.join(LAST_POINT)).ok()?)
+    }
+
+    /// Without a flush, because it is written each minute. If the note is lost, an upgrade counts from its export.
+    pub(super) fn note_point(&self, point: RecoveryPoint) {
+        drop(self.make_folders());
+        let path = self.folder.join(LAST_POINT);
+        let file = OpenOptions::new().write(true).create(true).truncate(true).mode(PRIVATE).open(path);
+        drop(file.and_then(|mut file| file.write_all(point.to_string().as_bytes())));
+    }
+
+    fn make_folders(&self) -> Result<(), Fault> {
+        let exports = self.folder.parent().unwrap_or(&self.state);
+        [exports, &self.folder]
+            .into_iter()
+            .try_for_each(|folder| self.make(folder).map_err(|error| unwritable(folder, &error)))
     }
 
     fn make(&self, folder: &Path) -> io::Result<()> {

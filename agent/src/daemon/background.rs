@@ -33,6 +33,7 @@ impl Background {
             if exports::follow_pod(&this.resources.context()).await {
                 point.taken_ms = clock::now().wall_ms;
             }
+            exports::note_point(&this.resources.context(), point).await;
             let ctx = this.resources.with_exports().await.context();
             let mut reading = None;
             let mappings = this.access.inbox.mappings(this.pair).await;

@@ -1,6 +1,5 @@
 use serde_json::json;
 use understudy_config::{Storage, Takeover};
-use understudy_core::RecoveryPoint;
 
 use super::super::testing::{NAMESPACE, SECRET, Sites, password};
 use super::*;
