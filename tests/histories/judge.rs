@@ -289,6 +289,8 @@ impl Judge {
             state >= ProtectionState::AtRisk && !sites.is_switch && ceph.inspect(Side::B, &image, |_| ()).is_none();
         let unsaid = self.held("hidden deletion", is_unsaid && sites.routed() == Side::A && is_watching);
         ensure!(unsaid < NOTICED_WITHIN / 3, "false status: {state:?}, and sh has no copy");
+        let is_silent = is_watching && state == ProtectionState::Unprotected && pair.alerts.is_empty();
+        ensure!(self.held("silent", is_silent) < 2 * NOTICED_WITHIN, "no alert: the pair is Unprotected");
         // After a change of the role, the route must be read again.
         let hidden = self.held("hidden outage", down >= NOTICED_WITHIN && state >= ProtectionState::AtRisk);
         ensure!(hidden < NOTICED_WITHIN / 3, "false status: {state:?}, and users are not served");

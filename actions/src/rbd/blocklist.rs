@@ -4,7 +4,7 @@
 //! until they time out. Blocklisting this client ends both at once. An rbd-mirror is recognized by the `instance_id`
 //! that the pool reports. The other site's only reads. Every other client that has an image open is a workload and is never blocked.
 //!
-//! In: the images. Out: no watcher on any of them. Start reading at [`clear`].
+//! In: the images. Out: no other watcher on any of them than that reader. Start reading at [`clear`].
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -72,8 +72,8 @@ pub(crate) async fn opened(cli: &Cli<'_>, images: &[ImageName]) -> Result<Vec<Im
     Ok(clients)
 }
 
-/// Whether `watcher` is the rbd-mirror of the other site, which copies an image that is primary here already. If that cannot be read, it
-/// counts as a workload.
+/// Whether `watcher` is the rbd-mirror of the other site, which copies an image that is primary here already. If that cannot be read, or the
+/// daemon is not the leader of its site, it counts as a workload.
 async fn is_reading_peer(cli: &Cli<'_>, image: &ImageName, watcher: &Watcher) -> bool {
     !watcher.is_kernel()
         && cli.info(image).await.is_ok_and(|info| info.mirroring.is_some_and(|mirroring| mirroring.primary))

@@ -21,6 +21,15 @@ impl PairContext<'_> {
             return None;
         }
         let (pair, here, there) = (&self.rules.name, self.site(Site::Local), self.site(Site::Remote));
+        if self
+            .sites()
+            .is_some_and(|sites| sites.route.site() == Some(Site::Local) && sites.can_serve(Site::Local) == Some(true))
+        {
+            return Some((
+                format!("Users are routed to {here}, where Nexus works. Wait until the daemon has followed the route"),
+                None,
+            ));
+        }
         if self.watch.verdict == Verdict::Up && self.unprotected_volume().is_some() {
             let advice = format!(
                 "Nexus at {there} runs on another volume. If that has all data, `understudy reprotect {pair}` protects it. If it was \

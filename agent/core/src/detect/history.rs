@@ -32,8 +32,8 @@ impl PairContext<'_> {
         if removed > 0 && self.missing_copy().is_none() && self.durable.role == Role::AtRemote {
             let (here, there) = (self.site(Site::Local), self.site(Site::Remote));
             let message = format!(
-                "Something has removed {removed} recovery points at {there}. {here} still holds them, for `inspect` and a failover. Find out \
-                 what removes snapshots there"
+                "The mirrored image has lost {removed} recovery points. {here} still holds them, for `inspect` and a failover. Find out what \
+                 removes its snapshots, usually at {there}"
             );
             self.page(PageKind::Warning, message);
         }

@@ -12,6 +12,12 @@ use crate::model::{
 };
 
 impl PairContext<'_> {
+    /// Whether each image is mirrored, and primary only at this site.
+    pub fn is_sole_primary(&self) -> bool {
+        let mut images = self.watch.seen.mirror.iter().flat_map(|(_, facts)| &facts.images).peekable();
+        images.peek().is_some() && images.all(|image| image.primary && !image.peer_primary)
+    }
+
     /// The site that users are routed to. A run switches the route before it ends and changes the role.
     pub fn serving_site(&self) -> Site {
         let is_current = |run: &&Run| run.phase == Phase::Forward || matches!(self.durable.role, Role::Moving { .. });

@@ -2,7 +2,7 @@
 
 use super::presence::{Description, Presence};
 use crate::detect::PairContext;
-use crate::model::{Domain, PageKind, Purpose, Role, Site, SitesReading, VolumeState, Writes};
+use crate::model::{Domain, PageKind, Purpose, Role, RunKind, Site, SitesReading, VolumeState, Writes};
 
 pub(super) fn old_site_writes(pair: &PairContext<'_>) -> Presence {
     if pair.moved_since().is_none() {
@@ -87,8 +87,8 @@ pub(super) fn stray_clone(pair: &PairContext<'_>) -> Presence {
     Description { command: Some(pair.declare_command(Site::Remote)), ..found }.into()
 }
 
-/// The other site's daemon reports whether that site could take over. This daemon detects only two cases: the service runs on a
-/// clone, or the other site is down.
+/// The other site's daemon reports whether that site could take over. This daemon detects only three cases: the service runs on a
+/// clone, it stays on an image that the other site does not copy yet, or the other site is down.
 pub(super) fn no_standby(pair: &PairContext<'_>) -> Presence {
     let (here, there) = (pair.this_site(), pair.site(Site::Remote));
     let mut probes = pair.failure_histories(Site::Remote, |domain| pair.matters_at_standby(domain));
@@ -101,6 +101,11 @@ pub(super) fn no_standby(pair: &PairContext<'_>) -> Presence {
             },
         ),
         Role::AtLocal if probes.any(|one| !one.healthy) => (format!("{there} is down"), ""),
+        Role::AtLocal
+            if pair.durable.run.as_ref().is_some_and(|run| run.kind == RunKind::Stay) && !pair.is_sole_primary() =>
+        {
+            (format!("its image is not mirrored to {there} yet"), "Run `reprotect` at the other site")
+        }
         _ => return Presence::Absent,
     };
     Description::new(Site::Local, format!("The service at {here} has no standby: {why}"), "status")

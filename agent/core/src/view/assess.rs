@@ -61,7 +61,7 @@ impl Observed {
                 Role::AtLocal => pair.old_site_probes().any(Reading::is_down) || old_site_fails(pair),
                 Role::AtRemote | Role::Moving { .. } => pair.standby_fault().is_some() || is_read_down_here(pair),
             },
-            sole_primary: images().next().is_some() && images().all(|image| image.primary && !image.peer_primary),
+            sole_primary: pair.is_sole_primary(),
         }
     }
 }
