@@ -18,6 +18,6 @@ mod texts;
 
 pub use alert::{alert_cause, alert_summary};
 pub(crate) use copy::{is_before_proven, size};
-pub use diagnostics::diagnostic;
+pub use diagnostics::{diagnostic, with_code};
 pub use language::{Language, capitalized};
 pub use protection::{is_fenced, is_idle, shown_state, site_name};

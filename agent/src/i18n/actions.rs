@@ -14,7 +14,7 @@ messages! {
     action_needs_reason: "The reason or the accepted loss is missing. Nothing was changed.", "缺少原因或所接受的丢失量。没有产生任何影响。";
 
     do_use_point: "Fail over to this", "切换到此恢复点";
-    use_point_effect(time): "A failover in this outage uses the recovery point of {time}, and loses what came after it. Nexus is prepared on it, and you are asked for approval again. If the failover was denied, lift that denial too.", "本次故障的切换将使用 {time} 的恢复点，此后的数据会丢失。Nexus 将基于它重新准备，并再次请求审批。如果已拒绝切换，还需要撤销拒绝。";
+    use_point_effect(time): "A failover in this outage uses the recovery point of {time}, and loses what came after it. Nexus is prepared on it, and you are asked for approval again. If the failover was denied, both happen only after you lift the denial.", "本次故障的切换将使用 {time} 的恢复点，此后的数据会丢失。Nexus 将基于它重新准备，并再次请求审批。如果已拒绝切换，这两步要在撤销拒绝之后才会进行。";
     do_pin: "Pin", "固定";
     pin_effect(time): "The recovery point of {time} is kept until it is unpinned. Its space grows as the data changes. The pin shows once the next point is taken.", "{time} 的恢复点将一直保留到取消固定，占用的空间会随数据变更而增长。生成下一个恢复点后才会显示为已固定。";
     do_unpin: "Unpin", "取消固定";
@@ -40,7 +40,7 @@ messages! {
     do_cancel_switchover: "Cancel the planned switchover", "取消已计划的切换";
     cancel_switchover_effect: "The planned switchover will not begin.", "已计划的切换将不会开始。";
     do_return(from): "Return to {from}", "切回 {from}";
-    return_effect(from, to): "The changes made at {to} are copied to {from}. Uploads are refused during the last copy and while Nexus starts at {from}. Then users are routed there. What {from} had is kept in a snapshot.", "将 {to} 的变更复制到 {from}。最后一次复制及 {from} 的 Nexus 启动期间暂停上传，随后将用户引导回去。{from} 原有的数据保留在快照中。";
+    return_effect(from, to): "The changes made at {to} are copied to {from}. Uploads are refused during the last copy and while Nexus starts at {from}. Then users are routed there. What {from} had is kept in a snapshot. Uploads that only {from} has are copied where their format allows it. After a failover to an older recovery point they are only listed, unless you run `understudy return --copy-uploads` instead. Suspend GitOps for Nexus at {from} first, or it starts Nexus too early.", "将 {to} 的变更复制到 {from}。最后一次复制及 {from} 的 Nexus 启动期间暂停上传，随后将用户引导回去。{from} 原有的数据保留在快照中。仅 {from} 才有的上传会在格式允许时被复制。如果故障切换使用了较早的恢复点，这些上传只会被列出，除非改为运行 `understudy return --copy-uploads`。请先暂停 {from} 上 Nexus 的 GitOps，否则它会过早启动 Nexus。";
     return_promote_effect(from, to): "Nexus at {to} is stopped, its last data is copied, Nexus starts at {from}, and users are routed there. The service is down until Nexus has started.", "停止 {to} 的 Nexus，复制最后的数据，在 {from} 启动 Nexus 并引导用户。Nexus 启动完成之前服务不可用。";
     return_route_effect(from): "{from} is checked, and users are routed there again.", "检查 {from}，然后将用户重新引导到该站点。";
     do_stay(to): "Stay at {to}", "留在 {to}";
@@ -60,6 +60,8 @@ messages! {
     do_skip: "Skip the step", "跳过该步骤";
     skip_effect(step): "The run continues without the step “{step}”. Skip it only if you have done its work by hand, or do not need it.", "运行将跳过步骤“{step}”继续。仅在已手动完成或不需要该步骤时跳过。";
     do_abandon: "Abandon the run", "放弃本次运行";
+    do_end_inspection: "End the inspection", "结束查看";
+    end_inspection_effect: "The isolated Nexus is removed. Users notice nothing.", "删除与外界断开的 Nexus。用户不受影响。";
     abandon_early_effect: "The run is cancelled, and what it has done is undone. The active site stays the same.", "运行被取消，已完成的操作会被撤销。主用站点保持不变。";
     abandon_restore_effect: "The restore is past its point of no return, so nothing is undone. The image may be partly overwritten, and Nexus may stay down until you restore it on the command line.", "还原已越过不可回退点，因此不会撤销任何操作。镜像可能已被部分覆盖；通过命令行再次还原之前，Nexus 可能一直处于停止状态。";
     abandon_late_effect: "The run is past its point of no return, so nothing is undone. The move stays incomplete, and users may not be served until you finish it on the command line.", "运行已越过不可回退点，因此不会撤销任何操作。切换将处于未完成状态；通过命令行完成之前，用户可能无法访问服务。";

@@ -18,17 +18,26 @@ impl Language {
     }
 }
 
+/// A message on one line, with what stands between backticks as code.
+pub fn with_code(text: &str) -> Markup {
+    marked(&one_line(text))
+}
+
+fn marked(text: &str) -> Markup {
+    html! { @for (n, part) in text.split('`').enumerate() { @if n % 2 == 1 { code { (part) } } @else { (part) } } }
+}
+
 /// A reported text. A translation has the English original as its tooltip, since logs and the runbook quote that.
 pub fn diagnostic(text: &str, language: Language) -> Markup {
     let text = one_line(text);
     if language == Language::English || text.is_empty() {
-        return html! { (text) };
+        return with_code(&text);
     }
     html! {
         span title=(text) {
             @for part in translate(&text) {
                 @match part {
-                    Part::Translated(text) => { (text) }
+                    Part::Translated(text) => { (marked(&text)) }
                     Part::Quoted(text) => { samp lang="en" { (text) } }
                 }
             }

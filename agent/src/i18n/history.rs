@@ -9,7 +9,8 @@ use super::protection::site_name;
 
 messages! {
     recovery_points: "Recovery points", "恢复点";
-    points_reach(count, age): "{count}, the oldest of {age}", "共 {count} 个，最早的在 {age}";
+    points_reach(count, age): "{count}; the oldest was taken {age}", "共 {count} 个，最早的在 {age}";
+    data_of_run(time): "It has the data of {time}.", "使用 {time} 的数据。";
     points_in_short(reach, size): "{reach}; about {size} at each site", "{reach}；每个站点约占 {size}";
     uses_older_point(time): "A failover uses the older recovery point of {time}, and loses what came after it.", "故障切换将使用 {time}的较早恢复点，此后的数据会丢失。";
     drilled_column: "Drilled", "已演练";

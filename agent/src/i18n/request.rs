@@ -39,7 +39,7 @@ messages! {
     only_route_to(site): "Users are routed to {site}, and nothing else changes.", "用户将被引导到 {site}，其他内容都不会改变。";
     route_ttl: "DNS caches", "DNS 缓存";
     route_ttl_words(site, time): "Some users are still sent to {site} for {time} after the switch.", "切换之后的 {time}内，部分用户仍会访问 {site}。";
-    unproven: "Not proven", "未经验证";
+    unproven: "Not proven", "未证实";
     doubt: "Doubt", "疑点";
     way_changed: "Why this way", "为何采用此方式";
     would_fail: "It would fail", "将会失败";

@@ -39,7 +39,7 @@ fn a_status_says_how_far_the_points_reach_and_that_a_failover_uses_an_older_one(
     let history = status.view.pairs[0].history.as_mut().unwrap();
     history.chosen = Some(history.points[2].point);
 
-    assert!(text.contains("3, the oldest of 2 h 00 min ago; about 312 MiB at each site"), "{text}");
+    assert!(text.contains("3; the oldest was taken 2 h 00 min ago; about 312 MiB at each site"), "{text}");
     assert!(text.contains("A failover uses the older recovery point of 2023-11-14 21:13:20 UTC"), "{text}");
     assert!(!status_text(&status, false, crate::i18n::Language::English).contains("older recovery point"));
 }

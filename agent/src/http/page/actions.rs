@@ -3,15 +3,15 @@
 use maud::{Markup, html};
 use understudy_core::{
     Concern, Doubt, DrillState, DrillStatus, Mode, NO_REASON, Now, OperatorCommand, PairView, Phase, PointView,
-    Purpose, RecoveryPoint, Role, Run, Step, Verdict, restore_minutes,
+    Purpose, RecoveryPoint, Role, Run, RunKind, Step, Verdict, restore_minutes,
 };
 use understudy_words::text::one_line;
 
 use super::frame::{Page, Reader};
 use super::point_actions::OnPoint;
 use super::sites::lacks_copy;
-use super::state::{badge, old_and_new_site, with_code};
-use crate::i18n::Language;
+use super::state::{badge, old_and_new_site};
+use crate::i18n::{Language, with_code};
 
 const HOUR_MS: u64 = 3_600_000;
 /// The lengths that a pause or a silence can have.
@@ -184,6 +184,7 @@ impl Action {
             Self::Retry => language.do_retry().into(),
             Self::AcceptDoubts => language.do_accept_doubts().into(),
             Self::Skip => language.do_skip().into(),
+            Self::Abandon if is_inspecting(pair) => language.do_end_inspection().into(),
             Self::Abandon => language.do_abandon().into(),
             Self::Return => language.do_return(from),
             Self::Stay => language.do_stay(to),
@@ -214,6 +215,7 @@ impl Action {
             Self::Abandon if open_run(pair).is_some_and(Run::is_past_no_return) => {
                 language.abandon_late_effect().into()
             }
+            Self::Abandon if is_inspecting(pair) => language.end_inspection_effect().into(),
             Self::Abandon => language.abandon_early_effect().into(),
             Self::Return if pair.purpose == Purpose::Route => language.return_route_effect(from),
             Self::Return if has_swapped(pair) => language.return_promote_effect(from, to),
@@ -244,6 +246,10 @@ impl Action {
 
 fn open_run(pair: &PairView) -> Option<&Run> {
     pair.run.as_ref().filter(|run| !run.has_ended())
+}
+
+fn is_inspecting(pair: &PairView) -> bool {
+    open_run(pair).is_some_and(|run| run.kind == RunKind::Inspect)
 }
 
 fn stuck(pair: &PairView) -> Option<(&Run, Step)> {

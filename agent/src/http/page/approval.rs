@@ -6,7 +6,8 @@ use understudy_words::text::one_line;
 
 use super::entrance;
 use super::frame::{Page, Reader};
-use super::state::{old_and_new_site, short_time, with_code};
+use super::state::{old_and_new_site, short_time};
+use crate::i18n::with_code;
 
 /// For the overview: the question, and the way to answer it.
 pub fn short(pair: &PairView, request: &Request, now: Now, reader: &Reader) -> Markup {

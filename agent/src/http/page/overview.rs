@@ -7,10 +7,10 @@ use understudy_words::text::one_line;
 use super::approval;
 use super::days::{Days, recent};
 use super::frame::{Page, Reader};
-use super::state::{Tone, badge, with_code};
+use super::state::{Tone, badge};
 use super::targets::figures;
 use crate::http::bodies::Status;
-use crate::i18n::{Language, diagnostic};
+use crate::i18n::{Language, diagnostic, with_code};
 
 /// Of more pairs than this, the later ones are shown with their state only, so that a phone can load the page.
 const DETAILED: usize = 100;

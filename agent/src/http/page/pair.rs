@@ -16,11 +16,11 @@ use super::overview::notes;
 use super::points::points;
 use super::probes::{Traces, probes};
 use super::sites::picture;
-use super::state::{Tone, with_code};
+use super::state::Tone;
 use super::targets::figures;
 use super::{approval, run, trend};
 use crate::http::bodies::Status;
-use crate::i18n::{Language, alert_summary, diagnostic};
+use crate::i18n::{Language, alert_summary, diagnostic, with_code};
 
 /// The page of `pair`, which is one of `status`.
 pub fn pair(status: &Status, pair: &PairView, traces: &Traces, days: &Days, reader: &Reader) -> String {

@@ -3,6 +3,7 @@
 use understudy_core::{DrillStatus, Mode, OperatorCommand, PairView, PointView, RecoveryPoint, Role, Run, Verdict};
 use understudy_words::text::date_time;
 
+use super::sites::lacks_copy;
 use super::state::old_and_new_site;
 use crate::i18n::Language;
 
@@ -39,8 +40,8 @@ impl OnPoint {
         let promotes = pair.drill_status.as_ref().is_some_and(DrillStatus::is_of_promotion);
         let fits = match self {
             Self::Use => is_outage && used != Some(listed.point) && run.is_none_or(Run::is_preparing),
-            Self::Pin => !listed.pinned && pair.hold.is_none(),
-            Self::Unpin => listed.pinned && pair.hold.is_none(),
+            Self::Pin => !listed.pinned && pair.hold.is_none() && !lacks_copy(pair),
+            Self::Unpin => listed.pinned && pair.hold.is_none() && !lacks_copy(pair),
             Self::Inspect => run.is_none() && pair.hold.is_none(),
             Self::Restore => run.is_none() && pair.hold.is_none() && !listed.held_only && !promotes,
         };

@@ -121,8 +121,11 @@ fn row(pair: &PairView, history: &HistoryView, listed: &PointView, now: Now, rea
                 div.line {
                     strong.number title=(date_time(point.taken_ms)) { (short_time(point.taken_ms, now)) }
                     span.soft.small { (language.ago(language.rounded(now.wall_ms.abs_diff(point.taken_ms)))) }
-                    @if tone(listed) == Tone::Good { span.badge.good { (language.proven()) } }
-                    @if tone(listed) == Tone::Bad { span.badge.bad { (language.damaged()) } }
+                    @match tone(listed) {
+                        Tone::Good => span.badge.good { (language.proven()) },
+                        Tone::Bad => span.badge.bad { (language.damaged()) },
+                        _ => span.badge { (language.not_compared()) },
+                    }
                     @if listed.drilled { span.badge.good { (language.drilled_column()) } }
                     @if listed.pinned { span.badge.busy { (language.pinned_column()) } }
                     @if listed.held_only { span.badge.warn { (language.point_held_only()) } }

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use maud::{Markup, html};
-use understudy_core::{FenceOutcome, Now, PairView, Run, Step, StepEntry, StepStatus};
-use understudy_words::text::{between, one_line};
+use understudy_core::{FenceOutcome, Now, PairView, Run, RunKind, Step, StepEntry, StepStatus};
+use understudy_words::text::{between, date_time, one_line};
 
 use super::actions::{Action, buttons};
 use super::frame::Reader;
@@ -19,6 +19,7 @@ pub fn run(pair: &PairView, run: &Run, now: Now, progress: &BTreeMap<Step, Strin
     let over = run.steps.iter().filter(|entry| entry.status.is_over()).count();
     let (state, why) = run_state(pair, run, now, language);
     let actions: Vec<Action> = Action::offered(pair).filter(|action| action.is_of_run()).collect();
+    let names_its_point = run.kind.is_restore() || run.kind == RunKind::Inspect;
     let is_stuck = actions.contains(&Action::Retry);
     html! {
         div.card {
@@ -32,6 +33,10 @@ pub fn run(pair: &PairView, run: &Run, now: Now, progress: &BTreeMap<Step, Strin
             @if let Some(loss) = run.bound.filter(|_| run.has_ended() && run.is_moving() && pair.purpose.is_failover()) {
                 p { (language.possible_loss()) (language.colon()) strong { (language.loss(loss)) } }
             }
+            @if let Some(ms) = run.points.first().and_then(|point| point.source_time_ms).filter(|_| names_its_point) {
+                p { (language.data_of_run(date_time(ms))) }
+            }
+            @if run.has_ended() && run.is_moving() { @for warning in run.warnings() { p.small { (diagnostic(warning, language)) } } }
             @if !run.has_ended() {
                 progress max=(run.steps.len()) value=(over) aria-label=(run_title(pair, run, language)) {}
                 @if let Some(left) = left_ms(run, pair.drill, now) {

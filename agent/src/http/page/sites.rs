@@ -4,8 +4,8 @@
 
 use maud::{Markup, html};
 use understudy_core::{
-    Concern, CopyState, Domain, DomainState, Now, PairView, ProtectionState, Role, Routed, Run, RunKind, Site, Step,
-    Writes,
+    Concern, CopyState, Domain, DomainState, Now, PairView, PointComparison, ProtectionState, Role, Routed, Run,
+    RunKind, Site, Step, Writes,
 };
 use understudy_words::text::one_line;
 
@@ -135,7 +135,12 @@ fn standby(pair: &PairView, language: Language) -> (&'static str, Tone, Vec<Part
         Some(run) if run.is_preparing() || run.is_moving() => (language.starting(), Tone::Busy),
         _ => (language.idle(), Tone::Idle),
     };
-    let uses_unproven = pair.request.iter().flat_map(|request| &request.copy).any(|copy| !copy.uses_proven);
+    let chosen =
+        pair.history.as_ref().and_then(|all| all.points.iter().find(|listed| all.chosen == Some(listed.point)));
+    let uses_unproven = match chosen {
+        Some(chosen) => chosen.compared != PointComparison::Equal,
+        None => pair.request.iter().flat_map(|request| &request.copy).any(|copy| !copy.uses_proven),
+    };
     let (copy, of_copy) = match pair.copy.as_ref().map(|copy| copy.state) {
         _ if lacks_copy(pair) => (language.copy_missing(), Tone::Bad),
         Some(CopyState::Equal) if !uses_unproven => (language.proven(), Tone::Good),

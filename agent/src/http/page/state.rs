@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use maud::{Markup, html};
 use understudy_core::{Ending, FenceOutcome, Now, PairView, Phase, ProtectionState, Run};
 use understudy_words::people::zone;
-use understudy_words::text::{between, one_line};
+use understudy_words::text::between;
 
 use crate::i18n::Language;
 
@@ -55,12 +55,6 @@ pub fn short_time(wall_ms: i64, now: Now) -> String {
     let [time, now] =
         [wall_ms, now.wall_ms].map(|ms| Timestamp::from_millisecond(ms).unwrap_or_default().to_zoned(zone()));
     time.strftime(if time.date() == now.date() { "%H:%M:%S" } else { "%Y\u{2011}%m\u{2011}%d %H:%M" }).to_string()
-}
-
-/// A message on one line, with what stands between backticks as code.
-pub fn with_code(text: &str) -> Markup {
-    let text = one_line(text);
-    html! { @for (n, part) in text.split('`').enumerate() { @if n % 2 == 1 { code { (part) } } @else { (part) } } }
 }
 
 /// The site that an outage would be of, and the one that takes over.
