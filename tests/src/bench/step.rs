@@ -20,29 +20,35 @@ const BATCHES: usize = 200;
 /// With healthy sites, and with an open approval request.
 pub fn rows() -> anyhow::Result<Vec<Row>> {
     let healthy = World::healthy(policy());
-    let mut policy = policy();
-    // The request stays open during the measurement.
-    policy.pairs[0].approval_ttl = Duration::from_secs(1_000_000);
-    let mut asking = World::healthy(policy);
-    asking.sees = DEAD;
-    asking.run(20);
-    anyhow::ensure!(asking.request().is_some(), "nobody is asked");
+    let mut asking = asking()?;
     let asked = asking.request();
     let row = |what, (speed, events): (f64, usize)| {
         Row::at_least(what, speed, LIMIT, "M events/s", format!("{events} events, one thread"))
     };
     let rows = vec![
-        row("step, all is well", speed(&mut { healthy }, ALIVE)),
-        row("step, a question is open", speed(&mut asking, DEAD)),
+        row("step, all is well", speed(&mut { healthy }, ALIVE, BATCHES)),
+        row("step, a request is open", speed(&mut asking, DEAD, BATCHES)),
     ];
-    anyhow::ensure!(asking.request() == asked, "the question was closed meanwhile");
+    anyhow::ensure!(asking.request() == asked, "the approval request has ended during the measurement");
     Ok(rows)
 }
 
+/// A world whose approval request stays open during the measurement.
+fn asking() -> anyhow::Result<World> {
+    let mut policy = policy();
+    policy.pairs[0].approval_ttl = Duration::from_secs(1_000_000);
+    policy.pairs[0].rpo_max = Duration::from_secs(2_000_000);
+    let mut world = World::healthy(policy);
+    world.sees = DEAD;
+    world.run(20);
+    anyhow::ensure!(world.request().is_some(), "nobody is asked");
+    Ok(world)
+}
+
 /// Millions of events a second, and how many were taken.
-fn speed(world: &mut World, sees: Sees) -> (f64, usize) {
+fn speed(world: &mut World, sees: Sees, batches: usize) -> (f64, usize) {
     let (mut took, mut count) = (Duration::ZERO, 0);
-    for _ in 0..BATCHES {
+    for _ in 0..batches {
         let batch: Vec<(Now, Event)> = (0..BATCH).flat_map(|_| second(world, sees)).collect();
         count += batch.len();
         let state = world.state.take().expect("the state is put back after each batch");
@@ -99,4 +105,20 @@ fn second(world: &mut World, sees: Sees) -> Vec<(Now, Event)> {
         .map(|event| (now, event)),
     );
     events
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_request_stays_open_for_as_long_as_is_measured() {
+        let mut world = asking().unwrap();
+        let asked = world.request();
+
+        // A tenth of the measurement, and longer than any timer of the policy.
+        speed(&mut world, DEAD, BATCHES / 10);
+
+        assert_eq!(world.request(), asked);
+    }
 }
