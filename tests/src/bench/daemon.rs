@@ -199,12 +199,6 @@ pub fn resident_mib(id: u32) -> anyhow::Result<f64> {
     Ok(kib(&status, "VmRSS:").context("no VmRSS")? / 1024.0)
 }
 
-/// The part of that memory which is not pages of the program. How many of those are mapped depends on the kernel, which can drop them.
-pub(super) fn anonymous_mib(id: u32) -> anyhow::Result<f64> {
-    let status = std::fs::read_to_string(format!("/proc/{id}/status"))?;
-    Ok(kib(&status, "RssAnon:").context("no RssAnon")? / 1024.0)
-}
-
 /// The value of a line in `/proc/ID/status`.
 pub(super) fn kib(status: &str, key: &str) -> Option<f64> {
     status.lines().find_map(|line| line.strip_prefix(key))?.trim().trim_end_matches(" kB").trim().parse().ok()

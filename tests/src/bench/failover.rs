@@ -8,7 +8,7 @@ use understudy_agent::journal::Entry;
 use understudy_core::{Record, RequestKind};
 
 use super::Row;
-use super::daemon::{anonymous_mib, resident_mib};
+use super::daemon::resident_mib;
 use crate::fake::site::Plan;
 use crate::fake::{ceph, kube, nexus};
 use crate::rehearse::console::Console;
@@ -18,29 +18,28 @@ use crate::rehearse::testbed::TestbedOptions;
 
 const RUNS: usize = 3;
 const LIMIT_S: f64 = 0.3;
-const ANONYMOUS_MIB: f64 = 10.0;
+const RESIDENT_MIB: f64 = 25.0;
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The slowest of three runs, nothing subtracted.
 pub async fn rows() -> anyhow::Result<Vec<Row>> {
     let mut slowest: Option<(f64, String)> = None;
-    let (mut largest, mut most_resident) = (0.0_f64, 0.0_f64);
+    let mut largest: f64 = 0.0;
     for _ in 0..RUNS {
         let directory = tempfile::tempdir()?;
-        let Measured { took, steps, anonymous, resident } = one(directory.path()).await?;
-        (largest, most_resident) = (largest.max(anonymous), most_resident.max(resident));
+        let Measured { took, steps, resident } = one(directory.path()).await?;
+        largest = largest.max(resident);
         if slowest.as_ref().is_none_or(|(longest, _)| took > *longest) {
             slowest = Some((took, steps));
         }
     }
     let (took, steps) = slowest.context("no run")?;
     let note = format!("slowest of {RUNS}; wall time by the journal; of it: {steps}");
-    let whole = format!(
-        "{most_resident:.0} MiB resident; before the outage, largest of {RUNS}: Kubernetes, Ceph, Nexus and plain probes, `confirm`"
-    );
+    let whole =
+        format!("VmRSS once A was seen well, largest of {RUNS}: Kubernetes, Ceph, Nexus and plain probes, `confirm`");
     Ok(vec![
         Row::at_most("approval to report, stand-ins answer at once", took, LIMIT_S, "s", note),
-        Row::at_most("anonymous memory, 1 pair with all that a failover needs", largest, ANONYMOUS_MIB, "MiB", whole),
+        Row::at_most("resident memory, 1 pair with all that a failover needs", largest, RESIDENT_MIB, "MiB", whole),
     ])
 }
 
@@ -48,15 +47,13 @@ struct Measured {
     /// From the approval to the end of the run, in seconds.
     took: f64,
     steps: String,
-    /// The memory of the daemon before the outage, in MiB.
-    anonymous: f64,
+    /// Resident memory of the daemon before the outage, in MiB.
     resident: f64,
 }
 
 async fn one(directory: &Path) -> anyhow::Result<Measured> {
     let mut rehearsal = Rehearsal::begin(directory, &at_once(), Console::new(true)).await?;
-    let id = rehearsal.daemon_pid().context("the daemon has ended")?;
-    let (anonymous, resident) = (anonymous_mib(id)?, resident_mib(id)?);
+    let resident = resident_mib(rehearsal.daemon_pid().context("the daemon has ended")?)?;
     rehearsal.kill_a().await;
     let request = rehearsal.approval_request(RequestKind::Failover, TIMEOUT).await?;
     rehearsal
@@ -70,7 +67,7 @@ async fn one(directory: &Path) -> anyhow::Result<Measured> {
     let answered = at(|record| matches!(record, Record::Answered { .. }))?;
     let ended = at(|record| matches!(record, Record::RunEnded { .. }))?;
     let took = Duration::from_millis(ended - answered).as_secs_f64();
-    Ok(Measured { took, steps: steps(&rehearsal.table()), anonymous, resident })
+    Ok(Measured { took, steps: steps(&rehearsal.table()), resident })
 }
 
 /// Fakes that answer without delay.

@@ -1,4 +1,4 @@
-//! The memory of the real daemon, idle, and how long a large one takes to start.
+//! Resident memory of the real daemon, idle, and how long a large one takes to start.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use understudy_agent::journal::Entry;
 use understudy_core::{Record, Verdict};
 
 use super::Row;
-use super::daemon::{Daemon, Settings, Target, anonymous_mib};
+use super::daemon::{Daemon, Settings, Target};
 use super::serve::Servers;
 
 /// Every probe has run at least twice by then.
@@ -24,7 +24,7 @@ const START_LIMIT_S: f64 = 5.0;
 /// With one pair, and with a thousand.
 pub async fn rows() -> Vec<Row> {
     let mut rows = Vec::new();
-    for (what, pairs, bar) in [("anonymous memory, 1 pair", 1, 10.0), ("anonymous memory, 1,000 pairs", MANY, 125.0)] {
+    for (what, pairs, bar) in [("resident memory, 1 pair", 1, 25.0), ("resident memory, 1,000 pairs", MANY, 150.0)] {
         match idle(what, pairs, bar).await {
             Ok(measured) => rows.extend(measured),
             Err(error) => rows.push(Row::failed(what, &error)),
@@ -52,10 +52,8 @@ async fn idle(what: &'static str, pairs: usize, bar: f64) -> anyhow::Result<Vec<
     let reported = daemon.records(pairs + 1, START, |entry| is_start(entry) || is_up(entry)).await?;
     tokio::time::sleep(SETTLE).await;
     daemon.check_alive()?;
-    let (resident, settled) = (daemon.resident_mib()?, SETTLE.as_secs());
-    let note =
-        format!("{resident:.0} MiB resident; `observe`, 2 HTTP probes a pair every 5 s, {settled} s after all were Up");
-    let mut rows = vec![Row::at_most(what, anonymous_mib(daemon.id()?)?, bar, "MiB", note)];
+    let note = format!("VmRSS in `observe`, 2 HTTP probes a pair every 5 s, {} s after all were Up", SETTLE.as_secs());
+    let mut rows = vec![Row::at_most(what, daemon.resident_mib()?, bar, "MiB", note)];
     if pairs == MANY {
         let [started, all_up] = [reported.first(), reported.last()].map(|entry| entry.map_or(0, since_start));
         let seconds = |ms| Duration::from_millis(ms).as_secs_f64();

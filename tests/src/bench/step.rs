@@ -112,11 +112,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_request_stays_open_for_as_long_as_is_measured() {
+    fn the_request_stays_open_for_hours() {
         let mut world = asking().unwrap();
         let asked = world.request();
 
-        // A tenth of the measurement, and longer than any timer of the policy.
+        // A tenth of the measurement.
         speed(&mut world, DEAD, BATCHES / 10);
 
         assert_eq!(world.request(), asked);
