@@ -42,7 +42,8 @@ impl PairContext<'_> {
             let advice = format!("Nexus at {there} works. The next command mirrors its image to {here}");
             return Some((advice, Some((format!("understudy reprotect {pair} --wait"), order))));
         }
-        if !self.is_volume_deleted() {
+        // A clone that has served users has newer data than any point.
+        if !self.is_volume_deleted() || self.site_to_declare() == Some(Site::Local) {
             return None;
         }
         let Some(point) = self.point_to_clone().filter(|_| self.run_kind().is_takeover()) else {

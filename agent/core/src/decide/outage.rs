@@ -126,8 +126,9 @@ impl PairContext<'_> {
 
     /// The site to declare active when a clone of an unknown run is in the way, if only one can be right.
     pub(crate) fn site_to_declare(&self) -> Option<Site> {
+        let is_overwritten = matches!(self.durable.volumes.remote, VolumeState::Overwritten { .. });
         match self.durable.stray_clone()?.may_have_served() {
-            true if matches!(self.durable.volumes.remote, VolumeState::Overwritten { .. }) => Some(Site::Local),
+            true if is_overwritten || self.is_volume_deleted() => Some(Site::Local),
             true => self.sites()?.route.site().filter(|site| *site == Site::Local),
             false => self.watch.hold.map(|_| Site::Remote),
         }
