@@ -67,7 +67,10 @@ struct Arguments {
     /// Leaves failing histories as they are.
     #[arg(long)]
     no_shrink: bool,
-    /// Plays the history on the standard input, and prints the result as JSON.
+    /// Writes each failing history with its journal into this directory, since it may not fail again.
+    #[arg(long, value_name = "DIRECTORY")]
+    journals: Option<PathBuf>,
+    /// Plays the history on the standard input, and prints its journal, and then the result as JSON.
     #[arg(long, hide = true)]
     worker: bool,
 }
@@ -79,7 +82,7 @@ fn main() -> anyhow::Result<ExitCode> {
     }
     let arguments = Arguments::parse();
     if arguments.worker {
-        let played = play_here(&std::io::read_to_string(std::io::stdin())?.parse()?, false)?;
+        let played = play_here(&std::io::read_to_string(std::io::stdin())?.parse()?)?;
         println!("{}", serde_json::json!(played));
         return Ok(ExitCode::SUCCESS);
     }
@@ -97,7 +100,7 @@ fn main() -> anyhow::Result<ExitCode> {
     let (_, first) = histories.first().context("name files, or give --count")?;
     if arguments.show {
         println!("{first}");
-        let fault = play_here(first, true)?.fault;
+        let fault = play_here(first)?.fault;
         println!("{}", fault.as_deref().unwrap_or("passed"));
         return Ok(ExitCode::from(u8::from(fault.is_some())));
     }
@@ -121,8 +124,13 @@ fn search(histories: Vec<(String, History)>, arguments: &Arguments) -> anyhow::R
     let next = || left.lock().expect("no panic while held").next();
     let work = || -> anyhow::Result<()> {
         while let Some((name, history)) = next() {
-            let played = play_apart(&history)?;
+            let (played, journal) = play_apart(&history)?;
             if let Some(fault) = played.fault.clone() {
+                if let Some(directory) = &arguments.journals {
+                    std::fs::create_dir_all(directory)?;
+                    let file = directory.join(name.replace([' ', '/'], "-") + ".log");
+                    std::fs::write(file, format!("{history}\n{journal}\n{fault}\n"))?;
+                }
                 let (history, fault) = if arguments.no_shrink { (history, fault) } else { shrink(history, fault)? };
                 println!("# {name}: {fault}\n{history}");
             }
@@ -156,30 +164,33 @@ fn shrink(mut history: History, mut fault: String) -> anyhow::Result<(History, S
     let mut needed = 0;
     loop {
         let Some(smaller) = history.smaller().nth(needed) else { return Ok((history, fault)) };
-        match play_apart(&smaller)?.fault.filter(|other| rule(other) == rule(&fault)) {
+        match play_apart(&smaller)?.0.fault.filter(|other| rule(other) == rule(&fault)) {
             Some(same) => (history, fault) = (smaller, same),
             None => needed += 1,
         }
     }
 }
 
-fn play_apart(history: &History) -> anyhow::Result<Played> {
+/// Returns the result and the journal.
+fn play_apart(history: &History) -> anyhow::Result<(Played, String)> {
     let mut command = Command::new(std::env::current_exe()?);
     let mut child =
         command.arg("--worker").stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
     child.stdin.take().context("no pipe")?.write_all(history.to_string().as_bytes())?;
     let output = child.wait_with_output()?;
     let errors = String::from_utf8_lossy(&output.stderr);
+    let printed = String::from_utf8_lossy(&output.stdout);
+    let (journal, result) = printed.trim_end().rsplit_once('\n').unwrap_or(("", &printed));
     // A panic in a task does not end the process.
-    match serde_json::from_slice(&output.stdout).ok().filter(|_| !errors.contains("panicked")) {
-        Some(played) => Ok(played),
-        None => Ok(Played { fault: Some(format!("crash: {}", errors.trim().replace('\n', " "))), ..Played::default() }),
-    }
+    let played = serde_json::from_str(result).ok().filter(|_| !errors.contains("panicked"));
+    let crashed =
+        || Played { fault: Some(format!("crash: {}", errors.trim().replace('\n', " "))), ..Played::default() };
+    Ok((played.unwrap_or_else(crashed), journal.to_owned()))
 }
 
-fn play_here(history: &History, is_verbose: bool) -> anyhow::Result<Played> {
+fn play_here(history: &History) -> anyhow::Result<Played> {
     // The daemon flushes each record, which costs nothing in memory.
     let memory = Path::new("/dev/shm");
     let directory = if memory.is_dir() { tempfile::tempdir_in(memory) } else { tempfile::tempdir() }?;
-    Ok(play::play(history, directory.path(), is_verbose))
+    Ok(play::play(history, directory.path()))
 }

@@ -49,18 +49,17 @@ struct Play<'a> {
     /// The steps that have begun since the last line.
     begun: Arc<Mutex<Vec<Step>>>,
     counts: &'a RefCell<BTreeMap<String, u64>>,
-    is_verbose: bool,
 }
 
-/// Once in each process.
-pub fn play(history: &History, directory: &Path, is_verbose: bool) -> Played {
+/// Prints the acts and the journal. Once in each process.
+pub fn play(history: &History, directory: &Path) -> Played {
     let (hosts, counts) = (RefCell::default(), RefCell::default());
     let (ended, at) = drive(&hosts, async {
         let played = async {
             let sites = &Sites::up(directory, history).await.context("not set up")?;
             let (operator, counts) = (Operator { hosts: &hosts, sites }, &counts);
             let (records, begun, judge) = Default::default();
-            let play = Play { operator, sites, judge, records, begun, counts, is_verbose };
+            let play = Play { operator, sites, judge, records, begun, counts };
             play.start_daemons(history)?;
             tokio::select! {
                 biased;
@@ -79,14 +78,14 @@ impl Play<'_> {
             let state = self.sites.testbed.directory.join(format!("state-{n}"));
             let settings = state.with_extension("yaml");
             std::fs::write(&settings, serde_json::to_string_pretty(&self.sites.settings(history, &state)?)?)?;
-            let (records, begun, is_verbose) = (self.records.clone(), self.begun.clone(), self.is_verbose);
+            let (records, begun) = (self.records.clone(), self.begun.clone());
             let watcher = Watcher::new(move |record| {
                 if let Record::Intent { step, .. } = record {
                     simulated().has_promoted |= *step == Step::Promote;
                     begun.lock().expect("no panic while held").push(*step);
                 }
-                if is_verbose && !matches!(record, Record::Copied { .. } | Record::PolicyLoaded { .. }) {
-                    println!("{:7.2}   {n} {}", now().as_secs_f64(), serde_json::json!(record));
+                if !matches!(record, Record::Copied { .. } | Record::PolicyLoaded { .. }) {
+                    say(&format!("  {n} {}", serde_json::json!(record)));
                 }
                 records.lock().expect("no panic while held").push(record.clone());
             });
@@ -95,12 +94,6 @@ impl Play<'_> {
             self.operator.hosts.borrow_mut().push(host);
         }
         Ok(())
-    }
-
-    fn say(&self, text: &str) {
-        if self.is_verbose {
-            println!("{:7.2} {text}", now().as_secs_f64());
-        }
     }
 
     fn count(&self, what: &str) {
@@ -243,7 +236,7 @@ impl Play<'_> {
                 has_effect
             }
         };
-        self.say(&format!("=== {act}{}", if has_effect { "" } else { " (no effect)" }));
+        say(&format!("=== {act}{}", if has_effect { "" } else { " (no effect)" }));
         if has_effect {
             sites
                 .faults
@@ -313,7 +306,7 @@ impl Play<'_> {
             }
             Ok(None) => {}
             Err(refusal) => {
-                self.say(&format!("    refused: {refusal:#}"));
+                say(&format!("    refused: {refusal:#}"));
                 return false;
             }
         }
@@ -325,7 +318,7 @@ impl Play<'_> {
         let protection = &pair.protection;
         let changes = |line: &&str| line.split(' ').nth(1).is_some_and(|verb| !READING.contains(&verb));
         if let Some(next) = protection.next.as_deref().filter(changes) {
-            self.say(&format!("=== next: {next}"));
+            say(&format!("=== next: {next}"));
             self.enter(next, pair, host).await;
             return;
         }
@@ -367,7 +360,7 @@ impl Play<'_> {
         };
         if has_acted {
             let what = format!("advice for {}", serde_json::json!(reason)["reason"].as_str().unwrap_or_default());
-            self.say(&format!("=== {what}"));
+            say(&format!("=== {what}"));
             self.count(&what);
         }
     }
@@ -379,7 +372,7 @@ impl Play<'_> {
             sleep(10 * SECOND).await;
             let Some((pair, host)) = self.operator.status().await else { continue };
             let protection = &pair.protection;
-            self.say(&format!("status: {}", serde_json::json!(protection)));
+            say(&format!("status: {}", serde_json::json!(protection)));
             let is_served = is_idle(&pair) && self.sites.serves(self.sites.routed()).await;
             if is_served {
                 // The runbook asks for that after a doubt about the login.
@@ -411,6 +404,10 @@ impl Play<'_> {
         let is_served = self.sites.serves(self.sites.routed()).await;
         Err(anyhow!("{}: {}", if is_served { "not protected" } else { "dead end" }, serde_json::json!(protection)))
     }
+}
+
+fn say(text: &str) {
+    println!("{:7.2} {text}", now().as_secs_f64());
 }
 
 fn is_idle(pair: &PairView) -> bool {
