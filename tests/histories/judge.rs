@@ -87,7 +87,7 @@ pub struct Judge {
 
 impl Judge {
     /// Takes note of the consent in a command that the daemon has accepted. `pair` is what the operator had read.
-    pub fn accepted(&mut self, command: &OperatorCommand, pair: &PairView, routed: Side) {
+    pub fn accepted(&mut self, command: &OperatorCommand, pair: &PairView) {
         self.has_kept_image |= matches!(command, OperatorCommand::Declare { .. } | OperatorCommand::Reprotect { .. });
         let before = |loss: Duration| now().saturating_sub(loss + Duration::from_secs(2));
         let (is_failover, from, until) = match command {
@@ -107,9 +107,10 @@ impl Judge {
             }
             OperatorCommand::Return { copy_uploads: true, .. } => return self.uploads.take_back(),
             // It gives up what only the other site has, and says so.
-            OperatorCommand::Declare { .. } => {
+            OperatorCommand::Declare { site, .. } => {
                 self.uploads.take_back();
-                return self.uploads.give_up_site(routed.other(), self.diverged_at.unwrap_or_default());
+                let other = if site == "sh" { Side::A } else { Side::B };
+                return self.uploads.give_up_site(other, self.diverged_at.unwrap_or_default());
             }
             OperatorCommand::Skip { step: Step::Route(_) | Step::RouteCheck | Step::Report, .. } => return,
             // Each gives up a guard, and says so.
@@ -255,14 +256,14 @@ impl Judge {
         );
         let is_linked = !sites.lacks("link on");
         self.cut_off_at = self.cut_off_at.or((!is_linked).then(now));
-        let two_writers = self.held("two writers", is_watching && serving == [true; 2]);
         let two_in_view = self.held("two writers in view", is_watching && is_linked && serving == [true; 2]);
         let down = self.held("down", is_watching && !is_served);
         let up = self.held("up", is_watching && is_served && sites.faults.borrow().is_empty());
         let Some(pair) = status else { return Ok(()) };
         let state = pair.protection.state;
         // Without a link the daemon cannot see gz. The request has named that risk, and an alert says that there is no standby.
-        ensure!(two_writers < NOTICED_WITHIN || !pair.alerts.is_empty(), "two writers: no alert is open");
+        let two_writers = self.held("two writers", is_watching && serving == [true; 2] && pair.alerts.is_empty());
+        ensure!(two_writers < NOTICED_WITHIN, "two writers: no alert is open");
         ensure!(
             two_in_view < NOTICED_WITHIN || state == ProtectionState::TwoWriters,
             "two writers: the pair is {state:?}"
@@ -330,12 +331,6 @@ impl Judge {
                 "false status: {name} is called equal, and differs"
             );
         }
-        let holders = world.ceph.holders(Side::B);
-        let listed = pair.history.as_ref().map_or(0, |history| history.points.len());
-        ensure!(
-            holders.len() <= listed + 1 && (holders.is_empty() == (listed == 0)),
-            "left over: {holders:?} hold {listed} points"
-        );
         if self.has_kept_image || self.has_lost_state {
             return Ok(());
         }
@@ -350,6 +345,17 @@ impl Judge {
         ensure!(left.is_empty(), "left over: {left:?} in the pool at sh");
         Ok(())
     }
+}
+
+/// A Protected pair holds its points, and no others.
+pub fn check_holders(world: &World, pair: &PairView) -> anyhow::Result<()> {
+    let holders = world.ceph.holders(Side::B);
+    let listed = pair.history.as_ref().map_or(0, |history| history.points.len());
+    ensure!(
+        holders.len() <= listed + 1 && (holders.is_empty() == (listed == 0)),
+        "left over: {holders:?} hold {listed} points"
+    );
+    Ok(())
 }
 
 /// Has the checker read the journal in `state`, as `understudy journal verify` does.

@@ -15,7 +15,7 @@ use understudy_core::{Concern, OperatorCommand, PairView, Phase, ProtectionState
 use understudy_tests::fake::side::Side;
 
 use crate::history::{History, LASTING_FAULTS, LOST_FOR_GOOD, When};
-use crate::judge::{CLOCK_ERROR, Judge, check_journal};
+use crate::judge::{CLOCK_ERROR, Judge, check_holders, check_journal};
 use crate::machine::{CallFault, Host, drive, now, simulated};
 use crate::operator::Operator;
 use crate::sites::Sites;
@@ -27,6 +27,9 @@ const MOMENT_WITHIN: Duration = Duration::from_secs(90);
 
 /// How long the operator types `next:`.
 const SETTLED_WITHIN: Duration = Duration::from_secs(900);
+
+/// Longer than any history takes.
+const ENDS_WITHIN: Duration = Duration::from_secs(7200);
 
 /// The commands in `next:` that only read.
 const READING: [&str; 4] = ["status", "why", "report", "preflight"];
@@ -102,7 +105,7 @@ impl Play<'_> {
 
     /// Users and the judge. Returns only with a fault.
     async fn watch(&self) -> anyhow::Result<()> {
-        for second in 0_u64.. {
+        for second in 0..ENDS_WITHIN.as_secs() {
             sleep(SECOND).await;
             let status = if second % 15 == 0 { self.operator.status().await } else { None };
             self.read_records();
@@ -125,7 +128,7 @@ impl Play<'_> {
             let is_watching = hosts.iter().all(|host| host.down_until.max(host.frozen_until) <= now());
             judge.watch(self.sites, serving, status.as_ref().map(|(pair, _)| pair), is_watching)?;
         }
-        Ok(())
+        bail!("hung: an act has not ended")
     }
 
     fn read_records(&self) {
@@ -155,8 +158,9 @@ impl Play<'_> {
                 sleep(25 * SECOND).await;
             }
         }
-        let is_lost =
-            history.lines.last().is_some_and(|(_, act)| *act == LOST_FOR_GOOD) && self.sites.routed() == Side::A;
+        let is_lost = history.lines.last().is_some_and(|(_, act)| *act == LOST_FOR_GOOD)
+            && self.sites.routed() == Side::A
+            && self.sites.has_data_at_standby();
         simulated().call_fault = None;
         let ends: Vec<_> = self.sites.faults.borrow().iter().copied().collect();
         for end in ends.into_iter().filter(|end| !is_lost || *end != "power on") {
@@ -172,11 +176,16 @@ impl Play<'_> {
         self.read_records();
         self.operator.hosts.borrow().iter().try_for_each(|host| check_journal(&host.state))?;
         self.count(&format!("end {:?}", pair.protection.state));
-        if pair.protection.state == ProtectionState::Protected && !self.sites.is_switch {
-            self.judge.borrow().check_protected(world, &pair)
-        } else {
-            Ok(())
+        if pair.protection.state != ProtectionState::Protected || self.sites.is_switch {
+            return Ok(());
         }
+        self.judge.borrow().check_protected(world, &pair)?;
+        if check_holders(world, &pair).is_err() {
+            // A pair that promotes holds a new point with its next request, a minute later.
+            sleep(MOMENT_WITHIN).await;
+            return check_holders(world, &self.follow_next().await?);
+        }
+        Ok(())
     }
 
     async fn until(&self, when: When) {
@@ -302,7 +311,7 @@ impl Play<'_> {
                 if let OperatorCommand::Skip { step: Step::Route(_), .. } = command {
                     self.sites.world().balancer.switch_by_hand(self.sites.routed().other().name());
                 }
-                self.judge.borrow_mut().accepted(&command, pair, self.sites.routed());
+                self.judge.borrow_mut().accepted(&command, pair);
             }
             Ok(None) => {}
             Err(refusal) => {
@@ -336,7 +345,7 @@ impl Play<'_> {
                 self.enter(line, pair, host).await
             }
             (Concern::Outage, Some(line))
-                if protection.offers_force && !sites.world().a.kube.has("PersistentVolume") =>
+                if line.contains(" --force ") && !sites.world().a.kube.has("PersistentVolume") =>
             {
                 self.enter(&format!("{line} --accept-loss unknown"), pair, host).await
             }
@@ -350,6 +359,7 @@ impl Play<'_> {
             (Concern::Outage, _) if has_lost_state && (says("Repair it there") || says("repair it there")) => {
                 sites.repair(sites.routed())
             }
+            (Concern::OnClone, _) if has_lost_state && says("end its read-only mode") => sites.repair(Side::B),
             (Concern::NotReady { .. }, _) if has_lost_state && says("delete it and its NetworkPolicy") => {
                 let is_left = |object: &serde_json::Value| {
                     object["kind"] == "PersistentVolumeClaim" || object["kind"] == "NetworkPolicy"
@@ -386,7 +396,7 @@ impl Play<'_> {
                 ProtectionState::TwoWriters if !self.sites.serves(self.sites.routed().other()).await => {
                     protection.advice.iter().any(|advice| advice.contains("`understudy reprotect"))
                 }
-                _ if self.sites.serves(self.sites.routed().other()).await => false,
+                _ if !self.sites.is_switch && self.sites.serves(self.sites.routed().other()).await => false,
                 _ => self.sites.lacks("power on") || protection.reasons.iter().any(is_peers_turn),
             };
             let lands_at = simulated().write_lands_at;

@@ -155,6 +155,12 @@ impl Sites {
         site.nexus.takes_uploads().await && !site.kube.has("NetworkPolicy")
     }
 
+    /// Whether sh has the copy, or holds a point.
+    pub fn has_data_at_standby(&self) -> bool {
+        let World { ceph, plan, .. } = self.world();
+        self.is_switch || ceph.inspect(Side::B, &plan.image(), |_| ()).is_some() || !ceph.holders(Side::B).is_empty()
+    }
+
     /// Whether the fault that `end` ends is in force.
     pub fn lacks(&self, end: &str) -> bool {
         self.faults.borrow().contains(end)
@@ -203,6 +209,8 @@ impl Sites {
             "end the read-only mode at the old site" if routed == Side::B && !is_overwriting => {
                 return Ok(a.nexus.end_read_only_mode());
             }
+            // The controllers of a site without a link are frozen.
+            "delete Nexus and its claim" if self.lacks("link on") => return Ok(false),
             "delete Nexus and its claim" if routed == Side::A && is_idle && self.serves(routed).await => {
                 self.delete_claim().await
             }

@@ -166,10 +166,10 @@ fn create_copy(model: &mut Model, side: Side, name: &str) {
     model.at_mut(side).images.insert(name.to_owned(), image);
 }
 
-/// A flagged image is deleted, and the next turn recreates it.
+/// A flagged image is deleted, and the next turn recreates it. By its source, rbd-mirror refuses to delete a primary image.
 fn finish_resync(model: &mut Model, side: Side, name: &str, timing: &Timing) {
     let cluster = model.at_mut(side);
-    let flagged = cluster.images.get(name).and_then(|image| image.resync);
+    let flagged = cluster.images.get(name).filter(|image| !image.primary()).and_then(|image| image.resync);
     if flagged.is_some_and(|since| since.elapsed() >= timing.status_interval) {
         cluster.images.remove(name);
     }
