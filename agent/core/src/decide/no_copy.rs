@@ -43,7 +43,7 @@ impl PairContext<'_> {
             return Some((advice, Some((format!("understudy reprotect {pair} --wait"), order))));
         }
         // A clone that has served users has newer data than any point.
-        if !self.is_volume_deleted() || self.site_to_declare() == Some(Site::Local) {
+        if !self.is_volume_deleted() || self.durable.stray_clone().is_some_and(|clone| clone.may_have_served()) {
             return None;
         }
         let Some(point) = self.point_to_clone().filter(|_| self.run_kind().is_takeover()) else {

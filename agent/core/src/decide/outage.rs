@@ -8,7 +8,7 @@ use super::gates::Initiator;
 use crate::detect::{FailureHistory, PairContext};
 use crate::model::{
     Alert, Domain, Ending, Gate, GateState, INTERMITTENT, MISROUTED, Mode, Now, OutageFacts, Phase, ProbeFault,
-    Problem, Reason, Run, RunKind, Site, Step, Verdict, VolumeState, millis,
+    Problem, Reason, Role, Run, RunKind, Site, SitesReading, Step, Verdict, VolumeState, millis,
 };
 
 /// What follows an outage.
@@ -124,14 +124,35 @@ impl PairContext<'_> {
         OutageFacts { site, since_wall_ms: alerted.unwrap_or(first_failure.wall_ms), down, cause }
     }
 
-    /// The site to declare active when a clone of an unknown run is in the way, if only one can be right.
+    /// The site to declare active after an abandoned move, or when a clone of an unknown run is in the way, if only one can be right.
     pub(crate) fn site_to_declare(&self) -> Option<Site> {
+        if self.is_move_abandoned() {
+            let sites = self.sites()?;
+            let serves = |site: &Site| sites.can_serve(*site) == Some(true);
+            let is_down = self.watch.hold.is_some() || sites.can_serve(Site::Remote) == Some(false);
+            return sites.route.site().filter(serves).or(Some(Site::Local).filter(|here| is_down && serves(here)));
+        }
+        if self.is_promotion_forgotten() {
+            return Some(Site::Local);
+        }
         let is_overwritten = matches!(self.durable.volumes.remote, VolumeState::Overwritten { .. });
         match self.durable.stray_clone()?.may_have_served() {
             true if is_overwritten || self.is_volume_deleted() => Some(Site::Local),
             true => self.sites()?.route.site().filter(|site| *site == Site::Local),
-            false => self.watch.hold.map(|_| Site::Remote),
+            false => (self.watch.hold.is_some() || self.is_volume_deleted()).then_some(Site::Remote),
         }
+    }
+
+    /// Whether the only primary image is here, with Nexus on it, although the journal has no such move.
+    fn is_promotion_forgotten(&self) -> bool {
+        let serves_alone = |sites: &SitesReading| {
+            sites.can_serve(Site::Local) == Some(true) && sites.can_serve(Site::Remote) == Some(false)
+        };
+        self.durable.role == Role::AtRemote
+            && self.durable.open_run().is_none()
+            && self.is_sole_primary()
+            && self.is_storage_up()
+            && self.sites().is_some_and(serves_alone)
     }
 
     /// What follows the outage, or what an operator can do about it.
@@ -172,7 +193,15 @@ impl PairContext<'_> {
                 };
                 outlook("deleted", advice, Some("status"))
             }
-            _ if self.site_to_declare() == Some(Site::Local) => {
+            _ if self.is_promotion_forgotten() => {
+                let (here, there) = (self.site(Site::Local), self.site(Site::Remote));
+                let command = self.declare_command(Site::Local);
+                let advice = format!(
+                    "Do not start Nexus at {there}: the image is primary at {here}, where Nexus works. `{command}` goes on with it"
+                );
+                outlook("promoted", advice, None)
+            }
+            _ if !self.is_move_abandoned() && self.site_to_declare() == Some(Site::Local) => {
                 let (here, there) = (self.site(Site::Local), self.site(Site::Remote));
                 let command = self.declare_command(Site::Local);
                 let advice = format!(

@@ -132,7 +132,9 @@ impl PairContext<'_> {
     fn follow_users_to_site(&mut self, memory: &mut RunState, sites: &SitesReading) {
         let Some(routed_to) = sites.route.site() else { return };
         let active = self.durable.role.active_site();
-        let is_settled = !self.is_run_moving_users() && !matches!(self.durable.role, Role::Moving { .. });
+        // A move that was abandoned is complete once users are routed here.
+        let is_incomplete = matches!(self.durable.role, Role::Moving { .. }) && routed_to == Site::Remote;
+        let is_settled = !self.is_run_moving_users() && !is_incomplete;
         if routed_to == active && is_settled {
             self.watch.alarms.routed_to = Some(active);
             if self.durable.route_skipped && sites.is_route_unanimous {

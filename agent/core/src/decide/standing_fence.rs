@@ -102,9 +102,7 @@ impl PairContext<'_> {
             return Some(format!("{}: {}", gate.gate, gate.value));
         }
         let run = self.durable.run.as_ref().filter(|run| self.has_authority(run));
-        let is_moved_by_hand = self.durable.role == Role::AtLocal
-            && (self.durable.declared || self.durable.volumes.local.served_clone().is_some());
-        if run.is_none() && !is_moved_by_hand {
+        if self.lacks_authority() {
             return Some("no run of this daemon has moved the service".into());
         }
         let needs_evidence = self.rules.plan.reads_sites;
@@ -135,6 +133,19 @@ impl PairContext<'_> {
             }
             (Routed::Here | Routed::Unreadable, _) => None,
         }
+    }
+
+    /// Whether neither a run nor an operator has moved the service here.
+    fn lacks_authority(&self) -> bool {
+        let is_moved_by_hand = self.durable.role == Role::AtLocal
+            && (self.durable.declared || self.durable.volumes.local.served_clone().is_some());
+        !is_moved_by_hand && !self.durable.run.as_ref().is_some_and(|run| self.has_authority(run))
+    }
+
+    /// Whether users work here, and the old site would be fenced once an operator has declared this one active.
+    pub(crate) fn is_fence_unauthorised(&self) -> bool {
+        let works_here = |(_, writers): (_, Writers)| writers.route == Routed::Here && self.serves_here(writers);
+        self.lacks_authority() && self.watch.fence.reading.is_some_and(works_here)
     }
 
     /// Whether `run` has moved the service here, or followed one that did.

@@ -22,7 +22,7 @@ impl PairContext<'_> {
             _ => true,
         };
         // While the objects of a run may still be in the way, only what production has lost counts.
-        let is_busy = self.durable.run.as_ref().is_some_and(busy);
+        let is_busy = !broken.is_empty() && self.durable.run.as_ref().is_some_and(busy);
         broken.retain(|fault| !is_busy || is_lost_by_production(fault));
         if self.durable.role == Role::AtRemote && !(is_busy && broken.is_empty()) {
             (self.watch.inputs.preflight_done, self.watch.broken) = (true, broken);

@@ -3,7 +3,7 @@
 use super::self_check::{FailureCause, SelfCheckState};
 use super::watch::WatchState;
 use crate::model::{
-    Command, DurablePair, Notice, Now, PageKind, PairId, PairName, PairPolicy, Policy, Purpose, Record, Site,
+    Command, DurablePair, Notice, Now, PageKind, PairId, PairName, PairPolicy, Policy, Purpose, Record, Role, Site,
 };
 
 /// One pair while one event is handled.
@@ -86,6 +86,10 @@ impl PairContext<'_> {
         if matches!(record, Record::RoleChanged { .. }) {
             self.watch.role_since_ms = self.now.boot_ms;
             self.watch.alarms.forget_return();
+            // What the preflight has found before a move need not hold after the return.
+            if self.durable.role == Role::AtLocal {
+                self.watch.broken.clear();
+            }
         }
         if matches!(record, Record::RunEnded { .. }) {
             self.watch.sites.run_ended_ms = self.now.boot_ms;

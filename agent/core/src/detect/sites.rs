@@ -24,6 +24,11 @@ impl PairContext<'_> {
         self.durable.open_run().is_some_and(|run| !run.is_preparing() && !run.kind.is_isolated())
     }
 
+    /// Whether a move was abandoned after its point of no return, and no run continues it.
+    pub fn is_move_abandoned(&self) -> bool {
+        matches!(self.durable.role, Role::Moving { .. }) && self.durable.open_run().is_none()
+    }
+
     /// The site that users are routed to, if it cannot serve them although the active site could.
     pub fn misrouted_to(&self) -> Option<Site> {
         let active = self.durable.role.active_site();

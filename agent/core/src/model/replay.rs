@@ -336,7 +336,9 @@ impl DurablePair {
         };
         let has_noted = |step, note| run.was_begun(step) && run.noted(step, note).is_some();
         let is_fenced = [&note::DELETED, &note::FROZEN].into_iter().any(|note| run.noted(Step::Fence, note).is_some());
-        let is_cancelled = matches!(ending, Ending::Stopped { .. }) && self.incomplete_run.is_none();
+        // An operator may overrule a move before it has changed any data.
+        let is_overruled = run.kind.takes_over() && !run.is_past_no_return() && !run.was_begun(Step::Demote);
+        let is_given_up = (matches!(ending, Ending::Stopped { .. }) || is_overruled) && self.incomplete_run.is_none();
         if run.kind == RunKind::Restart {
             if !matches!(ending, Ending::Abandoned { by, .. } if by == BY_OUTAGE) {
                 self.stopped.clear();
@@ -351,7 +353,7 @@ impl DurablePair {
                 self.stopped = run.notes.iter().filter(|(key, _)| !is_of(key, &[Step::Fence])).map(owned).collect();
                 self.stopped.entry(shut_down).or_default();
             }
-        } else if is_cancelled && run.was_begun(Step::Fence) && is_fenced && !is_undone(Step::Unfence) {
+        } else if is_given_up && run.was_begun(Step::Fence) && is_fenced && !is_undone(Step::Unfence) {
             // A later run inherits the notes of a fence, but not the copy of the resource.
             let (key, id) = note::STOPPED_BY.entry(Step::Fence, &run.id.to_string());
             self.stopped.entry(key).or_insert(id);

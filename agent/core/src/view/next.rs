@@ -6,8 +6,8 @@ use super::assess::{Observed, assess, promoted_image};
 use crate::decide::how_to_continue;
 use crate::detect::PairContext;
 use crate::model::{
-    AlertKind, Concern, NO_REASON, OperatorCommand, Protection, ProtectionState, Reading, Refusal, Role, Routed,
-    RunKind, Site, in_words,
+    AlertKind, Concern, NO_REASON, OperatorCommand, Protection, ProtectionState, Reading, Refusal, Routed, RunKind,
+    Site, Step, in_words,
 };
 
 /// Executes a command on a copy of the pair's state.
@@ -61,9 +61,8 @@ fn next_for(pair: &PairContext<'_>, concern: &Concern, trial: Trial<'_>) -> Opti
         Concern::OldSiteWritable | Concern::StandbyWritable => {
             let alert = pair.durable.alerts.iter().find(|alert| alert.kind == AlertKind::OldPrimaryReturned)?;
             let resume = resume(pair).filter(|_| *concern == Concern::OldSiteWritable);
-            let is_abandoned = matches!(pair.durable.role, Role::Moving { .. }) && pair.durable.open_run().is_none();
             match resume {
-                None if is_abandoned && pair.sites().is_some_and(|sites| sites.route == Routed::There) => {
+                None if pair.is_move_abandoned() && pair.sites().is_some_and(|sites| sites.route == Routed::There) => {
                     Next { command: Some(pair.declare_command(Site::Remote)), ..Next::advice(&alert.advice) }
                 }
                 // Nexus here is stopped, so fencing the other site would leave users with none.
@@ -85,9 +84,11 @@ fn next_for(pair: &PairContext<'_>, concern: &Concern, trial: Trial<'_>) -> Opti
                         ..resume
                     }
                 }
-                None => {
-                    Next { advice: Some(alert.advice.clone()).filter(|advice| !advice.is_empty()), ..Next::default() }
-                }
+                None => Next {
+                    advice: Some(alert.advice.clone()).filter(|advice| !advice.is_empty()),
+                    command: pair.is_fence_unauthorised().then(|| pair.declare_command(Site::Local)),
+                    order: None,
+                },
             }
         }
         Concern::ApprovalPending { .. } if let Some(why) = pair.standby_fault() => Next {
@@ -113,6 +114,13 @@ fn next_for(pair: &PairContext<'_>, concern: &Concern, trial: Trial<'_>) -> Opti
             Next::of(way_out.advice, way_out.command)
         }
         Concern::RunAbandoned { .. } if pair.durable.pause.is_some() => resume(pair)?,
+        Concern::RunAbandoned { .. } if let Some(site) = pair.site_to_declare() => Next {
+            command: Some(pair.declare_command(site)),
+            ..Next::advice(format!(
+                "Nexus at {} takes writes. The next command makes that the active site, and says what is left to do",
+                pair.site(site)
+            ))
+        },
         Concern::RunAbandoned { .. } => Next {
             advice: Some(format!("To continue: {}", how_to_continue(pair.rules, pair.durable.run.as_ref()?.kind))),
             command: concern.command(name),
@@ -140,6 +148,10 @@ fn next_for(pair: &PairContext<'_>, concern: &Concern, trial: Trial<'_>) -> Opti
             Some(restore),
         ),
         Concern::CopyMissing { .. } => pair.way_without_copy().map(|(advice, command)| Next::of(advice, command))?,
+        Concern::OnClone if is_return_refused_for_nexus(pair) => {
+            let active = pair.site(Site::Local);
+            Next::advice(format!("Nexus at {active} takes no writes: start it, or end its read-only mode"))
+        }
         Concern::OnClone if let Some(why) = pair.why_no_return() => Next::of(
             format!(
                 "The service cannot return, because {why}. The next command keeps it at {}",
@@ -165,10 +177,20 @@ fn next_for(pair: &PairContext<'_>, concern: &Concern, trial: Trial<'_>) -> Opti
     Some(match next.order.as_ref().map(trial) {
         Some(Err(Refusal { why })) => Next {
             advice: Some(format!("The next step is not possible now: {why}")),
-            ..resume(pair).unwrap_or_default()
+            ..resume(pair).unwrap_or_else(|| Next {
+                command: pair.site_to_declare().map(|site| pair.declare_command(site)),
+                ..Next::default()
+            })
         },
         Some(Ok(())) | None => next,
     })
+}
+
+/// Whether a return has ended in its survey, and the next one would too: Nexus here takes no writes.
+fn is_return_refused_for_nexus(pair: &PairContext<'_>) -> bool {
+    let run = pair.durable.run.as_ref();
+    run.is_some_and(|run| run.kind == RunKind::Return && run.has_ended() && !run.is_done(Step::Survey))
+        && pair.sites().is_some_and(|sites| sites.can_serve(Site::Local) == Some(false))
 }
 
 fn of_outage(pair: &PairContext<'_>) -> Next {
