@@ -140,7 +140,7 @@ impl Runner {
                     // A switchover takes the data of this moment, and Nexus may have been upgraded since the last export.
                     let is_first = order.kind.is_switchover() && matches!(order.step, Step::Fence | Step::Restore);
                     let is_upgraded = is_first && Box::pin(exports::follow_pod(&ctx)).await;
-                    let began = if is_upgraded { understudy_clients::clock::timestamp() } else { began };
+                    let began = if is_upgraded { clock::timestamp() } else { began };
                     match exports::of_run(ctx, began).await {
                         Ok(ctx) if order.step.spec().limit == StepLimit::Long => {
                             let gate = ctx.gate.clone();

@@ -124,7 +124,7 @@ impl PairContext<'_> {
         OutageFacts { site, since_wall_ms: alerted.unwrap_or(first_failure.wall_ms), down, cause }
     }
 
-    /// The site to declare active after an abandoned move, or when a clone of an unknown run is in the way, if only one can be right.
+    /// The site to declare active after a move that was abandoned or that the journal lacks, if only one can be right.
     pub(crate) fn site_to_declare(&self) -> Option<Site> {
         if self.is_move_abandoned() {
             let sites = self.sites()?;

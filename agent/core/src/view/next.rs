@@ -117,7 +117,7 @@ fn next_for(pair: &PairContext<'_>, concern: &Concern, trial: Trial<'_>) -> Opti
         Concern::RunAbandoned { .. } if let Some(site) = pair.site_to_declare() => Next {
             command: Some(pair.declare_command(site)),
             ..Next::advice(format!(
-                "Nexus at {} takes writes. The next command makes that the active site, and says what is left to do",
+                "Nexus at {} takes writes. The next command makes that the active site, which lacks any uploads that only the other site has",
                 pair.site(site)
             ))
         },
