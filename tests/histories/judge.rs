@@ -70,6 +70,8 @@ pub struct Judge {
     cut_off_at: Option<Duration>,
     /// Since when gz may have writes that sh lacks.
     diverged_at: Option<Duration>,
+    /// Since when the last approved failover may lose writes.
+    approved_from: Option<Duration>,
     was_served: bool,
     /// When users ceased to be served, for the first time and for the last.
     down_at: Option<[Duration; 2]>,
@@ -87,7 +89,7 @@ pub struct Judge {
 
 impl Judge {
     /// Takes note of the consent in a command that the daemon has accepted. `pair` is what the operator had read.
-    pub fn accepted(&mut self, command: &OperatorCommand, pair: &PairView) {
+    pub fn accepted(&mut self, command: &OperatorCommand, pair: &PairView, routed: Side) {
         self.has_kept_image |= matches!(command, OperatorCommand::Declare { .. } | OperatorCommand::Reprotect { .. });
         let before = |loss: Duration| now().saturating_sub(loss + Duration::from_secs(2));
         let (is_failover, from, until) = match command {
@@ -107,10 +109,14 @@ impl Judge {
             }
             OperatorCommand::Return { copy_uploads: true, .. } => return self.uploads.take_back(),
             // It gives up what only the other site has, and says so.
-            OperatorCommand::Declare { site, .. } => {
+            // Users were never routed to sh, and the approval of the abandoned move has named the loss.
+            OperatorCommand::Declare { site, .. } if site == "sh" && routed == Side::A => {
                 self.uploads.take_back();
-                let other = if site == "sh" { Side::A } else { Side::B };
-                return self.uploads.give_up_site(other, self.diverged_at.unwrap_or_default());
+                return self.uploads.give_up_site(Side::A, self.approved_from.unwrap_or_else(now));
+            }
+            OperatorCommand::Declare { .. } => {
+                self.uploads.take_back();
+                return self.uploads.give_up_site(routed.other(), self.diverged_at.unwrap_or_default());
             }
             OperatorCommand::Skip { step: Step::Route(_) | Step::RouteCheck | Step::Report, .. } => return,
             // Each gives up a guard, and says so.
@@ -121,6 +127,7 @@ impl Judge {
         if is_failover && from < self.uploads.home_at {
             self.uploads.take_back();
         }
+        self.approved_from = is_failover.then_some(from).or(self.approved_from);
         self.uploads.consents.push(Consent { is_failover, from, until });
     }
 
@@ -256,14 +263,14 @@ impl Judge {
         );
         let is_linked = !sites.lacks("link on");
         self.cut_off_at = self.cut_off_at.or((!is_linked).then(now));
+        let two_writers = self.held("two writers", is_watching && serving == [true; 2]);
         let two_in_view = self.held("two writers in view", is_watching && is_linked && serving == [true; 2]);
         let down = self.held("down", is_watching && !is_served);
         let up = self.held("up", is_watching && is_served && sites.faults.borrow().is_empty());
         let Some(pair) = status else { return Ok(()) };
         let state = pair.protection.state;
         // Without a link the daemon cannot see gz. The request has named that risk, and an alert says that there is no standby.
-        let two_writers = self.held("two writers", is_watching && serving == [true; 2] && pair.alerts.is_empty());
-        ensure!(two_writers < NOTICED_WITHIN, "two writers: no alert is open");
+        ensure!(two_writers < NOTICED_WITHIN || !pair.alerts.is_empty(), "two writers: no alert is open");
         ensure!(
             two_in_view < NOTICED_WITHIN || state == ProtectionState::TwoWriters,
             "two writers: the pair is {state:?}"
@@ -331,6 +338,12 @@ impl Judge {
                 "false status: {name} is called equal, and differs"
             );
         }
+        let holders = world.ceph.holders(Side::B);
+        let listed = pair.history.as_ref().map_or(0, |history| history.points.len());
+        ensure!(
+            holders.len() <= listed + 1 && (holders.is_empty() == (listed == 0)),
+            "left over: {holders:?} hold {listed} points"
+        );
         if self.has_kept_image || self.has_lost_state {
             return Ok(());
         }
@@ -345,17 +358,6 @@ impl Judge {
         ensure!(left.is_empty(), "left over: {left:?} in the pool at sh");
         Ok(())
     }
-}
-
-/// A Protected pair holds its points, and no others.
-pub fn check_holders(world: &World, pair: &PairView) -> anyhow::Result<()> {
-    let holders = world.ceph.holders(Side::B);
-    let listed = pair.history.as_ref().map_or(0, |history| history.points.len());
-    ensure!(
-        holders.len() <= listed + 1 && (holders.is_empty() == (listed == 0)),
-        "left over: {holders:?} hold {listed} points"
-    );
-    Ok(())
 }
 
 /// Has the checker read the journal in `state`, as `understudy journal verify` does.

@@ -15,7 +15,7 @@ use understudy_core::{Concern, OperatorCommand, PairView, Phase, ProtectionState
 use understudy_tests::fake::side::Side;
 
 use crate::history::{History, LASTING_FAULTS, LOST_FOR_GOOD, When};
-use crate::judge::{CLOCK_ERROR, Judge, check_holders, check_journal};
+use crate::judge::{CLOCK_ERROR, Judge, check_journal};
 use crate::machine::{CallFault, Host, drive, now, simulated};
 use crate::operator::Operator;
 use crate::sites::Sites;
@@ -176,16 +176,11 @@ impl Play<'_> {
         self.read_records();
         self.operator.hosts.borrow().iter().try_for_each(|host| check_journal(&host.state))?;
         self.count(&format!("end {:?}", pair.protection.state));
-        if pair.protection.state != ProtectionState::Protected || self.sites.is_switch {
-            return Ok(());
+        if pair.protection.state == ProtectionState::Protected && !self.sites.is_switch {
+            self.judge.borrow().check_protected(world, &pair)
+        } else {
+            Ok(())
         }
-        self.judge.borrow().check_protected(world, &pair)?;
-        if check_holders(world, &pair).is_err() {
-            // A pair that promotes holds a new point with its next request, a minute later.
-            sleep(MOMENT_WITHIN).await;
-            return check_holders(world, &self.follow_next().await?);
-        }
-        Ok(())
     }
 
     async fn until(&self, when: When) {
@@ -311,7 +306,7 @@ impl Play<'_> {
                 if let OperatorCommand::Skip { step: Step::Route(_), .. } = command {
                     self.sites.world().balancer.switch_by_hand(self.sites.routed().other().name());
                 }
-                self.judge.borrow_mut().accepted(&command, pair);
+                self.judge.borrow_mut().accepted(&command, pair, self.sites.routed());
             }
             Ok(None) => {}
             Err(refusal) => {
