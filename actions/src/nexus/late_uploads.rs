@@ -327,9 +327,9 @@ impl Copier<'_> {
         }
         let known = self.to.known(path).await.map_err(failed("look for a file"))?;
         let has_replaced = known.is_some();
-        match known {
+        match &known {
             // After a crash Nexus may report the right checksum of a file whose content is lost.
-            Some(FileInfo { sha1: Some(sha1), .. }) if Some(&sha1) == asset.checksum.sha1.as_ref() => {
+            Some(FileInfo { sha1: Some(sha1), .. }) if Some(sha1) == asset.checksum.sha1.as_ref() => {
                 if content(&self.to, path).await?.is_ok() {
                     return Ok(Outcome::IsThere);
                 }
@@ -359,11 +359,12 @@ impl Copier<'_> {
             self.announce_replacement(path)?;
         }
         let permit = self.ctx.gate.permit().await?;
-        match self.from.copy_to(&self.to, path, (upload, &original), FILE_WITHIN, permit).await {
-            Ok(()) if content(&self.to, path).await?.is_ok_and(|copy| copy == original) => {
+        match self.from.copy_to((&self.to, known.as_ref()), path, (upload, &original), FILE_WITHIN, permit).await {
+            Ok(false) => Ok(Outcome::ChangedAtBoth),
+            Ok(true) if content(&self.to, path).await?.is_ok_and(|copy| copy == original) => {
                 Ok(Outcome::Copied { has_replaced })
             }
-            Ok(()) => Ok(Outcome::Left("it was uploaded, but a download of this path differs".into())),
+            Ok(true) => Ok(Outcome::Left("it was uploaded, but a download of this path differs".into())),
             // Nexus answers 500 to a package that it cannot parse.
             Err(NexusError::Status { status, reply, .. }) if status.as_u16() <= 500 => {
                 Ok(Outcome::Left(format!("it was refused with {status}{reply}")))

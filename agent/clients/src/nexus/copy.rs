@@ -4,16 +4,23 @@
 //! # Source
 //! `service/rest/v1/formats/upload-specs` of Nexus. `docs/compatibility.md` says which formats were tried.
 
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
 use http::Method;
 use http::header::CONTENT_TYPE;
 use http_body_util::BodyExt;
+use hyper::body::{Body, Frame, SizeHint};
+use tokio::sync::oneshot;
 
-use super::{Downloaded, NexusApi, NexusError};
+use super::{Downloaded, FileInfo, NexusApi, NexusError};
 use crate::http::MAX_ANSWER;
 use crate::permit::Permit;
+
+/// More than one read of a connection returns.
+const HELD_BACK: u64 = 1 << 20;
 
 /// How a file gets into a hosted repository.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -52,32 +59,87 @@ impl Upload {
 }
 
 impl NexusApi {
-    /// Streams `REPOSITORY/PATH` from this Nexus to `other`, within `within`.
+    /// Streams `REPOSITORY/PATH` from this Nexus to `other`, within `within`. Returns false if a user has written that path meanwhile.
+    ///
+    /// Nexus has no conditional write. So the end of the file is held back until `other` has shown that it still has `replaced`.
     ///
     /// - `content`: its size and digest, from an earlier download.
     /// - `permit`: covers the start. The caller must cancel the copy when it loses the lease.
     pub async fn copy_to(
         &self,
-        other: &NexusApi,
+        (other, replaced): (&NexusApi, Option<&FileInfo>),
         artifact: &str,
         (upload, content): (Upload, &Downloaded),
         within: Duration,
         permit: Permit,
-    ) -> Result<(), NexusError> {
+    ) -> Result<bool, NexusError> {
         permit.time_or("the lease leaves no time for the upload")?;
         let source = self.downloads.clone().within(within);
-        let (status, headers, body) = source.pass_on(self.of_artifact(Method::GET, artifact)).await?;
+        let (status, headers, file) = source.pass_on(self.of_artifact(Method::GET, artifact)).await?;
         self.check_status(artifact, status, &headers, &[]).await?;
-        let target = other.endpoint.clone().within(within);
-        let Upload::Form(field) = upload else { return other.put(target, artifact, body).await };
+        let ((is_near_end, near_end), (may_end, held)) = (oneshot::channel(), oneshot::channel());
+        let body = HeldBack { file, left: content.bytes, is_near_end: Some(is_near_end), held: Some(held) };
+        let until_changed = async {
+            if near_end.await.is_ok() && other.known(artifact).await?.as_ref() != replaced {
+                return Ok(false);
+            }
+            may_end.send(()).ok();
+            std::future::pending().await
+        };
+        tokio::select! {
+            biased;
+            changed = until_changed => changed,
+            sent = other.send_file(artifact, (upload, content), reqwest::Body::wrap(body), within) => sent.map(|()| true),
+        }
+    }
+
+    async fn send_file(
+        &self,
+        artifact: &str,
+        (upload, content): (Upload, &Downloaded),
+        body: reqwest::Body,
+        within: Duration,
+    ) -> Result<(), NexusError> {
+        let target = self.endpoint.clone().within(within);
+        let Upload::Form(field) = upload else { return self.put(target, artifact, body).await };
         let repository = artifact.split('/').next().unwrap_or_default();
         // The digest is a safe multipart boundary: no file contains its own digest.
         let boundary = &content.sha256;
-        let request = other
+        let request = self
             .request(Method::POST, "service/rest/v1/components", &[("repository", repository)])
             .header(CONTENT_TYPE, format!("multipart/form-data; boundary={boundary}"))
             .body(form(body, content, field, &file_name(artifact, field)));
-        other.checked(artifact, target.call(request, MAX_ANSWER).await?).await.map(drop)
+        self.checked(artifact, target.call(request, MAX_ANSWER).await?).await.map(drop)
+    }
+}
+
+/// A file whose last [`HELD_BACK`] bytes wait for `held`. If its sender is dropped, the upload breaks off, and Nexus stores nothing.
+struct HeldBack {
+    file: reqwest::Body,
+    left: u64,
+    is_near_end: Option<oneshot::Sender<()>>,
+    held: Option<oneshot::Receiver<()>>,
+}
+
+impl Body for HeldBack {
+    type Data = Bytes;
+    type Error = Box<dyn std::error::Error + Send + Sync>;
+
+    fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Self::Error>>> {
+        let Self { file, left, is_near_end, held } = self.get_mut();
+        if let Some(waiting) = held.as_mut().filter(|_| *left <= HELD_BACK) {
+            is_near_end.take().map(|sender| sender.send(()));
+            let answer = ready!(Pin::new(waiting).poll(cx));
+            *held = None;
+            answer?;
+        }
+        let frame = ready!(Pin::new(file).poll_frame(cx)).transpose()?;
+        *left = left.saturating_sub(frame.as_ref().and_then(Frame::data_ref).map_or(0, |data| data.len() as u64));
+        Poll::Ready(frame.map(Ok))
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.file.size_hint()
     }
 }
 
