@@ -27,7 +27,7 @@ mod testing;
 mod upgrade;
 
 pub use chosen::{InUse, in_use, of_run};
-pub(crate) use chosen::{at_point, noted_versions};
+pub(crate) use chosen::{at_point, is_before_upgrade, noted_versions};
 pub(crate) use last_resource::last_resource;
 pub use round::{ExportRound, before_snapshot, changes, follow_pod, note_point, pod_image, round};
 pub use store::{Validation, Version, may_read, unprotected, versions};

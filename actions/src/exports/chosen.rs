@@ -105,7 +105,6 @@ pub async fn of_run(mut ctx: Context, began: Timestamp) -> Result<Context, StepE
 /// After a restore to before an upgrade, the data of the run may be of a newer Nexus than `chosen` names. Then it gets the objects of its time.
 fn with_newer_nexus(ctx: &Context, chosen: &Pair) -> Option<Arc<Pair>> {
     let of_data = at_point(ctx, RecoveryPoint { taken_ms: ctx.input.points.first()?.source_time_ms? })?;
-    let numbers = |pair| WorkloadObjects::as_exported(pair).ok().map(|exported| version::numbers(&exported.object));
     (numbers(&of_data)? > numbers(chosen)?).then(|| of_data.clone())
 }
 
@@ -137,6 +136,18 @@ pub(crate) fn at_point(ctx: &ReadContext, point: RecoveryPoint) -> Option<Arc<Pa
         .map(|version| with_version(&ctx.pair, &ctx.state, &version.name))
         .find(|pair| readable(pair).is_ok())
         .map(Arc::new)
+}
+
+/// Whether the objects of `point` name an older Nexus than those that are in use.
+pub(crate) fn is_before_upgrade(ctx: &ReadContext, point: RecoveryPoint) -> bool {
+    // A point from before all exports gets the oldest objects.
+    let oldest = || usable(ctx).pop().map(|version| Arc::new(with_version(&ctx.pair, &ctx.state, &version.name)));
+    let then = at_point(ctx, point).or_else(oldest).and_then(|of_then| numbers(&of_then));
+    then.is_some() && then < numbers(&ctx.pair)
+}
+
+fn numbers(pair: &Pair) -> Option<Vec<Vec<u64>>> {
+    WorkloadObjects::as_exported(pair).ok().map(|exported| version::numbers(&exported.object))
 }
 
 /// The validated versions that can be read, the newest first.

@@ -21,6 +21,7 @@ use understudy_core::{
     Site, VolumeState, millis, older_points, retention, signed,
 };
 
+use crate::exports::is_before_upgrade;
 use crate::k8s::pod_shell::Shell;
 use crate::k8s::pod_template::PodTemplate;
 use crate::k8s::pods;
@@ -155,6 +156,10 @@ async fn expire_and_take(
         Ok(()) => (point, Taken::Synced),
         Err(unsynced) => {
             let taken_ms = wall_ms().saturating_sub(signed(millis(pair.writeback_window.0)));
+            // Its time selects the version of Nexus, which must not be older than its data.
+            if is_before_upgrade(ctx, RecoveryPoint { taken_ms }) {
+                return Ok(Taken::Postponed);
+            }
             (RecoveryPoint { taken_ms }, Taken::Unsynced(unsynced.with_causes()))
         }
     };

@@ -106,6 +106,22 @@ pub(crate) fn may_be_upgrade(from: &Value, to: &Value) -> bool {
     before < after || has_no_order && !split(image(from)).1.starts_with(split(image(to)).1)
 }
 
+/// Refuses a switchover whose objects name an older Nexus than the one that runs at the active site, by its `resource`.
+pub(crate) fn refuse_upgraded(ctx: &ReadContext, resource: &Value) -> Result<(), StepError> {
+    // A manifest that a user has written need not have the same fields.
+    let is_exported = ctx.pair.restore.as_ref().is_some_and(|restore| restore.capture.is_some());
+    let is_older = |ours: WorkloadObjects| is_exported && numbers(&ours.object) < numbers(resource);
+    // `deploy.patch` may select the version.
+    let patched = || WorkloadObjects::of(&ctx.pair, ctx.bundle().ok().as_ref());
+    if WorkloadObjects::as_exported(&ctx.pair).is_ok_and(is_older) && patched().is_ok_and(is_older) {
+        return Err(StepError::permanent(format!(
+            "Nexus at {} was upgraded, and this run would start an older one: repeat the switchover",
+            ctx.active_site()
+        )));
+    }
+    Ok(())
+}
+
 /// `resource` with only the fields that select its version.
 pub(crate) fn only(resource: &Value) -> Value {
     let mut only = json!({ "apiVersion": resource["apiVersion"], "kind": resource["kind"], "spec": {} });

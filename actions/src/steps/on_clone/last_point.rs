@@ -12,6 +12,7 @@ use understudy_core::{DB_FLUSH_MS, PointState, RecoveryPoint};
 use crate::context::poller::Poller;
 use crate::rbd::{claims, recovery_point};
 use crate::workload::stop::is_stopped_by_fence;
+use crate::workload::version;
 use crate::{Context, StepDone, StepError};
 
 /// rbd-mirror records how far it is all the time. This leaves room for its restart.
@@ -42,6 +43,10 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         recovery_point::send(ctx, point, &*ctx.gate).await?;
     } else {
         recovery_point::take_last(ctx, point).await?;
+        // A read-only Nexus can be upgraded too. The settings need not give access to its resource.
+        if let Ok(Some(current)) = async { ctx.remote().workload().await?.current().await }.await {
+            version::refuse_upgraded(ctx, &serde_json::json!(current))?;
+        }
     }
     let mut poller = Poller::within(STALL_LIMIT);
     let mut last_position = None;

@@ -5,6 +5,7 @@ use understudy_core::Step;
 use super::BEGUN;
 use crate::exports::follow_upgrade;
 use crate::rbd::claims;
+use crate::workload::version;
 use crate::{Context, Move, StepDone, StepError};
 
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
@@ -14,6 +15,8 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         from.save_resource().await?;
         if ctx.input.kind.is_return() {
             follow_upgrade(ctx, understudy_clients::clock::timestamp()).await?;
+        } else {
+            version::refuse_upgraded(ctx, &from.saved_resource()?)?;
         }
         if ctx.pair.nexus.is_some() {
             from.app().await?.upload_last(ctx).await?;
