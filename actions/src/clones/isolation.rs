@@ -17,7 +17,7 @@ use tokio::time::timeout;
 
 use super::{CloneRef, objects};
 use crate::k8s::call::{is_forbidden, is_unknown_kind, shortened};
-use crate::k8s::object::Object;
+use crate::k8s::object::{Object, run_of};
 use crate::k8s::pod_shell::Shell;
 use crate::k8s::pod_template::PodTemplate;
 use crate::k8s::pods;
@@ -189,6 +189,28 @@ pub(crate) fn name_of_way(clone: &CloneRef) -> String {
 /// Whether it exists only for the request of a drill.
 pub(crate) fn is_of_drill(object: &impl ResourceExt) -> bool {
     object.name_any().starts_with(super::PREFIX) && object.name_any().ends_with(WAY)
+}
+
+/// Deletes the policies that a run has left before it had a claim, and that no journal knows of. They would keep users from the next Nexus.
+pub(crate) async fn remove_forgotten(ctx: &Context) -> Result<(), StepError> {
+    let (client, bundle) = (ctx.standby()?, ctx.bundle()?);
+    let all = Watched::<NetworkPolicy>::of_namespace(client, "network policies", &bundle.namespace).list().await?.items;
+    let is_earlier = |run: &&str| {
+        *run != ctx.input.run.as_str() && run.rsplit_once('-').is_some_and(|(pair, _)| pair == ctx.pair.name)
+    };
+    for run in all.iter().filter_map(run_of).filter(is_earlier) {
+        // Without its policy, a clone counts as one that has served.
+        for claim in bundle.claim_names() {
+            if Object::core(client, &bundle.namespace, "PersistentVolumeClaim", claim).get().await?.is_some() {
+                return Ok(());
+            }
+        }
+        let clone = CloneRef::named(ctx, run);
+        for policy in policies(client, &bundle, &clone) {
+            objects::delete(ctx, &policy, &clone).await?;
+        }
+    }
+    Ok(())
 }
 
 /// The policy that isolates, and the exception for the test.

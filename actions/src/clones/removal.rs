@@ -57,7 +57,15 @@ pub(crate) async fn leftover(ctx: &Context) -> Result<(), StepError> {
     let notes = ctx.notes().leftover();
     // After `declare` only the run is known.
     let declared = notes.get(Step::Clone, &MADE_BY)?.map(|run| CloneRef::named(ctx, &run));
-    let Some(clone) = CloneRef::noted(notes)?.or(declared) else { return Ok(()) };
+    let Some(clone) = CloneRef::noted(notes)?.or(declared) else {
+        // An account of an earlier release may not list them.
+        if ctx.input.step != Step::Discard
+            && let Err(error) = isolation::remove_forgotten(ctx).await
+        {
+            tracing::debug!(pair = ctx.pair.name, "policies of earlier runs: {}", error.with_causes());
+        }
+        return Ok(());
+    };
     ctx.may_wait("leftover", WITHIN).await?;
     ctx.gate.progress(format!("removing what run {} has left", clone.run));
     let (clone, fate) = if notes.keeps_image() || CloneRef::noted_by(notes, Step::Survey)?.is_some() {

@@ -199,7 +199,7 @@ fn marked(marks: BTreeMap<String, String>, object: &Value) -> Value {
 }
 
 /// The run that wrote the object, if one of ours did.
-pub(crate) fn run_of(object: &DynamicObject) -> Option<&str> {
+pub(crate) fn run_of(object: &impl ResourceExt) -> Option<&str> {
     object.annotations().get(&format!("{OURS}run")).map(String::as_str)
 }
 
