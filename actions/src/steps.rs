@@ -125,7 +125,8 @@ fn dispatch(ctx: &Context) -> BoxFuture<'_, Result<StepDone, StepError>> {
         Step::Copy => Box::pin(reprotect::copy::run(ctx)),
         Step::Unfence => Box::pin(async {
             // A fault at this site must not keep the active one read-only, so only what was read counts.
-            if let Ok(Some(clone)) = serving::served(ctx).await {
+            let is_set_aside = ctx.input.kind == RunKind::Restart && ctx.notes().leftover().keeps_image();
+            if !is_set_aside && let Ok(Some(clone)) = serving::served(ctx).await {
                 return Err(serving::has_served(ctx, &clone));
             }
             fence::unfence::run(ctx).await

@@ -597,6 +597,11 @@ impl EventLoop {
                     self.runner.background(pair, epoch, resources).repair(images);
                 }
             }
+            Command::RevokeWrites { pair, epoch } => {
+                if let Some(resources) = self.resources.get(pair.at()) {
+                    self.runner.background(pair, epoch, resources).revoke_writes();
+                }
+            }
             Command::ReadWriters { pair, answers } => {
                 if let Some(resources) = self.resources.get(pair.at()) {
                     self.runner.background(pair, 0, resources).read_writers(answers);

@@ -13,7 +13,7 @@ use serde_json::Value;
 use understudy_agent::journal::{self, Entry};
 use understudy_checker::{Checker, JournalEntry};
 use understudy_core::{
-    Ending, LossBound, OperatorCommand, PairView, PointComparison, ProtectionState, Record, RecoveryPoint, Run,
+    Ending, LossBound, OperatorCommand, PairView, PointComparison, ProtectionState, Record, RecoveryPoint, Role, Run,
     RunKind, Step,
 };
 use understudy_tests::fake::ceph::model::Image;
@@ -21,7 +21,7 @@ use understudy_tests::fake::effects::Kind;
 use understudy_tests::fake::side::Side;
 use understudy_tests::fake::site::World;
 
-use crate::machine::{BEGINS_AT, Host, now};
+use crate::machine::{BEGINS_AT, Host, now, simulated};
 use crate::sites::{RPO_MAX, Sites};
 use crate::uploads::{Consent, Uploads};
 
@@ -49,6 +49,8 @@ pub struct Judge {
     pub had_wrong_clock: bool,
     /// Whether a daemon has lost its exports. It then has only the files of `init`, and cannot know of an upgrade.
     pub has_lost_state: bool,
+    /// Whether it has started an older Nexus at sh for that reason.
+    has_run_old_nexus: bool,
     /// Whether an operator has declared the active site, or has set an image aside. Both keep an image.
     has_kept_image: bool,
     /// Such a run leaves its claim and volume at sh, which the next one uses.
@@ -64,6 +66,8 @@ pub struct Judge {
     searched_at: Option<Duration>,
     /// Whether the open run has begun to overwrite the image.
     has_overwritten: bool,
+    /// Whether it has made gz the active site.
+    has_switched: bool,
     /// How often the password was changed.
     pub new_passwords: u32,
     /// When the daemon first lost its link to gz. Users may still have been served there.
@@ -72,6 +76,8 @@ pub struct Judge {
     diverged_at: Option<Duration>,
     /// Since when the last approved failover may lose writes.
     approved_from: Option<Duration>,
+    /// Whether users have worked at gz since then, for long enough that the standby has a recovery point of it.
+    has_newer_point: bool,
     was_served: bool,
     /// When users ceased to be served, for the first time and for the last.
     down_at: Option<[Duration; 2]>,
@@ -111,12 +117,21 @@ impl Judge {
             // It gives up what only the other site has, and says so.
             // Users were never routed to sh, and the approval of the abandoned move has named the loss.
             OperatorCommand::Declare { site, .. } if site == "sh" && routed == Side::A => {
+                if self.has_newer_point {
+                    return;
+                }
                 self.uploads.take_back();
                 return self.uploads.give_up_site(Side::A, self.approved_from.unwrap_or_else(now));
             }
             OperatorCommand::Declare { .. } => {
                 self.uploads.take_back();
                 return self.uploads.give_up_site(routed.other(), self.diverged_at.unwrap_or_default());
+            }
+            // Its advice says that the uploads on a promoted image are not copied.
+            OperatorCommand::Reprotect { set_aside: Some(_), .. }
+                if pair.protection.advice.iter().any(|advice| advice.contains("are not copied")) =>
+            {
+                return self.uploads.give_up_site(Side::B, self.diverged_at.unwrap_or_default());
             }
             OperatorCommand::Skip { step: Step::Route(_) | Step::RouteCheck | Step::Report, .. } => return,
             // Each gives up a guard, and says so.
@@ -127,6 +142,7 @@ impl Judge {
         if is_failover && from < self.uploads.home_at {
             self.uploads.take_back();
         }
+        self.has_newer_point &= !is_failover;
         self.approved_from = is_failover.then_some(from).or(self.approved_from);
         self.uploads.consents.push(Consent { is_failover, from, until });
     }
@@ -161,7 +177,10 @@ impl Judge {
     /// Follows the runs.
     pub fn read(&mut self, record: &Record, sites: &Sites, hosts: &RefCell<Vec<Host>>) {
         match record {
-            Record::RunStarted { run, .. } => (self.run, self.run_began_at) = (Some((**run).clone()), now()),
+            Record::RunStarted { run, .. } => {
+                (self.run, self.run_began_at, self.has_switched) = (Some((**run).clone()), now(), false);
+            }
+            Record::RoleChanged { role: Role::AtRemote, .. } => self.has_switched = true,
             Record::Intent { step: Step::Preserve, .. } => {
                 self.searched_at = self.searched_at.or(Some(self.run_began_at));
             }
@@ -200,7 +219,10 @@ impl Judge {
         let list =
             |host: &Host| std::fs::read_to_string(host.state.join(format!("runs/{}/only-at-the-old-site.txt", run.id)));
         self.listed.extend(hosts.borrow().iter().flat_map(list));
-        if !has_succeeded {
+        // An outage ends a return that has switched the route, and an alert says that its clone is kept.
+        let is_home = run.kind == RunKind::Return && self.has_switched && !has_moved;
+        self.has_kept_image |= is_home && !has_succeeded;
+        if !has_succeeded && !is_home {
             self.has_cancelled_promotion |= !run.kind.is_takeover() && run.kind.takes_over();
             return;
         }
@@ -265,6 +287,9 @@ impl Judge {
         self.cut_off_at = self.cut_off_at.or((!is_linked).then(now));
         let two_writers = self.held("two writers", is_watching && serving == [true; 2]);
         let two_in_view = self.held("two writers in view", is_watching && is_linked && serving == [true; 2]);
+        let is_beside_clone = sites.routed() == Side::A && two_in_view >= NOTICED_WITHIN && !simulated().has_promoted;
+        self.has_newer_point |=
+            is_beside_clone && !self.has_lost_state && sites.faults.borrow().iter().all(|end| *end == "route works");
         let down = self.held("down", is_watching && !is_served);
         let up = self.held("up", is_watching && is_served && sites.faults.borrow().is_empty());
         let Some(pair) = status else { return Ok(()) };
@@ -313,7 +338,14 @@ impl Judge {
             self.effects += 1;
             let side = if effect.place == Side::A.name() { Side::A } else { Side::B };
             match effect.kind {
-                Kind::Objection if self.has_lost_state && effect.detail.starts_with("Nexus 3.") && side == Side::B => {}
+                // A return then takes the version of sh to gz.
+                Kind::Objection
+                    if self.has_lost_state
+                        && effect.detail.starts_with("Nexus 3.")
+                        && (side == Side::B || self.has_run_old_nexus) =>
+                {
+                    self.has_run_old_nexus = true;
+                }
                 // The load balancer objects to every switch back, which a return must make.
                 Kind::Objection if effect.place != "lb" => bail!("forbidden: {} at {}", effect.detail, effect.place),
                 Kind::Flatten | Kind::Write if full_for[side.index()] > POOL_READ_EVERY => {

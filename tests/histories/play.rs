@@ -13,6 +13,7 @@ use tokio_util::sync::CancellationToken;
 use understudy_agent::Watcher;
 use understudy_core::{Concern, OperatorCommand, PairView, Phase, ProtectionState, Record, Step};
 use understudy_tests::fake::side::Side;
+use understudy_tests::fake::site::World;
 
 use crate::history::{History, LASTING_FAULTS, LOST_FOR_GOOD, When};
 use crate::judge::{CLOCK_ERROR, Judge, check_journal};
@@ -224,6 +225,11 @@ impl Play<'_> {
             "users delete a file" | "clean up" => self.act_as_user(act).await,
             _ if self.act_on_daemon(act).await? => true,
             _ => {
+                // The judge looks once a second, and must see that a run has had users served.
+                if act == "point the route to the other site" {
+                    sleep(SECOND).await;
+                    self.read_records();
+                }
                 let run = self.judge.borrow().run.as_ref().map(|run| run.kind);
                 if act == "delete Nexus and its claim" || act == "delete the volume" {
                     // It waits until Nexus has stopped.
@@ -339,10 +345,19 @@ impl Play<'_> {
             (Concern::RunAbandoned { .. } | Concern::DrillFailed { .. } | Concern::OldSiteWritable, Some(line)) => {
                 self.enter(line, pair, host).await
             }
+            (Concern::Outage, Some(line)) if says("If `rbd info` shows") => {
+                let World { ceph, plan, .. } = sites.world();
+                ceph.inspect(Side::A, &plan.image(), |image| image.primary()) == Some(false)
+                    && self.enter(line, pair, host).await
+            }
             (Concern::Outage, Some(line))
                 if line.contains(" --force ") && !sites.world().a.kube.has("PersistentVolume") =>
             {
                 self.enter(&format!("{line} --accept-loss unknown"), pair, host).await
+            }
+            (Concern::Outage, _) if says("Point the route back to gz: sh has no Nexus") => {
+                sites.world().balancer.switch_by_hand(Side::A.name());
+                true
             }
             (Concern::Outage, _) if says("Point the route back to") => {
                 sites.act("point the route back", None).await.is_ok_and(|has| has)

@@ -30,6 +30,8 @@ pub struct Sites {
     /// The newest Nexus so far: 76 for 3.76.
     release: Cell<u32>,
     password: RefCell<String>,
+    /// Where Nexus was last scaled to 0 while it served users.
+    scaled: Cell<Side>,
     /// The claim at gz, while it is deleted.
     claim: RefCell<Option<Value>>,
     /// Whether the pair only switches a route.
@@ -61,7 +63,16 @@ impl Sites {
         let resource = world.bundle().pop().map(as_written).unwrap_or_default();
         let password = std::fs::read_to_string(testbed.directory.join("secrets/nexus"))?.into();
         let (claim, faults, is_switch) = (RefCell::default(), RefCell::default(), history.has("switch"));
-        let sites = Self { testbed, git: resource.into(), release: 71.into(), password, claim, is_switch, faults };
+        let sites = Self {
+            testbed,
+            git: resource.into(),
+            release: 71.into(),
+            password,
+            scaled: Side::A.into(),
+            claim,
+            is_switch,
+            faults,
+        };
         if is_switch {
             sites.world().b.nexus.start(Volume::default()).await?;
         } else if history.has("statefulset") || history.has("deployment") {
@@ -244,8 +255,11 @@ impl Sites {
                     .for_each(|side| ceph.change(side, |cluster| cluster.free_bytes = ceph::model::POOL_BYTES));
             }
             "damage the copy" if routed == Side::A && !is_overwriting => ceph.damage_copy(Side::B, &image),
-            "scale to 0" => return Ok(self.serves(routed).await && self.scale(routed, 0)),
-            "scale to 1" => return Ok(self.scale(routed, 1)),
+            "scale to 0" if self.serves(routed).await => {
+                self.scaled.set(routed);
+                return Ok(self.scale(routed, 0));
+            }
+            "scale to 1" => return Ok(self.scale(self.scaled.get(), 1)),
             "scale the old site to 0" if routed == Side::B && has_power && !is_overwriting => {
                 return Ok(self.scale(Side::A, 0));
             }

@@ -131,7 +131,9 @@ impl Uploads {
             }
             let binding = writes.iter().rposition(|write| !self.may_be_lost(write))?;
             let Write { at, site, content, .. } = &writes[binding];
-            let is_right = writes[binding..].iter().any(|write| is_found(&write));
+            // After users have deleted a file, a return or an older point may bring back any content that it has had.
+            let is_deleted = writes[binding..].iter().any(|write| write.content.is_none());
+            let is_right = writes[if is_deleted { 0 } else { binding }..].iter().any(|write| is_found(&write));
             (!is_right).then(|| format!("{path} was written at {site} at {at:?} as {content:?}, and is now {found:?}"))
         })
     }

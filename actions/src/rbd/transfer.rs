@@ -13,8 +13,9 @@ use understudy_core::ImageName;
 
 use crate::context::estimate::{Estimate, size};
 use crate::context::under_lease;
+use crate::rbd::claims::images_of;
 use crate::rbd::{change_again, clients};
-use crate::{Context, Site, StepError};
+use crate::{Context, Gatekeeper, ReadContext, Site, StepError};
 
 /// One call of `rbd` writes about this many bytes. They are held in memory.
 const BATCH: u64 = 32 << 20;
@@ -44,7 +45,7 @@ pub(crate) struct Transfer<'a> {
     pub attempt: &'a Attempt,
 }
 
-/// One attempt to overwrite an image. Its writes land only until the next one begins, at any replica and in any run (X11).
+/// One attempt to overwrite an image. Its writes land only until the next one begins, at any replica and in any run, or until [`revoke_writes`] (X11).
 pub(crate) struct Attempt {
     /// None where Python does not run beside `rbd`.
     name: Option<String>,
@@ -71,6 +72,20 @@ impl Attempt {
         let (name, ()) = tokio::try_join!(begin, clients::confirm_closed(ctx, site))?;
         Ok(Self { name })
     }
+}
+
+/// Ends the last attempt on the image of the active site, when no other one follows: a write of it may still be on its way (X11).
+///
+/// # Errors
+/// [`StepError`] if that site does not answer, or has no Python beside `rbd`.
+pub async fn revoke_writes(ctx: &ReadContext, gate: &dyn Gatekeeper) -> Result<(), StepError> {
+    let site = ctx.remote();
+    let cli = site.rbd()?;
+    for name in &images_of(ctx) {
+        let change = cli.begin_attempt(Image { name, info: &cli.info(name).await? }, &uuid::Uuid::new_v4().to_string());
+        RbdError::unless_successful("python3", under_lease::run(gate, gate.permit().await?, change).await?)?;
+    }
+    Ok(())
 }
 
 async fn without_python(ctx: &Context, site: &Site<'_>, error: &RbdError) -> Result<(), StepError> {

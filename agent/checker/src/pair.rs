@@ -5,7 +5,7 @@ use understudy_core::{DurablePair, Now, PageKind, PairPolicy, Role, RunId, Step,
 use crate::invariant::Invariant;
 use crate::observed::Observed;
 use crate::permission::{OpenRequest, Permission};
-use crate::run::TrackedRun;
+use crate::run::{StepState, TrackedRun};
 use crate::storage::Storage;
 use crate::tally::Breach;
 
@@ -100,10 +100,13 @@ impl Pair {
         self.role == Role::AtLocal && !self.at_home || self.incomplete_run.is_some() || moving
     }
 
-    /// Whether a return has not stopped the old site yet, so that its writes may still be reported and fenced.
+    /// Whether a return has not stopped the old site yet, or is stuck before `home`, so that its writes may still be reported and fenced.
     pub fn is_carrying(&self) -> bool {
         self.open_run().is_some_and(|run| {
-            run.steps.contains_key(&Step::CopyBack) && run.was_begun(Step::Carry) && !run.was_begun(Step::Preserve)
+            let is_stuck = run.steps.values().any(|step| step.state == StepState::Stuck) && !run.was_begun(Step::Home);
+            run.steps.contains_key(&Step::CopyBack)
+                && run.was_begun(Step::Carry)
+                && (!run.was_begun(Step::Preserve) || is_stuck)
         })
     }
 

@@ -249,7 +249,8 @@ pub fn limit(step: Step, plan: &PlanPolicy) -> Duration {
 pub fn copies_data(step: Step) -> bool {
     matches!(
         step,
-        Step::Carry
+        Step::Survey
+            | Step::Carry
             | Step::HandOver
             | Step::Preserve
             | Step::CopyBack

@@ -462,6 +462,7 @@ impl<'a> Player<'a> {
                 }
                 // No copy of a scenario differs, and it has no older points.
                 Command::RepairCopy { .. }
+                | Command::RevokeWrites { .. }
                 | Command::MeasurePoints { .. }
                 | Command::Ack { .. }
                 | Command::Withdraw { .. } => {}

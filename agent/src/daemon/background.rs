@@ -95,6 +95,19 @@ impl Background {
         });
     }
 
+    /// Ends the last attempt to overwrite the image. If that fails, the next attempt ends it.
+    pub fn revoke_writes(self) {
+        tokio::spawn(self.access.inbox.clone().supervised("revocation of writes", async move {
+            if let Err(error) = understudy_actions::revoke_writes(&self.resources.context(), &self).await {
+                tracing::warn!(
+                    pair = self.resources.pair.name,
+                    "failed to end earlier writes: {}",
+                    error.with_causes()
+                );
+            }
+        }));
+    }
+
     /// Reads which sites take writes, and reports by [`Event::WritersRead`].
     pub fn read_writers(self, answers: bool) {
         self.spawn("reading of the old site", async move |this| {

@@ -328,7 +328,10 @@ impl Sim<'_> {
                 return self.at(self.world.t + 1, SimEvent::Overlap { generation: self.daemon.generation });
             }
             // Its policy has no comparison.
-            Command::CompareCopy { .. } | Command::RepairCopy { .. } | Command::MeasurePoints { .. } => {}
+            Command::CompareCopy { .. }
+            | Command::RepairCopy { .. }
+            | Command::RevokeWrites { .. }
+            | Command::MeasurePoints { .. } => {}
             Command::ReadWriters { .. } => return self.read_writers(),
             Command::Refence { input, .. } => self.refence(&input),
             Command::TakePoint { point, protected, epoch, .. } => self.request_point(point, protected, epoch),

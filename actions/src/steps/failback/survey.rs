@@ -6,6 +6,7 @@ use tokio::time::Instant;
 use understudy_clients::clock;
 use understudy_clients::rbd::blocks::Detail;
 use understudy_clients::rbd_diff::total;
+use understudy_core::note::NOT_MIRRORED;
 
 use super::sites::{Difference, Of, ReturnSites};
 use super::{carry, users};
@@ -52,7 +53,11 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         ctx.warn(Some("release"), warning).await?;
     }
     ctx.gate.progress("reading what has changed at both sites".into());
-    let Survey { difference, interruption } = survey(ctx, &sites).await?;
+    let surveyed = survey(ctx, &sites).await;
+    if surveyed.as_ref().is_err_and(StepError::is_permanent) && is_mirrored(&sites).await.is_ok_and(|is| !is) {
+        ctx.note(NOT_MIRRORED, &true).await?;
+    }
+    let Survey { difference, interruption } = surveyed?;
     let room = needs(&sites, &difference).confirm(ctx).await?;
     try_write(ctx, &sites.there, &sites.image).await?;
     // `carry` may start Nexus on the old site's own data, so the version follows later.
@@ -145,19 +150,8 @@ async fn refuse_other_image(ctx: &ReadContext, sites: &ReturnSites<'_>) -> Resul
     let why = match image_at(std::slice::from_ref(image), ctx.primary()?, &ctx.bundle()?).await? {
         None => format!("Nexus has no volume at {there}"),
         Some(used) if used != *image => format!("Nexus at {there} uses {used}, and no longer {image}"),
-        Some(_) => {
-            let local = sites.here.rbd()?;
-            let remote = sites.there.rbd()?;
-            let (copy, original) = tokio::try_join!(local.info(image), remote.info(image))?;
-            match (original.mirroring, copy.mirroring) {
-                (Some(original), Some(copy))
-                    if original.primary && !copy.primary && original.global_id == copy.global_id =>
-                {
-                    return Ok(());
-                }
-                _ => format!("{image} is no longer mirrored from {there} to {}", sites.here.name()),
-            }
-        }
+        Some(_) if is_mirrored(sites).await? => return Ok(()),
+        Some(_) => format!("{image} is no longer mirrored from {there} to {}", sites.here.name()),
     };
     let pair = &ctx.pair.name;
     let here = sites.here.name();
@@ -165,6 +159,13 @@ async fn refuse_other_image(ctx: &ReadContext, sites: &ReturnSites<'_>) -> Resul
         "{why}. To go back, run `understudy stay {pair}` at {here}, then `understudy reprotect {pair}` and `understudy switchover {pair}` \
          at {there}"
     )))
+}
+
+async fn is_mirrored(sites: &ReturnSites<'_>) -> Result<bool, StepError> {
+    let (local, remote) = (sites.here.rbd()?, sites.there.rbd()?);
+    let (copy, original) = tokio::try_join!(local.info(&sites.image), remote.info(&sites.image))?;
+    let both = original.mirroring.zip(copy.mirroring);
+    Ok(both.is_some_and(|(original, copy)| original.primary && !copy.primary && original.global_id == copy.global_id))
 }
 
 /// Measures what size and distance add to the last pass, in seconds: a scan of the clone, and the calls over the link.

@@ -40,7 +40,12 @@ impl PairContext<'_> {
             Phase::Forward if run.kind.is_return() && self.durable.role == Role::AtRemote && is_held_up(run) => {
                 let pair = self.name();
                 let id = run.id.clone();
-                let message = format!("run {id} was ended after its route was switched, because {why}");
+                let mut message = format!("run {id} was ended after its route was switched, because {why}");
+                if run.entry(Step::Replicate).is_some_and(|entry| !entry.status.is_over()) {
+                    message = format!(
+                        "{message}. The image of its clone is kept until you delete it, and may have uploads that a failover lacks"
+                    );
+                }
                 self.journal(Record::RunEnded {
                     pair,
                     run: id,

@@ -7,7 +7,8 @@ use std::time::Duration;
 use super::stopped::restore_minutes;
 use crate::detect::PairContext;
 use crate::model::{
-    ANY_LOSS, LossBound, NO_REASON, OperatorCommand, Role, Site, Verdict, VolumeState, Writes, in_words,
+    ANY_LOSS, ImageName, LossBound, NO_REASON, OperatorCommand, Role, Run, RunKind, Site, Step, Verdict, VolumeState,
+    Writes, in_words, note,
 };
 
 /// What the offered consent allows for the full copy of a pair that promotes. Nobody uploads meanwhile, but the possible loss grows.
@@ -36,6 +37,13 @@ impl PairContext<'_> {
                  installed anew, stop it, and look here again for a failover to a held point"
             );
             return Some((advice, None));
+        }
+        if let Some(clone) = self.durable.volumes.local.as_clone().filter(|_| self.watch.verdict == Verdict::Up) {
+            let image = &clone.image;
+            let advice = format!(
+                "Nexus at {there} works. The next command mirrors its image to {here}, and sets the clone {image} aside"
+            );
+            return Some((advice, Some(self.reprotect_command(image))));
         }
         if self.watch.verdict == Verdict::Up {
             let order = OperatorCommand::Reprotect { reason: NO_REASON.into(), set_aside: None, copy_uploads: false };
@@ -80,6 +88,16 @@ impl PairContext<'_> {
         ))
     }
 
+    /// The command that sets `image` at this site aside, as a line and as the API takes it.
+    pub(crate) fn reprotect_command(&self, image: &ImageName) -> (String, OperatorCommand) {
+        let order = OperatorCommand::Reprotect {
+            reason: NO_REASON.into(),
+            set_aside: Some(image.clone()),
+            copy_uploads: false,
+        };
+        (format!("understudy reprotect {} --set-aside {image}", self.rules.name), order)
+    }
+
     /// Whether the copy is gone, and nothing shows that the active site still has the volume.
     pub(crate) fn is_volume_deleted(&self) -> bool {
         let Some(active) = self.sites().map(|sites| &sites.remote) else { return false };
@@ -91,10 +109,22 @@ impl PairContext<'_> {
     /// Why the service cannot return from its clone, so that it must stay.
     pub(crate) fn why_no_return(&self) -> Option<String> {
         let there = self.site(Site::Remote);
+        let is_unmirrored = |run: &Run| run.noted(Step::Survey, &note::NOT_MIRRORED).is_some();
         match () {
-            () if self.is_copy_gone() => Some(format!("{there} has deleted its image, or no longer mirrors it")),
+            () if self.is_copy_gone() || self.durable.run.as_ref().is_some_and(is_unmirrored) => {
+                Some(format!("{there} has deleted its image, or no longer mirrors it"))
+            }
             () if self.rules.plan.holds_hourly => Some("a pair that promotes cannot copy its changes back".into()),
+            () if self.was_return_refused() && self.sites()?.remote.volume == VolumeState::Absent => {
+                Some(format!("Nexus has no volume at {there}"))
+            }
             () => None,
         }
+    }
+
+    /// Whether the last run was a return that has ended in its survey.
+    pub(crate) fn was_return_refused(&self) -> bool {
+        let run = self.durable.run.as_ref();
+        run.is_some_and(|run| run.kind == RunKind::Return && run.has_ended() && !run.is_done(Step::Survey))
     }
 }

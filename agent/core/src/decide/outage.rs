@@ -8,7 +8,7 @@ use super::gates::Initiator;
 use crate::detect::{FailureHistory, PairContext};
 use crate::model::{
     Alert, Domain, Ending, Gate, GateState, INTERMITTENT, MISROUTED, Mode, Now, OutageFacts, Phase, ProbeFault,
-    Problem, Reason, Role, Run, RunKind, Site, SitesReading, Step, Verdict, VolumeState, millis,
+    Problem, Reason, Role, Routed, Run, RunKind, Site, SitesReading, Step, Verdict, VolumeState, millis,
 };
 
 /// What follows an outage.
@@ -127,10 +127,7 @@ impl PairContext<'_> {
     /// The site to declare active after a move that was abandoned or that the journal lacks, if only one can be right.
     pub(crate) fn site_to_declare(&self) -> Option<Site> {
         if self.is_move_abandoned() {
-            let sites = self.sites()?;
-            let serves = |site: &Site| sites.can_serve(*site) == Some(true);
-            let is_down = self.watch.hold.is_some() || sites.can_serve(Site::Remote) == Some(false);
-            return sites.route.site().filter(serves).or(Some(Site::Local).filter(|here| is_down && serves(here)));
+            return self.site_after_abandoned_move();
         }
         if self.is_promotion_forgotten() {
             return Some(Site::Local);
@@ -138,8 +135,32 @@ impl PairContext<'_> {
         let is_overwritten = matches!(self.durable.volumes.remote, VolumeState::Overwritten { .. });
         match self.durable.stray_clone()?.may_have_served() {
             true if is_overwritten || self.is_volume_deleted() => Some(Site::Local),
-            true => self.sites()?.route.site().filter(|site| *site == Site::Local),
-            false => (self.watch.hold.is_some() || self.is_volume_deleted()).then_some(Site::Remote),
+            true => {
+                let sites = self.sites()?;
+                let is_given_up = self.watch.hold.is_some() && sites.can_serve(Site::Local) == Some(false);
+                sites.route.site().filter(|site| *site == Site::Local || is_given_up)
+            }
+            false => (self.watch.hold.is_some() || is_overwritten || self.is_volume_deleted()).then_some(Site::Remote),
+        }
+    }
+
+    fn site_after_abandoned_move(&self) -> Option<Site> {
+        let sites = self.sites()?;
+        let serves = |site: &Site| sites.can_serve(*site) == Some(true);
+        if let Some(routed_to) = sites.route.site().filter(serves) {
+            return Some(routed_to);
+        }
+        let is_site_down = self.watch.hold.is_some();
+        if !is_site_down && sites.can_serve(Site::Remote) != Some(false) {
+            return None;
+        }
+        let has_own_uploads = self.durable.old_site.overlap_ms(self.now.wall_ms) > 0;
+        // The mirror goes on beside a clone, so a new takeover gets those uploads, and names its loss.
+        let can_start_again = sites.route == Routed::There && sites.local.volume.as_clone().is_some();
+        match (serves(&Site::Local), can_start_again) {
+            (true, _) if !has_own_uploads => Some(Site::Local),
+            (_, true) => Some(Site::Remote),
+            (is_serving, false) => (is_serving && is_site_down).then_some(Site::Local),
         }
     }
 
@@ -153,6 +174,12 @@ impl PairContext<'_> {
             && self.is_sole_primary()
             && self.is_storage_up()
             && self.sites().is_some_and(serves_alone)
+    }
+
+    /// Whether the images here suggest that those of the active site are demoted. They do not prove it: the mirror may have stopped.
+    fn may_be_demoted(&self) -> bool {
+        let mut images = self.watch.seen.mirror.iter().flat_map(|(_, facts)| &facts.images);
+        self.is_sole_primary() || images.any(|image| image.demoted && !image.peer_primary)
     }
 
     /// What follows the outage, or what an operator can do about it.
@@ -220,6 +247,26 @@ impl PairContext<'_> {
                 "No failover can start until the self-check succeeds again".into(),
                 Some("status"),
             ),
+            Verdict::ServiceDown if matches!(self.durable.volumes.remote, VolumeState::Overwritten { .. }) => {
+                let advice = "Nexus must not run on it: see docs/on-call.md, \"An image that is partly overwritten\"";
+                outlook("overwritten", format!("Its image is partly overwritten. {advice}"), Some("status"))
+            }
+            Verdict::ServiceDown if self.durable.role == Role::AtRemote && self.may_be_demoted() => {
+                let there = self.site(Site::Remote);
+                let advice = format!(
+                    "The image at {there} may be demoted. If `rbd info` shows that it is not primary there, Nexus cannot start: promote it there, or run `{force} --accept-loss unknown`"
+                );
+                Outlook { offers_force: true, ..outlook("promoted", advice, Some("why")) }
+            }
+            Verdict::ServiceDown
+                if self
+                    .sites()
+                    .is_some_and(|sites| sites.route == Routed::Here && sites.local.volume == VolumeState::Absent) =>
+            {
+                let (here, there) = (self.site(Site::Local), self.site(Site::Remote));
+                let advice = format!("Point the route back to {there}: {here} has no Nexus. Then look here again");
+                Outlook { offers_force: true, ..outlook("site up", advice, Some("why")) }
+            }
             Verdict::ServiceDown | Verdict::StorageDown => {
                 let advice =
                     format!("The site itself is up, so no failover is requested. Repair it there, or run `{force}`");

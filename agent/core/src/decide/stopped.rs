@@ -39,7 +39,10 @@ impl PairContext<'_> {
         let point = match Notes::of(&self.durable.stopped).get(Step::Clone, &note::SNAPSHOT).ok()? {
             Some(snapshot) => RecoveryPoint::named(&snapshot)?,
             // The journal is lost. No point is taken of a marked image, so the newest is from before that restore.
-            None => self.durable.point.filter(|_| self.durable.volumes.local == VolumeState::Absent)?,
+            None => self.durable.point.filter(|_| match &self.durable.volumes.local {
+                VolumeState::Clone(clone) => !clone.may_have_served(),
+                local => *local == VolumeState::Absent,
+            })?,
         };
         let minutes = restore_minutes(self.durable.drill, point, self.now);
         let line = format!("understudy restore {} {point} --accept-loss {minutes}m --no-check", self.rules.name);

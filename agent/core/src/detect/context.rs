@@ -3,7 +3,8 @@
 use super::self_check::{FailureCause, SelfCheckState};
 use super::watch::WatchState;
 use crate::model::{
-    Command, DurablePair, Notice, Now, PageKind, PairId, PairName, PairPolicy, Policy, Purpose, Record, Role, Site,
+    Command, DurablePair, Mode, Notice, Now, PageKind, PairId, PairName, PairPolicy, Policy, Purpose, Record, Role,
+    Run, Site, Step, StepStatus,
 };
 
 /// One pair while one event is handled.
@@ -82,10 +83,13 @@ impl PairContext<'_> {
         if !self.leads() && !record.is_observation() && !record.is_of_leadership() {
             return;
         }
+        let overwriting = self.durable.open_run().and_then(overwriting_step);
         self.durable.apply(&record, self.now);
         if matches!(record, Record::RoleChanged { .. }) {
             self.watch.role_since_ms = self.now.boot_ms;
             self.watch.alarms.forget_return();
+            // A promotion releases the held points.
+            self.watch.points.held = None;
             // What the preflight has found before a move need not hold after the return.
             if self.durable.role == Role::AtLocal {
                 self.watch.broken.clear();
@@ -95,6 +99,18 @@ impl PairContext<'_> {
             self.watch.sites.run_ended_ms = self.now.boot_ms;
         }
         self.out.push(Command::Journal(record));
+        // No attempt follows that would end the last one (X11).
+        let is_given_up = |step| {
+            self.durable.open_run().and_then(overwriting_step).is_none()
+                && self.durable.run.as_ref().is_some_and(|run| !run.is_done(step))
+        };
+        if overwriting.is_some_and(is_given_up)
+            && self.leads()
+            && self.durable.pause.is_none()
+            && self.rules.mode != Mode::Observe
+        {
+            self.out.push(Command::RevokeWrites { pair: self.id, epoch: self.durable.epoch });
+        }
     }
 
     /// Sends an event, unless a silence covers it.
@@ -157,4 +173,15 @@ impl PairContext<'_> {
             self.page(kind, message);
         }
     }
+}
+
+/// The step of `run` that overwrites an image now, or will try that again.
+fn overwriting_step(run: &Run) -> Option<Step> {
+    let is_tried = |step: &Step| {
+        matches!(
+            run.entry(*step).map(|entry| &entry.status),
+            Some(StepStatus::Running { .. } | StepStatus::Waiting { .. })
+        )
+    };
+    [Step::CopyBack, Step::HandOver, Step::Overwrite].into_iter().find(is_tried)
 }

@@ -163,7 +163,10 @@ fn controls_old_site(run: &Run) -> bool {
         run.entry(Step::Carry).map(|entry| &entry.status),
         Some(StepStatus::Running { .. } | StepStatus::Waiting { .. })
     ) && !Notes::of(&run.notes).has(Step::Carry, &FROZEN);
-    run.kind.swaps_roles() || run.entry(Step::CopyBack).is_some() && (starts_it || run.was_begun(Step::Preserve))
+    // A run that waits for an operator would not notice a Nexus that starts.
+    let keeps_it_stopped = run.was_begun(Step::Preserve) && run.stuck().next().is_none();
+    run.kind.swaps_roles()
+        || run.entry(Step::CopyBack).is_some() && (starts_it || keeps_it_stopped || run.was_begun(Step::Home))
 }
 
 /// A probe that finds the remote Nexus Up, by a reading or a state change since `since_ms`.

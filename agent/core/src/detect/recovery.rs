@@ -167,6 +167,8 @@ impl PairContext<'_> {
             arrived.drain(..arrived.len().saturating_sub(2));
             let is_paced = self.watch.points.requested_ms.is_some() && self.rules.plan.clone.is_some();
             self.watch.points.arrived.extend(is_paced.then_some((point, self.now.wall_ms)));
+            // It is not safe from a deletion until the next request has held it.
+            self.watch.points.requested_ms.take_if(|_| self.rules.plan.holds_hourly && !self.watch.points.under_way);
             self.journal(Record::PointArrived { pair: self.name(), point });
         }
     }

@@ -398,6 +398,13 @@ pub enum Command {
         /// The step's input.
         input: Box<StepInput>,
     },
+    /// Keep the writes that a step has sent to the image of the other site from landing late. It has no result.
+    RevokeWrites {
+        /// The pair.
+        pair: PairId,
+        /// The epoch that the change carries.
+        epoch: u64,
+    },
     /// Start nothing more in this attempt, if that is still possible. The attempt ends and reports what it has started.
     Withdraw {
         /// The pair.

@@ -45,6 +45,9 @@ pub struct ImageFacts {
     /// old and new data (X5).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub half_demoted: bool,
+    /// The newest complete copy is that of a demotion.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub demoted: bool,
     /// The image's id, if Ceph reports it. It changes with a resync.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<String>,
@@ -78,6 +81,7 @@ impl ImageFacts {
             orphan: false,
             peer_primary: false,
             half_demoted: false,
+            demoted: false,
             id: None,
             recovery: None,
             points: Vec::new(),

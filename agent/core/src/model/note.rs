@@ -71,6 +71,8 @@ pub const SET_ASIDE: Note<ImageName> = Note::image("set-aside");
 pub const ROUTE_IGNORED: Note<bool> = Note::text("route-ignored");
 /// Of `survey`: an operator asks `carry` to copy the old site's uploads, although the failover has used an older recovery point.
 pub const COPY_UPLOADS: Note<bool> = Note::text("copy-uploads");
+/// Of `survey`: a return is refused, because the image of the old site is no longer mirrored to this one.
+pub const NOT_MIRRORED: Note<bool> = Note::text("not-mirrored");
 /// Of `survey`: a restore may undo the changes of so many milliseconds.
 pub const ACCEPTED_MS: Note<u64> = Note::text("accepted-ms");
 /// Of `overwrite`: the offset before which all is written. Without this note, nothing was.

@@ -335,7 +335,6 @@ impl DurablePair {
             _ => false,
         };
         let has_noted = |step, note| run.was_begun(step) && run.noted(step, note).is_some();
-        let is_fenced = [&note::DELETED, &note::FROZEN].into_iter().any(|note| run.noted(Step::Fence, note).is_some());
         // An operator may overrule a move before it has changed any data.
         let is_overruled = run.kind.takes_over() && !run.is_past_no_return() && !run.was_begun(Step::Demote);
         let is_given_up = (matches!(ending, Ending::Stopped { .. }) || is_overruled) && self.incomplete_run.is_none();
@@ -353,7 +352,15 @@ impl DurablePair {
                 self.stopped = run.notes.iter().filter(|(key, _)| !is_of(key, &[Step::Fence])).map(owned).collect();
                 self.stopped.entry(shut_down).or_default();
             }
-        } else if is_given_up && run.was_begun(Step::Fence) && is_fenced && !is_undone(Step::Unfence) {
+        } else if is_given_up && !is_undone(Step::Unfence) {
+            self.keep_stopped_by_fence();
+        }
+    }
+
+    /// Remembers what the fence of the last run has done.
+    fn keep_stopped_by_fence(&mut self) {
+        let Some(run) = self.run.as_ref().filter(|run| run.was_begun(Step::Fence)) else { return };
+        if [&note::DELETED, &note::FROZEN].into_iter().any(|note| run.noted(Step::Fence, note).is_some()) {
             // A later run inherits the notes of a fence, but not the copy of the resource.
             let (key, id) = note::STOPPED_BY.entry(Step::Fence, &run.id.to_string());
             self.stopped.entry(key).or_insert(id);
@@ -362,6 +369,10 @@ impl DurablePair {
     }
 
     fn declare(&mut self, role: &Role, unused_clone: Option<&RunId>) {
+        // The move was abandoned, and its fence still stands.
+        if unused_clone.is_some() && self.incomplete_run.is_some() && !self.fence_notes.is_empty() {
+            self.keep_stopped_by_fence();
+        }
         if self.role.active_site() != role.active_site() {
             self.seen_alive = false;
             self.point = None;
@@ -448,8 +459,9 @@ impl DurablePair {
 
     /// The notes that a new run inherits from earlier runs.
     pub(crate) fn inherited_notes(&self, kind: RunKind) -> BTreeMap<String, String> {
+        let left = self.leftover.iter().map(|(key, value)| (format!("{LEFTOVER}{key}"), value.clone()));
         if kind == RunKind::Restart {
-            return self.stopped.clone();
+            return self.stopped.iter().map(owned).chain(left.filter(|(key, _)| key.ends_with(KEEP_IMAGE))).collect();
         }
         // If the service runs on a clone, the notes of the run that made it say what to undo or keep.
         if let Some(run) = self.run.as_ref().filter(|_| kind.continues_on_clone()) {
@@ -461,7 +473,6 @@ impl DurablePair {
                 .chain(stopped.map(|(key, value)| (format!("{LEFTOVER}{key}"), value.clone())))
                 .collect();
         }
-        let left = self.leftover.iter().map(|(key, value)| (format!("{LEFTOVER}{key}"), value.clone()));
         let notes = self.fence_notes.iter().chain(&self.quiesce_notes);
         notes.map(owned).chain(left).collect()
     }

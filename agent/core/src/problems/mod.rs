@@ -100,7 +100,7 @@ fn delayed(problem: Problem, mut presence: Presence, pair: &mut PairContext<'_>)
     };
     let since = *timers.entry(problem).or_insert(pair.now);
     found.since_wall_ms = Some(since.wall_ms);
-    if !has_lasted(pair, since) || pair.self_check_fails() {
+    if !found.is_urgent && !has_lasted(pair, since) || pair.self_check_fails() {
         return Presence::Undecided;
     }
     // What an outage has caused needs time to recover after it, too.

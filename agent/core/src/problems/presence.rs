@@ -26,6 +26,8 @@ pub(super) struct Description {
     pub command: Option<String>,
     /// None if it begins now.
     pub since_wall_ms: Option<i64>,
+    /// Its alert is not delayed.
+    pub is_urgent: bool,
     /// It is only a warning, whatever its kind.
     pub is_harmless: bool,
 }

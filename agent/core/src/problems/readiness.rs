@@ -2,7 +2,7 @@
 
 use super::presence::{Description, Presence, has_lasted, is_in_outage, stands_by};
 use crate::detect::PairContext;
-use crate::model::{GateState, Mode, ProbeFault, Problem, Purpose, Reading, Role, Site};
+use crate::model::{GateState, Mode, ProbeFault, Problem, Purpose, Reading, Role, Site, Step};
 
 pub(super) fn self_check(pair: &PairContext<'_>) -> Presence {
     match pair.self_check.failing_since().filter(|_| pair.id.at() == 0 && pair.distrusts_readings()) {
@@ -77,6 +77,10 @@ pub(super) fn standby_down(pair: &PairContext<'_>) -> Presence {
 }
 
 pub(super) fn closed_gate(pair: &PairContext<'_>) -> Presence {
+    if pair.durable.pause.is_some() && pair.durable.open_run().is_some_and(|run| run.was_begun(Step::ShutDown)) {
+        let found = Description::new(Site::Local, "The restore waits until the pause ends", "resume");
+        return found.advising("No recovery points are taken until it has ended").into();
+    }
     // If another daemon holds the lease, that daemon would fail over.
     let lacks_lease = pair.rules.mode != Mode::Observe && !pair.holds_lease() && pair.watch.lease_holder.is_none();
     let lacks_other = pair.watch.missing.as_ref().is_none_or(|missing| !missing.is_empty());

@@ -2,7 +2,7 @@
 
 use super::presence::{Description, Presence};
 use crate::detect::PairContext;
-use crate::model::{Domain, PageKind, Purpose, Role, RunKind, Site, SitesReading, VolumeState, Writes};
+use crate::model::{Domain, PageKind, Problem, Purpose, Role, RunKind, Site, SitesReading, VolumeState, Writes};
 
 pub(super) fn old_site_writes(pair: &PairContext<'_>) -> Presence {
     if pair.moved_since().is_none() {
@@ -15,7 +15,7 @@ pub(super) fn old_site_writes(pair: &PairContext<'_>) -> Presence {
     let is_fenced = matches!(writes, Some(Writes::Refused | Writes::NoAnswer));
     let holds = returned.serving && (!is_gone || writes == Some(Writes::Accepted)) || returned.both_ms.is_some();
     let Some(cause) = pair.watch.inputs.last_page(PageKind::OldPrimaryReturned).filter(|_| holds) else {
-        return if is_fenced { Presence::Absent } else { Presence::absent_once_settled(pair) };
+        return if is_fenced { absent_unless_cut_off(pair, writes) } else { Presence::absent_once_settled(pair) };
     };
     if pair.rules.plan.purpose == Purpose::Route {
         return Description { is_harmless: true, ..Description::new(Site::Remote, cause, "return") }.into();
@@ -44,7 +44,10 @@ pub(super) fn standby_writes(pair: &PairContext<'_>) -> Presence {
     if !pair.has_read_two_writers() {
         let has_one =
             |sites: &SitesReading| [Site::Local, Site::Remote].map(|site| sites.can_serve(site)).contains(&Some(false));
-        return Presence::absent_if(pair.sites().is_some_and(has_one));
+        return match pair.sites().filter(|sites| has_one(sites)) {
+            Some(sites) => absent_unless_cut_off(pair, Some(sites.remote.nexus)),
+            None => Presence::Undecided,
+        };
     }
     let active = pair.durable.role.active_site();
     let standby = pair.site(active.other());
@@ -54,6 +57,16 @@ pub(super) fn standby_writes(pair: &PairContext<'_>) -> Presence {
         pair.declare_command(active.other())
     );
     Description::new(active.other(), cause, "status").advising(advice).into()
+}
+
+/// A Nexus at a site that cannot be reached may still take writes. So the alert about two writers stays until another one has opened.
+fn absent_unless_cut_off(pair: &PairContext<'_>, remote: Option<Writes>) -> Presence {
+    let mut probes = pair.failure_histories(Site::Remote, |domain| domain != Domain::Service);
+    let is_cut_off = remote == Some(Writes::NoAnswer) && probes.any(|one| one.fault.is_some());
+    let is_open = |problem| pair.durable.alert(problem).is_some();
+    Presence::absent_if(
+        !is_cut_off || [Problem::NoStandby, Problem::Outage, Problem::StuckRun].into_iter().any(is_open),
+    )
 }
 
 /// Production does not use the image that is mirrored.
@@ -108,9 +121,13 @@ pub(super) fn no_standby(pair: &PairContext<'_>) -> Presence {
         }
         _ => return Presence::Absent,
     };
-    Description::new(Site::Local, format!("The service at {here} has no standby: {why}"), "status")
-        .advising(advice)
-        .into()
+    // A site that was down at the move may take writes, and the alerts of the outage and of the run end now.
+    let mut signals =
+        pair.watch.seen.voters(pair.rules, Site::Remote).filter(|(probe, _)| pair.matters_at_standby(probe.domain));
+    let is_urgent = pair.rules.plan.purpose.is_failover()
+        && signals.any(|(_, signal)| signal.state.is_down() && signal.since.boot_ms < pair.watch.role_since_ms);
+    let cause = format!("The service at {here} has no standby: {why}");
+    Description { is_urgent, ..Description::new(Site::Local, cause, "status").advising(advice) }.into()
 }
 
 pub(super) fn route_mismatch(pair: &PairContext<'_>) -> Presence {

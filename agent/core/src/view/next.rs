@@ -7,7 +7,7 @@ use crate::decide::how_to_continue;
 use crate::detect::PairContext;
 use crate::model::{
     AlertKind, Concern, NO_REASON, OperatorCommand, Protection, ProtectionState, Reading, Refusal, Routed, RunKind,
-    Site, Step, in_words,
+    Site, VolumeState, in_words,
 };
 
 /// Executes a command on a copy of the pair's state.
@@ -58,6 +58,10 @@ pub(super) fn describe(pair: &PairContext<'_>, trial: Trial<'_>) -> Protection {
 fn next_for(pair: &PairContext<'_>, concern: &Concern, trial: Trial<'_>) -> Option<Next> {
     let name = pair.rules.name.as_str();
     let next = match concern {
+        // Only an image is primary there. Users wait for the run.
+        Concern::OldSiteWritable if !pair.watch.alarms.returned.serving && pair.durable.open_run().is_some() => {
+            return None;
+        }
         Concern::OldSiteWritable | Concern::StandbyWritable => {
             let alert = pair.durable.alerts.iter().find(|alert| alert.kind == AlertKind::OldPrimaryReturned)?;
             let resume = resume(pair).filter(|_| *concern == Concern::OldSiteWritable);
@@ -117,7 +121,7 @@ fn next_for(pair: &PairContext<'_>, concern: &Concern, trial: Trial<'_>) -> Opti
         Concern::RunAbandoned { .. } if let Some(site) = pair.site_to_declare() => Next {
             command: Some(pair.declare_command(site)),
             ..Next::advice(format!(
-                "Nexus at {} takes writes. The next command makes that the active site, which lacks any uploads that only the other site has",
+                "The next command makes {} the active site. It lacks any uploads that only the other site has; those stay on its image",
                 pair.site(site)
             ))
         },
@@ -132,13 +136,22 @@ fn next_for(pair: &PairContext<'_>, concern: &Concern, trial: Trial<'_>) -> Opti
             order: None,
         },
         Concern::NotReady { .. } | Concern::LossUnknown if let Some(image) = promoted_image(pair) => {
-            let (reason, set_aside) = (NO_REASON.into(), Some(image.clone()));
-            let order = OperatorCommand::Reprotect { reason, set_aside, copy_uploads: false };
             let here = pair.site(Site::Local);
             let advice = format!(
-                "{image} is still primary at {here}. The next command keeps it under another name, and makes a new copy"
+                "{image} is still primary at {here}. The next command keeps it under another name, and makes a new copy. Uploads that only it has are not copied"
             );
-            Next::of(advice, Some((format!("understudy reprotect {name} --set-aside {image}"), order)))
+            Next::of(advice, Some(pair.reprotect_command(image)))
+        }
+        Concern::NotReady { .. }
+            if let VolumeState::Other { image: Some(image) } = &pair.durable.volumes.local
+                && pair.durable.declared
+                && pair.durable.open_run().is_none() =>
+        {
+            let here = pair.site(Site::Local);
+            let advice = format!(
+                "The claim of Nexus at {here} leads to {image}. The next command frees its name, and keeps that image"
+            );
+            Next::of(advice, Some(pair.reprotect_command(image)))
         }
         Concern::StrayClone { .. } if pair.site_to_declare() == Some(Site::Local) => {
             Next { command: Some(pair.declare_command(Site::Local)), ..Next::default() }
@@ -148,7 +161,10 @@ fn next_for(pair: &PairContext<'_>, concern: &Concern, trial: Trial<'_>) -> Opti
             Some(restore),
         ),
         Concern::CopyMissing { .. } => pair.way_without_copy().map(|(advice, command)| Next::of(advice, command))?,
-        Concern::OnClone if is_return_refused_for_nexus(pair) => {
+        Concern::OnClone
+            if pair.was_return_refused()
+                && pair.sites().is_some_and(|sites| sites.can_serve(Site::Local) == Some(false)) =>
+        {
             let active = pair.site(Site::Local);
             Next::advice(format!("Nexus at {active} takes no writes: start it, or end its read-only mode"))
         }
@@ -184,13 +200,6 @@ fn next_for(pair: &PairContext<'_>, concern: &Concern, trial: Trial<'_>) -> Opti
         },
         Some(Ok(())) | None => next,
     })
-}
-
-/// Whether a return has ended in its survey, and the next one would too: Nexus here takes no writes.
-fn is_return_refused_for_nexus(pair: &PairContext<'_>) -> bool {
-    let run = pair.durable.run.as_ref();
-    run.is_some_and(|run| run.kind == RunKind::Return && run.has_ended() && !run.is_done(Step::Survey))
-        && pair.sites().is_some_and(|sites| sites.can_serve(Site::Local) == Some(false))
 }
 
 fn of_outage(pair: &PairContext<'_>) -> Next {
