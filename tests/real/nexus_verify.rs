@@ -15,6 +15,8 @@ use sha2::{Digest, Sha256};
 use tokio::time::Instant;
 use understudy_actions::{Gatekeeper, Permit, StepError, run};
 use understudy_actions::{ReadContext, preflight};
+use understudy_clients::nexus::NexusApi;
+use understudy_clients::nexus::copy::Upload;
 use understudy_config::{Config, Pair};
 use understudy_core::Reading::{self, Down, Unknown, Up};
 use understudy_core::{Failure, Finding, LossBound, Reason, Site, SiteNames, Step, StepInput, StepResult};
@@ -127,6 +129,31 @@ async fn the_user_that_the_manual_creates_has_every_right_of_a_failover_and_no_o
     assert_eq!(of_nexus.len(), 5, "{of_nexus:?}");
     assert!(of_nexus.iter().all(|proof| proof.severity == understudy_config::Severity::Ok), "{of_nexus:?}");
     assert_eq!(frozen, StatusCode::FORBIDDEN);
+}
+
+#[tokio::test]
+#[ignore = "needs a real Nexus: tests/run real"]
+async fn a_real_nexus_stores_nothing_of_a_copy_that_is_broken_off() {
+    let nexus = RealNexus::start();
+    nexus.create("raw-hosted").await;
+    let settings: Pair = serde_saphyr::from_str(&nexus.settings("any", "admin123")).unwrap();
+    let settings = settings.nexus.unwrap();
+    let api = NexusApi::open(&settings.standby, settings.credentials.as_ref()).await.unwrap();
+    let within = Duration::from_secs(60);
+
+    for (path, bytes) in [("raw-hosted/small", 10), ("raw-hosted/large", 5 << 20)] {
+        nexus.send(Method::PUT, &format!("repository/{path}"), Some("x".repeat(bytes))).await;
+        let (content, known) = (api.download(path, u64::MAX).await.unwrap(), api.known(path).await.unwrap());
+
+        // The first copy expects a free path, as if a user had uploaded the file since.
+        for (replaced, is_copied) in [(None, false), (known.as_ref(), true)] {
+            let permit = Permit::until(Instant::now() + within);
+            let copied = api.copy_to((&api, replaced), path, (Upload::Put, &content), within, permit).await;
+
+            assert_eq!(copied.unwrap(), is_copied, "{path}");
+            assert_eq!(api.download(path, u64::MAX).await.unwrap(), content, "{path}");
+        }
+    }
 }
 
 fn doubts(result: StepResult, part: &str) {
