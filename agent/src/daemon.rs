@@ -32,7 +32,7 @@ use understudy_actions::replicas::lease_refusal;
 use understudy_config::Loaded;
 use understudy_core::{
     AlertKind, Command, DataEffect, DurablePair, Ending, Event, Notice, Now, OperatorCommand, PairId, PairName, Policy,
-    Record, Refusal, Role, State, Ticket, resume, step,
+    Record, Refusal, Role, State, Ticket, Writes, resume, step,
 };
 use understudy_probes::clock;
 use understudy_words::sites::Sites;
@@ -643,7 +643,12 @@ impl EventLoop {
 
     /// Whether this replica leads, the other site is the active one, and nothing is being moved or tried.
     fn stands_by(&self, pair: PairId) -> bool {
-        let stands_by = |durable: &DurablePair| durable.role == Role::AtRemote && durable.open_run().is_none();
+        // After an abandoned move, users may work there again.
+        let is_active = |durable: &DurablePair| match durable.role {
+            Role::Moving { .. } => durable.old_site.writes == Writes::Accepted,
+            Role::AtRemote | Role::AtLocal => durable.role == Role::AtRemote,
+        };
+        let stands_by = |durable: &DurablePair| is_active(durable) && durable.open_run().is_none();
         self.leads(pair) && self.state().durable(pair).is_some_and(stands_by)
     }
 

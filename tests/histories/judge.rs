@@ -69,7 +69,10 @@ pub struct Judge {
     /// Whether it has made gz the active site.
     has_switched: bool,
     /// How often the password was changed.
-    pub new_passwords: u32,
+    new_passwords: u32,
+    password_at: Duration,
+    /// Whether a fault began before the daemon could try a new one at gz.
+    has_unseen_password: bool,
     /// When the daemon first lost its link to gz. Users may still have been served there.
     cut_off_at: Option<Duration>,
     /// Since when gz may have writes that sh lacks.
@@ -147,6 +150,10 @@ impl Judge {
         self.uploads.consents.push(Consent { is_failover, from, until });
     }
 
+    pub fn changed_password(&mut self) {
+        (self.new_passwords, self.password_at) = (self.new_passwords + 1, now());
+    }
+
     /// An operator has sent users to the prepared Nexus, and so has accepted the loss of a failover.
     pub fn published_by_hand(&mut self) {
         let from = self.down_at.map_or(Duration::ZERO, |[_, last]| last.saturating_sub(RPO_MAX));
@@ -186,7 +193,8 @@ impl Judge {
             }
             Record::Intent { step: Step::Overwrite, .. } => self.has_overwritten = true,
             Record::Noted { step: Step::Carry, value, .. } => {
-                let may_lack_password = self.has_lost_state || self.new_passwords > 2;
+                let may_lack_password =
+                    self.has_lost_state || self.new_passwords > 2 - u32::from(self.has_unseen_password);
                 self.has_not_searched |= value.contains("has partly overwritten the image")
                     || value.contains("does not answer") && !sites.faults.borrow().is_empty()
                     || value.contains("each known password") && may_lack_password;
@@ -284,6 +292,8 @@ impl Judge {
             "stopped: production was stopped without a command"
         );
         let is_linked = !sites.lacks("link on");
+        let is_password_new = self.new_passwords == 1 && now() - self.password_at < NOTICED_WITHIN / 3;
+        self.has_unseen_password |= is_password_new && (!is_linked || sites.lacks("power on"));
         self.cut_off_at = self.cut_off_at.or((!is_linked).then(now));
         let two_writers = self.held("two writers", is_watching && serving == [true; 2]);
         let two_in_view = self.held("two writers in view", is_watching && is_linked && serving == [true; 2]);

@@ -236,7 +236,9 @@ impl Play<'_> {
                     self.judge.borrow_mut().disturbed_at = now();
                 }
                 let has_effect = sites.act(act, run).await?;
-                self.judge.borrow_mut().new_passwords += u32::from(has_effect && act == "new password");
+                if has_effect && act == "new password" {
+                    self.judge.borrow_mut().changed_password();
+                }
                 if has_effect && act == "publish the clone by hand" {
                     self.judge.borrow_mut().published_by_hand();
                 }
@@ -347,13 +349,18 @@ impl Play<'_> {
             }
             (Concern::Outage, Some(line)) if says("If `rbd info` shows") => {
                 let World { ceph, plan, .. } = sites.world();
-                ceph.inspect(Side::A, &plan.image(), |image| image.primary()) == Some(false)
+                ceph.inspect(Side::A, &plan.image(), |image| image.primary()) != Some(true)
                     && self.enter(line, pair, host).await
             }
             (Concern::Outage, Some(line))
                 if line.contains(" --force ") && !sites.world().a.kube.has("PersistentVolume") =>
             {
                 self.enter(&format!("{line} --accept-loss unknown"), pair, host).await
+            }
+            (Concern::Outage, _) if says("Stop Nexus at sh") => sites.delete_nexus(Side::B),
+            (Concern::OldSiteWritable, _) if says("Point the route back to sh: the image") => {
+                sites.world().balancer.switch_by_hand(Side::B.name());
+                true
             }
             (Concern::Outage, _) if says("Point the route back to gz: sh has no Nexus") => {
                 sites.world().balancer.switch_by_hand(Side::A.name());
@@ -369,7 +376,9 @@ impl Play<'_> {
             (Concern::Outage, _) if has_lost_state && (says("Repair it there") || says("repair it there")) => {
                 sites.repair(sites.routed())
             }
-            (Concern::OnClone, _) if has_lost_state && says("end its read-only mode") => sites.repair(Side::B),
+            (Concern::OnClone | Concern::NotReplicated, _) if has_lost_state && says("end its read-only mode") => {
+                sites.repair(Side::B)
+            }
             (Concern::NotReady { .. }, _) if has_lost_state && says("delete it and its NetworkPolicy") => {
                 let is_left = |object: &serde_json::Value| {
                     object["kind"] == "PersistentVolumeClaim" || object["kind"] == "NetworkPolicy"

@@ -24,6 +24,8 @@ struct Write {
     is_listed: bool,
     /// A return has searched for it, so the consent of the failover no longer covers it.
     is_searched: bool,
+    /// Some return has searched for it.
+    was_carried: bool,
     /// An operator has failed over to a point from before it, so it must not come back.
     is_given_up: bool,
 }
@@ -73,8 +75,16 @@ impl Uploads {
     }
 
     fn add(&mut self, path: String, site: Side, content: Option<String>, is_late: bool) {
-        let write =
-            Write { at: now(), site, content, is_late, is_listed: false, is_searched: false, is_given_up: false };
+        let write = Write {
+            at: now(),
+            site,
+            content,
+            is_late,
+            is_listed: false,
+            is_searched: false,
+            was_carried: false,
+            is_given_up: false,
+        };
         self.files.entry(path).or_default().push(write);
     }
 
@@ -104,8 +114,14 @@ impl Uploads {
 
     /// A return has succeeded. It was to search gz for what was written there in this time.
     pub fn carry(&mut self, time: Range<Duration>, is_listed: impl Fn(&str) -> bool) {
+        let mut deleted = BTreeMap::new();
         for (path, write) in self.at_old_site(time.start).filter(|(_, write)| write.at < time.end) {
-            write.is_searched = true;
+            deleted.insert(path.clone(), write.content.is_none());
+        }
+        // No search finds a file that was deleted there, so the consent of the failover still covers it.
+        for (path, write) in self.at_old_site(time.start).filter(|(path, write)| write.at < time.end && !deleted[*path])
+        {
+            (write.is_searched, write.was_carried) = (true, true);
             write.is_listed |= is_listed(path);
         }
     }
@@ -131,9 +147,10 @@ impl Uploads {
             }
             let binding = writes.iter().rposition(|write| !self.may_be_lost(write))?;
             let Write { at, site, content, .. } = &writes[binding];
-            // After users have deleted a file, a return or an older point may bring back any content that it has had.
+            // A return may copy the old site's version of a file that users have deleted since.
             let is_deleted = writes[binding..].iter().any(|write| write.content.is_none());
-            let is_right = writes[if is_deleted { 0 } else { binding }..].iter().any(|write| is_found(&write));
+            let is_carried = is_deleted && writes.iter().any(|write| write.was_carried && is_found(&write));
+            let is_right = is_carried || writes[binding..].iter().any(|write| is_found(&write));
             (!is_right).then(|| format!("{path} was written at {site} at {at:?} as {content:?}, and is now {found:?}"))
         })
     }

@@ -23,7 +23,17 @@ pub(crate) async fn read(ctx: &ReadContext) -> Result<Option<FoundClone>, StepEr
     let Some(clone) = at_claim(ctx).await? else { return Ok(None) };
     let cli = cli(ctx)?;
     let image = clone.image()?;
-    if !is_clone(&cli, image).await? {
+    let is_made = is_clone(&cli, image).await;
+    // The journal may lack a run that has got no further than the claim.
+    if !is_made.as_ref().is_ok_and(|is| *is) && is_begun(ctx, &clone).await? {
+        return Ok(Some(FoundClone {
+            image: image.clone(),
+            run: clone.run.as_str().into(),
+            usage: CloneUsage::Prepared,
+            point: None,
+        }));
+    }
+    if !is_made? {
         return Ok(None);
     }
     let usage = usage(ctx, &clone).await?;
@@ -33,6 +43,15 @@ pub(crate) async fn read(ctx: &ReadContext) -> Result<Option<FoundClone>, StepEr
         return Err(StepError::transient("the claim has changed while it was read"));
     }
     Ok(Some(FoundClone { image: image.clone(), run: clone.run.as_str().into(), usage, point }))
+}
+
+/// Whether `clone` is isolated, and no Nexus has been on its image, which may be the empty one of the provisioner, or missing.
+async fn is_begun(ctx: &ReadContext, clone: &CloneRef) -> Result<bool, StepError> {
+    let (cli, image) = (cli(ctx)?, clone.image()?);
+    let [policy, _] = isolation::policies(ctx.standby()?, &ctx.bundle()?, clone);
+    Ok(policy.get().await?.is_some()
+        && !has_nexus(ctx).await?
+        && (!exists(&cli, image).await? || marks::read(&cli, image).await?.is_none()))
 }
 
 /// Whether `image` is a clone of ours, and not an ordinary image. ceph-csi flattens a clone on an old kernel, but only `stay` removes

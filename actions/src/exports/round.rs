@@ -95,7 +95,8 @@ pub async fn note_point(ctx: &ReadContext, point: RecoveryPoint) {
 pub async fn follow_pod(ctx: &ReadContext) -> bool {
     let is_upgraded = async {
         Store::of(&ctx.pair, &ctx.state)?;
-        let known = PodTemplate::read(&ctx.state, &ctx.pair).ok()?;
+        // Without recovery points nothing knows the earlier image, and only a round shows a change.
+        let Ok(known) = PodTemplate::read(&ctx.state, &ctx.pair) else { return Some(!ctx.pair.takes_points()) };
         Some(pod_image(ctx).await? != (known.image, known.pinned_image))
     };
     is_upgraded.await == Some(true) && before_snapshot(ctx).await

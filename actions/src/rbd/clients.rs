@@ -177,12 +177,16 @@ async fn has_released(site: &Site<'_>, node: &str) -> bool {
 /// - `known`: the mappings that the core remembers.
 pub(crate) async fn read(site: &Site<'_>, known: &[Mapping]) -> Result<ClientsReading, StepError> {
     let images = claims::images_of(site.ctx);
-    let mut mappings = mappings(site, &images).await?;
-    let pods = timeout(API_WITHIN, pods_of_nexus(site)).await.ok().and_then(Result::ok).unwrap_or_default();
+    let list = async || timeout(API_WITHIN, pods_of_nexus(site)).await.ok().and_then(Result::ok).unwrap_or_default();
+    // A new mapping needs its node, also if its pod goes meanwhile: nothing else shows that it was unmapped.
+    let (earlier, mappings) =
+        tokio::join!(async { if known.is_empty() { list().await } else { Vec::new() } }, mappings(site, &images));
+    let (mut mappings, pods) = (mappings?, list().await);
     let pod = pods.iter().max_by_key(|pod| has_mounted(pod));
-    let node = pod.and_then(|pod| pod.spec.as_ref()?.node_name.clone());
+    let owner = pod.or(earlier.first());
+    let node = owner.and_then(|pod| pod.spec.as_ref()?.node_name.clone());
     for mapping in &mut mappings {
-        (mapping.node, mapping.pod) = (node.clone(), pod.and_then(ResourceExt::uid));
+        (mapping.node, mapping.pod) = (node.clone(), owner.and_then(ResourceExt::uid));
     }
     // Read again, because the pod may have started meanwhile. rbd-nbd is a client, too.
     let is_mounted = pod.is_some_and(has_mounted);

@@ -138,8 +138,10 @@ impl Runner {
                         exports::before_snapshot(&ctx).await;
                     }
                     // A switchover takes the data of this moment, and Nexus may have been upgraded since the last export.
-                    let is_first = order.kind.is_switchover() && matches!(order.step, Step::Fence | Step::Restore);
-                    let is_upgraded = is_first && Box::pin(exports::follow_pod(&ctx)).await;
+                    // `stop` refuses a later upgrade, which the next run then needs.
+                    let follows =
+                        order.kind.is_switchover() && matches!(order.step, Step::Fence | Step::Restore | Step::Stop);
+                    let is_upgraded = follows && Box::pin(exports::follow_pod(&ctx)).await;
                     let began = if is_upgraded { clock::timestamp() } else { began };
                     match exports::of_run(ctx, began).await {
                         Ok(ctx) if order.step.spec().limit == StepLimit::Long => {

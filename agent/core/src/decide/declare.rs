@@ -5,7 +5,7 @@
 use super::advice::after_restore;
 use crate::detect::PairContext;
 use crate::model::{
-    Consent, DataEffect, Phase, Record, Refusal, Role, Run, RunId, Site, Step, StepStatus, VolumeState, Writes,
+    Consent, DataEffect, Phase, Record, Refusal, Role, Run, RunId, Site, Step, StepStatus, VolumeState, Writers, Writes,
 };
 use crate::run::RunState;
 
@@ -41,6 +41,11 @@ pub(super) fn declare(
         pair.overrule_run(memory, &consent.by, why.clone());
     }
     pair.void_request("an operator has declared the active site");
+    // The alert about the old site ends with this command, and the one about the standby must follow it.
+    let both_write = |(_, writers): (_, Writers)| [writers.local, writers.remote] == [Writes::Accepted; 2];
+    if site == Site::Remote && pair.watch.fence.reading.is_some_and(both_write) {
+        pair.know_two_writers();
+    }
     let keeps_clone = unused_clone.is_some();
     pair.journal(Record::Declared { pair: pair.name(), role: role.clone(), consent, unused_clone });
     pair.journal(Record::RoleChanged { pair: pair.name(), role, epoch: pair.durable.epoch });
@@ -107,7 +112,10 @@ fn left_to_do(pair: &PairContext<'_>, site: Site) -> Vec<String> {
 /// The run that has made the clone at this site, if there may be one.
 fn clone_here(pair: &PairContext<'_>) -> Option<RunId> {
     let found = pair.durable.volumes.local.as_clone().map(|clone| clone.run.clone());
-    found.or_else(|| pair.durable.open_run().filter(|run| run.was_begun(Step::Clone)).map(|run| run.id.clone()))
+    // The end of a run makes the volume unknown, until the next reading.
+    let is_unread = pair.is_move_abandoned() && pair.durable.volumes.local == VolumeState::Unknown;
+    let run = pair.durable.run.as_ref().filter(|run| (!run.has_ended() || is_unread) && run.was_begun(Step::Clone));
+    found.or_else(|| run.map(|run| run.id.clone()))
 }
 
 /// Whether `run` is a return from a clone that goes on, and has not switched any target of the route.

@@ -7,8 +7,8 @@ use std::time::Duration;
 use super::stopped::restore_minutes;
 use crate::detect::PairContext;
 use crate::model::{
-    ANY_LOSS, ImageName, LossBound, NO_REASON, OperatorCommand, Role, Run, RunKind, Site, Step, Verdict, VolumeState,
-    Writes, in_words, note,
+    ANY_LOSS, FoundClone, ImageName, LossBound, NO_REASON, OperatorCommand, Role, Run, RunKind, Site, Step, Verdict,
+    VolumeState, Writes, in_words, note,
 };
 
 /// What the offered consent allows for the full copy of a pair that promotes. Nobody uploads meanwhile, but the possible loss grows.
@@ -40,6 +40,10 @@ impl PairContext<'_> {
         }
         if let Some(clone) = self.durable.volumes.local.as_clone().filter(|_| self.watch.verdict == Verdict::Up) {
             let image = &clone.image;
+            // An operator must first declare which site has the data that counts.
+            if self.durable.stray_clone().is_some_and(FoundClone::may_have_served) {
+                return None;
+            }
             let advice = format!(
                 "Nexus at {there} works. The next command mirrors its image to {here}, and sets the clone {image} aside"
             );
@@ -75,6 +79,14 @@ impl PairContext<'_> {
             "The next command starts Nexus at {here} on {point}, which is held there. Later uploads are lost; the possible loss is {loss}. \
              If {there} still has the image, also in its trash, you may bring that back instead"
         );
+        let advice = match self.durable.volumes.local.served_clone() {
+            Some(clone) => format!(
+                "{advice}. The clone {} may have newer data: `{}` goes on with it",
+                clone.image,
+                self.declare_command(Site::Local)
+            ),
+            None => advice,
+        };
         let order = OperatorCommand::Failover {
             force: true,
             reason: reason.into(),

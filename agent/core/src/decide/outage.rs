@@ -8,7 +8,7 @@ use super::gates::Initiator;
 use crate::detect::{FailureHistory, PairContext};
 use crate::model::{
     Alert, Domain, Ending, Gate, GateState, INTERMITTENT, MISROUTED, Mode, Now, OutageFacts, Phase, ProbeFault,
-    Problem, Reason, Role, Routed, Run, RunKind, Site, SitesReading, Step, Verdict, VolumeState, millis,
+    Problem, Reason, Role, Routed, Run, RunKind, Site, SitesReading, Step, Verdict, VolumeState, Writes, millis,
 };
 
 /// What follows an outage.
@@ -155,7 +155,7 @@ impl PairContext<'_> {
             return None;
         }
         let has_own_uploads = self.durable.old_site.overlap_ms(self.now.wall_ms) > 0;
-        // The mirror goes on beside a clone, so a new takeover gets those uploads, and names its loss.
+        // Recovery points go on beside a clone, so a new takeover gets those uploads, and names its loss.
         let can_start_again = sites.route == Routed::There && sites.local.volume.as_clone().is_some();
         match (serves(&Site::Local), can_start_again) {
             (true, _) if !has_own_uploads => Some(Site::Local),
@@ -202,6 +202,20 @@ impl PairContext<'_> {
             }
             _ if self.is_restart_due() && self.durable.pause.is_none() || self.was_restarted() => {
                 outlook("restarting", "Wait: the daemon had stopped Nexus, and starts it again".into(), None)
+            }
+            _ if !self.durable.stopped.is_empty()
+                && self.durable.declared
+                && self.watch.hold.is_none()
+                && self
+                    .sites()
+                    .is_some_and(|sites| sites.route == Routed::There && sites.local.nexus == Writes::Accepted) =>
+            {
+                let (here, there) = (self.site(Site::Local), self.site(Site::Remote));
+                outlook(
+                    "fenced",
+                    format!("Stop Nexus at {here}. The daemon then ends its fence of {there}"),
+                    Some("status"),
+                )
             }
             _ if let Some((command, _)) = self.restore_to_finish() => {
                 let advice = format!(

@@ -5,7 +5,10 @@
 use std::time::Duration;
 
 use crate::detect::PairContext;
-use crate::model::{Command, HOURLY_MS, HistoryInput, Record, RecoveryPoint, Run, Site, Step, Verdict, millis, signed};
+use crate::model::{
+    Command, HOURLY_MS, HistoryInput, Record, RecoveryPoint, Routed, Run, Site, SitesReading, Step, Verdict, millis,
+    signed,
+};
 
 /// More than can be on their way to this site at once.
 const MAX_POINTS_IN_TRANSIT: usize = 8;
@@ -32,7 +35,7 @@ impl PairContext<'_> {
                 || self.watch.history.has_new_pins);
         if !is_due
             || self.is_copy_gone()
-            || !self.may_write()
+            || !(self.may_write() || self.serves_beside_abandoned_clone() && self.has_write_permission())
             || !self.durable.open_run().is_none_or(leaves_image_alone)
             || !self.is_storage_up()
             || self.unprotected_volume().is_some()
@@ -50,6 +53,16 @@ impl PairContext<'_> {
         let history = HistoryInput { drilled, pins: self.watch.history.pins.clone() };
         self.watch.history.has_new_pins = false;
         self.out.push(Command::TakePoint { pair: self.id, point, protected, history, epoch: self.durable.epoch });
+    }
+
+    /// Whether users work at the other site after a move to a clone was abandoned. The next takeover needs their uploads.
+    fn serves_beside_abandoned_clone(&self) -> bool {
+        let serves = |sites: &SitesReading| {
+            sites.route == Routed::There
+                && sites.can_serve(Site::Remote) == Some(true)
+                && sites.local.volume.as_clone().is_some()
+        };
+        self.is_move_abandoned() && self.sites().is_some_and(serves)
     }
 
     /// Remembers whether canaries were being written when `point` was requested.

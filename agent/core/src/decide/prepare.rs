@@ -16,8 +16,12 @@ impl PairContext<'_> {
 
     /// Whether this daemon stands by, and may write.
     pub(super) fn may_write(&self) -> bool {
-        let wanted = self.durable.pause.is_none() && self.rules.mode != Mode::Observe;
-        wanted && self.durable.role == Role::AtRemote && self.holds_lease()
+        self.durable.role == Role::AtRemote && self.has_write_permission()
+    }
+
+    /// The same in any role.
+    pub(super) fn has_write_permission(&self) -> bool {
+        self.durable.pause.is_none() && self.rules.mode != Mode::Observe && self.holds_lease()
     }
 }
 

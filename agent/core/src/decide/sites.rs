@@ -23,7 +23,7 @@ impl PairContext<'_> {
         if started_ms < newest_ms.max(readings.run_ended_ms).max(self.watch.role_since_ms) {
             return;
         }
-        let both_serve = sites.can_serve(Site::Local) == Some(true) && sites.can_serve(Site::Remote) == Some(true);
+        let both_serve = [Site::Local, Site::Remote].map(|site| sites.takes_writes(site)) == [Some(true); 2];
         readings.with_two_writers = if both_serve { readings.with_two_writers.saturating_add(1) } else { 0 };
         readings.newest = Some((started_ms, sites.clone()));
         let clients_ms = readings.clients_ms;

@@ -9,7 +9,7 @@ use super::start::new_run;
 use crate::detect::PairContext;
 use crate::model::{
     Authority, Command, Domain, Ending, FenceOutcome, GateState, PageKind, Phase, Record, Role, Routed, Run, RunKind,
-    Site, Step, StepInput, Writers, Writes, backoff, closed, millis,
+    Site, Step, StepInput, VolumeState, Writers, Writes, backoff, closed, millis,
 };
 
 /// The longest pause between two attempts that have no effect.
@@ -177,10 +177,18 @@ impl PairContext<'_> {
         let remote = self.site(Site::Remote);
         let mut by_hand = format!("Make Nexus at {remote} read-only, or stop it");
         if self.rules.plan.reads_sites && fence.reading.is_some_and(|(_, writers)| writers.route != Routed::Here) {
-            by_hand = format!(
-                "If users are meant to work at {remote}, run `{}`. Otherwise make Nexus there read-only, or stop it",
-                self.declare_command(Site::Remote)
-            );
+            by_hand = match self.durable.volumes.remote {
+                VolumeState::Overwritten { .. } => {
+                    format!(
+                        "Point the route back to {}: the image at {remote} is partly overwritten",
+                        self.site(Site::Local)
+                    )
+                }
+                _ => format!(
+                    "If users are meant to work at {remote}, run `{}`. Otherwise make Nexus there read-only, or stop it",
+                    self.declare_command(Site::Remote)
+                ),
+            };
         }
         let Some((_, writers)) = fence.reading.filter(|_| self.watch.alarms.returned.serving) else {
             return ("", by_hand);

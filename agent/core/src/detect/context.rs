@@ -4,7 +4,7 @@ use super::self_check::{FailureCause, SelfCheckState};
 use super::watch::WatchState;
 use crate::model::{
     Command, DurablePair, Mode, Notice, Now, PageKind, PairId, PairName, PairPolicy, Policy, Purpose, Record, Role,
-    Run, Site, Step, StepStatus,
+    Run, Site, Step, StepStatus, VolumeState,
 };
 
 /// One pair while one event is handled.
@@ -98,17 +98,15 @@ impl PairContext<'_> {
         if matches!(record, Record::RunEnded { .. }) {
             self.watch.sites.run_ended_ms = self.now.boot_ms;
         }
+        // A pause allows no revocation.
+        let is_postponed = matches!(record, Record::Resumed { .. })
+            && matches!(self.durable.volumes.remote, VolumeState::Overwritten { .. });
         self.out.push(Command::Journal(record));
         // No attempt follows that would end the last one (X11).
-        let is_given_up = |step| {
-            self.durable.open_run().and_then(overwriting_step).is_none()
-                && self.durable.run.as_ref().is_some_and(|run| !run.is_done(step))
-        };
-        if overwriting.is_some_and(is_given_up)
-            && self.leads()
-            && self.durable.pause.is_none()
-            && self.rules.mode != Mode::Observe
-        {
+        let is_unfinished = |step| self.durable.run.as_ref().is_some_and(|run| !run.is_done(step));
+        let is_given_up = (is_postponed || overwriting.is_some_and(is_unfinished))
+            && self.durable.open_run().and_then(overwriting_step).is_none();
+        if is_given_up && self.leads() && self.durable.pause.is_none() && self.rules.mode != Mode::Observe {
             self.out.push(Command::RevokeWrites { pair: self.id, epoch: self.durable.epoch });
         }
     }

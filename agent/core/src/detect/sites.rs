@@ -53,6 +53,23 @@ impl PairContext<'_> {
         self.watch.sites.with_two_writers >= TWO_WRITERS_AFTER
     }
 
+    /// Whether readings since the other site came up have shown whether both sites take writes.
+    pub fn has_read_writers_since_return(&self) -> bool {
+        let voters = self.watch.seen.voters(self.rules, Site::Remote);
+        let up_ms = voters
+            .filter(|(probe, _)| self.matters_at_standby(probe.domain))
+            .map(|(_, signal)| signal.since.boot_ms)
+            .max();
+        let readings = &self.watch.sites;
+        readings.newest.as_ref().is_none_or(|(at_ms, _)| Some(*at_ms) >= up_ms)
+            && !(1..TWO_WRITERS_AFTER).contains(&readings.with_two_writers)
+    }
+
+    /// Takes it as read that both sites take writes, until the next reading.
+    pub fn know_two_writers(&mut self) {
+        self.watch.sites.with_two_writers = TWO_WRITERS_AFTER;
+    }
+
     /// The volume of the active site, if this site stands by and its copy is not of that volume's data.
     pub fn unprotected_volume(&self) -> Option<&VolumeState> {
         Some(&self.durable.volumes.remote)

@@ -36,6 +36,13 @@ impl SitesReading {
         }
     }
 
+    /// Like [`Self::can_serve`], but a Nexus on a partly overwritten image counts, too.
+    pub fn takes_writes(&self, site: Site) -> Option<bool> {
+        let SiteReading { volume, nexus } = self.at(site);
+        self.can_serve(site)
+            .map(|serves| serves || matches!(volume, VolumeState::Overwritten { .. }) && *nexus == Writes::Accepted)
+    }
+
     /// Whether users can work at `site`. `None` if the reading does not show it.
     pub fn can_serve(&self, site: Site) -> Option<bool> {
         let SiteReading { volume, nexus } = self.at(site);

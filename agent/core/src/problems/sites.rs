@@ -42,8 +42,9 @@ pub(super) fn standby_writes(pair: &PairContext<'_>) -> Presence {
         return Presence::Absent;
     }
     if !pair.has_read_two_writers() {
-        let has_one =
-            |sites: &SitesReading| [Site::Local, Site::Remote].map(|site| sites.can_serve(site)).contains(&Some(false));
+        let has_one = |sites: &SitesReading| {
+            [Site::Local, Site::Remote].map(|site| sites.takes_writes(site)).contains(&Some(false))
+        };
         return match pair.sites().filter(|sites| has_one(sites)) {
             Some(sites) => absent_unless_cut_off(pair, Some(sites.remote.nexus)),
             None => Presence::Undecided,
@@ -118,6 +119,10 @@ pub(super) fn no_standby(pair: &PairContext<'_>) -> Presence {
             if pair.durable.run.as_ref().is_some_and(|run| run.kind == RunKind::Stay) && !pair.is_sole_primary() =>
         {
             (format!("its image is not mirrored to {there} yet"), "Run `reprotect` at the other site")
+        }
+        // A site that is back may take writes, which only readings of both sites show.
+        Role::AtLocal if pair.rules.plan.reads_sites => {
+            return Presence::absent_if(pair.has_read_writers_since_return());
         }
         _ => return Presence::Absent,
     };

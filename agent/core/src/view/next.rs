@@ -58,8 +58,11 @@ pub(super) fn describe(pair: &PairContext<'_>, trial: Trial<'_>) -> Protection {
 fn next_for(pair: &PairContext<'_>, concern: &Concern, trial: Trial<'_>) -> Option<Next> {
     let name = pair.rules.name.as_str();
     let next = match concern {
-        // Only an image is primary there. Users wait for the run.
-        Concern::OldSiteWritable if !pair.watch.alarms.returned.serving && pair.durable.open_run().is_some() => {
+        // Only an image is primary there. Users wait for the move.
+        Concern::OldSiteWritable
+            if !pair.watch.alarms.returned.serving
+                && (pair.durable.open_run().is_some() || pair.is_move_abandoned()) =>
+        {
             return None;
         }
         Concern::OldSiteWritable | Concern::StandbyWritable => {
@@ -161,8 +164,8 @@ fn next_for(pair: &PairContext<'_>, concern: &Concern, trial: Trial<'_>) -> Opti
             Some(restore),
         ),
         Concern::CopyMissing { .. } => pair.way_without_copy().map(|(advice, command)| Next::of(advice, command))?,
-        Concern::OnClone
-            if pair.was_return_refused()
+        Concern::OnClone | Concern::NotReplicated
+            if (pair.was_return_refused() || *concern == Concern::NotReplicated)
                 && pair.sites().is_some_and(|sites| sites.can_serve(Site::Local) == Some(false)) =>
         {
             let active = pair.site(Site::Local);
