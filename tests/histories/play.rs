@@ -369,7 +369,7 @@ impl Play<'_> {
             (Concern::Outage, _) if says("Point the route back to") => {
                 sites.act("point the route back", None).await.is_ok_and(|has| has)
             }
-            (Concern::ProbesNotUp, _) if says("`understudy reload`") => {
+            (Concern::ProbesNotUp | Concern::Outage, _) if says("`understudy reload`") => {
                 self.enter("understudy reload", pair, host).await
             }
             // The daemon does not know what a forgotten run has stopped or made.

@@ -325,6 +325,13 @@ impl PairContext<'_> {
                 };
                 outlook("requested", advice.into(), None)
             }
+            Verdict::Suspect
+                if self.watch.hold.is_none()
+                    && self.faults().iter().map(|fault| fault.reason == Reason::Unauthorized).min() == Some(true) =>
+            {
+                let advice = "Nexus answers, and refuses the daemon's login, so users may be served. Correct the password, then run `understudy reload`";
+                outlook("login", advice.into(), Some("status"))
+            }
             Verdict::Up | Verdict::Suspect | Verdict::Blind | Verdict::SiteDown => {
                 let why = self.why_unrequested();
                 let advice = format!(

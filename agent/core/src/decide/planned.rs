@@ -9,7 +9,7 @@ use super::start::{begin, last_run};
 use crate::detect::PairContext;
 use crate::model::{
     Authority, GateState, KeptSnapshot, PageKind, Phase, PlannedSwitchover, Purpose, Reading, Record, RecoveryPoint,
-    Refusal, Role, Routed, RunKind, Site, Step, Verdict, Writes, millis, note, signed,
+    Refusal, Role, Routed, RunKind, Site, Step, Verdict, VolumeState, Writes, millis, note, signed,
 };
 
 /// How long a scheduled switchover waits for an obstacle to clear.
@@ -54,6 +54,9 @@ pub(super) fn refuse_kind(pair: &PairContext<'_>, kind: RunKind) -> Result<(), R
         refuse_switchover(pair, kind)?;
     }
     refuse_by_sites(pair, kind)?;
+    // The journal may lack the promotion.
+    let is_promoted =
+        pair.rules.plan.holds_hourly && pair.sites().is_some_and(|sites| sites.local.volume == VolumeState::Mirrored);
     match kind {
         RunKind::Switchover | RunKind::SwitchoverByPromote if pair.watch.verdict != Verdict::Up => {
             let remote = pair.site(Site::Remote);
@@ -92,7 +95,7 @@ pub(super) fn refuse_kind(pair: &PairContext<'_>, kind: RunKind) -> Result<(), R
                 "the settings lack `takeover: clone`, with which the service has moved: add it, and reload".into(),
             );
         }
-        RunKind::Return | RunKind::Stay if !cloned => {
+        RunKind::Return | RunKind::Stay if !cloned || is_promoted => {
             return refuse(format!("the service does not run on a clone at {local}"));
         }
         RunKind::Return if let Some(why) = pair.why_no_return() => {
