@@ -163,6 +163,7 @@ impl Pair<'_> {
         }
         self.decision.overlap_probes(&mut self.context);
         self.context.keep_fenced();
+        self.context.revoke_writes();
         problems::review(&mut self.context, self.run);
     }
 

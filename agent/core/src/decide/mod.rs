@@ -21,6 +21,7 @@ mod prepare;
 mod replica;
 mod restart;
 mod restore;
+mod revoke;
 mod route;
 mod sites;
 mod standing_fence;

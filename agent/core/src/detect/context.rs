@@ -3,8 +3,7 @@
 use super::self_check::{FailureCause, SelfCheckState};
 use super::watch::WatchState;
 use crate::model::{
-    Command, DurablePair, Mode, Notice, Now, PageKind, PairId, PairName, PairPolicy, Policy, Purpose, Record, Role,
-    Run, Site, Step, StepStatus, VolumeState,
+    Command, DurablePair, Notice, Now, PageKind, PairId, PairName, PairPolicy, Policy, Purpose, Record, Role, Site,
 };
 
 /// One pair while one event is handled.
@@ -83,7 +82,6 @@ impl PairContext<'_> {
         if !self.leads() && !record.is_observation() && !record.is_of_leadership() {
             return;
         }
-        let overwriting = self.durable.open_run().and_then(overwriting_step);
         self.durable.apply(&record, self.now);
         if matches!(record, Record::RoleChanged { .. }) {
             self.watch.role_since_ms = self.now.boot_ms;
@@ -98,17 +96,7 @@ impl PairContext<'_> {
         if matches!(record, Record::RunEnded { .. }) {
             self.watch.sites.run_ended_ms = self.now.boot_ms;
         }
-        // A pause allows no revocation.
-        let is_postponed = matches!(record, Record::Resumed { .. })
-            && matches!(self.durable.volumes.remote, VolumeState::Overwritten { .. });
         self.out.push(Command::Journal(record));
-        // No attempt follows that would end the last one (X11).
-        let is_unfinished = |step| self.durable.run.as_ref().is_some_and(|run| !run.is_done(step));
-        let is_given_up = (is_postponed || overwriting.is_some_and(is_unfinished))
-            && self.durable.open_run().and_then(overwriting_step).is_none();
-        if is_given_up && self.leads() && self.durable.pause.is_none() && self.rules.mode != Mode::Observe {
-            self.out.push(Command::RevokeWrites { pair: self.id, epoch: self.durable.epoch });
-        }
     }
 
     /// Sends an event, unless a silence covers it.
@@ -171,15 +159,4 @@ impl PairContext<'_> {
             self.page(kind, message);
         }
     }
-}
-
-/// The step of `run` that overwrites an image now, or will try that again.
-fn overwriting_step(run: &Run) -> Option<Step> {
-    let is_tried = |step: &Step| {
-        matches!(
-            run.entry(*step).map(|entry| &entry.status),
-            Some(StepStatus::Running { .. } | StepStatus::Waiting { .. })
-        )
-    };
-    [Step::CopyBack, Step::HandOver, Step::Overwrite].into_iter().find(is_tried)
 }

@@ -213,6 +213,9 @@ pub(crate) struct WatchState {
     /// The fence of the site that the service has left.
     #[serde(default)]
     pub fence: StandingFence,
+    /// Whether the writes of an overwrite that was given up have been revoked.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_revoked: bool,
     /// The readings of both sites.
     #[serde(default)]
     pub sites: SiteReadings,
@@ -251,6 +254,7 @@ impl WatchState {
             history: SeenHistory::default(),
             comparing: Comparing::default(),
             fence: StandingFence::default(),
+            has_revoked: false,
             sites: SiteReadings::default(),
             inputs: AlertInputs::default(),
             elected_ms: None,
