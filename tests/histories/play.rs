@@ -231,8 +231,8 @@ impl Play<'_> {
                     self.read_records();
                 }
                 let run = self.judge.borrow().run.as_ref().map(|run| run.kind);
-                if act == "delete Nexus and its claim" || act == "delete the volume" {
-                    // It waits until Nexus has stopped.
+                if ["delete Nexus and its claim", "delete the volume", "power off"].contains(&act) {
+                    // The judge may look before the act has ended.
                     self.judge.borrow_mut().disturbed_at = now();
                 }
                 let has_effect = sites.act(act, run).await?;
@@ -362,7 +362,9 @@ impl Play<'_> {
                 sites.world().balancer.switch_by_hand(Side::B.name());
                 true
             }
-            (Concern::Outage, _) if says("Point the route back to gz: sh has no Nexus") => {
+            (Concern::Outage, _)
+                if says("Point the route back to gz: sh has no Nexus") || says("Nexus at gz: switch the route") =>
+            {
                 sites.world().balancer.switch_by_hand(Side::A.name());
                 true
             }
@@ -374,7 +376,7 @@ impl Play<'_> {
             }
             // The daemon does not know what a forgotten run has stopped or made.
             (Concern::Outage, _) if has_lost_state && (says("Repair it there") || says("repair it there")) => {
-                sites.repair(sites.routed())
+                sites.repair(if protection.outage.iter().any(|one| one.site == "sh") { Side::B } else { Side::A })
             }
             (Concern::OnClone | Concern::NotReplicated, _) if has_lost_state && says("end its read-only mode") => {
                 sites.repair(Side::B)

@@ -14,6 +14,7 @@ mod gates;
 mod history;
 mod no_copy;
 mod outage;
+mod outlook;
 mod overlap;
 mod planned;
 mod points;
