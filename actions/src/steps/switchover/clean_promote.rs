@@ -8,6 +8,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let Move { from, to } = ctx.direction().planned()?;
     // Ceph also promotes a copy that is old or incomplete, without force (S6, X5).
     roles::until_complete(ctx, &from, &to).await?;
+    roles::refuse_mapped(ctx, &from).await?;
     ctx.note(BEGUN, &to.name().into()).await?;
     roles::promote(ctx, &to).await?;
     if let Some(interval) = ctx.pair.storage.rbd().and_then(|rbd| rbd.schedule.as_ref()).filter(|_| to.is_local) {

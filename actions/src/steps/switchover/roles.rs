@@ -79,6 +79,17 @@ pub(super) async fn demote(ctx: &Context, site: &Site<'_>) -> Result<(), StepErr
     Ok(())
 }
 
+/// Refuses if a node has mapped an image of `site` just before its demotion. It can still write, and no copy would get that (X11).
+pub(super) async fn refuse_mapped(ctx: &Context, site: &Site<'_>) -> Result<(), StepError> {
+    let Some(mapping) = clients::mappings(site, &ctx.input.images).await?.pop() else { return Ok(()) };
+    Err(StepError::permanent(format!(
+        "something has started Nexus at {} again, and it may have taken uploads on {}. Suspend what creates it, such as Argo CD, before \
+         the next attempt",
+        site.name(),
+        mapping.image
+    )))
+}
+
 /// Waits until `to` has all that `from` has written, and `from` can write no more (S6).
 pub(super) async fn until_complete(ctx: &Context, from: &Site<'_>, to: &Site<'_>) -> Result<(), StepError> {
     until(ctx, from, to, |source, copy| copy.has_all_of(source)).await
