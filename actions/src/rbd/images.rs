@@ -55,7 +55,7 @@ pub(crate) async fn read(
     Ok((info, facts))
 }
 
-/// Whether there is such an image at the standby site.
+/// Whether there is such an image.
 pub(crate) async fn exists(cli: &Cli<'_>, image: &ImageName) -> Result<bool, StepError> {
     match cli.info(image).await {
         Ok(_) => Ok(true),

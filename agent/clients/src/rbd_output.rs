@@ -571,7 +571,11 @@ pub fn facts(
         orphan: copies.iter().any(|copy| copy.is_orphan()),
         peer_primary: status.is_some_and(|status| status.peer_primary),
         half_demoted: syncing.is_some_and(|copy| copy.state == MirrorState::Demoted),
-        demoted: copied(true).is_some_and(|copy| copy.state == MirrorState::Demoted),
+        demoted: snapshots
+            .iter()
+            .filter_map(|one| one.mirror.as_ref())
+            .rfind(|one| one.complete)
+            .is_some_and(|one| one.state == MirrorState::Demoted),
         id: Some(info.id.clone()).filter(|id| !id.is_empty()),
         recovery: recovery_points(snapshots).last().copied(),
         points: recovery_points(snapshots),

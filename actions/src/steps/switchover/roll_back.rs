@@ -3,6 +3,7 @@
 use understudy_core::{Site, Step};
 
 use super::{BEGUN, roles};
+use crate::rbd::images::exists;
 use crate::route::current;
 use crate::workload::start::{Saved, Until};
 use crate::{Context, Move, StepDone, StepError};
@@ -22,16 +23,30 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
              leaves the service at {to}; or switch the route back to {from}, then retry"
         )));
     }
-    if ctx.has_noted(Step::CleanPromote, BEGUN) {
+    // A deleted image is not primary, and has no data to wait for.
+    let has_demoted = ctx.has_noted(Step::Demote, BEGUN);
+    let may_be_promoted = has_demoted && !is_deleted(ctx, &to).await;
+    if may_be_promoted && ctx.has_noted(Step::CleanPromote, BEGUN) {
         roles::until_followed(ctx, &to, &from).await?;
         to.stop_for_move(ctx).await?;
         roles::demote(ctx, &to).await?;
         roles::until_complete(ctx, &to, &from).await?;
-    } else if ctx.has_noted(Step::Demote, BEGUN) {
+    } else if may_be_promoted {
         roles::is_untouched(ctx, &to, &from).await?;
     }
-    if ctx.has_noted(Step::Demote, BEGUN) {
+    if has_demoted {
         roles::promote(ctx, &from).await?;
     }
     from.start(ctx, Saved::ByMove, Until::Ready).await.map(StepDone::with_detail)
+}
+
+/// Whether the Ceph of `site` says that it has none of the images.
+async fn is_deleted(ctx: &Context, site: &crate::Site<'_>) -> bool {
+    let Ok(cli) = site.rbd() else { return false };
+    for image in &ctx.input.images {
+        if !matches!(exists(&cli, image).await, Ok(false)) {
+            return false;
+        }
+    }
+    true
 }

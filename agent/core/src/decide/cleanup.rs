@@ -65,11 +65,8 @@ impl PairContext<'_> {
         let there = self.site(Site::Remote);
         let left = match step {
             Step::Discard => format!("The next failover or drill removes its clone at {here} first"),
-            Step::Unfence | Step::StartUp => {
-                format!("If {there} returns without a failover, the daemon has its Nexus serve again")
-            }
             Step::MirrorBack => format!("rbd-mirror at {here} may still be stopped: the next failover starts it again"),
-            _ => format!("If {there} returns without a failover, promote its images and start its Nexus"),
+            _ => format!("If {there} returns without a failover, the daemon has its Nexus serve again"),
         };
         let message = format!("run {id}: {step} has failed and is skipped, because {why}. {left}");
         self.journal(Record::Skipped { pair: self.name(), run: id, step, by: BY_OUTAGE.into(), reason: why });

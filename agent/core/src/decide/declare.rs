@@ -28,15 +28,21 @@ pub(super) fn declare(
     }
     let is_return_undone =
         site == Site::Local && pair.durable.role == Role::AtLocal && open_run.is_some_and(is_unswitched);
-    if is_return_undone && open_run.is_some_and(is_switching) {
+    let is_swap_undone = open_run.is_some_and(|run| can_roll_back(pair, run, site));
+    if (is_return_undone || is_swap_undone) && open_run.is_some_and(is_switching) {
         return Err(Refusal::new(
             "the route is being switched just now: repeat the command when that attempt has ended",
         ));
     }
+    let why = format!("{} has declared {} active", consent.by, names.argument(site));
+    let active = names.argument(site);
+    if is_swap_undone {
+        cancel_run(memory, pair, &why);
+        return Ok(format!("{active} stays the active site: the run is cancelled, and starts Nexus there again"));
+    }
     let mut left_to_do = left_to_do(pair, site);
     let unused_clone = clone_here(pair).filter(|_| site == Site::Remote);
     let role = if site == Site::Local { Role::AtLocal } else { Role::AtRemote };
-    let why = format!("{} has declared {} active", consent.by, names.argument(site));
     if !is_return_undone {
         pair.overrule_run(memory, &consent.by, why.clone());
     }
@@ -53,7 +59,6 @@ pub(super) fn declare(
     pair.watch.alarms.forget();
     pair.watch.alarms.routed_to = None;
     pair.watch.alarms.elsewhere = None;
-    let active = names.argument(site);
     let other = names.argument(site.other());
     if is_return_undone {
         cancel_run(memory, pair, &why);
@@ -116,6 +121,19 @@ fn clone_here(pair: &PairContext<'_>) -> Option<RunId> {
     let is_unread = pair.is_move_abandoned() && pair.durable.volumes.local == VolumeState::Unknown;
     let run = pair.durable.run.as_ref().filter(|run| (!run.has_ended() || is_unread) && run.was_begun(Step::Clone));
     found.or_else(|| run.map(|run| run.id.clone()))
+}
+
+/// Whether `run` is a move by promote that has begun to stop Nexus at `site`, and whose `roll-back` would start it again. Without that
+/// step the images may stay demoted. One that is stuck or paused is left to the operator.
+fn can_roll_back(pair: &PairContext<'_>, run: &Run, site: Site) -> bool {
+    let goes_on =
+        run.phase == Phase::Forward || run.stuck().all(|step| step != Step::RollBack) && pair.durable.pause.is_none();
+    run.kind.swaps_roles()
+        && run.plan().destination == Some(site.other())
+        && run.was_begun(Step::Stop)
+        && routes(run).all(|status| !status.is_over())
+        && (run.kind.is_return() || !run.is_past_no_return())
+        && goes_on
 }
 
 /// Whether `run` is a return from a clone that goes on, and has not switched any target of the route.

@@ -45,7 +45,7 @@ pub struct ImageFacts {
     /// old and new data (X5).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub half_demoted: bool,
-    /// The newest complete copy is that of a demotion.
+    /// The newest complete mirror snapshot is a demotion, of either site.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub demoted: bool,
     /// The image's id, if Ceph reports it. It changes with a resync.

@@ -235,7 +235,8 @@ const RESTORE_UNCHECKED: Plan = Plan {
 const RESTART: Plan = Plan {
     destination: None, planned: false, data: DataEffect::Restart, fence: FenceMethod::NotFenced, no_return: None,
     rows: &[
-    row(StartUp,          |_| true,         &[],                                           (Commit, Free),       true,  None),
+    row(RollBack,         |p| p.demotes,    &[],                                           (Commit, Free),       true,  None),
+    row(StartUp,          |_| true,         &[RollBack],                                   (Commit, Free),       true,  None),
     row(Unfence,          |_| true,         &[StartUp],                                    (Commit, Free),       true,  None),
 ]};
 

@@ -232,7 +232,9 @@ impl DurablePair {
             Record::SeenAlive { .. } => self.seen_alive = true,
             Record::Verdict { to: Verdict::Up, .. } => {
                 self.fence_notes.clear();
-                self.stopped.clear();
+                if !self.run.as_ref().is_some_and(|run| run.has_just_ended(at)) {
+                    self.stopped.clear();
+                }
                 self.denied = false;
             }
             Record::SignOfLife { behind_fence, .. } => {
@@ -351,6 +353,12 @@ impl DurablePair {
             } else if run.was_begun(Step::ShutDown) && was_stopped && !is_undone(Step::StartUp) {
                 self.stopped = run.notes.iter().filter(|(key, _)| !is_of(key, &[Step::Fence])).map(owned).collect();
                 self.stopped.entry(shut_down).or_default();
+            }
+        } else if run.kind == RunKind::SwitchoverByPromote {
+            let is_skipped = run.is_over(Step::RollBack) && !is_undone(Step::RollBack);
+            if is_skipped && has_noted(Step::Stop, &note::DELETED) {
+                let steps = [Step::Stop, Step::Demote, Step::CleanPromote];
+                self.stopped = run.notes.iter().filter(|(key, _)| is_of(key, &steps)).map(owned).collect();
             }
         } else if is_given_up && !is_undone(Step::Unfence) {
             self.keep_stopped_by_fence();

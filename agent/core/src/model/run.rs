@@ -150,6 +150,12 @@ impl Run {
         self.entry(step).is_none_or(|entry| entry.status.is_over())
     }
 
+    /// Whether it has ended so recently that probes may not show yet what it has done.
+    pub(crate) fn has_just_ended(&self, now: Now) -> bool {
+        const PROBED_WITHIN: Duration = Duration::from_secs(30);
+        matches!(self.phase, Phase::Ended { at, .. } if at.boot_id == now.boot_id && now.since(at.boot_ms) < PROBED_WITHIN)
+    }
+
     /// Whether `step` was begun at all.
     pub fn was_begun(&self, step: Step) -> bool {
         self.entry(step).is_some_and(|entry| entry.began.is_some())
