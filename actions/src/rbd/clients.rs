@@ -177,16 +177,19 @@ async fn has_released(site: &Site<'_>, node: &str) -> bool {
 /// - `known`: the mappings that the core remembers.
 pub(crate) async fn read(site: &Site<'_>, known: &[Mapping]) -> Result<ClientsReading, StepError> {
     let images = claims::images_of(site.ctx);
-    let list = async || timeout(API_WITHIN, pods_of_nexus(site)).await.ok().and_then(Result::ok).unwrap_or_default();
-    // A new mapping needs its node, also if its pod goes meanwhile: nothing else shows that it was unmapped.
-    let (earlier, mappings) =
-        tokio::join!(async { if known.is_empty() { list().await } else { Vec::new() } }, mappings(site, &images));
-    let (mut mappings, pods) = (mappings?, list().await);
+    let mut found = mappings(site, &images).await?;
+    let pods = timeout(API_WITHIN, pods_of_nexus(site)).await.ok().and_then(Result::ok).unwrap_or_default();
     let pod = pods.iter().max_by_key(|pod| has_mounted(pod));
-    let owner = pod.or(earlier.first());
-    let node = owner.and_then(|pod| pod.spec.as_ref()?.node_name.clone());
+    let mut node = pod.and_then(|pod| pod.spec.as_ref()?.node_name.clone());
+    // Only its node can show later that a mapping was removed. Its volume stays attached for longer than its pod exists.
+    let has_node = |new: &Mapping| known.iter().any(|old| old.address == new.address && old.node.is_some());
+    if node.is_none() && !found.iter().all(has_node) {
+        node = attached_node(site).await;
+        found = mappings(site, &images).await?;
+    }
+    let mut mappings = found;
     for mapping in &mut mappings {
-        (mapping.node, mapping.pod) = (node.clone(), owner.and_then(ResourceExt::uid));
+        (mapping.node, mapping.pod) = (node.clone(), pod.and_then(ResourceExt::uid));
     }
     // Read again, because the pod may have started meanwhile. rbd-nbd is a client, too.
     let is_mounted = pod.is_some_and(has_mounted);
@@ -215,6 +218,13 @@ pub(crate) async fn mappings(site: &Site<'_>, images: &[ImageName]) -> Result<Ve
         watchers.into_iter().filter(Watcher::is_kernel).map(mapping).collect::<Vec<_>>()
     };
     Ok(images.iter().zip(all).flat_map(of_image).collect())
+}
+
+/// The node that the volumes are attached to, if there is just one.
+async fn attached_node(site: &Site<'_>) -> Option<String> {
+    let observed = timeout(API_WITHIN, async { site.workload().await?.observe().await }).await;
+    let mut nodes = observed.ok()?.ok()?.attached_to;
+    nodes.pop_first().filter(|_| nodes.is_empty())
 }
 
 async fn pods_of_nexus(site: &Site<'_>) -> Result<Vec<Pod>, StepError> {
