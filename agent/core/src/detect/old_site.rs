@@ -115,7 +115,7 @@ impl PairContext<'_> {
 
     /// Since when this site may accept writes, as far as this process knows, in milliseconds of `Now::boot_ms`.
     pub(crate) fn moved_since(&self) -> Option<u64> {
-        if self.durable.open_run().is_some_and(controls_old_site) {
+        if self.durable.open_run().is_some_and(|run| controls_old_site(run, self.durable.pause.is_some())) {
             return None;
         }
         let writes_here = |run: &Run| run.entry(Step::Promote).or_else(|| run.entry(Step::Release))?.began;
@@ -158,15 +158,15 @@ impl PairContext<'_> {
 }
 
 /// Whether `run` starts and stops Nexus at the old site itself. `carry` may start it, and leaves it to the fence once it is read-only.
-fn controls_old_site(run: &Run) -> bool {
+fn controls_old_site(run: &Run, is_paused: bool) -> bool {
     let starts_it = matches!(
         run.entry(Step::Carry).map(|entry| &entry.status),
         Some(StepStatus::Running { .. } | StepStatus::Waiting { .. })
     ) && !Notes::of(&run.notes).has(Step::Carry, &FROZEN);
-    // A run that waits for an operator would not notice a Nexus that starts.
     let keeps_it_stopped = run.was_begun(Step::Preserve) && run.stuck().next().is_none();
-    run.kind.swaps_roles()
-        || run.entry(Step::CopyBack).is_some() && (starts_it || keeps_it_stopped || run.was_begun(Step::Home))
+    // A run that waits for an operator would not notice a Nexus that takes writes.
+    let is_in_charge = (starts_it || keeps_it_stopped) && !is_paused;
+    run.kind.swaps_roles() || run.entry(Step::CopyBack).is_some() && (is_in_charge || run.was_begun(Step::Home))
 }
 
 /// A probe that finds the remote Nexus Up, by a reading or a state change since `since_ms`.

@@ -2,11 +2,15 @@
 
 use super::presence::{Description, Presence};
 use crate::detect::PairContext;
-use crate::model::{Domain, PageKind, Problem, Purpose, Role, RunKind, Site, SitesReading, VolumeState, Writes};
+use crate::model::{
+    Domain, PageKind, Problem, Purpose, Role, Run, RunKind, Site, SitesReading, Step, VolumeState, Writes,
+};
 
 pub(super) fn old_site_writes(pair: &PairContext<'_>) -> Presence {
     if pair.moved_since().is_none() {
-        return Presence::Absent;
+        // A return that takes charge of that Nexus has yet to stop it.
+        let has_to_stop = |run: &Run| run.entry(Step::Preserve).is_some() && !run.is_done(Step::Preserve);
+        return Presence::absent_if(!pair.durable.open_run().is_some_and(has_to_stop));
     }
     let returned = pair.watch.alarms.returned;
     // A machine that is switched off may never be read as Down.
@@ -38,7 +42,8 @@ pub(super) fn old_site_writes(pair: &PairContext<'_>) -> Presence {
 
 /// Both sites take writes, and the standing fence is not in charge: no move has left the other site behind.
 pub(super) fn standby_writes(pair: &PairContext<'_>) -> Presence {
-    if pair.moved_since().is_some() || pair.is_run_moving_users() {
+    let is_stuck = pair.durable.open_run().is_some_and(|run| run.stuck().next().is_some());
+    if pair.moved_since().is_some() || pair.is_run_moving_users() && !is_stuck {
         return Presence::Absent;
     }
     if !pair.has_read_two_writers() {

@@ -138,7 +138,11 @@ fn next_for(pair: &PairContext<'_>, concern: &Concern, trial: Trial<'_>) -> Opti
             command: concern.command(name),
             order: None,
         },
-        Concern::NotReady { .. } | Concern::LossUnknown if let Some(image) = promoted_image(pair) => {
+        // If users are routed to that image, this site is about to become the active one.
+        Concern::NotReady { .. } | Concern::LossUnknown
+            if let Some(image) = promoted_image(pair)
+                && pair.sites().is_none_or(|sites| sites.route != Routed::Here) =>
+        {
             let here = pair.site(Site::Local);
             let advice = format!(
                 "{image} is still primary at {here}. The next command keeps it under another name, and makes a new copy. Uploads that only it has are not copied"
