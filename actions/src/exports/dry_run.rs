@@ -112,7 +112,7 @@ async fn object(
 }
 
 async fn has_clone(ctx: &ReadContext) -> bool {
-    ctx.uses_clone() && serving::read(ctx).await.is_ok_and(|clone| clone.is_some())
+    ctx.pair.takes_points() && serving::read(ctx).await.is_ok_and(|clone| clone.is_some())
 }
 
 async fn deployed(ctx: &ReadContext, client: &kube::Client, resource: &WorkloadObjects) -> Result<String, StepError> {
