@@ -6,7 +6,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use anyhow::{Context as _, bail, ensure};
-use understudy_core::{RunKind, Step};
+use understudy_core::{Part, RunKind, Step};
 use understudy_tests::sim::rng::Rng;
 
 /// The words of the first line. Without any, one daemon takes a custom resource over on a clone, and Nexus has a read-only mode.
@@ -159,8 +159,7 @@ impl History {
 
     /// A few episodes that usually lead somewhere, each disturbed by anything at any moment.
     pub fn of_seed(seed: u64) -> Self {
-        let mut dice = Dice { rng: Rng::new(seed, 0), history: Self::default(), is_away: false, lasting: Vec::new() };
-        dice.history.options = OPTIONS.iter().filter(|(_, odds)| dice.rng.chance(*odds)).map(|one| one.0).collect();
+        let mut dice = Dice::new(seed);
         if dice.history.has("switch") {
             dice.history.options = vec!["switch"];
         }
@@ -175,6 +174,30 @@ impl History {
         dice.history
     }
 
+    /// One run with an act in one of its steps, and sometimes a second act. Consecutive seeds go through all such cases.
+    pub fn of_case(seed: u64) -> Self {
+        let cases = cases();
+        // A prime above their number, so that a short range has cases of every kind.
+        let (kind, step, act) =
+            cases[usize::try_from(seed % cases.len() as u64).unwrap_or_default() * 7919 % cases.len()];
+        let mut dice = Dice::new(seed);
+        dice.history.options.retain(|option| !["promote", "switch"].contains(option));
+        if kind == RunKind::Failover || kind.swaps_roles() {
+            dice.history.options.insert(0, "promote");
+        }
+        dice.start(kind);
+        let when = When::InStep(step, dice.rng.pick(&[0, 100, 100, 600, 1500]));
+        dice.add(when, act);
+        if act != LOST_FOR_GOOD {
+            if dice.rng.chance(40) {
+                let (when, act) = (When::AfterSeconds(dice.rng.pick(&[1, 3, 8, 20])), dice.anything());
+                dice.add(when, act);
+            }
+            dice.add(When::Idle, "users delete a file");
+        }
+        dice.history
+    }
+
     /// Each history with one line or option less.
     pub fn smaller(&self) -> impl Iterator<Item = Self> {
         fn without<T: Clone>(all: &[T], n: usize) -> Vec<T> {
@@ -183,6 +206,25 @@ impl History {
         let lines = (0..self.lines.len()).rev().map(|n| Self { lines: without(&self.lines, n), ..self.clone() });
         lines.chain((0..self.options.len()).map(|n| Self { options: without(&self.options, n), ..self.clone() }))
     }
+}
+
+/// Each step of each kind of run, with each act that is not simply refused while a run is open.
+fn cases() -> Vec<(RunKind, Step, &'static str)> {
+    use RunKind::{Failover, Restore, Return, ReturnByPromote, Stay, Switchover, SwitchoverByPromote, Takeover};
+    let is_played =
+        |command: &&str| ["failover", "declare", "abandon", "pause"].iter().any(|verb| command[11..].starts_with(verb));
+    let faults =
+        LASTING_FAULTS.into_iter().map(|(fault, _)| fault).chain(SHORT_FAULTS).chain([ACCIDENTS[0], LOST_FOR_GOOD]);
+    let acts: Vec<_> = LIFE.into_iter().chain(faults).chain(COMMANDS.into_iter().filter(is_played)).collect();
+    let mut cases = Vec::new();
+    for kind in [Takeover, Switchover, Return, Stay, Restore, Failover, SwitchoverByPromote, ReturnByPromote] {
+        // The settings have no `route_check`, and a takeover is prepared before its approval.
+        let rows = kind.plan().rows.iter().filter(|row| row.step != Step::RouteCheck && row.part != Part::Undo);
+        for row in rows.filter(|row| kind != Takeover || row.part != Part::Prepare) {
+            cases.extend(acts.iter().map(|act| (kind, row.step, *act)));
+        }
+    }
+    cases
 }
 
 struct Dice {
@@ -195,6 +237,36 @@ struct Dice {
 }
 
 impl Dice {
+    fn new(seed: u64) -> Self {
+        let mut rng = Rng::new(seed, 0);
+        let options = OPTIONS.iter().filter(|(_, odds)| rng.chance(*odds)).map(|one| one.0).collect();
+        Self { rng, history: History { options, lines: Vec::new() }, is_away: false, lasting: Vec::new() }
+    }
+
+    /// The shortest way to the start of such a run.
+    fn start(&mut self, kind: RunKind) {
+        let (soon, later) = (When::AfterSeconds(0), When::AfterSeconds(45));
+        match kind {
+            RunKind::Takeover | RunKind::Failover => {
+                let fault = self.rng.pick(&["power off", "link off"]);
+                self.add(soon, fault);
+                self.add(When::Asked, COMMANDS[0]);
+            }
+            RunKind::Switchover | RunKind::SwitchoverByPromote => self.add(soon, "understudy switchover"),
+            RunKind::Restore => self.add(later, "understudy restore OLDER-POINT --accept-loss 1h"),
+            _ => {
+                let first = match kind {
+                    RunKind::ReturnByPromote => RunKind::SwitchoverByPromote,
+                    _ => self.rng.pick(&[RunKind::Takeover, RunKind::Switchover]),
+                };
+                self.start(first);
+                self.add(When::Idle, "users delete a file");
+                self.end_faults(100);
+                self.add(later, if kind == RunKind::Stay { "understudy stay" } else { "understudy return" });
+            }
+        }
+    }
+
     fn add(&mut self, when: When, act: &'static str) {
         self.lasting.retain(|end| *end != act);
         self.lasting.extend(LASTING_FAULTS.iter().filter(|(fault, _)| *fault == act).map(|(_, end)| end));

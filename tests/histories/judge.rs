@@ -199,6 +199,11 @@ impl Judge {
                     || value.contains("does not answer") && !sites.faults.borrow().is_empty()
                     || value.contains("each known password") && may_lack_password;
             }
+            // Without the password of the clone's Nexus, a return cannot prove that it is still read-only (X8).
+            Record::Noted { step: Step::Discard, value, .. } => {
+                self.has_kept_image |=
+                    self.password_at > self.run_began_at && value.contains("is kept: nothing proves");
+            }
             Record::RunEnded { run, ending, .. } => {
                 if let Some(run) = self.run.take_if(|open| open.id == *run) {
                     self.ended(&run, *ending == Ending::Succeeded, sites, hosts);
@@ -233,6 +238,10 @@ impl Judge {
         if !has_succeeded && !is_home {
             self.has_cancelled_promotion |= !run.kind.is_takeover() && run.kind.takes_over();
             return;
+        }
+        // The wait for a planned move is in its own report, also if an outage follows at once.
+        if let Some([_, last]) = self.down_at.as_mut().filter(|_| run.kind.plan().planned && !self.was_served) {
+            *last = now();
         }
         let read = |host: &Host| std::fs::read(host.state.join(format!("runs/{}/report.json", run.id))).ok();
         let report = hosts.borrow().iter().find_map(read).and_then(|json| serde_json::from_slice::<Value>(&json).ok());

@@ -58,6 +58,9 @@ struct Arguments {
     /// How many seeds are played.
     #[arg(long, default_value_t = 0)]
     count: u64,
+    /// Makes short histories: the seeds go through each act in each step of each kind of run.
+    #[arg(long)]
+    each_step: bool,
     /// How many histories are played at once. By default, one for each core.
     #[arg(long)]
     jobs: Option<usize>,
@@ -96,7 +99,10 @@ fn main() -> anyhow::Result<ExitCode> {
         ));
     }
     let seeds = arguments.seed..arguments.seed + arguments.count.max(arguments.show.into());
-    histories.extend(seeds.map(|seed| (format!("seed {seed}"), History::of_seed(seed))));
+    histories.extend(seeds.map(|seed| match arguments.each_step {
+        true => (format!("case {seed}"), History::of_case(seed)),
+        false => (format!("seed {seed}"), History::of_seed(seed)),
+    }));
     let (_, first) = histories.first().context("name files, or give --count")?;
     if arguments.show {
         println!("{first}");

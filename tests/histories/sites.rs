@@ -187,6 +187,10 @@ impl Sites {
         let World { a, b, ceph, balancer, plan, .. } = self.world();
         let (routed, image) = (self.routed(), plan.image());
         let has_power = !self.lacks("power on");
+        // Once a return has promoted the image at gz, the mirror repeats its removal.
+        let is_handed_back =
+            run == Some(RunKind::ReturnByPromote) && ceph.inspect(Side::A, &image, Image::primary) == Some(true);
+        let has_own_data = routed == Side::B && !is_handed_back;
         match act {
             "power off" if has_power => {
                 self.faults.borrow_mut().remove("link on");
@@ -227,7 +231,7 @@ impl Sites {
             }
             // Without a held point, only a backup would help.
             "delete the volume"
-                if has_power && !self.lacks("link on") && (routed == Side::B || !ceph.holders(Side::B).is_empty()) =>
+                if has_power && !self.lacks("link on") && (has_own_data || !ceph.holders(Side::B).is_empty()) =>
             {
                 self.delete_claim().await;
                 self.faults.borrow_mut().remove("create the claim again");

@@ -35,7 +35,7 @@ const AT_ONCE: usize = 8;
 /// The file of the run that lists what was not copied.
 const LIST: &str = "only-at-the-old-site.txt";
 
-/// The file of the run that names each file before it is replaced.
+/// The file of the run that names each file before it is replaced. One that a user writes meanwhile is kept, and is also in [`LIST`].
 const REPLACED: &str = "replaced-files.txt";
 
 /// A deploy writes Maven's metadata within this time after its last file.

@@ -322,6 +322,7 @@ impl NexusOperator {
             pods.keys().filter(|key| going(key) && !state.processes.contains_key(key)).cloned().collect()
         };
         for key in idle {
+            self.detach(&key);
             self.server.lock().remove(&key);
         }
     }
@@ -351,6 +352,10 @@ impl NexusOperator {
     fn ended(&self, key: &Key, image: &str) {
         self.lock().processes.remove(key);
         self.ceph.unmount(self.side, image);
+        self.detach(key);
+    }
+
+    fn detach(&self, key: &Key) {
         let mut store = self.server.lock();
         for (attachment, object) in self.objects(&store, "VolumeAttachment") {
             if object["metadata"]["annotations"]["standin/pod"] == json!(key.name) {
