@@ -8,12 +8,13 @@ use crate::{Context, Move, StepDone, StepError};
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let Move { from, to } = ctx.direction().planned()?;
     if ctx.has_noted(Step::Demote, BEGUN) {
-        roles::refuse_mapped(ctx, &from).await?;
+        roles::refuse_restarted(ctx, &from).await?;
     }
     // Something may have started it again while the daemon was down.
     from.stop_for_move(ctx).await?;
     ctx.note(BEGUN, &from.name().into()).await?;
     roles::demote(ctx, &from).await?;
+    roles::refuse_restarted(ctx, &from).await?;
     roles::until_complete(ctx, &from, &to).await?;
     Ok(StepDone::with_detail(format!(
         "the images at {} are demoted, and {} has all of their data",

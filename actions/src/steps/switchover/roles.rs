@@ -79,14 +79,16 @@ pub(super) async fn demote(ctx: &Context, site: &Site<'_>) -> Result<(), StepErr
     Ok(())
 }
 
-/// Refuses if a node has mapped an image of `site` just before its demotion. It can still write, and no copy would get that (X11).
-pub(super) async fn refuse_mapped(ctx: &Context, site: &Site<'_>) -> Result<(), StepError> {
-    let Some(mapping) = clients::mappings(site, &ctx.input.images).await?.pop() else { return Ok(()) };
+/// Refuses if something has started Nexus at `site` again. A node that has mapped an image just before its demotion can still write, and
+/// no copy gets that (X11). The resource shows it also if that Nexus has stopped since.
+pub(super) async fn refuse_restarted(ctx: &Context, site: &Site<'_>) -> Result<(), StepError> {
+    if clients::mappings(site, &ctx.input.images).await?.is_empty() && !site.has_resource().await? {
+        return Ok(());
+    }
     Err(StepError::permanent(format!(
-        "something has started Nexus at {} again, and it may have taken uploads on {}. Suspend what creates it, such as Argo CD, before \
+        "something has started Nexus at {} again, and it may have taken uploads. Suspend what creates it, such as Argo CD, before \
          the next attempt",
-        site.name(),
-        mapping.image
+        site.name()
     )))
 }
 
