@@ -60,7 +60,14 @@ impl OutageSpan {
         let takeover = self.takeover.as_mut().filter(|run| !run.has_ended);
         match (record, takeover) {
             (Record::Verdict { to: Verdict::Up, .. }, _) if current.alerted.is_none() => *current = Current::default(),
-            (Record::Verdict { from: Verdict::Up, .. }, _) => _ = current.first_sign.get_or_insert(*at),
+            // After a run or a start of the daemon, the pair may not have been Up.
+            (
+                Record::Verdict { from: Verdict::Up, .. }
+                | Record::Verdict { to: Verdict::ServiceDown | Verdict::StorageDown, .. },
+                _,
+            ) => {
+                current.first_sign.get_or_insert(*at);
+            }
             (Record::HoldDownBegan { .. } | Record::PreparationBegan { .. } | Record::Requested { .. }, _) => {
                 // The daemon may have started during the outage.
                 current.first_sign.get_or_insert(*at);
