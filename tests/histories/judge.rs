@@ -88,8 +88,8 @@ pub struct Judge {
     served_at: Duration,
     /// When a daemon was last not running.
     unwatched_at: Duration,
-    /// The time to recover in the last report, until it is checked.
-    reported: Option<Duration>,
+    /// When the last run began and the time to recover in its report, until that is checked.
+    reported: Option<[Duration; 2]>,
     /// Since when each of these has been true.
     since: BTreeMap<&'static str, Duration>,
     /// How many effects were judged.
@@ -163,11 +163,13 @@ impl Judge {
 
     /// Compares the time to recover in the last report with the time for which users were not served.
     fn check_report(&mut self) -> anyhow::Result<()> {
-        let (Some(reported), Some([first, last])) = (self.reported.take(), self.down_at) else { return Ok(()) };
+        let (Some([began_at, reported]), Some([first, last])) = (self.reported.take(), self.down_at) else {
+            return Ok(());
+        };
         let (seen, at_most) =
-            (self.served_at - last, now() - first.min(self.cut_off_at.unwrap_or(first)).min(self.run_began_at));
+            (self.served_at - last, now() - first.min(self.cut_off_at.unwrap_or(first)).min(began_at));
         let is_watched = self.unwatched_at + NOTICED_WITHIN / 3 < last && !self.had_wrong_clock && !self.has_lost_state;
-        let is_answer = last < self.run_began_at && self.served_at > self.run_began_at;
+        let is_answer = last < began_at && self.served_at > began_at;
         ensure!(
             !is_watched || !is_answer || seen <= reported + FIRST_PROBE_FAILS && reported <= at_most + NOTICED_WITHIN,
             "false report: it has a time to recover of {reported:?}, and users waited for {seen:?}"
@@ -245,7 +247,8 @@ impl Judge {
         }
         let read = |host: &Host| std::fs::read(host.state.join(format!("runs/{}/report.json", run.id))).ok();
         let report = hosts.borrow().iter().find_map(read).and_then(|json| serde_json::from_slice::<Value>(&json).ok());
-        self.reported = report.and_then(|report| report["targets"]["recovery_ms"].as_u64()).map(Duration::from_millis);
+        let recovery_ms = report.and_then(|report| report["targets"]["recovery_ms"].as_u64());
+        self.reported = recovery_ms.map(|ms| [self.run_began_at, Duration::from_millis(ms)]);
         if let Some(point) = run.named_point().filter(|_| run.kind.is_takeover()) {
             self.uploads.give_up(self.time_of(point), &sites.world().b.nexus.volume().content());
         }
@@ -266,7 +269,7 @@ impl Judge {
         if is_true { now() - *self.since.entry(what).or_insert_with(now) } else { Duration::ZERO }
     }
 
-    /// Is called every second.
+    /// Is called every second, and before each act at a site.
     ///
     /// - `serving`: whether each site takes uploads.
     /// - `status`: sometimes, what the daemon shows.
