@@ -109,13 +109,8 @@ impl Play<'_> {
         for second in 0..ENDS_WITHIN.as_secs() {
             sleep(SECOND).await;
             let status = if second % 15 == 0 { self.operator.status().await } else { None };
-            self.read_records();
-            let serving = [self.sites.serves(Side::A).await, self.sites.serves(Side::B).await];
-            let (routed, hosts) = (self.sites.routed(), self.operator.hosts.borrow());
-            if let Some(failure) = hosts.iter().find_map(|host| host.failure.as_ref()) {
-                bail!("daemon ended: {failure}");
-            }
-            let mut judge = self.judge.borrow_mut();
+            let serving = self.look(status.as_ref().map(|(pair, _)| pair)).await?;
+            let (routed, mut judge) = (self.sites.routed(), self.judge.borrow_mut());
             let is_misrouted = routed == Side::A
                 && self.counts.borrow().contains_key("point the route to the other site")
                 && serving[Side::B.index()];
@@ -126,10 +121,21 @@ impl Play<'_> {
             if second % 2 == 0 && routed == Side::B && serving[Side::A.index()] && !self.sites.is_switch {
                 judge.uploads.upload(Side::A, &self.sites.world().a.nexus.volume(), true);
             }
-            let is_watching = hosts.iter().all(|host| host.down_until.max(host.frozen_until) <= now());
-            judge.watch(self.sites, serving, status.as_ref().map(|(pair, _)| pair), is_watching)?;
         }
         bail!("hung: an act has not ended")
+    }
+
+    /// Has the judge look at the sites. Returns whether each takes uploads.
+    async fn look(&self, status: Option<&PairView>) -> anyhow::Result<[bool; 2]> {
+        self.read_records();
+        let serving = [self.sites.serves(Side::A).await, self.sites.serves(Side::B).await];
+        let hosts = self.operator.hosts.borrow();
+        if let Some(failure) = hosts.iter().find_map(|host| host.failure.as_ref()) {
+            bail!("daemon ended: {failure}");
+        }
+        let is_watching = hosts.iter().all(|host| host.down_until.max(host.frozen_until) <= now());
+        self.judge.borrow_mut().watch(self.sites, serving, status, is_watching)?;
+        Ok(serving)
     }
 
     fn read_records(&self) {
@@ -225,11 +231,8 @@ impl Play<'_> {
             "users delete a file" | "clean up" => self.act_as_user(act).await,
             _ if self.act_on_daemon(act).await? => true,
             _ => {
-                // The judge looks once a second, and must see that a run has had users served.
-                if act == "point the route to the other site" {
-                    sleep(SECOND).await;
-                    self.read_records();
-                }
+                // The act may end a state that has lasted for less than a second.
+                self.look(None).await?;
                 let run = self.judge.borrow().run.as_ref().map(|run| run.kind);
                 if ["delete Nexus and its claim", "delete the volume", "power off"].contains(&act) {
                     // The judge may look before the act has ended.
@@ -344,6 +347,12 @@ impl Play<'_> {
         let (sites, has_lost_state) = (self.sites, self.judge.borrow().has_lost_state);
         let has_acted = match (reason, quoted.filter(|line| line.starts_with("understudy ")).find(changes)) {
             (Concern::StandbyWritable, _) => sites.delete_nexus(sites.routed().other()),
+            (Concern::RunAbandoned { .. } | Concern::OldSiteWritable, Some(line)) if says("so add `--accept-loss") => {
+                self.enter(&format!("{line} --accept-loss unknown"), pair, host).await
+            }
+            (Concern::LossOverTarget { .. }, _) if says("nothing is copied: promote it there") => {
+                sites.promote_at_gz().await
+            }
             (Concern::RunAbandoned { .. } | Concern::DrillFailed { .. } | Concern::OldSiteWritable, Some(line)) => {
                 self.enter(line, pair, host).await
             }
@@ -363,7 +372,7 @@ impl Play<'_> {
                 true
             }
             (Concern::Outage, _)
-                if says("Point the route back to gz: sh has no Nexus") || says("Nexus at gz: switch the route") =>
+                if says("Point the route back to gz: sh has no Nexus") || says("works at gz: switch the route") =>
             {
                 sites.world().balancer.switch_by_hand(Side::A.name());
                 true
@@ -405,8 +414,9 @@ impl Play<'_> {
             let protection = &pair.protection;
             say(&format!("status: {}", serde_json::json!(protection)));
             let is_served = is_idle(&pair) && self.sites.serves(self.sites.routed()).await;
-            if is_served {
-                // The runbook asks for that after a doubt about the login.
+            if is_served || pair.alerts.iter().any(|alert| alert.cause.contains("holds another one than `credentials`"))
+            {
+                // The runbook asks for that after a doubt about the login, and so does a step that it stops.
                 self.sites.set_password(self.sites.routed());
             }
             // Only the daemon at the other site can go on from there.

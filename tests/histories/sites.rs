@@ -347,6 +347,15 @@ impl Sites {
         site.nexus.end_read_only_mode() || self.resource(side).is_none() && site.kube.put(&self.git.borrow()).is_ok()
     }
 
+    /// Returns whether the image was demoted.
+    pub async fn promote_at_gz(&self) -> bool {
+        let World { ceph, plan, .. } = self.world();
+        let (conf, spec) = (ceph.conf(Side::A).display().to_string(), format!("{}/{}", plan.pool, plan.image()));
+        let args = ["-c", &conf, "mirror", "image", "promote", &spec].map(String::from).into();
+        let call = ceph::client::Call { tool: "rbd".into(), args, ceph_args: String::new(), input: Vec::new() };
+        ceph.inspect(Side::A, &plan.image(), Image::primary) == Some(false) && ceph.run(call).await.code == 0
+    }
+
     /// Returns whether there was one.
     pub fn delete_nexus(&self, side: Side) -> bool {
         !self.world().site(side).kube.delete_all(|object| object["kind"] == self.git.borrow()["kind"]).is_empty()

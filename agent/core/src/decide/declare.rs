@@ -5,7 +5,8 @@
 use super::advice::after_restore;
 use crate::detect::PairContext;
 use crate::model::{
-    Consent, DataEffect, Phase, Record, Refusal, Role, Run, RunId, Site, Step, StepStatus, VolumeState, Writers, Writes,
+    Consent, DataEffect, Now, Phase, Record, Refusal, Role, Run, RunId, Site, Step, StepStatus, VolumeState, Writers,
+    Writes,
 };
 use crate::run::RunState;
 
@@ -28,7 +29,7 @@ pub(super) fn declare(
     }
     let is_return_undone =
         site == Site::Local && pair.durable.role == Role::AtLocal && open_run.is_some_and(is_unswitched);
-    let is_swap_undone = open_run.is_some_and(|run| can_roll_back(pair, run, site));
+    let is_swap_undone = open_run.is_some_and(|run| needs_roll_back(pair, run, site));
     if (is_return_undone || is_swap_undone) && open_run.is_some_and(is_switching) {
         return Err(Refusal::new(
             "the route is being switched just now: repeat the command when that attempt has ended",
@@ -38,7 +39,9 @@ pub(super) fn declare(
     let active = names.argument(site);
     if is_swap_undone {
         cancel_run(memory, pair, &why);
-        return Ok(format!("{active} stays the active site: the run is cancelled, and starts Nexus there again"));
+        return Ok(format!(
+            "{active} stays the active site: the run is cancelled, and its step `roll-back` starts Nexus there again. `understudy status` shows whether that step waits for you"
+        ));
     }
     let mut left_to_do = left_to_do(pair, site);
     let unused_clone = clone_here(pair).filter(|_| site == Site::Remote);
@@ -123,17 +126,19 @@ fn clone_here(pair: &PairContext<'_>) -> Option<RunId> {
     found.or_else(|| run.map(|run| run.id.clone()))
 }
 
-/// Whether `run` is a move by promote that has begun to stop Nexus at `site`, and whose `roll-back` would start it again. Without that
-/// step the images may stay demoted. One that is stuck or paused is left to the operator.
-fn can_roll_back(pair: &PairContext<'_>, run: &Run, site: Site) -> bool {
-    let goes_on =
-        run.phase == Phase::Forward || run.stuck().all(|step| step != Step::RollBack) && pair.durable.pause.is_none();
+/// Whether `run` is a move by promote that has begun to stop Nexus at `site`, and nobody has started it since. Without the step
+/// `roll-back` the images may stay demoted.
+fn needs_roll_back(pair: &PairContext<'_>, run: &Run, site: Site) -> bool {
+    let read_ms = pair.watch.sites.newest.as_ref().map(|(at_ms, _)| *at_ms);
+    let is_read_since = |stopped: Now| stopped.boot_id != pair.now.boot_id || read_ms > Some(stopped.boot_ms);
+    let serves_again = run.done_at(Step::Stop).is_some_and(is_read_since)
+        && pair.sites().is_some_and(|sites| sites.can_serve(site) == Some(true));
     run.kind.swaps_roles()
         && run.plan().destination == Some(site.other())
         && run.was_begun(Step::Stop)
         && routes(run).all(|status| !status.is_over())
         && (run.kind.is_return() || !run.is_past_no_return())
-        && goes_on
+        && !serves_again
 }
 
 /// Whether `run` is a return from a clone that goes on, and has not switched any target of the route.

@@ -51,6 +51,7 @@ impl PairContext<'_> {
         let has_moved = self.has_moved_in_outage();
         let mut probes = self.probes_of_users();
         (has_moved || !self.durable.alert(Problem::Outage).is_some_and(is_unsteady))
+            && self.misrouted_to().is_none()
             && probes.clone().all(|one| one.fault.is_none() || one.worked.0 > 0 && !one.is_intermittent())
             && (has_moved || probes.any(|one| one.worked.0 > 0))
     }

@@ -53,11 +53,11 @@ impl PairContext<'_> {
         Some(match self.durable.alert(Problem::Outage) {
             Some(alert) if self.misrouted_to().is_some() => Outlook::new(&alert.state, &alert.advice),
             _ if self.is_only_watched() => Outlook::with_status("down", hint_on_settings(&self.faults())),
-            _ if self.serving_site() == Site::Local && self.is_return_unrouted() => {
+            _ if self.serving_site() == Site::Local && self.is_route_left_behind() => {
                 let there = self.site(Site::Remote);
                 Outlook::new(
                     "unrouted",
-                    format!("A return has started Nexus at {there}: switch the route to it by hand"),
+                    format!("The image is demoted here, and Nexus works at {there}: switch the route to it by hand"),
                 )
             }
             _ if self.serving_site() == Site::Local => {
@@ -67,10 +67,10 @@ impl PairContext<'_> {
             _ if self.durable.open_run().is_some_and(|run| run.kind.is_restore()) => {
                 Outlook::with_status("restoring", "A restore takes Nexus back to a recovery point")
             }
-            _ if self.is_restart_due() && self.durable.pause.is_none() || self.was_restarted() => {
+            _ if self.is_restart_due() && self.is_idle() || self.was_restarted() => {
                 Outlook::new("restarting", "Wait: the daemon had stopped Nexus, and starts it again")
             }
-            _ if !self.durable.stopped.is_empty()
+            _ if self.can_restart()
                 && self.durable.declared
                 && self.watch.hold.is_none()
                 && self.sites().is_some_and(is_beside_clone) =>
@@ -219,7 +219,7 @@ impl PairContext<'_> {
     /// Whether a restart is under way, or has just succeeded, at a site that is still up.
     fn was_restarted(&self) -> bool {
         let is_recent = |run: &Run| match run.phase {
-            Phase::Forward => true,
+            Phase::Forward => run.stuck().next().is_none(),
             Phase::Ended { at, ending: Ending::Succeeded } => {
                 self.now.wall_ms.abs_diff(at.wall_ms) < millis(self.policy.blind_page)
             }
@@ -229,17 +229,20 @@ impl PairContext<'_> {
             && self.durable.run.as_ref().is_some_and(|run| run.kind == RunKind::Restart && is_recent(run))
     }
 
-    /// Whether a return by promote was abandoned when only the route was left to switch.
-    fn is_return_unrouted(&self) -> bool {
-        let is_abandoned =
-            |run: &Run| run.kind == RunKind::ReturnByPromote && run.has_ended() && run.is_past_no_return();
-        self.durable.run.as_ref().is_some_and(is_abandoned)
-            && !self.is_sole_primary()
-            && self.sites().is_some_and(|sites| sites.can_serve(Site::Remote) == Some(true))
+    /// Whether the route still points to a demoted image at this site, and no run is about to switch it.
+    fn is_route_left_behind(&self) -> bool {
+        let mut images = self.watch.seen.mirror.iter().flat_map(|(_, facts)| &facts.images);
+        let has_moved = |sites: &SitesReading| {
+            sites.local.volume == VolumeState::Mirrored
+                && [Site::Local, Site::Remote].map(|site| sites.can_serve(site)) == [Some(false), Some(true)]
+        };
+        images.any(|image| !image.primary)
+            && self.sites().is_some_and(has_moved)
+            && self.durable.open_run().is_none_or(|run| run.phase == Phase::Forward && run.stuck().next().is_some())
     }
 
     /// Whether the images here suggest that those of the active site are demoted. They do not prove it: the mirror may have stopped.
-    fn may_be_demoted(&self) -> bool {
+    pub(crate) fn may_be_demoted(&self) -> bool {
         let mut images = self.watch.seen.mirror.iter().flat_map(|(_, facts)| &facts.images);
         self.is_sole_primary() || images.any(|image| image.demoted && !image.peer_primary)
     }

@@ -12,9 +12,18 @@ use crate::model::{
 const UNTIL_STOPPED: Duration = Duration::from_secs(1800);
 
 impl PairContext<'_> {
+    /// Whether a run has left Nexus stopped or read-only, and a restart could undo that. It cannot if a failover has promoted this site's
+    /// image since a switchover has demoted the other.
+    pub(super) fn can_restart(&self) -> bool {
+        let is_demoted = self.durable.has_to_undo(Step::Stop)
+            && !self.durable.has_to_undo(Step::CleanPromote)
+            && self.is_sole_primary();
+        !self.durable.stopped.is_empty() && !is_demoted
+    }
+
     /// Whether a reading shows that the site answers, that its image has no mark, and that users are not routed here (X9).
     pub(super) fn is_restart_due(&self) -> bool {
-        if self.durable.stopped.is_empty() || self.watch.hold.is_some() || self.watch.verdict == Verdict::Blind {
+        if !self.can_restart() || self.watch.hold.is_some() || self.watch.verdict == Verdict::Blind {
             return false;
         }
         // The end of a run makes the volume at this site unknown, until a later reading.

@@ -340,6 +340,10 @@ impl DurablePair {
         // An operator may overrule a move before it has changed any data.
         let is_overruled = run.kind.takes_over() && !run.is_past_no_return() && !run.was_begun(Step::Demote);
         let is_given_up = (matches!(ending, Ending::Stopped { .. }) || is_overruled) && self.incomplete_run.is_none();
+        if run.kind.takes_over() && run.is_past_no_return() {
+            // This site may have newer data now, so a late roll-back may only start Nexus, and must leave the images alone.
+            self.stopped.retain(|key, _| !is_of(key, &[Step::Demote, Step::CleanPromote]));
+        }
         if run.kind == RunKind::Restart {
             if !matches!(ending, Ending::Abandoned { by, .. } if by == BY_OUTAGE) {
                 self.stopped.clear();
@@ -355,7 +359,8 @@ impl DurablePair {
                 self.stopped.entry(shut_down).or_default();
             }
         } else if run.kind == RunKind::SwitchoverByPromote {
-            let is_skipped = run.is_over(Step::RollBack) && !is_undone(Step::RollBack);
+            let is_skipped =
+                run.entry(Step::RollBack).is_some_and(|one| one.status.is_over()) && !is_undone(Step::RollBack);
             if is_skipped && has_noted(Step::Stop, &note::DELETED) {
                 let steps = [Step::Stop, Step::Demote, Step::CleanPromote];
                 self.stopped = run.notes.iter().filter(|(key, _)| is_of(key, &steps)).map(owned).collect();
@@ -363,6 +368,11 @@ impl DurablePair {
         } else if is_given_up && !is_undone(Step::Unfence) {
             self.keep_stopped_by_fence();
         }
+    }
+
+    /// Whether a restart would undo what `step` of an earlier run has done.
+    pub(crate) fn has_to_undo(&self, step: Step) -> bool {
+        self.stopped.keys().any(|key| is_of(key, &[step]))
     }
 
     /// Remembers what the fence of the last run has done.

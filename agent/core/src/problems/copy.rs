@@ -58,7 +58,12 @@ pub(super) fn too_old(pair: &PairContext<'_>) -> Presence {
         Some(why) => (format!("The possible loss of a failover is unknown: {why}"), ""),
         None => (
             format!("A failover would lose more than the limit of {limit}: up to {bound}"),
-            "Check that the active site takes snapshots and that they are copied to the standby site",
+            match pair.may_be_demoted() {
+                true => {
+                    "If `rbd info` at the active site shows that its image is not primary, nothing is copied: promote it there"
+                }
+                false => "Check that the active site takes snapshots and that they are copied to the standby site",
+            },
         ),
     };
     let found = Description::new(Site::Local, cause, "why").advising(advice);

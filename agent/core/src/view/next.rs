@@ -3,11 +3,11 @@
 //! A command is offered only after it was tried on a copy of the state, so the daemon accepts it. Start reading at [`describe`].
 
 use super::assess::{Observed, assess, promoted_image};
-use crate::decide::how_to_continue;
+use crate::decide::{Initiator, how_to_continue};
 use crate::detect::PairContext;
 use crate::model::{
-    AlertKind, Concern, NO_REASON, OperatorCommand, Protection, ProtectionState, Reading, Refusal, Routed, RunKind,
-    Site, VolumeState, in_words,
+    AlertKind, Concern, Gate, GateState, NO_REASON, OperatorCommand, Protection, ProtectionState, Reading, Refusal,
+    Routed, RunKind, Site, VolumeState, in_words,
 };
 
 /// Executes a command on a copy of the pair's state.
@@ -128,11 +128,18 @@ fn next_for(pair: &PairContext<'_>, concern: &Concern, trial: Trial<'_>) -> Opti
                 pair.site(site)
             ))
         },
-        Concern::RunAbandoned { .. } => Next {
-            advice: Some(format!("To continue: {}", how_to_continue(pair.rules, pair.durable.run.as_ref()?.kind))),
-            command: concern.command(name),
-            order: None,
-        },
+        Concern::RunAbandoned { .. } => {
+            let kind = pair.durable.run.as_ref()?.kind;
+            let how = how_to_continue(pair.rules, kind);
+            let is_over_limit = |one: &GateState| one.gate == Gate::Rpo && !one.open;
+            let advice = match pair.gates(Initiator::Operator { accept_loss_ms: None }).iter().any(is_over_limit) {
+                true if kind == RunKind::Failover => {
+                    format!("To continue: {how}. The possible loss is above the limit, so add `--accept-loss unknown`")
+                }
+                _ => format!("To continue: {how}"),
+            };
+            Next { command: concern.command(name), ..Next::advice(advice) }
+        }
         Concern::DrillFailed { .. } if pair.durable.open_run().is_none() => Next {
             advice: Some(format!("Fix the cause that the report names, then run `understudy drill {name} --wait`")),
             command: concern.command(name),

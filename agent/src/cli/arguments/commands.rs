@@ -205,8 +205,8 @@ pub enum Change {
     /// Say which site is active, when the daemon and the sites disagree.
     ///
     /// It first shows what the daemon sees at both sites, and changes nothing without --yes. It then ends the open run, and deletes
-    /// nothing. The route and Nexus stay as they are, with two exceptions. A return, or a switchover by promote, is undone if you declare the
-    /// site that it leaves before the route is switched. If you declare the other site, the daemon ends the fence of an unfinished move once Nexus here takes no writes.
+    /// nothing. The route and Nexus stay as they are, with two exceptions. If you declare the site that a move leaves, the move is undone: a return
+    /// until it has switched the route, and a switchover by promote until it tries that. If you declare the other site, the daemon ends the fence of an unfinished move once Nexus here takes no writes.
     #[command(
         after_help = "Examples:\n  understudy declare nexus-ddrs\n  understudy declare nexus-ddrs gz --yes --reason \"users were sent back by hand\""
     )]
