@@ -337,11 +337,13 @@ impl Play<'_> {
             self.enter(next, pair, host).await;
             return;
         }
-        let Some(reason) =
-            protection.reasons.first().filter(|_| before.is_some_and(|before| before.protection == *protection))
-        else {
-            return;
+        let is_same = |before: &PairView| {
+            let (was, is) = (&before.protection, protection);
+            (was.state, &was.advice, &was.next) == (is.state, &is.advice, &is.next)
         };
+        let abandoned = protection.reasons.iter().find(|one| matches!(one, Concern::RunAbandoned { .. }));
+        let reason = abandoned.filter(|_| protection.state == ProtectionState::Down).or(protection.reasons.first());
+        let Some(reason) = reason.filter(|_| before.is_some_and(is_same)) else { return };
         let quoted = protection.advice.iter().flat_map(|advice| advice.split('`'));
         let says = |words: &str| serde_json::json!((protection, &pair.alerts)).to_string().contains(words);
         let (sites, has_lost_state) = (self.sites, self.judge.borrow().has_lost_state);
@@ -350,9 +352,14 @@ impl Play<'_> {
             (Concern::RunAbandoned { .. } | Concern::OldSiteWritable, Some(line)) if says("so add `--accept-loss") => {
                 self.enter(&format!("{line} --accept-loss unknown"), pair, host).await
             }
-            (Concern::LossOverTarget { .. }, _) if says("nothing is copied: promote it there") => {
+            // With its journal, the daemon must do that itself.
+            (Concern::LossOverTarget { .. }, _) if has_lost_state && says("nothing is copied: promote it there") => {
                 sites.promote_at_gz().await
             }
+            (_, Some(line)) if says("the mirror overwrites its data") => match sites.is_demoted(Side::A) {
+                true => sites.delete_nexus(Side::A),
+                false => self.enter(line, pair, host).await,
+            },
             (Concern::RunAbandoned { .. } | Concern::DrillFailed { .. } | Concern::OldSiteWritable, Some(line)) => {
                 self.enter(line, pair, host).await
             }
@@ -422,7 +429,8 @@ impl Play<'_> {
             // Only the daemon at the other site can go on from there.
             let is_peers_turn = |reason: &Concern| matches!(reason, Concern::NotReplicated | Concern::JudgedByPeer);
             let is_done = match protection.state {
-                ProtectionState::Protected => true,
+                // The loss of a copy that stands still reaches its limit only later.
+                ProtectionState::Protected => !self.sites.is_demoted(self.sites.routed()),
                 ProtectionState::Down => false,
                 ProtectionState::TwoWriters if !self.sites.serves(self.sites.routed().other()).await => {
                     protection.advice.iter().any(|advice| advice.contains("`understudy reprotect"))

@@ -347,13 +347,19 @@ impl Sites {
         site.nexus.end_read_only_mode() || self.resource(side).is_none() && site.kube.put(&self.git.borrow()).is_ok()
     }
 
+    /// Whether the pair's image at `side` is mirrored, and not primary.
+    pub fn is_demoted(&self, side: Side) -> bool {
+        let World { ceph, plan, .. } = self.world();
+        !self.is_switch && ceph.inspect(side, &plan.image(), |image| image.mirrored && !image.primary()) == Some(true)
+    }
+
     /// Returns whether the image was demoted.
     pub async fn promote_at_gz(&self) -> bool {
         let World { ceph, plan, .. } = self.world();
         let (conf, spec) = (ceph.conf(Side::A).display().to_string(), format!("{}/{}", plan.pool, plan.image()));
         let args = ["-c", &conf, "mirror", "image", "promote", &spec].map(String::from).into();
         let call = ceph::client::Call { tool: "rbd".into(), args, ceph_args: String::new(), input: Vec::new() };
-        ceph.inspect(Side::A, &plan.image(), Image::primary) == Some(false) && ceph.run(call).await.code == 0
+        self.is_demoted(Side::A) && ceph.run(call).await.code == 0
     }
 
     /// Returns whether there was one.

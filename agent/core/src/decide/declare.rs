@@ -5,8 +5,8 @@
 use super::advice::after_restore;
 use crate::detect::PairContext;
 use crate::model::{
-    Consent, DataEffect, Now, Phase, Record, Refusal, Role, Run, RunId, Site, Step, StepStatus, VolumeState, Writers,
-    Writes,
+    Consent, DataEffect, Now, Phase, Record, Refusal, Role, Run, RunId, RunKind, Site, Step, StepStatus, VolumeState,
+    Writers, Writes,
 };
 use crate::run::RunState;
 
@@ -42,6 +42,10 @@ pub(super) fn declare(
         return Ok(format!(
             "{active} stays the active site: the run is cancelled, and its step `roll-back` starts Nexus there again. `understudy status` shows whether that step waits for you"
         ));
+    }
+    if site == Site::Remote && open_run.is_some_and(|run| run.kind == RunKind::Restart && run.stuck().next().is_none())
+    {
+        return Ok(format!("{active} stays the active site: the open run starts Nexus there again"));
     }
     let mut left_to_do = left_to_do(pair, site);
     let unused_clone = clone_here(pair).filter(|_| site == Site::Remote);
@@ -126,12 +130,15 @@ fn clone_here(pair: &PairContext<'_>) -> Option<RunId> {
     found.or_else(|| run.map(|run| run.id.clone()))
 }
 
-/// Whether `run` is a move by promote that has begun to stop Nexus at `site`, and nobody has started it since. Without the step
+/// Whether `run` is a move by promote that has begun to stop Nexus at `site`, and nobody has undone that by hand. Without the step
 /// `roll-back` the images may stay demoted.
 fn needs_roll_back(pair: &PairContext<'_>, run: &Run, site: Site) -> bool {
     let read_ms = pair.watch.sites.newest.as_ref().map(|(at_ms, _)| *at_ms);
     let is_read_since = |stopped: Now| stopped.boot_id != pair.now.boot_id || read_ms > Some(stopped.boot_ms);
+    // Nexus can also work on a demoted image (X11).
+    let is_promoted = if site == Site::Local { pair.is_sole_primary() } else { !pair.may_be_demoted() };
     let serves_again = run.done_at(Step::Stop).is_some_and(is_read_since)
+        && (!run.was_begun(Step::Demote) || is_promoted && run.stuck().next().is_some())
         && pair.sites().is_some_and(|sites| sites.can_serve(site) == Some(true));
     run.kind.swaps_roles()
         && run.plan().destination == Some(site.other())

@@ -5,8 +5,8 @@ use std::time::Duration;
 use super::gates::Initiator;
 use crate::detect::PairContext;
 use crate::model::{
-    Ending, Gate, GateState, Mode, Phase, ProbeFault, Problem, Reason, Role, Routed, Run, RunKind, Site, SitesReading,
-    Verdict, VolumeState, Writes, millis,
+    Ending, Gate, GateState, MISROUTED, Mode, Now, Phase, ProbeFault, Problem, Reason, Role, Routed, Run, RunKind,
+    Site, SitesReading, Step, Verdict, VolumeState, Writes, millis,
 };
 
 /// What follows an outage.
@@ -50,8 +50,8 @@ impl PairContext<'_> {
     fn outlook_without_failover(&self) -> Option<Outlook> {
         let is_beside_clone =
             |sites: &SitesReading| sites.route == Routed::There && sites.local.nexus == Writes::Accepted;
-        Some(match self.durable.alert(Problem::Outage) {
-            Some(alert) if self.misrouted_to().is_some() => Outlook::new(&alert.state, &alert.advice),
+        Some(match self.misrouted_to() {
+            Some(routed_to) => Outlook::new(MISROUTED, self.advice_on_route(routed_to)),
             _ if self.is_only_watched() => Outlook::with_status("down", hint_on_settings(&self.faults())),
             _ if self.serving_site() == Site::Local && self.is_route_left_behind() => {
                 let there = self.site(Site::Remote);
@@ -83,6 +83,15 @@ impl PairContext<'_> {
             }
             _ => return None,
         })
+    }
+
+    /// What to do while users are routed to the site that is not active.
+    pub(crate) fn advice_on_route(&self, routed_to: Site) -> String {
+        let (there, active) = (self.site(routed_to), self.site(routed_to.other()));
+        match self.rules.plan.purpose.is_failover() {
+            true => format!("Point the route back to {active}, whose Nexus works. Do not start Nexus at {there}"),
+            false => format!("Point the route back to {active}, and find out what has changed it, such as GitOps"),
+        }
     }
 
     /// The image of the active site is unusable, or the newest data is at this site.
@@ -139,7 +148,11 @@ impl PairContext<'_> {
                 let advice = "Nexus must not run on it: see docs/on-call.md, \"An image that is partly overwritten\"";
                 Outlook::with_status("overwritten", format!("Its image is partly overwritten. {advice}"))
             }
-            Verdict::ServiceDown if self.durable.role == Role::AtRemote && self.may_be_demoted() => {
+            Verdict::ServiceDown
+                if self.durable.role == Role::AtRemote
+                    && self.durable.volumes.remote != VolumeState::Absent
+                    && self.may_be_demoted() =>
+            {
                 let advice = format!(
                     "The image at {there} may be demoted. If `rbd info` shows that it is not primary there, Nexus cannot start: promote it there, or run `{force} --accept-loss unknown`"
                 );
@@ -216,17 +229,18 @@ impl PairContext<'_> {
         format!("understudy failover {} --force --reason forced-in-an-outage", self.rules.name)
     }
 
-    /// Whether a restart is under way, or has just succeeded, at a site that is still up.
+    /// Whether a restart is under way, or it or a roll-back has just succeeded, at a site that is still up.
     fn was_restarted(&self) -> bool {
-        let is_recent = |run: &Run| match run.phase {
-            Phase::Forward => run.stuck().next().is_none(),
-            Phase::Ended { at, ending: Ending::Succeeded } => {
-                self.now.wall_ms.abs_diff(at.wall_ms) < millis(self.policy.blind_page)
+        let is_recent = |at: Now| self.now.wall_ms.abs_diff(at.wall_ms) < millis(self.policy.blind_page);
+        let restarts = |run: &Run| match run.phase {
+            _ if run.kind != RunKind::Restart => {
+                run.was_begun(Step::Stop) && run.done_at(Step::RollBack).is_some_and(is_recent)
             }
+            Phase::Forward => run.stuck().next().is_none(),
+            Phase::Ended { at, ending: Ending::Succeeded } => is_recent(at),
             Phase::Ended { .. } | Phase::RollingBack { .. } => false,
         };
-        self.watch.hold.is_none()
-            && self.durable.run.as_ref().is_some_and(|run| run.kind == RunKind::Restart && is_recent(run))
+        self.watch.hold.is_none() && self.durable.run.as_ref().is_some_and(restarts)
     }
 
     /// Whether the route still points to a demoted image at this site, and no run is about to switch it.

@@ -232,7 +232,9 @@ impl DurablePair {
             Record::SeenAlive { .. } => self.seen_alive = true,
             Record::Verdict { to: Verdict::Up, .. } => {
                 self.fence_notes.clear();
-                if !self.run.as_ref().is_some_and(|run| run.has_just_ended(at)) {
+                // A Nexus that has mapped its image before the demotion works on it, and nothing is copied (X11).
+                let is_demoted = self.has_to_undo(Step::Demote) && !self.has_to_undo(Step::CleanPromote);
+                if !is_demoted && !self.run.as_ref().is_some_and(|run| run.has_just_ended(at)) {
                     self.stopped.clear();
                 }
                 self.denied = false;

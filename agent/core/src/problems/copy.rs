@@ -4,6 +4,10 @@ use super::presence::{Description, Presence, has_lasted, is_in_outage, stands_by
 use crate::detect::PairContext;
 use crate::model::{Comparison, Concern, LossBound, Mode, Problem, Site, millis};
 
+/// The advice for a copy that is too old, and whose newest snapshot is a demotion.
+pub(crate) const IF_DEMOTED: &str =
+    "If `rbd info` at the active site shows that its image is not primary, nothing is copied: promote it there";
+
 /// How a failover would miss `rpo_max`. `status` shows it at once.
 ///
 /// - `loss`: none if it was not recorded.
@@ -59,9 +63,7 @@ pub(super) fn too_old(pair: &PairContext<'_>) -> Presence {
         None => (
             format!("A failover would lose more than the limit of {limit}: up to {bound}"),
             match pair.may_be_demoted() {
-                true => {
-                    "If `rbd info` at the active site shows that its image is not primary, nothing is copied: promote it there"
-                }
+                true => IF_DEMOTED,
                 false => "Check that the active site takes snapshots and that they are copied to the standby site",
             },
         ),

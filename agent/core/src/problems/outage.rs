@@ -48,16 +48,10 @@ fn by_route(pair: &PairContext<'_>) -> Presence {
         };
         return Presence::absent_if(!is_open || is_read);
     };
-    let (there, active) = (pair.site(routed_to), pair.site(routed_to.other()));
-    let (cause, advice) = match pair.rules.plan.purpose.is_failover() {
-        true => (
-            format!("The route points to {there}, where no Nexus takes writes"),
-            format!("Point the route back to {active}, whose Nexus works. Do not start Nexus at {there}"),
-        ),
-        false => (
-            format!("The route points to {there}, which is down"),
-            format!("Point the route back to {active}, and find out what has changed it, such as GitOps"),
-        ),
+    let (there, advice) = (pair.site(routed_to), pair.advice_on_route(routed_to));
+    let cause = match pair.rules.plan.purpose.is_failover() {
+        true => format!("The route points to {there}, where no Nexus takes writes"),
+        false => format!("The route points to {there}, which is down"),
     };
     Description { state: MISROUTED.into(), advice, ..Description::new(routed_to, cause, "status") }.into()
 }

@@ -7,8 +7,9 @@ use crate::decide::{Initiator, how_to_continue};
 use crate::detect::PairContext;
 use crate::model::{
     AlertKind, Concern, Gate, GateState, NO_REASON, OperatorCommand, Protection, ProtectionState, Reading, Refusal,
-    Routed, RunKind, Site, VolumeState, in_words,
+    Routed, Run, RunKind, Site, Step, VolumeState, in_words,
 };
+use crate::problems::IF_DEMOTED;
 
 /// Executes a command on a copy of the pair's state.
 pub(super) type Trial<'a> = &'a dyn Fn(&OperatorCommand) -> Result<(), Refusal>;
@@ -150,11 +151,22 @@ fn next_for(pair: &PairContext<'_>, concern: &Concern, trial: Trial<'_>) -> Opti
             if let Some(image) = promoted_image(pair)
                 && pair.sites().is_none_or(|sites| sites.route != Routed::Here) =>
         {
-            let here = pair.site(Site::Local);
+            let (here, there, (command, order)) =
+                (pair.site(Site::Local), pair.site(Site::Remote), pair.reprotect_command(image));
+            let has_failed =
+                |run: &Run| run.kind == RunKind::Reprotect && run.has_ended() && !run.is_done(Step::Survey);
+            if pair.is_sole_primary() && pair.durable.run.as_ref().is_some_and(has_failed) {
+                return Some(Next::advice(format!(
+                    "If `rbd info` shows that {image} is not primary at {there}, stop Nexus there and look here again: the mirror overwrites its data. Otherwise fix the cause of the last run, then repeat `{command}`"
+                )));
+            }
             let advice = format!(
                 "{image} is still primary at {here}. The next command keeps it under another name, and makes a new copy. Uploads that only it has are not copied"
             );
-            Next::of(advice, Some(pair.reprotect_command(image)))
+            Next::of(advice, Some((command, order)))
+        }
+        Concern::LossOverTarget { .. } if pair.may_be_demoted() => {
+            Next { command: concern.command(name), ..Next::advice(IF_DEMOTED) }
         }
         Concern::NotReady { .. }
             if let VolumeState::Other { image: Some(image) } = &pair.durable.volumes.local
