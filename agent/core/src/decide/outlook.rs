@@ -5,8 +5,8 @@ use std::time::Duration;
 use super::gates::Initiator;
 use crate::detect::PairContext;
 use crate::model::{
-    Ending, Gate, GateState, MISROUTED, Mode, Now, Phase, ProbeFault, Problem, Reason, Role, Routed, Run, RunKind,
-    Site, SitesReading, Step, Verdict, VolumeState, Writes, millis,
+    Ending, Gate, GateState, MISROUTED, Mode, Now, Phase, ProbeFault, Reason, Role, Routed, Run, RunKind, Site,
+    SitesReading, Step, Verdict, VolumeState, Writes, millis,
 };
 
 /// What follows an outage.
