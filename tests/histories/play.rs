@@ -390,6 +390,10 @@ impl Play<'_> {
             (Concern::ProbesNotUp | Concern::Outage, _) if says("`understudy reload`") => {
                 self.enter("understudy reload", pair, host).await
             }
+            (Concern::Outage, _) if says("isolates Nexus, publish it") && sites.world().b.kube.has("NetworkPolicy") => {
+                sites.publish();
+                true
+            }
             // The daemon does not know what a forgotten run has stopped or made.
             (Concern::Outage, _) if has_lost_state && (says("Repair it there") || says("repair it there")) => {
                 sites.repair(if protection.outage.iter().any(|one| one.site == "sh") { Side::B } else { Side::A })

@@ -217,8 +217,7 @@ impl Sites {
             "publish the clone by hand"
                 if routed == Side::A && !self.serves(Side::A).await && b.nexus.is_running().await && is_idle =>
             {
-                b.kube.delete_all(|object| object["kind"] == "NetworkPolicy");
-                b.nexus.end_read_only_mode();
+                self.publish();
                 balancer.switch_by_hand(Side::B.name());
             }
             "end the read-only mode at the old site" if routed == Side::B && !is_overwriting => {
@@ -339,6 +338,13 @@ impl Sites {
         self.edit(Side::A, volume, |volume| volume["spec"]["claimRef"]["uid"] = json!(""));
         let is_created = self.claim.take().is_some_and(|claim| a.kube.put(&claim).is_ok());
         is_created && (self.routed() == Side::B || a.kube.put(&self.git.borrow()).is_ok())
+    }
+
+    /// Lets users reach the Nexus on a clone, and write to it.
+    pub fn publish(&self) {
+        let site = &self.world().b;
+        site.kube.delete_all(|object| object["kind"] == "NetworkPolicy");
+        site.nexus.end_read_only_mode();
     }
 
     /// Makes Nexus writable, or starts it.

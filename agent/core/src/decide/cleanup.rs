@@ -4,27 +4,32 @@
 //! reading at [`PairContext::yield_to_outage`].
 
 use crate::detect::PairContext;
-use crate::model::{BY_OUTAGE, Ending, PageKind, Phase, Record, Role, Run, RunKind, Site, Step, StepStatus, Verdict};
+use crate::model::{
+    BY_OUTAGE, Ending, PageKind, Phase, Record, Role, Run, RunKind, Site, Step, StepStatus, Verdict, VolumeState,
+};
 use crate::run::RunState;
 
 impl PairContext<'_> {
     /// Ends the open run if the active site is down or has lost its volume, and the run only waits for that site or for a step that has failed.
     pub(crate) fn yield_to_outage(&mut self, memory: &mut RunState) {
         let is_down = self.watch.verdict == Verdict::SiteDown;
-        if !is_down && !self.is_volume_deleted() || self.durable.pause.is_some() || !self.holds_lease() {
+        let Some(run) = self.durable.open_run().filter(|_| self.durable.pause.is_none() && self.holds_lease()) else {
             return;
-        }
-        let Some(run) = self.durable.open_run() else { return };
+        };
         let there = self.site(Site::Remote);
-        let why = if is_down {
-            format!("{there} is down")
-        } else {
-            format!("{there} has deleted its image, or no longer mirrors it")
+        // The mirror does not repeat the deletion of a demoted image, so the copy does not show it.
+        let has_no_claim = (run.kind == RunKind::Restart || run.kind == RunKind::SwitchoverByPromote)
+            && self.sites().is_some_and(|sites| sites.remote.volume == VolumeState::Absent);
+        let why = match () {
+            () if is_down => format!("{there} is down"),
+            () if self.is_volume_deleted() => format!("{there} has deleted its image, or no longer mirrors it"),
+            () if has_no_claim => format!("Nexus at {there} has no volume"),
+            () => return,
         };
         match run.phase {
             Phase::RollingBack { .. } => self.skip_undo(why),
-            _ if !is_down => {}
             Phase::Forward if run.kind == RunKind::Restart => self.overrule_run(memory, BY_OUTAGE, why),
+            _ if !is_down => {}
             // The recovery points at this site are intact, so a takeover on a clone needs nothing of the run.
             Phase::Forward if run.kind.is_restore() && run.is_past_no_return() => {
                 let point = run.named_point().map(|point| point.to_string()).unwrap_or_default();

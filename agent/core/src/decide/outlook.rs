@@ -61,7 +61,13 @@ impl PairContext<'_> {
                 )
             }
             _ if self.serving_site() == Site::Local => {
-                Outlook::with_status("here", "There is no site to fail over to: repair it there")
+                let advice = match self.durable.declared && self.durable.volumes.local.as_clone().is_some() {
+                    true => {
+                        "There is no site to fail over to: repair it there. If a NetworkPolicy of an unfinished run isolates Nexus, publish it as in docs/on-call.md, \"Fail over without the daemon\""
+                    }
+                    false => "There is no site to fail over to: repair it there",
+                };
+                Outlook::with_status("here", advice)
             }
             _ if self.durable.moving_run().is_some() => Outlook::new("moving", "A run is moving the service"),
             _ if self.durable.open_run().is_some_and(|run| run.kind.is_restore()) => {

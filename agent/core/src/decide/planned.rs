@@ -231,8 +231,10 @@ pub(super) fn cancel(pair: &mut PairContext<'_>, why: String) -> Result<String, 
 
 /// Refuses a switchover for reasons that do not depend on its time.
 fn refuse_switchover(pair: &PairContext<'_>, kind: RunKind) -> Result<(), Refusal> {
-    if pair.durable.role != Role::AtRemote {
-        return Err(Refusal::new(format!("{} is active already", pair.site(Site::Local))));
+    match &pair.durable.role {
+        Role::AtRemote => {}
+        Role::AtLocal => return Err(Refusal::new(format!("{} is active already", pair.site(Site::Local)))),
+        Role::Moving { run } => return Err(Refusal::new(format!("the move of run {run} is not finished"))),
     }
     if !kind.swaps_roles() {
         return Ok(());

@@ -8,8 +8,7 @@ use std::time::Duration;
 use super::route::SETTLED;
 use crate::detect::{PairContext, due};
 use crate::model::{
-    BY_OUTAGE, CloneUsage, Ending, PageKind, Phase, Record, Role, Routed, Run, RunKind, Site, SitesReading, Step,
-    VolumeState,
+    BY_OUTAGE, CloneUsage, Ending, PageKind, Phase, Record, Role, Routed, Run, Site, SitesReading, Step,
 };
 use crate::run::RunState;
 
@@ -91,10 +90,6 @@ impl PairContext<'_> {
     /// Why the open run must not go on, and must not be undone either.
     fn why_run_is_outdated(&self, sites: &SitesReading, adopts: bool) -> Option<String> {
         let run = self.durable.open_run()?;
-        // It would block the failover that is needed now. If the claim comes back, another restart follows.
-        if run.kind == RunKind::Restart && sites.remote.volume == VolumeState::Absent {
-            return Some(format!("Nexus at {} has no volume", self.site(Site::Remote)));
-        }
         let clone = sites.local.volume.served_clone()?;
         let is_still_making_it = run.phase == Phase::Forward && !run.was_begun(Step::Discard);
         let takes_it_for_unused = clone.run == run.id

@@ -35,11 +35,18 @@ impl PairContext<'_> {
     }
 
     pub(crate) fn has_point_to_clone(&self) -> bool {
-        let is_needed =
-            self.rules.plan.holds_hourly && (self.chosen_point().is_some() || self.missing_copy().is_some());
+        let is_needed = self.rules.plan.holds_hourly
+            && (self.chosen_point().is_some() || self.missing_copy().is_some() || self.stays_half_demoted());
         (self.rules.plan.clone.is_some() || is_needed)
             && self.durable.point.is_some()
             && !self.durable.history.is_clone_refused
+    }
+
+    /// Whether only a part of a demotion was copied, and the site or the volume that has the rest is lost (X5).
+    fn stays_half_demoted(&self) -> bool {
+        let mut images = self.watch.seen.mirror.iter().flat_map(|(_, facts)| &facts.images);
+        images.any(|image| image.half_demoted)
+            && (self.watch.hold.is_some() || self.durable.volumes.remote == VolumeState::Absent)
     }
 
     /// Whether the mirrored image has the mark of an overwrite, so that its copy may be a mixture.
