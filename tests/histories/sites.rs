@@ -191,6 +191,8 @@ impl Sites {
         let is_handed_back =
             run == Some(RunKind::ReturnByPromote) && ceph.inspect(Side::A, &image, Image::primary) == Some(true);
         let has_own_data = routed == Side::B && !is_handed_back;
+        // After a mistake with the route, gz still has the only Nexus.
+        let has_old_site = routed == Side::B && has_power && !is_overwriting && self.resource(Side::B).is_some();
         match act {
             "power off" if has_power => {
                 self.faults.borrow_mut().remove("link on");
@@ -263,10 +265,10 @@ impl Sites {
                 return Ok(self.scale(routed, 0));
             }
             "scale to 1" => return Ok(self.scale(self.scaled.get(), 1)),
-            "scale the old site to 0" if routed == Side::B && has_power && !is_overwriting => {
+            "scale the old site to 0" if has_old_site => {
                 return Ok(self.scale(Side::A, 0));
             }
-            "delete Nexus at the old site" if routed == Side::B && has_power && !is_overwriting => {
+            "delete Nexus at the old site" if has_old_site => {
                 return Ok(self.delete_nexus(Side::A));
             }
             "GitOps syncs"

@@ -61,7 +61,9 @@ impl PairContext<'_> {
                 )
             }
             _ if self.serving_site() == Site::Local => {
-                let advice = match self.durable.declared && self.durable.volumes.local.as_clone().is_some() {
+                let is_released =
+                    !self.durable.declared && self.durable.run.as_ref().is_some_and(|run| run.is_done(Step::Release));
+                let advice = match !is_released && self.durable.volumes.local.as_clone().is_some() {
                     true => {
                         "There is no site to fail over to: repair it there. If a NetworkPolicy of an unfinished run isolates Nexus, publish it as in docs/on-call.md, \"Fail over without the daemon\""
                     }

@@ -68,10 +68,13 @@ fn next_for(pair: &PairContext<'_>, concern: &Concern, trial: Trial<'_>) -> Opti
         }
         Concern::OldSiteWritable | Concern::StandbyWritable => {
             let alert = pair.durable.alerts.iter().find(|alert| alert.kind == AlertKind::OldPrimaryReturned)?;
+            // An alert is renewed only with its state, and the route may have changed since.
+            let (state, fresh) = pair.fence_advice();
+            let advice = if !state.is_empty() && state == alert.state { &fresh } else { &alert.advice };
             let resume = resume(pair).filter(|_| *concern == Concern::OldSiteWritable);
             match resume {
                 None if pair.is_move_abandoned() && pair.sites().is_some_and(|sites| sites.route == Routed::There) => {
-                    Next { command: Some(pair.declare_command(Site::Remote)), ..Next::advice(&alert.advice) }
+                    Next { command: Some(pair.declare_command(Site::Remote)), ..Next::advice(advice) }
                 }
                 // Nexus here is stopped, so fencing the other site would leave users with none.
                 None if let Some(run) =
@@ -93,7 +96,7 @@ fn next_for(pair: &PairContext<'_>, concern: &Concern, trial: Trial<'_>) -> Opti
                     }
                 }
                 None => Next {
-                    advice: Some(alert.advice.clone()).filter(|advice| !advice.is_empty()),
+                    advice: Some(advice.clone()).filter(|advice| !advice.is_empty()),
                     command: pair.is_fence_unauthorised().then(|| pair.declare_command(Site::Local)),
                     order: None,
                 },
