@@ -330,6 +330,8 @@ impl Sites {
         self.delete_nexus(Side::A);
         while a.kube.has("Pod") {
             sleep(Duration::from_secs(1)).await;
+            // A run may have created it again.
+            self.delete_nexus(Side::A);
         }
         a.kube.delete_all(|object| object["kind"] == "PersistentVolumeClaim");
     }
