@@ -53,7 +53,7 @@ pub(crate) async fn set_origin(
     change_again(cli.set_metadata(image, ORIGIN, &point.to_string()), gate.permit().await?).await
 }
 
-/// The version of the newest Nexus that a restore has stopped on `image`, or null. The daemon's state may be lost before Nexus starts again.
+/// The version of the newest Nexus that a restore or the standing fence has stopped on `image`, or null. The daemon's state may be lost before Nexus starts again.
 pub(crate) async fn newest_nexus(cli: &Cli<'_>, image: &ImageName) -> Result<Value, StepError> {
     Ok(cli.metadata(image, NEWEST).await?.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default())
 }

@@ -7,7 +7,7 @@ use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::{Api, ResourceExt};
 use serde_json::{Value, json};
 use understudy_core::note::STOPPED_BY;
-use understudy_core::{Failure, Step, VolumeState};
+use understudy_core::{Failure, ImageName, Step, VolumeState};
 
 use crate::context::poller::Poller;
 use crate::context::state_file::{as_file_name, load, save};
@@ -15,8 +15,8 @@ use crate::k8s::call::get;
 use crate::k8s::object::written;
 use crate::rbd::{claims, marks};
 use crate::workload::choice::{Choice, Data, choose, is_scaled_to_zero};
-use crate::workload::deploy;
 use crate::workload::stop::copy_path;
+use crate::workload::{deploy, version};
 use crate::{Context, Site, StepError};
 
 /// The copy of the resource that Nexus is started from.
@@ -119,6 +119,20 @@ impl Site<'_> {
             ))
         })?;
         self.save(choose(self, json!(current), Data::Own)?).await
+    }
+
+    /// Records on `image` that the version of `resource` has run on it, unless a newer one is recorded.
+    pub(crate) async fn mark_version(
+        &self,
+        ctx: &Context,
+        image: &ImageName,
+        resource: &Value,
+    ) -> Result<(), StepError> {
+        let (cli, running) = (self.rbd()?, version::only(resource));
+        if version::numbers(&running) <= version::numbers(&marks::newest_nexus(&cli, image).await?) {
+            return Ok(());
+        }
+        marks::set_newest_nexus(&cli, image, &running, &*ctx.gate).await
     }
 
     /// Saves the resource as it is, if it exists.

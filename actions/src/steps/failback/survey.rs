@@ -17,6 +17,7 @@ use crate::exports::{follow_upgrade, last_resource};
 use crate::k8s::pods;
 use crate::nexus::late_uploads::Carry;
 use crate::rbd::claims::{image_at, images_of};
+use crate::rbd::marks;
 use crate::rbd::pool_space::{Needs, SURVEYED};
 use crate::rbd::snapshots;
 use crate::rbd::transfer::{reads_ranges, try_write};
@@ -48,7 +49,12 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     ctx.local().app().await?.refuse_wrong_login().await?;
     let clone = serving::find(ctx).await?;
     let sites = ReturnSites::with(ctx, &clone).await?;
-    let resource = last_resource(ctx, Some(&clone.run)).await?;
+    let mut resource = last_resource(ctx, Some(&clone.run)).await?;
+    // With an empty state directory, only the image may know of an upgrade.
+    if sites.there.copies(Some(&clone.run)).is_empty() && !sites.there.has_resource().await? {
+        let newest = marks::newest_nexus(&sites.there.rbd()?, &sites.image).await?;
+        resource = choose(&sites.there, resource, Data::UpTo(&newest))?.resource;
+    }
     if let Some(warning) = way_back::check(&ctx.way_back(), &resource).await? {
         ctx.warn(Some("release"), warning).await?;
     }

@@ -9,7 +9,8 @@ use crate::route::current;
 use crate::steps::fence;
 use crate::steps::fence::parts::{self, Part};
 use crate::workload::stop::GIVE_UP;
-use crate::{Context, ReadContext};
+use crate::workload::{deploy, version};
+use crate::{Context, ReadContext, StepError};
 
 /// Asks the old site whether it takes writes. If it may, asks this site and the route, too.
 ///
@@ -35,5 +36,22 @@ pub async fn apply(ctx: &Context) -> FenceOutcome {
     let old = ctx.remote();
     let (applied, _) =
         tokio::join!(fence::apply(ctx, &parts, FenceMethod::Mildest), timeout(GIVE_UP, old.remember_resource()));
+    if ctx.uses_clone() && !matches!(timeout(GIVE_UP, mark_upgrade(ctx)).await, Ok(Ok(()))) {
+        tracing::warn!(pair = ctx.pair.name, "failed to record the version of Nexus on the image at {}", old.name());
+    }
     applied.unwrap_or_else(|error| FenceOutcome::Unconfirmed { why: error.with_causes() })
+}
+
+/// Records on the old site's image that a newer Nexus than the one here has run on it. The copies of its resource may be lost (X9).
+async fn mark_upgrade(ctx: &Context) -> Result<(), StepError> {
+    let old = ctx.remote();
+    let Some((_, last)) = old.copies(Some(ctx.input.run.as_str())).into_iter().max_by_key(|(at, _)| *at) else {
+        return Ok(());
+    };
+    if version::numbers(&last) > version::numbers(&deploy::load(ctx, None)?.object) {
+        for image in &ctx.input.images {
+            old.mark_version(ctx, image, &last).await?;
+        }
+    }
+    Ok(())
 }

@@ -3,9 +3,7 @@
 use understudy_core::Step;
 
 use super::target::Target;
-use crate::rbd::marks;
 use crate::rbd::pool_space::{Needs, SURVEYED};
-use crate::workload::version;
 use crate::{Context, StepDone, StepError};
 
 /// Runs the step.
@@ -20,10 +18,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         Needs::of(&[site], target.image, ctx.noted_by(Step::Survey, SURVEYED)?.unwrap_or(0)).check().await?;
         target.until_room(ctx).await?;
         site.save_resource().await?;
-        let (cli, running) = (site.rbd()?, version::only(&site.saved_resource()?));
-        if version::numbers(&running) > version::numbers(&marks::newest_nexus(&cli, target.image).await?) {
-            marks::set_newest_nexus(&cli, target.image, &running, &*ctx.gate).await?;
-        }
+        site.mark_version(ctx, target.image, &site.saved_resource()?).await?;
     }
     site.stop_for_move(ctx).await.map(StepDone::with_detail)
 }
