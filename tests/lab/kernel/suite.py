@@ -37,9 +37,10 @@ def lose_ceph(pair: Pair, takes_snapshot: bool) -> None:
     time.sleep(12)
     assert set(pair.points()) <= points, "a point was taken while the node was silent"
     GUEST.reconnect()
-    pair.writer.until_written()
     until("the daemon has seen the gap", lambda: pair.gap() != gap)
+    # The comparison may end before the guest's shell has its connection back.
     assert pair.has_reason("copy_compared_again"), pair.status()["protection"]
+    pair.writer.until_written()
 
 
 def cut(pair: Pair, kind: str) -> None:
