@@ -40,6 +40,8 @@ sed -i 's/on_progress=partial(self.progress_callback, task)/on_progress=None/' "
 # At its start ceph-mgr loads every module that it finds, used or not.
 rm -rf "$root"/usr/share/ceph/mgr/{alerts,influx,insights,localpool,mirroring,osd_perf_query,osd_support,prometheus,restful,selftest} \
   "$root"/usr/share/ceph/mgr/{snap_schedule,stats,telegraf,test_orchestrator,zabbix}
+# Debian does this when it installs. Without it each start of `ceph`, and of each module of ceph-mgr, compiles all that it imports.
+"$python" -m compileall -q "$root"/usr/lib/python3* "$root/usr/share/ceph/mgr"
 
 ln -s "$root"/usr/bin/{python3,ceph,ceph-authtool,monmaptool,rados,rbd,rbd-mirror,rbd-fuse} "$dir/bin"
 for daemon in ceph-mon ceph-mgr ceph-osd; do
