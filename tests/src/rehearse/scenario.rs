@@ -115,7 +115,7 @@ scenarios! {
     "watchdog", watchdog::watchdog, "config/watchdog.yaml: a web service goes down and recovers; one alert, its resolution, and nothing else";
     "switch", switch::switch, "config/switch.yaml: a site goes down, an operator approves, the name points to the other site; and back again";
     "side-by-side", switch::side_by_side, "two daemons without a cluster: their alerts have the same labels, and two approvals switch the name once";
-    "killed-everywhere", killed::killed_everywhere, "the daemon is killed after every single record: every run ends in the same state, with the same effects; within 3 min on a machine that does nothing else";
+    "killed-everywhere", killed::killed_everywhere, "the daemon is killed after every single record: every run ends in the same state, with the same effects";
 }
 
 const SOON: Duration = Duration::from_secs(25);

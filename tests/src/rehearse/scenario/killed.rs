@@ -20,17 +20,14 @@ use crate::rehearse::moment::Moment;
 use crate::rehearse::table::Table;
 use crate::rehearse::testbed::TestbedOptions;
 
-/// Parallel runs: enough to use two cores, and few enough that no daemon fails its self-check for lack of CPU. A debug
-/// build needs three times the CPU.
-const SIDE_BY_SIDE: usize = if cfg!(debug_assertions) { 4 } else { 12 };
+/// Parallel runs: enough to use two cores, and few enough that no daemon fails its self-check for lack of CPU.
+const SIDE_BY_SIDE: usize = 4;
 /// The time between two starts. Startup is the most expensive phase, and simultaneous starts starve each other.
 const APART: Duration = Duration::from_millis(1500);
 /// A run that was killed once must be over by then.
 const LIMIT: Duration = Duration::from_secs(90);
 /// B must be active by then. It is shorter than `LIMIT`, so that a failure shows the daemon's last log lines.
 const ACTIVE_WITHIN: Duration = Duration::from_secs(75);
-/// The expected total time on an idle machine. Exceeding it is reported but does not fail the test.
-const ALL_WITHIN: Duration = Duration::from_secs(180);
 /// If this variable is N, only every Nth moment is tested. `tests/run rehearse` sets it.
 const ONE_IN: &str = "REHEARSE_ONE_IN";
 /// The time for the last records after B is active.
@@ -121,9 +118,7 @@ async fn everywhere(directory: PathBuf, console: Console, way: Way) -> anyhow::R
         account.enter(run??);
     }
     account.close()?;
-    let took = began.elapsed();
-    let judged = if took <= ALL_WITHIN { "within" } else { "OVER, which only a busy machine excuses:" };
-    console.say(&format!("all of it took {} s, {judged} the limit of {} s", took.as_secs(), ALL_WITHIN.as_secs()));
+    console.say(&format!("all of it took {} s", began.elapsed().as_secs()));
     Ok(table)
 }
 
