@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use crate::steps::{A, KEY, WRONG_KEY};
 use crate::support::until;
@@ -73,6 +73,19 @@ fn spawn(directory: &Path, command: &[String]) -> Child {
 /// Sends a signal to a process that the test started, and to all its children.
 pub fn signal(process: u32, name: &str) {
     done(Command::new("kill").args([&format!("-{name}"), "--", &format!("-{process}")]));
+    // One thread gets the signal, and the others go on until it has stopped them.
+    let began = Instant::now();
+    while name == "STOP" && can_run(process) {
+        assert!(began.elapsed() < PATIENCE, "process {process} does not stop");
+    }
+}
+
+/// Whether a thread of the process group runs, or can be woken.
+fn can_run(group: u32) -> bool {
+    let (threads, group) = (done(Command::new("ps").args(["-eLo", "pgid=,state="])), group.to_string());
+    threads
+        .lines()
+        .any(|line| matches!(line.split_whitespace().collect::<Vec<_>>()[..], [of, "R" | "S"] if of == group))
 }
 
 /// Runs a program that must succeed, and returns what it printed.
