@@ -1,7 +1,7 @@
 //! Step `survey` of a return, and `return --dry-run`: finds the clone, and checks all that can be checked before Nexus at the old site is
 //! stopped. It changes nothing at either site. Start reading at [`run`].
 
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::time::Instant;
 use understudy_clients::clock;
 use understudy_clients::rbd::blocks::Detail;
@@ -49,11 +49,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     ctx.local().app().await?.refuse_wrong_login().await?;
     let clone = serving::find(ctx).await?;
     let sites = ReturnSites::with(ctx, &clone).await?;
-    let mut resource = last_resource(ctx, Some(&clone.run)).await?;
-    // With an empty state directory, only the image may know of an upgrade.
-    if sites.there.copies(Some(&clone.run)).is_empty() && !sites.there.has_resource().await? {
-        let newest = marks::newest_nexus(&sites.there.rbd()?, &sites.image).await?;
-        resource = choose(&sites.there, resource, Data::UpTo(&newest))?.resource;
+    let (resource, raised) = old_resource(ctx, &sites, &clone.run).await?;
+    if !raised.is_empty() {
+        ctx.warn(Some("version"), raised.join("; ")).await?;
     }
     if let Some(warning) = way_back::check(&ctx.way_back(), &resource).await? {
         ctx.warn(Some("release"), warning).await?;
@@ -99,7 +97,8 @@ pub async fn preview(
     let clone = serving::by_claim(ctx).await?;
     serving::confirm_writable(ctx).await?;
     let sites = ReturnSites::new(ctx.way_back(), &clone, &images, None, progress).await?;
-    let warning = way_back::check(&ctx.way_back(), &last_resource(ctx, Some(&clone.run)).await?).await?;
+    let (resource, raised) = old_resource(ctx, &sites, &clone.run).await?;
+    let warning = way_back::check(&ctx.way_back(), &resource).await?;
     let Survey { difference, interruption } = survey(ctx, &sites).await?;
     let room = needs(&sites, &difference).check().await?.text;
     let mode = Carry::of(Origin::OlderPoint.is_marked(&sites.here.rbd()?, &sites.clone).await?, copy_uploads);
@@ -117,7 +116,23 @@ pub async fn preview(
         format!("4. While the last changes are copied and Nexus starts at {there}, {interruption}."),
         format!("5. The route is switched. The clone is deleted when {here} has a recovery point with all its data."),
     ];
-    Ok(steps.into_iter().chain(warning).collect())
+    Ok(steps.into_iter().chain(raised).chain(warning).collect())
+}
+
+/// The resource that can open the old site's own data, and warnings on how it differs from the last one that is known.
+async fn old_resource(
+    ctx: &ReadContext,
+    sites: &ReturnSites<'_>,
+    fenced_by: &str,
+) -> Result<(Value, Vec<String>), StepError> {
+    let resource = last_resource(ctx, Some(fenced_by)).await?;
+    if !sites.there.copies(Some(fenced_by)).is_empty() || sites.there.has_resource().await? {
+        return Ok((resource, Vec::new()));
+    }
+    // With an empty state directory, only the image may know of an upgrade.
+    let newest = marks::newest_nexus(&sites.there.rbd()?, &sites.image).await?;
+    let chosen = choose(&sites.there, resource, Data::UpTo(&newest))?;
+    Ok((chosen.resource, chosen.warnings))
 }
 
 async fn survey(ctx: &ReadContext, sites: &ReturnSites<'_>) -> Result<Survey, StepError> {
