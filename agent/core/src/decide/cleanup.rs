@@ -71,7 +71,10 @@ impl PairContext<'_> {
         let left = match step {
             Step::Discard => format!("The next failover or drill removes its clone at {here} first"),
             Step::MirrorBack => format!("rbd-mirror at {here} may still be stopped: the next failover starts it again"),
-            _ => format!("If {there} returns without a failover, the daemon has its Nexus serve again"),
+            _ if self.watch.verdict == Verdict::SiteDown => {
+                format!("If {there} returns without a failover, the daemon has its Nexus serve again")
+            }
+            _ => format!("`understudy status {}` shows how to get Nexus back", self.rules.name),
         };
         let message = format!("run {id}: {step} has failed and is skipped, because {why}. {left}");
         self.journal(Record::Skipped { pair: self.name(), run: id, step, by: BY_OUTAGE.into(), reason: why });
