@@ -7,7 +7,7 @@
 #   parts.sh env               shell assignments that tell the tests where the parts are
 #
 # PART: ceph, routes, alerts, lab, disk, browser, systemd, debootstrap, kernel (Debian packages, need root) | node, csi (Debian packages and Go modules) |
-# kwok (Go module) | nexus (Maven) | deny (crates.io) | k8s, helm, nextest (conda-forge if micromamba is there, otherwise from source) |
+# kwok (Go module) | nexus (Maven) | k8s, helm, deny, nextest (conda-forge if micromamba is there, otherwise from source) |
 # traefik (conda-forge, by micromamba).
 # providers: the webhook server of external-dns (Go module), and moto with aws (PyPI).
 # UNDERSTUDY_K8S chooses another version of Kubernetes, such as v1.35.0, UNDERSTUDY_CEPH=16 of Ceph, UNDERSTUDY_LINUX=6.12 of the guest's kernel. Each is installed beside the first.
@@ -24,7 +24,7 @@ KUBE_ROUTER=v2.1.0 OPERATOR_SDK=v1.42.0
 # What ACP ships since 4.1; the provisioner is the oldest that the checksum database vouches for.
 CSI_ADDONS=v0.12.0 PROVISIONER=v5.3.0 ROOK=v1.18.7
 NEXUS=3.71.0-06
-DENY=0.20.2
+DENY=0.19.0
 HELM=4.2.0 TRAEFIK=3.7.1
 NEXTEST=0.9.132
 EXTERNAL_DNS=v0.22.0 MOTO=5.2.7
@@ -100,7 +100,7 @@ why_not() {
       if p=$(not_found curl jq); then echo "no $p"
       elif [ ! -x "$external_dns_dir/webhook-server" ]; then echo "not built in $external_dns_dir"
       elif [ ! -e "$moto_dir/installed" ]; then echo "not installed in $moto_dir"; fi ;;
-    deny) [ -x "$deny_dir/bin/cargo-deny" ] || echo "not built in $deny_dir" ;;
+    deny) [ -x "$deny_dir/bin/cargo-deny" ] || echo "not installed in $deny_dir" ;;
     nextest) [ -x "$nextest_dir/bin/cargo-nextest" ] || echo "not installed in $nextest_dir" ;;
     helm) [ -x "$helm_dir/bin/helm" ] || echo "not installed in $helm_dir" ;;
     traefik) [ -x "$traefik_dir/bin/traefik" ] || echo "not installed in $traefik_dir" ;;
@@ -127,8 +127,14 @@ install() { # PART MISSING-PROGRAM PACKAGE...
 # Debian's own may be older than what fetches the version that a module needs.
 has_go() {
   command -v go >/dev/null || { say "no go, which builds it: install Go 1.21 or newer, https://go.dev/doc/install"; return 1; }
-  # The programs are stripped, so that compiling what a debugger needs would be lost time.
-  GOFLAGS="$(go env GOFLAGS) -gcflags=all=-dwarf=false"; export GOFLAGS
+  # These programs mostly wait, so optimisation, inlining and debug information would only lengthen their build.
+  GOFLAGS="$(go env GOFLAGS) '-gcflags=all=-N -l -dwarf=false'"; export GOFLAGS GOGC=400
+}
+
+cargo_tool() { # NAME VERSION DIR
+  { command -v micromamba && timeout 300 micromamba create -y -p "$3" -c conda-forge "$1=$2" ||
+    timeout 1500 env -u CARGO_TARGET_DIR cargo install "$1" --version "=$2" --locked --debug --root "$3"
+  } >"$cache/$1.log" 2>&1 || { tail -20 "$cache/$1.log" >&2; return 1; }
 }
 
 get() {
@@ -181,15 +187,8 @@ get() {
       # The extra `server` would bring what every other service of moto needs.
       python3 -m venv "$moto_dir" && timeout 900 "$moto_dir/bin/pip" install -q "moto==$MOTO" flask flask-cors awscli >&2 &&
         touch "$moto_dir/installed" ;;
-    deny)
-      # Unoptimised: it is built in half the time, and checks this tree in five seconds all the same.
-      CARGO_PROFILE_DEV_DEBUG=false CARGO_TARGET_DIR=$cache/cargo-deny-target timeout 1500 cargo install cargo-deny --version "=$DENY" --locked --debug \
-        --root "$deny_dir" >"$cache/cargo-deny.log" 2>&1 || { tail -20 "$cache/cargo-deny.log" >&2; return 1; }
-      rm -rf "$cache/cargo-deny-target" ;;
-    nextest)
-      { command -v micromamba && timeout 300 micromamba create -y -p "$nextest_dir" -c conda-forge "cargo-nextest=$NEXTEST" ||
-        timeout 1500 env -u CARGO_TARGET_DIR cargo install cargo-nextest --version "=$NEXTEST" --locked --debug --root "$nextest_dir"
-      } >"$cache/nextest.log" 2>&1 || { tail -20 "$cache/nextest.log" >&2; return 1; } ;;
+    deny) cargo_tool cargo-deny "$DENY" "$deny_dir" ;;
+    nextest) cargo_tool cargo-nextest "$NEXTEST" "$nextest_dir" ;;
     traefik)
       timeout 300 micromamba create -y -p "$traefik_dir" -c conda-forge "traefik=$TRAEFIK" >"$cache/traefik.log" 2>&1 ||
         { tail -20 "$cache/traefik.log" >&2; return 1; } ;;
