@@ -64,7 +64,7 @@ why_not() {
   case $1 in
     ceph)
       if p=$(not_found "${programs[@]}"); then echo "no $p"
-      elif ! cmp -s "$here/ceph-parts.sh" "$ceph_dir/made-by.sh"; then echo "not unpacked in $ceph_dir"
+      elif ! cmp -s "$here/installers/ceph-parts.sh" "$ceph_dir/made-by.sh"; then echo "not unpacked in $ceph_dir"
       elif [ "$(id -u)" != 0 ]; then echo "its daemons and mounts need root"
       elif [ ! -c /dev/fuse ]; then echo "no /dev/fuse"
       elif [ ! -c /dev/loop-control ]; then echo "no /dev/loop-control"; fi ;;
@@ -78,7 +78,7 @@ why_not() {
       elif [ ! -w /dev/loop-control ]; then echo "its mounts need root and /dev/loop-control"; fi ;;
     kernel)
       if p=$(not_found "${kernel_programs[@]}"); then echo "no $p"
-      elif ! cat "$here"/kernel/guest-{parts,init}.sh | cmp -s - "$kernel_dir/made-by.sh"; then echo "not unpacked in $kernel_dir"
+      elif ! cat "$here"/installers/guest-{parts,init}.sh | cmp -s - "$kernel_dir/made-by.sh"; then echo "not unpacked in $kernel_dir"
       elif [ ! -w /dev/net/tun ]; then echo "the guest's network needs root and /dev/net/tun"; fi ;;
     k8s) [ "$(cat "$k8s_dir/versions.txt" 2>/dev/null)" = "kubernetes $K8S" ] || echo "not installed in $k8s_dir" ;;
     kwok) [ -x "$kwok_dir/kwok" ] || echo "not built in $kwok_dir" ;;
@@ -88,7 +88,7 @@ why_not() {
       elif [ ! -d /sys/fs/cgroup/freezer ]; then echo "the lab's nodes need cgroup v1"
       elif [ ! -x "$node_dir/kube-router" ] || [ ! -x "$node_dir/helm-operator" ]; then echo "not built in $node_dir"; fi ;;
     csi)
-      if [ "$(cat "$csi_dir/versions.txt" 2>/dev/null)" != "csi-addons $CSI_ADDONS external-provisioner $PROVISIONER rook $ROOK driver $("$here/csi-parts.sh" driver)" ]
+      if [ "$(cat "$csi_dir/versions.txt" 2>/dev/null)" != "csi-addons $CSI_ADDONS external-provisioner $PROVISIONER rook $ROOK driver $("$here/installers/csi-parts.sh" driver)" ]
       then echo "not built in $csi_dir"
       elif p=$(not_found socat nsenter ip curl); then echo "no $p"
       elif [ "$(id -u)" != 0 ]; then echo "its namespaces need root"; fi ;;
@@ -144,11 +144,11 @@ get() {
   case $part in
     ceph)
       if p=$(not_found "${programs[@]}"); then install "$part" "$p" "${packages[@]}" || return 1; fi
-      cmp -s "$here/ceph-parts.sh" "$ceph_dir/made-by.sh" ||
-        timeout 900 "$here/ceph-parts.sh" "$ceph_dir" "${DEBIAN_WITH_CEPH[$CEPH]:?UNDERSTUDY_CEPH is 16 or 18}" >&2 ;;
+      cmp -s "$here/installers/ceph-parts.sh" "$ceph_dir/made-by.sh" ||
+        timeout 900 "$here/installers/ceph-parts.sh" "$ceph_dir" "${DEBIAN_WITH_CEPH[$CEPH]:?UNDERSTUDY_CEPH is 16 or 18}" >&2 ;;
     kernel)
       if p=$(not_found "${kernel_programs[@]}"); then install "$part" "$p" "${kernel_packages[@]}" || return 1; fi
-      timeout 900 "$here/kernel/guest-parts.sh" "$kernel_dir" "${DEBIAN_WITH_LINUX[$LINUX]:?UNDERSTUDY_LINUX is 6.1 or 6.12}" >&2 ;;
+      timeout 900 "$here/installers/guest-parts.sh" "$kernel_dir" "${DEBIAN_WITH_LINUX[$LINUX]:?UNDERSTUDY_LINUX is 6.1 or 6.12}" >&2 ;;
     routes) p=$(not_found "${routes_programs[@]}") || return 0; install "$part" "$p" "${routes_packages[@]}" || return 1 ;;
     alerts) p=$(not_found "${alerts_programs[@]}") || return 0; install "$part" "$p" "${alerts_packages[@]}" || return 1 ;;
     lab) p=$(not_found "${lab_programs[@]}") || return 0; install "$part" "$p" "${lab_packages[@]}" || return 1 ;;
@@ -161,28 +161,28 @@ get() {
       if command -v micromamba >/dev/null && timeout 600 micromamba create -y -p "$k8s_dir" -c conda-forge \
         kubernetes-{server,node,client}="${K8S#v}" etcd >"$cache/k8s.log" 2>&1
       then echo "kubernetes $K8S" >"$k8s_dir/versions.txt"
-      else has_go && timeout 2700 "$here/k8s-parts.sh" "$k8s_dir" "$K8S" >&2; fi ;;
-    kwok) has_go && timeout 2700 "$here/go-parts.sh" "$kwok_dir" "sigs.k8s.io/kwok@$KWOK" kwok kustomize/stage >&2 ;;
+      else has_go && timeout 2700 "$here/installers/k8s-parts.sh" "$k8s_dir" "$K8S" >&2; fi ;;
+    kwok) has_go && timeout 2700 "$here/installers/go-parts.sh" "$kwok_dir" "sigs.k8s.io/kwok@$KWOK" kwok kustomize/stage >&2 ;;
     node)
       if p=$(not_found "${node_programs[@]}"); then install "$part" "$p" "${node_packages[@]}" || return 1; fi
       [[ $(why_not node) != "not built"* ]] || {
-        has_go && timeout 2700 "$here/go-parts.sh" "$node_dir" "github.com/operator-framework/operator-sdk@$OPERATOR_SDK" helm-operator &&
-          timeout 2700 "$here/go-parts.sh" "$node_dir" "github.com/cloudnativelabs/kube-router/v2@$KUBE_ROUTER" kube-router
+        has_go && timeout 2700 "$here/installers/go-parts.sh" "$node_dir" "github.com/operator-framework/operator-sdk@$OPERATOR_SDK" helm-operator &&
+          timeout 2700 "$here/installers/go-parts.sh" "$node_dir" "github.com/cloudnativelabs/kube-router/v2@$KUBE_ROUTER" kube-router
       } >&2 ;;
     csi)
       if p=$(not_found socat nsenter ip curl); then install "$part" "$p" socat util-linux iproute2 curl || return 1; fi
-      has_go && timeout 2700 "$here/csi-parts.sh" "$csi_dir" "$CSI_ADDONS" "$PROVISIONER" "$ROOK" >&2 ;;
+      has_go && timeout 2700 "$here/installers/csi-parts.sh" "$csi_dir" "$CSI_ADDONS" "$PROVISIONER" "$ROOK" >&2 ;;
     nexus)
       if p=$(not_found java jar mvn); then install "$part" "$p" openjdk-17-jdk-headless maven || return 1; fi
-      timeout 900 "$here/nexus-lab.sh" install "$nexus_dir" >&2 || return 1
-      timeout 400 "$here/nexus-lab.sh" seed "$nexus_dir" >&2 ;;
+      timeout 900 "$here/machinery/nexus-lab.sh" install "$nexus_dir" >&2 || return 1
+      timeout 400 "$here/machinery/nexus-lab.sh" seed "$nexus_dir" >&2 ;;
     providers)
       if p=$(not_found curl jq); then install "$part" "$p" curl jq || return 1; fi
       if [ ! -x "$external_dns_dir/webhook-server" ]; then
         # Inside the module's own source, so that its go.sum applies.
         has_go && p=$(go -C "$cache" mod download -json "sigs.k8s.io/external-dns@$EXTERNAL_DNS" | jq -er .Dir) &&
           CGO_ENABLED=0 timeout 2700 go -C "$p" build -mod=readonly -trimpath -ldflags "-s -w" -o "$external_dns_dir/webhook-server" \
-            "$here/external-dns/main.go" >&2 || return 1
+            "$here/installers/external-dns/main.go" >&2 || return 1
       fi
       # The extra `server` would bring what every other service of moto needs.
       python3 -m venv "$moto_dir" && timeout 900 "$moto_dir/bin/pip" install -q "moto==$MOTO" flask flask-cors awscli >&2 &&

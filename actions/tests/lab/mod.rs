@@ -194,7 +194,7 @@ impl Lab {
 }
 
 fn script() -> String {
-    concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/lab/ceph-lab.sh").into()
+    concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/lab/machinery/ceph-lab.sh").into()
 }
 
 /// How images are promoted if not by `rbd`: `storage: { volume_replication: … }`.

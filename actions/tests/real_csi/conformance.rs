@@ -1,4 +1,4 @@
-//! Compares `tests/lab/csi-driver` with ceph-csi 3.12.2: csi-addons must write into its objects what was recorded with
+//! Compares `tests/lab/machinery/csi-driver` with ceph-csi 3.12.2: csi-addons must write into its objects what was recorded with
 //! the real driver.
 //!
 //! In: objects of real API servers, and `tests/fixtures/csi-addons`. Every text, reason and state must be the same;

@@ -1,5 +1,5 @@
 //! A failover whose images csi-addons promotes: with its real manager and sidecar, the real external-provisioner, two
-//! real Ceph clusters and two real API servers. `tests/lab/csi-driver` replaces ceph-csi; [`conformance`] compares it
+//! real Ceph clusters and two real API servers. `tests/lab/machinery/csi-driver` replaces ceph-csi; [`conformance`] compares it
 //! with recordings of the original.
 //!
 //! In: a running laboratory, as `tests/run csi` starts it. One test runs at a time, and each leaves both sites running.

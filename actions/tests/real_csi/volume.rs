@@ -213,7 +213,7 @@ impl Site {
 
     /// `csi-lab.sh VERB SITE PART`.
     pub fn part(&self, verb: &str, part: &str) {
-        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/lab/csi-lab.sh");
+        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/lab/machinery/csi-lab.sh");
         let status = Command::new("bash").args([script, verb, self.letter, part]).status().unwrap();
         assert!(status.success(), "csi-lab.sh {verb} {} {part}: {status}", self.letter);
     }

@@ -1,6 +1,6 @@
 //! The Kubernetes steps against two real API servers with their controllers.
 //!
-//! In: `UNDERSTUDY_REAL_KUBECONFIG_A` and `_B`, as `tests/lab/k8s-lab.sh` creates them, each with a node that kwok
+//! In: `UNDERSTUDY_REAL_KUBECONFIG_A` and `_B`, as `tests/lab/machinery/k8s-lab.sh` creates them, each with a node that kwok
 //! simulates. Each test has its own namespace and volumes, and prints how long the servers took. Start reading at the
 //! tests.
 #![expect(clippy::disallowed_methods, reason = "the tests change the clusters as an administrator would")]

@@ -334,7 +334,7 @@ where
 }
 
 async fn define_nexus(site: &Client) {
-    let crd: Value = serde_saphyr::from_str(include_str!("../../../tests/lab/nexus-crd.yaml")).unwrap();
+    let crd: Value = serde_saphyr::from_str(include_str!("../../../tests/lab/machinery/nexus-crd.yaml")).unwrap();
     let kind = GroupVersionKind::gvk("apiextensions.k8s.io", "v1", "CustomResourceDefinition");
     let api: Api<DynamicObject> = Api::all_with(site.clone(), &ApiResource::from_gvk(&kind));
     put(&api, "nexuses.operator.alaudadevops.io", &crd).await;

@@ -1,6 +1,6 @@
 //! The storage steps on two real Ceph clusters, with site A killed, frozen and running.
 //!
-//! They need a running laboratory, as `tests/run real` starts it: `LAB=DIR tests/lab/ceph-lab.sh up`, then
+//! They need a running laboratory, as `tests/run real` starts it: `LAB=DIR tests/lab/machinery/ceph-lab.sh up`, then
 //! `UNDERSTUDY_REAL_CEPH=DIR`. One runs at a time, and each leaves both sites running.
 
 use std::ffi::OsString;

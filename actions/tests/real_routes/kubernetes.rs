@@ -222,7 +222,7 @@ impl ApiServer {
     }
 
     fn lab(&self) -> Command {
-        let mut command = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/lab/k8s-lab.sh"));
+        let mut command = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/lab/machinery/k8s-lab.sh"));
         command.env("LAB_DIR", self.0.path()).env("LAB_PARTS", "etcd apiserver");
         command
     }

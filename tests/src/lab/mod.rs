@@ -1,6 +1,6 @@
 //! Real parts on loopback, for tests that compare a fake with them: Ceph, a Kubernetes control plane, a Nexus.
 //!
-//! In: the parts that `tests/lab/parts.sh` has installed. The shell scripts in `tests/lab` start and stop them; this module calls
+//! In: the parts that `tests/lab/parts.sh` has installed. The shell scripts in `tests/lab/machinery` start and stop them; this module calls
 //! the scripts. Whole failovers run on the nodes of `tests/lab/lab` instead. Start at [`Sandbox::new`].
 
 pub mod ceph;
@@ -88,7 +88,7 @@ impl Parts {
             std::env::var_os(name).map(PathBuf::from).with_context(|| format!("{name} is not set: use tests/run real"))
         };
         Ok(Self {
-            scripts: Path::new(env!("CARGO_MANIFEST_DIR")).join("lab"),
+            scripts: Path::new(env!("CARGO_MANIFEST_DIR")).join("lab/machinery"),
             kubernetes: path("KUBE_BIN")?,
             nexus: path("UNDERSTUDY_NEXUS")?,
         })

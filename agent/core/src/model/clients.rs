@@ -4,7 +4,7 @@
 //! is back, and no diff names them if a snapshot was taken meanwhile: that time is a *gap*. Start reading at [`Clients::updated`].
 //!
 //! # Source
-//! Linux 6.1 and 6.12 on Ceph 18.2.7: `tests/lab/kernel.sh`.
+//! Linux 6.1 and 6.12 on Ceph 18.2.7: `tests/lab/scenarios/kernel.sh`.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,7 +1,7 @@
 //! The kernel of a node as a client of Ceph: it maps images, and may lose Ceph for a while.
 //!
 //! # Source
-//! Linux 6.1 and 6.12 on Ceph 18.2.7: `tests/lab/kernel.sh`.
+//! Linux 6.1 and 6.12 on Ceph 18.2.7: `tests/lab/scenarios/kernel.sh`.
 
 use tokio::time::Instant;
 

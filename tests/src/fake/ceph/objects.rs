@@ -1,6 +1,6 @@
 //! The daemon's Python program, which checksums and rewrites objects.
 //!
-//! All data of a fake image lies in its first object. `tests/lab/copy.sh` runs the real program on real Ceph. Start at
+//! All data of a fake image lies in its first object. `tests/lab/scenarios/copy.sh` runs the real program on real Ceph. Start at
 //! [`Session::python`].
 
 use std::hash::{DefaultHasher, Hash, Hasher};

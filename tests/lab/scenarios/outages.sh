@@ -99,7 +99,7 @@ send
 UPDATE
   soon 10 "users are at a" routes_to a
   writer=by-$EPOCHSECONDS numbers=$LAB/users/by-$EPOCHSECONDS
-  spawn users crowd "$here/numbers.py" crowd "$(url "$writer")" "$numbers"
+  spawn users crowd "$here/machinery/numbers.py" crowd "$(url "$writer")" "$numbers"
   soon 60 "they upload" test -s "$numbers"
 }
 clear_standby() {
@@ -171,7 +171,7 @@ count_loss() { # REQUEST
   local named safe
   named=$(jq .bound.at_most "$1")
   safe=$(jq "[$outage_ms - $named, (select(.kind == \"takeover\") | .evidence.points[0].source_time_ms - 1000)] | max" "$1")
-  at users "$here/numbers.py" read "http://b:$port/repository/releases/$writer" "$numbers" "${address[a]}" >"$numbers.found"
+  at users "$here/machinery/numbers.py" read "http://b:$port/repository/releases/$writer" "$numbers" "${address[a]}" >"$numbers.found"
   fact loss "$(awk -v safe="$safe" -v outage="$outage_ms" -v named="$named" '
     $2 < safe { old++ } $4 != "intact" { lost++; if ($2 < safe) beyond++; if (outage - $2 > oldest) oldest = outage - $2 }
     END { printf "{ \"uploads\": %d, \"lost\": %d, \"oldest\": %d, \"named\": %d, \"old\": %d, \"beyond\": %d }", NR, lost, oldest, named, old, beyond }' "$numbers.found")"
@@ -201,7 +201,7 @@ old_site_returns() { # KIND TURN
 is_fenced_after() { # WAY COMMAND...
   local way=$1 file=$LAB/users/$writer-$1 since first; shift
   announce "a takes writes again: $way"
-  spawn users direct "$here/numbers.py" crowd "http://a:$port/repository/releases/$writer-$way" "$file"
+  spawn users direct "$here/machinery/numbers.py" crowd "http://a:$port/repository/releases/$writer-$way" "$file"
   since=$(now_ms)
   expect "$*" "$@"
   soon 400 "a answers" has_answered "$file" "$since"
@@ -296,5 +296,5 @@ points_without_sync() {
 
 write_outages() {
   local table
-  for table in outages fences lags; do jq -rs --arg table $table -f "$here/outages.jq" "$outage_rows" | write_table $table; done
+  for table in outages fences lags; do jq -rs --arg table $table -f "$here/scenarios/outages.jq" "$outage_rows" | write_table $table; done
 }

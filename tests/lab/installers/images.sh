@@ -6,7 +6,7 @@
 # They are built again only when this script or Nexus has changed.
 set -euo pipefail
 out=${1:?usage: images.sh OUT NEXUS} nexus=$2
-made_from=$({ echo "$nexus"; cat "$0" "$(dirname "$0")/nexus-lab.sh"; } | sha256sum)
+made_from=$({ echo "$nexus"; cat "$0" "$(dirname "$0")/../machinery/nexus-lab.sh"; } | sha256sum)
 [ "$(cat "$out/made-from" 2>/dev/null)" != "$made_from" ] || exit 0
 rm -f "$out/made-from"; mkdir -p "$out"
 work=$(mktemp -d "$out/work.XXXXXX"); trap 'rm -rf "$work"' EXIT
@@ -46,7 +46,7 @@ cat >"$root/opt/start" <<START
 cd /opt/nexus
 [ -e /nexus-data/db ] || cp -r /opt/seed/. /nexus-data/
 mkdir -p /nexus-data/log /nexus-data/tmp
-exec /opt/java/bin/java $("$(dirname "$0")/nexus-lab.sh" arguments "$nexus" /nexus-data | sed "s|$nexus|/opt/nexus|g" | paste -sd' ')
+exec /opt/java/bin/java $("$(dirname "$0")/../machinery/nexus-lab.sh" arguments "$nexus" /nexus-data | sed "s|$nexus|/opt/nexus|g" | paste -sd' ')
 START
 chmod 755 "$root/opt/start"
 archive nexus '{"User":"200:200","Env":["PATH=/usr/bin:/bin"],"Cmd":["/opt/start"]}'

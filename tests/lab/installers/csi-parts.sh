@@ -4,14 +4,14 @@
 #   csi-provisioner, csi-resizer             the real external-provisioner and external-resizer
 #   csi-snapshotter, snapshot-controller     the real ones of external-snapshotter, and their CRDs in crd/
 #   crd/rook.yaml                            Rook's types of a mirrored pool and of its daemon; who fills them in is the tests' business
-#   csi-driver                               our own, of the folder beside this script, in ceph-csi's place
+#   csi-driver                               our own, of machinery/csi-driver, in ceph-csi's place
 # Measured on 2 cores with a warm module proxy: 4 min, 330 MB. What is built already is kept; a changed csi-driver takes 2 s.
 set -euo pipefail
-here=$(cd "$(dirname "$0")" && pwd)
+here=$(cd "$(dirname "$0")/.." && pwd)
 # Released with the provisioner and built with its dependencies, so that they share nearly all of its packages.
 RESIZER=v1.14.0 SNAPSHOTTER=v8.3.0
 sig=github.com/kubernetes-csi
-driver() { cat "$here"/csi-driver/{*.go,go.mod,go.sum} - <<<"$RESIZER $SNAPSHOTTER" | sha256sum | cut -c1-16; }
+driver() { cat "$here"/machinery/csi-driver/{*.go,go.mod,go.sum} - <<<"$RESIZER $SNAPSHOTTER" | sha256sum | cut -c1-16; }
 [ "${1:-}" != driver ] || { driver; exit 0; } # for parts.sh
 out=${1:?usage: csi-parts.sh OUT CSI_ADDONS_VERSION PROVISIONER_VERSION ROOK_VERSION} addons=$2 provisioner=$3 rook=$4
 mkdir -p "$out"; out=$(cd "$out" && pwd)
@@ -57,7 +57,7 @@ if [ "$(cat "$out/rook.txt" 2>/dev/null)" != "$rook" ]; then
     "$(sed -n 's/.*"Dir": "\(.*\)",/\1/p' "$work/download")/deploy/examples/crds.yaml" >"$out/crd/rook.yaml"
   echo "$rook" >"$out/rook.txt"
 fi
-cd "$here/csi-driver"
+cd "$here/machinery/csi-driver"
 CGO_ENABLED=0 go build -trimpath -ldflags "-s -w" -o "$work/csi-driver" .
 # A lab may be running the old one.
 mv "$work/csi-driver" "$out/csi-driver.new"; mv "$out/csi-driver.new" "$out/csi-driver"

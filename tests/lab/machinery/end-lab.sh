@@ -3,7 +3,7 @@
 # end-lab.sh --stale  does so for every laboratory in the temporary directory whose test is dead
 # What the scripts beside it started is known by pid and start time; nothing else is signalled.
 set -uo pipefail
-here=$(cd "$(dirname "$0")" && pwd)
+here=$(cd "$(dirname "$0")/.." && pwd)
 
 end() { # DIR
   local lab=$1 s f data
@@ -14,14 +14,14 @@ end() { # DIR
     for f in "$lab/site-$s"/run/nexus/*.pid; do
       [ -s "$f" ] || continue
       read -r _ _ _ data <"$f"
-      NEXUS_RUN=$lab/site-$s/run/nexus timeout -k 5 60 "$here/nexus-lab.sh" kill "$data" >/dev/null
+      NEXUS_RUN=$lab/site-$s/run/nexus timeout -k 5 60 "$here/machinery/nexus-lab.sh" kill "$data" >/dev/null
     done
   done
-  if [ -d "$lab/csi" ]; then CSI_LAB=$lab/csi timeout -k 5 60 "$here/csi-lab.sh" down; fi
-  if [ -d "$lab/k8s" ]; then LAB_DIR=$lab/k8s timeout -k 5 60 "$here/k8s-lab.sh" clean; fi
+  if [ -d "$lab/csi" ]; then CSI_LAB=$lab/csi timeout -k 5 60 "$here/machinery/csi-lab.sh" down; fi
+  if [ -d "$lab/k8s" ]; then LAB_DIR=$lab/k8s timeout -k 5 60 "$here/machinery/k8s-lab.sh" clean; fi
   if [ -d "$lab/ceph" ]; then
-    LAB=$lab/ceph timeout -k 5 60 "$here/ceph-lab.sh" kill-all
-    LAB=$lab/ceph timeout -k 5 60 "$here/ceph-lab.sh" down
+    LAB=$lab/ceph timeout -k 5 60 "$here/machinery/ceph-lab.sh" kill-all
+    LAB=$lab/ceph timeout -k 5 60 "$here/machinery/ceph-lab.sh" down
   fi
 }
 

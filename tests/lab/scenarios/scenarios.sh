@@ -281,7 +281,7 @@ two_sites() {
   expect "the route still points to b" routes_to b
   awk -v outage="$outage_ms" '$2 > outage' "$LAB/users/by-a" >"$LAB/users/since"
   for at in a b; do
-    at users "$here/numbers.py" read "http://$at:$port/repository/releases/by-a" "$LAB/users/since" >"$LAB/users/since-$at"
+    at users "$here/machinery/numbers.py" read "http://$at:$port/repository/releases/by-a" "$LAB/users/since" >"$LAB/users/since-$at"
   done
   say "  a has accepted $(wc -l <"$LAB/users/since") uploads since the outage"
   expect "each was read at both sites" test "$(cat "$LAB"/users/since-[ab] | wc -l)" = $((2 * $(wc -l <"$LAB/users/since")))

@@ -4,17 +4,17 @@
 set -euo pipefail
 
 program=$(realpath "${1:?usage: soak.sh UNDERSTUDY [MINUTES]}") minutes=${2:-60}
-here=$(cd "$(dirname "$0")" && pwd)
+here=$(cd "$(dirname "$0")/.." && pwd)
 eval "$("$here/parts.sh" env)"
 work=$(mktemp -d "${TMPDIR:-/tmp}/ulab-XXXXXX"); echo $$ >"$work/owner"
 export LAB_DIR=$work/k8s LAB_PARTS="etcd apiserver" LAB_HOST=127.0.0.77
 pids=()
-trap 'kill "${pids[@]}" 2>/dev/null; "$here/k8s-lab.sh" clean >/dev/null; rm -rf "$work"' EXIT
+trap 'kill "${pids[@]}" 2>/dev/null; "$here/machinery/k8s-lab.sh" clean >/dev/null; rm -rf "$work"' EXIT
 cd "$work"
 umask 077
 
-"$here/k8s-lab.sh" start site-b >/dev/null
-admin=$("$here/k8s-lab.sh" kubeconfig site-b)
+"$here/machinery/k8s-lab.sh" start site-b >/dev/null
+admin=$("$here/machinery/k8s-lab.sh" kubeconfig site-b)
 k() { kubectl --kubeconfig "$admin" "$@"; }
 k create namespace understudy >/dev/null
 k -n understudy create serviceaccount soak >/dev/null

@@ -5,7 +5,7 @@
 # Needs root, debootstrap and Debian's packages; two minutes. Leaves nothing behind but LAYER, a tar archive of the folder.
 set -euo pipefail
 
-here=$(cd "$(dirname "$0")" && pwd)
+here=$(cd "$(dirname "$0")/.." && pwd)
 file=$here/../../deploy/Containerfile
 program=${1:?usage: container.sh PROGRAM [LAYER]} layer=${2:-}
 mirror=${DEBIAN_MIRROR:-http://deb.debian.org/debian}

@@ -43,7 +43,7 @@ install_chart() {
 import_image() {
   local file=$root/deploy/Containerfile work=$LAB/image-work base layer digests=()
   base=$cache/images/understudy-$(sha256sum <"$file" | cut -c1-12).tar
-  [ -e "$base" ] || "$here/container.sh" "$programs/understudy" "$base"
+  [ -e "$base" ] || "$here/scenarios/container.sh" "$programs/understudy" "$base"
   mkdir -p "$work/root/usr/bin"; chmod -R 755 "$work/root"
   install "$programs/understudy" "$root/deploy/container-entry" "$work/root/usr/bin"
   ln -s "$base" "$work/base.tar"; tar -C "$work/root" -cf "$work/program.tar" usr

@@ -56,7 +56,7 @@ class Cluster:
 
     def __init__(self, site: str, name: str) -> None:
         self.site, self.name = site, name
-        self.kubectl("apply", "-f", str(Path(__file__).parent.parent / "nexus-crd.yaml"))
+        self.kubectl("apply", "-f", str(Path(__file__).parents[2] / "machinery/nexus-crd.yaml"))
         self.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
         self.apply({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "default"}})
         self.apply({"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}})

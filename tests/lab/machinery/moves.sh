@@ -6,7 +6,7 @@ start_writing() {
   from_record=$(newest); only_new_pages
   writer=by-$from_record
   numbers=$LAB/users/$writer
-  spawn users "$writer" "$here/numbers.py" write "http://$name:$port/repository/releases/$writer" "$numbers"
+  spawn users "$writer" "$here/machinery/numbers.py" write "http://$name:$port/repository/releases/$writer" "$numbers"
 }
 begin_writing() {
   start_writing
@@ -15,7 +15,7 @@ begin_writing() {
 }
 end_writing() { kill "$(live_pid "$LAB/run/users/$writer.pid")"; }
 lost_at() { # PLACE FILE: how many of the uploads in the file are not intact there. Prints nothing if they could not all be read
-  at "$1" "$here/numbers.py" read "http://$1:$port/repository/releases/$writer" "$2" |
+  at "$1" "$here/machinery/numbers.py" read "http://$1:$port/repository/releases/$writer" "$2" |
     awk -v all="$(grep -c . "$2")" '$NF != "intact" { lost++ } END { if (NR > 0 && NR == all) print lost + 0 }'
 }
 gap() { awk -v since="$1" -v to="${address[$2]}" '$2 > since && $3 == to { print $2 - last; exit } { last = $2 }' "$numbers"; } # MS PLACE

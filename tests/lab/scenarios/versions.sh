@@ -4,7 +4,7 @@
 
 versions() {
   "$here/parts.sh" get helm
-  installed_by=helm pair=$release-nxrm-ha values=$here/workloads
+  installed_by=helm pair=$release-nxrm-ha values=$here/machinery/workloads
   claim=data-$pair-0
   LAB_TAKEOVER=clone up_sites
   scenario=versions

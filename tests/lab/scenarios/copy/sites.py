@@ -22,7 +22,7 @@ WITH_OBJECT_MAP = 61
 
 def lab(*words: str) -> str:
     """Runs ceph-lab.sh."""
-    script = Path(__file__).parent.parent / "ceph-lab.sh"
+    script = Path(__file__).parents[2] / "machinery/ceph-lab.sh"
     done = subprocess.run([script, *words], capture_output=True, text=True, timeout=200, check=False)
     if done.returncode:
         raise RuntimeError(f"ceph-lab.sh {' '.join(words[:4])}: {done.stderr}")

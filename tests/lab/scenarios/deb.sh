@@ -3,7 +3,7 @@
 # debootstrap fills. A stand-in for systemctl notes what it is asked. Needs root and debootstrap; four minutes. Leaves nothing behind.
 set -euo pipefail
 
-here=$(cd "$(dirname "$0")" && pwd)
+here=$(cd "$(dirname "$0")/.." && pwd)
 program=${1:?usage: deb.sh PROGRAM}
 mirror=${DEBIAN_MIRROR:-http://deb.debian.org/debian}
 

@@ -8,7 +8,7 @@
 #
 # PROGRAM is understudy. Needs root, and `parts.sh get ceph k8s lab`. After a failure the daemon's log and state are kept.
 set -euo pipefail
-here=$(cd "$(dirname "$0")" && pwd)
+here=$(cd "$(dirname "$0")/.." && pwd)
 case ${2:-} in soak | cost | idle | monitors) ;; *) sed -n '2,9s/^# \{0,1\}//p' "$0" >&2; exit 2 ;; esac
 # Every process of the lab ends with the first one of the namespace.
 [ $$ = 1 ] || exec unshare --net --pid --fork --kill-child --mount-proc "$0" "$@"
@@ -17,10 +17,10 @@ eval "$("$here/parts.sh" env)"
 ip link set lo up
 work=$(mktemp -d "${TMPDIR:-/tmp}/copy-XXXXXX")
 export LAB=$work/ceph LAB_DIR=$work/k8s LAB_PARTS="etcd apiserver" PYTHONDONTWRITEBYTECODE=1
-trap '"$here/ceph-lab.sh" kill-all; "$here/k8s-lab.sh" kill gz; "$here/k8s-lab.sh" kill sh; rm -rf "$LAB" "$LAB_DIR"' EXIT
-"$here/ceph-lab.sh" version
-"$here/ceph-lab.sh" up & ceph=$!
-"$here/k8s-lab.sh" start gz sh >/dev/null
+trap '"$here/machinery/ceph-lab.sh" kill-all; "$here/machinery/k8s-lab.sh" kill gz; "$here/machinery/k8s-lab.sh" kill sh; rm -rf "$LAB" "$LAB_DIR"' EXIT
+"$here/machinery/ceph-lab.sh" version
+"$here/machinery/ceph-lab.sh" up & ceph=$!
+"$here/machinery/k8s-lab.sh" start gz sh >/dev/null
 wait $ceph
-python3 -u "$here/copy/$2.py" "$(realpath "$1")" "$work/daemon" "${@:3}" || { echo "copy: see $work/daemon" >&2; exit 1; }
+python3 -u "$here/scenarios/copy/$2.py" "$(realpath "$1")" "$work/daemon" "${@:3}" || { echo "copy: see $work/daemon" >&2; exit 1; }
 rm -rf "$work/daemon"

@@ -14,7 +14,7 @@ failback() { # [PART...]: they build on each other, in this order
   for part in "${parts[@]}"; do scenario="failback $part"; noted "failback_$part"; done
 }
 
-contents() { at users "$here/contents.py" "$1" "http://${address[$2]}:$port" "${@:3}"; } # COMMAND SITE ARGUMENTS...
+contents() { at users "$here/machinery/contents.py" "$1" "http://${address[$2]}:$port" "${@:3}"; } # COMMAND SITE ARGUMENTS...
 holds() { contents list "$1" >"$LAB/users/now" || return $could_not_check; diff "$2" "$LAB/users/now"; } # SITE LIST
 has_new_point() { soon 180 "a recovery point of now is complete at b" seen ".point > $(($(now_ms) + ${1:-0}))"; } # [MS LATER]
 returns() { understudy_ return "$pair" --reason "a is back" --wait; }

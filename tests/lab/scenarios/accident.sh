@@ -17,7 +17,7 @@ loss_and_new_standby() { # namespace|site
   local point
   expect "the volume gets the policy Delete" kubectl_at a patch pv "$(volume a)" -p '{ "spec": { "persistentVolumeReclaimPolicy": "Delete" } }'
   writer=accident numbers=$LAB/users/accident-numbers
-  spawn users "$writer" "$here/numbers.py" write "http://$name:$port/repository/releases/$writer" "$numbers"
+  spawn users "$writer" "$here/machinery/numbers.py" write "http://$name:$port/repository/releases/$writer" "$numbers"
   run_init --drill
   start_daemon
   slowly 900 "the pair is Protected" seen '.protection.state == "protected"'

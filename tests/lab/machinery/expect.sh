@@ -85,7 +85,7 @@ on_disk_at_b() { # rbd-mirror reports the time of a snapshot up to half a minute
 users_write() { writes users "http://$name:$port"; }
 writes() { # PLACE URL: from there, to that Nexus
   mkdir -p "$LAB/users"
-  spawn "$1" writer "$here/numbers.py" write "$2/repository/releases/by-$1" "$LAB/users/by-$1"
+  spawn "$1" writer "$here/machinery/numbers.py" write "$2/repository/releases/by-$1" "$LAB/users/by-$1"
   soon 10 "somebody at $1 uploads numbered artifacts all the time" test -s "$LAB/users/by-$1"
 }
 written_for() { # SECONDS: longer than any loss that will be named
@@ -103,7 +103,7 @@ outage() { # COMMAND...
 loss_is_bounded() {
   local found=$LAB/users/found bound
   bound=$(records '.record == "requested"' | tail -n 1 | jq .request.bound.at_most)
-  at users "$here/numbers.py" read "http://b:$port/repository/releases/by-users" "$LAB/users/by-users" "${address[a]}" >"$found"
+  at users "$here/machinery/numbers.py" read "http://b:$port/repository/releases/by-users" "$LAB/users/by-users" "${address[a]}" >"$found"
   expect "$(describe_loss "$found" "$bound")" test "$(lost_beyond "$found" "$bound")" = "none"
 }
 describe_loss() { # FILE BOUND

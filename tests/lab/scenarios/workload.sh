@@ -7,7 +7,7 @@ release=nexus-ddrs
 workload() { # helm|deployment
   [[ $1 == @(helm|deployment) ]] || die "neither helm nor deployment: $1"
   "$here/parts.sh" get helm
-  installed_by=$1 pair=$release-nxrm-ha values=${LAB_VALUES:-$here/workloads}
+  installed_by=$1 pair=$release-nxrm-ha values=${LAB_VALUES:-$here/machinery/workloads}
   claim=data-$pair-0
   [ "$1" = helm ] || controller=deployment/$pair
   LAB_TAKEOVER=clone up_sites
@@ -21,7 +21,7 @@ install_by_helm() {
   helm_at a install "$release" "$LAB/chart" -f "$values/values.yaml"
   kubectl_at a -n "$namespace" wait --for=create --timeout=120s "pvc/$claim"
 }
-install_by_deployment() { kubectl_at a -n "$namespace" apply -f "$here/workloads/deployment.yaml"; }
+install_by_deployment() { kubectl_at a -n "$namespace" apply -f "$here/machinery/workloads/deployment.yaml"; }
 by_helm() { [ "$installed_by" = helm ]; }
 
 without_operator() {
@@ -102,7 +102,7 @@ is_upgraded() { # SITE REVISION
     expect "helm upgrade works at $1" helm_at "$1" upgrade "$release" "$LAB/chart" -f "$values/values.yaml" -f "$values/upgrade.yaml"
     expect "it has made revision $2" has_revision "$1" "$2"
   else
-    expect "kubectl apply works at $1" eval "sed 's/Seconds: 15/Seconds: 14/' $here/workloads/deployment.yaml |
+    expect "kubectl apply works at $1" eval "sed 's/Seconds: 15/Seconds: 14/' $here/machinery/workloads/deployment.yaml |
       kubectl_at $1 -n $namespace apply -f - -l '!foreign'"
   fi
   expect "the pod is replaced" kubectl_at "$1" -n "$namespace" rollout status "$controller" --timeout=300s
