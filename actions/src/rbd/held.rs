@@ -187,3 +187,45 @@ pub(crate) async fn holder_of(
 pub(crate) async fn is_only_held(cli: &Cli<'_>, image: &ImageName) -> Result<bool, StepError> {
     Ok(!exists(cli, image).await? && !points_of(&cli.holders(image).await?).is_empty())
 }
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use serde_json::Value;
+    use understudy_core::SiteNames;
+
+    use super::*;
+    use crate::rbd::marks;
+    use crate::{testing, testing_rbd};
+
+    #[tokio::test]
+    async fn the_holders_and_the_version_that_commit_72dce45a_wrote_are_read() {
+        let (active, standby, image) = (stored("active"), stored("standby"), "myblock/csi-vol-nexus".into());
+        let mut pair = testing::pair("");
+        pair.storage = understudy_config::Storage::Rbd(standby.settings(""));
+        let ctx =
+            ReadContext { state: standby.dir.path().into(), ..ReadContext::new(Arc::new(pair), SiteNames::default()) };
+
+        let holders = ctx.local_rbd().unwrap().holders(&image).await.unwrap();
+        recover_pod(&ctx, &image).await.unwrap();
+        let version = marks::newest_nexus(&Cli::of(&active.settings("")), &image).await.unwrap();
+
+        let held: Vec<_> = holders.iter().map(|holder| (holder.point.taken_ms, holder.is_pinned)).collect();
+        assert_eq!(held, [(1_798_721_268_730, true), (1_798_721_289_297, true), (1_798_721_321_431, false)]);
+        assert_eq!(PodTemplate::read(&ctx.state, &ctx.pair).unwrap().image, "sonatype/nexus3:3.71.0");
+        assert_eq!(version["spec"]["template"]["spec"]["containers"][0]["image"], "sonatype/nexus3:3.71.0");
+    }
+
+    fn stored(name: &str) -> testing_rbd::Site {
+        let all: Value = serde_json::from_str(include_str!("../../../agent/tests/format-1/images.json")).unwrap();
+        let images = all[name].as_object().unwrap();
+        let site = testing_rbd::Site::with(&images.keys().map(String::as_str).collect::<Vec<_>>());
+        for (image, metadata) in images {
+            for (key, value) in metadata.as_object().unwrap() {
+                site.write(&format!("{image}/{key}"), value.as_str().unwrap());
+            }
+        }
+        site
+    }
+}

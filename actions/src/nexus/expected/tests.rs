@@ -31,6 +31,15 @@ async fn a_point_must_have_what_production_had_at_its_time() {
 }
 
 #[tokio::test]
+async fn the_sample_and_the_passwords_that_commit_72dce45a_wrote_are_read() {
+    let mut site = Production::with("").await;
+    site.ctx.state = concat!(env!("CARGO_MANIFEST_DIR"), "/../agent/tests/format-1/held-open").into();
+
+    assert_eq!(site.sample_at(1_798_721_400_000 / MINUTE), ["payload.bin", "first.jar"]);
+    assert_eq!(passwords::earlier(&site.ctx)[0].expose_secret(), "admin123");
+}
+
+#[tokio::test]
 async fn a_replaced_artifact_is_followed_and_one_that_production_has_broken_is_left_out() {
     let mut site = Production::with("").await;
     site.nexus.put("maven-releases/a.jar", "first", 1);
@@ -118,7 +127,8 @@ struct Production {
 impl Production {
     async fn with(verify: &str) -> Self {
         let nexus = FakeNexus::start().await;
-        let (password, key, state) = (secret_file("right"), secret_file(&"k".repeat(32)), tempfile::tempdir().unwrap());
+        let (password, key, state) =
+            (secret_file("right"), secret_file("what encrypts the exported objects"), tempfile::tempdir().unwrap());
         let place = format!("{{ url: '{}' }}", nexus.url());
         let pair = pair(&format!(
             "nexus: {{ primary: {place}, standby: {place}, public: {place}, credentials: {{ user: admin, password: 'file:{}' }} }}, \
