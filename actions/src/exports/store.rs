@@ -163,6 +163,19 @@ fn read(folder: &Path, name: String) -> Version {
     }
 }
 
+/// The writers' lock, until this is dropped.
+#[derive(Debug)]
+pub(super) struct Lock(File);
+
+/// Closing the file is not enough: a child process that is just being started shares it, and would keep the lock.
+impl Drop for Lock {
+    fn drop(&mut self) {
+        if let Err(error) = self.0.unlock() {
+            tracing::debug!(%error, "failed to release the lock of the exports");
+        }
+    }
+}
+
 /// Where versions of one pair are written.
 #[derive(Debug, Clone)]
 pub(super) struct Store {
@@ -182,11 +195,11 @@ impl Store {
     ///
     /// # Errors
     /// [`Fault`] if another writer holds the lock, or the state directory cannot be written.
-    pub(super) fn lock(&self) -> Result<File, Fault> {
+    pub(super) fn lock(&self) -> Result<Lock, Fault> {
         self.make_folders()?;
         let file = File::open(&self.folder).map_err(|error| unwritable(&self.folder, &error))?;
         match file.try_lock() {
-            Ok(()) => Ok(file),
+            Ok(()) => Ok(Lock(file)),
             Err(TryLockError::WouldBlock) => {
                 Err(Fault::new("the objects are being exported by another process", "try again in a minute"))
             }

@@ -74,6 +74,17 @@ async fn two_do_not_write_at_the_same_time() {
 }
 
 #[tokio::test]
+async fn a_child_process_that_shares_the_file_does_not_keep_the_lock() {
+    let sites = Sites::new("");
+    let lock = store(&sites).lock().unwrap();
+    let _of_the_child = lock.0.try_clone().unwrap();
+
+    drop(lock);
+
+    assert!(store(&sites).lock().is_ok());
+}
+
+#[tokio::test]
 async fn a_version_of_a_newer_release_is_left_alone_and_said_so() {
     let sites = Sites::new("");
     sites.round().await.unwrap();
