@@ -79,6 +79,20 @@ impl Gate {
     }
 }
 
+/// A limit that ends before a step would read again. With [`with_stopped_clock`] the step reads exactly once.
+pub const ONE_READING: &str = "40ms";
+
+/// Awaits `work` while the clock stands still, so that no limit expires on a busy machine.
+pub async fn with_stopped_clock<T>(work: impl Future<Output = T>) -> T {
+    tokio::time::pause();
+    // A paused clock does not jump to the next timer while a blocking task runs.
+    let (_working, ended) = std::sync::mpsc::channel::<()>();
+    tokio::task::spawn_blocking(move || ended.recv_timeout(Duration::from_secs(60)));
+    let result = work.await;
+    tokio::time::resume();
+    result
+}
+
 /// Permission to write for a long time.
 pub fn permit() -> Permit {
     Permit::until(Instant::now() + Duration::from_secs(60))

@@ -216,8 +216,10 @@ pub(crate) async fn proxy_to(server: SocketAddr) -> SocketAddr {
 
 /// An address on loopback without a server.
 pub(crate) async fn nobody() -> SocketAddr {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    listener.local_addr().unwrap()
+    // It stays bound and never listens, so that no other test gets the port.
+    let socket = Box::leak(Box::new(tokio::net::TcpSocket::new_v4().unwrap()));
+    socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    socket.local_addr().unwrap()
 }
 
 /// A server that accepts no further connection: its queue is full, and the kernel drops new ones silently. It stays so

@@ -141,7 +141,6 @@ async fn await_done(ctx: &Context, caller: Caller<'_>, route: &dyn Route, switch
 #[cfg(test)]
 mod tests {
     use std::fs;
-    use std::os::unix::fs::PermissionsExt;
     use std::path::Path;
     use std::sync::Arc;
 
@@ -196,8 +195,7 @@ mod tests {
         let program = place.path().join("route");
         let text =
             format!("#!/bin/sh\ncd {}\ncase $1 in get) cat value ;; set) {set} ;; esac\n", place.path().display());
-        fs::write(&program, text).unwrap();
-        fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
+        crate::promotion::supervisor::tests::script(&program, &text);
         place
     }
 

@@ -162,7 +162,8 @@ mod tests {
         let silent = server(|_| None).await;
         let garbage = server(|_| Some(b"HTTP/1.1 400 Bad Request\r\n\r\n".to_vec())).await;
         let forger = server(|question| Some(answer(&[&[0xff, 0xff], &question[2..]].concat(), 0, &[A]))).await;
-        let closed = UdpSocket::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
+        // No other test binds this address.
+        let closed = UdpSocket::bind("127.0.0.9:0").await.unwrap().local_addr().unwrap();
 
         for server in [silent, closed, garbage, forger] {
             assert_eq!(dns(Some(server), None).measure(PATIENCE).await.reading, Down(Reason::TimedOut));

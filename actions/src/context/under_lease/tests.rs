@@ -1,15 +1,23 @@
 use understudy_clients::process::{Call, Exit};
 
 use super::*;
-use crate::testing::Gate;
+use crate::testing::{Gate, with_stopped_clock};
 
 #[tokio::test]
 async fn a_program_may_take_longer_than_the_permit_by_which_it_began() {
-    let gate = Gate::default();
+    let (gate, file) = (Gate::default(), tempfile::NamedTempFile::new().unwrap());
+    let program = shell(&format!("while [ -e '{}' ]; do sleep 0.01; done", file.path().display()));
+    let ends_later = async {
+        for _ in 0..15 {
+            tokio::time::advance(Duration::from_secs(1)).await;
+        }
+        drop(file);
+    };
 
-    let answer = run(&gate, lasting(1200), shell("sleep 2")).await.unwrap().unwrap();
+    let (answer, ()) =
+        with_stopped_clock(async { tokio::join!(run(&gate, lasting(10_000), program), ends_later) }).await;
 
-    assert_eq!(answer.exit, Exit::SUCCESS);
+    assert_eq!(answer.unwrap().unwrap().exit, Exit::SUCCESS);
     assert!(gate.permits() >= 1, "the lease was read again");
 }
 

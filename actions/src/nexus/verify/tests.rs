@@ -8,7 +8,7 @@ use crate::StepDone;
 use crate::steps::verify::run;
 use crate::testing::kube::{Reply, server};
 use crate::testing::nexus::{FakeNexus, sha256};
-use crate::testing::{Gate, context, nobody, pair, scripted, secret_file, serve};
+use crate::testing::{Gate, ONE_READING, context, nobody, pair, scripted, secret_file, serve, with_stopped_clock};
 
 #[tokio::test]
 async fn a_nexus_with_the_right_data_passes_and_holds_the_nonce_afterwards() {
@@ -102,7 +102,7 @@ async fn what_never_becomes_a_nexus_ends_with_the_time_and_may_be_tried_again() 
         b"HTTP/1.1 200 OK\r\nserver: nginx\r\ncontent-length: 0\r\n\r\n",
         b"HTTP/1.1 404 Not Found\r\nserver: nginx\r\ncontent-length: 0\r\n\r\n",
     ] {
-        let mut try_ = Try::of(&nexus, "within: 700ms, repositories: [maven-releases]");
+        let mut try_ = Try::of(&nexus, &format!("within: {ONE_READING}, repositories: [maven-releases]"));
         try_.url = format!("http://{}", scripted(answer).await);
 
         let message = try_.run().await.fails(Failure::Transient);
@@ -189,8 +189,10 @@ async fn a_freeze_by_a_task_of_its_own_is_waited_for() {
     let nexus = FakeNexus::start().await;
     nexus.inside().frozen = Some("task");
 
-    let message =
-        Try::of(&nexus, "within: 500ms, repositories: [maven-releases]").run().await.fails(Failure::Transient);
+    let message = Try::of(&nexus, &format!("within: {ONE_READING}, repositories: [maven-releases]"))
+        .run()
+        .await
+        .fails(Failure::Transient);
 
     assert!(message.contains("takes no writes, and no freeze is set"), "{message}");
 }
@@ -405,7 +407,7 @@ async fn each_refusal_of_the_upload_has_its_own_message() {
 #[tokio::test]
 async fn an_address_without_a_listener_may_still_come_up() {
     let nexus = FakeNexus::start().await;
-    let mut try_ = Try::of(&nexus, "within: 300ms, repositories: [maven-releases]");
+    let mut try_ = Try::of(&nexus, &format!("within: {ONE_READING}, repositories: [maven-releases]"));
     try_.url = format!("http://{}", nobody().await);
 
     try_.run().await.fails(Failure::Transient);
@@ -423,9 +425,9 @@ async fn without_a_nexus_a_get_must_answer_as_it_should() {
         (format!("{{ url: '{url}/', contains: well }}"), Ok("answers as it should")),
         (format!("{{ url: '{url}/missing' }}"), Err("it answered 404 Not Found")),
     ] {
-        let pair = pair(&format!("verify: {{ within: 1s, http: {settings} }}"));
+        let pair = pair(&format!("verify: {{ within: {ONE_READING}, http: {settings} }}"));
 
-        let result = run(&context(pair, Step::Verify, &Arc::default())).await;
+        let result = with_stopped_clock(run(&context(pair, Step::Verify, &Arc::default()))).await;
 
         match (result, expected) {
             (Ok(done), Ok(expected)) => {
@@ -496,7 +498,9 @@ impl Try {
             .into_iter()
             .map(|(key, value)| (if key.contains('/') { key } else { format!("verify/{key}") }, value))
             .collect();
-        Tried { result: run(&ctx).await, gate }
+        let step = Box::pin(run(&ctx));
+        let result = if self.verify.contains(ONE_READING) { with_stopped_clock(step).await } else { step.await };
+        Tried { result, gate }
     }
 }
 

@@ -104,6 +104,26 @@ async fn the_first_point_of_each_of_the_last_hours_stays_and_so_does_the_drilled
 }
 
 #[tokio::test]
+async fn a_point_that_the_core_protects_stays() {
+    let sites = Sites { protected: vec![at(1)], ..Sites::at_minutes(&[0, 1, 2, 3, 4], &[]).await };
+
+    sites.take().await.unwrap();
+
+    assert_eq!(sites.removed(), [0, 2].map(at));
+}
+
+#[tokio::test]
+async fn no_point_is_taken_of_a_partly_overwritten_image() {
+    let sites = Sites::at_minutes(&[0], &[]).await;
+    sites.active.write("rbd/data/understudy.state", "overwriting:rbd/data\n");
+
+    let error = sites.take().await.unwrap_err();
+
+    assert!(error.to_string().contains("partly overwritten"), "{error}");
+    assert_eq!(sites.changes(), [""; 0]);
+}
+
+#[tokio::test]
 async fn pins_are_read_back_from_the_image_and_keep_their_points_until_they_are_taken_off() {
     let sites = Sites::at_minutes(&[0, 1, 2, 3, 4], &[]).await;
     sites.take_with(pins(&[(0, true), (2, true)])).await.0.unwrap();
@@ -265,6 +285,7 @@ struct Sites {
     keep_hourly: u32,
     allow_fewer_points: bool,
     takeover: Takeover,
+    protected: Vec<RecoveryPoint>,
 }
 
 impl Sites {
@@ -286,6 +307,7 @@ impl Sites {
             keep_hourly: 0,
             allow_fewer_points: false,
             takeover: Takeover::Clone,
+            protected: Vec::new(),
         }
     }
 
@@ -345,8 +367,15 @@ impl Sites {
         let ctx = ReadContext::new(Arc::new(pair), SiteNames::default());
         let ctx = ReadContext { primary: Some(client), state: state.path().into(), ..ctx };
         let mut reading = None;
-        let taken =
-            take(&ctx, RecoveryPoint { taken_ms: 2000 }, &[], (&input, &mut reading), &[], &*self.active.gate).await;
+        let taken = take(
+            &ctx,
+            RecoveryPoint { taken_ms: 2000 },
+            &self.protected,
+            (&input, &mut reading),
+            &[],
+            &*self.active.gate,
+        )
+        .await;
         (taken, reading)
     }
 }

@@ -8,7 +8,7 @@ use understudy_config::Pair;
 use understudy_core::{Failure, Step};
 
 use super::*;
-use crate::testing::{Gate, context, nobody, pair, serve, yaml};
+use crate::testing::{Gate, ONE_READING, context, nobody, pair, serve, with_stopped_clock, yaml};
 
 #[tokio::test]
 async fn the_route_is_switched_and_read_back() {
@@ -66,11 +66,11 @@ async fn a_lost_answer_is_unknown_and_the_next_attempt_finds_the_work_done() {
 async fn a_receiver_that_reports_success_and_does_nothing_is_detected() {
     let balancer = Balancer::start(Fault::Lies).await;
 
-    let (result, gate) = balancer.run("timeout: 500ms,").await;
+    let (result, gate) = with_stopped_clock(balancer.run(&format!("timeout: {ONE_READING},"))).await;
 
     let error = result.unwrap_err();
     assert_eq!(error.failure(), Failure::Unknown);
-    assert!(error.to_string().contains("still points to a after 500ms"), "{error}");
+    assert!(error.to_string().contains(&format!("still points to a after {ONE_READING}")), "{error}");
     assert!(!gate.shown.lock().unwrap().is_empty());
 }
 

@@ -16,8 +16,10 @@ pub async fn serve(router: Router) -> SocketAddr {
 
 /// An address without a server.
 pub async fn nobody() -> SocketAddr {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    listener.local_addr().unwrap()
+    // It stays bound and never listens, so that no other test gets the port.
+    let socket = Box::leak(Box::new(tokio::net::TcpSocket::new_v4().unwrap()));
+    socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    socket.local_addr().unwrap()
 }
 
 /// Reads each request completely and answers with these bytes; then the connection closes.

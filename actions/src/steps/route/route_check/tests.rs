@@ -6,7 +6,7 @@ use understudy_core::{Failure, Step};
 use super::*;
 use crate::testing::dns::NameServer;
 use crate::testing::nexus::FakeNexus;
-use crate::testing::{Gate, context, nobody, pair, silent};
+use crate::testing::{Gate, ONE_READING, context, nobody, pair, silent, with_stopped_clock};
 
 const A: &str = "10.1.0.20";
 const B: &str = "10.2.0.20";
@@ -30,9 +30,9 @@ async fn the_route_is_proven_by_the_authority_and_by_the_nonce() {
 #[tokio::test]
 async fn a_copy_that_lacks_the_nonce_is_not_b() {
     let (dns, nexus) = (NameServer::start(&[B], 60).await, FakeNexus::start().await);
-    let absent = Try::of(&nexus).authoritative(&dns).within("300ms").run().await.0.unwrap_err();
+    let absent = Try::of(&nexus).authoritative(&dns).within(ONE_READING).run().await.0.unwrap_err();
     nexus.put(NONCE, "guessed", 0);
-    let other = Try::of(&nexus).authoritative(&dns).within("300ms").run().await.0.unwrap_err();
+    let other = Try::of(&nexus).authoritative(&dns).within(ONE_READING).run().await.0.unwrap_err();
 
     assert_eq!((absent.failure(), other.failure()), (Failure::Transient, Failure::Transient));
     assert!(absent.to_string().contains("the nonce did not come back through"), "{absent}");
@@ -44,7 +44,8 @@ async fn a_copy_that_lacks_the_nonce_is_not_b() {
 async fn without_a_nonce_that_nexus_would_take_the_authority_alone_proves_the_route() {
     let nexus = FakeNexus::start().await;
     let (right, wrong) = (NameServer::start(&[B], 60).await, NameServer::start(&[A], 60).await);
-    let try_ = |server| Try { nonce: false, refused: true, ..Try::of(&nexus).authoritative(server).within("300ms") };
+    let try_ =
+        |server| Try { nonce: false, refused: true, ..Try::of(&nexus).authoritative(server).within(ONE_READING) };
 
     let detail = try_(&right).run().await.0.unwrap().detail;
     let error = try_(&wrong).run().await.0.unwrap_err();
@@ -70,7 +71,7 @@ async fn the_nonce_is_fetched_from_the_authoritative_address_whatever_our_own_re
 async fn the_nonce_identifies_the_standby_behind_a_proxy_that_hides_the_name_of_nexus() {
     let nexus = FakeNexus::start().await;
     nexus.inside().server = "nginx";
-    let absent = Try::of(&nexus).within("300ms").run().await.0.unwrap_err();
+    let absent = Try::of(&nexus).within(ONE_READING).run().await.0.unwrap_err();
     nexus.put(NONCE, "random", 0);
 
     let found = Try::of(&nexus).run().await.0;
@@ -105,7 +106,7 @@ async fn every_authoritative_server_must_answer_with_exactly_b() {
         let wrong = NameServer::start(addresses, 60).await;
 
         let error =
-            Try::of(&nexus).authoritative(&right).authoritative(&wrong).within("300ms").run().await.0.unwrap_err();
+            Try::of(&nexus).authoritative(&right).authoritative(&wrong).within(ONE_READING).run().await.0.unwrap_err();
 
         assert_eq!(error.failure(), Failure::Transient);
         assert!(error.to_string().contains(&format!("authoritative server {} {expected}", wrong.address)), "{error}");
@@ -146,7 +147,7 @@ async fn a_resolver_that_still_gives_the_old_address_is_named_and_is_not_a_failu
         (NameServer::start(&[B], 60).await, NameServer::start(&[A], 45).await, FakeNexus::start().await);
     nexus.put(NONCE, "random", 0);
 
-    let (result, gate) = Try::of(&nexus).authoritative(&dns).resolver(&cache).within("600ms").run().await;
+    let (result, gate) = Try::of(&nexus).authoritative(&dns).resolver(&cache).within(ONE_READING).run().await;
 
     let lagging = format!("resolver {} answers with 10.1.0.20 for 45 s more", cache.address);
     assert!(result.unwrap().detail.contains(&lagging));
@@ -255,7 +256,7 @@ async fn where_the_file_names_no_addresses_the_dns_update_of_the_name_says_which
     nexus.put(NONCE, "random", 0);
     let (of_a, of_b) = (NameServer::start(&[A], 60).await, NameServer::start(&[B], 60).await);
     let try_ = |server, route| {
-        let mut try_ = Try::of(&nexus).authoritative(server).within("300ms");
+        let mut try_ = Try::of(&nexus).authoritative(server).within(ONE_READING);
         (try_.expect, try_.route) = ("[]", route);
         try_
     };
@@ -347,7 +348,7 @@ impl Try {
         if let Some(ttl) = self.old_ttl {
             input.notes.insert("route-0/before".into(), format!("nexus.example.net. {ttl} 10.1.0.20"));
         }
-        run(&ctx).await
+        if self.within == ONE_READING { with_stopped_clock(run(&ctx)).await } else { run(&ctx).await }
     }
 }
 

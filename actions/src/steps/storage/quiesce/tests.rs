@@ -20,15 +20,15 @@ const BOTH: &[&str] = &["rbd/data", "rbd/db"];
 
 const DEPLOYMENT: &str = "quiesce: { deployment: { namespace: rook, name: mirror } }";
 
-/// Shorter limits for other clients and restarting daemons than in production.
-const OPEN: blocklist::Timeouts = blocklist::Timeouts {
-    stranger: Duration::from_millis(300),
-    all: Duration::from_millis(1500),
-    pause: Duration::from_millis(10),
-};
+/// A shorter limit for other clients than in production.
+const OPEN: blocklist::Timeouts =
+    blocklist::Timeouts { stranger: Duration::from_millis(300), all: LONG, pause: Duration::from_millis(10) };
 
 /// As long as a test may take.
 const LONG: Duration = Duration::from_secs(60);
+
+/// For a fault that does not end.
+const GIVES_UP: Timeouts = Timeouts { open: blocklist::Timeouts { all: Duration::from_millis(300), ..OPEN }, ..SHORT };
 
 const SHORT: Timeouts = Timeouts {
     copy: copying::Timeouts { all: LONG, stalled: LONG, pause: Duration::from_millis(1) },
@@ -102,7 +102,7 @@ async fn a_stranger_that_goes_away_by_itself_was_a_client_that_had_died() {
     // Gone after some checks, as when Ceph forgets it.
     let poller = r#"echo >> "$dir/looks"; [ $(wc -l < "$dir/looks") -lt 4 ] || : > "$dir/rbd/data/watchers""#;
     site.break_call("status", poller);
-    let timeouts = Timeouts { open: blocklist::Timeouts { stranger: LONG, all: LONG, ..OPEN }, ..SHORT };
+    let timeouts = Timeouts { open: blocklist::Timeouts { stranger: LONG, ..OPEN }, ..SHORT };
 
     run_with(&site.context(Step::Quiesce), &site.settings(""), timeouts).await.unwrap();
 
@@ -132,7 +132,7 @@ async fn a_daemon_that_keeps_restarting_causes_a_timeout() {
     let stays = format!("echo '{MIRROR_ADDRESS} {MIRROR}' > \"$dir/rbd/data/watchers\"");
     site.break_call("status", &stays);
 
-    let error = quiesce(&site, "").await.unwrap_err();
+    let error = run_with(&site.context(Step::Quiesce), &site.settings(""), GIVES_UP).await.unwrap_err();
 
     assert_eq!(error.failure(), Failure::Transient);
     assert!(error.with_causes().contains("keeps coming back"), "{}", error.with_causes());
@@ -144,9 +144,8 @@ async fn a_cluster_that_does_not_answer_a_refusal_is_asked_again() {
         let site = Site::with(&["rbd/data"]);
         let once = format!("if ! [ -f \"$dir/silent\" ]; then touch \"$dir/silent\"; {silent}; fi");
         site.break_call("osd blocklist add", &once);
-        let timeouts = Timeouts { open: blocklist::Timeouts { all: LONG, ..OPEN }, ..SHORT };
 
-        let done = run_with(&site.context(Step::Quiesce), &site.settings("timeout: 2s"), timeouts).await.unwrap();
+        let done = run_with(&site.context(Step::Quiesce), &site.settings("timeout: 2s"), SHORT).await.unwrap();
 
         assert_eq!(site.calls("ceph osd blocklist add").len(), 2, "{silent}");
         assert!(done.detail.ends_with("no watcher left"), "{}", done.detail);
@@ -158,7 +157,7 @@ async fn a_cluster_that_never_answers_a_blocklist_request_causes_a_transient_tim
     let site = Site::with(&["rbd/data"]);
     site.break_call("osd blocklist add", "exit 110");
 
-    let error = quiesce(&site, "").await.unwrap_err();
+    let error = run_with(&site.context(Step::Quiesce), &site.settings(""), GIVES_UP).await.unwrap_err();
 
     assert_eq!(error.failure(), Failure::Transient);
     assert!(error.with_causes().contains("ceph osd blocklist add"), "{}", error.with_causes());
@@ -346,13 +345,13 @@ async fn a_copy_that_rbd_mirror_went_on_with_after_it_was_refused_is_in_doubt() 
     site.write("rbd/data/snaps", MID_SYNC);
     site.write("whole", &MID_SYNC.replace("\"complete\":false", "\"complete\":true"));
     // It restarts while it is being stopped, and seems to succeed.
-    let back = format!(
-        "until grep -q 'blocklist add' {0}/calls; do sleep 0.01; done; sleep 0.5; cp {0}/whole {0}/rbd/data/snaps",
-        site.dir.path().display()
+    let snaps = "\"$dir/rbd/data/snaps\"";
+    site.break_call(
+        "snap ls",
+        &format!("if grep -q 'blocklist add' \"$dir/calls\"; then cat {snaps}; cp \"$dir/whole\" {snaps}; exit; fi"),
     );
-    let stop = format!("quiesce: {{ command: {{ stop: [sh, -c, \"{back}\"], start: ['true'] }} }}");
 
-    quiesce(&site, &stop).await.unwrap();
+    quiesce(&site, "quiesce: { command: { stop: ['true'], start: ['true'] } }").await.unwrap();
 
     assert_eq!(copy_notes(&site).last().unwrap(), "resumed snapshot 6 object 3 image ");
 }

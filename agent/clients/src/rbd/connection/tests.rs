@@ -1,6 +1,4 @@
-//! Who answers a reading: the connection, or the program. `tests/conformance` compares their answers on real Ceph.
-
-use std::os::unix::fs::PermissionsExt;
+//! Who answers a reading: the connection, or the program. `tests/run conformance` compares their answers on real Ceph.
 
 use super::*;
 
@@ -92,9 +90,9 @@ impl Site {
             "read -r _; read -r _; printf '%s\\n' '{first}'; n=1; while read -r _; do {reply}; n=$((n + 1)); done"
         );
         for (name, script) in [("rbd", rbd), ("python3", &python)] {
-            let path = folder.path().join(name);
-            std::fs::write(&path, format!("#!/bin/sh\n{script}\n")).unwrap();
-            std::fs::set_permissions(path, PermissionsExt::from_mode(0o700)).unwrap();
+            // By a child: a file that this process writes may stay open in another test's child, and is then "busy".
+            let write = ["-c", r#"printf '#!/bin/sh\n%s\n' "$1" >"$0" && chmod 700 "$0""#, name, script];
+            assert!(std::process::Command::new("sh").args(write).current_dir(&folder).status().unwrap().success());
         }
         let site = Self { rbd: vec![folder.path().join("rbd").display().to_string()], _folder: folder };
         site.cli(WITHIN).connect(&"rbd/data".into(), "10ab");
