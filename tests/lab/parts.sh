@@ -85,7 +85,7 @@ why_not() {
     node)
       if p=$(not_found "${node_programs[@]}"); then echo "no $p"
       elif [ "$(id -u)" != 0 ]; then echo "a kubelet needs root"
-      elif [ ! -d /sys/fs/cgroup/freezer ]; then echo "the lab's nodes need cgroup v1"
+      elif [ ! -d /sys/fs/cgroup/freezer ] && [ ! -w /sys/fs/cgroup/cgroup.subtree_control ]; then echo "the lab's nodes need writable cgroups"
       elif [ ! -x "$node_dir/kube-router" ] || [ ! -x "$node_dir/helm-operator" ]; then echo "not built in $node_dir"; fi ;;
     csi)
       if [ "$(cat "$csi_dir/versions.txt" 2>/dev/null)" != "csi-addons $CSI_ADDONS external-provisioner $PROVISIONER rook $ROOK driver $("$here/installers/csi-parts.sh" driver)" ]

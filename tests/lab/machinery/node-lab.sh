@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # node-lab.sh - a real node for a control plane of k8s-lab.sh: kubelet, containerd, kube-proxy, kube-router as the enforcer of
-# NetworkPolicies, and operator-sdk's helm-operator. For tests only. Needs root and cgroup v1.
+# NetworkPolicies, and operator-sdk's helm-operator. For tests only. Needs root.
 #
 #   node-lab.sh up DIR SITE IMAGES...   start the node of the control plane in the folder SITE; after a crash, on its old data
 #   node-lab.sh operator DIR CHART      start the helm-operator; it installs CHART with `spec.helmValues` of each Nexus resource
@@ -10,7 +10,7 @@
 #   node-lab.sh close DIR               once those are dead: drop its mounts, cgroups and network rules, as a power cut does
 #
 # Call it in the site's own network namespace, which has no route to the outside: no image can be pulled. The node has its own mounts,
-# host name and cgroups, below the caller's. Pids are the machine's. Environment: KUBE_BIN and UNDERSTUDY_NODE, as parts.sh names them.
+# host name and cgroups. Pids are the machine's. Environment: KUBE_BIN and UNDERSTUDY_NODE, as parts.sh names them.
 # With LAB_OLD_KERNEL the kubelet reports Linux 2.6.
 set -euo pipefail
 
@@ -38,6 +38,7 @@ spawn() { # PART COMMAND...
 
 # --- Outside the node
 
+is_cgroup_v2() { [ -e /sys/fs/cgroup/cgroup.controllers ]; }
 hierarchies() { awk -F: '$2 != "" { sub(/^name=/, "", $2); print $2, $3 }' /proc/self/cgroup; } # prints KIND PATH
 join_cgroups() { local group; while read -r group; do echo $BASHPID >"$group$1/cgroup.procs"; done <"$dir/cgroups"; } # BELOW
 enter() {
@@ -46,13 +47,10 @@ enter() {
   exec nsenter -t "$pid" -m -n -u -i -C --wd="$PWD" "$@"
 }
 
-open() {
+make_cgroups_v1() { # NAME
   local kind path group below file
-  mkdir -p "$dir"/{log,run,cni,var-lib,var-log}
-  gone namespace || return 0
-  close
   while read -r kind path; do
-    group=/sys/fs/cgroup/$kind${path%/}/node-lab-$(sha256sum <<<"$dir" | cut -c1-12)
+    group=/sys/fs/cgroup/$kind${path%/}/$1
     echo "$group" >>"$dir/cgroups"; mkdir -p "$group/system"
     # A whole node must not get only as much of a busy machine as one process beside it.
     [ ! -e "$group/cpu.shares" ] || echo 8192 >"$group/cpu.shares"
@@ -60,14 +58,36 @@ open() {
       for file in cpuset.cpus cpuset.mems; do cat "${below%/*}/$file" >"$below/$file"; done
     done
   done < <(hierarchies)
+}
+# Below the root, and not below the caller: no other cgroup can have processes and also pass controllers on.
+make_cgroup_v2() { # NAME
+  local group=/sys/fs/cgroup/$1
+  enable_controllers
+  echo "$group" >"$dir/cgroups"; mkdir -p "$group"/{system,holder}
+  echo 800 >"$group/cpu.weight"
+}
+# Those that a kubelet needs, for the children of the root of this cgroup namespace.
+enable_controllers() {
+  grep -owE 'cpu|cpuset|memory|pids|hugetlb' /sys/fs/cgroup/cgroup.controllers | sed 's/^/+/' | paste -sd' ' >/sys/fs/cgroup/cgroup.subtree_control ||
+    die "cannot enable the cgroup controllers; in a container, move all processes out of its root cgroup first"
+}
+
+open() {
+  local group; group=node-lab-$(sha256sum <<<"$dir" | cut -c1-12)
+  mkdir -p "$dir"/{log,run,cni,var-lib,var-log}
+  gone namespace || return 0
+  close
+  if is_cgroup_v2; then make_cgroup_v2 "$group"; else make_cgroups_v1 "$group"; fi
   (join_cgroups ""; spawn namespace unshare -m -u -i -C --propagation private "$me" hold "$dir")
   wait_for 30 "the node's namespaces" grep -qx sleep "/proc/$(pid_of namespace)/comm"
 }
 
 processes() {
+  local group
   [ -e "$dir/cgroups" ] || return 0
+  group=$(grep /freezer/ "$dir/cgroups" || cat "$dir/cgroups")
   # Cgroups of pods come and go meanwhile.
-  { find "$(grep /freezer/ "$dir/cgroups")" -mindepth 2 -name cgroup.procs -exec cat {} + 2>/dev/null || true; } | sort -nu
+  { find "$group" -mindepth 2 -name cgroup.procs ! -path "$group/holder/*" -exec cat {} + 2>/dev/null || true; } | sort -nu
 }
 
 close() {
@@ -92,17 +112,30 @@ site() { # sets site, name, address, services
   export KUBECONFIG=$site/admin.kubeconfig KUBECACHEDIR=$dir/kube-cache
 }
 
-hold() {
-  local kind key
-  wait_for 5 "the holder's pid" pid_of namespace
-  [ "$(pid_of namespace)" = $$ ] || die "only for the holder of a node's namespaces"
-  site; hostname "$name"
-  # Covering them is not enough: kubelet and runc read the table of mounts.
-  umount -l /sys; mount -t sysfs sysfs /sys; mount -t tmpfs tmpfs /sys/fs/cgroup
+mount_cgroups_v1() {
+  local kind
+  mount -t tmpfs tmpfs /sys/fs/cgroup
   while read -r kind _; do
     mkdir "/sys/fs/cgroup/$kind"
     mount -t cgroup -o "${kind/#systemd/none,name=systemd}" cgroup "/sys/fs/cgroup/$kind"
   done < <(hierarchies)
+}
+mount_cgroup_v2() {
+  mount -t cgroup2 cgroup2 /sys/fs/cgroup
+  echo $$ >/sys/fs/cgroup/holder/cgroup.procs
+  # The shell that has started the holder may still be there.
+  wait_for 5 "an empty root cgroup" awk '{ exit 1 }' /sys/fs/cgroup/cgroup.procs
+  enable_controllers
+}
+
+hold() {
+  local key mount_cgroups=mount_cgroups_v1
+  ! is_cgroup_v2 || mount_cgroups=mount_cgroup_v2
+  wait_for 5 "the holder's pid" pid_of namespace
+  [ "$(pid_of namespace)" = $$ ] || die "only for the holder of a node's namespaces"
+  site; hostname "$name"
+  # Covering them is not enough: kubelet and runc read the table of mounts.
+  umount -l /sys; mount -t sysfs sysfs /sys; "$mount_cgroups"
   mount -t tmpfs tmpfs /run; mount --bind "$dir/var-lib" /var/lib; mount --bind "$dir/var-log" /var/log
   # A kubelet sets these, and they count for the whole machine. Here it finds them as it wants them.
   for key in vm/overcommit_memory=1 vm/panic_on_oom=0 kernel/panic=10 kernel/panic_on_oops=1 \
