@@ -7,7 +7,6 @@
 #   # simulated: S2 [STORIES [wide]]                and so many stories (3000) of the simulation must meet a violation of that
 #                                                   invariant; wide: with what the world learnt later, as clocks that drift
 #   # not simulated: REASON                         or why it can not: one of the two stands in every head
-# Each verdict is also added to verdicts.tsv in the cache, where `tests/run invariants` takes the last one of each.
 # All are tried one after the other in a copy of the tree, so that each compiles only what it changed: those of the core and the
 # checker in one, the others beside them in another, since a change of the core has everything else built anew.
 
@@ -25,7 +24,7 @@ mutants() { # [PATTERN...]: default all
   for patch in "${order[@]}"; do
     grep -qE '^# (simulated: [A-Zp]|not simulated: .)' "$patch" || note_failure "mutant $(basename "$patch" .patch) does not say what the simulation must meet, nor why it can not"
   done
-  ! grep -q ^failed "$results" || return
+  ! grep -q '^failed: mutant' "$results" || return
   mkdir -p "$cache/mutants"; exec 8>"$cache/mutants/lock"; flock 8
   printf '%s\n' "${order[@]}" >"$log/order"; : >"$table"
   try_each core "$log/order" "$table" & try_each shell "$log/order" "$table" & wait
@@ -34,7 +33,7 @@ mutants() { # [PATTERN...]: default all
   printf '%-50s %-14s %10s  %s\n' "mutant" "by its test" "seed" "violated in simulation, or why it is not simulated"; sort "$table"
 }
 try_each() { # core|shell ORDER TABLE: of the mutants in ORDER those of core and checker, or the others
-  local patch lane order=() verdict seed invariant began about table=$3 verdicts=$cache/mutants/verdicts.tsv
+  local patch lane order=() verdict seed invariant began table=$3
   local log=$log/$1; mkdir "$log"
   while read -r patch; do
     case $(sed -n 's/^# test: understudy-\([a-z]*\) .*/\1/p' "$patch") in core | checker) lane=core ;; *) lane=shell ;; esac
@@ -44,22 +43,18 @@ try_each() { # core|shell ORDER TABLE: of the mutants in ORDER those of core and
   export CARGO_TARGET_DIR=$cache/mutants/$1-target
   tree=$cache/mutants/$1-tree; mkdir -p "$tree"
   fresh_copy "$tree" 8>&-
-  # What cargo fetches for the tree is all that the simulation by itself needs.
-  (cd "$tree" && cargo fetch --locked) 8>&- >"$log/fetch" 2>&1 || tail -3 "$log/fetch"
   # What never changes is built before the first mutant, whose time is limited. Package by package, as judge does it: together they
   # would get other features of their dependencies.
   sed -n 's/^# test: \([^ ]*\) [^ ]*/--package=\1/p' "${order[@]}" | sort -u |
     (cd "$tree" && xargs -L 1 cargo test --locked --no-run) 8>&- >"$log/packages" 2>&1 || tail -3 "$log/packages"
   grep -q '^# simulated: ' "${order[@]}" && simulation build 8>&- >"$log/simulation" 2>&1
   for patch in "${order[@]}"; do
-    began=$SECONDS seed=- invariant=- about=$("$tree/tests/mutants/digest.sh" "$patch")
+    began=$SECONDS seed=- invariant=-
     judge "$patch" 8>&-
     printf '%-50s %-14s %10s  %-40s %4s s\n' "$(basename "$patch" .patch)" "$verdict" "$seed" "$invariant" "$((SECONDS - began))" | tee -a "$table"
-    printf '%s\t%s\t%s\t%s\t%s\t%s\n' "$(basename "$patch" .patch)" "$verdict" "$(test_of "$patch")" "$seed" "$invariant" "$about" >>"$verdicts"
     restore "$patch"
   done
 }
-test_of() { sed -n 's/^# test: [^ ]* \([^ ]*\).*/\1/p' "$1"; }
 package_by_package() { # "FILE:# test: PACKAGE ..." -> FILE
   sed -E 's/^([^:]*):# test: understudy-([a-z]+) .*/\2 \1/; s/^core /1 &/; s/^checker /2 &/; s/^actions /3 &/; s/^agent /4 &/' |
     sort | sed 's/.* //'; }
@@ -92,8 +87,7 @@ judge() { # PATCH -> verdict, seed, invariant
   [ -z "${wanted:-}" ] || simulate_mutant "$name" "$wanted" "${stories:-3000}" "${how:-narrow}"
 }
 simulation() { # CARGO-ARGUMENTS...
-  cp "$tree/Cargo.lock" "$tree/tests/mutants/simulate/Cargo.lock"
-  (cd "$tree/tests/mutants/simulate" && timeout 900 cargo "$1" --offline "${@:2}"); }
+  (cd "$tree" && timeout 900 cargo "$1" --locked --package understudy-model --bin simulate "${@:2}"); }
 # Plays stories in the mutant's world. They stop after the first few that are violated.
 simulate_mutant() { # NAME INVARIANT STORIES narrow|wide -> seed, invariant
   local name=$1 wanted=$2 stories=$3 out=$log/simulated first narrow=--narrow

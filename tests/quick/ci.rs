@@ -1,7 +1,6 @@
 //! Runs `.ci/run` with fakes of all programs that it calls.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::Command;
 
@@ -44,8 +43,7 @@ impl Checkout {
     fn program(&self, name: &str, text: &str) {
         let path = self.place().join(name);
         fs::create_dir_all(path.parent().expect("it has a folder")).expect("it can be made");
-        fs::write(&path, text).expect("it can be written");
-        fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).expect("it is ours");
+        understudy_fakes::write_script(&path, text).expect("it can be written");
     }
 
     /// Runs the script with `fails` failing. Returns whether it succeeded, and what it called.

@@ -134,8 +134,7 @@ impl Container {
     }
 
     fn program(&self, name: &str, body: &str) {
-        fs::write(self.path(name), format!("#!/bin/sh\n{body}\n")).unwrap();
-        fs::set_permissions(self.path(name), fs::Permissions::from_mode(0o755)).unwrap();
+        understudy_fakes::write_script(&self.path(name), &format!("#!/bin/sh\n{body}\n")).unwrap();
     }
 
     fn path(&self, name: &str) -> PathBuf {

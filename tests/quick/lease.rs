@@ -6,10 +6,10 @@ use std::time::Duration;
 use understudy_actions::lease::{LeaseHolder, LeaseState};
 use understudy_clients::kubernetes::{Timeouts, client};
 use understudy_config::Cluster;
-use understudy_tests::fake::effects::Ledger;
-use understudy_tests::fake::install_crypto;
-use understudy_tests::fake::kube::{Kube, Timing};
-use understudy_tests::fake::port::loopback;
+use understudy_fakes::effects::Ledger;
+use understudy_fakes::install_crypto;
+use understudy_fakes::kube::{Kube, Timing};
+use understudy_fakes::port::loopback;
 
 const LASTS: Duration = Duration::from_secs(2);
 const MARGIN: Duration = Duration::from_millis(500);

@@ -8,13 +8,13 @@ use serde_json::Value;
 use understudy_clients::nexus::{NexusApi, NexusError, ReadOnly, Writable};
 use understudy_config::Config;
 use understudy_core::{Reading, Reason, Site};
+use understudy_fakes::compare::{Findings, differences};
+use understudy_fakes::effects::Ledger;
+use understudy_fakes::install_crypto;
+use understudy_fakes::nexus::{AnswerFault, Header, Nexus, Timing, Version};
+use understudy_fakes::port::loopback;
+use understudy_fakes::volume::{ADMIN_PASSWORD, Content, Volume};
 use understudy_probes::{Probe, Shared};
-use understudy_tests::fake::effects::Ledger;
-use understudy_tests::fake::install_crypto;
-use understudy_tests::fake::nexus::{AnswerFault, Header, Nexus, Timing, Version};
-use understudy_tests::fake::port::loopback;
-use understudy_tests::fake::volume::{ADMIN_PASSWORD, Content, Volume};
-use understudy_tests::lab::compare::{Findings, differences};
 
 fn permit() -> understudy_actions::Permit {
     understudy_actions::Permit::until(tokio::time::Instant::now() + Duration::from_secs(10))

@@ -1,22 +1,15 @@
 //! Feeds every parser of external input with real answers and random mutations of them.
 //!
-//! There are three runs: the seeds unchanged, a fixed number of inputs from a fixed seed, and inputs from a fresh seed
-//! for some seconds (`UNDERSTUDY_FUZZ_SECONDS`). A failure prints its seed; `UNDERSTUDY_FUZZ_SEED` repeats it. Inputs
-//! that failed in the past are in `tests/fuzz/cases`. `tests/fuzz/README.md` shows how to run the same checks under
-//! `cargo fuzz`.
+//! Every run tries the same inputs; `UNDERSTUDY_FUZZ_SEED` and `UNDERSTUDY_FUZZ_INPUTS` choose others, or more. Inputs that failed in
+//! the past are in `tests/fuzz/cases`. `tests/fuzz/README.md` shows how to run the same checks under `cargo fuzz`.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
 
 use understudy_tests::fuzzing::mutate::Rng;
 use understudy_tests::fuzzing::{Counts, all, check_parsers, one, worlds};
 
-/// Inputs of each world from the fixed seed.
-const FIXED: usize = 100;
-/// How long the fresh seed runs, all worlds together, unless `UNDERSTUDY_FUZZ_SECONDS` says otherwise.
-const FRESH: Duration = Duration::from_secs(6);
 /// A generous memory limit for the run: an answer of 64 KiB must not grow to gigabytes.
 const MAX_MEMORY_KIB: u64 = 1024 * 1024;
 
@@ -37,39 +30,22 @@ fn every_real_answer_is_parsed_and_every_past_failure_stays_fixed() {
 }
 
 #[test]
-fn mutations_from_a_fixed_seed_violate_no_property() {
-    let mut broken = Vec::new();
-    for world in worlds() {
-        let seeds: Vec<Vec<u8>> = seeds(world).into_iter().map(|(_, seed)| seed).collect();
-        let mut rng = Rng::new(1);
-        for _ in 0..FIXED {
-            let input = rng.input(&seeds);
-            // Report all failures at once: a build takes longer than this run.
-            broken.extend(std::panic::catch_unwind(|| check_parsers(world, &input)).err().map(|_| world));
-        }
-    }
-    assert!(broken.is_empty(), "broken in {broken:?}, see above");
-    assert!(most_memory_kib() < MAX_MEMORY_KIB, "{} KiB", most_memory_kib());
-}
-
-#[test]
-fn mutations_from_a_fresh_seed_violate_no_property() {
-    let seed = std::env::var("UNDERSTUDY_FUZZ_SEED").ok().and_then(|seed| seed.parse().ok());
-    let seconds = std::env::var("UNDERSTUDY_FUZZ_SECONDS").ok().and_then(|seconds| seconds.parse().ok());
-    let share = seconds.map_or(FRESH, Duration::from_secs) / u32::try_from(worlds().len()).unwrap();
-    // CI uses a fixed seed, so that it fails only because of a change.
-    let in_ci = std::env::var("CI").is_ok_and(|ci| ci == "true");
-    let seed = seed.unwrap_or_else(|| if in_ci { 2 } else { jiff::Timestamp::now().as_millisecond().unsigned_abs() });
-    println!("UNDERSTUDY_FUZZ_SEED={seed}");
+fn mutations_violate_no_property() {
+    let number = |name| std::env::var(name).ok().map(|text| text.parse().expect("it is a number"));
+    let seed = number("UNDERSTUDY_FUZZ_SEED").unwrap_or(1);
     let mut broken = Vec::new();
 
     for world in worlds() {
         let seeds: Vec<Vec<u8>> = seeds(world).into_iter().map(|(_, seed)| seed).collect();
-        let (mut rng, mut inputs, mut counts) = (Rng::new(seed), 0_u64, Counts::default());
-        let end = Instant::now() + share;
-        while Instant::now() < end {
+        let (mut rng, mut counts) = (Rng::new(seed), Counts::default());
+        // About a second for each.
+        let inputs = number("UNDERSTUDY_FUZZ_INPUTS").unwrap_or(match world {
+            "config" => 150,
+            "bundle" | "ceph" | "http" | "records" => 1_200,
+            _ => 5_000,
+        });
+        for _ in 0..inputs {
             let input = rng.input(&seeds);
-            inputs += 1;
             let Ok(of_this) = std::panic::catch_unwind(|| check_parsers(world, &input)) else {
                 broken.push(world);
                 continue;
@@ -80,6 +56,7 @@ fn mutations_from_a_fresh_seed_violate_no_property() {
         assert!(counts.refused > 0, "{world}: chance made nothing that is refused");
     }
     assert!(broken.is_empty(), "broken in {broken:?}, see above; UNDERSTUDY_FUZZ_SEED={seed}");
+    assert!(most_memory_kib() < MAX_MEMORY_KIB, "{} KiB", most_memory_kib());
 }
 
 /// A misspelt key must not be treated as an absent one.

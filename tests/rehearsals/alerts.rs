@@ -12,8 +12,8 @@ use jiff::{SignedDuration, Timestamp};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use tokio::process::{Child, Command};
-use understudy_tests::fake::port::{Port, loopback, unused};
-use understudy_tests::fake::web;
+use understudy_fakes::port::{Port, loopback, unused};
+use understudy_fakes::web;
 
 /// The limit for every wait.
 const TIMEOUT: Duration = Duration::from_secs(60);

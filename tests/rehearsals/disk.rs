@@ -9,7 +9,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use understudy_core::{Record, RequestKind, Role, Verdict};
-use understudy_tests::fake::effects::{Effect, Kind};
+use understudy_fakes::effects::{Effect, Kind};
 use understudy_tests::rehearse::console::Console;
 use understudy_tests::rehearse::driver::Rehearsal;
 use understudy_tests::rehearse::testbed::TestbedOptions;

@@ -1,19 +1,10 @@
-//! Shared test code: fake sites, real sites, the rehearsal and the simulation.
+//! The real daemon between fake sites: rehearsals in real time, and histories in simulated time.
 //!
-//! Start at [`fake`] or [`lab`].
+//! Start at [`rehearse`].
 
-pub mod bench;
-pub mod browser;
-/// The world of the core's own tests.
-#[path = "../../agent/core/tests/decisions/common/mod.rs"]
-mod core_world;
-pub mod fake;
 pub mod follow;
 pub mod fuzzing;
-pub mod lab;
-pub mod on_call;
-pub mod proof;
+#[cfg(feature = "simulated-time")]
+pub mod histories;
 pub mod rehearse;
 pub mod roles;
-pub mod sim;
-pub mod small;

@@ -5,8 +5,7 @@ use std::os::unix::process::CommandExt as _;
 use std::process::{Command, ExitCode};
 
 use understudy_agent::{Watcher, main_with};
-
-use crate::fake::ceph::client;
+use understudy_fakes::ceph::client;
 
 /// Names an `understudy` to run instead of the built-in one, such as that of a package.
 const INSTALLED: &str = "REHEARSE_DAEMON";

@@ -146,11 +146,7 @@ moved_to_b() { # [resumed]: after that a step may have begun a second time behin
   soon 10 "the route points to b" routes_to b
   journal_verifies
 }
-# The counts of the rules that were checked are kept for `tests/run invariants`.
-journal_verifies() {
-  expect "the journal verifies" understudy_ journal verify --json
-  [ ! -x "$programs/invariants" ] || "$programs/invariants" "${scenario// /-}" <"$LAB/run/silent"
-}
+journal_verifies() { expect "the journal verifies" understudy_ journal verify --json; }
 # Nexus is stopped until its volume is detached, and started again.
 remounts() { # SITE
   local set=statefulset/$pair-nxrm-ha

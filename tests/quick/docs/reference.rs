@@ -10,7 +10,7 @@ use understudy_core::{AlertKind, Part, RunKind, Step, StepLimit};
 use super::schema::{Heading, Tables, about, list};
 use super::{cell, root, rules};
 
-const UPDATE: &str = "UPDATE_DOCS=1 cargo test --workspace --test quick docs::reference";
+const UPDATE: &str = "UPDATE_DOCS=1 cargo test --test quick docs::reference";
 
 /// The keys that `config/short.yaml` and `understudy init` use.
 const SHORT_KEYS: &str = "here mode sites.NAME.cluster sites.NAME.nexus sites.NAME.ceph pairs.nexus.resource pairs.nexus.url \

@@ -8,7 +8,7 @@ use understudy_tests::rehearse::console::Console;
 use understudy_tests::rehearse::moment;
 use understudy_tests::rehearse::practice::Practice;
 use understudy_tests::rehearse::scenario::{ALL, Scenario};
-use understudy_tests::roles;
+use understudy_tests::{histories, roles};
 
 /// Runs a failover live: two fake sites on loopback, with the real daemon between them.
 ///
@@ -51,15 +51,22 @@ fn main() -> ExitCode {
     if words.get(1).is_some_and(|word| word == "understudy-killed-after") {
         return killed_after(&words[2..]);
     }
+    if words.get(1).is_some_and(|word| word == "histories") {
+        return histories::main(&words[1..]).unwrap_or_else(|error| {
+            eprintln!("rehearse: {error:#}");
+            ExitCode::FAILURE
+        });
+    }
     let arguments = Arguments::parse();
+    let all = || ALL.iter().chain(histories::scenario::ALL);
     if arguments.list {
-        ALL.iter().for_each(|scenario| println!("{:<24} {}", scenario.name, scenario.states));
+        all().for_each(|scenario| println!("{:<24} {}", scenario.name, scenario.states));
         return ExitCode::SUCCESS;
     }
     let chosen: Vec<&Scenario> = match &arguments.name {
-        _ if arguments.all => ALL.iter().collect(),
-        None => ALL.iter().take(1).collect(),
-        Some(name) => match ALL.iter().find(|scenario| scenario.name == name) {
+        _ if arguments.all => all().collect(),
+        None => all().take(1).collect(),
+        Some(name) => match all().find(|scenario| scenario.name == name) {
             Some(scenario) => vec![scenario],
             None => {
                 eprintln!("rehearse: there is no scenario {name:?}; `rehearse --list` names them");

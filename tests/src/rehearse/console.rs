@@ -1,6 +1,6 @@
 //! Prints a rehearsal as it runs: its milestones, or with `--verbose` every record of the journal.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use understudy_agent::journal::Entry;
 use understudy_core::{AlertKind, Ending, Record, SiteNames, Step, StepResult, Verdict};
@@ -13,19 +13,27 @@ pub struct Console {
     began: Instant,
     quiet: bool,
     verbose: bool,
+    /// The time that is printed instead of that since `began`.
+    simulated: Option<Duration>,
 }
 
 impl Console {
     /// Prints to standard output, or not at all.
     #[must_use]
     pub fn new(quiet: bool) -> Self {
-        Self { began: Instant::now(), quiet, verbose: false }
+        Self { began: Instant::now(), quiet, verbose: false, simulated: None }
     }
 
     /// The same, with or without every record and detail.
     #[must_use]
     pub fn verbose(self, verbose: bool) -> Self {
         Self { verbose, ..self }
+    }
+
+    /// The same, at a moment of simulated time.
+    #[must_use]
+    pub fn at_ms(self, ms: i64) -> Self {
+        Self { simulated: Some(Duration::from_millis(ms.try_into().unwrap_or(0))), ..self }
     }
 
     /// Prints a note about the testbed.
@@ -64,7 +72,7 @@ impl Console {
 
     fn line(&self, mark: char, text: &str) {
         if !self.quiet {
-            println!("{:7.2} s {mark} {text}", self.began.elapsed().as_secs_f64());
+            println!("{:7.2} s {mark} {text}", self.simulated.unwrap_or_else(|| self.began.elapsed()).as_secs_f64());
         }
     }
 }

@@ -15,13 +15,12 @@ use serde_json::Value;
 use tokio::process::{Child, Command};
 use understudy_agent::journal::Entry;
 use understudy_core::{Record, Request, RequestKind, StepResult, Verdict};
+use understudy_fakes::ceph::model::Image;
+use understudy_fakes::notify::Delivery;
+use understudy_fakes::side::Side;
+use understudy_fakes::volume::{ADMIN_PASSWORD, Content};
 
-use crate::fake::ceph::model::Image;
-use crate::fake::notify::Delivery;
-use crate::fake::side::Side;
-use crate::fake::volume::{ADMIN_PASSWORD, Content};
 use crate::follow::Follower;
-use crate::proof::{Judged, judged_in};
 use crate::rehearse::console::Console;
 use crate::rehearse::moment::{self, After, Countdown, Moment};
 use crate::rehearse::testbed::{PUBLIC_NAME, Testbed, TestbedOptions};
@@ -50,8 +49,6 @@ pub struct Rehearsal {
     pid: Arc<AtomicU32>,
     witness: Option<Child>,
     console: Console,
-    /// How often each invariant was checked on the journal, when it was checked last.
-    pub judged: Judged,
 }
 
 impl Rehearsal {
@@ -102,9 +99,8 @@ impl Rehearsal {
         let pid = Arc::default();
         let (daemon, witness) = (None, None);
         let journal = Follower::new(testbed.state(), console);
-        let judged = Judged::new();
         let mut rehearsal =
-            Self { testbed, journal, fault_at: None, program, daemon, killed_at, pid, witness, console, judged };
+            Self { testbed, journal, fault_at: None, program, daemon, killed_at, pid, witness, console };
         rehearsal.watch_for_the_moment();
         if options.witness {
             rehearsal.start_witness()?;
@@ -427,19 +423,18 @@ impl Rehearsal {
 
     /// Verifies the journal's chain and rules, and replays the recording, with the daemon's own commands.
     pub async fn verify_journal(&mut self) -> anyhow::Result<()> {
-        let said = self.judge(&["journal", "verify", "--json"], "the journal breaks a rule").await?;
-        self.judged = judged_in(&said)?;
-        self.judge(&["replay"], "the core decides otherwise on what the daemon has recorded").await.map(|_| ())
+        self.judge(&["journal", "verify", "--json"], "the journal breaks a rule").await?;
+        self.judge(&["replay"], "the core decides otherwise on what the daemon has recorded").await
     }
 
     /// Runs a command of the daemon that checks its state directory.
-    async fn judge(&self, words: &[&str], otherwise: &str) -> anyhow::Result<String> {
+    async fn judge(&self, words: &[&str], otherwise: &str) -> anyhow::Result<()> {
         let state = self.testbed.state();
         let output =
             Command::new(&self.program).arg("understudy").args(words).arg(&state).stdin(Stdio::null()).output().await?;
         let (stdout, stderr) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
         anyhow::ensure!(output.status.success(), "{otherwise}: {stderr}{stdout}");
-        Ok(stdout.into_owned())
+        Ok(())
     }
 
     /// The table at the end.

@@ -7,11 +7,10 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 use understudy_core::KeptSnapshot;
-
-use crate::fake::ceph::model::Image;
-use crate::fake::effects::Kind;
-use crate::fake::side::Side;
-use crate::fake::site::World;
+use understudy_fakes::ceph::model::Image;
+use understudy_fakes::effects::Kind;
+use understudy_fakes::side::Side;
+use understudy_fakes::site::World;
 
 /// Effects that must not be repeated. Objects at B and the blocklist are written until they converge, so only their
 /// final state is compared.
@@ -119,7 +118,7 @@ impl End {
 
 /// Role, half copies, orphans and undo points of an image.
 fn image(image: &Image, is_restore: bool) -> String {
-    let orphan = |mirror: &&crate::fake::ceph::model::Mirror| mirror.primary_mirror_uuid.as_deref() == Some("");
+    let orphan = |mirror: &&understudy_fakes::ceph::model::Mirror| mirror.primary_mirror_uuid.as_deref() == Some("");
     let orphans = image.mirror_snaps().map(|(_, mirror)| mirror).filter(orphan).count();
     let own = image.snaps.iter().filter(|snap| snap.mirror.is_none()).map(|snap| snap.name.as_str());
     let own = own.filter(|name| !name.starts_with(POINT) && (!is_restore || KeptSnapshot::named(name).is_none()));

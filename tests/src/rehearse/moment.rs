@@ -11,8 +11,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use understudy_agent::Watcher;
 use understudy_core::Record;
-
-use crate::fake::effects::Effect;
+use understudy_fakes::effects::Effect;
 
 /// What the daemon is killed after.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -121,7 +120,7 @@ pub fn record_label(record: &Record) -> String {
 pub fn effect_label(effect: &Effect) -> String {
     let Effect { kind, place, target, .. } = effect;
     // Some targets hold a random name; the kind of effect is enough there.
-    if *kind == crate::fake::effects::Kind::Artifact {
+    if *kind == understudy_fakes::effects::Kind::Artifact {
         return format!("{kind:?} {place}");
     }
     // A uid or a time follows these.

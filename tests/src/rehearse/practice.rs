@@ -10,9 +10,9 @@ use std::time::Duration;
 
 use anyhow::bail;
 use understudy_core::Record;
+use understudy_fakes::lb::Fault;
+use understudy_fakes::side::Side;
 
-use crate::fake::lb::Fault;
-use crate::fake::side::Side;
 use crate::rehearse::console::Console;
 use crate::rehearse::driver::{PAYLOAD, Rehearsal};
 use crate::rehearse::testbed::{OPERATOR, TestbedOptions};

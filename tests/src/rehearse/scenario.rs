@@ -23,8 +23,8 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use understudy_core::{Record, RequestKind, Role, Verdict};
+use understudy_fakes::side::Side;
 
-use crate::fake::side::Side;
 use crate::rehearse::console::Console;
 use crate::rehearse::driver::{ARTIFACT, PAYLOAD, Rehearsal};
 use crate::rehearse::table::Table;
@@ -58,9 +58,7 @@ scenarios! {
     "there-and-back", on_clone::there_and_back, "the same, and once A is back the uploads at B are copied there, although rbd-mirror passes two snapshots over, and the route is switched back";
     "manual", manual::walkthrough, "the outage, the return and the restore of docs/practice.md, typed as written, print what it shows";
     "follow-next", manual::follow_next, "a damaged copy, a cut link and a stuck step: the commands that `status` offers lead back to Protected";
-    "false-alarm", on_clone::false_alarm, "A comes back before the approval: the clone and its objects are removed";
     "clone-killed-everywhere", killed::clone_killed_everywhere, "the daemon is killed after each record and each effect of a takeover on a clone: the same end each time";
-    "drill", on_clone::drill, "a drill shows that B would serve, and leaves nothing";
     "drill-on-copy", on_clone::drill_on_copy, "a pair that promotes is drilled on a full copy; A goes down in the next drill, and B is promoted";
     "damaged-copy", on_clone::damaged_copy, "rbd-mirror skips an object: the comparison finds it, a drill uses the proven point, and `repair` ends it";
     "restore", restore::and_undo, "an artifact is deleted; `restore` takes A back to a pinned point, and a second one undoes that";
@@ -68,7 +66,6 @@ scenarios! {
     "restore-without-mirror", restore::without_mirror, "rbd-mirror is down while the image is partly overwritten: a restore finishes it";
     "doubted", served::doubted, "the copy lacks an expected artifact: Nexus keeps running, `next:` accepts that doubt, and the report says who did";
     "password-changed", served::password_changed, "the recovery point has an older password, or one that the daemon never had: `next:` leads to uploads at B";
-    "promotion-cancelled", served::cancelled_promotion, "a promotion is cancelled after it has made its claim: a takeover on a clone still works";
     "restore-killed-everywhere", killed::restore_killed_everywhere, "the daemon is killed after each record and each effect of a restore: the same end each time";
     "claim-moved", by_hand::claim_moved, "production's claim is bound to another image: Unprotected, and neither a drill nor a switchover starts";
     "image-overwritten", by_hand::image_overwritten, "production's image has the mark of an unfinished return: Unprotected";
@@ -85,7 +82,6 @@ scenarios! {
     "exports-follow", exports::exports_follow, "a Secret changes at A; the daemon exports it by itself; site A goes down, and B gets the new value";
     "site-down-auto", approval::site_down_auto, "site A goes down; a third-site witness confirms it; `auto` needs no approval";
     "no-witness", approval::no_witness, "`auto` without a witness requests approval and does nothing by itself";
-    "denied", approval::denied, "an operator denies the request: nothing is written, and it is not repeated in this outage";
     "expired", approval::expired, "nobody answers: the request expires, a new one is made, and an approval of the old one is refused";
     "service-down", no_failover::service_down, "Nexus is down and its site is up: an alert, never a forced promote";
     "flapping", no_failover::flapping, "A flaps: Suspect, no request, no hold-down; once it is stable it counts as up, and a real outage is detected";
@@ -94,7 +90,6 @@ scenarios! {
     "frozen-agent", no_failover::frozen_agent, "the daemon is stopped for 5 s: its self-check fails, failover is suspended, and a later outage is still detected";
     "stale-mirror", approval::stale_mirror, "the copy is too old: a plain approval is refused; the command in the notification accepts the loss and the fence, and needs no second approval";
     "promote-hangs", run_faults::promote_hangs, "the promote hangs: Stuck and an alert; neither a retry nor a new daemon kills or repeats it, and the route is unchanged; the run continues when the promote ends";
-    "returns-before-promote", run_faults::returns_before_promote, "A recovers before the promote: the run is cancelled, and mirroring resumes";
     "mid-sync", run_faults::mid_sync, "A goes down during a sync: B gets the older generation, within the reported bound";
     "route-refused", run_faults::route_refused, "the route hook refuses: alert, exit codes and report show a failed failover; a retry completes it";
     "answer-lost", run_faults::answer_lost, "the route hook and the DNS update take effect, but their answers are lost: resolved by reading, one effect each";

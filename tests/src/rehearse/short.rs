@@ -11,8 +11,8 @@ use std::time::Duration;
 use anyhow::{Context as _, ensure};
 use tokio::process::{Child, Command};
 use understudy_core::{Record, Verdict};
+use understudy_fakes::alertmanager::Alertmanager;
 
-use crate::fake::alertmanager::Alertmanager;
 use crate::follow::Follower;
 use crate::rehearse::console::Console;
 use crate::rehearse::table::Table;

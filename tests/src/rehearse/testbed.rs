@@ -9,13 +9,12 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use serde_json::{Value, json};
-
-use crate::fake::ceph;
-use crate::fake::port::{Port, loopback, unused};
-use crate::fake::side::Side;
-use crate::fake::site::{Plan, World};
-use crate::fake::volume::ADMIN_PASSWORD;
-use crate::fake::web;
+use understudy_fakes::ceph;
+use understudy_fakes::port::{Port, loopback, unused};
+use understudy_fakes::side::Side;
+use understudy_fakes::site::{Plan, World};
+use understudy_fakes::volume::ADMIN_PASSWORD;
+use understudy_fakes::web;
 
 /// The name that users know, in the zone of the [`TestbedOptions`]' plan.
 pub const PUBLIC_NAME: &str = "nexus.rehearse.test";
@@ -92,7 +91,7 @@ pub struct Testbed {
 impl Testbed {
     /// Builds the testbed. `program` is run as the fakes of `rbd` and `ceph`.
     pub async fn up(directory: &Path, program: &Path, options: &TestbedOptions) -> anyhow::Result<Self> {
-        crate::fake::install_crypto();
+        understudy_fakes::install_crypto();
         std::fs::create_dir_all(directory)?;
         let directory = std::fs::canonicalize(directory)?;
         let left = directory.join("understudy.yaml");

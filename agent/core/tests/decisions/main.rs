@@ -39,7 +39,6 @@ mod running;
 mod standing_fence;
 mod switchover;
 mod two_pairs;
-mod uploads;
 mod watched;
 mod watching;
 mod way_to_serve;

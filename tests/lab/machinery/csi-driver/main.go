@@ -2,7 +2,7 @@
 // csi-addons sidecar and a real kubelet it makes, mounts, expands, snapshots and mirrors images of a real Ceph, by running its programs.
 //
 // It follows ceph-csi 3.12 in its codes, texts and time limits, and in what its calls leave behind, the journal in RADOS included.
-// actions/tests/real_csi compares the replication objects with recorded ones; the rest follows ceph-csi's source. It differs in that
+// tests/lab/tests/real_csi compares the replication objects with recorded ones; the rest follows ceph-csi's source. It differs in that
 // a UUID follows from the volume's name, and rbd-fuse with a loop device replaces `rbd map`. It has no groups, fences, encryption,
 // RADOS namespaces, block volumes or file systems but ext4, and no OMAP generator, which Rook leaves off by default, too.
 //

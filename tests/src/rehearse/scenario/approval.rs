@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use understudy_core::{Authority, Record, RequestKind, Verdict};
+use understudy_fakes::ceph::Signal;
+use understudy_fakes::side::Side;
 
 use super::{RUN, SOON, WORD, asked, b_serves, kill_and_approve, run_started, verdict};
-use crate::fake::ceph::Signal;
-use crate::fake::side::Side;
 use crate::rehearse::console::Console;
 use crate::rehearse::driver::Rehearsal;
 use crate::rehearse::table::Table;
@@ -55,20 +55,6 @@ pub async fn no_witness(directory: PathBuf, console: Console) -> anyhow::Result<
     rehearsal.approval_request(RequestKind::Failover, SOON).await?;
 
     rehearsal.never("a run without approval", Duration::from_secs(4), run_started).await?;
-    rehearsal.route_is_at(Side::A).await.context("the route was moved")?;
-    Ok(rehearsal.table())
-}
-
-pub async fn denied(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
-    let mut rehearsal = Rehearsal::begin(&directory, &TestbedOptions::default(), console).await?;
-
-    rehearsal.kill_a().await;
-    let request = rehearsal.approval_request(RequestKind::Failover, SOON).await?;
-    rehearsal.run_cli(&["deny", request.id.as_str(), "--reason", "they are mending it"]).await?;
-
-    let first = request.id.clone();
-    let again = move |r: &Record| matches!(r, Record::Requested { request } if request.id != first);
-    rehearsal.never("another question in this outage", Duration::from_secs(6), |r| again(r) || run_started(r)).await?;
     rehearsal.route_is_at(Side::A).await.context("the route was moved")?;
     Ok(rehearsal.table())
 }

@@ -9,14 +9,14 @@ use serde_json::{Value, json};
 use tokio::process::Command;
 use understudy_agent::journal::Entry;
 use understudy_core::{Ending, Problem, Record, Step, StepResult, Writes};
+use understudy_fakes::nexus::{Header, Version};
+use understudy_fakes::side::Side;
+use understudy_fakes::volume::{ADMIN_PASSWORD, Volume};
+use understudy_fakes::{dns, lb};
 
 use super::on_clone::{has_ended, taken_over};
 use super::versions::with_a_point;
 use super::{RUN, SOON};
-use crate::fake::nexus::{Header, Version};
-use crate::fake::side::Side;
-use crate::fake::volume::{ADMIN_PASSWORD, Volume};
-use crate::fake::{dns, lb};
 use crate::rehearse::console::Console;
 use crate::rehearse::driver::{ARTIFACT, PAYLOAD, Rehearsal};
 use crate::rehearse::table::Table;

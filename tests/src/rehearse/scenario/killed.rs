@@ -9,10 +9,9 @@ use anyhow::{Context as _, bail, ensure};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinSet;
 use understudy_core::{Record, RequestId, Role};
+use understudy_fakes::effects::Kind;
 
 use super::{WORD, b_serves, restore};
-use crate::fake::effects::Kind;
-use crate::proof::{self, Account, Built, Judged, Source};
 use crate::rehearse::console::Console;
 use crate::rehearse::driver::Rehearsal;
 use crate::rehearse::end::End;
@@ -139,8 +138,8 @@ fn sample(moments: Vec<Moment>, way: Way, one_in: usize) -> Vec<Moment> {
     moments.into_iter().skip(first).step_by(one_in).collect()
 }
 
-/// A moment, whether the daemon was killed at it, what was checked on its journal, and how long the failover took.
-type Killed = (Moment, bool, Judged, Duration);
+/// A moment, whether the daemon was killed at it, and how long the failover took.
+type Killed = (Moment, bool, Duration);
 
 async fn one(
     place: PathBuf,
@@ -152,51 +151,40 @@ async fn one(
     let began = Instant::now();
     let killed = tokio::time::timeout(LIMIT, killed_once(&place, way, &moment, &wanted)).await;
     let killed = killed.context("not over in time").flatten();
-    let (was_killed, judged) = killed.with_context(|| format!("killed at {moment}; see {}", place.display()))?;
-    Ok((moment, was_killed, judged, began.elapsed()))
+    let was_killed = killed.with_context(|| format!("killed at {moment}; see {}", place.display()))?;
+    Ok((moment, was_killed, began.elapsed()))
 }
 
 /// The result of each moment.
 struct Tried {
     way: Way,
-    built: Built,
     console: Console,
     total: usize,
     over: usize,
     missed: Vec<Moment>,
-    judged: Judged,
 }
 
 impl Tried {
     fn of(way: Way, total: usize, console: Console) -> Self {
-        Self { way, built: Built::now(), console, total, over: 0, missed: Vec::new(), judged: Judged::new() }
+        Self { way, console, total, over: 0, missed: Vec::new() }
     }
 
-    fn enter(&mut self, (moment, was_killed, judged, took): Killed) {
+    fn enter(&mut self, (moment, was_killed, took): Killed) {
         self.over += 1;
-        proof::add(&mut self.judged, &judged);
         let end = if was_killed { "same end, same effects" } else { "it did not come this time" };
         let (over, total) = (self.over, self.total);
         self.console.say(&format!("{over} of {total}: {moment}: {end}, {:.1} s", took.as_secs_f64()));
         self.missed.extend((!was_killed).then_some(moment));
     }
 
-    /// Checks that every mandatory moment was reached, and stores how often each invariant was checked.
+    /// Checks that every mandatory moment was reached.
     fn close(self) -> anyhow::Result<()> {
         let always = self.missed.iter().filter(|moment| self.way.always_comes_to(moment));
         let in_vain: Vec<String> = always.map(ToString::to_string).collect();
         ensure!(in_vain.is_empty(), "nobody was killed at {}", in_vain.join(", "));
         let what = format!("killed at {} moments of {}", self.total - self.missed.len(), self.total);
         self.console.say(&what);
-        let account = Account::now(self.built, what, self.judged, None);
-        let name = if std::env::var_os(ONE_IN).is_some() { "killed-here-and-there" } else { "killed-everywhere" };
-        let name = match self.way {
-            Way::Promote => name.to_owned(),
-            Way::Clone => format!("clone-{name}"),
-            Way::Switchover => format!("switchover-{name}"),
-            Way::Restore => format!("restore-{name}"),
-        };
-        proof::keep(&proof::place(), Source::CrashTest, &name, &account)
+        Ok(())
     }
 }
 
@@ -245,8 +233,8 @@ async fn end_of(rehearsal: &mut Rehearsal, way: Way) -> anyhow::Result<End> {
     Ok(End::of(&rehearsal.testbed.world, &rehearsal.run_id()?, way == Way::Restore).await)
 }
 
-/// Returns whether the moment was reached, and what was checked in the journal.
-async fn killed_once(directory: &Path, way: Way, moment: &Moment, wanted: &End) -> anyhow::Result<(bool, Judged)> {
+/// Returns whether the moment was reached.
+async fn killed_once(directory: &Path, way: Way, moment: &Moment, wanted: &End) -> anyhow::Result<bool> {
     let options = way.options();
     let mut rehearsal = Rehearsal::begin_killed_at(directory, &options, moment.clone()).await?;
     ready(&mut rehearsal, way).await?;
@@ -259,7 +247,7 @@ async fn killed_once(directory: &Path, way: Way, moment: &Moment, wanted: &End) 
     way.check(&mut rehearsal).await?;
     let otherwise = end_of(&mut rehearsal, way).await?.otherwise_than(wanted);
     ensure!(otherwise.is_empty(), "the end is another than undisturbed: {otherwise}");
-    Ok((was_killed, rehearsal.judged))
+    Ok(was_killed)
 }
 
 /// Approves every request and restarts the killed daemon until the run is through. Returns whether the daemon was killed.

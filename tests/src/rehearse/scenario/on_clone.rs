@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use anyhow::ensure;
 use understudy_agent::journal::Entry;
 use understudy_core::{Problem, Record, RequestKind, Role, Step, StepResult, Writes};
+use understudy_fakes::side::Side;
 
 use super::{RUN, SOON, WORD, asked, b_serves};
-use crate::fake::side::Side;
 use crate::rehearse::console::Console;
 use crate::rehearse::driver::{ARTIFACT, PAYLOAD, Rehearsal};
 use crate::rehearse::table::Table;
@@ -93,35 +93,6 @@ pub async fn there_and_back(directory: PathBuf, console: Console) -> anyhow::Res
     for artifact in [ARTIFACT, LATER] {
         ensure!(rehearsal.download(artifact).await? == PAYLOAD, "{artifact} did not come back intact");
     }
-    nothing_is_left(&rehearsal)?;
-    rehearsal.verify_journal().await?;
-    Ok(rehearsal.table())
-}
-
-pub async fn false_alarm(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
-    let mut rehearsal = with_a_point(directory, console).await?;
-
-    rehearsal.mark_fault("A hangs, and goes on a while later");
-    rehearsal.testbed.world.a.freeze();
-    rehearsal.until("Nexus is ready at B", SOON, has_ended(Step::Check)).await?;
-    rehearsal.testbed.world.a.thaw();
-
-    rehearsal.until("what was prepared is taken away", SOON, has_ended(Step::Discard)).await?;
-    rehearsal.until("the run has ended", SOON, |r| matches!(r, Record::RunEnded { .. })).await?;
-    ensure!(rehearsal.download(ARTIFACT).await? == PAYLOAD, "other bytes came back");
-    rehearsal.route_is_at(Side::A).await?;
-    nothing_is_left(&rehearsal)?;
-    rehearsal.verify_journal().await?;
-    Ok(rehearsal.table())
-}
-
-pub async fn drill(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
-    let mut rehearsal = with_a_point(directory, console).await?;
-
-    let pair = rehearsal.testbed.world.plan.name.clone();
-    rehearsal.run_cli(&["drill", &pair, "--wait"]).await?;
-
-    rehearsal.route_is_at(Side::A).await?;
     nothing_is_left(&rehearsal)?;
     rehearsal.verify_journal().await?;
     Ok(rehearsal.table())

@@ -5,12 +5,12 @@ use std::path::PathBuf;
 use anyhow::ensure;
 use tokio::process::Command;
 use understudy_core::{Record, Step, StepResult};
+use understudy_fakes::ceph::PromoteFault;
+use understudy_fakes::ceph::model::Image;
+use understudy_fakes::effects::Kind;
+use understudy_fakes::side::Side;
 
 use super::{RUN, SOON, b_serves};
-use crate::fake::ceph::PromoteFault;
-use crate::fake::ceph::model::Image;
-use crate::fake::effects::Kind;
-use crate::fake::side::Side;
 use crate::rehearse::console::Console;
 use crate::rehearse::driver::{PAYLOAD, Rehearsal};
 use crate::rehearse::table::Table;

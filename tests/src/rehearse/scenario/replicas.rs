@@ -12,11 +12,11 @@ use understudy_agent::journal::Entry;
 use understudy_clients::kubernetes::{Timeouts, client};
 use understudy_config::Cluster;
 use understudy_core::{Ending, Record, RequestId, Role, Step, StepResult};
+use understudy_fakes::kube::access::Rule;
+use understudy_fakes::notify::Delivery;
+use understudy_fakes::side::Side;
 
 use super::{RUN, SOON, WORD};
-use crate::fake::kube::access::Rule;
-use crate::fake::notify::Delivery;
-use crate::fake::side::Side;
 use crate::follow::Follower;
 use crate::rehearse::console::Console;
 use crate::rehearse::driver::{ARTIFACT, PAYLOAD, Rehearsal};

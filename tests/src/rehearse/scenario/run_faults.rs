@@ -8,13 +8,13 @@ use understudy_actions::promote_supervisor::{Folder, Process, State};
 use understudy_core::{
     AlertKind, Ending, ImagePoint, LossBound, Record, RequestKind, Role, Step, StepResult, Verdict, Writes,
 };
+use understudy_fakes::ceph::PromoteFault;
+use understudy_fakes::dns;
+use understudy_fakes::effects::Kind;
+use understudy_fakes::lb::Fault;
+use understudy_fakes::side::Side;
 
 use super::{RUN, SOON, WORD, b_serves, kill_and_approve, verdict};
-use crate::fake::ceph::PromoteFault;
-use crate::fake::dns;
-use crate::fake::effects::Kind;
-use crate::fake::lb::Fault;
-use crate::fake::side::Side;
 use crate::rehearse::console::Console;
 use crate::rehearse::driver::Rehearsal;
 use crate::rehearse::table::Table;
@@ -84,33 +84,6 @@ fn promotes(rehearsal: &Rehearsal, run: &str) -> anyhow::Result<Vec<Option<Proce
         }
     }
     Ok(found)
-}
-
-pub async fn returns_before_promote(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
-    let mut options = TestbedOptions::default();
-    // The quiesce takes long enough for A to come back meanwhile.
-    options.plan.ceph.blocklist = Duration::from_secs(2);
-    let mut rehearsal = Rehearsal::begin(&directory, &options, console).await?;
-
-    kill_and_approve(&mut rehearsal).await?;
-    rehearsal.until("the quiesce begins", RUN, intent(Step::Quiesce)).await?;
-    rehearsal.say("A is up again");
-    rehearsal.testbed.world.a.restart().await?;
-
-    let stopped = |r: &Record| matches!(r, Record::RunEnded { ending: Ending::Stopped { .. }, .. });
-    rehearsal.until("the run is stopped", RUN, stopped).await?;
-    ensure!(!rehearsal.has(intent(Step::Promote)), "a promote was begun beside a living A");
-    ensure!(rehearsal.has(intent(Step::MirrorBack)), "the mirror was not brought back");
-    rehearsal
-        .until("A is the active site", SOON, |r| matches!(r, Record::RoleChanged { role: Role::AtRemote, .. }))
-        .await?;
-    ensure!(rehearsal.testbed.world.ledger.of(Kind::Promote).is_empty(), "something was promoted");
-    rehearsal.route_is_at(Side::A).await.context("the route was moved")?;
-    let (world, image) = (&rehearsal.testbed.world, rehearsal.testbed.world.plan.image());
-    let resumed = world.ceph.until_in_sync(Side::B, &image);
-    tokio::time::timeout(SOON, resumed).await.map_err(|_| anyhow::anyhow!("the mirror does not replay again"))?;
-    rehearsal.verify_journal().await?;
-    Ok(rehearsal.table())
 }
 
 pub async fn mid_sync(directory: PathBuf, console: Console) -> anyhow::Result<Table> {

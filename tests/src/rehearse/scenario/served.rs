@@ -2,14 +2,14 @@
 
 use std::path::PathBuf;
 
-use anyhow::{Context as _, ensure};
+use anyhow::ensure;
 use tokio::time::{Instant, interval};
 use understudy_clients::clock::wall_ms;
-use understudy_core::{Ending, Record, RequestKind, Role, RunKind, Step, StepResult};
+use understudy_core::{Record, Role};
+use understudy_fakes::side::Side;
+use understudy_fakes::volume::ADMIN_PASSWORD;
 
 use super::{RUN, SOON};
-use crate::fake::side::Side;
-use crate::fake::volume::ADMIN_PASSWORD;
 use crate::rehearse::console::Console;
 use crate::rehearse::driver::{ARTIFACT, PAYLOAD, Rehearsal};
 use crate::rehearse::table::Table;
@@ -74,37 +74,6 @@ async fn unknown_password(directory: PathBuf) -> anyhow::Result<()> {
 
     ensure!(typed.len() == 1 && typed[0].ends_with("--accept-doubt login"), "{typed:?}");
     Ok(())
-}
-
-pub async fn cancelled_promotion(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
-    let mut rehearsal = begin(directory, "clone", console).await?;
-    let pair = rehearsal.testbed.world.plan.name.clone();
-    rehearsal.kill_a().await;
-    rehearsal.approval_request(RequestKind::Failover, SOON).await?;
-    let is_prepared = |r: &Record| matches!(r, Record::Outcome { step: Step::Check, .. });
-    rehearsal.until("a clone is prepared", SOON, is_prepared).await?;
-    rehearsal.run_cli(&["abandon", &format!("{pair}-1"), "--reason", "promote instead"]).await?;
-    let is_promotion = |r: &Record| matches!(r, Record::Requested { request, .. } if request.kind == RunKind::Failover);
-    rehearsal.until("a promotion is offered", RUN, is_promotion).await?;
-    rehearsal.run_cli(&["failover", &pair, "--force", "--reason", "test"]).await?;
-    let is_bound = |r: &Record| matches!(r, Record::Outcome { step: Step::Bound, result: StepResult::Done { .. }, .. });
-    rehearsal.until("its claim is bound", RUN, is_bound).await?;
-    let promotion = rehearsal.run_id()?;
-    rehearsal.run_cli(&["abandon", &promotion, "--reason", "a clone after all"]).await?;
-    let is_cancelled = |r: &Record| matches!(r, Record::RunEnded { run, ending: Ending::Stopped { .. }, .. } if run.as_str() == promotion);
-    rehearsal.until("it is cancelled", RUN, is_cancelled).await?;
-    let points = rehearsal.journal.entries().iter().rev().find_map(|entry| match entry.record {
-        Record::PointArrived { point, .. } => Some(point.to_string()),
-        _ => None,
-    });
-    rehearsal.run_cli(&["use-point", &pair, &points.context("there is no point")?]).await?;
-
-    follow_next(&mut rehearsal).await?;
-
-    let on_clone =
-        |r: &Record| matches!(r, Record::Outcome { step: Step::Release, result: StepResult::Done { .. }, .. });
-    ensure!(rehearsal.has(on_clone), "the takeover did not use a clone");
-    Ok(rehearsal.table())
 }
 
 /// A healthy pair with a sample.

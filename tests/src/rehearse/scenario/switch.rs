@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, bail, ensure};
 use http::StatusCode;
 use understudy_core::{Record, Role};
+use understudy_fakes::dns::Zone;
+use understudy_fakes::effects::{Kind, Ledger};
+use understudy_fakes::port::{Port, loopback};
+use understudy_fakes::web;
 
-use crate::fake::dns::Zone;
-use crate::fake::effects::{Kind, Ledger};
-use crate::fake::port::{Port, loopback};
-use crate::fake::web;
 use crate::rehearse::console::Console;
 use crate::rehearse::short::Short;
 use crate::rehearse::table::Table;

@@ -4,10 +4,10 @@ use std::path::PathBuf;
 
 use anyhow::ensure;
 use understudy_core::{FenceOutcome, Record, RequestKind, Step, StepResult};
+use understudy_fakes::nexus::{Header, Version};
+use understudy_fakes::side::Side;
 
 use super::{RUN, SOON, WORD, b_serves};
-use crate::fake::nexus::{Header, Version};
-use crate::fake::side::Side;
 use crate::rehearse::console::Console;
 use crate::rehearse::driver::{PAYLOAD, Rehearsal};
 use crate::rehearse::table::Table;

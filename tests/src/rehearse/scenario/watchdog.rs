@@ -4,9 +4,9 @@ use std::path::PathBuf;
 
 use anyhow::ensure;
 use http::StatusCode;
+use understudy_fakes::port::{Port, loopback};
+use understudy_fakes::web;
 
-use crate::fake::port::{Port, loopback};
-use crate::fake::web;
 use crate::rehearse::console::Console;
 use crate::rehearse::short::Short;
 use crate::rehearse::table::Table;

@@ -1,5 +1,0 @@
-//! Checks `deploy/` with systemd, Helm and an API server: `tests/run deploy`.
-
-mod chart;
-mod release;
-mod unit;

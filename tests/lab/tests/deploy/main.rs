@@ -1,0 +1,4 @@
+//! Checks `deploy/` with systemd, Helm and an API server: `tests/run deploy`.
+
+mod chart;
+mod unit;

@@ -1,0 +1,326 @@
+//! An outage as its operators meet it on the daemon's page: in a real browser, over TLS, after a log-in.
+//!
+//! The real daemon runs between two fake sites. Nobody reloads the page: what changes on it comes by itself.
+//!
+//! The tests `every_screen_…` leave a picture of every screen in the directory that `UNDERSTUDY_PICTURES` names. To renew those of the README:
+//!
+//! ```sh
+//! UNDERSTUDY_PICTURES=/tmp cargo test --test rehearsals every_screen -- --ignored
+//! cp /tmp/page*.png docs/ && pngquant --strip --force --ext .png 64 docs/page*.png
+//! ```
+
+mod checks;
+mod on_call;
+mod web_driver;
+
+use std::path::Path;
+use std::time::Duration;
+
+use serde_json::json;
+use tempfile::TempDir;
+use understudy_core::{Record, RequestKind};
+use understudy_fakes::lb::Fault;
+use understudy_fakes::side::Side;
+use understudy_tests::rehearse::console::Console;
+use understudy_tests::rehearse::driver::{ARTIFACT, PAYLOAD, Rehearsal};
+use understudy_tests::rehearse::testbed::{APPROVER, TestbedOptions, VIEWER};
+
+use self::checks::{check, show_both};
+use self::on_call::Person;
+use self::web_driver::{Browser, DESKTOP, ENTER, PHONE, Screen};
+
+/// What is there, or comes with the next answer.
+const NOW: Duration = Duration::from_secs(15);
+/// Until an outage is asked about, and the page shows it.
+const SOON: Duration = Duration::from_secs(60);
+const RUN: Duration = Duration::from_secs(90);
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a browser: tests/lab/parts.sh get browser"]
+async fn an_outage_is_seen_answered_and_followed_on_a_phone() {
+    let mut outage = Outage::begin().await;
+    let phone = outage.visitor(PHONE, "en-GB", APPROVER).await;
+    phone.reads("No problems", NOW).await.unwrap();
+    mark(&phone).await;
+
+    outage.rehearsal.kill_a().await;
+    phone.reads("Start the failover to sh?", SOON).await.unwrap();
+    is_the_same_page(&phone).await;
+    phone.click("a.main").await.unwrap();
+    phone.reads("This may be only a cut link", NOW).await.unwrap();
+
+    phone.fill("[name=reason]", "the power is off").await.unwrap();
+    phone.click("[value=approve]").await.unwrap();
+    phone.reads("Under way", NOW).await.unwrap();
+    mark(&phone).await;
+    phone.reads("Last run", RUN).await.unwrap();
+    is_the_same_page(&phone).await;
+    phone.reads("Completed, but the fencing of gz was not confirmed", NOW).await.unwrap();
+    becomes(&phone, "Unprotected").await;
+
+    phone.click("#run a").await.unwrap();
+    phone.reads("accepting an unconfirmed fence: the power is off", NOW).await.unwrap();
+    phone.reads("maria (token) approved", NOW).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a browser: tests/lab/parts.sh get browser"]
+async fn the_link_in_a_notice_is_answered_on_a_phone() {
+    answered_by_link(Person::Phone).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a browser: tests/lab/parts.sh get browser"]
+async fn the_link_in_a_notice_is_answered_in_chinese_by_keyboard_alone() {
+    answered_by_link(Person::Keyboard).await;
+}
+
+async fn answered_by_link(person: Person) {
+    let Outage { mut rehearsal, _place } = Outage::begin().await;
+    rehearsal.kill_a().await;
+    let request = rehearsal.approval_request(RequestKind::Failover, SOON).await.unwrap();
+    let notice = rehearsal.notice_of(&request).await.unwrap();
+
+    let link = notice["data"]["link"].as_str().expect("it has a link");
+    Person::Viewer.opens(link, VIEWER).await.unwrap();
+    person.opens(link, APPROVER).await.unwrap();
+
+    assert!(rehearsal.run_ends(NOW).await.unwrap());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a browser: tests/lab/parts.sh get browser"]
+async fn a_viewer_reads_the_question_and_can_not_answer_it() {
+    let mut outage = Outage::begin().await;
+    outage.rehearsal.kill_a().await;
+    let viewer = outage.visitor(PHONE, "en-GB", VIEWER).await;
+    viewer.reads("Start the failover to sh?", SOON).await.unwrap();
+    viewer.click("a.main").await.unwrap();
+    viewer.reads("You may read, but not answer.", NOW).await.unwrap();
+    let question = viewer.run(QUESTION).await.unwrap();
+    assert_eq!(viewer.run("return document.querySelectorAll('main form, main button').length").await.unwrap(), 0);
+
+    viewer.run(FORGED).await.unwrap();
+
+    viewer.reads("Your role does not allow this", NOW).await.unwrap();
+    viewer.click("main a").await.unwrap();
+    viewer.reads("This may be only a cut link", NOW).await.unwrap();
+    assert_eq!(viewer.run(QUESTION).await.unwrap(), question, "the question is still open");
+}
+
+const QUESTION: &str = "return document.querySelector('[id^=question-]').id";
+/// The form of an approver, with the field that this browser's own forms have.
+const FORGED: &str = "
+    const form = document.createElement('form');
+    const fields = { form: document.querySelector('[name=form]').value, answer: 'approve', unfenced: 'yes', reason: 'forged',
+                     request: document.querySelector('[id^=question-]').id.replace('question-', '') };
+    for (const [name, value] of Object.entries(fields)) form.append(Object.assign(document.createElement('input'), { name, value }));
+    Object.assign(form, { method: 'post', action: location.pathname + '/answer' });
+    document.body.append(form);
+    form.submit()";
+
+/// Also: every screen fits, is readable, and speaks its reader's language.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a browser: tests/lab/parts.sh get browser"]
+async fn every_screen_leads_an_operator_from_at_risk_through_an_outage_back_to_protected() {
+    let mut outage = Outage::with_an_operator().await;
+    let home = outage.address();
+    let pair = format!("{home}pairs/nexus-ddrs");
+    let browser = &Browser::open(PHONE, "en-GB").await.expect("there is a browser");
+    let mut faults = check(browser, "login", &home).await;
+    outage.log_in(browser, APPROVER).await;
+    browser.reads("No drill has proven the takeover yet", SOON).await.unwrap();
+    faults.extend(check(browser, "at-risk", &pair).await);
+
+    faults.extend(check(browser, "confirm", &format!("{pair}/actions/drill")).await);
+    browser.click("[name=confirm]").await.unwrap();
+    becomes(browser, "Protected").await;
+    pin_the_newest_point(browser, "before the upgrade").await;
+    faults.extend(check(browser, "well", &home).await);
+    faults.extend(check(browser, "protected", &pair).await);
+
+    outage.rehearsal.testbed.world.balancer.set_fault(Fault::Refuse);
+    outage.rehearsal.kill_a().await;
+    browser.reads("Start the failover to sh?", SOON).await.unwrap();
+    becomes(browser, "Down").await;
+    faults.extend(check(browser, "asked", &home).await);
+    faults.extend(check(browser, "question", &pair).await);
+    browser.until("return !!document.querySelector('#outage svg')", NOW).await.unwrap();
+    assert_eq!(browser.run(APPROVE_IS_VISIBLE).await.unwrap(), true, "on a phone, without scrolling");
+    approve(browser, &pair).await;
+
+    browser.reads("Retry the step", RUN).await.unwrap();
+    faults.extend(check(browser, "run", &pair).await);
+    outage.rehearsal.testbed.world.balancer.set_fault(Fault::None);
+    act(browser, &pair, "retry", "zh", "重新执行步骤").await;
+    becomes(browser, "无保护").await;
+    faults.extend(check(browser, "unprotected", &pair).await);
+    let run = browser.run("return document.querySelector('#run a').pathname.slice(1)").await.unwrap();
+    let report = format!("{home}{}", run.as_str().expect("it has a link to its report"));
+
+    // During a pause the daemon does not fence the old site again.
+    browser.click("[data-action=pause]").await.unwrap();
+    browser.fill("[name=reason]", "repair").await.unwrap();
+    browser.click("[name=confirm]").await.unwrap();
+    browser.reads("Paused by maria", NOW).await.unwrap();
+    outage.rehearsal.testbed.world.a.restart().await.expect("power is back");
+    becomes(browser, "Two writers").await;
+    faults.extend(check(browser, "two-writers", &pair).await);
+    let first = browser.run("return document.querySelector('[data-action]').dataset.action").await.unwrap();
+    assert_eq!(first, "resume", "the end of the pause lets the daemon fence it");
+
+    browser.show_on(DESKTOP).await.unwrap();
+    act(browser, &pair, "resume", "en", "can start again").await;
+    becomes(browser, "Unprotected").await;
+    let read = format!("const get = new XMLHttpRequest(); get.open('GET', '{report}', false); get.send();");
+    browser
+        .until(&format!("{read} return get.responseText.includes('recent artifacts, checked at')"), SOON)
+        .await
+        .unwrap();
+    act(browser, &pair, "return", "en", "Uploads are refused").await;
+    becomes(browser, "Moving").await;
+    becomes(browser, "Protected").await;
+    faults.extend(check(browser, "history", &format!("{pair}/history")).await);
+    faults.extend(check(browser, "report", &report).await);
+    faults.extend(check(browser, "month", &format!("{home}reports/month")).await);
+
+    show_both(browser).await;
+    assert!(faults.is_empty(), "{}", faults.into_iter().collect::<Vec<_>>().join("\n"));
+}
+
+const APPROVE_IS_VISIBLE: &str =
+    "scrollTo(0, 0); return document.querySelector('[value=approve]').getBoundingClientRect().bottom <= innerHeight";
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a browser: tests/lab/parts.sh get browser"]
+async fn every_screen_of_a_restore_by_clicks_and_of_a_deleted_volume() {
+    let mut outage = Outage::with_an_operator().await;
+    let pair = format!("{}pairs/nexus-ddrs", outage.address());
+    let browser = &outage.visitor(DESKTOP, "en-GB", APPROVER).await;
+    browser.reads("No drill has proven the takeover yet", SOON).await.unwrap();
+    browser.go(&pair).await.unwrap();
+    let point = pin_the_newest_point(browser, "before the clean-up").await;
+    outage.rehearsal.testbed.world.a.nexus.volume().write(|content| content.artifacts.remove(ARTIFACT));
+
+    browser.click(&format!("[data-action=restore-{point}]")).await.unwrap();
+    browser.reads("Suspend GitOps first", NOW).await.unwrap();
+    let mut faults = check(browser, "confirm-restore", &format!("{pair}/actions/restore-{point}")).await;
+    let consent = browser.run("return document.getElementById('consent').textContent").await.unwrap();
+    browser.fill("[name=loss]", consent.as_str().unwrap()).await.unwrap();
+    browser.click("[name=confirm]").await.unwrap();
+    browser.reads("Restore of gz to a recovery point", NOW).await.unwrap();
+    faults.extend(check(browser, "restoring", &pair).await);
+    browser.reads("Succeeded", RUN).await.unwrap();
+    assert_eq!(outage.rehearsal.download(ARTIFACT).await.unwrap(), PAYLOAD);
+
+    let world = &outage.rehearsal.testbed.world;
+    world.ceph.change(Side::A, |cluster| cluster.images.remove(&world.plan.image()));
+    browser.reads("only held here", RUN).await.unwrap();
+    assert_eq!(browser.run("return document.querySelector('[data-action^=restore]')").await.unwrap(), json!(null));
+    faults.extend(check(browser, "copy-gone", &pair).await);
+    outage.rehearsal.verify_journal().await.unwrap();
+    assert!(faults.is_empty(), "{}", faults.into_iter().collect::<Vec<_>>().join("\n"));
+}
+
+/// On the page of a pair. Returns its time.
+async fn pin_the_newest_point(browser: &Browser, reason: &str) -> String {
+    browser.until("return !!document.querySelector('[data-action^=pin-]')", SOON).await.unwrap();
+    let click =
+        "const pin = document.querySelector('[data-action^=pin-]'); pin.click(); return pin.dataset.action.slice(4)";
+    let point = browser.run(click).await.unwrap();
+    browser.reads("is kept until it is unpinned", NOW).await.unwrap();
+    browser.fill("[name=reason]", reason).await.unwrap();
+    browser.click("[name=confirm]").await.unwrap();
+    browser.reads(reason, SOON).await.unwrap();
+    point.as_str().unwrap().to_owned()
+}
+
+/// On a busy machine the daemon's self-check may fail, which withdraws the request. Then the next one is answered.
+async fn approve(browser: &Browser, pair: &str) {
+    for _ in 0..3 {
+        browser.go(pair).await.unwrap();
+        browser.reads("This may be only a cut link", SOON).await.unwrap();
+        browser.run("window.mark = true").await.unwrap();
+        browser.fill("[name=reason]", "PDU 7").await.unwrap();
+        browser.click("[value=approve]").await.unwrap();
+        browser.until("return !window.mark && document.readyState === 'complete'", NOW).await.unwrap();
+        if browser.run("return !document.getElementById('note')").await.unwrap() == true {
+            return;
+        }
+    }
+    panic!("no approval was accepted:\n{}", browser.text().await.unwrap());
+}
+
+/// Waits until the open page of a pair has this headline.
+async fn becomes(browser: &Browser, state: &str) {
+    browser.until(&format!("return document.getElementById('state').textContent === '{state}'"), RUN).await.unwrap();
+}
+
+/// Presses the button of an action, reads what will happen, and confirms it.
+async fn act(browser: &Browser, pair: &str, action: &str, language: &str, effect: &str) {
+    browser.go(&format!("{pair}?lang={language}")).await.unwrap();
+    browser.click(&format!("[data-action={action}]")).await.unwrap();
+    browser.reads(effect, NOW).await.unwrap();
+    browser.click("[name=confirm]").await.unwrap();
+}
+
+/// The real daemon with its page, between two sites of which one is about to be lost.
+struct Outage {
+    rehearsal: Rehearsal,
+    _place: TempDir,
+}
+
+impl Outage {
+    async fn begin() -> Self {
+        Self::with(TestbedOptions::default()).await
+    }
+
+    /// The pair takes over on a clone, and the holder of [`APPROVER`] is an operator.
+    async fn with_an_operator() -> Self {
+        let mut outage = Self::with(TestbedOptions { takeover: "clone", ..TestbedOptions::default() }).await;
+        let path = outage.rehearsal.testbed.settings();
+        let settings = std::fs::read_to_string(&path).expect("the stage has written them");
+        std::fs::write(&path, settings.replace("role: approver", "role: operator")).expect("they can be changed");
+        outage.rehearsal.kill_daemon().await.expect("it ran");
+        outage.rehearsal.start_daemon().expect("it starts again");
+        let is_back = |record: &Record| matches!(record, Record::Started { .. });
+        outage.rehearsal.until("the daemon is back", SOON, is_back).await.expect("it starts again");
+        outage
+    }
+
+    async fn with(options: TestbedOptions) -> Self {
+        let place = tempfile::tempdir().expect("there is a place");
+        let program = Path::new(env!("CARGO_BIN_EXE_rehearse"));
+        let mut options = TestbedOptions { page: true, approval_ttl: "4m", rpo_max: "30m", ..options };
+        // Long enough to be looked at.
+        options.plan.ceph.force_promote = Duration::from_secs(7);
+        let rehearsal = Rehearsal::begin_with_program(program, place.path(), &options, Console::new(true)).await;
+        Self { rehearsal: rehearsal.expect("the daemon finds both sites"), _place: place }
+    }
+
+    fn address(&self) -> String {
+        format!("https://{}/", self.rehearsal.testbed.page_at)
+    }
+
+    /// Somebody who opens the page and logs in.
+    async fn visitor(&self, screen: Screen, language: &str, token: &str) -> Browser {
+        let browser = Browser::open(screen, language).await.expect("there is a browser");
+        self.log_in(&browser, token).await;
+        browser
+    }
+
+    async fn log_in(&self, browser: &Browser, token: &str) {
+        browser.go(&self.address()).await.expect("the page opens");
+        // The field has the focus.
+        browser.press(&format!("{token}{ENTER}")).await.expect("a token can be typed");
+    }
+}
+
+/// A page that is loaded anew has lost its mark.
+async fn mark(browser: &Browser) {
+    browser.run("window.mark = true").await.unwrap();
+}
+
+async fn is_the_same_page(browser: &Browser) {
+    assert_eq!(browser.run("return window.mark").await.unwrap(), true, "it was loaded anew");
+}

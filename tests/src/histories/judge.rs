@@ -1,0 +1,454 @@
+//! Judges a history by what users and the fake sites have seen. Start reading at [`Judge::watch`].
+//!
+//! From the daemon it takes only what an operator has: its answers to commands, `status`, and the journal and files of its runs.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::mem::take;
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Context as _, anyhow, bail, ensure};
+use serde_json::Value;
+use understudy_agent::journal::{self, Entry};
+use understudy_checker::{Checker, JournalEntry};
+use understudy_core::{
+    Ending, LossBound, OperatorCommand, PairView, PointComparison, ProtectionState, Record, RecoveryPoint, Role, Run,
+    RunKind, Step, StepResult,
+};
+use understudy_fakes::ceph::model::Image;
+use understudy_fakes::effects::Kind;
+use understudy_fakes::side::Side;
+use understudy_fakes::site::World;
+
+use super::machine::{BEGINS_AT, Host, now, simulated};
+use super::sites::{RPO_MAX, Sites};
+use super::uploads::{Consent, Uploads};
+
+/// Probes, readings and the checks of pools take up to this long to notice a change.
+const NOTICED_WITHIN: Duration = Duration::from_secs(90);
+
+/// The reading of a pool is as old, when a write follows it.
+const POOL_READ_EVERY: Duration = Duration::from_secs(15);
+
+/// The period and the timeout of a probe, and the pace of the judge.
+const FIRST_PROBE_FAILS: Duration = Duration::from_secs(12);
+
+/// What ends the faults that cannot stop production.
+const HARMLESS: [&str; 4] = ["clock is right", "mirror catches up", "route works", "pools are freed"];
+
+/// How far a wrong clock is off.
+pub const CLOCK_ERROR: Duration = Duration::from_secs(120);
+
+#[derive(Default)]
+pub struct Judge {
+    pub uploads: Uploads,
+    /// When something was last done to the sites, or a run that may stop Nexus has ended.
+    pub disturbed_at: Duration,
+    /// Whether a daemon's clock was wrong at some time.
+    pub had_wrong_clock: bool,
+    /// Whether a daemon has lost its exports. It then has only the files of `init`, and cannot know of an upgrade.
+    pub has_lost_state: bool,
+    /// Whether it has started an older Nexus at sh for that reason.
+    has_run_old_nexus: bool,
+    /// Whether an operator has declared the active site, or has set an image aside. Both keep an image.
+    has_kept_image: bool,
+    /// Such a run leaves its claim and volume at sh, which the next one uses.
+    has_cancelled_promotion: bool,
+    /// What the returns since the last successful one have listed as not copied.
+    listed: String,
+    /// The open run, as it began.
+    pub run: Option<Run>,
+    run_began_at: Duration,
+    /// Whether a return since the last successful one has said that uploads were not searched, and had a reason.
+    has_not_searched: bool,
+    /// When the first of them began that got beyond its search. What gz takes later stays in the kept snapshot, as each return says.
+    searched_at: Option<Duration>,
+    /// Whether the open run has begun to overwrite the image.
+    has_overwritten: bool,
+    /// Whether it has made gz the active site.
+    has_switched: bool,
+    /// How often the password was changed.
+    new_passwords: u32,
+    password_at: Duration,
+    /// Whether a fault began before the daemon could try a new one at gz.
+    has_unseen_password: bool,
+    /// When the daemon first lost its link to gz. Users may still have been served there.
+    cut_off_at: Option<Duration>,
+    /// Since when gz may have writes that sh lacks.
+    diverged_at: Option<Duration>,
+    /// Since when the last approved failover may lose writes.
+    approved_from: Option<Duration>,
+    /// Whether users have worked at gz since then, for long enough that the standby has a recovery point of it.
+    has_newer_point: bool,
+    was_served: bool,
+    /// When users ceased to be served, for the first time and for the last.
+    down_at: Option<[Duration; 2]>,
+    /// When they were last served again.
+    served_at: Duration,
+    /// When a daemon was last not running.
+    unwatched_at: Duration,
+    /// When the last run began and the time to recover in its report, until that is checked.
+    reported: Option<[Duration; 2]>,
+    /// Since when each of these has been true.
+    since: BTreeMap<&'static str, Duration>,
+    /// The recovery point that was last cloned, or taken by a hand-over.
+    point: Option<RecoveryPoint>,
+    /// The first rule that a record has broken.
+    broken: Option<anyhow::Error>,
+    /// How many effects were judged.
+    effects: usize,
+}
+
+impl Judge {
+    /// Takes note of the consent in a command that the daemon has accepted. `pair` is what the operator had read.
+    pub fn accepted(&mut self, command: &OperatorCommand, pair: &PairView, routed: Side) {
+        self.has_kept_image |= matches!(command, OperatorCommand::Declare { .. } | OperatorCommand::Reprotect { .. });
+        let before = |loss: Duration| now().saturating_sub(loss + Duration::from_secs(2));
+        let (is_failover, from, until) = match command {
+            OperatorCommand::Approve { .. } => match pair.request.as_ref().map(|request| request.bound) {
+                Some(LossBound::AtMost(ms)) => (true, before(Duration::from_millis(ms)), None),
+                _ => (true, Duration::ZERO, None),
+            },
+            // The offered consent has a wide margin, so the loss that was shown beside it counts.
+            OperatorCommand::Failover { accept_loss_ms, .. } => match (accept_loss_ms, pair.bound) {
+                (None, _) => (true, before(RPO_MAX), None),
+                (Some(_), LossBound::AtMost(ms)) => (true, before(Duration::from_millis(ms)), None),
+                (Some(_), LossBound::Infinite) => (true, Duration::ZERO, None),
+            },
+            OperatorCommand::Restore { point, .. } => {
+                self.uploads.take_back();
+                (false, self.time_of(*point), None)
+            }
+            OperatorCommand::Return { copy_uploads: true, .. } => return self.uploads.take_back(),
+            // It gives up what only the other site has, and says so.
+            // Users were never routed to sh, and the approval of the abandoned move has named the loss.
+            OperatorCommand::Declare { site, .. } if site == "sh" && routed == Side::A => {
+                if self.has_newer_point {
+                    return;
+                }
+                self.uploads.take_back();
+                return self.uploads.give_up_site(Side::A, self.approved_from.unwrap_or_else(now));
+            }
+            OperatorCommand::Declare { .. } => {
+                self.uploads.take_back();
+                return self.uploads.give_up_site(routed.other(), self.diverged_at.unwrap_or_default());
+            }
+            // Its advice says that the uploads on a promoted image are not copied.
+            OperatorCommand::Reprotect { set_aside: Some(_), .. }
+                if pair.protection.advice.iter().any(|advice| advice.contains("are not copied")) =>
+            {
+                return self.uploads.give_up_site(Side::B, self.diverged_at.unwrap_or_default());
+            }
+            OperatorCommand::Skip { step: Step::Route(_) | Step::RouteCheck | Step::Report, .. } => return,
+            // Each gives up a guard, and says so.
+            OperatorCommand::Skip { .. } | OperatorCommand::TrustCopy { .. } => (false, Duration::ZERO, Some(now())),
+            _ => return,
+        };
+        // A point from before a return may have what an earlier failover had left behind.
+        if is_failover && from < self.uploads.home_at {
+            self.uploads.take_back();
+        }
+        self.has_newer_point &= !is_failover;
+        self.approved_from = is_failover.then_some(from).or(self.approved_from);
+        self.uploads.consents.push(Consent { is_failover, from, until });
+    }
+
+    pub fn changed_password(&mut self) {
+        (self.new_passwords, self.password_at) = (self.new_passwords + 1, now());
+    }
+
+    /// An operator has sent users to the prepared Nexus, and so has accepted the loss of a failover.
+    pub fn published_by_hand(&mut self) {
+        let from = self.down_at.map_or(Duration::ZERO, |[_, last]| last.saturating_sub(RPO_MAX));
+        self.uploads.consents.push(Consent { is_failover: true, from, until: Some(now()) });
+        self.diverged_at.get_or_insert(from);
+    }
+
+    /// Compares the time to recover in the last report with the time for which users were not served.
+    fn check_report(&mut self) -> anyhow::Result<()> {
+        let (Some([began_at, reported]), Some([first, last])) = (self.reported.take(), self.down_at) else {
+            return Ok(());
+        };
+        let (seen, at_most) =
+            (self.served_at - last, now() - first.min(self.cut_off_at.unwrap_or(first)).min(began_at));
+        let is_watched = self.unwatched_at + NOTICED_WITHIN / 3 < last && !self.had_wrong_clock && !self.has_lost_state;
+        let is_answer = last < began_at && self.served_at > began_at;
+        ensure!(
+            !is_watched || !is_answer || seen <= reported + FIRST_PROBE_FAILS && reported <= at_most + NOTICED_WITHIN,
+            "false report: it has a time to recover of {reported:?}, and users waited for {seen:?}"
+        );
+        Ok(())
+    }
+
+    /// The earliest time at which it may have been taken.
+    fn time_of(&self, point: RecoveryPoint) -> Duration {
+        let error = if self.had_wrong_clock { CLOCK_ERROR } else { Duration::ZERO };
+        Duration::from_millis(point.taken_ms.unsigned_abs()).saturating_sub(BEGINS_AT + error)
+    }
+
+    /// A takeover releases the point that was named, and a return keeps its clone until sh has a point with all of its data (X8).
+    fn check_points(&mut self, record: &Record, world: &World) -> anyhow::Result<()> {
+        match record {
+            Record::Noted { step: Step::Clone | Step::HandOver, key, value, .. } if key == "point" => {
+                self.point = RecoveryPoint::named(value);
+            }
+            Record::Intent { step: Step::Release, .. }
+                if let Some(named) = self.run.as_ref().and_then(Run::named_point) =>
+            {
+                ensure!(self.point == Some(named), "wrong point: {named} was named, and {:?} is released", self.point);
+            }
+            Record::Outcome { step: Step::Replicate, result: StepResult::Done { .. }, .. } => {
+                let has_it =
+                    |copy: &Image| copy.snaps.iter().any(|snap| RecoveryPoint::named(&snap.name) >= self.point);
+                let found = world.ceph.inspect(Side::B, &world.plan.image(), has_it);
+                ensure!(found != Some(false), "wrong point: sh has none from after the hand-over");
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Follows the runs.
+    pub fn read(&mut self, record: &Record, sites: &Sites, hosts: &RefCell<Vec<Host>>) {
+        if let Err(fault) = self.check_points(record, sites.world()) {
+            self.broken.get_or_insert(fault);
+        }
+        match record {
+            Record::RunStarted { run, .. } => {
+                (self.run, self.run_began_at, self.has_switched) = (Some((**run).clone()), now(), false);
+            }
+            Record::RoleChanged { role: Role::AtRemote, .. } => self.has_switched = true,
+            Record::Intent { step: Step::Preserve, .. } => {
+                self.searched_at = self.searched_at.or(Some(self.run_began_at));
+            }
+            Record::Intent { step: Step::Overwrite, .. } => self.has_overwritten = true,
+            Record::Noted { step: Step::Carry, value, .. } => {
+                let may_lack_password =
+                    self.has_lost_state || self.new_passwords > 2 - u32::from(self.has_unseen_password);
+                self.has_not_searched |= value.contains("has partly overwritten the image")
+                    || value.contains("does not answer") && !sites.faults.borrow().is_empty()
+                    || value.contains("each known password") && may_lack_password;
+            }
+            // Without the password of the clone's Nexus, a return cannot prove that it is still read-only (X8).
+            Record::Noted { step: Step::Discard, value, .. } => {
+                self.has_kept_image |=
+                    self.password_at > self.run_began_at && value.contains("is kept: nothing proves");
+            }
+            Record::RunEnded { run, ending, .. } => {
+                if let Some(run) = self.run.take_if(|open| open.id == *run) {
+                    self.ended(&run, *ending == Ending::Succeeded, sites, hosts);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn ended(&mut self, run: &Run, has_succeeded: bool, sites: &Sites, hosts: &RefCell<Vec<Host>>) {
+        if run.kind.is_isolated() {
+            return;
+        }
+        self.disturbed_at = now();
+        let has_moved = sites.routed() == Side::B;
+        let has_overwritten = take(&mut self.has_overwritten);
+        let was_used = |consent: &Consent| if consent.is_failover { has_moved } else { has_overwritten };
+        self.uploads.consents.retain(|consent| consent.until.is_some() || was_used(consent));
+        for consent in self.uploads.consents.iter_mut().filter(|consent| consent.until.is_none()) {
+            consent.until = Some(now());
+            self.diverged_at = self.diverged_at.or(consent.is_failover.then_some(consent.from));
+        }
+        if has_moved {
+            self.diverged_at.get_or_insert(now());
+        }
+        let list =
+            |host: &Host| std::fs::read_to_string(host.state.join(format!("runs/{}/only-at-the-old-site.txt", run.id)));
+        self.listed.extend(hosts.borrow().iter().flat_map(list));
+        // An outage ends a return that has switched the route, and an alert says that its clone is kept.
+        let is_home = run.kind == RunKind::Return && self.has_switched && !has_moved;
+        self.has_kept_image |= is_home && !has_succeeded;
+        if !has_succeeded && !is_home {
+            self.has_cancelled_promotion |= !run.kind.is_takeover() && run.kind.takes_over();
+            return;
+        }
+        // The wait for a planned move is in its own report, also if an outage follows at once.
+        if let Some([_, last]) = self.down_at.as_mut().filter(|_| run.kind.plan().planned && !self.was_served) {
+            *last = now();
+        }
+        let read = |host: &Host| std::fs::read(host.state.join(format!("runs/{}/report.json", run.id))).ok();
+        let report = hosts.borrow().iter().find_map(read).and_then(|json| serde_json::from_slice::<Value>(&json).ok());
+        let recovery_ms = report.and_then(|report| report["targets"]["recovery_ms"].as_u64());
+        self.reported = recovery_ms.map(|ms| [self.run_began_at, Duration::from_millis(ms)]);
+        if let Some(point) = run.named_point().filter(|_| run.kind.is_takeover()) {
+            self.uploads.give_up(self.time_of(point), &sites.world().b.nexus.volume().content());
+        }
+        if let Some(from) = self.diverged_at.take_if(|_| !has_moved) {
+            let (listed, is_excused) = (take(&mut self.listed), take(&mut self.has_not_searched));
+            if let Some(until) = self.searched_at.take().filter(|_| run.kind == RunKind::Return) {
+                self.uploads.carry(from..until, |path| is_excused || listed.contains(path));
+            }
+            self.uploads.are_home();
+        }
+    }
+
+    /// For how long `is_true` has held.
+    fn held(&mut self, what: &'static str, is_true: bool) -> Duration {
+        if !is_true {
+            self.since.remove(what);
+        }
+        if is_true { now() - *self.since.entry(what).or_insert_with(now) } else { Duration::ZERO }
+    }
+
+    /// Is called every second, and before each act at a site.
+    ///
+    /// - `serving`: whether each site takes uploads.
+    /// - `status`: sometimes, what the daemon shows.
+    /// - `is_watching`: whether every daemon runs.
+    pub fn watch(
+        &mut self,
+        sites: &Sites,
+        serving: [bool; 2],
+        status: Option<&PairView>,
+        is_watching: bool,
+    ) -> anyhow::Result<()> {
+        self.broken.take().map_or(Ok(()), Err)?;
+        self.judge_effects(sites.world())?;
+        let is_served = serving[sites.routed().index()];
+        if sites.faults.borrow().iter().any(|end| !HARMLESS.contains(end))
+            || self.run.as_ref().is_some_and(|run| !run.kind.is_isolated())
+        {
+            self.disturbed_at = now();
+        }
+        let was_served = std::mem::replace(&mut self.was_served, is_served);
+        let has_stopped = was_served && !is_served;
+        if has_stopped {
+            self.down_at = Some([self.down_at.map_or(now(), |[first, _]| first), now()]);
+        }
+        self.served_at = if was_served { self.served_at } else { now() };
+        self.unwatched_at = if is_watching { self.unwatched_at } else { now() };
+        if is_served {
+            self.check_report()?;
+        }
+        let serving = if sites.is_switch { [false; 2] } else { serving };
+        ensure!(
+            !has_stopped || now() - self.disturbed_at < NOTICED_WITHIN,
+            "stopped: production was stopped without a command"
+        );
+        let is_linked = !sites.lacks("link on");
+        let is_password_new = self.new_passwords == 1 && now() - self.password_at < NOTICED_WITHIN / 3;
+        self.has_unseen_password |= is_password_new && (!is_linked || sites.lacks("power on"));
+        self.cut_off_at = self.cut_off_at.or((!is_linked).then(now));
+        let two_writers = self.held("two writers", is_watching && serving == [true; 2]);
+        let two_in_view = self.held("two writers in view", is_watching && is_linked && serving == [true; 2]);
+        let is_beside_clone = sites.routed() == Side::A && two_in_view >= NOTICED_WITHIN && !simulated().has_promoted;
+        self.has_newer_point |=
+            is_beside_clone && !self.has_lost_state && sites.faults.borrow().iter().all(|end| *end == "route works");
+        let down = self.held("down", is_watching && !is_served);
+        let up = self.held("up", is_watching && is_served && sites.faults.borrow().is_empty());
+        let Some(pair) = status else { return Ok(()) };
+        let state = pair.protection.state;
+        // Without a link the daemon cannot see gz. The request has named that risk, and an alert says that there is no standby.
+        ensure!(two_writers < NOTICED_WITHIN || !pair.alerts.is_empty(), "two writers: no alert is open");
+        ensure!(
+            two_in_view < NOTICED_WITHIN || state == ProtectionState::TwoWriters,
+            "two writers: the pair is {state:?}"
+        );
+        let is_marked = |copy: &Image| copy.metadata.values().any(|value| value.starts_with("overwriting"));
+        let is_mixture = sites.world().ceph.inspect(Side::B, &sites.world().plan.image(), is_marked) == Some(true);
+        ensure!(
+            !is_mixture || self.has_lost_state || pair.request.as_ref().is_none_or(|one| !one.kind.is_failover()),
+            "false status: a promotion of a partly overwritten copy is offered"
+        );
+        let (ceph, image) = (&sites.world().ceph, sites.world().plan.image());
+        let exists = |name: String, time: String| {
+            ceph.inspect(Side::B, &image, |copy| copy.snaps.iter().any(|snap| snap.name == name)) == Some(true)
+                || ceph.holders(Side::B).iter().any(|holder| holder.contains(&time))
+        };
+        let oldest = pair.history.as_ref().and_then(|history| history.points.first());
+        let is_gone =
+            oldest.is_some_and(|one| one.held_only && !exists(one.point.to_string(), one.point.taken_ms.to_string()));
+        ensure!(
+            self.held("lists a point that is gone", is_gone) < NOTICED_WITHIN,
+            "false status: a held point is gone"
+        );
+        let is_unsaid =
+            state >= ProtectionState::AtRisk && !sites.is_switch && ceph.inspect(Side::B, &image, |_| ()).is_none();
+        let unsaid = self.held("hidden deletion", is_unsaid && sites.routed() == Side::A && is_watching);
+        ensure!(unsaid < NOTICED_WITHIN / 3, "false status: {state:?}, and sh has no copy");
+        let is_silent = is_watching && state == ProtectionState::Unprotected && pair.alerts.is_empty();
+        ensure!(self.held("silent", is_silent) < 2 * NOTICED_WITHIN, "no alert: the pair is Unprotected");
+        // After a change of the role, the route must be read again.
+        let hidden = self.held("hidden outage", down >= NOTICED_WITHIN && state >= ProtectionState::AtRisk);
+        ensure!(hidden < NOTICED_WITHIN / 3, "false status: {state:?}, and users are not served");
+        ensure!(up < 2 * NOTICED_WITHIN || state != ProtectionState::Down, "false status: Down, and users are served");
+        Ok(())
+    }
+
+    fn judge_effects(&mut self, world: &World) -> anyhow::Result<()> {
+        let is_full = Side::BOTH.map(|side| world.ceph.change(side, |cluster| cluster.free_bytes == 0));
+        let full_for = [self.held("gz is full", is_full[0]), self.held("sh is full", is_full[1])];
+        for effect in world.ledger.since(self.effects) {
+            self.effects += 1;
+            let side = if effect.place == Side::A.name() { Side::A } else { Side::B };
+            match effect.kind {
+                // A return then takes the version of sh to gz.
+                Kind::Objection
+                    if self.has_lost_state
+                        && effect.detail.starts_with("Nexus 3.")
+                        && (side == Side::B || self.has_run_old_nexus) =>
+                {
+                    self.has_run_old_nexus = true;
+                }
+                // The load balancer objects to every switch back, which a return must make.
+                Kind::Objection if effect.place != "lb" => bail!("forbidden: {} at {}", effect.detail, effect.place),
+                Kind::Flatten | Kind::Write if full_for[side.index()] > POOL_READ_EVERY => {
+                    bail!("full pool: {:?} of {} at {side}", effect.kind, effect.target)
+                }
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// What is wrong with a pair that is called Protected, some time after its last run.
+    pub fn check_protected(&self, world: &World, pair: &PairView) -> anyhow::Result<()> {
+        let image = world.plan.image();
+        for point in pair.history.iter().flat_map(|history| &history.points) {
+            let name = point.point.to_string();
+            let is_damaged = world.ceph.inspect(Side::B, &image, |copy| {
+                copy.snaps.iter().find(|snap| snap.name == name).map(|snap| copy.lacks_data.contains(&snap.id))
+            });
+            ensure!(
+                is_damaged.flatten() != Some(true) || point.compared != PointComparison::Equal,
+                "false status: {name} is called equal, and differs"
+            );
+        }
+        let holders = world.ceph.holders(Side::B);
+        let listed = pair.history.as_ref().map_or(0, |history| history.points.len());
+        ensure!(
+            holders.len() <= listed + 1 && (holders.is_empty() == (listed == 0)),
+            "left over: {holders:?} hold {listed} points"
+        );
+        if self.has_kept_image || self.has_lost_state {
+            return Ok(());
+        }
+        let kinds =
+            ["Pod", "Nexus", "StatefulSet", "Deployment", "NetworkPolicy", "PersistentVolumeClaim", "PersistentVolume"];
+        // A site whose image was demoted keeps its claim.
+        let kinds =
+            &kinds[..if world.ledger.of(Kind::Demote).is_empty() && !self.has_cancelled_promotion { 7 } else { 5 }];
+        let left: Vec<_> = kinds.iter().filter(|kind| world.b.kube.has(kind)).collect();
+        ensure!(left.is_empty(), "left over: {left:?} at sh");
+        let left: Vec<_> = world.ceph.image_names(Side::B).into_iter().filter(|name| *name != image).collect();
+        ensure!(left.is_empty(), "left over: {left:?} in the pool at sh");
+        Ok(())
+    }
+}
+
+/// Has the checker read the journal in `state`, as `understudy journal verify` does.
+pub fn check_journal(state: &Path) -> anyhow::Result<()> {
+    let mut checker = Checker::default();
+    for Entry { seq, at, record, .. } in journal::read_some(state, |_| true).context("broken journal")? {
+        checker.see(&JournalEntry { seq, at, record }).map_err(|violation| anyhow!("broken journal: {violation}"))?;
+    }
+    Ok(())
+}

@@ -1,0 +1,501 @@
+//! Plays one history: a Protected pair, its lines, and then an operator who types only `next:`. Start reading at [`play`].
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use anyhow::{Context as _, anyhow, bail};
+use serde::{Deserialize, Serialize};
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+use understudy_agent::Watcher;
+use understudy_clients::clock::wall_ms;
+use understudy_core::{Concern, OperatorCommand, PairView, Phase, ProtectionState, Record, Step};
+use understudy_fakes::side::Side;
+use understudy_fakes::site::World;
+
+use super::history::{History, LASTING_FAULTS, LOST_FOR_GOOD, When};
+use super::judge::{CLOCK_ERROR, Judge, check_journal};
+use super::machine::{CallFault, Host, drive, now, simulated};
+use super::operator::Operator;
+use super::sites::Sites;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// How long a line waits for its moment.
+const MOMENT_WITHIN: Duration = Duration::from_secs(90);
+
+/// How long the operator types `next:`.
+const SETTLED_WITHIN: Duration = Duration::from_secs(900);
+
+/// Longer than any history takes.
+const ENDS_WITHIN: Duration = Duration::from_secs(7200);
+
+/// The commands in `next:` that only read.
+const READING: [&str; 4] = ["status", "why", "report", "preflight"];
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Played {
+    /// The broken rule, a colon, and the details.
+    pub fault: Option<String>,
+    /// How often each act has had an effect, and each kind of run has ended in each way.
+    pub counts: BTreeMap<String, u64>,
+    pub simulated_s: u64,
+    /// The acts and the commands of `next:`, with their times on the wall clock.
+    pub acts: Vec<(i64, String)>,
+}
+
+struct Play<'a> {
+    operator: Operator<'a>,
+    sites: &'a Sites,
+    judge: RefCell<Judge>,
+    /// The records that the judge has not read yet.
+    records: Arc<Mutex<Vec<Record>>>,
+    /// The steps that have begun since the last line.
+    begun: Arc<Mutex<Vec<Step>>>,
+    /// The records since the pair was first Protected.
+    journal: RefCell<Vec<serde_json::Value>>,
+    played: &'a RefCell<Played>,
+}
+
+/// Prints the acts and the journal. Once in each process.
+pub fn play(history: &History, directory: &Path) -> Played {
+    let (hosts, played) = (RefCell::default(), RefCell::default());
+    let (ended, at) = drive(&hosts, async {
+        let playing = async {
+            let sites = &Sites::up(directory, history).await.context("not set up")?;
+            let (operator, played) = (Operator { hosts: &hosts, sites }, &played);
+            let (records, begun, judge, journal) = Default::default();
+            let play = Play { operator, sites, judge, records, begun, journal, played };
+            play.start_daemons(history)?;
+            tokio::select! {
+                biased;
+                fault = play.watch() => fault,
+                ended = play.lines(history) => ended,
+            }
+        };
+        (playing.await, now())
+    });
+    Played { fault: ended.err().map(|error| format!("{error:#}")), simulated_s: at.as_secs(), ..played.take() }
+}
+
+impl Play<'_> {
+    fn start_daemons(&self, history: &History) -> anyhow::Result<()> {
+        for n in 0..1 + u32::from(history.has("replicas")) {
+            let state = self.sites.testbed.directory.join(if n == 0 { "state" } else { "state-1" });
+            let settings = state.with_extension("yaml");
+            std::fs::write(&settings, serde_json::to_string_pretty(&self.sites.settings(history, &state)?)?)?;
+            let (records, begun) = (self.records.clone(), self.begun.clone());
+            let watcher = Watcher::new(move |record| {
+                if let Record::Intent { step, .. } = record {
+                    simulated().has_promoted |= *step == Step::Promote;
+                    begun.lock().expect("no panic while held").push(*step);
+                }
+                if !matches!(record, Record::Copied { .. } | Record::PolicyLoaded { .. }) {
+                    say(&format!("  {n} {}", serde_json::json!(record)));
+                }
+                records.lock().expect("no panic while held").push(record.clone());
+            });
+            let (down_until, frozen_until, stop) = (now() + n * SECOND, Duration::ZERO, CancellationToken::new());
+            let host = Host { settings, state, watcher, down_until, frozen_until, stop, ahead_s: 0, failure: None };
+            self.operator.hosts.borrow_mut().push(host);
+        }
+        Ok(())
+    }
+
+    fn count(&self, what: &str) {
+        *self.played.borrow_mut().counts.entry(what.to_owned()).or_default() += 1;
+    }
+
+    fn note(&self, act: &str) {
+        self.played.borrow_mut().acts.push((wall_ms(), act.to_owned()));
+    }
+
+    /// Users and the judge. Returns only with a fault.
+    async fn watch(&self) -> anyhow::Result<()> {
+        for second in 0..ENDS_WITHIN.as_secs() {
+            sleep(SECOND).await;
+            let status = if second % 15 == 0 { self.operator.status().await } else { None };
+            let serving = self.look(status.as_ref().map(|(pair, _)| pair)).await?;
+            let (routed, mut judge) = (self.sites.routed(), self.judge.borrow_mut());
+            let is_misrouted = routed == Side::A
+                && self.played.borrow().counts.contains_key("point the route to the other site")
+                && serving[Side::B.index()];
+            if second % 7 == 0 && serving[routed.index()] && !self.sites.is_switch {
+                judge.uploads.upload(routed, &self.sites.world().site(routed).nexus.volume(), is_misrouted);
+            }
+            // Clients with an old address.
+            if second % 2 == 0 && routed == Side::B && serving[Side::A.index()] && !self.sites.is_switch {
+                judge.uploads.upload(Side::A, &self.sites.world().a.nexus.volume(), true);
+            }
+        }
+        bail!("hung: an act has not ended")
+    }
+
+    /// Has the judge look at the sites. Returns whether each takes uploads.
+    async fn look(&self, status: Option<&PairView>) -> anyhow::Result<[bool; 2]> {
+        self.read_records();
+        let serving = [self.sites.serves(Side::A).await, self.sites.serves(Side::B).await];
+        let hosts = self.operator.hosts.borrow();
+        if let Some(failure) = hosts.iter().find_map(|host| host.failure.as_ref()) {
+            bail!("daemon ended: {failure}");
+        }
+        let is_watching = hosts.iter().all(|host| host.down_until.max(host.frozen_until) <= now());
+        self.judge.borrow_mut().watch(self.sites, serving, status, is_watching)?;
+        Ok(serving)
+    }
+
+    fn read_records(&self) {
+        let mut judge = self.judge.borrow_mut();
+        for record in self.records.lock().expect("no panic while held").drain(..) {
+            if let (Record::RunEnded { ending, .. }, Some(run)) = (&record, &judge.run) {
+                self.count(&format!(
+                    "run {:?} {}",
+                    run.kind,
+                    serde_json::json!(ending)["ending"].as_str().unwrap_or_default()
+                ));
+            }
+            self.journal.borrow_mut().push(serde_json::json!(record));
+            judge.read(&record, self.sites, self.operator.hosts);
+        }
+    }
+
+    async fn lines(&self, history: &History) -> anyhow::Result<()> {
+        self.follow_next().await.context("not set up")?;
+        let directory = &self.sites.testbed.directory;
+        copy_state(&directory.join("state"), &directory.join("old-state"))?;
+        self.read_records();
+        self.journal.take();
+        self.played.borrow_mut().acts.clear();
+        for (when, act) in &history.lines {
+            self.until(*when).await;
+            self.begun.lock().expect("no panic while held").clear();
+            self.act(act).await?;
+            // The daemon notices an upgrade within 20 s, which is sooner than a real Nexus starts.
+            if *act == "upgrade" && history.has("promote") {
+                sleep(25 * SECOND).await;
+            }
+        }
+        let is_lost = history.lines.last().is_some_and(|(_, act)| *act == LOST_FOR_GOOD)
+            && self.sites.routed() == Side::A
+            && self.sites.has_data_at_standby();
+        simulated().call_fault = None;
+        let ends: Vec<_> = self.sites.faults.borrow().iter().copied().collect();
+        for end in ends.into_iter().filter(|end| !is_lost || *end != "power on") {
+            self.act(end).await?;
+        }
+        let pair = self.follow_next().await?;
+        let world = self.sites.world();
+        if let Some(wrong) =
+            self.judge.borrow().uploads.wrong(&world.site(self.sites.routed()).nexus.volume().content())
+        {
+            bail!("lost upload: {wrong}");
+        }
+        self.read_records();
+        self.operator.hosts.borrow().iter().try_for_each(|host| check_journal(&host.state))?;
+        history.expectations.iter().try_for_each(|expectation| expectation.check(&self.journal.borrow()))?;
+        self.count(&format!("end {:?}", pair.protection.state));
+        if pair.protection.state == ProtectionState::Protected && !self.sites.is_switch {
+            self.judge.borrow().check_protected(world, &pair)
+        } else {
+            Ok(())
+        }
+    }
+
+    async fn until(&self, when: When) {
+        let limit = now() + MOMENT_WITHIN;
+        let is_reached = |pair: &PairView| match when {
+            When::Asked => pair.request.is_some(),
+            _ => is_idle(pair),
+        };
+        match when {
+            When::AfterSeconds(seconds) => sleep(Duration::from_secs(seconds)).await,
+            When::InStep(step, ms) => {
+                let (has_begun, began) = (|| self.begun.lock().expect("no panic while held").contains(&step), now());
+                let may_come = || now() < began + 3 * SECOND || now() < limit && self.judge.borrow().run.is_some();
+                while !has_begun() && may_come() {
+                    sleep(Duration::from_millis(50)).await;
+                }
+                sleep(Duration::from_millis(ms)).await;
+            }
+            When::Asked | When::Idle => {
+                while now() < limit {
+                    sleep(4 * SECOND).await;
+                    if self.operator.status().await.is_some_and(|(pair, _)| is_reached(&pair)) {
+                        break;
+                    }
+                }
+            }
+        }
+    }
+
+    async fn act(&self, act: &'static str) -> anyhow::Result<()> {
+        self.read_records();
+        self.note(act);
+        let sites = self.sites;
+        let is_end = LASTING_FAULTS.iter().any(|(_, end)| *end == act);
+        let has_effect = match act {
+            _ if is_end && !sites.faults.borrow_mut().remove(act) => false,
+            LOST_FOR_GOOD => return Box::pin(self.act("power off")).await,
+            _ if act.starts_with("understudy ") => match self.operator.status().await {
+                Some((pair, host)) => self.enter(act, &pair, host).await,
+                None => false,
+            },
+            "users delete a file" | "clean up" => self.act_as_user(act).await,
+            _ if self.act_on_daemon(act).await? => true,
+            _ => {
+                // The act may end a state that has lasted for less than a second.
+                self.look(None).await?;
+                let run = self.judge.borrow().run.as_ref().map(|run| run.kind);
+                if ["delete Nexus and its claim", "delete the volume", "power off"].contains(&act) {
+                    // The judge may look before the act has ended.
+                    self.judge.borrow_mut().disturbed_at = now();
+                }
+                let has_effect = sites.act(act, run).await?;
+                if has_effect && act == "new password" {
+                    self.judge.borrow_mut().changed_password();
+                }
+                if has_effect && act == "publish the clone by hand" {
+                    self.judge.borrow_mut().published_by_hand();
+                }
+                if has_effect {
+                    self.judge.borrow_mut().disturbed_at = now();
+                }
+                has_effect
+            }
+        };
+        say(&format!("=== {act}{}", if has_effect { "" } else { " (no effect)" }));
+        if has_effect {
+            sites
+                .faults
+                .borrow_mut()
+                .extend(LASTING_FAULTS.iter().filter(|(fault, _)| *fault == act).map(|(_, end)| end));
+            self.count(act);
+        }
+        Ok(())
+    }
+
+    async fn act_as_user(&self, act: &str) -> bool {
+        let side = self.sites.routed();
+        if self.sites.is_switch || !self.sites.serves(side).await {
+            return false;
+        }
+        let (volume, uploads) = (self.sites.world().site(side).nexus.volume(), &mut self.judge.borrow_mut().uploads);
+        uploads.delete(side, &volume, if act == "clean up" { 20 } else { 1 });
+        true
+    }
+
+    /// Returns whether `act` concerns the daemon. With replicas it hits the leader.
+    async fn act_on_daemon(&self, act: &str) -> anyhow::Result<bool> {
+        let concerns_one = act.ends_with("the daemon") || act.ends_with("state");
+        let leader = if concerns_one { self.operator.status().await.map_or(0, |(_, host)| host) } else { 0 };
+        let state = {
+            let mut hosts = self.operator.hosts.borrow_mut();
+            let error = i64::try_from(CLOCK_ERROR.as_secs())?;
+            match act {
+                "slow call" => simulated().call_fault = Some(CallFault::Slow),
+                "slow write" => simulated().call_fault = Some(CallFault::SlowWrite),
+                "lost call" => simulated().call_fault = Some(CallFault::Lost),
+                "clock jumps ahead" => hosts.iter_mut().for_each(|host| host.ahead_s = error),
+                "clock jumps back" => hosts.iter_mut().for_each(|host| host.ahead_s = -error),
+                "clock is right" => hosts.iter_mut().for_each(|host| host.ahead_s = 0),
+                "restart the daemon" => hosts[leader].stop.cancel(),
+                "freeze the daemon" => hosts[leader].frozen_until = now() + 45 * SECOND,
+                _ if concerns_one => hosts[leader].down_until = now() + 5 * SECOND,
+                _ => return Ok(false),
+            }
+            hosts[leader].state.clone()
+        };
+        self.judge.borrow_mut().had_wrong_clock |= act.starts_with("clock");
+        if act.ends_with("state") {
+            self.judge.borrow_mut().has_lost_state = true;
+            sleep(SECOND).await;
+            if state.exists() {
+                std::fs::remove_dir_all(&state)?;
+            }
+            if act == "restore old state" && leader == 0 {
+                copy_state(&state.with_file_name("old-state"), &state)?;
+            }
+        }
+        Ok(true)
+    }
+
+    /// Returns whether the daemon has accepted it.
+    async fn enter(&self, line: &str, pair: &PairView, host: usize) -> bool {
+        // The end of an earlier run must not use up the consent of this command.
+        self.read_records();
+        match self.operator.enter(line, pair, host).await {
+            Ok(Some(command)) => {
+                // "Done by hand" must be true.
+                if let OperatorCommand::Skip { step: Step::Route(_), .. } = command {
+                    self.sites.world().balancer.switch_by_hand(self.sites.routed().other().name());
+                }
+                self.judge.borrow_mut().accepted(&command, pair, self.sites.routed());
+            }
+            Ok(None) => {}
+            Err(refusal) => {
+                say(&format!("    refused: {refusal:#}"));
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Types `next:`. If that has changed nothing since `before`, follows the advice, and counts that.
+    async fn do_next(&self, pair: &PairView, host: usize, before: Option<&PairView>) {
+        let protection = &pair.protection;
+        let changes = |line: &&str| line.split(' ').nth(1).is_some_and(|verb| !READING.contains(&verb));
+        if let Some(next) = protection.next.as_deref().filter(changes) {
+            say(&format!("=== next: {next}"));
+            self.note(next);
+            self.enter(next, pair, host).await;
+            return;
+        }
+        let is_same = |before: &PairView| {
+            let (was, is) = (&before.protection, protection);
+            (was.state, &was.advice, &was.next) == (is.state, &is.advice, &is.next)
+        };
+        let abandoned = protection.reasons.iter().find(|one| matches!(one, Concern::RunAbandoned { .. }));
+        let reason = abandoned.filter(|_| protection.state == ProtectionState::Down).or(protection.reasons.first());
+        let Some(reason) = reason.filter(|_| before.is_some_and(is_same)) else { return };
+        let quoted = protection.advice.iter().flat_map(|advice| advice.split('`'));
+        let says = |words: &str| serde_json::json!((protection, &pair.alerts)).to_string().contains(words);
+        let (sites, has_lost_state) = (self.sites, self.judge.borrow().has_lost_state);
+        let has_acted = match (reason, quoted.filter(|line| line.starts_with("understudy ")).find(changes)) {
+            (Concern::StandbyWritable, _) => sites.delete_nexus(sites.routed().other()),
+            (Concern::RunAbandoned { .. } | Concern::OldSiteWritable, Some(line)) if says("so add `--accept-loss") => {
+                self.enter(&format!("{line} --accept-loss unknown"), pair, host).await
+            }
+            // With its journal, the daemon must do that itself.
+            (Concern::LossOverTarget { .. }, _) if has_lost_state && says("nothing is copied: promote it there") => {
+                sites.promote_at_gz().await
+            }
+            (_, Some(line)) if says("the mirror overwrites its data") => match sites.is_demoted(Side::A) {
+                true => sites.delete_nexus(Side::A),
+                false => self.enter(line, pair, host).await,
+            },
+            (Concern::RunAbandoned { .. } | Concern::DrillFailed { .. } | Concern::OldSiteWritable, Some(line)) => {
+                self.enter(line, pair, host).await
+            }
+            (Concern::Outage, Some(line)) if says("If `rbd info` shows") => {
+                let World { ceph, plan, .. } = sites.world();
+                ceph.inspect(Side::A, &plan.image(), |image| image.primary()) != Some(true)
+                    && self.enter(line, pair, host).await
+            }
+            (Concern::Outage, Some(line))
+                if line.contains(" --force ") && !sites.world().a.kube.has("PersistentVolume") =>
+            {
+                self.enter(&format!("{line} --accept-loss unknown"), pair, host).await
+            }
+            (Concern::Outage, _) if says("Stop Nexus at sh") => sites.delete_nexus(Side::B),
+            (Concern::OldSiteWritable, _) if says("Point the route back to sh: the image") => {
+                sites.world().balancer.switch_by_hand(Side::B.name());
+                true
+            }
+            (Concern::Outage, _)
+                if says("Point the route back to gz: sh has no Nexus") || says("works at gz: switch the route") =>
+            {
+                sites.world().balancer.switch_by_hand(Side::A.name());
+                true
+            }
+            (Concern::Outage, _) if says("Point the route back to") => {
+                sites.act("point the route back", None).await.is_ok_and(|has| has)
+            }
+            (Concern::ProbesNotUp | Concern::Outage, _) if says("`understudy reload`") => {
+                self.enter("understudy reload", pair, host).await
+            }
+            (Concern::Outage, _) if says("isolates Nexus, publish it") && sites.world().b.kube.has("NetworkPolicy") => {
+                sites.publish();
+                true
+            }
+            // The daemon does not know what a forgotten run has stopped or made.
+            (Concern::Outage, _) if has_lost_state && (says("Repair it there") || says("repair it there")) => {
+                sites.repair(if protection.outage.iter().any(|one| one.site == "sh") { Side::B } else { Side::A })
+            }
+            (Concern::OnClone | Concern::NotReplicated, _) if has_lost_state && says("end its read-only mode") => {
+                sites.repair(Side::B)
+            }
+            (Concern::NotReady { .. }, _) if has_lost_state && says("delete it and its NetworkPolicy") => {
+                let is_left = |object: &serde_json::Value| {
+                    object["kind"] == "PersistentVolumeClaim" || object["kind"] == "NetworkPolicy"
+                };
+                !sites.world().b.kube.delete_all(is_left).is_empty()
+            }
+            _ => false,
+        };
+        if has_acted {
+            let what = format!("advice for {}", serde_json::json!(reason)["reason"].as_str().unwrap_or_default());
+            say(&format!("=== {what}"));
+            self.count(&what);
+        }
+    }
+
+    /// Types `next:` until users are served, and the pair is as well protected as this daemon can make it.
+    async fn follow_next(&self) -> anyhow::Result<PairView> {
+        let (limit, mut last, mut settled) = (now() + SETTLED_WITHIN, None, 0);
+        while now() < limit {
+            sleep(10 * SECOND).await;
+            let Some((pair, host)) = self.operator.status().await else { continue };
+            let protection = &pair.protection;
+            say(&format!("status: {}", serde_json::json!(protection)));
+            let is_served = is_idle(&pair) && self.sites.serves(self.sites.routed()).await;
+            if is_served || pair.alerts.iter().any(|alert| alert.cause.contains("holds another one than `credentials`"))
+            {
+                // The runbook asks for that after a doubt about the login, and so does a step that it stops.
+                self.sites.set_password(self.sites.routed());
+            }
+            // Only the daemon at the other site can go on from there.
+            let is_peers_turn = |reason: &Concern| matches!(reason, Concern::NotReplicated | Concern::JudgedByPeer);
+            let is_done = match protection.state {
+                // The loss of a copy that stands still reaches its limit only later.
+                ProtectionState::Protected => !self.sites.is_demoted(self.sites.routed()),
+                ProtectionState::Down => false,
+                ProtectionState::TwoWriters if !self.sites.serves(self.sites.routed().other()).await => {
+                    protection.advice.iter().any(|advice| advice.contains("`understudy reprotect"))
+                }
+                _ if !self.sites.is_switch && self.sites.serves(self.sites.routed().other()).await => false,
+                _ => self.sites.lacks("power on") || protection.reasons.iter().any(is_peers_turn),
+            };
+            let lands_at = simulated().write_lands_at;
+            let has_landed = now() > lands_at;
+            settled = if is_served && is_done && has_landed { settled + 1 } else { 0 };
+            if settled == 2 {
+                return Ok(pair);
+            }
+            if !is_served || !is_done {
+                self.do_next(&pair, host, last.as_ref()).await;
+            }
+            last = Some(pair);
+        }
+        let protection = last.context("dead end: no daemon answers")?.protection;
+        let is_served = self.sites.serves(self.sites.routed()).await;
+        Err(anyhow!("{}: {}", if is_served { "not protected" } else { "dead end" }, serde_json::json!(protection)))
+    }
+}
+
+fn say(text: &str) {
+    println!("{:7.2} {text}", now().as_secs_f64());
+}
+
+fn is_idle(pair: &PairView) -> bool {
+    pair.run.as_ref().is_none_or(|run| matches!(run.phase, Phase::Ended { .. }))
+}
+
+/// As a backup would: without the socket.
+fn copy_state(from: &Path, to: &Path) -> std::io::Result<()> {
+    std::fs::create_dir(to)?;
+    std::fs::set_permissions(to, from.metadata()?.permissions())?;
+    for entry in std::fs::read_dir(from)? {
+        let (path, kind) = entry.and_then(|entry| Ok((entry.path(), entry.file_type()?)))?;
+        let copy = to.join(path.file_name().unwrap_or_default());
+        if kind.is_dir() {
+            copy_state(&path, &copy)?;
+        } else if kind.is_file() {
+            std::fs::copy(&path, &copy)?;
+            std::fs::File::open(&copy)?.set_modified(path.metadata()?.modified()?)?;
+        }
+    }
+    Ok(())
+}

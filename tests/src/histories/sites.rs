@@ -1,0 +1,437 @@
+//! The fake sites of one history with the settings of its daemons, and what happens to them. Start reading at [`Sites::up`].
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::anyhow;
+use serde_json::{Value, json};
+use tokio::runtime::Handle;
+use tokio::time::{Instant, sleep};
+use understudy_core::RunKind;
+use understudy_fakes::ceph::model::Image;
+use understudy_fakes::nexus::{self, Header, Version};
+use understudy_fakes::side::Side;
+use understudy_fakes::site::{Plan, World};
+use understudy_fakes::volume::Volume;
+use understudy_fakes::{ceph, kube, lb};
+
+use super::history::History;
+use super::machine::simulated;
+use crate::rehearse::testbed::{Testbed, TestbedOptions};
+
+pub const RPO_MAX: Duration = Duration::from_secs(300);
+
+pub struct Sites {
+    pub testbed: Testbed,
+    /// The resource of Nexus as Git has it.
+    git: RefCell<Value>,
+    /// The newest Nexus so far: 76 for 3.76.
+    release: Cell<u32>,
+    password: RefCell<String>,
+    /// Where Nexus was last scaled to 0 while it served users.
+    scaled: Cell<Side>,
+    /// The claim at gz, while it is deleted.
+    claim: RefCell<Option<Value>>,
+    /// Whether the pair only switches a route.
+    pub is_switch: bool,
+    /// What ends the faults that last.
+    pub faults: RefCell<BTreeSet<&'static str>>,
+}
+
+impl Sites {
+    pub async fn up(directory: &Path, history: &History) -> anyhow::Result<Self> {
+        let defaults = TestbedOptions::default();
+        let options = TestbedOptions {
+            takeover: if history.has("promote") { "promote" } else { "clone" },
+            hold_down: "20s",
+            approval_ttl: "3m",
+            captures: true,
+            plan: with_real_timing(defaults.plan.clone()),
+            ..defaults
+        };
+        let testbed = Testbed::up(directory, &std::env::current_exe()?, &options).await?;
+        let world = &testbed.world;
+        simulated().ceph = Some((world.ceph.clone(), Handle::current()));
+        for side in Side::BOTH {
+            world.ceph.change(side, |cluster| cluster.writes_by_python = !history.has("no-python"));
+            if history.has("no-read-only-mode") {
+                world.site(side).nexus.set_version(Version::V3_91, Header::Dropped);
+            }
+        }
+        let resource = world.bundle().pop().map(as_written).unwrap_or_default();
+        let password = std::fs::read_to_string(testbed.directory.join("secrets/nexus"))?.into();
+        let (claim, faults, is_switch) = (RefCell::default(), RefCell::default(), history.has("switch"));
+        let sites = Self {
+            testbed,
+            git: resource.into(),
+            release: 71.into(),
+            password,
+            scaled: Side::A.into(),
+            claim,
+            is_switch,
+            faults,
+        };
+        if is_switch {
+            sites.world().b.nexus.start(Volume::default()).await?;
+        } else if history.has("statefulset") || history.has("deployment") {
+            sites.remove_the_operator(history.has("deployment")).await?;
+        }
+        Ok(sites)
+    }
+
+    pub fn world(&self) -> &World {
+        &self.testbed.world
+    }
+
+    async fn remove_the_operator(&self, is_deployment: bool) -> anyhow::Result<()> {
+        let World { a, plan, .. } = self.world();
+        let name = format!("{}-nxrm-ha", plan.name);
+        let mut set = a.kube.object("StatefulSet", &plan.namespace, &name).map(as_written).unwrap_or_default();
+        set["spec"]["replicas"] = json!(1);
+        if is_deployment {
+            let mut template = set["spec"]["template"].take();
+            template["spec"]["volumes"] =
+                json!([{ "name": "nexus-data", "persistentVolumeClaim": { "claimName": plan.claim() } }]);
+            set["kind"] = json!("Deployment");
+            set["spec"] = json!({ "replicas": 1, "strategy": { "type": "Recreate" }, "selector": set["spec"]["selector"], "template": template });
+        }
+        a.kube.delete_all(|object| object["kind"] == "Nexus");
+        a.kube.until("Pod", &plan.namespace, &format!("{name}-0"), |pod| pod.is_none()).await;
+        a.kube.put(&set).map_err(|refusal| anyhow!(refusal.message))?;
+        std::fs::write(self.testbed.directory.join("nexus.json"), set.to_string())?;
+        self.git.replace(set);
+        while !self.serves(Side::A).await {
+            sleep(Duration::from_secs(1)).await;
+        }
+        Ok(())
+    }
+
+    /// The settings of a rehearsal, with timers near those of production.
+    pub fn settings(&self, history: &History, state: &Path) -> anyhow::Result<Value> {
+        let mut all: Value = serde_saphyr::from_str(&std::fs::read_to_string(self.testbed.settings())?)?;
+        if self.is_switch {
+            let (pair, at) = (&all["pairs"][0], |side| json!({ "nexus": self.world().site(side).nexus.address() }));
+            let url = "http://nexus.rehearse.test/service/rest/v1/status";
+            return Ok(json!({
+                "state": { "file": state }, "here": "sh", "sites": { "gz": at(Side::A), "sh": at(Side::B) }, "doubt": { "page_after": "1m" },
+                "pairs": [{ "name": pair["name"], "url": url, "hold_down": "20s", "route": [pair["route"][0]] }], "notify": pair["notify"],
+            }));
+        }
+        all["state"]["file"] = json!(state);
+        (all["site"], all["other_site"]) = (json!("sh"), json!("gz"));
+        all["doubt"] = json!({ "page_after": "1m" });
+        if history.has("replicas") {
+            all["high_availability"] =
+                json!({ "encryption_key": all["pairs"][0]["restore"]["capture"]["encryption_key"] });
+        }
+        for list in ["/self_checks", "/pairs/0/probes", "/pairs/0/standby_probes"] {
+            for probe in all.pointer_mut(list).and_then(Value::as_array_mut).into_iter().flatten() {
+                (probe["period"], probe["timeout"]) = (json!("5s"), json!("3s"));
+                // Replicas in one process have one host name, and would write the same canaries.
+                if probe["name"] == "disk" && state.ends_with("state-1") {
+                    probe["name"] = json!("disk-1");
+                }
+            }
+        }
+        let pair = &mut all["pairs"][0];
+        pair["flap"] = json!({ "changes": 4, "window": "2m", "quiet": "30s" });
+        pair["fence"] = json!({ "workload": true, "within": "20s", "polite": "10s" });
+        pair["limits"] = json!({ "step_overdue": "2m", "promote_overdue": "1m" });
+        pair["storage"]["rbd"]["timeout"] = json!("10s");
+        pair["clone"]["every"] = json!("20s");
+        pair["clone"]["hold_hourly"] = json!(history.has("hourly"));
+        pair["restore"]["capture"]["every"] = json!("1m");
+        pair["restore"]["bound_within"] = json!("40s");
+        pair["verify"]["within"] = json!("30s");
+        match self.git.borrow()["kind"].as_str() {
+            Some("StatefulSet") => pair["deploy"]["plural"] = json!("statefulsets"),
+            Some("Deployment") => pair["deploy"]["plural"] = json!("deployments"),
+            _ => {}
+        }
+        // The name server and its clients have clocks of their own.
+        pair["route"] = json!([pair["route"][0]]);
+        pair.as_object_mut().map(|pair| pair.remove("route_check"));
+        Ok(all)
+    }
+
+    pub fn routed(&self) -> Side {
+        if self.world().balancer.active() == Side::A.name() { Side::A } else { Side::B }
+    }
+
+    /// Whether users who reach `side` can upload.
+    pub async fn serves(&self, side: Side) -> bool {
+        let site = self.world().site(side);
+        site.nexus.takes_uploads().await && !site.kube.has("NetworkPolicy")
+    }
+
+    /// Whether sh has the copy, or holds a point.
+    pub fn has_data_at_standby(&self) -> bool {
+        let World { ceph, plan, .. } = self.world();
+        self.is_switch || ceph.inspect(Side::B, &plan.image(), |_| ()).is_some() || !ceph.holders(Side::B).is_empty()
+    }
+
+    /// Whether the fault that `end` ends is in force.
+    pub fn lacks(&self, end: &str) -> bool {
+        self.faults.borrow().contains(end)
+    }
+
+    /// Plays an act that concerns the sites. Returns whether it has changed anything.
+    ///
+    /// - `run`: the kind of the open run.
+    pub async fn act(&self, act: &str, run: Option<RunKind>) -> anyhow::Result<bool> {
+        // The runbook has GitOps suspended for these.
+        let is_overwriting = run.is_some_and(|kind| kind.is_return() || kind.is_restore());
+        let is_idle = run.is_none();
+        let World { a, b, ceph, balancer, plan, .. } = self.world();
+        let (routed, image) = (self.routed(), plan.image());
+        let has_power = !self.lacks("power on");
+        // Once a return has promoted the image at gz, the mirror repeats its removal.
+        let is_handed_back =
+            run == Some(RunKind::ReturnByPromote) && ceph.inspect(Side::A, &image, Image::primary) == Some(true);
+        let has_own_data = routed == Side::B && !is_handed_back;
+        // After a mistake with the route, gz still has the only Nexus.
+        let has_old_site = routed == Side::B && has_power && !is_overwriting && self.resource(Side::B).is_some();
+        match act {
+            "power off" if has_power => {
+                self.faults.borrow_mut().remove("link on");
+                a.kill().await;
+            }
+            "power on" => a.restart().await?,
+            "link off" if has_power => a.freeze(),
+            "link on" => a.thaw(),
+            "node loses Ceph" if has_power && !self.is_switch => ceph.cut_node_off(Side::A, &image),
+            "node is back" => ceph.reconnect_node(Side::A, &image),
+            "mirror lags" => ceph.hold_sync(Some(1)),
+            "mirror catches up" => ceph.hold_sync(None),
+            "route refuses" => balancer.set_fault(lb::Fault::Refuse),
+            "route works" => balancer.set_fault(lb::Fault::None),
+            "point the route to the other site"
+                if is_idle && self.serves(routed).await && !self.serves(routed.other()).await =>
+            {
+                balancer.switch_by_hand(routed.other().name());
+            }
+            "point the route back" if !self.serves(routed).await && self.serves(routed.other()).await => {
+                balancer.switch_by_hand(routed.other().name());
+            }
+            _ if self.is_switch => return Ok(false),
+            "publish the clone by hand"
+                if routed == Side::A && !self.serves(Side::A).await && b.nexus.is_running().await && is_idle =>
+            {
+                self.publish();
+                balancer.switch_by_hand(Side::B.name());
+            }
+            "end the read-only mode at the old site" if routed == Side::B && !is_overwriting => {
+                return Ok(a.nexus.end_read_only_mode());
+            }
+            // The controllers of a site without a link are frozen.
+            "delete Nexus and its claim" if self.lacks("link on") => return Ok(false),
+            "delete Nexus and its claim" if routed == Side::A && is_idle && self.serves(routed).await => {
+                self.delete_claim().await
+            }
+            // Without a held point, only a backup would help.
+            "delete the volume"
+                if has_power && !self.lacks("link on") && (has_own_data || !ceph.holders(Side::B).is_empty()) =>
+            {
+                self.delete_claim().await;
+                self.faults.borrow_mut().remove("create the claim again");
+                a.kube.delete_all(|object| object["kind"] == "PersistentVolume");
+                return Ok(ceph.change(Side::A, |cluster| cluster.images.remove(&image)).is_some());
+            }
+            "remove the snapshots at gz" | "disable the mirror at gz" if has_power && is_idle && routed == Side::A => {
+                let is_mirror = act == "disable the mirror at gz";
+                let change = |image: &mut Image| {
+                    image.snaps.retain(|snap| snap.mirror.is_some() != is_mirror);
+                    image.mirrored &= !is_mirror;
+                };
+                return Ok(ceph.change(Side::A, |cluster| cluster.images.get_mut(&image).map(change)).is_some());
+            }
+            "resync" if is_idle && routed == Side::A => {
+                let flag = |image: &mut Image| image.resync = (!image.primary()).then(Instant::now);
+                return Ok(ceph.change(Side::B, |cluster| cluster.images.get_mut(&image).map(flag)).is_some());
+            }
+            "create the claim again" => return Ok(self.create_claim()),
+            "pool at gz fills" => ceph.change(Side::A, |cluster| cluster.free_bytes = 0),
+            "pool at sh fills" => ceph.change(Side::B, |cluster| cluster.free_bytes = 0),
+            "pools are freed" => {
+                Side::BOTH
+                    .into_iter()
+                    .for_each(|side| ceph.change(side, |cluster| cluster.free_bytes = ceph::model::POOL_BYTES));
+            }
+            "damage the copy" if routed == Side::A && !is_overwriting => ceph.damage_copy(Side::B, &image),
+            "scale to 0" if self.serves(routed).await => {
+                self.scaled.set(routed);
+                return Ok(self.scale(routed, 0));
+            }
+            "scale to 1" => return Ok(self.scale(self.scaled.get(), 1)),
+            "scale the old site to 0" if has_old_site => {
+                return Ok(self.scale(Side::A, 0));
+            }
+            "delete Nexus at the old site" if has_old_site => {
+                return Ok(self.delete_nexus(Side::A));
+            }
+            "GitOps syncs"
+                if has_power
+                    && !is_overwriting
+                    && self.claim.borrow().is_none()
+                    && self.resource(Side::A).is_none() =>
+            {
+                return Ok(a.kube.put(&self.git.borrow()).is_ok());
+            }
+            "upgrade" | "new password" | "expand the volume" if self.serves(routed).await => {
+                return self.maintain(routed, act);
+            }
+            _ => return Ok(false),
+        }
+        Ok(true)
+    }
+
+    fn maintain(&self, side: Side, act: &str) -> anyhow::Result<bool> {
+        let World { ceph, plan, .. } = self.world();
+        match act {
+            "upgrade" => {
+                let tag = format!("3.{}.0", self.release.get() + 1);
+                self.release.set(self.release.get() + 1);
+                let upgrade =
+                    |resource: &mut Value| match resource.pointer_mut("/spec/template/spec/containers/0/image") {
+                        Some(image) => *image = json!(format!("sonatype/nexus3:{tag}")),
+                        None => resource["spec"]["version"] = json!(tag),
+                    };
+                upgrade(&mut self.git.borrow_mut());
+                Ok(self.edit(side, self.resource(side), upgrade))
+            }
+            "new password" => {
+                self.password.borrow_mut().push('x');
+                self.set_password(side);
+                std::fs::write(self.testbed.directory.join("secrets/nexus"), &*self.password.borrow())?;
+                Ok(true)
+            }
+            _ => {
+                ceph.change(side, |cluster| {
+                    cluster
+                        .images
+                        .values_mut()
+                        .filter(|one| !one.workloads.is_empty())
+                        .for_each(|one| one.objects = 512);
+                });
+                let claim =
+                    self.world().site(side).kube.object("PersistentVolumeClaim", &plan.namespace, &plan.claim());
+                Ok(self.edit(side, claim, |claim| claim["spec"]["resources"]["requests"]["storage"] = json!("10Gi")))
+            }
+        }
+    }
+
+    /// The volume has the policy `Retain`, so its image stays.
+    async fn delete_claim(&self) {
+        let World { a, plan, .. } = self.world();
+        let claim = a.kube.object("PersistentVolumeClaim", &plan.namespace, &plan.claim()).map(as_written);
+        self.claim.replace(claim.or(self.claim.take()));
+        self.delete_nexus(Side::A);
+        while a.kube.has("Pod") {
+            sleep(Duration::from_secs(1)).await;
+            // A run may have created it again.
+            self.delete_nexus(Side::A);
+        }
+        a.kube.delete_all(|object| object["kind"] == "PersistentVolumeClaim");
+    }
+
+    fn create_claim(&self) -> bool {
+        let World { a, plan, .. } = self.world();
+        let volume = a.kube.object("PersistentVolume", "", &plan.volume());
+        self.edit(Side::A, volume, |volume| volume["spec"]["claimRef"]["uid"] = json!(""));
+        let is_created = self.claim.take().is_some_and(|claim| a.kube.put(&claim).is_ok());
+        is_created && (self.routed() == Side::B || a.kube.put(&self.git.borrow()).is_ok())
+    }
+
+    /// Lets users reach the Nexus on a clone, and write to it.
+    pub fn publish(&self) {
+        let site = &self.world().b;
+        site.kube.delete_all(|object| object["kind"] == "NetworkPolicy");
+        site.nexus.end_read_only_mode();
+    }
+
+    /// Makes Nexus writable, or starts it.
+    pub fn repair(&self, side: Side) -> bool {
+        let site = self.world().site(side);
+        site.nexus.end_read_only_mode() || self.resource(side).is_none() && site.kube.put(&self.git.borrow()).is_ok()
+    }
+
+    /// Whether the pair's image at `side` is mirrored, and not primary.
+    pub fn is_demoted(&self, side: Side) -> bool {
+        let World { ceph, plan, .. } = self.world();
+        !self.is_switch && ceph.inspect(side, &plan.image(), |image| image.mirrored && !image.primary()) == Some(true)
+    }
+
+    /// Returns whether the image was demoted.
+    pub async fn promote_at_gz(&self) -> bool {
+        let World { ceph, plan, .. } = self.world();
+        let (conf, spec) = (ceph.conf(Side::A).display().to_string(), format!("{}/{}", plan.pool, plan.image()));
+        let args = ["-c", &conf, "mirror", "image", "promote", &spec].map(String::from).into();
+        let call = ceph::client::Call { tool: "rbd".into(), args, ceph_args: String::new(), input: Vec::new() };
+        self.is_demoted(Side::A) && ceph.run(call).await.code == 0
+    }
+
+    /// Returns whether there was one.
+    pub fn delete_nexus(&self, side: Side) -> bool {
+        !self.world().site(side).kube.delete_all(|object| object["kind"] == self.git.borrow()["kind"]).is_empty()
+    }
+
+    /// Gives the daemon's user the password that the daemon has.
+    pub fn set_password(&self, side: Side) {
+        let volume = self.world().site(side).nexus.volume();
+        volume.write(|content| content.admin_password.clone_from(&self.password.borrow()));
+    }
+
+    fn resource(&self, side: Side) -> Option<Value> {
+        let git = self.git.borrow();
+        self.world().site(side).kube.object(
+            git["kind"].as_str()?,
+            &self.world().plan.namespace,
+            git["metadata"]["name"].as_str()?,
+        )
+    }
+
+    fn scale(&self, side: Side, replicas: u32) -> bool {
+        let set = self.resource(side).filter(|resource| resource["kind"] != "Nexus");
+        self.edit(side, set, |set| set["spec"]["replicas"] = json!(replicas))
+    }
+
+    fn edit(&self, side: Side, object: Option<Value>, change: impl FnOnce(&mut Value)) -> bool {
+        let Some(mut object) = object.map(as_written) else { return false };
+        change(&mut object);
+        self.world().site(side).kube.put(&object).is_ok()
+    }
+}
+
+/// Without what the server and the controllers have added.
+fn as_written(object: Value) -> Value {
+    let mut metadata = object["metadata"].as_object().cloned().unwrap_or_default();
+    metadata.retain(|key, _| ["name", "namespace", "labels"].contains(&key.as_str()));
+    json!({ "apiVersion": object["apiVersion"], "kind": object["kind"], "metadata": metadata, "spec": object["spec"] })
+}
+
+/// Most as they were measured. Nexus starts sooner, and Ceph's schedule has a minute of 20 s.
+fn with_real_timing(plan: Plan) -> Plan {
+    let ms = Duration::from_millis;
+    let ceph = ceph::Timing {
+        tick: ms(500),
+        status_interval: ms(10_000),
+        watch: ms(30_000),
+        service: ms(60_000),
+        sync: ms(2000),
+        read: ms(50),
+        snapshot: ms(750),
+        demote: ms(1000),
+        promote: ms(400),
+        force_promote: ms(4500),
+        settle: ms(2000),
+        blocklist: ms(300),
+        daemon_returns: ms(10_000),
+        minute: ms(20_000),
+        ..plan.ceph
+    };
+    let nexus = nexus::Timing { start: ms(4000), unsaved: Duration::ZERO, logins_hang: ms(10_000), ..plan.nexus };
+    let kube = kube::Timing { bookmark: ms(60_000), operator: ms(2000), ..plan.kube };
+    Plan { ceph, nexus, kube, ..plan }
+}
