@@ -604,7 +604,7 @@ pub fn protection(reasons: Vec<Concern>) -> Protection {
     }
 }
 
-/// A file or state directory that an earlier release has written: see `tests/stored.rs`.
+/// A file or state directory that an earlier release has written: see `tests/program/stored.rs`.
 pub fn stored(name: &str) -> std::path::PathBuf {
     std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/format-1").join(name)
 }

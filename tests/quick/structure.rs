@@ -76,18 +76,11 @@ fn top_level_modules_import_downwards_only() {
 
 #[test]
 fn only_a_site_makes_a_ceph_client() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let listed =
-        std::process::Command::new("git").current_dir(&root).args(["ls-files", "actions/src"]).output().unwrap();
-    let makes_one = |file: &&str| {
-        let text = std::fs::read_to_string(root.join(file)).unwrap_or_default();
-        !file.contains("test")
-            && text.split("#[cfg(test)]\nmod tests {").next().is_some_and(|code| code.contains("Cli::of"))
-    };
+    let actions = Crate::read("actions");
 
-    let files: Vec<_> = str::from_utf8(&listed.stdout).unwrap().lines().filter(makes_one).collect();
+    let makers = actions.files.iter().filter(|(_, code)| code.contains("Cli::of"));
 
-    assert_eq!(files, ["actions/src/context/site.rs"]);
+    assert_eq!(makers.map(|(module, _)| module.join("/")).collect::<Vec<_>>(), ["context/site"]);
 }
 
 #[test]

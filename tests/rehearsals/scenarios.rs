@@ -69,6 +69,7 @@ macro_rules! scenarios {
 }
 
 scenarios! {
+    a_kept_history_is_a_scenario "drill"
     a_url_and_a_receiver_make_a_watchdog "watchdog"
     a_name_is_switched_to_the_other_site_and_back "switch"
 }

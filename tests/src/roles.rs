@@ -8,7 +8,7 @@ use understudy_agent::{Watcher, main_with};
 use understudy_fakes::ceph::client;
 
 /// Names an `understudy` to run instead of the built-in one, such as that of a package.
-const INSTALLED: &str = "REHEARSE_DAEMON";
+pub const INSTALLED: &str = "REHEARSE_DAEMON";
 
 /// Runs the role that the first argument names, if any. `words` begins with the program name.
 #[must_use]

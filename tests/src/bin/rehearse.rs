@@ -14,10 +14,11 @@ use understudy_tests::{histories, roles};
 ///
 /// Timers are shortened: hold-down is 3 s instead of the 90 s of
 /// config/example.yaml, and probes run every 0.5 to 1 s instead of 5 to 30 s. The settings are left in the directory.
+/// A few scenarios run in simulated time, and say so.
 #[derive(Debug, Parser)]
 #[command(
     name = "rehearse",
-    after_help = "Examples:\n  rehearse                 the default scenario\n  rehearse --keep          practise by hand\n  rehearse --verbose\n  rehearse --list\n  rehearse --all --json"
+    after_help = "Examples:\n  rehearse                 the default scenario\n  rehearse --keep          practise by hand\n  rehearse --verbose\n  rehearse --list\n  rehearse --all --json\n  rehearse histories --help"
 )]
 struct Arguments {
     /// The scenario to run.

@@ -50,6 +50,13 @@ impl FromStr for Expectation {
             "no record is called {}",
             pattern["record"]
         );
-        Ok(Self { count: count.parse().with_context(usage)?, pattern })
+        let count = count.parse().with_context(usage)?;
+        let is_checked = |(key, value): (&String, &Value)| {
+            key == "record"
+                || key == "step" && value.as_str().is_some_and(|name| name.parse::<understudy_core::Step>().is_ok())
+        };
+        let mut fields = pattern.as_object().into_iter().flatten();
+        ensure!(count > 0 || fields.all(is_checked), "`expect 0` takes only a record and the name of a step: {line}");
+        Ok(Self { count, pattern })
     }
 }

@@ -434,9 +434,15 @@ impl Judge {
         let kinds =
             ["Pod", "Nexus", "StatefulSet", "Deployment", "NetworkPolicy", "PersistentVolumeClaim", "PersistentVolume"];
         // A site whose image was demoted keeps its claim.
-        let kinds =
-            &kinds[..if world.ledger.of(Kind::Demote).is_empty() && !self.has_cancelled_promotion { 7 } else { 5 }];
-        let left: Vec<_> = kinds.iter().filter(|kind| world.b.kube.has(kind)).collect();
+        let keeps_claim = !world.ledger.of(Kind::Demote).is_empty() || self.has_cancelled_promotion;
+        let kinds = &kinds[..if keeps_claim { 5 } else { 7 }];
+        let is_left = |object: &&Value| {
+            let is_of_run =
+                object["kind"] != "Namespace" && !object["metadata"]["annotations"]["understudy/run"].is_null();
+            kinds.iter().any(|kind| object["kind"] == *kind) || is_of_run && !keeps_claim
+        };
+        let left: Vec<_> =
+            world.b.kube.objects().iter().filter(is_left).map(|object| object["kind"].to_string()).collect();
         ensure!(left.is_empty(), "left over: {left:?} at sh");
         let left: Vec<_> = world.ceph.image_names(Side::B).into_iter().filter(|name| *name != image).collect();
         ensure!(left.is_empty(), "left over: {left:?} in the pool at sh");

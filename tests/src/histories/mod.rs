@@ -1,6 +1,6 @@
 //! Random histories: the real daemon on the fake sites, in simulated time, judged from outside.
 //!
-//! Each history is played by a process of its own. Start reading at [`search`].
+//! Each history is played by a process of its own. Start reading at [`main`].
 
 mod expectation;
 mod history;

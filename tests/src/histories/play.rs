@@ -6,11 +6,12 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use anyhow::{Context as _, anyhow, bail};
+use anyhow::{Context as _, anyhow, bail, ensure};
 use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use understudy_agent::Watcher;
+use understudy_agent::replay::replay;
 use understudy_clients::clock::wall_ms;
 use understudy_core::{Concern, OperatorCommand, PairView, Phase, ProtectionState, Record, Step};
 use understudy_fakes::side::Side;
@@ -195,6 +196,11 @@ impl Play<'_> {
         }
         self.read_records();
         self.operator.hosts.borrow().iter().try_for_each(|host| check_journal(&host.state))?;
+        // Those that have replaced a rehearsal. A replay doubles the work of the core.
+        if !history.expectations.is_empty() {
+            let differences = replay(&directory.join("state"), None)?.differences;
+            ensure!(differences.is_empty(), "broken journal: a replay decides otherwise: {differences:?}");
+        }
         history.expectations.iter().try_for_each(|expectation| expectation.check(&self.journal.borrow()))?;
         self.count(&format!("end {:?}", pair.protection.state));
         if pair.protection.state == ProtectionState::Protected && !self.sites.is_switch {

@@ -1,4 +1,4 @@
-//! The scenarios of `rehearse` that a kept history plays. Start reading at [`play`].
+//! The scenarios of `rehearse` that a kept history plays.
 
 use std::path::PathBuf;
 
@@ -9,6 +9,7 @@ use super::play_apart;
 use crate::rehearse::console::Console;
 use crate::rehearse::scenario::Scenario;
 use crate::rehearse::table::Table;
+use crate::roles::INSTALLED;
 
 macro_rules! scenarios {
     ($($name:literal, $file:literal, $states:literal;)*) => {
@@ -35,6 +36,11 @@ scenarios! {
 /// Plays the history, and then prints its acts and its journal.
 async fn play(text: &str, directory: PathBuf, console: Console) -> anyhow::Result<Table> {
     console.say("this scenario runs in simulated time; site A is gz, and site B is sh");
+    if std::env::var_os(INSTALLED).is_some() {
+        eprintln!(
+            "rehearse: only the built-in daemon can run in simulated time, so this scenario does not test {INSTALLED}"
+        );
+    }
     let (history, place) = (text.parse()?, directory.clone());
     let (played, _) = tokio::task::spawn_blocking(move || play_apart(&history, Some(&place))).await??;
     let mut entries = if played.acts.is_empty() { Vec::new() } else { read_all(&directory.join("state"))? };

@@ -38,7 +38,9 @@ impl Table {
         let asked = at(&|r| matches!(r, Record::Requested { .. }));
         let answered = at(&|r| matches!(r, Record::Answered { .. }));
         let started = at(&|r| matches!(r, Record::RunStarted { .. }));
-        let ended = at(&|r| matches!(r, Record::RunEnded { .. }));
+        // A preparation ends without having started.
+        let ends = entries.iter().filter(|entry| matches!(entry.record, Record::RunEnded { .. }));
+        let ended = ends.map(|entry| entry.at.wall_ms).find(|at_ms| Some(*at_ms) >= started.max(fault_wall_ms));
         Self {
             detection_ms: since_fault(at(&|r| matches!(r, Record::Signal { to, .. } if to.is_down()))),
             decision_ms: since_fault(at(&|r| matches!(r, Record::Verdict { to: Verdict::SiteDown, .. }))),

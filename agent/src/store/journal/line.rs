@@ -167,7 +167,7 @@ fn check_hash(line: &[u8]) -> Result<String, BadLine> {
     Ok(hash)
 }
 
-/// A line around `record`, whatever it is, with the digest that makes it whole; for [`crate::boundary`].
+/// A line around `record`, whatever it is, with the digest that makes it whole; for `boundary.rs`.
 pub(crate) fn sealed(end: &Link, record: &[u8]) -> (Vec<u8>, Link) {
     let head = format!(
         r#"{{"v":{VERSION},"seq":{},"at":{{"boot_ms":1,"wall_ms":1,"boot_id":1}},"prev":"{}","record":"#,
