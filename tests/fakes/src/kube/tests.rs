@@ -257,7 +257,10 @@ async fn the_watcher_of_kube_runtime_survives_a_kill_and_sees_what_came_after() 
     site.kube.kill().await;
     site.kube.restart().await.unwrap();
 
-    maps.create(&PostParams::default(), &map("after", "1")).await.unwrap();
+    // Not through the client: its pool may still have a connection to the killed server.
+    let after =
+        json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": { "namespace": "nexus", "name": "after" } });
+    site.kube.put(&after).unwrap();
     while names.next().await.as_deref() != Some("after") {}
 }
 
