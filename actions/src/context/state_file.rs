@@ -1,9 +1,11 @@
 //! State files beside the journal. Each is replaced atomically.
 
+use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use serde::de::DeserializeOwned;
 
@@ -53,6 +55,8 @@ pub(crate) fn make_folder(folder: &Path) -> io::Result<()> {
 /// # Errors
 /// If it cannot be written. The old file is then unchanged.
 pub fn replace(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
+    let lock = write_lock(path);
+    let _writing = lock.lock().unwrap_or_else(PoisonError::into_inner);
     let unnamed = path.with_added_extension("new");
     let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(mode).open(&unnamed)?;
     file.write_all(content)?;
@@ -61,6 +65,14 @@ pub fn replace(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
     file.sync_all()?;
     std::fs::rename(&unnamed, path)?;
     path.parent().map_or(Ok(()), |directory| File::open(directory)?.sync_all())
+}
+
+/// The writers of one file share its temporary file, so they write one at a time. One that hangs delays no other file.
+fn write_lock(path: &Path) -> Arc<Mutex<()>> {
+    static LOCKS: Mutex<BTreeMap<PathBuf, Arc<Mutex<()>>>> = Mutex::new(BTreeMap::new());
+    let mut locks = LOCKS.lock().unwrap_or_else(PoisonError::into_inner);
+    locks.retain(|_, lock| Arc::strong_count(lock) > 1);
+    Arc::clone(locks.entry(path.to_owned()).or_default())
 }
 
 #[cfg(test)]
@@ -77,5 +89,19 @@ mod tests {
 
         assert_eq!(std::fs::read_to_string(&path).unwrap(), "{}");
         assert!(refused.with_causes().contains("resource.json/below"), "{refused}");
+    }
+
+    #[test]
+    fn concurrent_writers_of_one_file_all_succeed() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("state");
+
+        std::thread::scope(|scope| {
+            for _ in 0..8 {
+                scope.spawn(|| (0..5).try_for_each(|_| replace(&path, b"whole", 0o600)).unwrap());
+            }
+        });
+
+        assert_eq!(std::fs::read(&path).unwrap(), b"whole");
     }
 }
