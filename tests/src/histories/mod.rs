@@ -3,6 +3,7 @@
 //! Each history is played by a process of its own. Start reading at [`main`].
 
 mod expectation;
+mod follow;
 mod history;
 mod judge;
 mod machine;
