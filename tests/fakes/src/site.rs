@@ -37,6 +37,8 @@ pub struct Plan {
     pub objects: u64,
     /// Further images of the pair, mirrored and not mounted.
     pub more_images: Vec<String>,
+    /// The custom resource and the namespace of a second Nexus at A, which has a mirrored image in the same pool.
+    pub neighbour: Option<String>,
     /// The zone that holds `nexus.ZONE`.
     pub zone: String,
     /// Seconds that a resolver may keep its address.
@@ -56,6 +58,7 @@ impl Default for Plan {
             name: "nexus-ddrs".to_owned(),
             objects: 256,
             more_images: Vec::new(),
+            neighbour: None,
             zone: "example.net.".to_owned(),
             ttl: 1,
             schedule: Some(1),
@@ -79,6 +82,12 @@ impl Plan {
 
     pub fn volume(&self) -> String {
         format!("pvc-{}", self.name)
+    }
+
+    /// The plan of the second Nexus.
+    pub fn of_neighbour(&self) -> Option<Self> {
+        let name = self.neighbour.clone()?;
+        Some(Self { namespace: name.clone(), name, more_images: Vec::new(), neighbour: None, ..self.clone() })
     }
 
     /// The name that users look up.
@@ -105,6 +114,8 @@ pub struct Site {
     pub side: Side,
     pub kube: Kube,
     pub nexus: Arc<Nexus>,
+    /// The Nexus of [`Plan::neighbour`]. It gets no port-forward, and no NetworkPolicy isolates it.
+    pub neighbour: Option<Arc<Nexus>>,
     pub(super) operator: Arc<NexusOperator>,
     ceph: Arc<Ceph>,
     _running: DropGuard,
@@ -117,32 +128,49 @@ impl Site {
         let nexus = Nexus::new(side.name(), loopback(), plan.nexus, ledger.clone()).await?;
         let nexus = Arc::new(nexus);
         kube.forward_to(nexus.clone());
-        let instances = BTreeMap::from([(plan.name.clone(), nexus.clone())]);
+        let mut instances = BTreeMap::from([(plan.name.clone(), nexus.clone())]);
+        let mut neighbour = None;
+        if let Some(name) = &plan.neighbour {
+            let second = Arc::new(Nexus::new(side.name(), loopback(), plan.nexus, ledger.clone()).await?);
+            instances.insert(name.clone(), second.clone());
+            neighbour = Some(second);
+        }
         let operator = Arc::new(NexusOperator::new(side, &kube, ceph.clone(), instances));
         let stop = CancellationToken::new();
         tokio::spawn(stop.clone().run_until_cancelled_owned(operator.clone().run()));
-        Ok(Self { side, kube, nexus, operator, ceph, _running: stop.drop_guard() })
+        Ok(Self { side, kube, nexus, neighbour, operator, ceph, _running: stop.drop_guard() })
+    }
+
+    fn each_nexus(&self) -> impl Iterator<Item = &Arc<Nexus>> {
+        std::iter::once(&self.nexus).chain(&self.neighbour)
+    }
+
+    /// Upgrades the operator of Nexus, which chooses the version where the custom resource names none.
+    pub fn upgrade_operator(&self, version: &str) {
+        self.operator.upgrade(version);
     }
 
     /// Power off: every process of the site is gone, data and objects stay.
     pub async fn kill(&self) {
         self.kube.kill().await;
         self.operator.forget_processes();
-        self.nexus.kill().await;
+        for nexus in self.each_nexus() {
+            nexus.kill().await;
+        }
         self.ceph.kill(self.side);
     }
 
     /// Every process of the site is stopped: ports accept, nobody answers.
     pub fn freeze(&self) {
         self.kube.freeze();
-        self.nexus.freeze();
+        self.each_nexus().for_each(|nexus| nexus.freeze());
         self.ceph.freeze(self.side);
     }
 
     /// Every process continues.
     pub fn thaw(&self) {
         self.ceph.thaw(self.side);
-        self.nexus.thaw();
+        self.each_nexus().for_each(|nexus| nexus.thaw());
         self.kube.thaw();
     }
 
@@ -224,7 +252,12 @@ impl World {
 
     /// The objects that a failover restores at B, as A holds them; what a capture would have kept.
     pub fn bundle(&self) -> Vec<Value> {
-        let (namespace, plan) = (&self.plan.namespace, &self.plan);
+        self.bundle_of(&self.plan)
+    }
+
+    /// The same for either Nexus.
+    pub fn bundle_of(&self, plan: &Plan) -> Vec<Value> {
+        let namespace = &plan.namespace;
         [
             ("Namespace", "", namespace.as_str()),
             ("Secret", namespace, "nexus-root-password"),
@@ -248,19 +281,13 @@ impl World {
     /// Image, volume, claim, secret and custom resource at A; at B only Ceph's copy and the storage class.
     fn populate(&self) -> Result<(), WorldError> {
         let plan = &self.plan;
-        let mut content = Content::default();
-        for repository in ["raw", "dr-canary"] {
-            content.repositories.insert(repository.to_owned(), "raw".to_owned());
-        }
-        self.ceph.create_image(Side::A, &plan.image(), Volume::new(content), plan.objects);
+        self.install(plan)?;
+        plan.of_neighbour().iter().try_for_each(|plan| self.install(plan))?;
         for image in &plan.more_images {
             self.ceph.create_image(Side::A, image, Volume::default(), plan.objects);
         }
         if let Some(minutes) = plan.schedule {
             Side::BOTH.into_iter().for_each(|side| self.ceph.add_schedule(side, minutes));
-        }
-        for object in self.objects() {
-            self.a.kube.put(&object).map_err(|refusal| WorldError::Setup(refusal.message))?;
         }
         for site in [&self.a, &self.b] {
             site.kube.add_node(&format!("node-{}", site.side)).map_err(|refusal| WorldError::Setup(refusal.message))?;
@@ -272,8 +299,20 @@ impl World {
         self.b.kube.put(&class).map(drop).map_err(|refusal| WorldError::Setup(refusal.message))
     }
 
-    fn objects(&self) -> [Value; 5] {
-        let (plan, namespace) = (&self.plan, &self.plan.namespace);
+    fn install(&self, plan: &Plan) -> Result<(), WorldError> {
+        let mut content = Content::default();
+        for repository in ["raw", "dr-canary"] {
+            content.repositories.insert(repository.to_owned(), "raw".to_owned());
+        }
+        self.ceph.create_image(Side::A, &plan.image(), Volume::new(content), plan.objects);
+        for object in self.objects(plan) {
+            self.a.kube.put(&object).map_err(|refusal| WorldError::Setup(refusal.message))?;
+        }
+        Ok(())
+    }
+
+    fn objects(&self, plan: &Plan) -> [Value; 5] {
+        let namespace = &plan.namespace;
         [
             json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": namespace } }),
             json!({
@@ -417,6 +456,24 @@ mod tests {
 
         world.a.release_nexus(&plan.name);
         kube.until("Nexus", &plan.namespace, &plan.name, conditions("True")).await;
+    }
+
+    #[tokio::test]
+    async fn a_volume_stays_attached_while_ceph_hangs() {
+        let world = Fixture::start().await;
+        let (kube, plan) = (&world.a.kube, &world.plan);
+        let attachment = format!("csi-{}-node-a", plan.volume());
+        world.ceph.set_osd(Side::A, false);
+
+        kube.delete_all(|object| object["kind"] == "Nexus");
+        while world.a.nexus.is_running().await {
+            tokio::task::yield_now().await;
+        }
+
+        let detached = || kube.until("VolumeAttachment", "", &attachment, |found| found.is_none());
+        assert!(tokio::time::timeout(Duration::from_millis(100), detached()).await.is_err());
+        world.ceph.set_osd(Side::A, true);
+        detached().await;
     }
 
     #[tokio::test]

@@ -78,6 +78,8 @@ pub struct Content {
     pub generation: u64,
     /// The newest Nexus that has opened it: 76 for 3.76.
     pub release: u32,
+    /// The file system has room for only a few more uploads. So has each snapshot, clone and copy of it.
+    pub is_nearly_full: bool,
 }
 
 impl Default for Content {
@@ -91,6 +93,7 @@ impl Default for Content {
             admin_password: ADMIN_PASSWORD.to_owned(),
             generation: 0,
             release: 0,
+            is_nearly_full: false,
         }
     }
 }
@@ -194,6 +197,19 @@ impl Volume {
     pub fn set_disk(&self, disk: Disk) {
         self.lock().disk = disk;
         self.changed.notify_waiters();
+    }
+
+    /// Other blocks, or a larger file system, have replaced what was full.
+    pub fn clear_full(&self) {
+        if matches!(self.disk(), Disk::Full(_)) {
+            self.set_disk(Disk::Sound);
+        }
+    }
+
+    /// Grows the file system, as after its claim was expanded.
+    pub fn grow(&self) {
+        self.write(|content| content.is_nearly_full = false);
+        self.clear_full();
     }
 
     /// Returns when the disk is no longer hung.

@@ -103,6 +103,7 @@ fn import(image: &mut Image, diff: &[u8]) -> Answer {
     }
     let content = decoded(&bytes).unwrap_or_default();
     image.volume.write(|head| *head = content);
+    image.volume.clear_full();
     Ok(print(""))
 }
 
@@ -116,17 +117,35 @@ struct Stored {
     admin_password: String,
     generation: u64,
     release: u32,
+    is_nearly_full: bool,
 }
 
 pub(super) fn encoded(content: &Content) -> Vec<u8> {
-    let Content { repositories, artifacts, node_id, frozen_marker, admin_password, generation, release } =
-        content.clone();
+    let Content {
+        repositories,
+        artifacts,
+        node_id,
+        frozen_marker,
+        admin_password,
+        generation,
+        release,
+        is_nearly_full,
+    } = content.clone();
     let stored =
         |one: Artifact| (one.bytes.map(|bytes| STANDARD.encode(bytes)), one.content_type, one.length, one.modified);
     let artifacts = artifacts.into_iter().map(|(path, one)| (path, stored(one))).collect();
-    let bytes = json!(Stored { repositories, artifacts, node_id, frozen_marker, admin_password, generation, release })
-        .to_string()
-        .into_bytes();
+    let bytes = json!(Stored {
+        repositories,
+        artifacts,
+        node_id,
+        frozen_marker,
+        admin_password,
+        generation,
+        release,
+        is_nearly_full
+    })
+    .to_string()
+    .into_bytes();
     assert!(bytes.len() < EXPORTED, "the fake exports no more than {EXPORTED} bytes");
     let mut all = vec![0; EXPORTED];
     all[..bytes.len()].copy_from_slice(&bytes);
@@ -134,7 +153,7 @@ pub(super) fn encoded(content: &Content) -> Vec<u8> {
 }
 
 fn decoded(bytes: &[u8]) -> Option<Content> {
-    let Stored { repositories, artifacts, node_id, frozen_marker, admin_password, generation, release } =
+    let Stored { repositories, artifacts, node_id, frozen_marker, admin_password, generation, release, is_nearly_full } =
         serde_json::from_slice(bytes.split(|byte| *byte == 0).next()?).ok()?;
     // Imported data are written through to the device.
     let written = Instant::now().checked_sub(Duration::from_secs(60))?;
@@ -149,5 +168,14 @@ fn decoded(bytes: &[u8]) -> Option<Content> {
         }
     };
     let artifacts = artifacts.into_iter().map(|(path, one)| (path, artifact(one))).collect();
-    Some(Content { repositories, artifacts, node_id, frozen_marker, admin_password, generation, release })
+    Some(Content {
+        repositories,
+        artifacts,
+        node_id,
+        frozen_marker,
+        admin_password,
+        generation,
+        release,
+        is_nearly_full,
+    })
 }

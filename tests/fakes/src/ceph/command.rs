@@ -39,8 +39,8 @@ pub(super) async fn run(shared: &Shared, call: Call) -> Output {
     };
     let output = match call.tool.as_str() {
         "rbd" => session.rbd(&call.input).await,
-        "rados" => session.rados(),
-        "python3" => session.python(&call.input),
+        "rados" => session.osd("error reading the pool").await.and_then(|()| session.rados()),
+        "python3" => session.osd("error reading the pool").await.and_then(|()| session.python(&call.input)),
         _ => session.ceph().await,
     };
     session.deliver(output).await

@@ -360,9 +360,14 @@ impl Ceph {
         self.shared.lock().model.link_cut = cut;
     }
 
-    /// Kills or starts the only OSD of a site. The monitor keeps running.
+    /// Kills or starts the only OSD of a site. The monitor keeps running. Without the OSD, each mounted volume hangs.
     pub fn set_osd(&self, side: Side, up: bool) {
-        self.shared.lock().model.at_mut(side).osd_up = up;
+        let mut state = self.shared.lock();
+        let cluster = state.model.at_mut(side);
+        cluster.osd_up = up;
+        for image in cluster.images.values().filter(|image| !image.workloads.is_empty() && image.cut_off.is_none()) {
+            image.set_hung(!up);
+        }
     }
 
     /// Kills or starts the manager of a site.

@@ -37,6 +37,11 @@ impl Ceph {
         Ok(image.volume.clone())
     }
 
+    /// Whether writes to an image wait. Its node can then neither unmount nor unmap it.
+    pub fn is_hung(&self, side: Side, name: &str) -> bool {
+        self.inspect(side, name, |image| matches!(image.volume.disk(), Disk::Hung(_))) == Some(true)
+    }
+
     /// Ends a workload's hold on an image.
     pub fn unmount(&self, side: Side, name: &str) {
         if let Some(image) = self.shared.lock().model.at_mut(side).images.get_mut(name) {
@@ -49,16 +54,17 @@ impl Ceph {
         let mut state = self.shared.lock();
         if let Some(image) = state.model.at_mut(side).images.get_mut(name).filter(|image| !image.workloads.is_empty()) {
             image.cut_off.get_or_insert((Instant::now(), image.next_snap));
-            image.volume.set_disk(Disk::Hung(Instant::now()));
+            image.set_hung(true);
         }
     }
 
     /// The node is back. If its watch has expired, it gets a new one, and a snapshot of that time hides its waiting writes from the mirror.
     pub fn reconnect_node(&self, side: Side, name: &str) {
         let mut state = self.shared.lock();
+        let osd_up = state.model.at(side).osd_up;
         let Some(image) = state.model.at_mut(side).images.get_mut(name) else { return };
         let Some((since, next_snap)) = image.cut_off.take() else { return };
-        image.volume.set_disk(Disk::Sound);
+        image.set_hung(!osd_up);
         if since.elapsed() < self.shared.timing.watch {
             return;
         }
@@ -76,8 +82,14 @@ impl Image {
     /// No node has it mapped any more.
     pub(super) fn unmap(&mut self) {
         self.workloads.clear();
-        if self.cut_off.take().is_some() {
-            self.volume.set_disk(Disk::Sound);
+        self.cut_off = None;
+        self.set_hung(false);
+    }
+
+    /// Lets its writes wait, or go on.
+    pub(super) fn set_hung(&self, is_hung: bool) {
+        if is_hung != matches!(self.volume.disk(), Disk::Hung(_)) {
+            self.volume.set_disk(if is_hung { Disk::Hung(Instant::now()) } else { Disk::Sound });
         }
     }
 }

@@ -216,6 +216,12 @@ impl Kube {
         token
     }
 
+    /// Deletes the account of [`Kube::kubeconfig`], as the deletion of its namespace does, or creates it again. Returns whether that is a change.
+    pub fn set_account(&self, exists: bool) -> bool {
+        let (mut tokens, token) = (self.server.tokens.lock().expect("no panic while held"), self.admin_token.clone());
+        if exists { tokens.insert(token, Identity::admin()).is_none() } else { tokens.remove(&token).is_some() }
+    }
+
     /// As SIGKILL to the API server and its controllers; what is stored stays.
     pub async fn kill(&self) {
         self.server.running.send_replace(false);

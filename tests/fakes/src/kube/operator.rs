@@ -33,7 +33,11 @@ const GRACE: Duration = Duration::from_millis(1000);
 enum Phase {
     Starting,
     Running,
-    Stopping { since: Instant },
+    Stopping {
+        since: Instant,
+    },
+    /// The process is gone. The pod and its VolumeAttachment stay while the volume hangs.
+    Unmounting,
 }
 
 /// The process of one pod and the image it has mounted.
@@ -50,6 +54,8 @@ struct State {
     processes: BTreeMap<Key, Process>,
     /// Instances whose process does not come up again.
     held_down: BTreeSet<String>,
+    /// The version for a custom resource that names none, after an upgrade of the operator.
+    own_version: Option<String>,
     mirror_replicas: Option<u64>,
     mirror_term: Option<Instant>,
 }
@@ -88,6 +94,11 @@ impl NexusOperator {
         } else {
             state.held_down.remove(instance);
         }
+    }
+
+    /// Upgrades the operator. Each custom resource without a version stays as it is, and its pod gets this one.
+    pub fn upgrade(&self, version: &str) {
+        self.lock().own_version = Some(version.to_owned());
     }
 
     /// The node died: its processes are gone, the objects are not.
@@ -146,13 +157,14 @@ impl NexusOperator {
 
     /// Each custom resource has its StatefulSet.
     fn custom_resources(&self, store: &mut Store) {
+        let own_version = self.lock().own_version.clone();
         for (key, resource) in self.objects(store, "Nexus") {
             if !resource["metadata"]["deletionTimestamp"].is_null() {
                 continue;
             }
             let name = format!("{}-nxrm-ha", key.name);
             let labels = json!({ INSTANCE: key.name });
-            let version = resource["spec"]["version"].as_str().unwrap_or("3.71.0");
+            let version = resource["spec"]["version"].as_str().or(own_version.as_deref()).unwrap_or("3.71.0");
             let set = json!({
                 "metadata": {
                     "labels": labels,
@@ -314,7 +326,7 @@ impl NexusOperator {
         let going = |key: &Key| pods.get(key).is_none_or(|pod| !pod["metadata"]["deletionTimestamp"].is_null());
         let processes: Vec<(Key, Process)> =
             self.lock().processes.iter().map(|(key, process)| (key.clone(), process.clone())).collect();
-        for (key, process) in processes.into_iter().filter(|(key, _)| going(key)) {
+        for (key, process) in processes.into_iter().filter(|(key, one)| going(key) || one.phase == Phase::Unmounting) {
             self.end(&key, &process).await;
         }
         let idle: Vec<Key> = {
@@ -346,10 +358,14 @@ impl NexusOperator {
                 self.ended(key, &process.image);
             }
             Phase::Stopping { .. } => {}
+            Phase::Unmounting => self.ended(key, &process.image),
         }
     }
 
     fn ended(&self, key: &Key, image: &str) {
+        if self.ceph.is_hung(self.side, image) {
+            return self.set_phase(key, Phase::Unmounting);
+        }
         self.lock().processes.remove(key);
         self.ceph.unmount(self.side, image);
         self.detach(key);
@@ -441,6 +457,7 @@ impl NexusOperator {
         }
         let operator = self.clone();
         tokio::spawn(async move {
+            nexus.set_image_release(release);
             match nexus.start(mounted.clone()).await {
                 Ok(()) if operator.lock().processes.contains_key(&key) => {
                     release.into_iter().for_each(|release| operator.open_database(&image, &mounted, release));
@@ -451,6 +468,7 @@ impl NexusOperator {
                 // The next turn tries again.
                 Err(_) => {
                     operator.lock().processes.remove(&key);
+                    operator.ceph.unmount(operator.side, &image);
                 }
             }
         });

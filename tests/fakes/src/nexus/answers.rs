@@ -46,7 +46,7 @@ pub(super) async fn answer(process: Arc<Process>, request: Request<Incoming>) ->
         let state = process.lock();
         (state.answer_fault, state.stopping, state.version, state.header)
     };
-    let (number, edition) = version.release();
+    let (number, edition) = (process.lock().number(), version.release().1);
     let nexus = format!("Nexus/{number} ({edition})");
     if let (AnswerFault::Slow(delay), false) = (answer_fault, stopping) {
         tokio::time::sleep(delay).await;
@@ -103,7 +103,8 @@ async fn route(process: &Process, version: Version, request: Request<Incoming>) 
     if caller != Caller::Anonymous {
         process.login().await;
     }
-    if caller == Caller::Wrong {
+    // The users are in the database.
+    if caller == Caller::Wrong || caller != Caller::Anonymous && process.lock().database_closed {
         return unauthorized();
     }
     if let Some(rest) = path.strip_prefix("/repository/") {
@@ -140,7 +141,7 @@ async fn route(process: &Process, version: Version, request: Request<Incoming>) 
         ("GET", "rest/v1/blobstores/file/default") => {
             guarded(caller, || web::json(StatusCode::OK, &json!({ "softQuota": null, "path": process.lock().blobs })))
         }
-        ("GET", "extdirect/poll/rapture_State_get") => ui_state(version),
+        ("GET", "extdirect/poll/rapture_State_get") => ui_state(process, version),
         ("POST", "rest/v1/repositories/raw/hosted") => match caller {
             Caller::Admin => create_repository(process, request).await,
             _ => forbidden(),
@@ -170,8 +171,8 @@ fn caller(process: &Process, header: Option<&HeaderValue>) -> Caller {
     }
 }
 
-fn ui_state(version: Version) -> Answer {
-    let (number, edition) = version.release();
+fn ui_state(process: &Process, version: Version) -> Answer {
+    let (number, edition) = (process.lock().number(), version.release().1);
     let values = json!({
         "status": { "value": { "edition": edition, "version": number } },
         "datastore.isPostgresql": { "value": false },
@@ -388,7 +389,7 @@ async fn repository(process: &Process, caller: Caller, path: &str, request: Requ
     if deadlocked {
         std::future::pending::<()>().await;
     }
-    if process.database_closed(disk) {
+    if process.lock().database_closed {
         return empty(StatusCode::INTERNAL_SERVER_ERROR);
     }
     match *request.method() {

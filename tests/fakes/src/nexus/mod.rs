@@ -25,6 +25,9 @@ use super::web;
 
 pub use self::version::{Header, Version};
 
+/// The release of the image that a site begins with.
+const FIRST_RELEASE: u32 = 71;
+
 /// How long things take. The defaults are shortened; the measured times are in the comments.
 #[derive(Debug, Clone, Copy)]
 pub struct Timing {
@@ -34,6 +37,8 @@ pub struct Timing {
     pub stopping: Duration,
     /// Until the database gives up on a full disk; measured 20 s.
     pub database_closes: Duration,
+    /// How long a writable Nexus takes to fill a volume that is nearly full; measured 36 s on a clone.
+    pub room_lasts: Duration,
     /// Until logins and checks hang too on a hung disk; measured 10 s.
     pub logins_hang: Duration,
     /// Acknowledged uploads of this age are lost on SIGKILL; measured 0.13 to 0.5 s.
@@ -46,6 +51,7 @@ impl Default for Timing {
             start: Duration::from_millis(150),
             stopping: Duration::from_millis(100),
             database_closes: Duration::from_secs(2),
+            room_lasts: Duration::from_secs(4),
             logins_hang: Duration::from_secs(1),
             unsaved: Duration::from_millis(100),
         }
@@ -102,7 +108,15 @@ struct State {
     answer_fault: AnswerFault,
     /// Every thread that logs hangs, until the process ends.
     deadlocked: bool,
+    /// H2 has closed itself. Every login is refused and every download fails, until the process ends.
+    database_closed: bool,
+    /// Since when it has been writable on a volume that is nearly full.
+    filling_since: Option<Instant>,
     version: Version,
+    /// The release in the tag of its image: 76 for 3.76.
+    image_release: Option<u32>,
+    /// Whether its version follows that tag.
+    reports_upgrades: bool,
     header: Header,
     /// The path of its one blob store.
     blobs: String,
@@ -111,6 +125,26 @@ struct State {
 impl State {
     fn is_frozen(&self) -> bool {
         self.frozen && self.version.has_read_only_mode()
+    }
+
+    /// The version number that it reports.
+    fn number(&self) -> String {
+        let release = self.image_release.filter(|_| self.reports_upgrades);
+        self.version.number_after(release.map_or(0, |release| release.saturating_sub(FIRST_RELEASE)))
+    }
+
+    /// Applies what time does: a nearly full volume fills up, and then the database closes.
+    fn catch_up(&mut self, timing: &Timing) {
+        let fills = !self.stopping
+            && !self.is_frozen()
+            && self.volume.disk() == Disk::Sound
+            && self.volume.read(|content| content.is_nearly_full);
+        self.filling_since = fills.then(|| self.filling_since.unwrap_or_else(Instant::now));
+        if let Some(since) = self.filling_since.filter(|since| since.elapsed() >= timing.room_lasts) {
+            self.volume.set_disk(Disk::Full(since + timing.room_lasts));
+        }
+        self.database_closed |=
+            matches!(self.volume.disk(), Disk::Full(since) if since.elapsed() >= timing.database_closes);
     }
 }
 
@@ -123,7 +157,11 @@ impl Nexus {
             frozen: false,
             answer_fault: AnswerFault::None,
             deadlocked: false,
+            database_closed: false,
+            filling_since: None,
             version: Version::default(),
+            image_release: None,
+            reports_upgrades: false,
             header: Header::default(),
             blobs: "default".into(),
         };
@@ -170,7 +208,8 @@ impl Nexus {
     pub async fn takes_uploads(&self) -> bool {
         let is_running = self.is_running().await;
         let state = self.process.lock();
-        is_running && !state.stopping && !state.deadlocked && !state.is_frozen() && state.volume.disk() == Disk::Sound
+        let is_broken = state.deadlocked || state.database_closed || state.volume.disk() != Disk::Sound;
+        is_running && !state.stopping && !state.is_frozen() && !is_broken
     }
 
     /// Starts the process on `volume` and returns when it answers. Until then it refuses.
@@ -187,7 +226,7 @@ impl Nexus {
             state.frozen = volume.read(|content| content.frozen_marker);
             state.volume = volume;
             state.stopping = false;
-            state.deadlocked = false;
+            (state.deadlocked, state.database_closed, state.filling_since) = (false, false, None);
         }
         let address = self.address();
         self.port.restart().await.map_err(|source| StartError::Listen { address, source })
@@ -213,8 +252,9 @@ impl Nexus {
     pub async fn kill(&self) {
         if self.is_running().await {
             self.port.kill().await;
-            let volume = self.process.lock().volume.clone();
-            volume.write(|content| content.forget_younger_than(self.timing.unsaved));
+            let mut state = self.process.lock();
+            state.stopping = true;
+            state.volume.write(|content| content.forget_younger_than(self.timing.unsaved));
         }
     }
 
@@ -239,6 +279,20 @@ impl Nexus {
     pub fn set_version(&self, version: Version, header: Header) {
         let mut state = self.process.lock();
         (state.version, state.header) = (version, header);
+    }
+
+    /// From now on, each release by which the tag of its image is above 3.71 raises the version that it reports.
+    pub fn report_upgrades(&self) {
+        self.process.lock().reports_upgrades = true;
+    }
+
+    pub(crate) fn set_image_release(&self, release: Option<u32>) {
+        self.process.lock().image_release = release;
+    }
+
+    /// H2 closes itself, as it does after a write has failed. Only a restart cures that.
+    pub fn close_database(&self) {
+        self.process.lock().database_closed = true;
     }
 
     /// Reports another directory for its blob store.
@@ -268,7 +322,9 @@ impl Nexus {
 
 impl Process {
     fn lock(&self) -> std::sync::MutexGuard<'_, State> {
-        self.state.lock().expect("no panic while held")
+        let mut state = self.state.lock().expect("no panic while held");
+        state.catch_up(&self.timing);
+        state
     }
 
     /// Blocks like a thread that must log or query the database on a bad disk.
@@ -285,11 +341,6 @@ impl Process {
         {
             volume.until_not_hung().await;
         }
-    }
-
-    /// Whether the database has closed itself on a full disk.
-    fn database_closed(&self, disk: Disk) -> bool {
-        matches!(disk, Disk::Full(since) if since.elapsed() >= self.timing.database_closes)
     }
 }
 

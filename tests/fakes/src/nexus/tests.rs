@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use super::*;
 use crate::port::loopback;
-use crate::volume::{ADMIN_PASSWORD, Artifact};
+use crate::volume::{ADMIN_PASSWORD, Artifact, Content};
 
 #[tokio::test]
 async fn a_healthy_nexus_answers_as_the_table_of_endpoints_says() {
@@ -180,6 +180,37 @@ async fn a_nexus_whose_disk_was_full_hangs_for_ever_when_space_is_freed() {
     nexus.kill().await;
     nexus.start(volume).await.unwrap();
     put(&nexus, "raw/x", b"x").await;
+}
+
+#[tokio::test]
+async fn a_closed_database_refuses_every_login_until_a_restart() {
+    let nexus = running().await;
+    put(&nexus, "raw/x", b"x").await;
+
+    nexus.close_database();
+
+    assert_eq!(ask(&nexus, "GET", "/service/rest/v1/status/writable", None).await.status(), 200);
+    assert_eq!(ask(&nexus, "GET", "/repository/raw/x", None).await.status(), 500);
+    assert_eq!(ask(&nexus, "PUT", "/repository/raw/y", Some(ADMIN_PASSWORD)).await.status(), 401);
+    nexus.kill().await;
+    nexus.start(nexus.volume()).await.unwrap();
+    put(&nexus, "raw/y", b"y").await;
+}
+
+#[tokio::test]
+async fn the_copy_of_a_full_volume_fills_up_too_and_needs_room_and_a_restart() {
+    let timing = Timing { room_lasts: Duration::ZERO, database_closes: Duration::ZERO, ..Timing::default() };
+    let nexus = Nexus::new("b", loopback(), timing, Ledger::default()).await.unwrap();
+    let copy = Volume::new(Content { is_nearly_full: true, ..Content::default() });
+
+    nexus.start(copy.clone()).await.unwrap();
+
+    assert!(!nexus.takes_uploads().await);
+    copy.grow();
+    assert!(!nexus.takes_uploads().await, "the database stays closed");
+    nexus.kill().await;
+    nexus.start(copy).await.unwrap();
+    assert!(nexus.takes_uploads().await);
 }
 
 #[tokio::test]

@@ -52,6 +52,13 @@ impl Version {
         }
     }
 
+    /// Its number after so many upgrades that change nothing that we use.
+    pub(super) fn number_after(self, upgrades: u32) -> String {
+        let parts: Vec<&str> = self.release().0.split('.').collect();
+        let minor: u32 = parts[1].parse().expect("a number");
+        format!("{}.{}.{}", parts[0], minor + upgrades, parts[2])
+    }
+
     /// The `Server` header of its web server alone.
     pub(super) fn jetty(self) -> &'static str {
         if self.has_jetty_12() { "Jetty(12.0.17)" } else { "Jetty(9.4.53.v20231009)" }
