@@ -2,6 +2,8 @@
 //!
 //! The first line describes the pair. Each other line is `WHEN: WHAT`, and means something without the others, so any can be removed.
 
+mod variation;
+
 use std::fmt;
 use std::str::FromStr;
 
@@ -41,7 +43,8 @@ const LIFE: [&str; 12] = [
 ];
 
 /// What takes points or the copy from sh. The first is the most frequent.
-const ACCIDENTS: [&str; 4] = ["delete the volume", "remove the snapshots at gz", "disable the mirror at gz", "resync"];
+pub const ACCIDENTS: [&str; 4] =
+    ["delete the volume", "remove the snapshots at gz", "disable the mirror at gz", "resync"];
 
 /// With `promote`, the pair has `clone.hold_hourly`.
 const HOURLY: &str = "hourly";
@@ -61,6 +64,28 @@ pub const LASTING_FAULTS: [(&str, &str); 12] = [
     ("delete Nexus and its claim", "create the claim again"),
     ("point the route to the other site", "point the route back"),
 ];
+
+/// They do not end after the last line, but only by their cure.
+pub const PARTIAL_FAULTS: [&str; 8] = [
+    "Ceph hangs",
+    "the node hangs",
+    "the volume fills",
+    "the database closes",
+    "GitOps installs an empty Nexus",
+    "GitOps installs an empty Nexus in a new namespace",
+    "one target points back",
+    "the witness ends",
+];
+
+/// Only written histories have these. In a random one, the operator cures only what the daemon advises.
+pub const CURES: [&str; 5] =
+    ["the hang ends", "restart Nexus", "switch the target again", "the witness starts", "upgrade the other operator"];
+
+/// Changes that the resource of Nexus does not show.
+const UNSEEN_CHANGES: [&str; 2] = ["upgrade the operator", "renew the Secret"];
+
+/// The wall clocks of all machines jump by so many hours.
+pub const TIME_PASSES: [(&str, u64); 2] = [("an hour passes", 1), ("a day passes", 24)];
 
 const SHORT_FAULTS: [&str; 8] = [
     "slow call",
@@ -131,6 +156,10 @@ pub fn all_acts() -> Vec<&'static str> {
         .chain(lasting)
         .chain(SHORT_FAULTS)
         .chain(ACCIDENTS)
+        .chain(PARTIAL_FAULTS)
+        .chain(CURES)
+        .chain(UNSEEN_CHANGES)
+        .chain(TIME_PASSES.map(|(act, _)| act))
         .chain(COMMANDS)
         .chain([LOST_FOR_GOOD])
         .collect()
@@ -146,6 +175,8 @@ pub enum When {
     Asked,
     /// No run is open.
     Idle,
+    /// The faults so far have ended, and `next:` has led to Protected. If it leads elsewhere, the history ends there.
+    Protected,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -153,6 +184,8 @@ pub struct History {
     pub options: Vec<&'static str>,
     pub lines: Vec<(When, &'static str)>,
     pub expectations: Vec<Expectation>,
+    /// For a known fault of the daemon: the rule that it breaks, and optionally how the details begin.
+    pub breaks: Option<String>,
 }
 
 impl History {
@@ -174,6 +207,7 @@ impl History {
             dice.add(when, LOST_FOR_GOOD);
         }
         dice.accident();
+        variation::vary(&mut dice.history, seed, dice.is_away);
         dice.history
     }
 
@@ -420,7 +454,9 @@ impl fmt::Display for History {
             When::InStep(step, ms) => writeln!(f, "{ms} ms into {step}: {act}"),
             When::Asked => writeln!(f, "when asked: {act}"),
             When::Idle => writeln!(f, "when idle: {act}"),
+            When::Protected => writeln!(f, "when protected: {act}"),
         })?;
+        self.breaks.iter().try_for_each(|rule| writeln!(f, "breaks {rule}"))?;
         self.expectations.iter().try_for_each(|expectation| writeln!(f, "{expectation}"))
     }
 }
@@ -436,6 +472,7 @@ impl FromStr for History {
             .map(|one| one.0)
             .into_iter()
             .chain([HOURLY])
+            .chain(variation::OPTIONS.map(|one| one.0))
             .filter(|one| words.split(' ').any(|word| word == *one))
             .collect();
         ensure!(options.len() == words.split_whitespace().count(), "unknown option in{words}");
@@ -446,13 +483,17 @@ impl FromStr for History {
                 [ms, "ms", "into", step] => When::InStep(step.parse().ok().context("unknown step")?, ms.parse()?),
                 ["when", "asked"] => When::Asked,
                 ["when", "idle"] => When::Idle,
+                ["when", "protected"] => When::Protected,
                 _ => bail!("{when:?} is no moment"),
             };
             Ok((when, all_acts().into_iter().find(|one| *one == act).with_context(|| format!("unknown act {act:?}"))?))
         };
-        let (expectations, lines): (Vec<_>, Vec<_>) = lines.partition(|line| line.starts_with("expect "));
+        let (breaks, lines): (Vec<_>, Vec<_>) = lines.partition(|line| line.starts_with("breaks "));
+        ensure!(breaks.len() <= 1, "only one line may begin with `breaks`: a history ends at its first broken rule");
+        let (expectations, lines): (Vec<_>, Vec<_>) = lines.into_iter().partition(|line| line.starts_with("expect "));
         Ok(Self {
             options,
+            breaks: breaks.first().map(|line| line["breaks ".len()..].to_owned()),
             lines: lines.into_iter().map(line).collect::<anyhow::Result<_>>()?,
             expectations: expectations.into_iter().map(str::parse).collect::<anyhow::Result<_>>()?,
         })

@@ -2,6 +2,12 @@
 //!
 //! From the daemon it takes only what an operator has: its answers to commands, `status`, and the journal and files of its runs.
 
+mod alerts;
+mod loss;
+mod neighbour;
+mod retention;
+mod secret;
+
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::mem::take;
@@ -13,20 +19,21 @@ use serde_json::Value;
 use understudy_agent::journal::{self, Entry};
 use understudy_checker::{Checker, JournalEntry};
 use understudy_core::{
-    Ending, LossBound, OperatorCommand, PairView, PointComparison, ProtectionState, Record, RecoveryPoint, Role, Run,
-    RunKind, Step, StepResult,
+    Authority, Ending, LossBound, OperatorCommand, PairView, PointComparison, ProtectionState, Record, RecoveryPoint,
+    Role, Run, RunKind, Step, StepResult,
 };
 use understudy_fakes::ceph::model::Image;
 use understudy_fakes::effects::Kind;
 use understudy_fakes::side::Side;
 use understudy_fakes::site::World;
 
-use super::machine::{BEGINS_AT, Host, now, simulated};
-use super::sites::{RPO_MAX, Sites};
+use self::alerts::Truth;
+use super::machine::{Host, now, simulated, time_at};
+use super::sites::{NEIGHBOUR, RPO_MAX, Sites};
 use super::uploads::{Consent, Uploads};
 
 /// Probes, readings and the checks of pools take up to this long to notice a change.
-const NOTICED_WITHIN: Duration = Duration::from_secs(90);
+pub const NOTICED_WITHIN: Duration = Duration::from_secs(90);
 
 /// The reading of a pool is as old, when a write follows it.
 const POOL_READ_EVERY: Duration = Duration::from_secs(15);
@@ -43,20 +50,23 @@ pub const CLOCK_ERROR: Duration = Duration::from_secs(120);
 #[derive(Default)]
 pub struct Judge {
     pub uploads: Uploads,
+    pub retention: retention::Retention,
+    old_site: loss::OldSite,
+    renewal: Option<secret::Renewal>,
     /// When something was last done to the sites, or a run that may stop Nexus has ended.
     pub disturbed_at: Duration,
     /// Whether a daemon's clock was wrong at some time.
     pub had_wrong_clock: bool,
-    /// Whether a daemon has lost its exports. It then has only the files of `init`, and cannot know of an upgrade.
+    /// Whether a daemon has lost its journal, its exports and the passwords that it has known.
     pub has_lost_state: bool,
-    /// Whether it has started an older Nexus at sh for that reason.
-    has_run_old_nexus: bool,
     /// Whether an operator has declared the active site, or has set an image aside. Both keep an image.
     has_kept_image: bool,
     /// Such a run leaves its claim and volume at sh, which the next one uses.
     has_cancelled_promotion: bool,
     /// What the returns since the last successful one have listed as not copied.
     listed: String,
+    /// Whether a takeover since then has used an older point than the newest. A return then only lists uploads.
+    has_used_older_point: bool,
     /// The open run, as it began.
     pub run: Option<Run>,
     run_began_at: Duration,
@@ -104,7 +114,7 @@ impl Judge {
     /// Takes note of the consent in a command that the daemon has accepted. `pair` is what the operator had read.
     pub fn accepted(&mut self, command: &OperatorCommand, pair: &PairView, routed: Side) {
         self.has_kept_image |= matches!(command, OperatorCommand::Declare { .. } | OperatorCommand::Reprotect { .. });
-        let before = |loss: Duration| now().saturating_sub(loss + Duration::from_secs(2));
+        let before = |loss| self.before(loss);
         let (is_failover, from, until) = match command {
             OperatorCommand::Approve { .. } => match pair.request.as_ref().map(|request| request.bound) {
                 Some(LossBound::AtMost(ms)) => (true, before(Duration::from_millis(ms)), None),
@@ -145,13 +155,22 @@ impl Judge {
             OperatorCommand::Skip { .. } | OperatorCommand::TrustCopy { .. } => (false, Duration::ZERO, Some(now())),
             _ => return,
         };
+        self.consent(Consent { is_failover, from, until });
+    }
+
+    /// When a loss of this length begins.
+    fn before(&self, loss: Duration) -> Duration {
+        self.old_site.end_of_loss().saturating_sub(loss + Duration::from_secs(2))
+    }
+
+    fn consent(&mut self, consent @ Consent { is_failover, from, .. }: Consent) {
         // A point from before a return may have what an earlier failover had left behind.
         if is_failover && from < self.uploads.home_at {
             self.uploads.take_back();
         }
         self.has_newer_point &= !is_failover;
         self.approved_from = is_failover.then_some(from).or(self.approved_from);
-        self.uploads.consents.push(Consent { is_failover, from, until });
+        self.uploads.consents.push(consent);
     }
 
     pub fn changed_password(&mut self) {
@@ -172,6 +191,7 @@ impl Judge {
         };
         let (seen, at_most) =
             (self.served_at - last, now() - first.min(self.cut_off_at.unwrap_or(first)).min(began_at));
+        // A daemon measures only an outage that it has seen begin, by its own clock, and its journal has that beginning.
         let is_watched = self.unwatched_at + NOTICED_WITHIN / 3 < last && !self.had_wrong_clock && !self.has_lost_state;
         let is_answer = last < began_at && self.served_at > began_at;
         ensure!(
@@ -184,7 +204,7 @@ impl Judge {
     /// The earliest time at which it may have been taken.
     fn time_of(&self, point: RecoveryPoint) -> Duration {
         let error = if self.had_wrong_clock { CLOCK_ERROR } else { Duration::ZERO };
-        Duration::from_millis(point.taken_ms.unsigned_abs()).saturating_sub(BEGINS_AT + error)
+        time_at(Duration::from_millis(point.taken_ms.unsigned_abs()).saturating_sub(error))
     }
 
     /// A takeover releases the point that was named, and a return keeps its clone until sh has a point with all of its data (X8).
@@ -217,6 +237,15 @@ impl Judge {
         match record {
             Record::RunStarted { run, .. } => {
                 (self.run, self.run_began_at, self.has_switched) = (Some((**run).clone()), now(), false);
+                // The settings of `auto` accept a loss of `rpo_max`.
+                if matches!(run.authority, Authority::Automatic { .. }) {
+                    self.consent(Consent { is_failover: true, from: self.before(RPO_MAX), until: None });
+                }
+            }
+            Record::PointArrived { point, .. } => drop(self.retention.arrived.insert(*point)),
+            Record::Intent { step: Step::Release, .. } => {
+                self.has_used_older_point |= self.point.as_ref() < self.retention.arrived.last()
+                    && self.run.as_ref().is_some_and(|run| run.named_point().is_some());
             }
             Record::RoleChanged { role: Role::AtRemote, .. } => self.has_switched = true,
             Record::Intent { step: Step::Preserve, .. } => {
@@ -224,6 +253,7 @@ impl Judge {
             }
             Record::Intent { step: Step::Overwrite, .. } => self.has_overwritten = true,
             Record::Noted { step: Step::Carry, value, .. } => {
+                // The daemon keeps the two passwords before the current one, if it has seen them work.
                 let may_lack_password =
                     self.has_lost_state || self.new_passwords > 2 - u32::from(self.has_unseen_password);
                 self.has_not_searched |= value.contains("has partly overwritten the image")
@@ -281,10 +311,15 @@ impl Judge {
         if let Some(point) = run.named_point().filter(|_| run.kind.is_takeover()) {
             self.uploads.give_up(self.time_of(point), &sites.world().b.nexus.volume().content());
         }
+        if run.kind.takes_over() && has_moved && !sites.is_switch {
+            self.broken = self.broken.take().or(self.check_moved_data(sites).err());
+        }
         if let Some(from) = self.diverged_at.take_if(|_| !has_moved) {
             let (listed, is_excused) = (take(&mut self.listed), take(&mut self.has_not_searched));
+            let (only_lists, conflicts) = (take(&mut self.has_used_older_point), self.uploads.conflicts());
+            let may_be_listed = |path: &str| only_lists || conflicts.iter().any(|conflict| conflict == path);
             if let Some(until) = self.searched_at.take().filter(|_| run.kind == RunKind::Return) {
-                self.uploads.carry(from..until, |path| is_excused || listed.contains(path));
+                self.uploads.carry(from..until, |path| is_excused || listed.contains(path) && may_be_listed(path));
             }
             self.uploads.are_home();
         }
@@ -300,19 +335,25 @@ impl Judge {
 
     /// Is called every second, and before each act at a site.
     ///
-    /// - `serving`: whether each site takes uploads.
+    /// - `serving`: whether each site has the users' data, and takes uploads.
+    /// - `neighbour_serves`: the same for the second pair at gz.
     /// - `status`: sometimes, what the daemon shows.
     /// - `is_watching`: whether every daemon runs.
     pub fn watch(
         &mut self,
         sites: &Sites,
         serving: [bool; 2],
+        neighbour_serves: bool,
         status: Option<&PairView>,
         is_watching: bool,
     ) -> anyhow::Result<()> {
         self.broken.take().map_or(Ok(()), Err)?;
         self.judge_effects(sites.world())?;
-        let is_served = serving[sites.routed().index()];
+        self.check_neighbour(sites, neighbour_serves)?;
+        self.old_site.watch(sites, serving[Side::A.index()]);
+        let is_served = serving[sites.routed().index()] && !sites.is_route_split();
+        let is_at_rest = is_served && sites.routed() == Side::A && self.run.is_none();
+        self.watch_exports(is_watching && is_at_rest && sites.faults.borrow().is_empty());
         if sites.faults.borrow().iter().any(|end| !HARMLESS.contains(end))
             || self.run.as_ref().is_some_and(|run| !run.kind.is_isolated())
         {
@@ -328,6 +369,7 @@ impl Judge {
         if is_served {
             self.check_report()?;
         }
+        // Both services of a switch run all the time.
         let serving = if sites.is_switch { [false; 2] } else { serving };
         ensure!(
             !has_stopped || now() - self.disturbed_at < NOTICED_WITHIN,
@@ -344,10 +386,15 @@ impl Judge {
             is_beside_clone && !self.has_lost_state && sites.faults.borrow().iter().all(|end| *end == "route works");
         let down = self.held("down", is_watching && !is_served);
         let up = self.held("up", is_watching && is_served && sites.faults.borrow().is_empty());
+        let no_witness = self.held("no witness", is_watching && sites.is_witness_gone());
         let Some(pair) = status else { return Ok(()) };
         let state = pair.protection.state;
-        // Without a link the daemon cannot see gz. The request has named that risk, and an alert says that there is no standby.
-        ensure!(two_writers < NOTICED_WITHIN || !pair.alerts.is_empty(), "two writers: no alert is open");
+        self.check_alerts(&Truth { down, up, two_writers, two_in_view }, pair, is_watching)?;
+        self.check_named_loss(pair)?;
+        ensure!(
+            no_witness < NOTICED_WITHIN || state != ProtectionState::Protected,
+            "false status: Protected in mode auto, and the witness is gone"
+        );
         ensure!(
             two_in_view < NOTICED_WITHIN || state == ProtectionState::TwoWriters,
             "two writers: the pair is {state:?}"
@@ -355,7 +402,7 @@ impl Judge {
         let is_marked = |copy: &Image| copy.metadata.values().any(|value| value.starts_with("overwriting"));
         let is_mixture = sites.world().ceph.inspect(Side::B, &sites.world().plan.image(), is_marked) == Some(true);
         ensure!(
-            !is_mixture || self.has_lost_state || pair.request.as_ref().is_none_or(|one| !one.kind.is_failover()),
+            !is_mixture || pair.request.as_ref().is_none_or(|one| !one.kind.is_failover()),
             "false status: a promotion of a partly overwritten copy is offered"
         );
         let (ceph, image) = (&sites.world().ceph, sites.world().plan.image());
@@ -374,8 +421,6 @@ impl Judge {
             state >= ProtectionState::AtRisk && !sites.is_switch && ceph.inspect(Side::B, &image, |_| ()).is_none();
         let unsaid = self.held("hidden deletion", is_unsaid && sites.routed() == Side::A && is_watching);
         ensure!(unsaid < NOTICED_WITHIN / 3, "false status: {state:?}, and sh has no copy");
-        let is_silent = is_watching && state == ProtectionState::Unprotected && pair.alerts.is_empty();
-        ensure!(self.held("silent", is_silent) < 2 * NOTICED_WITHIN, "no alert: the pair is Unprotected");
         // After a change of the role, the route must be read again.
         let hidden = self.held("hidden outage", down >= NOTICED_WITHIN && state >= ProtectionState::AtRisk);
         ensure!(hidden < NOTICED_WITHIN / 3, "false status: {state:?}, and users are not served");
@@ -389,15 +434,8 @@ impl Judge {
         for effect in world.ledger.since(self.effects) {
             self.effects += 1;
             let side = if effect.place == Side::A.name() { Side::A } else { Side::B };
+            neighbour::check_effect(&effect)?;
             match effect.kind {
-                // A return then takes the version of sh to gz.
-                Kind::Objection
-                    if self.has_lost_state
-                        && effect.detail.starts_with("Nexus 3.")
-                        && (side == Side::B || self.has_run_old_nexus) =>
-                {
-                    self.has_run_old_nexus = true;
-                }
                 // The load balancer objects to every switch back, which a return must make.
                 Kind::Objection if effect.place != "lb" => bail!("forbidden: {} at {}", effect.detail, effect.place),
                 Kind::Flatten | Kind::Write if full_for[side.index()] > POOL_READ_EVERY => {
@@ -428,6 +466,7 @@ impl Judge {
             holders.len() <= listed + 1 && (holders.is_empty() == (listed == 0)),
             "left over: {holders:?} hold {listed} points"
         );
+        // The daemon deletes nothing that it has said it keeps, or that no run in its journal has made (X9).
         if self.has_kept_image || self.has_lost_state {
             return Ok(());
         }
@@ -444,7 +483,8 @@ impl Judge {
         let left: Vec<_> =
             world.b.kube.objects().iter().filter(is_left).map(|object| object["kind"].to_string()).collect();
         ensure!(left.is_empty(), "left over: {left:?} at sh");
-        let left: Vec<_> = world.ceph.image_names(Side::B).into_iter().filter(|name| *name != image).collect();
+        let is_left = |name: &String| *name != image && !name.contains(NEIGHBOUR);
+        let left: Vec<_> = world.ceph.image_names(Side::B).into_iter().filter(is_left).collect();
         ensure!(left.is_empty(), "left over: {left:?} in the pool at sh");
         Ok(())
     }

@@ -24,7 +24,7 @@ use understudy_fakes::ceph::{Ceph, client};
 const TICK: Duration = Duration::from_millis(50);
 
 /// Every history begins at 2027-01-04 09:55 UTC.
-pub const BEGINS_AT: Duration = Duration::from_secs(1_799_056_500);
+const BEGINS_AT: Duration = Duration::from_secs(1_799_056_500);
 
 /// The supervisor of a promotion is a real process, and compares a deadline with the real time since boot.
 const BOOTED_BEFORE: Duration = Duration::from_secs(100 * 365 * 86_400);
@@ -56,6 +56,8 @@ pub struct Simulated {
     pub write_lands_at: Duration,
     /// Whether a daemon may have started a promotion.
     pub has_promoted: bool,
+    /// When the wall clocks of all machines have jumped ahead, and how far.
+    pub jumps: Vec<(Duration, Duration)>,
 }
 
 static SIMULATED: Mutex<Simulated> = Mutex::new(Simulated {
@@ -64,6 +66,7 @@ static SIMULATED: Mutex<Simulated> = Mutex::new(Simulated {
     call_fault: None,
     write_lands_at: Duration::ZERO,
     has_promoted: false,
+    jumps: Vec::new(),
 });
 
 pub fn simulated() -> MutexGuard<'static, Simulated> {
@@ -75,6 +78,12 @@ pub fn now() -> Duration {
     simulated().clock.map_or(Duration::ZERO, |(origin, at, _)| at + origin.elapsed())
 }
 
+/// The time of the history at which a correct wall clock has shown `wall`.
+pub fn time_at(wall: Duration) -> Duration {
+    let without = |time: Duration, (at, jump): &(Duration, Duration)| time.min(time.saturating_sub(*jump).max(*at));
+    simulated().jumps.iter().fold(wall.saturating_sub(BEGINS_AT), without)
+}
+
 struct ThisMachine;
 
 impl Machine for ThisMachine {
@@ -84,7 +93,11 @@ impl Machine for ThisMachine {
 
     fn system_time(&self) -> SystemTime {
         let ahead_s = simulated().clock.map_or(0, |(.., ahead_s)| ahead_s);
-        SystemTime::UNIX_EPOCH + Duration::from_secs(BEGINS_AT.as_secs().saturating_add_signed(ahead_s)) + now()
+        let skipped: Duration = simulated().jumps.iter().map(|(_, jump)| *jump).sum();
+        SystemTime::UNIX_EPOCH
+            + Duration::from_secs(BEGINS_AT.as_secs().saturating_add_signed(ahead_s))
+            + skipped
+            + now()
     }
 
     fn run(&self, words: &[String], stdin: &[u8]) -> Pin<Box<dyn Future<Output = Output> + Send>> {

@@ -8,6 +8,7 @@ mod history;
 mod judge;
 mod machine;
 mod operator;
+mod outage;
 mod play;
 pub mod scenario;
 mod sites;
@@ -49,6 +50,9 @@ const NOT_PLAYED: [&str; 19] = [
     "help",
 ];
 
+/// How the summary counts the histories that break the rule which they name.
+const EXPECTED: &str = "known to fail";
+
 /// Plays random histories, and shrinks those that fail.
 #[derive(Parser)]
 #[command(name = "histories", bin_name = "rehearse histories")]
@@ -70,6 +74,9 @@ struct Arguments {
     /// Plays only the first history, and prints its acts and the journal.
     #[arg(long)]
     show: bool,
+    /// Prints the histories, and plays none.
+    #[arg(long)]
+    list: bool,
     /// Leaves failing histories as they are.
     #[arg(long)]
     no_shrink: bool,
@@ -110,6 +117,10 @@ pub fn main(words: &[String]) -> anyhow::Result<ExitCode> {
         false => (format!("seed {seed}"), History::of_seed(seed)),
     }));
     let (_, first) = histories.first().context("name files, or give --count")?;
+    if arguments.list {
+        histories.iter().for_each(|(name, history)| println!("# {name}\n{history}"));
+        return Ok(ExitCode::SUCCESS);
+    }
     if arguments.show {
         println!("{first}");
         let fault = play_here(first, None)?.fault;
@@ -136,7 +147,14 @@ fn search(histories: Vec<(String, History)>, arguments: &Arguments) -> anyhow::R
     let next = || left.lock().expect("no panic while held").next();
     let work = || -> anyhow::Result<()> {
         while let Some((name, history)) = next() {
-            let (played, journal) = play_apart(&history, None)?;
+            let (mut played, journal) = play_apart(&history, None)?;
+            if let Some(rule) = &history.breaks {
+                played.fault = unexpected(rule, played.fault.take());
+                if played.fault.is_none() {
+                    println!("# {name} fails as expected: {rule}");
+                    played.counts.insert(EXPECTED.into(), 1);
+                }
+            }
             if let Some(fault) = played.fault.clone() {
                 if let Some(directory) = &arguments.journals {
                     std::fs::create_dir_all(directory)?;
@@ -144,7 +162,7 @@ fn search(histories: Vec<(String, History)>, arguments: &Arguments) -> anyhow::R
                     std::fs::write(file, format!("{history}\n{journal}\n{fault}\n"))?;
                 }
                 // Expectations hold only for all of its lines.
-                let stays = arguments.no_shrink || !history.expectations.is_empty();
+                let stays = arguments.no_shrink || !history.expectations.is_empty() || history.breaks.is_some();
                 let (history, fault) = if stays { (history, fault) } else { shrink(history, fault)? };
                 println!("# {name}: {fault}\n{history}");
             }
@@ -165,11 +183,22 @@ fn search(histories: Vec<(String, History)>, arguments: &Arguments) -> anyhow::R
     let mut counts: BTreeMap<&str, u64> = all_acts().into_iter().map(|act| (act, 0)).collect();
     counts.remove(history::LOST_FOR_GOOD);
     results.iter().flat_map(|played| &played.counts).for_each(|(what, n)| *counts.entry(what).or_default() += n);
+    let expected = counts.remove(EXPECTED).unwrap_or_default();
     counts.iter().for_each(|(what, n)| println!("{n:7} {what}"));
     let failed = results.iter().filter(|played| played.fault.is_some()).count();
     let minutes = results.iter().map(|played| played.simulated_s).sum::<u64>() / 60;
-    println!("{count} histories of {minutes} simulated minutes in {} s: {failed} failed", began.elapsed().as_secs());
+    let seconds = began.elapsed().as_secs();
+    println!("{count} histories of {minutes} simulated minutes in {seconds} s: {expected} {EXPECTED}, {failed} failed");
     Ok(failed)
+}
+
+/// What is wrong with the result of a history that is known to break `rule`.
+fn unexpected(rule: &str, fault: Option<String>) -> Option<String> {
+    match fault {
+        Some(fault) if fault.starts_with(rule) => None,
+        Some(fault) => Some(format!("another rule: `{rule}` was expected, and not {fault}")),
+        None => Some(format!("passes: `{rule}` was expected. Remove that line, and move the file to kept/")),
+    }
 }
 
 /// Removes lines and options for as long as the same rule is broken.

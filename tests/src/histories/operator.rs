@@ -33,12 +33,17 @@ struct Status {
 impl Operator<'_> {
     /// The pair, and the number of the host that has described it: the leader, if one answers.
     pub async fn status(&self) -> Option<(PairView, usize)> {
+        self.status_of(0).await
+    }
+
+    /// The same for the pair at this position in the settings.
+    pub async fn status_of(&self, pair: usize) -> Option<(PairView, usize)> {
         let count = self.hosts.borrow().len();
         for host in 0..count {
             let Ok(body) = self.ask(host, Method::GET, "/v1/status", String::new()).await else { continue };
-            let Status { mut view, replica } = serde_json::from_slice(&body).expect("the status can be read");
+            let Status { view, replica } = serde_json::from_slice(&body).expect("the status can be read");
             if replica.is_none_or(|replica| replica["role"] == "leader") {
-                return Some((view.pairs.pop()?, host));
+                return Some((view.pairs.into_iter().nth(pair)?, host));
             }
         }
         None

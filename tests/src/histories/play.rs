@@ -1,6 +1,6 @@
 //! Plays one history: a Protected pair, its lines, and then an operator who types only `next:`. Start reading at [`play`].
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
@@ -16,16 +16,25 @@ use understudy_clients::clock::wall_ms;
 use understudy_core::{OperatorCommand, PairView, Phase, ProtectionState, Record, Step};
 use understudy_fakes::side::Side;
 
-use super::history::{History, LASTING_FAULTS, LOST_FOR_GOOD, When};
-use super::judge::{CLOCK_ERROR, Judge, check_journal};
+use super::history::{ACCIDENTS, CURES, History, LASTING_FAULTS, LOST_FOR_GOOD, PARTIAL_FAULTS, TIME_PASSES, When};
+use super::judge::{CLOCK_ERROR, Judge, NOTICED_WITHIN, check_journal};
 use super::machine::{CallFault, Host, drive, now, simulated};
 use super::operator::Operator;
-use super::sites::Sites;
+use super::sites::{NEIGHBOUR, Sites};
 
 pub(super) const SECOND: Duration = Duration::from_secs(1);
 
 /// How long a line waits for its moment.
 const MOMENT_WITHIN: Duration = Duration::from_secs(90);
+
+/// The operator comes so long after a partial fault. The daemon has noticed it by then, and the judge has read `status`.
+const OPERATOR_COMES: Duration = Duration::from_secs(120);
+
+/// For how many seconds users work at sh before Ceph, the node or the account at gz is repaired.
+const REPAIRED_AFTER_S: u64 = 60;
+
+/// After a jump of the clocks, the self-check recovers and a point arrives within this time.
+const POINT_WITHIN: Duration = Duration::from_secs(60);
 
 /// Longer than any history takes.
 const ENDS_WITHIN: Duration = Duration::from_secs(7200);
@@ -51,6 +60,8 @@ pub(super) struct Play<'a> {
     begun: Arc<Mutex<Vec<Step>>>,
     /// The records since the pair was first Protected.
     journal: RefCell<Vec<serde_json::Value>>,
+    /// No operator follows `next:` before this time.
+    operator_comes_at: Cell<Duration>,
     played: &'a RefCell<Played>,
 }
 
@@ -61,8 +72,8 @@ pub fn play(history: &History, directory: &Path) -> Played {
         let playing = async {
             let sites = &Sites::up(directory, history).await.context("not set up")?;
             let (operator, played) = (Operator { hosts: &hosts, sites }, &played);
-            let (records, begun, judge, journal) = Default::default();
-            let play = Play { operator, sites, judge, records, begun, journal, played };
+            let (records, begun, judge, journal, operator_comes_at) = Default::default();
+            let play = Play { operator, sites, judge, records, begun, journal, operator_comes_at, played };
             play.start_daemons(history)?;
             tokio::select! {
                 biased;
@@ -83,6 +94,10 @@ impl Play<'_> {
             std::fs::write(&settings, serde_json::to_string_pretty(&self.sites.settings(history, &state)?)?)?;
             let (records, begun) = (self.records.clone(), self.begun.clone());
             let watcher = Watcher::new(move |record| {
+                // The second pair is judged by the sites, and by its `status`.
+                if record.pair().is_some_and(|pair| pair.as_str() == NEIGHBOUR) {
+                    return;
+                }
                 if let Record::Intent { step, .. } = record {
                     simulated().has_promoted |= *step == Step::Promote;
                     begun.lock().expect("no panic while held").push(*step);
@@ -109,11 +124,16 @@ impl Play<'_> {
 
     /// Users and the judge. Returns only with a fault.
     async fn watch(&self) -> anyhow::Result<()> {
+        let mut served_at_sh_s = 0;
         for second in 0..ENDS_WITHIN.as_secs() {
             sleep(SECOND).await;
             let status = if second % 15 == 0 { self.operator.status().await } else { None };
             let serving = self.look(status.as_ref().map(|(pair, _)| pair)).await?;
             let (routed, mut judge) = (self.sites.routed(), self.judge.borrow_mut());
+            served_at_sh_s = if routed == Side::B && serving[routed.index()] { served_at_sh_s + 1 } else { 0 };
+            if served_at_sh_s >= REPAIRED_AFTER_S && (self.sites.end_hang() || self.sites.create_account()) {
+                say("=== gz is repaired");
+            }
             let is_misrouted = routed == Side::A
                 && self.played.borrow().counts.contains_key("point the route to the other site")
                 && serving[Side::B.index()];
@@ -132,12 +152,16 @@ impl Play<'_> {
     async fn look(&self, status: Option<&PairView>) -> anyhow::Result<[bool; 2]> {
         self.read_records();
         let serving = [self.sites.serves(Side::A).await, self.sites.serves(Side::B).await];
+        let neighbour_serves = match &self.sites.neighbour {
+            Some(neighbour) => neighbour.nexus[Side::A.index()].takes_uploads().await,
+            None => false,
+        };
         let hosts = self.operator.hosts.borrow();
         if let Some(failure) = hosts.iter().find_map(|host| host.failure.as_ref()) {
             bail!("daemon ended: {failure}");
         }
         let is_watching = hosts.iter().all(|host| host.down_until.max(host.frozen_until) <= now());
-        self.judge.borrow_mut().watch(self.sites, serving, status, is_watching)?;
+        self.judge.borrow_mut().watch(self.sites, serving, neighbour_serves, status, is_watching)?;
         Ok(serving)
     }
 
@@ -164,9 +188,16 @@ impl Play<'_> {
         self.journal.take();
         self.played.borrow_mut().acts.clear();
         for (when, act) in &history.lines {
+            if *when == When::Protected && !self.settle(history, false).await? {
+                return Ok(());
+            }
             self.until(*when).await;
             self.begun.lock().expect("no panic while held").clear();
             self.act(act).await?;
+            if (*when, *act) == (When::Protected, LOST_FOR_GOOD) {
+                self.count("outage of a Protected pair");
+                self.await_failover().await?;
+            }
             // The daemon notices an upgrade within 20 s, which is sooner than a real Nexus starts.
             if *act == "upgrade" && history.has("promote") {
                 sleep(25 * SECOND).await;
@@ -175,12 +206,33 @@ impl Play<'_> {
         let is_lost = history.lines.last().is_some_and(|(_, act)| *act == LOST_FOR_GOOD)
             && self.sites.routed() == Side::A
             && self.sites.has_data_at_standby();
+        self.settle(history, is_lost).await?;
+        // Those that have replaced a rehearsal. A replay doubles the work of the core.
+        if !history.expectations.is_empty() {
+            let differences = replay(&directory.join("state"), None)?.differences;
+            ensure!(differences.is_empty(), "broken journal: a replay decides otherwise: {differences:?}");
+        }
+        history.expectations.iter().try_for_each(|expectation| expectation.check(&self.journal.borrow()))
+    }
+
+    /// Ends the faults that end by themselves, lets the operator follow `next:`, and judges the result. Returns whether it is Protected.
+    ///
+    /// - `is_lost`: whether gz stays without power.
+    async fn settle(&self, history: &History, is_lost: bool) -> anyhow::Result<bool> {
         simulated().call_fault = None;
         let ends: Vec<_> = self.sites.faults.borrow().iter().copied().collect();
         for end in ends.into_iter().filter(|end| !is_lost || *end != "power on") {
             self.act(end).await?;
         }
-        let pair = self.follow_next().await?;
+        sleep(self.operator_comes_at.get().saturating_sub(now())).await;
+        let mut pair = self.follow_next().await?;
+        // A copy of a full volume serves for a moment.
+        if self.sites.is_nearly_full() {
+            sleep(OPERATOR_COMES).await;
+            pair = self.follow_next().await?;
+        }
+        let is_served = self.sites.is_served().await && !self.sites.is_nearly_full();
+        ensure!(is_served, "dead end: `next:` is done, and not every name serves: {:?}", pair.protection);
         let world = self.sites.world();
         if let Some(wrong) =
             self.judge.borrow().uploads.wrong(&world.site(self.sites.routed()).nexus.volume().content())
@@ -189,21 +241,34 @@ impl Play<'_> {
         }
         self.read_records();
         self.operator.hosts.borrow().iter().try_for_each(|host| check_journal(&host.state))?;
-        // Those that have replaced a rehearsal. A replay doubles the work of the core.
-        if !history.expectations.is_empty() {
-            let differences = replay(&directory.join("state"), None)?.differences;
-            ensure!(differences.is_empty(), "broken journal: a replay decides otherwise: {differences:?}");
-        }
-        history.expectations.iter().try_for_each(|expectation| expectation.check(&self.journal.borrow()))?;
+        self.judge.borrow().check_secret(self.sites)?;
         self.count(&format!("end {:?}", pair.protection.state));
-        if pair.protection.state == ProtectionState::Protected && !self.sites.is_switch {
-            self.judge.borrow().check_protected(world, &pair)
-        } else {
-            Ok(())
+        let is_protected = pair.protection.state == ProtectionState::Protected;
+        if is_protected && !self.sites.is_switch {
+            self.judge.borrow().check_protected(world, &pair)?;
+            if history.has("older-points") {
+                self.judge.borrow().retention.check(&pair)?;
+            }
+            self.await_protected_neighbour().await?;
         }
+        Ok(is_protected)
     }
 
-    async fn until(&self, when: When) {
+    /// Both sites work, so the second pair is Protected too, without a command.
+    async fn await_protected_neighbour(&self) -> anyhow::Result<()> {
+        let limit = now() + 2 * NOTICED_WITHIN;
+        while self.sites.neighbour.is_some() {
+            let protection = self.operator.status_of(1).await.map(|(pair, _)| pair.protection);
+            if protection.as_ref().is_some_and(|protection| protection.state == ProtectionState::Protected) {
+                break;
+            }
+            ensure!(now() < limit, "disturbed neighbour: it is not Protected: {protection:?}");
+            sleep(10 * SECOND).await;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn until(&self, when: When) {
         let limit = now() + MOMENT_WITHIN;
         let is_reached = |pair: &PairView| match when {
             When::Asked => pair.request.is_some(),
@@ -211,6 +276,7 @@ impl Play<'_> {
         };
         match when {
             When::AfterSeconds(seconds) => sleep(Duration::from_secs(seconds)).await,
+            When::Protected => {}
             When::InStep(step, ms) => {
                 let (has_begun, began) = (|| self.begun.lock().expect("no panic while held").contains(&step), now());
                 let may_come = || now() < began + 3 * SECOND || now() < limit && self.judge.borrow().run.is_some();
@@ -243,16 +309,31 @@ impl Play<'_> {
                 None => false,
             },
             "users delete a file" | "clean up" => self.act_as_user(act).await,
+            _ if let Some((_, hours)) = TIME_PASSES.iter().find(|(name, _)| *name == act) => self.skip(*hours).await,
             _ if self.act_on_daemon(act).await? => true,
             _ => {
                 // The act may end a state that has lasted for less than a second.
                 self.look(None).await?;
                 let run = self.judge.borrow().run.as_ref().map(|run| run.kind);
-                if ["delete Nexus and its claim", "delete the volume", "power off"].contains(&act) {
+                let is_partial = PARTIAL_FAULTS.contains(&act);
+                if is_partial || ["delete Nexus and its claim", "delete the volume", "power off"].contains(&act) {
                     // The judge may look before the act has ended.
                     self.judge.borrow_mut().disturbed_at = now();
                 }
-                let has_effect = sites.act(act, run).await?;
+                let has_effect = match act {
+                    _ if is_partial => sites.break_part(act, run.is_none()).await,
+                    _ if CURES.contains(&act) => sites.cure(act),
+                    _ => sites.act(act, run).await?,
+                };
+                if has_effect && (is_partial || act == "upgrade the operator") {
+                    self.operator_comes_at.set(now() + OPERATOR_COMES);
+                }
+                if has_effect && act == "renew the Secret" {
+                    self.judge.borrow_mut().renewed_secret(sites.routed());
+                }
+                let takes_points =
+                    ACCIDENTS.contains(&act) || act.starts_with("pool at") || act.contains("empty Nexus");
+                self.judge.borrow_mut().retention.may_lack_points |= has_effect && takes_points;
                 if has_effect && act == "new password" {
                     self.judge.borrow_mut().changed_password();
                 }
@@ -274,6 +355,19 @@ impl Play<'_> {
             self.count(act);
         }
         Ok(())
+    }
+
+    /// Lets hours pass at no cost: the wall clocks of all machines jump. Returns whether they have.
+    async fn skip(&self, hours: u64) -> bool {
+        // The timers do not jump, so no fault and no run could last that long.
+        let is_at_rest = self.sites.faults.borrow().is_empty() && self.judge.borrow().run.is_none();
+        if !is_at_rest || !self.sites.is_served().await {
+            return false;
+        }
+        let at = now();
+        simulated().jumps.push((at, Duration::from_secs(hours * 3600)));
+        sleep(POINT_WITHIN).await;
+        true
     }
 
     async fn act_as_user(&self, act: &str) -> bool {
@@ -328,8 +422,8 @@ impl Play<'_> {
         match self.operator.enter(line, pair, host).await {
             Ok(Some(command)) => {
                 // "Done by hand" must be true.
-                if let OperatorCommand::Skip { step: Step::Route(_), .. } = command {
-                    self.sites.world().balancer.switch_by_hand(self.sites.routed().other().name());
+                if let OperatorCommand::Skip { step: Step::Route(n), .. } = command {
+                    self.sites.switch_target_by_hand(n.into(), self.sites.site_of_target(n.into()).other());
                 }
                 self.judge.borrow_mut().accepted(&command, pair, self.sites.routed());
             }

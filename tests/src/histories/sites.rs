@@ -1,5 +1,11 @@
 //! The fake sites of one history with the settings of its daemons, and what happens to them. Start reading at [`Sites::up`].
 
+mod maintenance;
+mod neighbour;
+mod partial;
+mod route;
+mod witness;
+
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -17,11 +23,18 @@ use understudy_fakes::site::{Plan, World};
 use understudy_fakes::volume::Volume;
 use understudy_fakes::{ceph, kube, lb};
 
+pub use self::neighbour::NEIGHBOUR;
+use self::neighbour::Neighbour;
+use self::witness::Witness;
 use super::history::History;
 use super::machine::simulated;
 use crate::rehearse::testbed::{Testbed, TestbedOptions};
 
 pub const RPO_MAX: Duration = Duration::from_secs(300);
+
+/// With the option `older-points`.
+pub const KEEP_HOURLY: usize = 3;
+pub const KEEP_DAILY: usize = 2;
 
 pub struct Sites {
     pub testbed: Testbed,
@@ -30,6 +43,14 @@ pub struct Sites {
     /// The newest Nexus so far: 76 for 3.76.
     release: Cell<u32>,
     password: RefCell<String>,
+    /// How often the Secret of Nexus was renewed.
+    renewals: Cell<u32>,
+    /// It tells the users' data from that of a new Nexus.
+    node_id: String,
+    /// The second target of the route.
+    second_target: Option<lb::LoadBalancer>,
+    witness: Option<Witness>,
+    pub neighbour: Option<Neighbour>,
     /// Where Nexus was last scaled to 0 while it served users.
     scaled: Cell<Side>,
     /// The claim at gz, while it is deleted.
@@ -43,12 +64,17 @@ pub struct Sites {
 impl Sites {
     pub async fn up(directory: &Path, history: &History) -> anyhow::Result<Self> {
         let defaults = TestbedOptions::default();
+        let is_switch = history.has("switch");
+        let has = |option| history.has(option) && !is_switch;
+        let neighbour = has("two-pairs").then(|| NEIGHBOUR.to_owned());
         let options = TestbedOptions {
+            mode: if has("auto") { "auto" } else { "confirm" },
+            witness: has("auto"),
             takeover: if history.has("promote") { "promote" } else { "clone" },
             hold_down: "20s",
             approval_ttl: "3m",
             captures: true,
-            plan: with_real_timing(defaults.plan.clone()),
+            plan: with_real_timing(Plan { neighbour, ..defaults.plan.clone() }),
             ..defaults
         };
         let testbed = Testbed::up(directory, &std::env::current_exe()?, &options).await?;
@@ -56,14 +82,21 @@ impl Sites {
         simulated().ceph = Some((world.ceph.clone(), Handle::current()));
         for side in Side::BOTH {
             world.ceph.change(side, |cluster| cluster.writes_by_python = !history.has("no-python"));
+            world.site(side).nexus.report_upgrades();
             if history.has("no-read-only-mode") {
                 world.site(side).nexus.set_version(Version::V3_91, Header::Dropped);
             }
         }
         let resource = world.bundle().pop().map(as_written).unwrap_or_default();
         let password = std::fs::read_to_string(testbed.directory.join("secrets/nexus"))?.into();
-        let (claim, faults, is_switch) = (RefCell::default(), RefCell::default(), history.has("switch"));
+        let (claim, faults, renewals) = Default::default();
+        let addresses = Side::BOTH.map(|side| world.site(side).nexus.address());
         let sites = Self {
+            node_id: world.a.nexus.volume().content().node_id,
+            second_target: if has("two-targets") { Some(route::start_target(world, addresses).await?) } else { None },
+            neighbour: Neighbour::up(&testbed).await?,
+            witness: if has("auto") { Some(Witness::up(&testbed).await?) } else { None },
+            renewals,
             testbed,
             git: resource.into(),
             release: 71.into(),
@@ -97,7 +130,7 @@ impl Sites {
             set["kind"] = json!("Deployment");
             set["spec"] = json!({ "replicas": 1, "strategy": { "type": "Recreate" }, "selector": set["spec"]["selector"], "template": template });
         }
-        a.kube.delete_all(|object| object["kind"] == "Nexus");
+        a.kube.delete_all(|object| is_of_pair(object, "Nexus"));
         a.kube.until("Pod", &plan.namespace, &format!("{name}-0"), |pod| pod.is_none()).await;
         a.kube.put(&set).map_err(|refusal| anyhow!(refusal.message))?;
         std::fs::write(self.testbed.directory.join("nexus.json"), set.to_string())?;
@@ -121,27 +154,30 @@ impl Sites {
         }
         all["state"]["file"] = json!(state);
         (all["site"], all["other_site"]) = (json!("sh"), json!("gz"));
-        all["doubt"] = json!({ "page_after": "1m" });
+        slow_down(&mut all);
         if history.has("replicas") {
             all["high_availability"] =
                 json!({ "encryption_key": all["pairs"][0]["restore"]["capture"]["encryption_key"] });
         }
-        for list in ["/self_checks", "/pairs/0/probes", "/pairs/0/standby_probes"] {
-            for probe in all.pointer_mut(list).and_then(Value::as_array_mut).into_iter().flatten() {
-                (probe["period"], probe["timeout"]) = (json!("5s"), json!("3s"));
-                // Replicas in one process have one host name, and would write the same canaries.
-                if probe["name"] == "disk" && state.ends_with("state-1") {
-                    probe["name"] = json!("disk-1");
-                }
+        let pair = &mut all["pairs"][0];
+        for probe in pair["probes"].as_array_mut().into_iter().flatten() {
+            // Replicas in one process have one host name, and would write the same canaries.
+            if probe["name"] == "disk" && state.ends_with("state-1") {
+                probe["name"] = json!("disk-1");
             }
         }
-        let pair = &mut all["pairs"][0];
+        if let Some(witness) = &self.witness {
+            pair["witnesses"][0]["url"] = json!(witness.url());
+        }
         pair["flap"] = json!({ "changes": 4, "window": "2m", "quiet": "30s" });
         pair["fence"] = json!({ "workload": true, "within": "20s", "polite": "10s" });
         pair["limits"] = json!({ "step_overdue": "2m", "promote_overdue": "1m" });
         pair["storage"]["rbd"]["timeout"] = json!("10s");
         pair["clone"]["every"] = json!("20s");
         pair["clone"]["hold_hourly"] = json!(history.has("hourly"));
+        if history.has("older-points") {
+            (pair["clone"]["keep_hourly"], pair["clone"]["keep_daily"]) = (json!(KEEP_HOURLY), json!(KEEP_DAILY));
+        }
         pair["restore"]["capture"]["every"] = json!("1m");
         pair["restore"]["bound_within"] = json!("40s");
         pair["verify"]["within"] = json!("30s");
@@ -151,19 +187,19 @@ impl Sites {
             _ => {}
         }
         // The name server and its clients have clocks of their own.
-        pair["route"] = json!([pair["route"][0]]);
+        pair["route"] = self.targets().map(|target| route::target_settings(&pair["route"][0], target)).collect();
         pair.as_object_mut().map(|pair| pair.remove("route_check"));
+        let second = self.neighbour.as_ref().map(|neighbour| neighbour.settings(pair));
+        all["pairs"] = std::iter::once(pair.take()).chain(second).collect();
         Ok(all)
     }
 
-    pub fn routed(&self) -> Side {
-        if self.world().balancer.active() == Side::A.name() { Side::A } else { Side::B }
-    }
-
-    /// Whether users who reach `side` can upload.
+    /// Whether users who reach `side` get their data, and can upload.
     pub async fn serves(&self, side: Side) -> bool {
         let site = self.world().site(side);
-        site.nexus.takes_uploads().await && !site.kube.has("NetworkPolicy")
+        // The two services of a switch have their own data.
+        let has_their_data = self.is_switch || site.nexus.volume().read(|content| content.node_id == self.node_id);
+        has_their_data && site.nexus.takes_uploads().await && !site.kube.has("NetworkPolicy")
     }
 
     /// Whether sh has the copy, or holds a point.
@@ -184,7 +220,7 @@ impl Sites {
         // The runbook has GitOps suspended for these.
         let is_overwriting = run.is_some_and(|kind| kind.is_return() || kind.is_restore());
         let is_idle = run.is_none();
-        let World { a, b, ceph, balancer, plan, .. } = self.world();
+        let World { a, b, ceph, plan, .. } = self.world();
         let (routed, image) = (self.routed(), plan.image());
         let has_power = !self.lacks("power on");
         // Once a return has promoted the image at gz, the mirror repeats its removal.
@@ -201,26 +237,30 @@ impl Sites {
             "power on" => a.restart().await?,
             "link off" if has_power => a.freeze(),
             "link on" => a.thaw(),
-            "node loses Ceph" if has_power && !self.is_switch => ceph.cut_node_off(Side::A, &image),
+            // The end of this fault must not cure a node that hangs.
+            "node loses Ceph" if has_power && !self.is_switch && !self.is_node_cut_off() => {
+                ceph.cut_node_off(Side::A, &image)
+            }
             "node is back" => ceph.reconnect_node(Side::A, &image),
             "mirror lags" => ceph.hold_sync(Some(1)),
             "mirror catches up" => ceph.hold_sync(None),
-            "route refuses" => balancer.set_fault(lb::Fault::Refuse),
-            "route works" => balancer.set_fault(lb::Fault::None),
+            "route refuses" => self.targets().for_each(|target| target.set_fault(lb::Fault::Refuse)),
+            "route works" => self.targets().for_each(|target| target.set_fault(lb::Fault::None)),
+            // The mistake is a route to a site that cannot serve. One to a Nexus that serves is a move by hand.
             "point the route to the other site"
                 if is_idle && self.serves(routed).await && !self.serves(routed.other()).await =>
             {
-                balancer.switch_by_hand(routed.other().name());
+                self.switch_route_by_hand(routed.other());
             }
             "point the route back" if !self.serves(routed).await && self.serves(routed.other()).await => {
-                balancer.switch_by_hand(routed.other().name());
+                self.switch_route_by_hand(routed.other());
             }
             _ if self.is_switch => return Ok(false),
             "publish the clone by hand"
                 if routed == Side::A && !self.serves(Side::A).await && b.nexus.is_running().await && is_idle =>
             {
                 self.publish();
-                balancer.switch_by_hand(Side::B.name());
+                self.switch_route_by_hand(Side::B);
             }
             "end the read-only mode at the old site" if routed == Side::B && !is_overwriting => {
                 return Ok(a.nexus.end_read_only_mode());
@@ -230,14 +270,13 @@ impl Sites {
             "delete Nexus and its claim" if routed == Side::A && is_idle && self.serves(routed).await => {
                 self.delete_claim().await
             }
+            // A volume that hangs cannot be unmounted, and so not be deleted.
+            "delete the volume" if ceph.is_hung(Side::A, &image) => return Ok(false),
             // Without a held point, only a backup would help.
             "delete the volume"
                 if has_power && !self.lacks("link on") && (has_own_data || !ceph.holders(Side::B).is_empty()) =>
             {
-                self.delete_claim().await;
-                self.faults.borrow_mut().remove("create the claim again");
-                a.kube.delete_all(|object| object["kind"] == "PersistentVolume");
-                return Ok(ceph.change(Side::A, |cluster| cluster.images.remove(&image)).is_some());
+                return Ok(self.delete_volume().await);
             }
             "remove the snapshots at gz" | "disable the mirror at gz" if has_power && is_idle && routed == Side::A => {
                 let is_mirror = act == "disable the mirror at gz";
@@ -259,6 +298,7 @@ impl Sites {
                     .into_iter()
                     .for_each(|side| ceph.change(side, |cluster| cluster.free_bytes = ceph::model::POOL_BYTES));
             }
+            // The fake plays damage only in the copy at sh, and ends it with the next write of that object.
             "damage the copy" if routed == Side::A && !is_overwriting => ceph.damage_copy(Side::B, &image),
             "scale to 0" if self.serves(routed).await => {
                 self.scaled.set(routed);
@@ -279,47 +319,25 @@ impl Sites {
             {
                 return Ok(a.kube.put(&self.git.borrow()).is_ok());
             }
-            "upgrade" | "new password" | "expand the volume" if self.serves(routed).await => {
-                return self.maintain(routed, act);
+            "expand the volume" if self.serves(routed).await || self.is_nearly_full() => {
+                return Ok(self.expand_volume(routed));
             }
+            _ if self.serves(routed).await => return self.maintain(routed, act),
             _ => return Ok(false),
+        }
+        if let Some(witness) = self.witness.as_ref().filter(|_| act.starts_with("power ") || act.starts_with("link ")) {
+            witness.set_reaches_gz(act.ends_with(" on"));
         }
         Ok(true)
     }
 
-    fn maintain(&self, side: Side, act: &str) -> anyhow::Result<bool> {
-        let World { ceph, plan, .. } = self.world();
-        match act {
-            "upgrade" => {
-                let tag = format!("3.{}.0", self.release.get() + 1);
-                self.release.set(self.release.get() + 1);
-                let upgrade =
-                    |resource: &mut Value| match resource.pointer_mut("/spec/template/spec/containers/0/image") {
-                        Some(image) => *image = json!(format!("sonatype/nexus3:{tag}")),
-                        None => resource["spec"]["version"] = json!(tag),
-                    };
-                upgrade(&mut self.git.borrow_mut());
-                Ok(self.edit(side, self.resource(side), upgrade))
-            }
-            "new password" => {
-                self.password.borrow_mut().push('x');
-                self.set_password(side);
-                std::fs::write(self.testbed.directory.join("secrets/nexus"), &*self.password.borrow())?;
-                Ok(true)
-            }
-            _ => {
-                ceph.change(side, |cluster| {
-                    cluster
-                        .images
-                        .values_mut()
-                        .filter(|one| !one.workloads.is_empty())
-                        .for_each(|one| one.objects = 512);
-                });
-                let claim =
-                    self.world().site(side).kube.object("PersistentVolumeClaim", &plan.namespace, &plan.claim());
-                Ok(self.edit(side, claim, |claim| claim["spec"]["resources"]["requests"]["storage"] = json!("10Gi")))
-            }
-        }
+    /// Deletes Nexus at gz with its claim, volume and image. Returns whether there was an image.
+    async fn delete_volume(&self) -> bool {
+        let World { a, ceph, plan, .. } = self.world();
+        self.delete_claim().await;
+        self.faults.borrow_mut().remove("create the claim again");
+        a.kube.delete_all(|object| is_of_pair(object, "PersistentVolume"));
+        ceph.change(Side::A, |cluster| cluster.images.remove(&plan.image())).is_some()
     }
 
     /// The volume has the policy `Retain`, so its image stays.
@@ -328,12 +346,12 @@ impl Sites {
         let claim = a.kube.object("PersistentVolumeClaim", &plan.namespace, &plan.claim()).map(as_written);
         self.claim.replace(claim.or(self.claim.take()));
         self.delete_nexus(Side::A);
-        while a.kube.has("Pod") {
+        while a.kube.objects().iter().any(|object| is_of_pair(object, "Pod")) {
             sleep(Duration::from_secs(1)).await;
             // A run may have created it again.
             self.delete_nexus(Side::A);
         }
-        a.kube.delete_all(|object| object["kind"] == "PersistentVolumeClaim");
+        a.kube.delete_all(|object| is_of_pair(object, "PersistentVolumeClaim"));
     }
 
     fn create_claim(&self) -> bool {
@@ -374,7 +392,9 @@ impl Sites {
 
     /// Returns whether there was one.
     pub fn delete_nexus(&self, side: Side) -> bool {
-        !self.world().site(side).kube.delete_all(|object| object["kind"] == self.git.borrow()["kind"]).is_empty()
+        let git = self.git.borrow();
+        let is_nexus = |object: &Value| is_of_pair(object, git["kind"].as_str().unwrap_or_default());
+        !self.world().site(side).kube.delete_all(is_nexus).is_empty()
     }
 
     /// Gives the daemon's user the password that the daemon has.
@@ -401,6 +421,21 @@ impl Sites {
         let Some(mut object) = object.map(as_written) else { return false };
         change(&mut object);
         self.world().site(side).kube.put(&object).is_ok()
+    }
+}
+
+/// Whether `object` is of this kind, and not the neighbour's.
+fn is_of_pair(object: &Value, kind: &str) -> bool {
+    object["kind"] == kind && !object["metadata"]["name"].as_str().is_some_and(|name| name.contains(NEIGHBOUR))
+}
+
+/// Gives the probes and the self-check in the settings of a rehearsal the timers of production.
+fn slow_down(settings: &mut Value) {
+    settings["doubt"] = json!({ "page_after": "1m" });
+    for list in ["/self_checks", "/pairs/0/probes", "/pairs/0/standby_probes", "/pairs/0/witnesses"] {
+        for probe in settings.pointer_mut(list).and_then(Value::as_array_mut).into_iter().flatten() {
+            (probe["period"], probe["timeout"]) = (json!("5s"), json!("3s"));
+        }
     }
 }
 
@@ -431,7 +466,14 @@ fn with_real_timing(plan: Plan) -> Plan {
         minute: ms(20_000),
         ..plan.ceph
     };
-    let nexus = nexus::Timing { start: ms(4000), unsaved: Duration::ZERO, logins_hang: ms(10_000), ..plan.nexus };
+    let nexus = nexus::Timing {
+        start: ms(4000),
+        unsaved: Duration::ZERO,
+        logins_hang: ms(10_000),
+        room_lasts: ms(36_000),
+        database_closes: ms(20_000),
+        ..plan.nexus
+    };
     let kube = kube::Timing { bookmark: ms(60_000), operator: ms(2000), ..plan.kube };
     Plan { ceph, nexus, kube, ..plan }
 }

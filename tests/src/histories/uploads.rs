@@ -112,6 +112,16 @@ impl Uploads {
         self.at_old_site(Duration::ZERO).for_each(|(_, write)| write.is_given_up = false);
     }
 
+    /// Whether users have written or deleted this file at sh since the last return.
+    fn is_changed_at_sh(&self, path: &str) -> bool {
+        self.files[path].iter().any(|write| write.site == Side::B)
+    }
+
+    /// The files that both sites may have changed. A return only lists those.
+    pub fn conflicts(&self) -> Vec<String> {
+        self.files.keys().filter(|path| self.is_changed_at_sh(path)).cloned().collect()
+    }
+
     /// A return has succeeded. It was to search gz for what was written there in this time.
     pub fn carry(&mut self, time: Range<Duration>, is_listed: impl Fn(&str) -> bool) {
         let mut deleted = BTreeMap::new();

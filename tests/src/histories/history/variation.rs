@@ -1,0 +1,98 @@
+//! Adds to a random history what only some users have, a partial fault, and a last outage. Start reading at [`vary`].
+//!
+//! It has its own dice, so a change here leaves the other lines of each seed as they are.
+
+use understudy_model::sim::rng::Rng;
+
+use super::{HOURLY, History, LIFE, LOST_FOR_GOOD, PARTIAL_FAULTS, TIME_PASSES, UNSEEN_CHANGES, When};
+
+/// More words of the first line, with their odds.
+pub const OPTIONS: [(&str, u64); 4] = [("auto", 12), ("two-targets", 15), ("two-pairs", 10), ("older-points", 15)];
+
+/// `is_away`: whether the service is probably at sh after the last line.
+pub(super) fn vary(history: &mut History, seed: u64, is_away: bool) {
+    if history.has("switch") {
+        return;
+    }
+    let mut dice = Dice { rng: Rng::new(seed, 1), history };
+    let options: Vec<_> = OPTIONS.iter().filter(|(_, odds)| dice.rng.chance(*odds)).map(|one| one.0).collect();
+    dice.history.options.extend(options);
+    // It stays the last line.
+    let mut loss = dice.history.lines.pop_if(|(_, act)| *act == LOST_FOR_GOOD);
+    dice.maintenance();
+    if dice.rng.chance(20) {
+        // Few histories end with a Protected pair at gz, where most of these faults begin.
+        let is_first = dice.rng.chance(40);
+        if is_first {
+            let ordinary = dice.history.lines.iter().take_while(|(_, act)| is_ordinary(act)).count();
+            dice.history.lines.truncate(ordinary);
+        }
+        let fault = dice.partial_fault(is_away && !is_first);
+        // Sites often fail in stages.
+        if fault.ends_with("hangs") && dice.rng.chance(35) {
+            loss = Some((When::AfterSeconds(dice.rng.pick(&[45, 200, 400])), LOST_FOR_GOOD));
+        }
+    }
+    let test = dice.rng.chance(30).then_some((When::Protected, LOST_FOR_GOOD));
+    dice.history.lines.extend(loss.or(test));
+}
+
+fn is_ordinary(act: &str) -> bool {
+    LIFE.contains(&act) || UNSEEN_CHANGES.contains(&act) || TIME_PASSES.iter().any(|(name, _)| *name == act)
+}
+
+struct Dice<'a> {
+    rng: Rng,
+    history: &'a mut History,
+}
+
+impl Dice<'_> {
+    fn maintenance(&mut self) {
+        let has_operator = !self.history.has("statefulset") && !self.history.has("deployment");
+        if self.rng.chance(10) {
+            self.insert("renew the Secret");
+        }
+        if self.rng.chance(12) && has_operator {
+            self.insert("upgrade the operator");
+        }
+        if self.history.has("older-points") {
+            if self.history.has("promote") {
+                self.require(HOURLY);
+            }
+            for _ in 0..self.rng.between(2, 6) {
+                let (act, _) = self.rng.pick(&TIME_PASSES);
+                self.insert(act);
+            }
+        }
+    }
+
+    /// Adds one after the last line, and returns it.
+    fn partial_fault(&mut self, is_away: bool) -> &'static str {
+        let fits = |fault: &&str| match *fault {
+            "the volume fills" | "the database closes" => true,
+            "one target points back" => is_away,
+            _ => !is_away,
+        };
+        let fault = self.rng.pick(&PARTIAL_FAULTS.into_iter().filter(fits).collect::<Vec<_>>());
+        match fault {
+            "one target points back" => self.require("two-targets"),
+            "the witness ends" => self.require("auto"),
+            _ => {}
+        }
+        self.history.lines.push((When::AfterSeconds(self.rng.pick(&[8, 20, 45])), fault));
+        fault
+    }
+
+    /// At the beginning, or after the end of a run.
+    fn insert(&mut self, act: &'static str) {
+        let lines = &mut self.history.lines;
+        let places: Vec<usize> = (0..=lines.len()).filter(|n| *n == 0 || lines[n - 1].0 == When::Idle).collect();
+        lines.insert(self.rng.pick(&places), (When::AfterSeconds(self.rng.pick(&[1, 8, 20])), act));
+    }
+
+    fn require(&mut self, option: &'static str) {
+        if !self.history.has(option) {
+            self.history.options.push(option);
+        }
+    }
+}

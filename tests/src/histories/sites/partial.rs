@@ -1,0 +1,140 @@
+//! Faults of one part, which last until somebody does what cures them. Start reading at [`Sites::break_part`].
+//!
+//! | fault | cure |
+//! |---|---|
+//! | Ceph or the node hangs | a failover. [`Sites::end_hang`] follows once users work at sh |
+//! | the volume fills | [`Sites::expand_volume`], and then [`Sites::restart_nexus`] |
+//! | the database closes | [`Sites::restart_nexus`] |
+//! | GitOps installs an empty Nexus | a failover to a held point. [`Sites::create_account`] follows once users work at sh |
+//! | one target points back | [`Sites::switch_target_by_hand`] |
+//! | the witness ends | [`Sites::start_witness`] |
+
+use serde_json::json;
+use understudy_fakes::side::Side;
+use understudy_fakes::site::World;
+
+use super::{Sites, is_of_pair};
+
+impl Sites {
+    /// Plays one of `PARTIAL_FAULTS`. Returns whether it has changed anything.
+    pub async fn break_part(&self, fault: &str, is_idle: bool) -> bool {
+        let World { ceph, plan, .. } = self.world();
+        let routed = self.routed();
+        let nexus = &self.world().site(routed).nexus;
+        // The controllers of a site without a link are frozen.
+        let is_at_gz = routed == Side::A && !self.lacks("link on");
+        match fault {
+            _ if self.is_switch => return false,
+            "the witness ends" => return self.end_witness(),
+            _ if !self.is_served().await => return false,
+            // Only gz has a standby, so only its hang has a cure.
+            "Ceph hangs" if is_at_gz => ceph.set_osd(Side::A, false),
+            "the node hangs" if is_at_gz => ceph.cut_node_off(Side::A, &plan.image()),
+            "the volume fills" => nexus.volume().write(|content| content.is_nearly_full = true),
+            "the database closes" => nexus.close_database(),
+            // Without a held point, only a backup would help. The runbook has GitOps suspended for a return or a restore.
+            "GitOps installs an empty Nexus" | "GitOps installs an empty Nexus in a new namespace"
+                if is_at_gz && is_idle && !ceph.holders(Side::B).is_empty() =>
+            {
+                // The account of the daemon was in the old one.
+                if fault.ends_with("namespace") {
+                    self.world().a.kube.set_account(false);
+                }
+                self.install_empty_nexus().await;
+            }
+            "one target points back" if routed == Side::B && self.second_target.is_some() => {
+                self.switch_target_by_hand(1, Side::A);
+            }
+            _ => return false,
+        }
+        true
+    }
+
+    /// Plays one of `CURES`. Returns whether it has changed anything.
+    pub fn cure(&self, cure: &str) -> bool {
+        let routed = self.routed();
+        match cure {
+            "the hang ends" => self.end_hang(),
+            "restart Nexus" => self.restart_nexus(routed),
+            "the witness starts" => self.start_witness(),
+            "upgrade the other operator" => self.upgrade_operator(routed.other()),
+            "switch the target again" if self.is_route_split() => {
+                self.switch_target_by_hand(1, routed);
+                true
+            }
+            _ => false,
+        }
+    }
+
+    /// Whether Ceph at gz has no OSD.
+    pub fn is_ceph_hung(&self) -> bool {
+        !self.world().ceph.change(Side::A, |cluster| cluster.osd_up)
+    }
+
+    /// Whether the node of Nexus at gz has lost Ceph.
+    pub fn is_node_cut_off(&self) -> bool {
+        let World { ceph, plan, .. } = self.world();
+        ceph.inspect(Side::A, &plan.image(), |image| image.cut_off.is_some()) == Some(true)
+    }
+
+    /// Whether the Nexus of users has room for only a few more uploads, or for none.
+    pub fn is_nearly_full(&self) -> bool {
+        self.world().site(self.routed()).nexus.volume().read(|content| content.is_nearly_full)
+    }
+
+    /// Repairs Ceph and the node at gz. Returns whether one of them hung.
+    pub fn end_hang(&self) -> bool {
+        let World { ceph, plan, .. } = self.world();
+        // That fault has its own end.
+        let has_hung = self.is_ceph_hung() || self.is_node_cut_off() && !self.lacks("node is back");
+        if has_hung {
+            ceph.set_osd(Side::A, true);
+            ceph.reconnect_node(Side::A, &plan.image());
+        }
+        has_hung
+    }
+
+    /// Gives the daemon its account at gz again. Returns whether it was deleted.
+    pub fn create_account(&self) -> bool {
+        self.world().a.kube.set_account(true)
+    }
+
+    /// Deletes the pod of Nexus. Returns whether there was one.
+    pub fn restart_nexus(&self, side: Side) -> bool {
+        !self.world().site(side).kube.delete_all(|object| is_of_pair(object, "Pod")).is_empty()
+    }
+
+    /// Enlarges the claim, its image and the file system. Returns whether there is a claim.
+    pub fn expand_volume(&self, side: Side) -> bool {
+        let World { ceph, plan, .. } = self.world();
+        let of_neighbour = plan.of_neighbour().map(|plan| plan.image());
+        let site = self.world().site(side);
+        ceph.change(side, |cluster| {
+            // A Nexus that cannot start on its full volume does not keep it mounted.
+            let is_full = |name: &String| *name == plan.image() && side == Side::A && self.is_nearly_full();
+            for (name, image) in &mut cluster.images {
+                if (!image.workloads.is_empty() || is_full(name)) && Some(name) != of_neighbour.as_ref() {
+                    image.objects = 512;
+                }
+            }
+        });
+        site.nexus.volume().grow();
+        let claim = site.kube.object("PersistentVolumeClaim", &plan.namespace, &plan.claim());
+        self.edit(side, claim, |claim| claim["spec"]["resources"]["requests"]["storage"] = json!("10Gi"))
+    }
+
+    /// Nexus is deleted with its volume, and comes back from Git on a new one.
+    async fn install_empty_nexus(&self) {
+        let World { a, b, plan, .. } = self.world();
+        self.delete_volume().await;
+        let mut claim = self.claim.take().expect("a Nexus that served had a claim");
+        claim["spec"].as_object_mut().map(|spec| spec.remove("volumeName"));
+        let mut class = b.kube.object("StorageClass", "", "ceph-rdb").expect("sh has the class");
+        class["metadata"] = json!({ "name": "ceph-rdb" });
+        // The deleted claim goes once its controller has seen that no pod uses it.
+        a.kube.until("PersistentVolumeClaim", &plan.namespace, &plan.claim(), |old| old.is_none()).await;
+        for object in [class, claim, self.git.borrow().clone()] {
+            a.kube.put(&object).expect("the API server takes what Git has");
+        }
+    }
+}
