@@ -253,7 +253,8 @@ impl Judge {
             }
             Record::Intent { step: Step::Overwrite, .. } => self.has_overwritten = true,
             Record::Noted { step: Step::Carry, value, .. } => {
-                // The daemon keeps the two passwords before the current one, if it has seen them work.
+                // No daemon can search a mixture, a Nexus that a fault keeps down, or one whose password it lacks. It keeps the two
+                // passwords before the current one, if it has seen them work.
                 let may_lack_password =
                     self.has_lost_state || self.new_passwords > 2 - u32::from(self.has_unseen_password);
                 self.has_not_searched |= value.contains("has partly overwritten the image")

@@ -134,6 +134,7 @@ impl Play<'_> {
             if served_at_sh_s >= REPAIRED_AFTER_S && (self.sites.end_hang() || self.sites.create_account()) {
                 say("=== gz is repaired");
             }
+            // Users were sent to gz by mistake while sh is active. Like late uploads, theirs count once a return has searched.
             let is_misrouted = routed == Side::A
                 && self.played.borrow().counts.contains_key("point the route to the other site")
                 && serving[Side::B.index()];

@@ -217,7 +217,7 @@ impl Sites {
     ///
     /// - `run`: the kind of the open run.
     pub async fn act(&self, act: &str, run: Option<RunKind>) -> anyhow::Result<bool> {
-        // The runbook has GitOps suspended for these.
+        // The runbook has GitOps suspended for these, and nobody else starts or stops Nexus at gz meanwhile.
         let is_overwriting = run.is_some_and(|kind| kind.is_return() || kind.is_restore());
         let is_idle = run.is_none();
         let World { a, b, ceph, plan, .. } = self.world();
@@ -256,6 +256,7 @@ impl Sites {
                 self.switch_route_by_hand(routed.other());
             }
             _ if self.is_switch => return Ok(false),
+            // The runbook has this only for a prepared Nexus, while gz is down and no run is moving the service.
             "publish the clone by hand"
                 if routed == Side::A && !self.serves(Side::A).await && b.nexus.is_running().await && is_idle =>
             {
@@ -267,6 +268,7 @@ impl Sites {
             }
             // The controllers of a site without a link are frozen.
             "delete Nexus and its claim" if self.lacks("link on") => return Ok(false),
+            // Its end creates the claim again, which is right only if no run has moved or replaced the volume.
             "delete Nexus and its claim" if routed == Side::A && is_idle && self.serves(routed).await => {
                 self.delete_claim().await
             }
@@ -278,6 +280,7 @@ impl Sites {
             {
                 return Ok(self.delete_volume().await);
             }
+            // In a run, these and a resync may take the only copy of its data. No daemon could then keep the uploads.
             "remove the snapshots at gz" | "disable the mirror at gz" if has_power && is_idle && routed == Side::A => {
                 let is_mirror = act == "disable the mirror at gz";
                 let change = |image: &mut Image| {
@@ -298,7 +301,7 @@ impl Sites {
                     .into_iter()
                     .for_each(|side| ceph.change(side, |cluster| cluster.free_bytes = ceph::model::POOL_BYTES));
             }
-            // The fake plays damage only in the copy at sh, and ends it with the next write of that object.
+            // The fake ends damage only by a repair, and not when a return or a restore writes that object.
             "damage the copy" if routed == Side::A && !is_overwriting => ceph.damage_copy(Side::B, &image),
             "scale to 0" if self.serves(routed).await => {
                 self.scaled.set(routed);
