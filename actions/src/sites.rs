@@ -1,14 +1,16 @@
 //! One reading of both sites and the route (X9). Only reads; the core decides what follows. Start reading at [`read`].
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use futures::future::join_all;
 use tokio::time::timeout;
-use understudy_core::{ImageMark, Mapping, SiteReading, SitesReading, VolumeState};
+use understudy_core::{ImageMark, ImageName, ImageRole, Mapping, SiteReading, SitesReading, VolumeState};
 
 use super::route::current;
 use crate::clones::{cli, serving};
 use crate::rbd::{claims, clients, marks};
-use crate::{Move, ReadContext, StepError};
+use crate::{Move, ReadContext, Site, StepError};
 
 /// A site that is down must not hold up the reading of the other one for long.
 const WITHIN: Duration = Duration::from_secs(10);
@@ -18,22 +20,48 @@ const WITHIN: Duration = Duration::from_secs(10);
 /// - `known`: the mappings that the core remembers.
 pub async fn read(ctx: &ReadContext, known: &[Mapping]) -> (SitesReading, Option<Duration>) {
     let Move { from: remote, to: local } = ctx.takeover();
-    let (route, local_volume, local_nexus, remote_volume, remote_nexus, clients) = tokio::join!(
+    let images = claims::images_of(ctx);
+    let (route, local_volume, local_nexus, remote_volume, remote_nexus, clients, mut local_roles, mut remote_roles) = tokio::join!(
         current::now(ctx),
         or_unknown(ctx, local_volume(ctx)),
         local.writes(),
         remote_volume(ctx),
         remote.writes(),
         timeout(WITHIN, clients::read(&remote, known)),
+        roles(&local, &images),
+        roles(&remote, &images),
     );
+    // After a `stay` Nexus uses an image that the settings do not name. A site that is down is not waited for twice.
+    if let VolumeState::Other { image: Some(image) } = &local_volume {
+        let image = std::slice::from_ref(image);
+        local_roles.extend(roles(&local, image).await);
+        if remote_volume != VolumeState::Unknown {
+            remote_roles.extend(roles(&remote, image).await);
+        }
+    }
     let sites = SitesReading {
-        local: SiteReading { volume: local_volume, nexus: local_nexus },
-        remote: SiteReading { volume: remote_volume, nexus: remote_nexus },
+        local: SiteReading { volume: local_volume, nexus: local_nexus, roles: local_roles },
+        remote: SiteReading { volume: remote_volume, nexus: remote_nexus, roles: remote_roles },
         route: route.routed,
         is_route_unanimous: route.leads.is_some(),
+        targets: route.targets,
         clients: clients.ok().and_then(Result::ok),
     };
     (sites, route.ttl)
+}
+
+/// The role of each of `images` at `site`. One that is missing, or whose Ceph does not answer, is left out.
+async fn roles(site: &Site<'_>, images: &[ImageName]) -> BTreeMap<ImageName, ImageRole> {
+    let Ok(cli) = &site.rbd() else { return BTreeMap::new() };
+    let role = |image: ImageName| async move {
+        let role = match timeout(WITHIN, cli.info(&image)).await.ok()?.ok()?.mirroring {
+            Some(mirroring) if mirroring.primary => ImageRole::Primary,
+            Some(_) => ImageRole::NonPrimary,
+            None => ImageRole::NotMirrored,
+        };
+        Some((image, role))
+    };
+    join_all(images.iter().cloned().map(role)).await.into_iter().flatten().collect()
 }
 
 /// If the active site cannot be read, its copy here still shows the mark of an overwrite.

@@ -595,13 +595,14 @@ pub fn drill_status(state: understudy_core::DrillState) -> understudy_core::Dril
 /// The protection of the samples' pair if it has these reasons.
 pub fn protection(reasons: Vec<Concern>) -> Protection {
     let state = reasons.iter().map(Concern::state).min().unwrap_or(ProtectionState::Protected);
-    Protection {
-        state,
-        next: reasons.iter().find_map(|reason| reason.command("nexus")),
-        order: reasons.iter().find_map(Concern::order),
-        reasons,
-        ..Protection::default()
-    }
+    let see = reasons.contains(&Concern::ProbesNotUp).then(|| "understudy why nexus".to_owned());
+    Protection { state, next: see, reasons, ..Protection::default() }
+}
+
+/// Makes `order` the next command of `pair`.
+pub fn offer(pair: &mut PairView, command: &str, order: OperatorCommand) {
+    (pair.protection.next, pair.protection.order) = (Some(command.into()), Some(order.clone()));
+    pair.protection.action = Next::Run { offer: Offer { command: command.into(), order } };
 }
 
 /// A file or state directory that an earlier release has written: see `tests/program/stored.rs`.
@@ -649,5 +650,6 @@ pub fn copy() -> understudy_core::CopyStatus {
 /// Gives `pair` this open approval request.
 pub fn ask(pair: &mut PairView, request: Request) {
     pair.protection = protection(vec![Concern::ApprovalPending { request: request.id.clone() }]);
-    (pair.protection.next, pair.request) = (Some(request.approve_command()), Some(request));
+    offer(pair, &request.approve_command(), request.approval());
+    pair.request = Some(request);
 }

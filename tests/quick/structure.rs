@@ -21,7 +21,7 @@ const CRATES: [&str; 10] = [
 ];
 
 /// The parts of the core, from below.
-const CORE_LAYERS: [&str; 8] = ["model", "detect", "run", "decide", "problems", "pair", "step", "view"];
+const CORE_LAYERS: [&str; 9] = ["model", "advise", "detect", "run", "decide", "problems", "pair", "step", "view"];
 
 /// The top-level modules of the other layered crates, lowest first. `docs/internals/architecture.md` shows the same order.
 const LAYERS: [(&str, &str); 4] = [

@@ -30,19 +30,21 @@ pub(crate) async fn read(ctx: &ReadContext) -> Result<Option<FoundClone>, StepEr
             image: image.clone(),
             run: clone.run.as_str().into(),
             usage: CloneUsage::Prepared,
+            is_isolated: true,
             point: None,
         }));
     }
     if !is_made? {
         return Ok(None);
     }
-    let usage = usage(ctx, &clone).await?;
+    let evidence = evidence(ctx, &clone).await?;
+    let (usage, is_isolated) = (evidence.usage(), evidence.is_isolated);
     let point = snapshots::base(&cli, image).await?;
     // A `discard` deletes the claim long before the NetworkPolicy. Without the claim, a missing policy shows nothing.
     if at_claim(ctx).await?.is_none_or(|again| again.image != clone.image) {
         return Err(StepError::transient("the claim has changed while it was read"));
     }
-    Ok(Some(FoundClone { image: image.clone(), run: clone.run.as_str().into(), usage, point }))
+    Ok(Some(FoundClone { image: image.clone(), run: clone.run.as_str().into(), usage, is_isolated, point }))
 }
 
 /// Whether `clone` is isolated, and no Nexus has been on its image, which may be the empty one of the provisioner, or missing.
@@ -91,13 +93,17 @@ pub(crate) async fn at_claim(ctx: &ReadContext) -> Result<Option<CloneRef>, Step
 
 /// Reads whether users have had `clone`.
 pub(crate) async fn usage(ctx: &ReadContext, clone: &CloneRef) -> Result<CloneUsage, StepError> {
+    Ok(evidence(ctx, clone).await?.usage())
+}
+
+async fn evidence(ctx: &ReadContext, clone: &CloneRef) -> Result<CloneEvidence, StepError> {
     let client = ctx.standby()?;
     let bundle = ctx.bundle()?;
     let [policy, _] = isolation::policies(client, &bundle, clone);
     let cli = cli(ctx)?;
     let (mark, policy, has_nexus) = tokio::try_join!(marks::read(&cli, clone.image()?), policy.get(), has_nexus(ctx))?;
     let is_open = policy.is_some() && has_nexus && is_open(ctx).await;
-    Ok(CloneEvidence { mark, is_isolated: policy.is_some(), has_nexus, is_open }.usage())
+    Ok(CloneEvidence { mark, is_isolated: policy.is_some(), has_nexus, is_open })
 }
 
 /// Whether the custom resource exists at this site.

@@ -8,7 +8,7 @@ use futures::stream::FuturesUnordered;
 use tokio::time::{Instant, timeout, timeout_at};
 use understudy_clients::http::shown_call;
 use understudy_config::{Pair, RouteTarget};
-use understudy_core::{Routed, Site};
+use understudy_core::{Routed, Site, TargetReading};
 
 use crate::route::backend::{BEFORE, Caller, End, Reading};
 use crate::route::{dns_update, switch, webhook};
@@ -18,12 +18,14 @@ use crate::{Context, ReadContext, StepError};
 const ACCOUNT_WITHIN: Duration = Duration::from_secs(3);
 
 /// The combined state of the targets that can be read.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RouteState {
     /// The site that every target points to; `None` if they disagree, point to neither site, or one does not respond.
     pub leads: Option<Site>,
     /// Where it points according to the targets that respond.
     pub routed: Routed,
+    /// Each of them by itself.
+    pub targets: Vec<TargetReading>,
     /// The longest TTL that a target reports.
     pub ttl: Option<Duration>,
 }
@@ -44,7 +46,13 @@ pub async fn now(ctx: &ReadContext) -> RouteState {
     let leads = all.iter().map(|one| one.site.map(site_of)).reduce(|one, other| one.filter(|_| one == other)).flatten();
     let routed =
         if all.is_empty() { Routed::Unreadable } else { routed(all.iter().filter_map(|one| one.site).collect()) };
-    RouteState { leads, routed, ttl: all.iter().filter_map(|one| one.ttl).max() }
+    let readable = ctx.pair.route.iter().enumerate().filter(|(_, target)| can_be_read(target));
+    let targets = readable.zip(&all).map(|((position, target), reading)| TargetReading {
+        position,
+        name: names(target, reading),
+        site: reading.site.map(site_of),
+    });
+    RouteState { leads, routed, targets: targets.collect(), ttl: all.iter().filter_map(|one| one.ttl).max() }
 }
 
 /// Where the route points, according to the targets that respond in time. One may be at the site that is down.
@@ -102,7 +110,7 @@ pub(crate) async fn account(ctx: &Context, route: &[RouteTarget]) -> Option<Stri
     let read = |target| async move { timeout(ACCOUNT_WITHIN, of(caller, target)).await.unwrap_or_default() };
     let all = join_all(route.iter().map(read)).await;
     let states = route.iter().zip(&all).map(|(target, reading)| {
-        let name = if reading.names.is_empty() { name(target) } else { reading.names.join(", ") };
+        let name = names(target, reading);
         match reading.site {
             Some(End::To) => format!("{name} points to {}", direction.to.name()),
             Some(End::From) => format!("{name} points to {}", direction.from.name()),
@@ -112,8 +120,10 @@ pub(crate) async fn account(ctx: &Context, route: &[RouteTarget]) -> Option<Stri
     all.iter().any(|one| one.site != Some(End::From)).then(|| states.collect::<Vec<_>>().join("; "))
 }
 
-fn name(target: &RouteTarget) -> String {
+/// The names that a target serves, or else its own.
+fn names(target: &RouteTarget, reading: &Reading) -> String {
     match target {
+        _ if !reading.names.is_empty() => reading.names.join(", "),
         RouteTarget::DnsUpdate(update) => update.absolute_name(),
         RouteTarget::Webhook(route) => shown_call(&route.call.url),
         RouteTarget::Switch(switch) => switch::name(switch),

@@ -10,13 +10,15 @@
 //! decide    whether a run may start: gates, approval requests, operator commands
 //! run       advances any run according to its plan
 //! detect    turns readings into a verdict
+//! advise    says what an operator should do in a situation
 //! model     the shared types, the step table, the plans
 //! ```
 //!
 //! Each layer calls only those below it. Start reading at [`step()`].
 //!
-//! Comments name the invariant that a line enforces: S1 to S12, X1 to X11, L1 to L5. `docs/internals/safety.md` explains each.
+//! Comments name the invariant that a line enforces: S1 to S12, X1 to X11, L1 to L7. `docs/internals/safety.md` explains each.
 
+mod advise;
 mod decide;
 mod detect;
 mod model;

@@ -84,7 +84,7 @@ impl Pair<'_> {
             }
             Event::Readiness { missing, .. } => context.watch.missing = Some(missing),
             Event::SitesRead { started_ms, sites, .. } => context.read_sites(self.run, started_ms, &sites),
-            Event::RouteRead { leads, .. } => match context.role_by_route(leads) {
+            Event::RouteRead { leads, targets, .. } => match context.read_route(leads, targets) {
                 // Remove the preparation first.
                 Some(_) if context.durable.open_run().is_some() => self.run.stop(context, "the service was moved"),
                 Some(role) => context.follow_route(role),

@@ -178,7 +178,7 @@ fn split(line: &str) -> Result<Vec<String>, String> {
 
 #[cfg(test)]
 mod tests {
-    use understudy_core::{Concern, FenceOutlook, LossBound, Request, RunKind, Step};
+    use understudy_core::{FenceOutlook, LossBound, Request};
 
     use super::*;
     use crate::samples::request;
@@ -203,22 +203,6 @@ mod tests {
 
             assert_eq!(line, format!("understudy approve nexus-1{flags}"));
             assert_eq!(parsed(&line), Ok(vec![("nexus".into(), request.approval())]));
-        }
-    }
-
-    #[test]
-    fn each_other_next_command_is_the_one_that_the_core_has_tried() {
-        for concern in [
-            Concern::StepStuck { run: "nexus-7".into(), kind: RunKind::Takeover, step: Step::Route(0) },
-            Concern::OnClone,
-            Concern::Rerouted,
-            Concern::CopyDiffers { image: "rbd/a".into() },
-            Concern::Paused,
-            Concern::NeverDrilled,
-        ] {
-            let line = concern.command("nexus").unwrap();
-
-            assert_eq!(parsed(&line), Ok(vec![("nexus".into(), concern.order().unwrap())]));
         }
     }
 

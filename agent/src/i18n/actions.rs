@@ -23,6 +23,7 @@ messages! {
     inspect_effect(time, to): "An isolated Nexus runs at {to} for an hour, on the data of {time}. The run shows how to reach it. Users notice nothing.", "在 {to} 基于 {time} 的数据运行一个与外界断开的 Nexus，持续一小时。运行中会显示访问方法。用户不受影响。";
     do_restore: "Restore", "还原";
     restore_effect(time, from, to, pair, point): "All changes in Nexus at {from} since {time} are undone: uploads, deletions, users, settings and upgrades. First Nexus is tried on that point at {to}. Then users have no Nexus while the changes are overwritten. A pinned point keeps the current state. Suspend GitOps first, or it starts Nexus too early. `understudy restore {pair} {point} --dry-run` shows how long it takes.", "{from} 的 Nexus 自 {time} 以来的全部变更都将被撤销：上传、删除、用户、设置和升级。先在 {to} 试运行该恢复点，随后覆盖变更，期间用户无法使用 Nexus。当前状态会保留为一个已固定的恢复点。请先暂停 GitOps，否则它会过早启动 Nexus。`understudy restore {pair} {point} --dry-run` 会显示所需时间。";
+    type_lost: "The possible loss is above the limit. To accept losing the uploads of at most this long, type", "可能的数据丢失超过上限。如接受最多丢失以下时长的上传，请输入";
     type_undone: "Users keep working until Nexus stops, and those changes are undone too. To accept undoing at most this long, type", "Nexus 停止之前用户仍在使用，这些变更也会被撤销。如接受最多撤销以下时长的变更，请输入";
 
     do_lift_denial: "Lift the denial", "撤销拒绝";

@@ -61,6 +61,7 @@ messages! {
     points_fail: "Recovery points are not taken as configured.", "恢复点未能按配置生成。";
     not_drillable: "The takeover is not drilled (clone.drill_on_copy). Only the preflight checks vouch for it.", "接管未经演练（clone.drill_on_copy），仅由预检确认。";
     next_step: "Next", "下一步";
+    see_also: "Details", "详情";
     uptime: "Up in the last 30 days", "最近 30 天的可用率";
     response_time: "Response time", "响应时间";
 

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
 use tokio::time::sleep;
-use understudy_core::{Concern, PairView, ProtectionState};
+use understudy_agent::parse_commands;
+use understudy_core::{Act, Concern, Next, Offer, PairView, Problem, ProtectionState, Site};
 use understudy_fakes::side::Side;
-use understudy_fakes::site::World;
 
 use super::machine::{now, simulated};
 use super::play::{Play, SECOND, is_idle, say};
@@ -14,97 +14,87 @@ use super::play::{Play, SECOND, is_idle, say};
 /// How long the operator types `next:`.
 const SETTLED_WITHIN: Duration = Duration::from_secs(900);
 
-/// The commands in `next:` that only read.
-const READING: [&str; 4] = ["status", "why", "report", "preflight"];
-
 impl Play<'_> {
-    /// Types `next:`. If that has changed nothing since `before`, follows the advice, and counts that.
+    /// Runs the command of `next:` at once. An act by hand takes a while, so it is done only if the advice is still that of `before`.
     async fn do_next(&self, pair: &PairView, host: usize, before: Option<&PairView>) {
-        let protection = &pair.protection;
-        let changes = |line: &&str| line.split(' ').nth(1).is_some_and(|verb| !READING.contains(&verb));
-        if let Some(next) = protection.next.as_deref().filter(changes) {
-            say(&format!("=== next: {next}"));
-            self.note(next);
-            self.enter(next, pair, host).await;
-            return;
+        let action = &pair.protection.action;
+        let has_lasted = before.is_some_and(|before| before.protection.action.act() == action.act());
+        match action {
+            Next::Run { offer } => self.type_in(offer, pair, host).await,
+            Next::ByHand { act, then } if has_lasted => {
+                if self.do_by_hand(act, pair, host).await
+                    && let Some(offer) = then
+                {
+                    self.type_in(offer, pair, host).await;
+                }
+            }
+            Next::Choose { act, or } if has_lasted && self.is_command_right(act) => self.type_in(or, pair, host).await,
+            Next::Choose { act, .. } if has_lasted => drop(self.do_by_hand(act, pair, host).await),
+            Next::ByHand { .. } | Next::Choose { .. } | Next::Wait { .. } | Next::Nothing => {}
         }
-        let is_same = |before: &PairView| {
-            let (was, is) = (&before.protection, protection);
-            (was.state, &was.advice, &was.next) == (is.state, &is.advice, &is.next)
-        };
-        let abandoned = protection.reasons.iter().find(|one| matches!(one, Concern::RunAbandoned { .. }));
-        let reason = abandoned.filter(|_| protection.state == ProtectionState::Down).or(protection.reasons.first());
-        let Some(reason) = reason.filter(|_| before.is_some_and(is_same)) else { return };
-        let quoted = protection.advice.iter().flat_map(|advice| advice.split('`'));
-        let says = |words: &str| serde_json::json!((protection, &pair.alerts)).to_string().contains(words);
-        let (sites, has_lost_state) = (self.sites, self.judge.borrow().has_lost_state);
-        let has_acted = match (reason, quoted.filter(|line| line.starts_with("understudy ")).find(changes)) {
-            (Concern::StandbyWritable, _) => sites.delete_nexus(sites.routed().other()),
-            (Concern::RunAbandoned { .. } | Concern::OldSiteWritable, Some(line)) if says("so add `--accept-loss") => {
-                self.enter(&format!("{line} --accept-loss unknown"), pair, host).await
-            }
-            // With its journal, the daemon must do that itself.
-            (Concern::LossOverTarget { .. }, _) if has_lost_state && says("nothing is copied: promote it there") => {
-                sites.promote_at_gz().await
-            }
-            (_, Some(line)) if says("the mirror overwrites its data") => match sites.is_demoted(Side::A) {
-                true => sites.delete_nexus(Side::A),
-                false => self.enter(line, pair, host).await,
-            },
-            (Concern::RunAbandoned { .. } | Concern::DrillFailed { .. } | Concern::OldSiteWritable, Some(line)) => {
-                self.enter(line, pair, host).await
-            }
-            (Concern::Outage, Some(line)) if says("If `rbd info` shows") => {
-                let World { ceph, plan, .. } = sites.world();
-                ceph.inspect(Side::A, &plan.image(), |image| image.primary()) != Some(true)
-                    && self.enter(line, pair, host).await
-            }
-            (Concern::Outage, Some(line))
-                if line.contains(" --force ") && !sites.world().a.kube.has("PersistentVolume") =>
-            {
-                self.enter(&format!("{line} --accept-loss unknown"), pair, host).await
-            }
-            (Concern::Outage, _) if says("Stop Nexus at sh") => sites.delete_nexus(Side::B),
-            (Concern::OldSiteWritable, _) if says("Point the route back to sh: the image") => {
-                sites.world().balancer.switch_by_hand(Side::B.name());
+    }
+
+    async fn type_in(&self, Offer { command, order }: &Offer, pair: &PairView, host: usize) {
+        say(&format!("=== next: {command}"));
+        self.note(command);
+        let typed = parse_commands(command.trim_start_matches("understudy "), &[]);
+        assert_eq!(typed, Ok(vec![(pair.name.as_str().into(), order.clone())]), "`{command}` is not its order");
+        self.enter(command, pair, host).await;
+    }
+
+    /// Whether an operator who looks at the sites would take the command of a choice, and not its act.
+    fn is_command_right(&self, act: &Act) -> bool {
+        let has_volume = self.sites.world().a.kube.has("PersistentVolume");
+        match act {
+            Act::RepairService { .. } | Act::PromoteImage { .. } => !has_volume && !self.sites.is_switch,
+            Act::CheckNetwork => self.sites.lacks("power on"),
+            _ => false,
+        }
+    }
+
+    /// Returns whether it was possible.
+    async fn do_by_hand(&self, act: &Act, pair: &PairView, host: usize) -> bool {
+        let (sites, side) = (self.sites, |site: &Site| if *site == Site::Local { Side::B } else { Side::A });
+        // With its journal, the daemon must itself undo what its runs have stopped, demoted or made.
+        let has_lost_state = self.judge.borrow().has_lost_state;
+        let has_acted = match act {
+            Act::StopNexus { site } => sites.delete_nexus(side(site)),
+            Act::SwitchRoute { to, targets } if targets.is_empty() => {
+                sites.switch_route_by_hand(side(to));
                 true
             }
-            (Concern::Outage, _)
-                if says("Point the route back to gz: sh has no Nexus") || says("works at gz: switch the route") =>
-            {
-                sites.world().balancer.switch_by_hand(Side::A.name());
+            Act::SwitchRoute { to, targets } => {
+                targets.iter().for_each(|position| sites.switch_target_by_hand(*position, side(to)));
                 true
             }
-            (Concern::Outage, _) if says("Point the route back to") => {
-                sites.act("point the route back", None).await.is_ok_and(|has| has)
-            }
-            (Concern::ProbesNotUp | Concern::Outage, _) if says("`understudy reload`") => {
-                self.enter("understudy reload", pair, host).await
-            }
-            (Concern::Outage, _) if says("isolates Nexus, publish it") && sites.world().b.kube.has("NetworkPolicy") => {
+            Act::PublishClone => {
                 sites.publish();
                 true
             }
-            // The daemon does not know what a forgotten run has stopped or made.
-            (Concern::Outage, _) if has_lost_state && (says("Repair it there") || says("repair it there")) => {
-                sites.repair(if protection.outage.iter().any(|one| one.site == "sh") { Side::B } else { Side::A })
-            }
-            (Concern::OnClone | Concern::NotReplicated, _) if has_lost_state && says("end its read-only mode") => {
-                sites.repair(Side::B)
-            }
-            (Concern::NotReady { .. }, _) if has_lost_state && says("delete it and its NetworkPolicy") => {
-                let is_left = |object: &serde_json::Value| {
-                    object["kind"] == "PersistentVolumeClaim" || object["kind"] == "NetworkPolicy"
-                };
-                !sites.world().b.kube.delete_all(is_left).is_empty()
-            }
-            _ => false,
+            Act::RepairService { site } | Act::StartNexus { site } => has_lost_state && sites.repair(side(site)),
+            Act::PromoteImage { .. } => has_lost_state && sites.promote_at_gz().await,
+            Act::CorrectPassword => self.enter("understudy reload", pair, host).await,
+            Act::FindActiveSite => self.enter("understudy declare PAIR ROUTED-SITE --yes", pair, host).await,
+            // `follow_next_at_gz` does that.
+            Act::ReprotectOtherSite => false,
+            // The fault that the drill has met has ended.
+            Act::FixDrill => true,
+            // These need a person who finds a cause or a backup, so a history that asks for one is at a dead end.
+            Act::RollBackImage
+            | Act::RecoverVolume
+            | Act::CheckData
+            | Act::RepairData
+            | Act::CheckNetwork
+            | Act::FixSelfCheck
+            | Act::OpenGate { .. }
+            | Act::RemoveObstacle => false,
         };
         if has_acted {
-            let what = format!("advice for {}", serde_json::json!(reason)["reason"].as_str().unwrap_or_default());
+            let what = format!("by hand: {}", serde_json::json!(act)["name"].as_str().unwrap_or_default());
             say(&format!("=== {what}"));
             self.count(&what);
         }
+        has_acted
     }
 
     /// Types `next:` until users are served, and the pair is as well protected as this daemon can make it.
@@ -115,23 +105,21 @@ impl Play<'_> {
             let Some((pair, host)) = self.operator.status().await else { continue };
             let protection = &pair.protection;
             say(&format!("status: {}", serde_json::json!(protection)));
-            let is_served = is_idle(&pair) && self.sites.serves(self.sites.routed()).await;
-            if is_served || pair.alerts.iter().any(|alert| alert.cause.contains("holds another one than `credentials`"))
-            {
+            let is_served = is_idle(&pair) && self.sites.is_served().await;
+            if is_served || pair.alerts.iter().any(|alert| alert.problem() == Problem::StuckRun) {
                 // The runbook asks for that after a doubt about the login, and so does a step that it stops.
                 self.sites.set_password(self.sites.routed());
             }
-            // Only the daemon at the other site can go on from there.
-            let is_peers_turn = |reason: &Concern| matches!(reason, Concern::NotReplicated | Concern::JudgedByPeer);
+            let is_peer_asked = protection.action.act() == Some(&Act::ReprotectOtherSite);
+            let is_peer_done =
+                is_served && !self.sites.lacks("power on") && self.follow_next_at_gz(is_peer_asked).await?;
             let is_done = match protection.state {
                 // The loss of a copy that stands still reaches its limit only later.
                 ProtectionState::Protected => !self.sites.is_demoted(self.sites.routed()),
-                ProtectionState::Down => false,
-                ProtectionState::TwoWriters if !self.sites.serves(self.sites.routed().other()).await => {
-                    protection.advice.iter().any(|advice| advice.contains("`understudy reprotect"))
-                }
+                ProtectionState::Down | ProtectionState::TwoWriters => false,
                 _ if !self.sites.is_switch && self.sites.serves(self.sites.routed().other()).await => false,
-                _ => self.sites.lacks("power on") || protection.reasons.iter().any(is_peers_turn),
+                // A lost site cannot become the standby.
+                _ => self.sites.lacks("power on") || is_peer_done && protection.reasons == [Concern::JudgedByPeer],
             };
             let lands_at = simulated().write_lands_at;
             let has_landed = now() > lands_at;
@@ -145,7 +133,7 @@ impl Play<'_> {
             last = Some(pair);
         }
         let protection = last.context("dead end: no daemon answers")?.protection;
-        let is_served = self.sites.serves(self.sites.routed()).await;
+        let is_served = self.sites.is_served().await;
         Err(anyhow!("{}: {}", if is_served { "not protected" } else { "dead end" }, serde_json::json!(protection)))
     }
 }

@@ -81,6 +81,9 @@ pub const PARTIAL_FAULTS: [&str; 8] = [
 pub const CURES: [&str; 5] =
     ["the hang ends", "restart Nexus", "switch the target again", "the witness starts", "upgrade the other operator"];
 
+/// Only written histories have it. In a random one, the operator does that when the daemon at sh asks for it.
+pub const START_PEER: &str = "start the daemon at gz";
+
 /// Changes that the resource of Nexus does not show.
 const UNSEEN_CHANGES: [&str; 2] = ["upgrade the operator", "renew the Secret"];
 
@@ -161,7 +164,7 @@ pub fn all_acts() -> Vec<&'static str> {
         .chain(UNSEEN_CHANGES)
         .chain(TIME_PASSES.map(|(act, _)| act))
         .chain(COMMANDS)
-        .chain([LOST_FOR_GOOD])
+        .chain([START_PEER, LOST_FOR_GOOD])
         .collect()
 }
 

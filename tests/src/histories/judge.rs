@@ -145,8 +145,8 @@ impl Judge {
                 return self.uploads.give_up_site(routed.other(), self.diverged_at.unwrap_or_default());
             }
             // Its advice says that the uploads on a promoted image are not copied.
-            OperatorCommand::Reprotect { set_aside: Some(_), .. }
-                if pair.protection.advice.iter().any(|advice| advice.contains("are not copied")) =>
+            OperatorCommand::Reprotect { set_aside: Some(image), .. }
+                if pair.mirror.iter().flat_map(|facts| &facts.images).any(|one| one.image == *image && one.primary) =>
             {
                 return self.uploads.give_up_site(Side::B, self.diverged_at.unwrap_or_default());
             }

@@ -151,6 +151,16 @@ pub struct Host {
     pub failure: Option<String>,
 }
 
+impl Host {
+    /// Whether it is the daemon at gz, and not one at sh.
+    pub fn is_peer(&self) -> bool {
+        self.state.ends_with(PEER_STATE)
+    }
+}
+
+/// The state directory of the daemon at gz.
+pub const PEER_STATE: &str = "state-gz";
+
 /// A runtime with a paused clock.
 struct Player {
     runtime: Runtime,

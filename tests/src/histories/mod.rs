@@ -9,6 +9,7 @@ mod judge;
 mod machine;
 mod operator;
 mod outage;
+mod peer;
 mod play;
 pub mod scenario;
 mod sites;

@@ -38,7 +38,7 @@ impl Operator<'_> {
 
     /// The same for the pair at this position in the settings.
     pub async fn status_of(&self, pair: usize) -> Option<(PairView, usize)> {
-        let count = self.hosts.borrow().len();
+        let count = self.hosts.borrow().iter().filter(|host| !host.is_peer()).count();
         for host in 0..count {
             let Ok(body) = self.ask(host, Method::GET, "/v1/status", String::new()).await else { continue };
             let Status { view, replica } = serde_json::from_slice(&body).expect("the status can be read");
@@ -47,6 +47,12 @@ impl Operator<'_> {
             }
         }
         None
+    }
+
+    /// The pair as the daemon at gz describes it, which is on `host`.
+    pub async fn status_at_gz(&self, host: usize) -> Option<PairView> {
+        let body = self.ask(host, Method::GET, "/v1/status", String::new()).await.ok()?;
+        serde_json::from_slice::<Status>(&body).expect("the status can be read").view.pairs.pop()
     }
 
     /// Types a line, in which words in capitals stand for what `pair` shows. Returns the command if it was accepted.

@@ -16,7 +16,9 @@ use understudy_clients::clock::wall_ms;
 use understudy_core::{OperatorCommand, PairView, Phase, ProtectionState, Record, Step};
 use understudy_fakes::side::Side;
 
-use super::history::{ACCIDENTS, CURES, History, LASTING_FAULTS, LOST_FOR_GOOD, PARTIAL_FAULTS, TIME_PASSES, When};
+use super::history::{
+    ACCIDENTS, CURES, History, LASTING_FAULTS, LOST_FOR_GOOD, PARTIAL_FAULTS, START_PEER, TIME_PASSES, When,
+};
 use super::judge::{CLOCK_ERROR, Judge, NOTICED_WITHIN, check_journal};
 use super::machine::{CallFault, Host, drive, now, simulated};
 use super::operator::Operator;
@@ -309,6 +311,7 @@ impl Play<'_> {
                 Some((pair, host)) => self.enter(act, &pair, host).await,
                 None => false,
             },
+            START_PEER => self.start_peer().map(|()| true)?,
             "users delete a file" | "clean up" => self.act_as_user(act).await,
             _ if let Some((_, hours)) = TIME_PASSES.iter().find(|(name, _)| *name == act) => self.skip(*hours).await,
             _ if self.act_on_daemon(act).await? => true,

@@ -4,7 +4,7 @@ use crate::detect::PairContext;
 use crate::model::{DataEffect, PairPolicy, Run, RunKind, Step, VolumeState, note};
 
 /// How to continue after such a run.
-pub(crate) fn how_to_continue(rules: &PairPolicy, kind: RunKind) -> String {
+pub(super) fn how_to_continue(rules: &PairPolicy, kind: RunKind) -> String {
     let pair = &rules.name;
     match kind.plan().data {
         DataEffect::Untouched => {

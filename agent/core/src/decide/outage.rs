@@ -1,14 +1,11 @@
-//! What is down in an outage (L5). `outlook.rs` says what follows from it, and `problems/outage.rs` has its alert.
+//! What is down in an outage (L5). `advise/outage.rs` says what follows from it, and `problems/outage.rs` has its alert.
 //!
 //! Start reading at [`PairContext::outage_facts`].
 
 use std::time::Duration;
 
 use crate::detect::{FailureHistory, PairContext};
-use crate::model::{
-    Alert, Domain, INTERMITTENT, MISROUTED, Now, OutageFacts, ProbeFault, Problem, Role, Routed, Site, SitesReading,
-    Step, VolumeState, millis,
-};
+use crate::model::{Alert, Domain, INTERMITTENT, MISROUTED, Now, OutageFacts, ProbeFault, Problem, Site, Step, millis};
 
 impl PairContext<'_> {
     /// Whether a restore has started Nexus `within` this time, at a site that is still up.
@@ -97,66 +94,5 @@ impl PairContext<'_> {
         let first_failure = first_failure.or(self.watch.hold.map(|hold| hold.since)).unwrap_or(self.now);
         let alerted = self.durable.alert(Problem::Outage).map(|alert| alert.since_wall_ms);
         OutageFacts { site, since_wall_ms: alerted.unwrap_or(first_failure.wall_ms), down, cause }
-    }
-
-    /// The site to declare active after a move that was abandoned or that the journal lacks, if only one can be right.
-    pub(crate) fn site_to_declare(&self) -> Option<Site> {
-        if self.is_move_abandoned() {
-            return self.site_after_abandoned_move();
-        }
-        if self.is_promotion_forgotten() {
-            return Some(Site::Local);
-        }
-        let is_overwritten = matches!(self.durable.volumes.remote, VolumeState::Overwritten { .. });
-        match self.durable.stray_clone()?.may_have_served() {
-            true if is_overwritten || self.is_volume_deleted() => Some(Site::Local),
-            true => {
-                let sites = self.sites()?;
-                let is_given_up = self.watch.hold.is_some() && sites.can_serve(Site::Local) == Some(false);
-                sites.route.site().filter(|site| *site == Site::Local || is_given_up)
-            }
-            false => (self.watch.hold.is_some() || is_overwritten || self.is_volume_deleted()).then_some(Site::Remote),
-        }
-    }
-
-    fn site_after_abandoned_move(&self) -> Option<Site> {
-        let sites = self.sites()?;
-        let serves = |site: &Site| sites.can_serve(*site) == Some(true);
-        if let Some(routed_to) = sites.route.site().filter(serves) {
-            return Some(routed_to);
-        }
-        let is_site_down = self.watch.hold.is_some();
-        if !is_site_down && sites.can_serve(Site::Remote) != Some(false) {
-            return None;
-        }
-        let has_own_uploads = self.durable.old_site.overlap_ms(self.now.wall_ms) > 0;
-        // Recovery points go on beside a clone, so a new takeover gets those uploads, and names its loss.
-        let can_start_again = sites.route == Routed::There && sites.local.volume.as_clone().is_some();
-        match (serves(&Site::Local), can_start_again) {
-            (true, _) if !has_own_uploads => Some(Site::Local),
-            (_, true) => Some(Site::Remote),
-            (is_serving, false) => (is_serving && is_site_down).then_some(Site::Local),
-        }
-    }
-
-    /// Whether the only primary image is here, with Nexus on it, although the journal has no such move.
-    pub(super) fn is_promotion_forgotten(&self) -> bool {
-        let serves_alone = |sites: &SitesReading| {
-            sites.can_serve(Site::Local) == Some(true) && sites.can_serve(Site::Remote) == Some(false)
-        };
-        self.durable.role == Role::AtRemote
-            && self.durable.open_run().is_none()
-            && self.is_sole_primary()
-            && self.is_storage_up()
-            && self.sites().is_some_and(serves_alone)
-    }
-
-    /// Whether probes count as flapping only because some readings were late: the site has shown no life in this outage.
-    pub(super) fn are_readings_only_late(&self) -> bool {
-        let seen = self.watch.seen.assess(self.rules, Site::Remote, self.now);
-        let lasted = || Duration::from_millis(self.now.wall_ms.abs_diff(self.read_outage().since_wall_ms));
-        // The probes of a site fail one after the other.
-        let is_from_before = |at_ms| self.now.since(at_ms) + self.rules.veto_within >= lasted();
-        seen.flapping && self.durable.alert(Problem::Outage).is_some() && seen.life_ms.is_none_or(is_from_before)
     }
 }

@@ -1,21 +1,22 @@
 //! Follows the route: if something else has moved the service, the role changes, and nothing is written to a site.
 //!
 //! The route decides alone only for a pair without claims and images; `sites.rs` has the others. Start reading at
-//! [`PairContext::role_by_route`].
+//! [`PairContext::read_route`].
 
 use std::time::Duration;
 
 use crate::detect::{PairContext, due};
-use crate::model::{PageKind, Record, Role, Site};
+use crate::model::{PageKind, Record, Role, Site, TargetReading};
 
 /// How long the route must point to the other site. During maintenance it may do so briefly.
 pub(super) const SETTLED: Duration = Duration::from_secs(60);
 
 impl PairContext<'_> {
-    /// The role that the route implies, if it has differed from ours for long enough.
+    /// Applies a reading of the route. Returns the role that it implies, if that has differed from ours for long enough.
     ///
     /// - `leads`: the site that the route points to; none = neither site, or unknown.
-    pub(crate) fn role_by_route(&mut self, leads: Option<Site>) -> Option<Role> {
+    pub(crate) fn read_route(&mut self, leads: Option<Site>, targets: Vec<TargetReading>) -> Option<Role> {
+        self.watch.sites.targets = Some((self.now.boot_ms, targets)).filter(|(_, targets)| !targets.is_empty());
         let seen = match leads {
             Some(Site::Remote) => Role::AtRemote,
             Some(Site::Local) => Role::AtLocal,

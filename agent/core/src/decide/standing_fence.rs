@@ -8,8 +8,8 @@ use std::time::Duration;
 use super::start::new_run;
 use crate::detect::PairContext;
 use crate::model::{
-    Authority, Command, Domain, Ending, FenceOutcome, GateState, PageKind, Phase, Record, Role, Routed, Run, RunKind,
-    Site, Step, StepInput, VolumeState, Writers, Writes, backoff, closed, millis,
+    Authority, Command, Domain, Ending, FenceOutcome, FenceState, GateState, PageKind, Phase, Record, Role, Routed,
+    Run, RunKind, SecondWriter, Site, Step, StepInput, Writers, Writes, backoff, closed, millis,
 };
 
 /// The longest pause between two attempts that have no effect.
@@ -142,12 +142,6 @@ impl PairContext<'_> {
         !is_moved_by_hand && !self.durable.run.as_ref().is_some_and(|run| self.has_authority(run))
     }
 
-    /// Whether users work here, and the old site would be fenced once an operator has declared this one active.
-    pub(crate) fn is_fence_unauthorised(&self) -> bool {
-        let works_here = |(_, writers): (_, Writers)| writers.route == Routed::Here && self.serves_here(writers);
-        self.lacks_authority() && self.watch.fence.reading.is_some_and(works_here)
-    }
-
     /// Whether `run` has moved the service here, or followed one that did.
     fn has_authority(&self, run: &Run) -> bool {
         let ended = |how: fn(&Ending) -> bool| matches!(&run.phase, Phase::Ended { ending, .. } if how(ending));
@@ -171,34 +165,27 @@ impl PairContext<'_> {
         }
     }
 
-    /// For the alert about two writers: its state, and what is being done or must be done.
-    pub(crate) fn fence_advice(&self) -> (&'static str, String) {
+    /// What the fence does about a Nexus at the old site.
+    fn fence_state(&self) -> FenceState {
         let fence = &self.watch.fence;
-        let remote = self.site(Site::Remote);
-        let mut by_hand = format!("Make Nexus at {remote} read-only, or stop it");
-        if self.rules.plan.reads_sites && fence.reading.is_some_and(|(_, writers)| writers.route != Routed::Here) {
-            by_hand = match self.durable.volumes.remote {
-                VolumeState::Overwritten { .. } => {
-                    format!(
-                        "Point the route back to {}: the image at {remote} is partly overwritten",
-                        self.site(Site::Local)
-                    )
-                }
-                _ => format!(
-                    "If users are meant to work at {remote}, run `{}`. Otherwise make Nexus there read-only, or stop it",
-                    self.declare_command(Site::Remote)
-                ),
-            };
-        }
         let Some((_, writers)) = fence.reading.filter(|_| self.watch.alarms.returned.serving) else {
-            return ("", by_hand);
+            return FenceState::Unread;
         };
+        let works_here = writers.route == Routed::Here && self.serves_here(writers);
         match (self.fence_obstacle(writers), &fence.problem) {
-            (Some(why), _) => ("not fenced", format!("{remote} is not fenced automatically: {why}. {by_hand}")),
-            (None, Some(why)) => {
-                ("fence fails", format!("Fencing {remote} has failed, and is retried: {why}. {by_hand}"))
-            }
-            (None, None) => ("fencing", format!("{remote} is being fenced again")),
+            (Some(why), _) if works_here && self.lacks_authority() => FenceState::Unauthorised(why),
+            (Some(why), _) => FenceState::Withheld(why),
+            (None, Some(why)) => FenceState::Failing(why.clone()),
+            (None, None) => FenceState::Applying,
+        }
+    }
+
+    /// What takes writes at the site that the service has left: Nexus, or only an image that is primary there.
+    pub(crate) fn writer_at_old_site(&self) -> SecondWriter {
+        let writes = self.watch.fence.reading.map(|(_, writers)| writers.remote);
+        match matches!(writes, Some(Writes::Refused | Writes::NoAnswer)) && !self.watch.alarms.returned.serving {
+            true => SecondWriter::Image,
+            false => SecondWriter::OldSite(self.fence_state()),
         }
     }
 }

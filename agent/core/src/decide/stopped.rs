@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use crate::detect::PairContext;
 use crate::model::{
-    Drill, NO_REASON, Notes, Now, OperatorCommand, RecoveryPoint, Routed, Step, Verdict, VolumeState, Writes, millis,
-    note,
+    Drill, Ending, NO_REASON, Notes, Now, Offer, OperatorCommand, Phase, RecoveryPoint, Routed, Run, RunKind, Step,
+    Verdict, VolumeState, Writes, millis, note,
 };
 
 /// What the offered consent allows for beside the start of Nexus: a scan of several terabytes, and a graceful stop.
@@ -38,8 +38,22 @@ impl PairContext<'_> {
         })
     }
 
-    /// The restore that finishes a partly overwritten image at a site that is up, as a command line and as the API takes it.
-    pub(crate) fn restore_to_finish(&self) -> Option<(String, OperatorCommand)> {
+    /// Whether a restart is under way, or it or a roll-back has just succeeded, at a site that is still up.
+    pub(super) fn was_restarted(&self) -> bool {
+        let is_recent = |at: Now| self.now.wall_ms.abs_diff(at.wall_ms) < millis(self.policy.blind_page);
+        let restarts = |run: &Run| match run.phase {
+            _ if run.kind != RunKind::Restart => {
+                run.was_begun(Step::Stop) && run.done_at(Step::RollBack).is_some_and(is_recent)
+            }
+            Phase::Forward => run.stuck().next().is_none(),
+            Phase::Ended { at, ending: Ending::Succeeded } => is_recent(at),
+            Phase::Ended { .. } | Phase::RollingBack { .. } => false,
+        };
+        self.watch.hold.is_none() && self.durable.run.as_ref().is_some_and(restarts)
+    }
+
+    /// The restore that finishes a partly overwritten image at a site that is up.
+    pub(super) fn restore_to_finish(&self) -> Option<Offer> {
         let is_marked =
             self.sites().is_some_and(|sites| matches!(sites.remote.volume, VolumeState::Overwritten { .. }));
         if !is_marked || self.watch.hold.is_some() || !self.is_storage_up() || self.durable.open_run().is_some() {
@@ -54,9 +68,10 @@ impl PairContext<'_> {
             })?,
         };
         let minutes = restore_minutes(self.durable.drill, point, self.now);
-        let line = format!("understudy restore {} {point} --accept-loss {minutes}m --no-check", self.rules.name);
+        let command = format!("understudy restore {} {point} --accept-loss {minutes}m --no-check", self.rules.name);
         let accept_loss_ms = Some(minutes.saturating_mul(60_000));
-        Some((line, OperatorCommand::Restore { reason: NO_REASON.into(), point, accept_loss_ms, no_check: true }))
+        let order = OperatorCommand::Restore { reason: NO_REASON.into(), point, accept_loss_ms, no_check: true };
+        Some(Offer { command, order })
     }
 }
 

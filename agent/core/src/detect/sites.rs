@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use super::context::PairContext;
 use super::quorum::DomainState;
-use crate::model::{Domain, Reading, Role, Site, SitesReading, VolumeState};
+use crate::model::{
+    Domain, ImageName, ImageRole, Reading, Role, Site, SiteReading, SitesReading, TargetReading, VolumeState,
+};
 
 /// Readings come every 20 s, and may wait for several timeouts.
 const READING_VALID: Duration = Duration::from_secs(90);
@@ -19,6 +21,48 @@ impl PairContext<'_> {
         (*at_ms >= self.watch.role_since_ms && self.now.since(*at_ms) < READING_VALID).then_some(sites)
     }
 
+    /// The same, if it also began after the last run had ended.
+    pub fn sites_since_last_run(&self) -> Option<&SitesReading> {
+        let readings = &self.watch.sites;
+        self.sites().filter(|_| readings.newest.as_ref().is_some_and(|(at_ms, _)| *at_ms >= readings.run_ended_ms))
+    }
+
+    /// The roles of the pair's images at `site` in that reading; none if no role was read.
+    pub fn roles(&self, site: Site) -> Option<impl Iterator<Item = (&ImageName, ImageRole)>> {
+        let all = &self.sites_since_last_run()?.at(site).roles;
+        let mut roles = self.rules.images.iter().filter_map(|image| Some((image, *all.get(image)?))).peekable();
+        roles.peek().is_some().then_some(roles)
+    }
+
+    /// Whether the other site has a copy of the images that Nexus uses here. None if that reading does not show it.
+    pub fn is_replicated(&self) -> Option<bool> {
+        let SitesReading { local, remote, .. } = self.sites_since_last_run()?;
+        let images = match &local.volume {
+            VolumeState::Other { image: Some(image) } => std::slice::from_ref(image),
+            VolumeState::Mirrored => &self.rules.images[..],
+            _ => return None,
+        };
+        let all_are = |site: &SiteReading, role| images.iter().all(|image| site.roles.get(image) == Some(&role));
+        let is_copied = all_are(local, ImageRole::Primary) && all_are(remote, ImageRole::NonPrimary);
+        (is_copied || all_are(local, ImageRole::NotMirrored)).then_some(is_copied)
+    }
+
+    /// Whether a reading from after the last run is still to come. It is not waited for once it is overdue.
+    pub fn awaits_reading(&self) -> bool {
+        let since_ms = self.watch.role_since_ms.max(self.watch.sites.run_ended_ms);
+        self.rules.plan.reads_sites && self.sites_since_last_run().is_none() && self.now.since(since_ms) < READING_VALID
+    }
+
+    /// Each target of the route, by a recent reading from after the last change of the role.
+    pub fn route_targets(&self) -> &[TargetReading] {
+        let is_current = |at_ms: u64| at_ms > self.watch.role_since_ms && self.now.since(at_ms) < READING_VALID;
+        match (self.sites(), &self.watch.sites.targets) {
+            (Some(sites), _) => &sites.targets,
+            (None, Some((at_ms, targets))) if is_current(*at_ms) => targets,
+            (None, _) => &[],
+        }
+    }
+
     /// Whether the open run starts or stops Nexus where users work, or switches the route.
     pub fn is_run_moving_users(&self) -> bool {
         self.durable.open_run().is_some_and(|run| !run.is_preparing() && !run.kind.is_isolated())
@@ -29,23 +73,25 @@ impl PairContext<'_> {
         matches!(self.durable.role, Role::Moving { .. }) && self.durable.open_run().is_none()
     }
 
-    /// The site that users are routed to, if it cannot serve them although the active site could.
+    /// The site that some or all users are routed to, if it cannot serve them although the active site could (L7).
     pub fn misrouted_to(&self) -> Option<Site> {
         let active = self.durable.role.active_site();
         // After a skipped switch, something else may route users.
         let is_skipped = self.durable.route_skipped && !self.durable.declared;
+        let is_switching = self.durable.open_run().is_some_and(|run| run.is_moving() || run.kind.is_return());
+        let is_expected = is_switching || is_skipped || matches!(self.durable.role, Role::Moving { .. });
+        let has_stray_target = self.route_targets().iter().any(|target| target.site == Some(active.other()));
         if !self.rules.plan.reads_sites {
             let service = |site| self.watch.seen.assess(self.rules, site, self.now).domains[Domain::Service as usize];
-            let is_elsewhere = self.watch.alarms.elsewhere.is_some() && !is_skipped;
+            let is_elsewhere = self.watch.alarms.elsewhere.is_some() && !is_skipped || has_stray_target && !is_expected;
             let is_down =
                 is_elsewhere && service(active.other()) == DomainState::Down && service(active) == DomainState::Up;
             return is_down.then(|| active.other());
         }
-        let sites = self.sites()?;
-        let is_switching = self.durable.open_run().is_some_and(|run| run.is_moving() || run.kind.is_return());
-        let is_expected = is_switching || is_skipped || matches!(self.durable.role, Role::Moving { .. });
-        let routed_to = sites.route.site().filter(|site| *site != active && !is_expected)?;
-        (sites.can_serve(routed_to) == Some(false) && sites.can_serve(active) == Some(true)).then_some(routed_to)
+        let (sites, routed_to) = (self.sites()?, active.other());
+        let is_elsewhere = (sites.route.site() == Some(routed_to) || has_stray_target) && !is_expected;
+        (is_elsewhere && sites.can_serve(routed_to) == Some(false) && sites.can_serve(active) == Some(true))
+            .then_some(routed_to)
     }
 
     /// Whether both sites take writes, as more than one reading has shown.

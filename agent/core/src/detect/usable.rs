@@ -18,6 +18,12 @@ impl PairContext<'_> {
         images.peek().is_some() && images.all(|image| image.primary && !image.peer_primary)
     }
 
+    /// Whether the images here suggest that those of the active site are demoted. They do not prove it: the mirror may have stopped.
+    pub fn may_be_demoted(&self) -> bool {
+        let mut images = self.watch.seen.mirror.iter().flat_map(|(_, facts)| &facts.images);
+        self.is_sole_primary() || images.any(|image| image.demoted && !image.peer_primary)
+    }
+
     /// The site that users are routed to. A run switches the route before it ends and changes the role.
     pub fn serving_site(&self) -> Site {
         let is_current = |run: &&Run| run.phase == Phase::Forward || matches!(self.durable.role, Role::Moving { .. });

@@ -8,7 +8,9 @@ use super::alarms::Alarms;
 use super::clock::ClockDoubt;
 use super::failure_history::AlertInputs;
 use super::observations::Observations;
-use crate::model::{HistoryReading, Now, PairPolicy, PoolSpace, RecoveryPoint, RunId, SitesReading, Verdict, Writers};
+use crate::model::{
+    HistoryReading, Now, PairPolicy, PoolSpace, RecoveryPoint, RunId, SitesReading, TargetReading, Verdict, Writers,
+};
 
 /// A hold-down that is running.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -143,6 +145,9 @@ pub(crate) struct SiteReadings {
     /// When the last reading began that has shown the clients of the images, in milliseconds of `Now::boot_ms`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clients_ms: Option<u64>,
+    /// The targets of a pair of which only the route is read, and when that reading has arrived.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub targets: Option<(u64, Vec<TargetReading>)>,
 }
 
 /// What the standing fence remembers until the next restart (X7). Times are in milliseconds of `Now::boot_ms`.

@@ -15,7 +15,7 @@ use super::record::{Predecessor, Record, SharedRecord};
 use super::recovery::RecoveryPoint;
 use super::result::{FenceOutcome, StepResult};
 use super::run::StepInput;
-use super::sites::SitesReading;
+use super::sites::{SitesReading, TargetReading};
 use super::step::Step;
 use super::witness::{Speaker, WitnessReport};
 
@@ -107,6 +107,9 @@ pub enum Event {
         pair: PairId,
         /// The site that it points to; none = neither site, or the targets disagree.
         leads: Option<Site>,
+        /// Each target that can be read.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        targets: Vec<TargetReading>,
         /// The longest TTL of its DNS records, in seconds, if a target reports one.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         ttl_s: Option<u64>,

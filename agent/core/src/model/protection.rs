@@ -1,12 +1,13 @@
 //! The description of a pair that every screen renders: its state, the reasons, the outage, and what to do next (L5).
 //!
-//! `view/assess.rs` derives the state, and `view/next.rs` the next action.
+//! `view/assess.rs` derives the state, and `advise/` the next action.
 
 use serde::{Deserialize, Serialize};
 
 use super::kind::RunKind;
 use super::names::{ImageName, RequestId, RunId};
-use super::operator::{NO_REASON, OperatorCommand};
+use super::next::Next;
+use super::operator::OperatorCommand;
 use super::outage::OutageFacts;
 use super::step::Step;
 
@@ -65,10 +66,13 @@ pub struct Protection {
     /// What is down, if users are not served or an outage is being confirmed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outage: Option<OutageFacts>,
+    /// What to do next. `advice`, `next` and `order` are made from it.
+    #[serde(default)]
+    pub action: Next,
     /// What to wait for, or to do by hand.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub advice: Option<String>,
-    /// The next command, if there is something to do. It works as it is typed.
+    /// The command of `action`, or else one that only reads and shows more. It works as it is typed.
     pub next: Option<String>,
     /// That command as `POST /v1/orders` takes it; absent if it only reads.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -264,59 +268,6 @@ impl Concern {
             | Self::RecoveryPointsFail
             | Self::NoRecoveryPoint => ProtectionState::AtRisk,
         }
-    }
-
-    /// The command that ends the concern of `pair`, or explains it. None if no command of this daemon does.
-    pub fn command(&self, pair: &str) -> Option<String> {
-        let arguments = match self {
-            Self::ApprovalPending { request } => format!("approve {request}"),
-            Self::StepStuck { run, step, .. } | Self::CleanupStuck { run, step } => format!("retry {run} {step}"),
-            Self::RunAbandoned { run } | Self::DrillFailed { run } => format!("report {run}"),
-            Self::OnClone | Self::Rerouted => format!("return {pair}"),
-            Self::StrayClone { active } => format!("declare {pair} {active}"),
-            Self::CopyDiffers { .. } => format!("repair {pair} --wait"),
-            Self::Paused => format!("resume {pair}"),
-            Self::NeverDrilled | Self::DrillOverdue | Self::DrillOutdated => format!("drill {pair} --wait"),
-            Self::NotReady { .. } | Self::NoRecoveryPoint | Self::RecoveryPointsFail | Self::PaceOverTarget { .. } => {
-                format!("preflight {pair}")
-            }
-            Self::Outage | Self::ProbesNotUp | Self::LossUnknown | Self::LossOverTarget { .. } => format!("why {pair}"),
-            Self::SelfCheckFailed | Self::StandbyDown | Self::RecoveryOverTarget { .. } => {
-                format!("status {pair} --verbose")
-            }
-            Self::OldSiteWritable
-            | Self::StandbyWritable
-            | Self::OldSiteNotFenced
-            | Self::WrongVolume
-            | Self::CopyMissing { .. }
-            | Self::Running { .. }
-            | Self::NotReplicated
-            | Self::JudgedByPeer
-            | Self::ObserveOnly
-            | Self::CopyInDoubt { .. }
-            | Self::CopyNotCompared
-            | Self::NodeSilent
-            | Self::NodeMayReturn { .. }
-            | Self::CopyComparedAgain
-            | Self::RouteMismatch
-            | Self::NotDrillable => return None,
-        };
-        Some(format!("understudy {arguments}"))
-    }
-
-    /// What [`Self::command`] sends to the daemon. None if it only reads, and for an approval, which its request knows.
-    pub fn order(&self) -> Option<OperatorCommand> {
-        let reason = NO_REASON.to_owned();
-        Some(match self {
-            Self::StepStuck { run, step, .. } | Self::CleanupStuck { run, step } => {
-                OperatorCommand::Retry { run: run.clone(), step: Some(*step), accept_doubts: Vec::new() }
-            }
-            Self::OnClone | Self::Rerouted => OperatorCommand::Return { reason, copy_uploads: false },
-            Self::CopyDiffers { .. } => OperatorCommand::Repair { reason, dry_run: false },
-            Self::Paused => OperatorCommand::Resume,
-            Self::NeverDrilled | Self::DrillOverdue | Self::DrillOutdated => OperatorCommand::Drill { reason },
-            _ => return None,
-        })
     }
 }
 

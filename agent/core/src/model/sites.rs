@@ -3,6 +3,8 @@
 //! The journal says what was decided. Which image Nexus uses, and whether a clone holds users' data, comes from the
 //! sites. Start reading at [`SitesReading`].
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use super::clients::ClientsReading;
@@ -22,6 +24,9 @@ pub struct SitesReading {
     pub route: Routed,
     /// Whether every target of the route can be read, has answered, and agrees.
     pub is_route_unanimous: bool,
+    /// Each target of the route that can be read.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub targets: Vec<TargetReading>,
     /// The clients of the images at the other site, if its Ceph has answered.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clients: Option<ClientsReading>,
@@ -38,14 +43,14 @@ impl SitesReading {
 
     /// Like [`Self::can_serve`], but a Nexus on a partly overwritten image counts, too.
     pub fn takes_writes(&self, site: Site) -> Option<bool> {
-        let SiteReading { volume, nexus } = self.at(site);
+        let SiteReading { volume, nexus, .. } = self.at(site);
         self.can_serve(site)
             .map(|serves| serves || matches!(volume, VolumeState::Overwritten { .. }) && *nexus == Writes::Accepted)
     }
 
     /// Whether users can work at `site`. `None` if the reading does not show it.
     pub fn can_serve(&self, site: Site) -> Option<bool> {
-        let SiteReading { volume, nexus } = self.at(site);
+        let SiteReading { volume, nexus, .. } = self.at(site);
         match (volume, nexus) {
             (_, Writes::NoAnswer | Writes::Refused) | (VolumeState::Absent | VolumeState::Overwritten { .. }, _) => {
                 Some(false)
@@ -66,6 +71,32 @@ pub struct SiteReading {
     pub volume: VolumeState,
     /// Whether Nexus takes writes.
     pub nexus: Writes,
+    /// The role of each image that could be read: those of the pair, and another one that the claim at the daemon's site leads to.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub roles: BTreeMap<ImageName, ImageRole>,
+}
+
+/// The role of an image at one site, as `rbd info` shows it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum ImageRole {
+    /// It is mirrored, and takes writes.
+    Primary,
+    /// It is a copy, or was demoted.
+    NonPrimary,
+    /// Its mirroring is disabled.
+    NotMirrored,
+}
+
+/// Where one target of the route points.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+pub struct TargetReading {
+    /// Its position in `route`, from 0.
+    pub position: usize,
+    /// Its DNS name, or its address without login and query.
+    pub name: String,
+    /// None if it does not answer, or points to neither site.
+    pub site: Option<Site>,
 }
 
 /// Where the claim of Nexus at a site leads.
@@ -119,6 +150,9 @@ pub struct FoundClone {
     pub run: RunId,
     /// Whether users have had it.
     pub usage: CloneUsage,
+    /// Whether its NetworkPolicy exists.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_isolated: bool,
     /// The recovery point that it was made from, if it shows that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub point: Option<RecoveryPoint>,

@@ -1,12 +1,9 @@
 //! The rules about the standby's copy, its recovery points, and the pools that hold them.
 
 use super::presence::{Description, Presence, has_lasted, is_in_outage, stands_by};
+use crate::advise::IF_DEMOTED;
 use crate::detect::PairContext;
-use crate::model::{Comparison, Concern, LossBound, Mode, Problem, Site, millis};
-
-/// The advice for a copy that is too old, and whose newest snapshot is a demotion.
-pub(crate) const IF_DEMOTED: &str =
-    "If `rbd info` at the active site shows that its image is not primary, nothing is copied: promote it there";
+use crate::model::{Comparison, Concern, Demotion, LossBound, Mode, Problem, Site, millis};
 
 /// How a failover would miss `rpo_max`. `status` shows it at once.
 ///
@@ -62,9 +59,12 @@ pub(super) fn too_old(pair: &PairContext<'_>) -> Presence {
         Some(why) => (format!("The possible loss of a failover is unknown: {why}"), ""),
         None => (
             format!("A failover would lose more than the limit of {limit}: up to {bound}"),
-            match pair.may_be_demoted() {
-                true => IF_DEMOTED,
-                false => "Check that the active site takes snapshots and that they are copied to the standby site",
+            match pair.demotion(Site::Remote) {
+                Demotion::Read => "The image at the active site is not primary, so nothing is copied",
+                Demotion::Suspected => IF_DEMOTED,
+                Demotion::No => {
+                    "Check that the active site takes snapshots and that they are copied to the standby site"
+                }
             },
         ),
     };

@@ -12,7 +12,7 @@ mod sites;
 
 use std::time::Duration;
 
-pub(crate) use self::copy::{IF_DEMOTED, missed_rpo};
+pub(crate) use self::copy::missed_rpo;
 use self::presence::{Presence, has_lasted};
 use crate::detect::PairContext;
 use crate::model::{Problem, Role};

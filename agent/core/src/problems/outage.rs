@@ -1,4 +1,4 @@
-//! The alert and the pages of an outage (L4). `decide/outage.rs` says what is down, and what follows.
+//! The alert and the pages of an outage (L4). `decide/outage.rs` says what is down, and `advise/` what to do.
 //!
 //! It is derived from the probes of the site that receives the traffic. A run changes its advice, and a planned move delays it by at most
 //! `page_after`. Only a failed self-check suppresses it. Start reading at [`review`].
@@ -9,7 +9,7 @@ use super::presence::{Description, Presence, has_lasted};
 use super::report::{conclude, page_kind};
 use crate::detect::PairContext;
 use crate::model::{
-    Alert, INTERMITTENT, MISROUTED, Notice, PageKind, Problem, Role, Run, RunKind, Site, Step, Verdict, in_words,
+    Alert, INTERMITTENT, MISROUTED, Notice, PageKind, Problem, Role, Run, RunKind, Site, Step, Users, Verdict, in_words,
 };
 
 /// The slowest probe of Nexus needs about this long to notice that it works again.
@@ -48,12 +48,17 @@ fn by_route(pair: &PairContext<'_>) -> Presence {
         };
         return Presence::absent_if(!is_open || is_read);
     };
-    let (there, advice) = (pair.site(routed_to), pair.advice_on_route(routed_to));
-    let cause = match pair.rules.plan.purpose.is_failover() {
-        true => format!("The route points to {there}, where no Nexus takes writes"),
-        false => format!("The route points to {there}, which is down"),
+    let there = pair.site(routed_to);
+    let points_to = |site| pair.route_targets().iter().filter(move |target| target.site == Some(site));
+    let wrong = points_to(routed_to).map(|target| target.name.as_str()).collect::<Vec<_>>().join(", ");
+    let is_split = points_to(routed_to.other()).next().is_some();
+    let cause = match (pair.rules.plan.purpose.is_failover(), is_split) {
+        (true, false) => format!("The route points to {there}, where no Nexus takes writes"),
+        (true, true) => format!("A part of the route points to {there}, where no Nexus takes writes: {wrong}"),
+        (false, false) => format!("The route points to {there}, which is down"),
+        (false, true) => format!("A part of the route points to {there}, which is down: {wrong}"),
     };
-    Description { state: MISROUTED.into(), advice, ..Description::new(routed_to, cause, "status") }.into()
+    Description::new(routed_to, cause, "status").following(pair.advise(&pair.situation(Users::NotServed))).into()
 }
 
 fn by_probes(pair: &PairContext<'_>) -> Presence {
@@ -88,13 +93,13 @@ fn by_probes(pair: &PairContext<'_>) -> Presence {
     if last_run.is_some_and(has_restored) && pair.was_started_by_restore(PROBES_RECOVER) {
         return Presence::Undecided;
     }
-    let (facts, outlook) = (pair.read_outage(), pair.outlook());
+    let facts = pair.read_outage();
+    let found = Description::new(site, facts.cause, "status").following(pair.advise(&pair.situation(Users::NotServed)));
     Presence::Present(Description {
         since_wall_ms: Some(facts.since_wall_ms),
         faults: pair.faults(),
-        advice: outlook.advice,
-        state: if pair.is_intermittent() { INTERMITTENT.into() } else { outlook.state },
-        ..Description::new(site, facts.cause, outlook.verb.unwrap_or("status"))
+        state: if pair.is_intermittent() { INTERMITTENT.into() } else { found.state },
+        ..found
     })
 }
 

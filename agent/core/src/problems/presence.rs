@@ -1,5 +1,6 @@
 //! What a rule finds, and the conditions that several rules share.
 
+use crate::advise::Advice;
 use crate::detect::PairContext;
 use crate::model::{Alert, AlertKind, AlertSeverity, Now, ProbeFault, Problem, Role, Site};
 
@@ -39,6 +40,13 @@ impl Description {
 
     pub fn advising(self, advice: impl Into<String>) -> Self {
         Self { advice: advice.into(), ..self }
+    }
+
+    /// With the state, the words and the command of `advice`.
+    pub fn following(self, advice: Advice) -> Self {
+        let Advice { next, text, see, state } = advice;
+        let see = see.map(|command| command.trim_end_matches(" --verbose").to_owned());
+        Self { state, advice: text, command: next.command().map(|offer| offer.command.clone()).or(see), ..self }
     }
 
     pub fn alert(&self, pair: &PairContext<'_>, (kind, subject): (AlertKind, &str)) -> Alert {

@@ -3,7 +3,8 @@
 use super::presence::{Description, Presence};
 use crate::detect::PairContext;
 use crate::model::{
-    Domain, PageKind, Problem, Purpose, Role, Run, RunKind, Site, SitesReading, Step, VolumeState, Writes,
+    Domain, PageKind, Problem, Purpose, Role, Run, RunKind, SecondWriter, Site, SitesReading, Situation, Step, Users,
+    VolumeState, Writes,
 };
 
 pub(super) fn old_site_writes(pair: &PairContext<'_>) -> Presence {
@@ -24,20 +25,24 @@ pub(super) fn old_site_writes(pair: &PairContext<'_>) -> Presence {
     if pair.rules.plan.purpose == Purpose::Route {
         return Description { is_harmless: true, ..Description::new(Site::Remote, cause, "return") }.into();
     }
-    if !is_fenced || returned.serving {
-        let (state, advice) = pair.fence_advice();
-        return Description { state: state.into(), advice, ..Description::new(Site::Remote, cause, "status") }.into();
+    let writer = pair.writer_at_old_site();
+    if let SecondWriter::OldSite(_) = writer {
+        return of_writer(pair, writer, Description::new(Site::Remote, cause, "status")).into();
     }
-    let (remote, name) = (pair.site(Site::Remote), &pair.rules.name);
+    let remote = pair.site(Site::Remote);
     // A Nexus that does not answer may still take writes.
     let is_harmless = writes == Some(Writes::Refused);
     let (state, cause) = match is_harmless {
         true => ("read-only", format!("An image is primary at both sites. Nexus at {remote} is read-only")),
         false => ("silent", format!("An image is primary at both sites. Nexus at {remote} does not answer")),
     };
-    let advice =
-        format!("Keep it read-only or stopped, and make {remote} the standby: run `understudy reprotect {name}` there");
-    Description { is_harmless, state: state.into(), advice, ..Description::new(Site::Remote, cause, "status") }.into()
+    let found = of_writer(pair, writer, Description::new(Site::Remote, cause, "status"));
+    Description { is_harmless, state: state.into(), ..found }.into()
+}
+
+/// Adds what to do about `writer`.
+fn of_writer(pair: &PairContext<'_>, writer: SecondWriter, found: Description) -> Description {
+    found.following(pair.advise(&Situation { second_writer: Some(writer), ..pair.situation(Users::Served(&[])) }))
 }
 
 /// Both sites take writes, and the standing fence is not in charge: no move has left the other site behind.
@@ -58,11 +63,7 @@ pub(super) fn standby_writes(pair: &PairContext<'_>) -> Presence {
     let active = pair.durable.role.active_site();
     let standby = pair.site(active.other());
     let cause = format!("Nexus takes writes at {standby} too, although {} is the active site", pair.site(active));
-    let advice = format!(
-        "Make Nexus at {standby} read-only, or stop it. If users are meant to work there, run `{}`",
-        pair.declare_command(active.other())
-    );
-    Description::new(active.other(), cause, "status").advising(advice).into()
+    of_writer(pair, SecondWriter::Standby, Description::new(active.other(), cause, "status")).into()
 }
 
 /// A Nexus at a site that cannot be reached may still take writes. So the alert about two writers stays until another one has opened.
@@ -111,6 +112,8 @@ pub(super) fn stray_clone(pair: &PairContext<'_>) -> Presence {
 pub(super) fn no_standby(pair: &PairContext<'_>) -> Presence {
     let (here, there) = (pair.this_site(), pair.site(Site::Remote));
     let mut probes = pair.failure_histories(Site::Remote, |domain| pair.matters_at_standby(domain));
+    let has_stayed =
+        || pair.durable.run.as_ref().is_some_and(|run| run.kind == RunKind::Stay) && !pair.is_sole_primary();
     let (why, advice) = match pair.durable.role {
         Role::AtLocal if pair.rules.plan.purpose.is_failover() && pair.durable.runs_on_a_clone() => (
             format!("it runs on a clone that is not copied to {there}"),
@@ -120,9 +123,7 @@ pub(super) fn no_standby(pair: &PairContext<'_>) -> Presence {
             },
         ),
         Role::AtLocal if probes.any(|one| !one.healthy) => (format!("{there} is down"), ""),
-        Role::AtLocal
-            if pair.durable.run.as_ref().is_some_and(|run| run.kind == RunKind::Stay) && !pair.is_sole_primary() =>
-        {
+        Role::AtLocal if pair.is_replicated().map_or_else(has_stayed, |is_replicated| !is_replicated) => {
             (format!("its image is not mirrored to {there} yet"), "Run `reprotect` at the other site")
         }
         // A site that is back may take writes, which only readings of both sites show.

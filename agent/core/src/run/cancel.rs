@@ -3,6 +3,7 @@
 
 use super::recheck::excess_loss;
 use super::state::RunState;
+use crate::advise;
 use crate::detect::PairContext;
 use crate::model::{Command, Ending, Mode, PageKind, Phase, Record, Role, Run, RunId, Site, Step, StepStatus, note};
 
@@ -117,7 +118,7 @@ impl RunState {
         let Some(run) = pair.durable.open_run().filter(waits) else { return };
         let Some(why) = pair.why_not_retried(run, Step::Release) else { return };
         let id = &run.id;
-        let message = format!("run {id}: {}", pair.advice_if_not_retried(id, Step::Release, &why));
+        let message = format!("run {id}: {}", advise::not_retried(id, Step::Release, &why));
         pair.mark_stuck(Step::Release, format!("not tried again: {why}"));
         pair.page(PageKind::Stuck, message);
     }
@@ -136,7 +137,7 @@ impl RunState {
         // The result of the previous attempt may have been dropped while this one waited, so it is read again.
         let unseen = pair.durable.open_run().and_then(Run::overdue_promote);
         self.unsent.extend(unseen.filter(|one| !self.unsent.contains(one)));
-        pair.page(PageKind::Stuck, format!("run {id}: {}", pair.advice_if_not_retried(&id, Step::Promote, &why)));
+        pair.page(PageKind::Stuck, format!("run {id}: {}", advise::not_retried(&id, Step::Promote, &why)));
     }
 }
 
@@ -157,18 +158,6 @@ impl PairContext<'_> {
                     .to_owned(),
             ),
             _ => None,
-        }
-    }
-
-    /// What an operator can do about [`Self::why_not_retried`].
-    pub(crate) fn advice_if_not_retried(&self, id: &RunId, step: Step, why: &str) -> String {
-        let remote = self.site(Site::Remote);
-        match step {
-            Step::Promote => format!("promote is not tried again: {why}. To continue, {}", self.advice_on_promote(id)),
-            _ => format!(
-                "release is not tried again: {why}. Make Nexus at {remote} read-only or stop it, then `understudy retry {id}`; \
-                 to leave users where they are, `understudy abandon {id} --reason old-site-is-up`"
-            ),
         }
     }
 }

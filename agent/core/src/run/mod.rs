@@ -15,7 +15,7 @@ mod results;
 mod resume;
 mod returning;
 mod state;
+mod stuck;
 mod waiting;
-mod way_out;
 
 pub(crate) use self::state::RunState;

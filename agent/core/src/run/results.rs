@@ -1,6 +1,7 @@
 //! Handles the end of an attempt: retries the step, pages an operator, or ends the run.
 
 use super::fence::fence_always_ends;
+use crate::advise;
 use crate::detect::PairContext;
 use crate::model::{
     DataEffect, Doubt, Ending, Failure, FenceOutcome, Finding, PageKind, Phase, Record, Role, Run, RunId, Site, Step,
@@ -93,23 +94,13 @@ impl PairContext<'_> {
                 return self
                     .page(PageKind::Stuck, format!("run {run}: {step} failed: {message}. The run is rolled back"));
             }
-            false if open.data_fault(step).is_some() => self.way_out(open, step).advice,
+            false if open.data_fault(step).is_some() => advise::stuck(&self.stuck_step(open, step)).text,
             false => format!("`understudy retry {run} {step}` tries again; see `understudy status`"),
         };
         if step == Step::Promote && attempt > 1 {
-            hint = format!("{hint}. If that starts nothing, {}", self.advice_on_promote(&run));
+            hint = format!("{hint}. If that starts nothing, {}", advise::after_stuck_promotion(&run));
         }
         self.page(PageKind::Stuck, format!("run {run}: an operator must act on {step}: {message}. {hint}"));
-    }
-
-    /// Advice for a promotion that must not be retried.
-    pub(super) fn advice_on_promote(&self, run: &RunId) -> String {
-        format!(
-            "compare `rbd info` at both sites; `understudy abandon {run} --reason stuck-promote`, then `understudy failover {} --force \
-             --reason after-abandon` fences {} first and names the loss",
-            self.rules.name,
-            self.site(Site::Remote)
-        )
     }
 
     pub(super) fn mark_stuck(&mut self, step: Step, message: String) {

@@ -6,8 +6,8 @@ use super::estimate::targets;
 use crate::decide::{DrillObstacle, DrillState};
 use crate::detect::PairContext;
 use crate::model::{
-    Concern, Ending, GateState, ImageName, LossBound, Mode, Phase, Problem, Protection, ProtectionState, Purpose,
-    Reading, Role, Run, RunKind, Site, Step, Verdict, VolumeState, Writes, millis,
+    Concern, Demotion, Ending, GateState, ImageName, LossBound, Mode, Phase, Problem, Protection, ProtectionState,
+    Purpose, Reading, Role, Run, RunKind, Site, Step, Verdict, VolumeState, Writes, millis,
 };
 use crate::problems::missed_rpo;
 
@@ -24,8 +24,8 @@ pub(super) struct Observed {
     pub serves_again: bool,
     /// Whether the site that is not active is down.
     pub standby_down: bool,
-    /// Whether the images are primary here and nowhere else.
-    pub sole_primary: bool,
+    /// Whether the other site has a copy of what Nexus uses here; none if nothing shows it.
+    pub is_replicated: Option<bool>,
 }
 
 impl Observed {
@@ -38,9 +38,12 @@ impl Observed {
         let lease: GateState = pair.lease_gate();
         findings.extend((needs_lease && !lease.open).then(|| format!("lease: {}", lease.value)));
         let here = pair.site(Site::Local);
-        findings.extend(
-            promoted_image(pair).map(|image| format!("{image} is primary at {here}, so nothing is copied to it")),
-        );
+        let promoted = pair.promoted_image().filter(|_| pair.watch.verdict == Verdict::Up);
+        findings.extend(promoted.map(|image| format!("{image} is primary at {here}, so nothing is copied to it")));
+        if pair.durable.open_run().is_none() && pair.demotion(Site::Remote) == Demotion::Read {
+            findings
+                .push(format!("an image at {} is not primary, so nothing is copied from it", pair.site(Site::Remote)));
+        }
         if let (VolumeState::Other { image: Some(image) }, None) =
             (&pair.durable.volumes.local, pair.durable.open_run())
         {
@@ -61,16 +64,9 @@ impl Observed {
                 Role::AtLocal => pair.old_site_probes().any(Reading::is_down) || old_site_fails(pair),
                 Role::AtRemote | Role::Moving { .. } => pair.standby_fault().is_some() || is_read_down_here(pair),
             },
-            sole_primary: pair.is_sole_primary(),
+            is_replicated: pair.is_replicated().or(pair.is_sole_primary().then_some(true)),
         }
     }
-}
-
-/// An image that was promoted at this site, although the other site is active and up.
-pub(super) fn promoted_image<'p>(pair: &'p PairContext<'_>) -> Option<&'p ImageName> {
-    let (at_ms, facts) = pair.watch.seen.mirror.as_ref()?;
-    let is_current = *at_ms >= pair.watch.role_since_ms && pair.watch.verdict == Verdict::Up;
-    facts.images.iter().find(|image| image.primary && is_current).map(|image| &image.image)
 }
 
 /// The standby of a switch runs all the time. Its alert waits longer than the description.
@@ -167,7 +163,8 @@ fn while_active(pair: &PairContext<'_>, observed: &Observed) -> Vec<Concern> {
     let moved = match durable.run.as_ref().filter(succeeded).map(|run| run.kind) {
         _ if pair.rules.plan.purpose == Purpose::Route => (!durable.at_home).then_some(Concern::Rerouted),
         _ if durable.runs_on_a_clone() => Some(Concern::OnClone),
-        Some(RunKind::Failover | RunKind::Stay) if observed.standby_down || !observed.sole_primary => {
+        _ if observed.is_replicated == Some(false) => Some(Concern::NotReplicated),
+        Some(RunKind::Failover | RunKind::Stay) if observed.standby_down || observed.is_replicated.is_none() => {
             Some(Concern::NotReplicated)
         }
         _ => None,

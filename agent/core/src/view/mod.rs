@@ -14,11 +14,10 @@ pub use self::past::JournalView;
 use crate::decide::{DrillStatus, Initiator};
 use crate::detect::{DomainState, MIN_ROUNDS, PairContext, Signal};
 use crate::model::{
-    Alert, CopyStatus, Domain, Drill, GateState, ImageName, ImagePoint, LossBound, MirrorFacts, Mode, Now,
-    OperatorCommand, PairId, Pause, PlannedSwitchover, Policy, Protection, Purpose, Reading, RecoveryPoint, Request,
-    Role, Run, RunKind, Site, SiteNames, SitesReading, Targets, Verdict, WitnessKind, WitnessReport, millis,
+    Alert, CopyStatus, Domain, Drill, GateState, ImageName, ImagePoint, LossBound, MirrorFacts, Mode, Now, PairId,
+    Pause, PlannedSwitchover, Policy, Protection, Purpose, Reading, RecoveryPoint, Request, Role, Run, RunKind, Site,
+    SiteNames, SitesReading, Targets, Verdict, WitnessKind, WitnessReport, millis,
 };
-use crate::run::RunState;
 use crate::step::State;
 
 /// Everything, at one moment.
@@ -222,33 +221,19 @@ impl State {
 
     fn pair_view(&self, n: usize, policy: &Policy, now: Now) -> Option<PairView> {
         let protection = self.protection(policy, PairId(u32::try_from(n).ok()?), now)?;
-        self.on_copy(n, policy, now, |pair, _| PairView::of(pair, protection))
+        self.on_copy(n, policy, now, |pair| PairView::of(pair, protection))
     }
 
     /// The description of one pair.
     #[must_use]
     pub fn protection(&self, policy: &Policy, pair: PairId, now: Now) -> Option<Protection> {
-        let trial = |command: &OperatorCommand| {
-            // A follower has the leader judge the command.
-            let tried = self.on_copy(pair.at(), policy, now, |pair, run| match pair.leads() {
-                true => pair.execute(run, "", command.clone()).map(drop),
-                false => Ok(()),
-            });
-            tried.unwrap_or(Ok(()))
-        };
-        self.on_copy(pair.at(), policy, now, |pair, _| next::describe(pair, &trial))
+        self.on_copy(pair.at(), policy, now, next::describe)
     }
 
     /// Calls `work` with a copy of a pair's state, so that nothing changes.
-    fn on_copy<T>(
-        &self,
-        n: usize,
-        policy: &Policy,
-        now: Now,
-        work: impl FnOnce(&mut PairContext<'_>, &mut RunState) -> T,
-    ) -> Option<T> {
+    fn on_copy<T>(&self, n: usize, policy: &Policy, now: Now, work: impl FnOnce(&PairContext<'_>) -> T) -> Option<T> {
         let mut pair = self.pairs.get(n)?.clone();
-        let mut context = PairContext {
+        let context = PairContext {
             id: PairId(u32::try_from(n).unwrap_or(u32::MAX)),
             rules: policy.pairs.get(n)?,
             policy,
@@ -260,7 +245,7 @@ impl State {
             watch: &mut pair.watch,
             out: &mut Vec::new(),
         };
-        Some(work(&mut context, &mut pair.run))
+        Some(work(&context))
     }
 }
 

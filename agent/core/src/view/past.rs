@@ -117,7 +117,7 @@ impl JournalView {
             serves_again: false,
             standby_down: alerts(AlertKind::NoStandby).next().is_some()
                 || durable.alert(Problem::StandbyDown).is_some(),
-            sole_primary: false,
+            is_replicated: None,
         };
         let context = PairContext {
             id: PairId(u32::try_from(*n).unwrap_or(u32::MAX)),

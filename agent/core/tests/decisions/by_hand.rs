@@ -88,12 +88,8 @@ fn a_route_that_gives_no_answer_lets_no_site_be_overwritten_and_no_writable_clon
 #[test]
 fn a_nexus_that_runs_without_its_claim_is_not_forgotten_while_it_is_silent() {
     let known = Volumes { local: VolumeState::Absent, remote: VolumeState::Other { image: None } };
-    let after = |nexus| {
-        known.updated(&SitesReading {
-            remote: SiteReading { volume: VolumeState::Mirrored, nexus },
-            ..SitesReading::default()
-        })
-    };
+    let after =
+        |nexus| known.updated(&SitesReading { remote: site(VolumeState::Mirrored, nexus), ..SitesReading::default() });
 
     assert_eq!((after(Writes::NoAnswer), after(Writes::Accepted).remote), (known.clone(), VolumeState::Mirrored));
 }
@@ -137,7 +133,7 @@ fn prepared() -> World {
 }
 
 fn site(volume: VolumeState, nexus: Writes) -> SiteReading {
-    SiteReading { volume, nexus }
+    SiteReading { volume, nexus, ..SiteReading::default() }
 }
 
 fn empty() -> SiteReading {
@@ -150,11 +146,14 @@ fn production() -> SiteReading {
 
 fn on_served_clone(world: &World, nexus: Writes) -> SiteReading {
     let (image, run) = ("rbd/clone".into(), world.run_state().id);
-    site(VolumeState::Clone(FoundClone { image, run, usage: CloneUsage::Served, point: None }), nexus)
+    site(
+        VolumeState::Clone(FoundClone { image, run, usage: CloneUsage::Served, is_isolated: false, point: None }),
+        nexus,
+    )
 }
 
 fn read(world: &mut World, local: SiteReading, remote: SiteReading, route: Routed) {
     world.second();
-    let sites = Box::new(SitesReading { local, remote, route, is_route_unanimous: true, clients: None });
+    let sites = Box::new(SitesReading { local, remote, route, is_route_unanimous: true, ..SitesReading::default() });
     world.event(Event::SitesRead { pair: PAIR, started_ms: world.now.boot_ms, sites, ttl_s: None });
 }

@@ -167,7 +167,8 @@ fn nobody_is_told_to_wait_for_readings_that_stay_late() {
         world.second();
     }
 
-    assert!(world.request().is_none() && protection(&world).offers_force, "{:?}", protection(&world));
+    assert!(world.request().is_none());
+    assert_eq!(protection(&world).action.act(), Some(&Act::CheckNetwork));
 }
 
 #[test]

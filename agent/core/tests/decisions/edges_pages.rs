@@ -46,11 +46,11 @@ fn advice_is_given_only_when_a_second_promote_attempt_has_failed() {
         let mut world = World::failing_over(policy());
         world.play_until(Some(step));
         world.fail(step, Failure::Permanent);
-        assert!(!advice(&world).contains("--force"), "{}", advice(&world));
+        assert!(!advice(&world).contains("abandon"), "{}", advice(&world));
 
         tried_again(&mut world, step);
 
-        assert_eq!(advice(&world).contains("--force"), told, "{}", advice(&world));
+        assert_eq!(advice(&world).contains("abandon"), told, "{}", advice(&world));
     }
 }
 

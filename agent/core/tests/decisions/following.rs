@@ -25,7 +25,6 @@ struct Story {
     steps_end: bool,
     /// Whether an operator has stopped Nexus at the old site, until a return starts it.
     is_stopped_by_hand: bool,
-    started_ms: u64,
     log: Vec<String>,
 }
 
@@ -39,7 +38,6 @@ impl Story {
             site: ALIVE,
             steps_end: true,
             is_stopped_by_hand: false,
-            started_ms: 0,
             log: Vec::new(),
         };
         story.run(5);
@@ -70,7 +68,7 @@ impl Story {
                 Some(Step::Fence) if self.site.api.is_up() => self.world.confirm_fence(),
                 Some(step) => {
                     self.world.done(step);
-                    self.world.primary |= step == Step::Promote;
+                    self.world.primary = step == Step::Promote || self.world.primary && step != Step::Clear;
                 }
                 None => {}
             }
@@ -97,47 +95,22 @@ impl Story {
         answer
     }
 
-    /// Types the offered command. After one that only reads, it does what the advice says.
+    /// Types the offered command, or does the act by hand.
     fn follow(&mut self) {
-        let Protection { order, advice, .. } = self.described();
-        let advises = |words: &str| advice.as_ref().is_some_and(|advice| advice.contains(words));
-        let reason = "as advised".to_owned();
-        let command = match order {
-            _ if advises("promote is not tried again") => {
-                OperatorCommand::Abandon { run: self.world.run_state().id, reason }
-            }
-            Some(order) => order,
-            None if advises("release is not tried again") && self.is_stopped_by_hand => {
-                OperatorCommand::Retry { run: self.world.run_state().id, step: None, accept_doubts: Vec::new() }
-            }
-            None if advises("read-only, or stop it") || advises("read-only or stop it") => {
+        let command = match self.described().action {
+            Next::Run { offer } => offer.order,
+            action if action.act() == Some(&Act::StopNexus { site: Site::Remote }) => {
                 return self.is_stopped_by_hand = true;
             }
-            None if advises("`understudy drill nexus --wait`") && self.site.api.is_up() => {
-                OperatorCommand::Drill { reason }
+            Next::ByHand { act: Act::FixDrill, then: Some(offer) } if self.site.api.is_up() => offer.order,
+            // This world has no route to read. Users are where the last run was taking them.
+            Next::ByHand { act: Act::FindActiveSite, .. } => {
+                OperatorCommand::Declare { site: "local".into(), reason: "as advised".into() }
             }
-            None if advises("`understudy declare nexus`") => OperatorCommand::Declare { site: "local".into(), reason },
-            None if advises("`understudy return nexus` tries again") && self.site.api.is_up() => {
-                OperatorCommand::Return { reason, copy_uploads: false }
-            }
-            None if advises("--force --reason after-abandon`") && self.has_run_for(SETTLED) => {
-                OperatorCommand::Failover {
-                    force: true,
-                    reason,
-                    accept_unfenced: None,
-                    accept_loss_ms: None,
-                    accept_doubts: Vec::new(),
-                }
-            }
-            None => return,
+            Next::ByHand { .. } | Next::Choose { .. } | Next::Wait { .. } | Next::Nothing => return,
         };
         let answer = self.command(command);
         assert!(answer.is_ok(), "seed {}: {answer:?} at {:?} after {:#?}", self.seed, self.described(), self.log);
-    }
-
-    /// Whether the daemon has read the sites since its start.
-    fn has_run_for(&self, seconds: u64) -> bool {
-        self.world.now.boot_ms >= self.started_ms + seconds * 1000
     }
 
     /// A fault begins or ends, or an operator acts. A command that is not the offered one may be refused.
@@ -164,7 +137,6 @@ impl Story {
             _ => {
                 self.log.push("the daemon restarts".into());
                 self.world.restart();
-                self.started_ms = self.world.now.boot_ms;
             }
         }
         let seconds = self.draw(8);

@@ -36,6 +36,7 @@ mod rerouting;
 mod resuming;
 mod returning;
 mod running;
+mod situations;
 mod standing_fence;
 mod switchover;
 mod two_pairs;

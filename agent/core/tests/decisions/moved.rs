@@ -6,7 +6,7 @@ use understudy_core::*;
 /// For the given number of seconds, the route is read and points to the given site.
 fn route_points_to(world: &mut World, site: Site, seconds: u64) {
     for _ in 0..seconds / 20 {
-        world.event(Event::RouteRead { pair: PAIR, leads: Some(site), ttl_s: None });
+        world.event(Event::RouteRead { pair: PAIR, leads: Some(site), targets: vec![], ttl_s: None });
         world.run(20);
     }
 }

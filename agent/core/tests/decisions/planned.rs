@@ -25,7 +25,9 @@ fn a_refused_command_names_its_cause_and_starts_nothing() {
         (moved_here(cloning()), switchover(None), "is active already"),
         (with_a_point(), OperatorCommand::CancelSwitchover { reason: "no".into() }, "no switchover is planned"),
         (
-            after(|world| world.event(Event::RouteRead { pair: PAIR, leads: Some(Site::Remote), ttl_s: None })),
+            after(|world| {
+                world.event(Event::RouteRead { pair: PAIR, leads: Some(Site::Remote), targets: vec![], ttl_s: None })
+            }),
             return_command(),
             "does not run on a clone",
         ),

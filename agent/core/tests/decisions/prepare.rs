@@ -205,7 +205,9 @@ fn after_a_confirmed_fence_a_recovered_site_does_not_cancel_the_takeover() {
 #[test]
 fn an_external_route_switch_ends_the_preparation_before_the_role_follows() {
     let mut world = prepared();
-    let read = |world: &mut World| world.event(Event::RouteRead { pair: PAIR, leads: Some(Site::Local), ttl_s: None });
+    let read = |world: &mut World| {
+        world.event(Event::RouteRead { pair: PAIR, leads: Some(Site::Local), targets: vec![], ttl_s: None })
+    };
     read(&mut world);
     world.run(61);
 

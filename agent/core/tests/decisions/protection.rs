@@ -45,7 +45,7 @@ fn a_pair_that_would_miss_a_target_is_at_risk() {
     let mut world = drilled(tight);
     assert_eq!((protection(&world).state, expected.assumed), (Protected, false));
 
-    world.event(Event::RouteRead { pair: PAIR, leads: None, ttl_s: Some(300) });
+    world.event(Event::RouteRead { pair: PAIR, leads: None, targets: vec![], ttl_s: Some(300) });
     let over = Concern::RecoveryOverTarget { expected_ms: expected.total_ms + 300_000, target_ms: expected.total_ms };
     assert_eq!(world.view().protection.reasons, [over]);
 

@@ -45,8 +45,8 @@ fn an_approval_routes_traffic_here_and_a_return_routes_it_back() {
 #[test]
 fn the_request_names_the_ttl_that_was_read_last() {
     let mut world = World::healthy(routed());
-    world.event(Event::RouteRead { pair: PAIR, leads: Some(Site::Remote), ttl_s: Some(86_400) });
-    world.event(Event::RouteRead { pair: PAIR, leads: None, ttl_s: None });
+    world.event(Event::RouteRead { pair: PAIR, leads: Some(Site::Remote), targets: vec![], ttl_s: Some(86_400) });
+    world.event(Event::RouteRead { pair: PAIR, leads: None, targets: vec![], ttl_s: None });
 
     world.sees = DEAD;
     world.run(20);
@@ -136,7 +136,7 @@ fn a_route_that_is_pointed_back_to_the_dead_site_is_an_outage_at_its_next_readin
     world.play_until(None);
     world.standby = Reading::Up;
     let mut outage_after = |site| {
-        world.event(Event::RouteRead { pair: PAIR, leads: Some(site), ttl_s: None });
+        world.event(Event::RouteRead { pair: PAIR, leads: Some(site), targets: vec![], ttl_s: None });
         world.run(10);
         world.durable().alert(Problem::Outage).is_some()
     };

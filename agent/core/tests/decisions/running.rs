@@ -572,7 +572,7 @@ fn a_retried_promote_starts_nothing_new_beyond_the_accepted_loss() {
     assert_eq!((input.step, input.start_before_ms), (Step::Promote, Some(0)));
     world.sent.clear();
     world.fail(Step::Promote, Failure::Permanent);
-    let reported = |c: &Command| matches!(c, Command::Notify { notice: Notice::Page { message, .. }, .. } if message.contains("--force"));
+    let reported = |c: &Command| matches!(c, Command::Notify { notice: Notice::Page { message, .. }, .. } if message.contains("abandon"));
     assert!(world.sent.iter().any(reported), "there is a way on: {:?}", world.sent);
 }
 

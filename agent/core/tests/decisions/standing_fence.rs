@@ -87,7 +87,7 @@ fn a_pause_and_observe_stop_the_fence_and_the_alert_says_so() {
     policy.pairs[0].mode = Mode::Observe;
     observing.reload(policy);
 
-    for (mut world, why) in [(paused, "paused by anna"), (observing, "observe")] {
+    for (mut world, why) in [(paused, "During the pause"), (observing, "observe")] {
         read(&mut world, TWO_WRITERS);
 
         assert_eq!(fences(&world), 0);

@@ -117,7 +117,7 @@ fn a_site_whose_images_the_other_daemon_has_demoted_follows_the_route_and_is_not
     world.play_until(None);
 
     for _ in 0..5 {
-        world.event(Event::RouteRead { pair: PAIR, leads: Some(Site::Remote), ttl_s: None });
+        world.event(Event::RouteRead { pair: PAIR, leads: Some(Site::Remote), targets: vec![], ttl_s: None });
         world.run(20);
     }
 

@@ -269,11 +269,11 @@ fn clean_up(world: &mut World) {
 
 fn read(world: &mut World, volume: VolumeState) {
     let sites = SitesReading {
-        local: SiteReading { volume: VolumeState::Absent, nexus: Writes::NoAnswer },
-        remote: SiteReading { volume, nexus: Writes::NoAnswer },
+        local: SiteReading { volume: VolumeState::Absent, nexus: Writes::NoAnswer, ..SiteReading::default() },
+        remote: SiteReading { volume, nexus: Writes::NoAnswer, ..SiteReading::default() },
         route: Routed::There,
         is_route_unanimous: true,
-        clients: Default::default(),
+        ..SitesReading::default()
     };
     world.event(Event::SitesRead { pair: PAIR, started_ms: world.now.boot_ms, sites: Box::new(sites), ttl_s: None });
 }

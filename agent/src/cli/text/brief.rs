@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use understudy_core::{Concern, MISROUTED, Now, PairView, Problem, Purpose, Role, Run, Step, StepStatus};
+use understudy_core::{
+    Concern, MISROUTED, Next, Now, PairView, Problem, Purpose, Request, Role, Run, Step, StepStatus,
+};
 use understudy_words::sites::role;
 use understudy_words::text::{Page, between, date_time, duration};
 
@@ -172,9 +174,15 @@ fn summary(pair: &PairView, now: Now) -> Vec<String> {
     page.lines().map(str::to_owned).collect()
 }
 
+/// `next:` has the command, or else the act or the wait. A command that only reads stands there only if there is neither.
 fn next_lines(pair: &PairView, language: Language) -> Vec<String> {
-    let advice = language.advice(pair).map(|advice| format!("  {advice}"));
-    let next = pair.protection.next.iter().map(|command| format!("  next: {command}"));
-    let deny = pair.request.iter().map(|request| format!("  or:   {}", request.deny_command()));
-    advice.into_iter().chain(next).chain(deny).collect()
+    let (advice, command) = (language.advice(pair), pair.protection.next.clone());
+    let lines = match pair.protection.action {
+        Next::ByHand { .. } | Next::Choose { .. } | Next::Wait { .. } if advice.is_some() => {
+            [("next: ", advice), ("see:  ", command)]
+        }
+        _ => [("", advice), ("next: ", command)],
+    };
+    let deny = ("or:   ", pair.request.as_ref().map(Request::deny_command));
+    lines.into_iter().chain([deny]).filter_map(|(label, text)| Some(format!("  {label}{}", text?))).collect()
 }

@@ -1,6 +1,6 @@
 //! The newest reading of both sites as text.
 
-use understudy_core::{CloneUsage, PairView, Routed, Site, SiteReading, VolumeState, Writes};
+use understudy_core::{CloneUsage, ImageRole, PairView, Routed, Site, SiteReading, TargetReading, VolumeState, Writes};
 use understudy_words::text::duration;
 
 /// A name and a text for each site, for the route, and for the age of the reading.
@@ -11,6 +11,13 @@ pub fn reading_facts(pair: &PairView) -> Vec<(String, String)> {
         Routed::Here => format!("points to {}", name(Site::Local)),
         Routed::There => format!("points to {}", name(Site::Remote)),
         Routed::Unreadable => "cannot be read with these settings".into(),
+        Routed::Unknown if reading.sites.targets.iter().any(|target| target.site.is_some()) => {
+            let each = reading.sites.targets.iter().map(|TargetReading { name: target, site, .. }| match site {
+                Some(site) => format!("{target} points to {}", name(*site)),
+                None => format!("{target} is unknown"),
+            });
+            each.collect::<Vec<_>>().join("; ")
+        }
         Routed::Unknown => "unknown: it does not answer, or does not point to one site".into(),
     };
     let sites =
@@ -46,5 +53,10 @@ fn describe(site: &SiteReading) -> String {
         }
         VolumeState::Other { image: None } => "it does not use the pair's image".into(),
     };
-    format!("{nexus}; {volume}")
+    let roles = site.roles.iter().map(|(image, role)| match role {
+        ImageRole::Primary => format!("; {image} is primary"),
+        ImageRole::NonPrimary => format!("; {image} is not primary"),
+        ImageRole::NotMirrored => format!("; {image} is not mirrored"),
+    });
+    format!("{nexus}; {volume}{}", roles.collect::<String>())
 }

@@ -2,13 +2,13 @@
 
 use maud::{Markup, html};
 use understudy_core::{
-    Concern, Doubt, DrillState, DrillStatus, Mode, NO_REASON, Now, OperatorCommand, PairView, Phase, PointView,
-    Purpose, RecoveryPoint, Role, Run, RunKind, Step, Verdict, restore_minutes,
+    ANY_LOSS, Concern, Doubt, DrillState, DrillStatus, Mode, NO_REASON, Now, OperatorCommand, PairView, Phase,
+    PointView, Purpose, RecoveryPoint, Role, Run, RunKind, Step, Verdict, restore_minutes,
 };
 use understudy_words::text::one_line;
 
 use super::frame::{Page, Reader};
-use super::point_actions::OnPoint;
+use super::point_actions::{OnPoint, minutes_in_ms};
 use super::sites::lacks_copy;
 use super::state::{badge, old_and_new_site};
 use crate::i18n::{Language, with_code};
@@ -95,6 +95,8 @@ impl Action {
             OperatorCommand::Retry { .. } => Self::AcceptDoubts,
             OperatorCommand::Abandon { .. } => Self::Abandon,
             OperatorCommand::Return { .. } => Self::Return,
+            OperatorCommand::Stay { .. } => Self::Stay,
+            OperatorCommand::Failover { force: true, .. } => Self::Force,
             OperatorCommand::Repair { .. } => Self::Repair,
             OperatorCommand::Drill { .. } => Self::Drill,
             OperatorCommand::Resume => Self::Resume,
@@ -115,11 +117,11 @@ impl Action {
             Self::Abandon => open_run(pair).is_some_and(|run| run.phase == Phase::Forward && !run.is_preparing()),
             Self::Return => {
                 let has_moved = has(Concern::OnClone) || has(Concern::Rerouted) || has_swapped(pair);
-                let must_stay = matches!(pair.protection.order, Some(OperatorCommand::Stay { .. }));
+                let must_stay = matches!(advised(pair), Some(OperatorCommand::Stay { .. }));
                 can_start && has_moved && !must_stay && !has(Concern::StandbyDown)
             }
-            Self::Force => can_start && pair.protection.offers_force,
-            Self::LiftDenial => pair.protection.order == Some(OperatorCommand::Unblock),
+            Self::Force => can_start && matches!(advised(pair), Some(OperatorCommand::Failover { .. })),
+            Self::LiftDenial => advised(pair) == Some(&OperatorCommand::Unblock),
             Self::Repair => pair.protection.reasons.iter().any(|reason| matches!(reason, Concern::CopyDiffers { .. })),
             Self::Stay => can_start && has(Concern::OnClone),
             Self::Drill => {
@@ -162,7 +164,11 @@ impl Action {
                 force: true,
                 reason,
                 accept_unfenced: None,
-                accept_loss_ms: None,
+                accept_loss_ms: match loss.trim() {
+                    "" => None,
+                    "unknown" => Some(ANY_LOSS),
+                    loss => Some(minutes_in_ms(loss)?),
+                },
                 accept_doubts: Vec::new(),
             },
             Self::LiftDenial => OperatorCommand::Unblock,
@@ -244,6 +250,17 @@ impl Action {
     }
 }
 
+/// The command that the advice names. The core has tried it.
+fn advised(pair: &PairView) -> Option<&OperatorCommand> {
+    pair.protection.action.offer().map(|offer| &offer.order)
+}
+
+/// The loss that the advised failover accepts, as it is typed.
+fn advised_loss(pair: &PairView) -> Option<String> {
+    let OperatorCommand::Failover { accept_loss_ms: Some(ms), .. } = advised(pair)? else { return None };
+    Some(if *ms == ANY_LOSS { "unknown".into() } else { format!("{}m", ms.div_ceil(60_000)) })
+}
+
 fn open_run(pair: &PairView) -> Option<&Run> {
     pair.run.as_ref().filter(|run| !run.has_ended())
 }
@@ -321,6 +338,12 @@ pub fn confirmation(pair: &PairView, action: Action, now: Now, reader: &Reader) 
                         label {
                             span { (language.type_undone()) " " code #consent { (restore_minutes(pair.drill, point, now)) "m" } }
                             input name="loss" required pattern="[0-9]+m" autocomplete="off" autocapitalize="none";
+                        }
+                    }
+                    @if let Some(loss) = advised_loss(pair).filter(|_| action == Action::Force) {
+                        label {
+                            span { (language.type_lost()) " " code #consent { (loss) } }
+                            input name="loss" required pattern="[0-9]+m|unknown" autocomplete="off" autocapitalize="none";
                         }
                     }
                     @if takes_reason {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use maud::{Markup, html};
 use understudy_core::{
-    Alert, AlertKind, AlertSeverity, Concern, Gate, Now, PairName, PairView, ProtectionState, Purpose, Role,
+    Alert, AlertKind, AlertSeverity, Concern, Gate, Next, Now, PairName, PairView, ProtectionState, Purpose, Role,
     WitnessReport,
 };
 use understudy_words::text::{date_time, one_line};
@@ -79,7 +79,8 @@ fn head(pair: &PairView, now: Now, reader: &Reader) -> Markup {
     let is_in_request = |reason: &&Concern| matches!(reason, Concern::ApprovalPending { .. } | Concern::Outage);
     let reasons = protection.reasons.iter().filter(|reason| pair.request.is_none() || !is_in_request(reason));
     // Only the command that the core has tried is offered as the next step.
-    let remedies: Vec<Action> = protection.order.iter().filter_map(Action::of_order).collect();
+    let remedies: Vec<Action> =
+        protection.action.command().and_then(|offer| Action::of_order(&offer.order)).into_iter().collect();
     let section = pair.alerts.iter().max_by_key(|alert| (alert.severity, alert.kind == AlertKind::Approval));
     let has_button = pair.request.is_some() || reader.may_operate && !remedies.is_empty();
     html! {
@@ -102,7 +103,8 @@ fn head(pair: &PairView, now: Now, reader: &Reader) -> Markup {
                 @if let Some(advice) = language.advice(pair) { p.advice { (with_code(&advice)) } }
                 (buttons(pair, &remedies, true, reader))
                 @if let Some(command) = protection.next.as_ref().filter(|_| !has_button) {
-                    p.small { (language.next_step()) (language.colon()) code { (one_line(command)) } }
+                    @let label = if matches!(protection.action, Next::Run { .. } | Next::Nothing) { language.next_step() } else { language.see_also() };
+                    p.small { (label) (language.colon()) code { (one_line(command)) } }
                 }
                 @if let Some(pause) = &pair.pause {
                     p.badge.warn { (one_line(&language.paused(language.person(&pause.by), &pause.reason))) }

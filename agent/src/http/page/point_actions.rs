@@ -55,8 +55,7 @@ impl OnPoint {
             Self::Pin | Self::Unpin => OperatorCommand::Pin { reason, point, pinned: self == Self::Pin },
             Self::Inspect => OperatorCommand::Inspect { reason, snapshot: point.to_string(), for_ms: INSPECTED_MS },
             Self::Restore => {
-                let minutes: u32 = loss.strip_suffix(['m', 'M'])?.trim().parse().ok()?;
-                let accept_loss_ms = Some(u64::from(minutes) * 60_000);
+                let accept_loss_ms = Some(minutes_in_ms(loss)?);
                 OperatorCommand::Restore { reason, point, accept_loss_ms, no_check: false }
             }
         })
@@ -82,4 +81,10 @@ impl OnPoint {
             Self::Restore => language.restore_effect(time, from, to, &pair.name, point),
         }
     }
+}
+
+/// A consent as it is typed, such as `32m`.
+pub(super) fn minutes_in_ms(typed: &str) -> Option<u64> {
+    let minutes: u32 = typed.strip_suffix(['m', 'M'])?.trim().parse().ok()?;
+    Some(u64::from(minutes) * 60_000)
 }

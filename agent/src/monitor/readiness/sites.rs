@@ -67,7 +67,8 @@ async fn watch_route(pair: PairId, resources: PairResources, inbox: Inbox) {
     let ctx = resources.context();
     loop {
         let seen = Box::pin(current::now(&ctx)).await;
-        inbox.event(Event::RouteRead { pair, leads: seen.leads, ttl_s: seen.ttl.map(|ttl| ttl.as_secs()) }).await;
+        let ttl_s = seen.ttl.map(|ttl| ttl.as_secs());
+        inbox.event(Event::RouteRead { pair, leads: seen.leads, targets: seen.targets, ttl_s }).await;
         tokio::time::sleep(EVERY).await;
     }
 }

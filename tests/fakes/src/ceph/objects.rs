@@ -79,6 +79,7 @@ fn sum(image: &Image, snapshot: Option<u64>) -> Option<u64> {
     };
     let mut hasher = DefaultHasher::new();
     bytes.split(|byte| *byte == 0).next().hash(&mut hasher);
-    image.lacks_data.contains(&snapshot.unwrap_or(image.next_snap)).hash(&mut hasher);
+    // What a promoted copy lacks, its own copies lack too.
+    (!image.primary() && image.lacks_data.contains(&snapshot.unwrap_or(image.next_snap))).hash(&mut hasher);
     Some(hasher.finish())
 }

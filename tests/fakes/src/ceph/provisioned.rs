@@ -19,7 +19,9 @@ impl Ceph {
         let (client, _) = state.model.new_client(side);
         let cluster = state.model.at_mut(side);
         let mut uuids = (1..1000).map(|n| format!("00000000-0000-4000-8000-{n:012}"));
-        let is_free = |uuid: &String| !cluster.image_ids.contains_key(&format!("{PREFIX}{uuid}"));
+        // The mirror may have brought an image that the other site has provisioned.
+        let is_taken = |name: String| cluster.image_ids.contains_key(&name) || cluster.images.contains_key(&name);
+        let is_free = |uuid: &String| !is_taken(format!("{PREFIX}{uuid}"));
         let uuid = uuids.find(is_free).expect("fewer than a thousand volumes");
         let image = Image::new(format!("12{client:x}f8bae1"), String::new(), 1, Volume::default());
         cluster.image_ids.insert(format!("{PREFIX}{uuid}"), Some(image.id.clone()));

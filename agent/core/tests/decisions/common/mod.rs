@@ -48,6 +48,7 @@ impl Drop for World {
     }
 }
 
+#[derive(Clone)]
 pub struct World {
     pub policy: Policy,
     pub state: Option<State>,

@@ -1,0 +1,172 @@
+//! The advice when the data of the active site is not where it should be: overwritten, deleted, no longer mirrored, or demoted (L6).
+
+use std::time::Duration;
+
+use super::advice::Advice;
+use super::commands::{self, reprotect};
+use super::moves::is_unsettled;
+use super::route::wait_for_role;
+use crate::model::{
+    Act, Activity, Concern, Demotion, HeldPoint, LossConsent, Proof, Site, Situation, Users, VolumeState, in_words,
+};
+
+/// For a copy that is too old, and whose newest snapshot is a demotion, if the active site cannot be read.
+pub(crate) const IF_DEMOTED: &str =
+    "If `rbd info` at the active site shows that its image is not primary, nothing is copied: promote it there";
+
+/// What the sites hold, compared with what the active site should.
+pub(super) enum Data {
+    InPlace,
+    /// This site has the data of a move that no run continues.
+    Moved,
+    Overwritten,
+    /// Nexus works, and its image is not mirrored.
+    NotMirrored,
+    Deleted,
+    /// No image is primary.
+    Demoted,
+}
+
+impl Data {
+    pub(super) fn of(situation: &Situation<'_>) -> Self {
+        let Situation { intent, remote, data, failover, .. } = situation;
+        let is_idle = matches!(intent.activity, Activity::Idle | Activity::Restarting | Activity::Restored);
+        // A run deals with the data itself, and a lost site is failed over whatever it holds.
+        let stands_by = intent.active == Some(Site::Remote) && is_idle && !failover.is_site_down;
+        let is_untouched = stands_by && intent.activity == Activity::Idle && remote.is_up;
+        match remote.volume {
+            _ if data.restore.is_some() && intent.active == Some(Site::Remote) => Self::Overwritten,
+            _ if is_unsettled(situation) => Self::Moved,
+            _ if stands_by && data.is_deleted => Self::Deleted,
+            _ if stands_by && data.is_copy_gone && failover.is_active_up => Self::NotMirrored,
+            VolumeState::Overwritten { .. } if is_untouched => Self::Overwritten,
+            VolumeState::Mirrored | VolumeState::Unknown if is_untouched && is_demoted(situation) => Self::Demoted,
+            VolumeState::Overwritten { .. }
+            | VolumeState::Mirrored
+            | VolumeState::Unknown
+            | VolumeState::Absent
+            | VolumeState::Clone(_)
+            | VolumeState::Other { .. } => Self::InPlace,
+        }
+    }
+}
+
+/// A suspicion counts only if Nexus is down, or nothing has been copied for too long.
+fn is_demoted(situation: &Situation<'_>) -> bool {
+    let is_late = |concern: &&Concern| matches!(concern, Concern::LossOverTarget { .. });
+    match (situation.remote.demotion, situation.users) {
+        (Demotion::Read, _) => true,
+        (Demotion::Suspected, Users::NotServed) => matches!(situation.failover.evidence, Proof::ServiceDown),
+        (Demotion::Suspected, Users::Served(concerns)) => concerns.iter().any(is_late),
+        (Demotion::No, _) => false,
+    }
+}
+
+pub(super) fn overwritten(situation: &Situation<'_>) -> Advice {
+    match (situation.data.restore.clone(), situation.users) {
+        (Some(restore), Users::Served(_)) => Advice::run(
+            restore,
+            "The next command finishes the restore. It undoes what Nexus has taken on that image since",
+        ),
+        (Some(restore), Users::NotServed) => {
+            let command = &restore.command;
+            let text =
+                format!("A restore has stopped Nexus, and has partly overwritten its image. `{command}` finishes it");
+            Advice::run(restore, text).named("restore unfinished")
+        }
+        (None, _) => {
+            let advice = "Nexus must not run on it: see docs/on-call.md, \"An image that is partly overwritten\"";
+            let text = format!("Its image is partly overwritten. {advice}");
+            Advice::by_hand(Act::RollBackImage, text).see(commands::status(situation)).named("overwritten")
+        }
+    }
+}
+
+pub(super) fn not_mirrored(situation: &Situation<'_>) -> Advice {
+    let (pair, (here, there)) = (&situation.rules.name, situation.names());
+    let advice = match (situation.remote.volume.is_unprotected(), situation.local.volume.as_clone()) {
+        (true, _) => {
+            let text = format!(
+                "Nexus at {there} runs on another volume. If that has all data, `understudy reprotect {pair}` protects it. If it was \
+                 installed anew, stop it, and look here again for a failover to a held point"
+            );
+            Advice::choose(Act::CheckData, reprotect(situation, None), text)
+        }
+        (false, Some(clone)) => {
+            let image = &clone.image;
+            let text = format!(
+                "Nexus at {there} works. The next command mirrors its image to {here}, and sets the clone {image} aside"
+            );
+            Advice::run(reprotect(situation, Some(image)), text)
+        }
+        (false, None) => {
+            let text = format!("Nexus at {there} works. The next command mirrors its image to {here}");
+            Advice::run(reprotect(situation, None), text)
+        }
+    };
+    wait_for_role(situation, Site::Local).unwrap_or(advice)
+}
+
+pub(super) fn deleted(situation: &Situation<'_>) -> Advice {
+    let (here, there) = situation.names();
+    if let Some(wait) = wait_for_role(situation, Site::Local) {
+        return wait;
+    }
+    let Some(HeldPoint { point, minutes }) = situation.data.held_point else {
+        let text = format!(
+            "{here} has no recovery point on which Nexus can start. Look for the image at {there}, also in the trash, or restore a backup"
+        );
+        return Advice::by_hand(Act::RecoverVolume, text).named("deleted without a point");
+    };
+    let (loss, consent) = match minutes {
+        Some((lost, accepted)) => (in_words(Duration::from_secs(lost * 60)), LossConsent::Minutes(accepted)),
+        None => ("unknown".into(), LossConsent::Unknown),
+    };
+    let mut text = format!(
+        "The next command starts Nexus at {here} on {point}, which is held there. Later uploads are lost; the possible loss is {loss}. \
+         If {there} still has the image, also in its trash, you may bring that back instead"
+    );
+    if let Some(clone) = situation.local.volume.served_clone() {
+        let declare = commands::declare(situation, Site::Local).command;
+        text = format!("{text}. The clone {} may have newer data: `{declare}` goes on with it", clone.image);
+    }
+    Advice::run(commands::force(situation, "the-volume-is-deleted", consent), text).named("deleted")
+}
+
+pub(super) fn demoted(situation: &Situation<'_>) -> Advice {
+    let (there, promote) = (situation.name(Site::Remote), Act::PromoteImage { site: Site::Remote });
+    let force = commands::force_in_outage(situation);
+    let advice = match (situation.remote.demotion == Demotion::Read, situation.users) {
+        (true, Users::Served(_)) => Advice::by_hand(
+            promote,
+            format!("Promote the image at {there}: it is not primary there, so nothing is copied"),
+        ),
+        (false, Users::Served(_)) => Advice::by_hand(promote, IF_DEMOTED),
+        // Users have worked here last, so the copy at the other site may lack their last uploads.
+        (true, Users::NotServed) if situation.route.site == Some(Site::Local) => {
+            let text = format!(
+                "The image is primary at neither site. Unless the daemon at {there} is moving the service now, the next command starts \
+                 Nexus at {}, where users are routed",
+                situation.name(Site::Local)
+            );
+            return Advice::run(force, text).named("demoted here");
+        }
+        (true, Users::NotServed) => {
+            let text = format!(
+                "The image is primary at neither site, so Nexus cannot start. Unless the daemon at {there} is moving the service now, \
+                 promote it there, or run `{}`",
+                force.command
+            );
+            Advice::choose(promote, force, text)
+        }
+        (false, Users::NotServed) => {
+            let text = format!(
+                "The image at {there} may be demoted. If `rbd info` shows that it is not primary there, Nexus cannot start: promote it \
+                 there, or run `{}`",
+                force.command
+            );
+            Advice::choose(promote, force, text)
+        }
+    };
+    advice.see(commands::read(situation, "why")).named("promoted")
+}

@@ -1,0 +1,56 @@
+//! Says what an operator should do in a [`Situation`] (L5, L6, L7). It reads nothing else.
+//!
+//! [`next`] is the table. Each of its rows names a file with the rows of that topic. No match here has a default arm, so a new fact does
+//! not compile until it has its advice. `tests/decisions/situations.rs` enumerates the situations.
+
+mod advice;
+mod commands;
+mod data;
+mod moves;
+mod outage;
+mod risks;
+mod route;
+mod steps;
+mod writers;
+
+pub(crate) use self::advice::Advice;
+use self::data::Data;
+pub(crate) use self::data::IF_DEMOTED;
+pub(crate) use self::steps::{after_stuck_promotion, not_retried, stuck};
+use crate::model::{Act, Activity, Next, Question, Situation, Until, Users};
+
+/// The advice. Its command has not been tried yet.
+pub(crate) fn next(situation: &Situation<'_>) -> Advice {
+    let Situation { second_writer, question, route, users, .. } = situation;
+    match (second_writer, question, route.misrouted_to, Data::of(situation), users) {
+        (Some(writer), ..) => writers::end(situation, writer),
+        (None, Some(Question::Approval(approval)), ..) => steps::approval(situation, approval),
+        (None, Some(Question::Stuck(step)), ..) => stuck(step),
+        (None, None, Some(routed_to), ..) => route::switch_back(situation, routed_to),
+        (None, None, None, Data::Moved, _) => moves::settle(situation),
+        (None, None, None, Data::Overwritten, _) => data::overwritten(situation),
+        (None, None, None, Data::NotMirrored, _) => data::not_mirrored(situation),
+        (None, None, None, Data::Deleted, _) => data::deleted(situation),
+        (None, None, None, Data::Demoted, _) => data::demoted(situation),
+        (None, None, None, Data::InPlace, Users::NotServed) => outage::remedy(situation),
+        (None, None, None, Data::InPlace, Users::Served(concerns)) => risks::first(situation, concerns),
+    }
+}
+
+/// What to do instead, if the daemon refuses the command of `advice` for this reason.
+pub(crate) fn refused(situation: &Situation<'_>, advice: Advice, why: &str) -> Advice {
+    if let Some(act) = advice.next.act() {
+        let text = format!("{}. That command is not possible now: {why}", advice.text);
+        return Advice { next: Next::ByHand { act: act.clone(), then: None }, text, ..advice };
+    }
+    let text = format!("The next step is not possible now: {why}");
+    let is_running =
+        !matches!(situation.intent.activity, Activity::Idle | Activity::Restored) && !situation.intent.is_stuck;
+    let instead = match situation.users {
+        _ if situation.intent.is_paused => Advice::run(commands::resume(situation), text),
+        _ if is_running => Advice::wait(Until::RunEnds, text),
+        Users::Served(_) if situation.question.is_none() && situation.second_writer.is_none() => Advice::none(text),
+        Users::Served(_) | Users::NotServed => Advice::by_hand(Act::RemoveObstacle, text),
+    };
+    Advice { state: format!("{}, refused", advice.state), ..instead }
+}

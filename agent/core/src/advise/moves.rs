@@ -1,0 +1,132 @@
+//! The advice after a move to this site that no run continues (X9).
+//!
+//! An operator may have abandoned it, or the journal may lack it. The rows are the same: what the sites hold decides.
+
+use super::advice::Advice;
+use super::commands::{self, declare};
+use super::route::{point_back, switch};
+use crate::model::{Act, Demotion, Left, Site, Situation, Until, VolumeState, Writes};
+
+/// The site that the move was to leave.
+#[derive(Clone, Copy)]
+enum OldSite {
+    Serves,
+    /// It is up, and its Nexus takes no writes.
+    Stopped,
+    Down,
+    /// Its image is partly overwritten, or deleted.
+    Ruined,
+    /// The image that this site has promoted is not primary there.
+    Demoted,
+    Unknown,
+}
+
+impl OldSite {
+    fn of(situation: &Situation<'_>) -> Self {
+        let remote = &situation.remote;
+        match remote.serves {
+            _ if matches!(remote.volume, VolumeState::Overwritten { .. }) || situation.data.is_deleted => Self::Ruined,
+            _ if situation.data.left == Left::PromotedImage && is_demoted(situation) => Self::Demoted,
+            Some(true) => Self::Serves,
+            _ if situation.failover.is_site_down => Self::Down,
+            Some(false) => Self::Stopped,
+            None => Self::Unknown,
+        }
+    }
+}
+
+/// A suspicion counts only while Ceph at the other site is up, and Nexus there does not work.
+fn is_demoted(situation: &Situation<'_>) -> bool {
+    match situation.remote.demotion {
+        Demotion::Read => true,
+        Demotion::Suspected => situation.remote.is_up && situation.remote.serves == Some(false),
+        Demotion::No => false,
+    }
+}
+
+/// Whether an operator must settle which site is active.
+pub(super) fn is_unsettled(situation: &Situation<'_>) -> bool {
+    let works_here = situation.route.site == Some(Site::Local) && situation.local.serves == Some(true);
+    match (situation.intent.active, situation.data.left) {
+        (None, _) | (Some(Site::Remote), Left::UnusedClone | Left::ServedClone) => true,
+        // Otherwise the image is an old one, from before the service moved away (X6).
+        (Some(Site::Remote), Left::PromotedImage) => works_here || is_demoted(situation),
+        (Some(Site::Remote), Left::Nothing) | (Some(Site::Local), _) => false,
+    }
+}
+
+pub(super) fn settle(situation: &Situation<'_>) -> Advice {
+    use Left::{Nothing, PromotedImage, ServedClone, UnusedClone};
+    use OldSite::{Demoted, Down, Ruined, Serves, Stopped, Unknown};
+    use Site::{Local, Remote};
+    let (data, route) = (&situation.data, situation.route.site);
+    let serves_here = situation.local.serves == Some(true);
+    let (here, there) = (|| go_on_at(situation, Local), || go_on_at(situation, Remote));
+    match (data.left, OldSite::of(situation), route, serves_here) {
+        _ if data.is_unread => Advice::wait(Until::SitesRead, "Wait: the daemon reads both sites").named("unread"),
+        (UnusedClone, ..) => there(),
+        (_, _, Some(Local), true) | (PromotedImage, Demoted, _, true) => here(),
+        (_, Serves, Some(Remote), _) | (_, Serves, None, false) => there(),
+        // Recovery points go on beside a clone, so a new takeover gets the uploads of the old site, and names its loss.
+        (ServedClone, Ruined, Some(Remote), _) if data.is_deleted && data.has_remote_uploads == Some(true) => there(),
+        (ServedClone, Ruined, ..) | (ServedClone, _, Some(Local), false) => here(),
+        (ServedClone, Stopped | Down | Demoted, Some(Remote), true) if data.has_remote_uploads == Some(false) => here(),
+        (ServedClone, Stopped | Down | Demoted, Some(Remote), _) => there(),
+        (ServedClone, Stopped | Down | Demoted, None, true) => here(),
+        (PromotedImage | Nothing, Demoted, _, _) if situation.remote.nexus == Writes::Accepted => {
+            stop_old_site(situation)
+        }
+        // Without a reading nothing would show that the route is still to be switched.
+        (PromotedImage | Nothing, Stopped | Down | Ruined, _, true) if situation.rules.plan.reads_sites => here(),
+        (PromotedImage | Nothing, Stopped | Down | Ruined | Demoted, ..) => fail_over(situation),
+        (PromotedImage | Nothing, Serves, Some(Local), false) => {
+            let text = format!("{}: Nexus at {} does not work", point_back(situation, Remote), situation.name(Local));
+            Advice::by_hand(switch(situation, Remote), text).named("unrouted")
+        }
+        (_, Serves, None, true) | (_, Unknown, ..) | (ServedClone, Stopped | Down | Demoted, None, false) => {
+            let (local, remote) = (declare(situation, Local).command, declare(situation, Remote).command);
+            let text = format!(
+                "The daemon cannot tell at which site users work. Find that out, then run `{local}` or `{remote}`. Uploads that only \
+                 the other site has stay on its image"
+            );
+            Advice::by_hand(Act::FindActiveSite, text).see(commands::status(situation)).named("unsettled")
+        }
+    }
+}
+
+fn go_on_at(situation: &Situation<'_>, site: Site) -> Advice {
+    let text = format!(
+        "The next command makes {} the active site. It lacks any uploads that only the other site has; those stay on its image",
+        situation.name(site)
+    );
+    let (text, state) = match (site, situation.data.left) {
+        (Site::Remote, Left::UnusedClone) => {
+            (format!("The next command sets the unused clone at {} aside", situation.name(Site::Local)), "unused clone")
+        }
+        (Site::Remote, _) => (text, "declare there"),
+        (Site::Local, _) if situation.remote.serves == Some(true) => (text, "declare here"),
+        (Site::Local, _) => (format!("Do not start Nexus at {}. {text}", situation.name(Site::Remote)), "declare here"),
+    };
+    Advice::run(declare(situation, site), text).named(state)
+}
+
+fn stop_old_site(situation: &Situation<'_>) -> Advice {
+    let (here, there) = situation.names();
+    let text = format!(
+        "Stop Nexus at {there}: its image is primary only at {here}, so the mirror overwrites its data. Then look here again"
+    );
+    Advice::by_hand(Act::StopNexus { site: Site::Remote }, text).named("demoted")
+}
+
+fn fail_over(situation: &Situation<'_>) -> Advice {
+    let (here, there) = situation.names();
+    let offer = commands::force(situation, "finish-the-move", situation.failover.consent);
+    let text = match situation.intent.active {
+        None => format!("The move to {here} is incomplete. The next command finishes it"),
+        Some(_) => format!(
+            "The image is primary only at {here}. Unless the daemon at {there} is moving the service now, the next command starts Nexus \
+             at {here}"
+        ),
+    };
+    Advice::run(offer, text).named("incomplete")
+}

@@ -1,0 +1,185 @@
+//! The remedy for an outage in which the data is where it should be (L6).
+
+use super::advice::Advice;
+use super::commands::{self, force_in_outage, resume, status};
+use super::route::{point_back, switch, wait_for_role};
+use crate::model::{
+    Act, Activity, Demotion, Denial, Gate, GateState, Mode, Proof, Reason, Site, Situation, Until, VolumeState, Writes,
+    millis,
+};
+
+pub(super) fn remedy(situation: &Situation<'_>) -> Advice {
+    let intent = &situation.intent;
+    let advice = match (intent.serving, &intent.activity, intent.is_paused) {
+        (Site::Local, ..) => return at_this_site(situation),
+        (Site::Remote, Activity::Moving, false) => {
+            Advice::wait(Until::RunEnds, "A run is moving the service").named("moving")
+        }
+        (Site::Remote, Activity::Restoring, false) => {
+            let text = "A restore takes Nexus back to a recovery point";
+            Advice::wait(Until::RunEnds, text).see(status(situation)).named("restoring")
+        }
+        (Site::Remote, Activity::Restarting, false) => {
+            let text = "Wait: the daemon had stopped Nexus, and starts it again";
+            Advice::wait(Until::NexusStarts, text).named("restarting")
+        }
+        (Site::Remote, Activity::Restored, _) => {
+            Advice::wait(Until::NexusStarts, "Wait: a restore has just started Nexus").named("restoring")
+        }
+        (Site::Remote, Activity::Moving, true) => after_pause(situation, "The run waits until the pause ends"),
+        (Site::Remote, Activity::Restoring, true) => after_pause(situation, "The restore waits until the pause ends"),
+        (Site::Remote, Activity::Restarting, true) => {
+            after_pause(situation, "The daemon has stopped Nexus, and does not start it while the pair is paused")
+        }
+        (Site::Remote, Activity::Idle | Activity::Running | Activity::CopyingForDrill(_), _) => {
+            at_other_site(situation)
+        }
+    };
+    let Some(point) = situation.failover.failed_point.filter(|_| advice.next.command().is_none()) else {
+        return advice;
+    };
+    let offer = commands::use_point(situation, point);
+    let text = format!("{}. Fix the cause, then `{}` tries the clone again", advice.text, offer.command);
+    Advice::run(offer, text).named("clone failed")
+}
+
+fn after_pause(situation: &Situation<'_>, text: &str) -> Advice {
+    Advice::run(resume(situation), text).named("paused")
+}
+
+/// This daemon has no site to fail over to.
+fn at_this_site(situation: &Situation<'_>) -> Advice {
+    let Situation { local, remote, intent, .. } = situation;
+    let has_left = *local.volume == VolumeState::Mirrored
+        && local.demotion == Demotion::Read
+        && (local.serves, remote.serves) == (Some(false), Some(true));
+    let advice = match local.volume.as_clone() {
+        _ if let Some(wait) = wait_for_role(situation, Site::Remote) => return wait,
+        _ if has_left && (intent.activity == Activity::Idle || intent.is_stuck) => {
+            let there = situation.name(Site::Remote);
+            let text = format!("The image is demoted here, and Nexus works at {there}: switch the route to it by hand");
+            return Advice::by_hand(switch(situation, Site::Remote), text).named("unrouted");
+        }
+        Some(clone) if clone.is_isolated && intent.activity == Activity::Idle => {
+            let text = "A NetworkPolicy of an unfinished run isolates Nexus: publish it as in docs/on-call.md, \"Fail over without the \
+                        daemon\"";
+            Advice::by_hand(Act::PublishClone, text).named("isolated")
+        }
+        Some(_) | None => {
+            let text = "There is no site to fail over to: repair it there";
+            Advice::by_hand(Act::RepairService { site: Site::Local }, text).named("here")
+        }
+    };
+    advice.see(status(situation))
+}
+
+fn at_other_site(situation: &Situation<'_>) -> Advice {
+    let Situation { intent, failover, local, route, .. } = situation;
+    let (here, there) = situation.names();
+    let is_beside_clone = route.site == Some(Site::Remote) && local.nexus == Writes::Accepted;
+    let repair = Act::RepairService { site: Site::Remote };
+    match (&failover.evidence, &failover.standby_fault, failover.denial) {
+        (Proof::Watched(reason), ..) => {
+            Advice::by_hand(repair, hint_on_settings(*reason)).see(status(situation)).named("down")
+        }
+        _ if intent.can_restart && intent.is_declared && !failover.is_site_down && is_beside_clone => {
+            let text = format!("Stop Nexus at {here}. The daemon then ends its fence of {there}");
+            Advice::by_hand(Act::StopNexus { site: Site::Local }, text).see(status(situation)).named("fenced")
+        }
+        (_, Some(why), _) => Advice::by_hand(repair, format!("A failover would not help: {why}"))
+            .see(status(situation))
+            .named("no standby"),
+        (Proof::SelfCheckFails, None, _) => {
+            let text = "No failover can start until the self-check succeeds again";
+            Advice::by_hand(Act::FixSelfCheck, text).see(status(situation)).named("self-check")
+        }
+        (Proof::ServiceDown, None, _) if route.site == Some(Site::Local) && *local.volume == VolumeState::Absent => {
+            let text = format!("{}: {here} has no Nexus. Then look here again", point_back(situation, Site::Remote));
+            Advice::by_hand(switch(situation, Site::Remote), text)
+                .see(commands::read(situation, "why"))
+                .named("unrouted")
+        }
+        (Proof::ServiceDown | Proof::StorageDown, None, _) => {
+            let force = force_in_outage(situation);
+            let text = format!(
+                "The site itself is up, so no failover is requested. Repair it there, or run `{}`",
+                force.command
+            );
+            Advice::choose(repair, force, text).see(commands::read(situation, "why")).named("site up")
+        }
+        (Proof::SiteDown { .. } | Proof::LoginRefused | Proof::Unproven(_), None, Some(denial)) => {
+            denied(situation, denial)
+        }
+        (Proof::SiteDown { .. } | Proof::Unproven(_), None, None) if intent.is_paused && failover.is_site_down => {
+            after_pause(situation, "No failover starts until the pause ends")
+        }
+        (Proof::SiteDown { closed: Some(gate), .. }, None, None) => closed(situation, gate),
+        (Proof::SiteDown { closed: None, is_requested }, None, None) => request(situation, *is_requested),
+        (Proof::LoginRefused, None, None) => {
+            let text = "Nexus answers, and refuses the daemon's login, so users may be served. Correct the password, then run \
+                        `understudy reload`";
+            Advice::by_hand(Act::CorrectPassword, text).see(status(situation)).named("login")
+        }
+        (Proof::Unproven(why), None, None) => {
+            let force = force_in_outage(situation);
+            let text = format!(
+                "No failover is requested, because {why}. Check the network between the sites. Only if you know that the site is lost, \
+                 run `{}`",
+                force.command
+            );
+            Advice::choose(Act::CheckNetwork, force, text).see(commands::read(situation, "why")).named("unproven")
+        }
+    }
+}
+
+fn denied(situation: &Situation<'_>, denial: Denial) -> Advice {
+    let pair = &situation.rules.name;
+    let text = match (denial, situation.rules.mode) {
+        (Denial::Deferred(left), _) => {
+            let text = "The failover was put off. Wait: the daemon asks again if the outage lasts";
+            return Advice::wait(Until::AskedAgain { in_ms: millis(left) }, text).named("deferred");
+        }
+        (Denial::Denied, Mode::Auto) => format!(
+            "The failover was denied. Wait for the site, or run `understudy unblock {pair}`: a failover may then start at once, \
+             without approval"
+        ),
+        (Denial::Denied, Mode::Confirm | Mode::Observe) => {
+            format!("The failover was denied. Wait for the site, or lift the denial with `understudy unblock {pair}`")
+        }
+    };
+    Advice::run(commands::unblock(situation), text).named("denied")
+}
+
+fn closed(situation: &Situation<'_>, GateState { gate, value, .. }: &GateState) -> Advice {
+    let text = format!("No failover can start: {gate}: {value}");
+    let advice = match (*gate == Gate::Role, &situation.intent.activity) {
+        _ if *gate == Gate::Pause => Advice::run(resume(situation), text),
+        (true, Activity::CopyingForDrill(run)) => Advice::run(commands::abandon(run, "outage"), text),
+        (true, Activity::Running) => Advice::wait(Until::RunEnds, text),
+        (true | false, _) => Advice::by_hand(Act::OpenGate { gate: *gate }, text),
+    };
+    advice.see(commands::read(situation, "why")).named(format!("gate {gate}"))
+}
+
+fn request(situation: &Situation<'_>, is_requested: bool) -> Advice {
+    let text = match situation.rules.mode {
+        _ if is_requested => "A failover needs your approval: answer the open request",
+        Mode::Auto => "Wait: once the outage is confirmed, the daemon fails over or asks for approval",
+        Mode::Confirm | Mode::Observe => {
+            "A failover needs your approval. Wait for the request, which comes once the outage is confirmed"
+        }
+    };
+    // One state before, during and between requests, so that a late reading sends no message about the outage.
+    Advice::wait(Until::OutageConfirmed, text).named("requested")
+}
+
+/// A hint for the case that the service works and the probe is misconfigured.
+fn hint_on_settings(reason: Option<Reason>) -> &'static str {
+    match reason {
+        Some(Reason::Unauthorized | Reason::Forbidden) => {
+            "If it needs a login, set `user` and `password` next to its `url`"
+        }
+        Some(Reason::Tls) => "If a private CA has signed its certificate, set `ca` next to its `url`",
+        Some(_) | None => "",
+    }
+}

@@ -1,0 +1,129 @@
+//! The advice while users are served: what leads the pair back to Protected (L5).
+
+use super::advice::Advice;
+use super::commands::{self, read, reprotect, resume, status};
+use crate::model::{Act, Activity, Concern, ProtectionState, Site, Situation, Until, VolumeState};
+
+/// The advice for the first of `concerns` that has any.
+pub(super) fn first(situation: &Situation<'_>, concerns: &[&Concern]) -> Advice {
+    concerns.iter().find_map(|concern| about(situation, concern)).unwrap_or_default()
+}
+
+/// None if the text of the concern says all that there is to do.
+fn about(situation: &Situation<'_>, concern: &Concern) -> Option<Advice> {
+    let (run, see) = (|offer| Advice::run(offer, ""), |command| Advice::default().see(command));
+    Some(match concern {
+        Concern::Running { .. } if concern.state() >= ProtectionState::AtRisk => return None,
+        Concern::Running { .. } if situation.intent.is_paused => {
+            Advice::run(resume(situation), "The run waits until the pause ends")
+        }
+        Concern::Running { .. } => Advice::wait(Until::RunEnds, "Wait: the run continues by itself"),
+        Concern::CleanupStuck { run: id, step } => run(commands::retry(id, *step, &[])),
+        Concern::OnClone | Concern::Rerouted => go_back(situation, concern),
+        Concern::NotReplicated => return replicate(situation),
+        Concern::CopyDiffers { .. } => run(commands::repair(situation)),
+        Concern::Paused => run(resume(situation)),
+        Concern::NeverDrilled | Concern::DrillOverdue | Concern::DrillOutdated => run(commands::drill(situation)),
+        Concern::DrillFailed { run: id } => drill_again(situation).see(format!("understudy report {id}")),
+        Concern::NotReady { .. } => set_image_aside(situation)
+            .or_else(|| free_claim(situation))
+            .unwrap_or_default()
+            .see(read(situation, "preflight")),
+        Concern::LossUnknown => set_image_aside(situation).unwrap_or_else(|| see(read(situation, "why"))),
+        Concern::NoRecoveryPoint | Concern::RecoveryPointsFail | Concern::PaceOverTarget { .. } => {
+            see(read(situation, "preflight"))
+        }
+        Concern::ProbesNotUp | Concern::LossOverTarget { .. } => see(read(situation, "why")),
+        Concern::SelfCheckFailed | Concern::StandbyDown | Concern::RecoveryOverTarget { .. } => see(status(situation)),
+        // Other rows of the table have these.
+        Concern::OldSiteWritable
+        | Concern::StandbyWritable
+        | Concern::Outage
+        | Concern::ApprovalPending { .. }
+        | Concern::StepStuck { .. }
+        | Concern::RunAbandoned { .. }
+        | Concern::StrayClone { .. }
+        | Concern::WrongVolume
+        | Concern::CopyMissing { .. } => return None,
+        Concern::OldSiteNotFenced
+        | Concern::JudgedByPeer
+        | Concern::ObserveOnly
+        | Concern::CopyInDoubt { .. }
+        | Concern::CopyNotCompared
+        | Concern::NodeSilent
+        | Concern::NodeMayReturn { .. }
+        | Concern::CopyComparedAgain
+        | Concern::RouteMismatch
+        | Concern::NotDrillable => return None,
+    })
+}
+
+/// A return or a `stay` needs a Nexus that works here.
+fn start_nexus(situation: &Situation<'_>) -> Option<Advice> {
+    let is_read = situation.rules.plan.reads_sites && !situation.data.is_unread;
+    (is_read && situation.local.serves == Some(false) && !situation.intent.is_returning).then(|| {
+        let here = situation.name(Site::Local);
+        let text = format!("Nexus at {here} takes no writes: start it, or end its read-only mode");
+        Advice::by_hand(Act::StartNexus { site: Site::Local }, text)
+    })
+}
+
+fn go_back(situation: &Situation<'_>, concern: &Concern) -> Advice {
+    let (here, there) = situation.names();
+    let why_not = situation.data.why_no_return.as_ref().filter(|_| *concern == Concern::OnClone);
+    start_nexus(situation).unwrap_or_else(|| match (why_not, situation.remote.is_up) {
+        (Some(why), _) => Advice::run(
+            commands::stay(situation),
+            format!("The service cannot return, because {why}. The next command keeps it at {here}"),
+        ),
+        (None, true) => Advice::run(commands::go_back(situation), ""),
+        (None, false) => {
+            Advice::wait(Until::SiteUp, format!("Wait until {there} is up again. Then the service can return"))
+        }
+    })
+}
+
+fn replicate(situation: &Situation<'_>) -> Option<Advice> {
+    let (name, there) = (&situation.rules.name, situation.name(Site::Remote));
+    let reprotect = format!("Make {there} the standby: run `understudy reprotect {name}` there");
+    let text = match (situation.data.is_copy_gone, situation.remote.is_up) {
+        (true, _) => Some(format!(
+            "{reprotect}. If {there} has lost its namespace or more, run `understudy init` again first: see docs/replace-a-site.md"
+        )),
+        (false, is_up) => is_up.then_some(reprotect),
+    };
+    start_nexus(situation).or(text.map(|text| Advice::by_hand(Act::ReprotectOtherSite, text)))
+}
+
+fn drill_again(situation: &Situation<'_>) -> Advice {
+    if situation.intent.activity != Activity::Idle {
+        return Advice::default();
+    }
+    let drill = commands::drill(situation);
+    let text = format!("Fix the cause that the report names, then run `{}`", drill.command);
+    Advice::by_hand_then(Act::FixDrill, drill, text)
+}
+
+/// An image is primary here too. If users are routed to it, this site is about to become the active one.
+fn set_image_aside(situation: &Situation<'_>) -> Option<Advice> {
+    let is_unused = situation.failover.is_active_up && situation.route.site != Some(Site::Local);
+    let (image, here) = (situation.data.promoted.filter(|_| is_unused)?, situation.name(Site::Local));
+    let text = format!(
+        "{image} is still primary at {here}. The next command keeps it under another name, and makes a new copy. Uploads that only it \
+         has are not copied"
+    );
+    Some(Advice::run(reprotect(situation, Some(image)), text))
+}
+
+/// A takeover needs the name of the claim at this site.
+fn free_claim(situation: &Situation<'_>) -> Option<Advice> {
+    let (VolumeState::Other { image: Some(image) }, Activity::Idle) =
+        (situation.local.volume, &situation.intent.activity)
+    else {
+        return None;
+    };
+    let here = situation.name(Site::Local);
+    let text =
+        format!("The claim of Nexus at {here} leads to {image}. The next command frees its name, and keeps that image");
+    Some(Advice::run(reprotect(situation, Some(image)), text))
+}

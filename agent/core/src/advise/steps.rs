@@ -1,0 +1,92 @@
+//! The advice for what waits for an operator: an approval request, or a stuck step (L6).
+
+use super::advice::Advice;
+use super::commands::{self, abandon, retry};
+use crate::model::{Act, Offer, RunId, Site, Situation, Step, StuckCause, StuckStep};
+
+pub(super) fn approval(situation: &Situation<'_>, approval: &Offer) -> Advice {
+    match &situation.failover.standby_fault {
+        Some(why) => {
+            let text = format!("Do not approve yet, because {why}. Repair one of the sites first");
+            Advice::by_hand(Act::RepairService { site: Site::Remote }, text).see(commands::status(situation))
+        }
+        None => Advice::run(approval.clone(), ""),
+    }
+}
+
+/// How to get past a stuck step. The text names each command, because a page has nothing else.
+pub(crate) fn stuck(StuckStep { run: id, step, cause }: &StuckStep) -> Advice {
+    let again = retry(id, *step, &[]);
+    let skip = || format!("understudy skip {id} {step} --reason done-by-hand");
+    match cause {
+        StuckCause::ImageGone => {
+            let offer = abandon(id, "the-image-is-gone");
+            let text = format!("The mirrored image is gone, so a retry cannot succeed. Run `{}`", offer.command);
+            Advice::run(offer, text)
+        }
+        StuckCause::Doubts(doubts) => {
+            let accept = retry(id, *step, doubts);
+            let text = format!(
+                "Nexus runs, and no damage was found. `{}` goes on with it as it is. If you have fixed the cause, `understudy retry \
+                 {id}` checks again",
+                accept.command
+            );
+            Advice::run(accept, text)
+        }
+        StuckCause::Damage { has_other_way: true } => {
+            let offer = abandon(id, "the-copy-is-damaged");
+            let text =
+                format!("A retry cannot succeed. After `{}` the next request uses a recovery point", offer.command);
+            Advice::run(offer, text)
+        }
+        StuckCause::Damage { has_other_way: false } => {
+            let text = format!(
+                "A retry cannot succeed until the data is repaired as the message of the step says. After that, run `understudy \
+                 retry {id}`"
+            );
+            Advice::by_hand_then(Act::RepairData, again, text)
+        }
+        StuckCause::NotRetried { why, reads_result } => {
+            let reason = if *step == Step::Promote { "stuck-promote" } else { "old-site-is-up" };
+            Advice::run(if *reads_result { again } else { abandon(id, reason) }, not_retried(id, *step, why))
+        }
+        StuckCause::Route { to: site } => {
+            let skip = skip();
+            let text = format!(
+                "Fix the cause that the step names, then retry. Or route users to {site} by hand, and run `{skip}`"
+            );
+            Advice::run(again, text)
+        }
+        StuckCause::Failed { may_skip: true, .. } => {
+            let skip = skip();
+            let text =
+                format!("Fix the cause that the step names, then retry. Or do its work by hand, and run `{skip}`");
+            Advice::run(again, text)
+        }
+        StuckCause::Failed { may_skip: false, may_cancel: true } => {
+            let text = format!(
+                "Fix the cause that the step names, then retry. `understudy abandon {id} --reason stuck` undoes the run instead"
+            );
+            Advice::run(again, text)
+        }
+        StuckCause::Failed { may_skip: false, may_cancel: false } => {
+            Advice::run(again, "Fix the cause that the step names, then retry")
+        }
+    }
+}
+
+/// What to do if a retry of `step`, which makes this site take writes, would start nothing.
+pub(crate) fn not_retried(id: &RunId, step: Step, why: &str) -> String {
+    match step == Step::Promote {
+        true => format!("promote is not tried again: {why}. To continue, {}", after_stuck_promotion(id)),
+        false => format!(
+            "release is not tried again: {why}. To leave users where they are, run `understudy abandon {id} --reason \
+             old-site-is-up`. To move them, make Nexus at the old site read-only or stop it, then run `understudy retry {id}`"
+        ),
+    }
+}
+
+/// How to go on after a promotion whose result is unknown.
+pub(crate) fn after_stuck_promotion(id: &RunId) -> String {
+    format!("run `understudy abandon {id} --reason stuck-promote`, and then what `understudy status` shows")
+}

@@ -1,0 +1,161 @@
+//! What an operator should do next. `advise/` makes it; every screen, the alerts and the operator of the tests use it (L5).
+
+use serde::{Deserialize, Serialize};
+
+use super::gate::Gate;
+use super::operator::OperatorCommand;
+use super::reading::Site;
+
+/// What to do next. Each command in it that changes something was tried on a copy of the state.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "snake_case", tag = "do")]
+pub enum Next {
+    /// No command and no act would help now.
+    #[default]
+    Nothing,
+    /// Run a command.
+    Run {
+        /// The command.
+        offer: Offer,
+    },
+    /// Do something that no command of this daemon does.
+    ByHand {
+        /// What to do.
+        act: Act,
+        /// The command to run afterwards.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        then: Option<Offer>,
+    },
+    /// Only an operator can tell which is right: the act, which loses no data, or the command.
+    Choose {
+        /// What to do by hand.
+        act: Act,
+        /// The command to run instead.
+        or: Offer,
+    },
+    /// Wait.
+    Wait {
+        /// What ends the wait.
+        until: Until,
+    },
+}
+
+impl Next {
+    /// The command that is to be run now.
+    pub fn command(&self) -> Option<&Offer> {
+        if let Self::Run { offer } = self { Some(offer) } else { None }
+    }
+
+    /// The command that it names, also for later or as an alternative.
+    pub fn offer(&self) -> Option<&Offer> {
+        match self {
+            Self::Run { offer } | Self::Choose { or: offer, .. } => Some(offer),
+            Self::ByHand { then, .. } => then.as_ref(),
+            Self::Wait { .. } | Self::Nothing => None,
+        }
+    }
+
+    /// What it asks an operator to do by hand.
+    pub fn act(&self) -> Option<&Act> {
+        match self {
+            Self::ByHand { act, .. } | Self::Choose { act, .. } => Some(act),
+            Self::Run { .. } | Self::Wait { .. } | Self::Nothing => None,
+        }
+    }
+}
+
+/// A command that changes something.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+pub struct Offer {
+    /// As it is typed.
+    pub command: String,
+    /// As `POST /v1/orders` takes it.
+    pub order: OperatorCommand,
+}
+
+/// Something that an operator does by hand.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "snake_case", tag = "name")]
+pub enum Act {
+    /// Find out why the service is down, and repair it.
+    RepairService {
+        /// Where.
+        site: Site,
+    },
+    /// Start Nexus, or end its read-only mode.
+    StartNexus {
+        /// Where.
+        site: Site,
+    },
+    /// Make Nexus read-only, or stop it.
+    StopNexus {
+        /// Where.
+        site: Site,
+    },
+    /// Delete the NetworkPolicy that isolates Nexus on the clone at this site, and end its read-only mode.
+    PublishClone,
+    /// Switch the route.
+    SwitchRoute {
+        /// The site that it must point to.
+        to: Site,
+        /// The positions in `route` of the targets that point elsewhere; empty if that is not known.
+        targets: Vec<usize>,
+    },
+    /// Find out at which site users work, and declare that one active.
+    FindActiveSite,
+    /// Promote the images of the pair.
+    PromoteImage {
+        /// Where.
+        site: Site,
+    },
+    /// Roll the partly overwritten image at the other site back to a snapshot, with Nexus stopped.
+    RollBackImage,
+    /// Bring the deleted volume back from the trash or from a backup.
+    RecoverVolume,
+    /// Check whether Nexus at the other site has its artifacts, or was installed anew.
+    CheckData,
+    /// Run `understudy reprotect` at the other site.
+    ReprotectOtherSite,
+    /// Repair the data, as the message of the stuck step says.
+    RepairData,
+    /// Fix the cause that the report of the failed drill names.
+    FixDrill,
+    /// Correct the daemon's password, and run `understudy reload`.
+    CorrectPassword,
+    /// Check the network between the sites.
+    CheckNetwork,
+    /// Fix what the daemon's self-check fails for.
+    FixSelfCheck,
+    /// Open a gate of the failover.
+    OpenGate {
+        /// The gate.
+        gate: Gate,
+    },
+    /// Remove the reason for which the daemon refuses the remedy.
+    RemoveObstacle,
+}
+
+/// What ends a wait.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "snake_case", tag = "event")]
+pub enum Until {
+    /// The open run ends, or a step of it needs an operator.
+    RunEnds,
+    /// Nexus, which the daemon starts, serves again. Otherwise the advice changes after `page_after`.
+    NexusStarts,
+    /// The outage is confirmed, or ends.
+    OutageConfirmed,
+    /// A failover that was put off is requested again.
+    AskedAgain {
+        /// The time that is left, in milliseconds.
+        in_ms: u64,
+    },
+    /// Both sites are read again.
+    SitesRead,
+    /// The site that the route points to becomes the active one.
+    RouteFollowed,
+    /// The fence of the old site takes effect, or fails.
+    Fenced,
+    /// The other site is up again. Users are served meanwhile.
+    SiteUp,
+}
