@@ -599,8 +599,14 @@ pub fn protection(reasons: Vec<Concern>) -> Protection {
     Protection { state, next: see, reasons, ..Protection::default() }
 }
 
+/// The service runs on a clone, and can return.
+pub fn on_clone(pair: &mut PairView) {
+    pair.protection = protection(vec![Concern::OnClone]);
+    offer(pair, "understudy return nexus", OperatorCommand::Return { reason: NO_REASON.into(), copy_uploads: false });
+}
+
 /// Makes `order` the next command of `pair`.
-pub fn offer(pair: &mut PairView, command: &str, order: OperatorCommand) {
+fn offer(pair: &mut PairView, command: &str, order: OperatorCommand) {
     (pair.protection.next, pair.protection.order) = (Some(command.into()), Some(order.clone()));
     pair.protection.action = Next::Run { offer: Offer { command: command.into(), order } };
 }

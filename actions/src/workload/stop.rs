@@ -21,6 +21,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tokio::time::{Instant, sleep_until, timeout_at};
 pub(crate) use understudy_core::note::DELETED;
+use understudy_core::note::TOLD_TO_STOP;
 use understudy_core::{Domain, Note, Step};
 
 use crate::context::poller::Poller;
@@ -42,6 +43,9 @@ pub(crate) const GIVE_UP: Duration = Duration::from_secs(4);
 /// restarting. A restart takes an API server seconds, and the probes will notice it; a longer wait here would only
 /// delay the failover.
 const REFUSED_FOR: Duration = Duration::from_secs(1);
+
+/// Enough for an operator to uninstall Nexus, and for its pods to be deleted by force.
+const WITHOUT_STORAGE: Duration = Duration::from_secs(10);
 
 /// Between two reads: the shortest first, then doubled each time. A graceful stop takes seconds.
 const PAUSES: [Duration; 2] = [Duration::from_millis(50), Duration::from_millis(300)];
@@ -84,8 +88,12 @@ impl Site<'_> {
     /// # Errors
     /// If the lease is lost or the journal is not writable.
     pub(crate) async fn stop(&self, ctx: &Context, how: Stop, within: Duration) -> Result<Verdict, StepError> {
+        // Without its storage no pod ends and no volume is released, and an operator has accepted that (L7).
+        let is_hung = how == Stop::Forcibly && !self.is_local && ctx.input.silent.contains(&Domain::Storage);
+        let within = if is_hung { within.min(WITHOUT_STORAGE) } else { within };
         let force_after = match how {
             Stop::Gracefully => None,
+            Stop::Forcibly if is_hung => Some(Duration::ZERO),
             Stop::Forcibly => Some(ctx.pair.fence.polite.map_or(within / 2, |polite| polite.0)),
         };
         let deadline = Instant::now() + within;
@@ -97,17 +105,27 @@ impl Site<'_> {
         };
         let force_at = force_after.map(|after| Instant::now() + after);
         let forced = ctx.noted(FORCED)?;
-        let stopping =
-            Stopping { ctx, site: self.name(), workload, forced, force_at, deletes: 0, deleted_pods: BTreeSet::new() };
+        let (site, deleted_pods) = (self.name(), BTreeSet::new());
+        let mut stopping =
+            Stopping { ctx, site, workload, forced, force_at, deletes: 0, deleted_pods, is_deleted: false };
         let verdict = stopping.until(deadline).await?;
+        let verdict = self.checked_with_ceph(ctx, verdict, how, deadline).await;
+        if stopping.is_deleted && ctx.input.step == Step::Fence && !matches!(verdict, Verdict::Confirmed(_)) {
+            ctx.note(TOLD_TO_STOP, &ctx.input.run.to_string()).await?;
+        }
+        Ok(verdict)
+    }
+
+    /// Corrects what the API server has confirmed by the clients that Ceph shows (X11).
+    async fn checked_with_ceph(&self, ctx: &Context, verdict: Verdict, how: Stop, deadline: Instant) -> Verdict {
         let is_asked = !self.is_local && self.rbd().is_ok() && !ctx.input.silent.contains(&Domain::Storage);
         if !is_asked || !matches!(verdict, Verdict::Confirmed(_)) {
-            return Ok(verdict);
+            return verdict;
         }
         // A node that was given up has neither a pod nor an attachment.
         let time_left = deadline.saturating_duration_since(Instant::now()).max(GIVE_UP);
         let wait = clients::CLOSED_WITHIN.min(time_left / 4);
-        Ok(match clients::remaining(ctx, self, wait, time_left).await {
+        match clients::remaining(ctx, self, wait, time_left).await {
             Ok(Some(clients::Remaining::Open(why) | clients::Remaining::MayReturn(why))) => Verdict::Shown(why),
             Ok(None) => verdict,
             Err(error) => match (how, verdict, clients::unread(self, &error)) {
@@ -115,7 +133,7 @@ impl Site<'_> {
                 (Stop::Forcibly, Verdict::Confirmed(how), open) => Verdict::Confirmed(format!("{how} (but: {open})")),
                 (.., why) => Verdict::Unconfirmed(why),
             },
-        })
+        }
     }
 
     /// Stops the workload of a planned move, and waits until its volumes are released.
@@ -278,10 +296,12 @@ struct Stopping<'a> {
     deletes: u32,
     /// The uids of pods that were deleted by force.
     deleted_pods: BTreeSet<String>,
+    /// Whether the last read has found the resource gone or terminating.
+    is_deleted: bool,
 }
 
 impl Stopping<'_> {
-    async fn until(mut self, deadline: Instant) -> Result<Verdict, StepError> {
+    async fn until(&mut self, deadline: Instant) -> Result<Verdict, StepError> {
         let mut silence = Unreachability::from_now(self.ctx);
         let mut last = None;
         let mut reported = String::new();
@@ -327,6 +347,7 @@ impl Stopping<'_> {
     /// One read, and one attempt to stop what is left; `None` if the workload is proven to be gone.
     async fn attempt(&mut self) -> Result<Option<Remaining>, StepError> {
         let observed = self.workload.observe().await?;
+        self.is_deleted = observed.resource.as_ref().is_none_or(|found| found.metadata.deletion_timestamp.is_some());
         let left = self.left(&observed).await;
         if left.is_some() {
             self.push(&observed).await?;

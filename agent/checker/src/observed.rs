@@ -99,6 +99,12 @@ impl Observed {
         api.any(|probe| self.signals.get(&probe.name) == Some(&Reading::Up))
     }
 
+    /// Whether a probe of Nexus is Down, and either all probes of Ceph are or the node of Nexus has lost Ceph.
+    pub fn has_lost_storage(&self, rules: &PairPolicy, is_node_silent: bool) -> bool {
+        let down = |domain| voters_of(rules, domain).map(|probe| self.is_down(&probe.name));
+        (is_node_silent || down(Domain::Storage).min() == Some(true)) && down(Domain::Service).any(|is_down| is_down)
+    }
+
     /// The first third-site witness that reports Down now, and since when.
     pub fn third_site_down<'a>(&'a self, rules: &'a PairPolicy) -> Option<(&'a str, Now)> {
         self.third_sites_down(rules).next()

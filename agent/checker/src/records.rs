@@ -117,7 +117,11 @@ impl Pair {
                 self.storage.learn_comparison(image, comparison);
                 Ok(())
             }
-            Record::ClientsRead { .. } => Ok(()),
+            Record::ClientsRead { clients, .. } => {
+                let stays = self.storage.is_node_silent && clients.open.is_empty();
+                self.storage.is_node_silent = clients.is_silent() || stays;
+                Ok(())
+            }
             Record::RepairBegun { .. } => {
                 let observes = context.rules.is_some_and(|rules| rules.mode == Mode::Observe);
                 context.rule(Invariant::S2, !observes && self.permission.pause.is_none(), || {

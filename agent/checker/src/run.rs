@@ -103,6 +103,8 @@ pub struct TrackedRun {
     pub waits: BTreeMap<String, u64>,
     /// `copy-back` has brought a recovery point with the data of the clone to this site.
     pub is_copied_back: bool,
+    /// Its fence has read that the resource of Nexus is deleted.
+    pub has_told_to_stop: bool,
     /// The names of the doubts of its last check that nobody has accepted.
     pub doubts: BTreeSet<String>,
 }
@@ -139,6 +141,9 @@ impl TrackedRun {
             proof: None,
             waits: run.notes.iter().filter_map(|(key, value)| wait_of(key, value)).collect(),
             is_copied_back: run.notes.contains_key(&understudy_core::note::COPIED_BACK.key_of(Step::CopyBack)),
+            has_told_to_stop: run
+                .noted(Step::Fence, &understudy_core::note::TOLD_TO_STOP)
+                .is_some_and(|by| by == run.id.as_str()),
             bound: run.bound,
             left: times_of(&run.points),
             seen_promoting: run.notes.keys().filter_map(|key| Some(key.strip_prefix("promote/")?.to_owned())).collect(),

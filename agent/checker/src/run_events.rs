@@ -33,6 +33,8 @@ impl Pair {
             Record::Noted { run, step, key, value, .. } => {
                 self.note(context, run, *step, key, value)?;
                 self.open_mut(run)?.waits.extend(crate::run::wait_of(&format!("{step}/{key}"), value));
+                self.open_mut(run)?.has_told_to_stop |=
+                    *step == Step::Fence && key == understudy_core::note::TOLD_TO_STOP.key();
                 self.open_mut(run)?.is_copied_back |=
                     *step == Step::CopyBack && key == understudy_core::note::COPIED_BACK.key();
                 Ok(())
@@ -273,7 +275,11 @@ impl Pair {
         if run.authority.is_forced() {
             // The old site may serve until the fence takes effect.
             let before_fence = step == Step::Recheck && !run.is_over(Step::Fence);
-            return if before_fence { Ok(()) } else { check_forced_recheck(context, run, progress, finding) };
+            return match () {
+                () if before_fence => Ok(()),
+                () if self.is_stopped_without_storage(context, run) => check_no_service(context, progress, finding),
+                () => check_forced_recheck(context, run, progress, finding),
+            };
         }
         context.self_check(|| format!("{step} passed"))?;
         let Finding::Rechecked(samples) = finding else {
@@ -463,6 +469,18 @@ fn check_forced_recheck(context: &mut Context<'_>, run: &TrackedRun, progress: P
         })?;
     }
     Ok(())
+}
+
+/// Beside an API server that answers, a new reading must show that the old Nexus does not serve (L7).
+fn check_no_service(context: &mut Context<'_>, progress: Progress, finding: &Finding) -> Checked {
+    let (StepState::Running { since }, Some(rules)) = (progress.state, context.rules) else { return Ok(()) };
+    let samples: &[RecheckReading] = if let Finding::Rechecked(samples) = finding { samples } else { &[] };
+    let is_of_service =
+        |sample: &&RecheckReading| voters_of(rules, Domain::Service).any(|probe| probe.name == sample.probe);
+    let fails = |sample: &RecheckReading| !sample.reading.is_up() && is_current(sample, rules, since, context.at);
+    let has_failed = samples.iter().filter(is_of_service).any(fails);
+    context
+        .rule(Invariant::S6, has_failed, || "a forced run continues although no probe finds the old Nexus down".into())
 }
 
 /// Retries are limited. Permanent failures and promotions are never retried, and a fence always ends (S11, S10, L1).

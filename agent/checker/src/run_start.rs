@@ -230,7 +230,11 @@ impl Pair {
                 return !point.source_time_ms.is_some_and(|at| self.storage.points.contains(&at));
             }
             let left = point.snapshot.and_then(|id| self.storage.times.get(&point.image, id));
-            left != point.source_time_ms || (point.mid_sync && point.snapshot >= point.newest_complete)
+            // A snapshot is dated back to when its writer was last seen.
+            let is_dated_back =
+                self.storage.is_node_silent && point.source_time_ms.is_some() && point.source_time_ms < left;
+            left != point.source_time_ms && !is_dated_back
+                || (point.mid_sync && point.snapshot >= point.newest_complete)
         });
         context.rule(Invariant::S8, invented.is_none(), || {
             let image = invented.map_or("", |point| point.image.as_str());

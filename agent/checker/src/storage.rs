@@ -23,6 +23,8 @@ pub struct Storage {
     pub points: BTreeSet<i64>,
     /// The point that arrived last. Its time may not be the latest, because a clock may have been set back.
     pub last_point: Option<i64>,
+    /// The node of Nexus at the other site has lost Ceph, and no client has come back.
+    pub is_node_silent: bool,
     /// The notes of quiesce steps that no mirror-back has undone.
     pub quiesced: BTreeMap<String, String>,
 }
@@ -32,6 +34,7 @@ impl Storage {
         let mut storage = Self {
             clock_error_ms: durable.clock_error_ms,
             promoted: times_of(durable.promoted.values()),
+            is_node_silent: durable.clients.is_silent(),
             quiesced: durable.quiesce_notes.clone(),
             ..Self::default()
         };

@@ -29,6 +29,7 @@ messages! {
     do_lift_denial: "Lift the denial", "撤销拒绝";
     lift_denial_effect: "The daemon asks for approval again. In mode auto it may fail over at once, also if an earlier failover had blocked that.", "守护进程将再次请求审批。在 auto 模式下，它可能立即执行故障切换，即使先前的故障切换曾阻止这样做。";
     do_force(to): "Force a failover to {to}", "强制故障切换到 {to}";
+    force_unfenced_effect(from, to): "Nexus at {from} has lost its storage. The daemon tells it to stop, and moves the service to {to}. You accept that the fence is not confirmed: {from} may write to its own image once its storage is back, and is fenced then. Uploads that were not copied yet stay at {from}.", "{from} 的 Nexus 已失去存储。守护进程将让它停止，并把服务迁移到 {to}。您接受隔离未得到确认：存储恢复后 {from} 可能写入它自己的镜像，届时它会被隔离。尚未复制的上传会留在 {from}。";
     force_effect(from, to): "The outage of {from} is not confirmed. The daemon tries to fence {from}, and moves the service to {to}. Uploads that were not copied yet stay at {from}. If the fence is not confirmed, you are asked before the run continues.", "{from} 的整体故障尚未确认。守护进程将尝试隔离 {from}，并把服务迁移到 {to}。尚未复制的上传会留在 {from}。如果隔离未得到确认，继续之前会询问您。";
     force_route_effect(to): "{to} is checked, and users are routed there.", "检查 {to}，然后将用户引导到该站点。";
     do_repair: "Repair the copy", "修复副本";

@@ -72,6 +72,7 @@ impl Play<'_> {
                 true
             }
             Act::RepairService { site } | Act::StartNexus { site } => has_lost_state && sites.repair(side(site)),
+            Act::RepairNode => sites.end_hang(),
             Act::PromoteImage { .. } => has_lost_state && sites.promote_at_gz().await,
             Act::CorrectPassword => self.enter("understudy reload", pair, host).await,
             Act::FindActiveSite => self.enter("understudy declare PAIR ROUTED-SITE --yes", pair, host).await,

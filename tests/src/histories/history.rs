@@ -81,6 +81,9 @@ pub const PARTIAL_FAULTS: [&str; 8] = [
 pub const CURES: [&str; 5] =
     ["the hang ends", "restart Nexus", "switch the target again", "the witness starts", "upgrade the other operator"];
 
+/// Only written histories have it.
+const FORCE_WITHOUT_CONSENT: &str = "understudy failover --force --reason test";
+
 /// Only written histories have it. In a random one, the operator does that when the daemon at sh asks for it.
 pub const START_PEER: &str = "start the daemon at gz";
 
@@ -164,7 +167,7 @@ pub fn all_acts() -> Vec<&'static str> {
         .chain(UNSEEN_CHANGES)
         .chain(TIME_PASSES.map(|(act, _)| act))
         .chain(COMMANDS)
-        .chain([START_PEER, LOST_FOR_GOOD])
+        .chain([FORCE_WITHOUT_CONSENT, START_PEER, LOST_FOR_GOOD])
         .collect()
 }
 

@@ -45,6 +45,16 @@ pub(super) fn force_in_outage(situation: &Situation<'_>) -> Offer {
     force(situation, "forced-in-an-outage", situation.failover.consent)
 }
 
+/// The same, with the consent to a fence that cannot be confirmed without the storage.
+pub(super) fn force_unfenced(situation: &Situation<'_>) -> Offer {
+    let reason = "storage-is-lost";
+    let Offer { command, mut order } = force(situation, reason, situation.failover.consent);
+    if let OperatorCommand::Failover { accept_unfenced, .. } = &mut order {
+        *accept_unfenced = Some(reason.into());
+    }
+    Offer { command: format!("{command} --accept-unfenced {reason}"), order }
+}
+
 pub(super) fn use_point(situation: &Situation<'_>, point: RecoveryPoint) -> Offer {
     let order = OperatorCommand::UsePoint { reason: NO_REASON.into(), point };
     offer(&format!("use-point {} {point}", situation.rules.name), order)

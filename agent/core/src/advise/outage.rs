@@ -99,6 +99,17 @@ fn at_other_site(situation: &Situation<'_>) -> Advice {
                 .see(commands::read(situation, "why"))
                 .named("unrouted")
         }
+        (Proof::StorageLost { is_ceph_up }, None, _) => {
+            let cause = match is_ceph_up {
+                true => format!("The node of Nexus at {there} has lost Ceph"),
+                false => format!("Ceph at {there} is down"),
+            };
+            let text = format!(
+                "{cause}, so Nexus cannot work there. Unless that is repaired soon, the next command stops it and fails over to {here}. \
+                 It does not wait until the volume is released"
+            );
+            Advice::run(commands::force_unfenced(situation), text).named("storage lost")
+        }
         (Proof::ServiceDown | Proof::StorageDown, None, _) => {
             let force = force_in_outage(situation);
             let text = format!(

@@ -76,6 +76,14 @@ fn go_back(situation: &Situation<'_>, concern: &Concern) -> Advice {
             commands::stay(situation),
             format!("The service cannot return, because {why}. The next command keeps it at {here}"),
         ),
+        // Nexus could not start there, so a return would find none of its last uploads.
+        (None, true) if situation.data.is_node_silent => {
+            let text = format!(
+                "A node at {there} has lost Ceph, and has not released the volume. Repair or restart it, or see docs/repairs.md, \"A \
+                 client still has the image\". Then the service can return"
+            );
+            Advice::by_hand(Act::RepairNode, text)
+        }
         (None, true) => Advice::run(commands::go_back(situation), ""),
         (None, false) => {
             Advice::wait(Until::SiteUp, format!("Wait until {there} is up again. Then the service can return"))

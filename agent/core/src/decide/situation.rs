@@ -150,6 +150,7 @@ impl PairContext<'_> {
             is_deleted: self.is_volume_deleted(),
             held_point: self.held_point(),
             restore: self.restore_to_finish(),
+            is_node_silent: durable.clients.is_silent(),
             why_no_return: self.why_no_return(),
         }
     }

@@ -18,6 +18,18 @@ impl PairContext<'_> {
         images.peek().is_some() && images.all(|image| image.primary && !image.peer_primary)
     }
 
+    /// Whether Nexus at the other site fails, and has lost its storage: Ceph there is down, or its node has lost Ceph.
+    pub fn has_lost_storage(&self) -> bool {
+        let voters =
+            |domain| self.watch.seen.voters(self.rules, Site::Remote).filter(move |(probe, _)| probe.domain == domain);
+        let is_ceph_down = voters(Domain::Storage).map(|(_, signal)| signal.state.is_down()).min() == Some(true);
+        let clients = &self.durable.clients;
+        // The fence deletes the pod that has shown the silence.
+        let was_silent = self.durable.moving_run().is_some_and(|run| clients.was_silent_since(run.started.wall_ms));
+        (is_ceph_down || clients.is_silent() || was_silent)
+            && voters(Domain::Service).any(|(_, signal)| signal.state.is_down() && !signal.last.is_up())
+    }
+
     /// Whether the images here suggest that those of the active site are demoted. They do not prove it: the mirror may have stopped.
     pub fn may_be_demoted(&self) -> bool {
         let mut images = self.watch.seen.mirror.iter().flat_map(|(_, facts)| &facts.images);

@@ -13,6 +13,9 @@ use super::names::ImageName;
 /// An ordinary stop shows a missing watch for less time: a node reports its volumes every 10 s.
 const GAP_AFTER_MS: u64 = 25_000;
 
+/// Ceph lists a client for 30 s after it was last heard. Readings come every 20 s, and take up to 10 s.
+const ABSENT_BEFORE_SEEN_MS: i64 = 60_000;
+
 /// Limits the size of a journal record.
 const MAX_VANISHED: usize = 8;
 
@@ -98,6 +101,20 @@ impl Clients {
     /// Whether the node of Nexus has lost Ceph.
     pub fn is_silent(&self) -> bool {
         self.absence.is_some_and(|absence| absence.has_pod || absence.is_gap)
+    }
+
+    /// Whether a gap has ended since `wall_ms` only because the pod is gone: no client has come back.
+    pub fn was_silent_since(&self, wall_ms: i64) -> bool {
+        self.open.is_empty() && self.gap_wall_ms >= Some(wall_ms)
+    }
+
+    /// When the node of Nexus last reached Ceph at the earliest, if it has lost Ceph: no later snapshot has newer data (S8).
+    ///
+    /// - `run_wall_ms`: when the open move began. A short absence since then is the work of its fence.
+    pub fn written_until_ms(&self, run_wall_ms: Option<i64>) -> Option<i64> {
+        let is_earlier = |absence: &Absence| run_wall_ms.is_none_or(|began| absence.since_wall_ms < began);
+        let absence = self.absence.filter(|absence| absence.is_gap || absence.has_pod && is_earlier(absence))?;
+        Some(absence.since_wall_ms.saturating_sub(ABSENT_BEFORE_SEEN_MS))
     }
 
     /// A mapping that may write again beside the one that Nexus uses now.

@@ -82,6 +82,8 @@ pub enum Act {
         /// Where.
         site: Site,
     },
+    /// Repair or restart the node at the other site that has lost Ceph.
+    RepairNode,
     /// Start Nexus, or end its read-only mode.
     StartNexus {
         /// Where.

@@ -625,7 +625,12 @@ impl DurablePair {
                 interrupted.in_doubt_mark(image, Some(&run.id)).is_some()
                     || self.comparisons.get(&image.image).is_some_and(|known| !known.differing.is_empty())
             };
-            run.points = consistency_point(facts, times, &self.promoted, in_doubt);
+            let named_ms = run.evidence.points.iter().filter_map(|point| point.source_time_ms).max();
+            let until_ms = match self.clients.was_silent_since(run.started.wall_ms) {
+                true => named_ms,
+                false => self.clients.written_until_ms(Some(run.started.wall_ms)),
+            };
+            run.points = consistency_point(facts, times, &self.promoted, until_ms, in_doubt);
             run.bound = Some(run.bound_at(at, clock_error));
         }
     }

@@ -227,6 +227,8 @@ pub(crate) struct DataState<'a> {
     pub held_point: Option<HeldPoint>,
     /// The restore that finishes a partly overwritten image.
     pub restore: Option<Offer>,
+    /// Whether a node at the other site has lost Ceph, and has not released the volume.
+    pub is_node_silent: bool,
     /// Why the service cannot return from its clone.
     pub why_no_return: Option<String>,
 }
@@ -277,7 +279,9 @@ pub(crate) enum Proof {
     SelfCheckFails,
     /// Only Nexus is down.
     ServiceDown,
-    /// Ceph is down, and Kubernetes answers.
+    /// Kubernetes answers, and Nexus fails because Ceph is down or its node has lost Ceph.
+    StorageLost { is_ceph_up: bool },
+    /// Ceph does not answer here, and nothing shows that Nexus fails.
     StorageDown,
     /// The whole site is down, or that is being confirmed. A gate may be closed.
     SiteDown { closed: Option<GateState>, is_requested: bool },

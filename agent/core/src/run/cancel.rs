@@ -3,6 +3,7 @@
 
 use super::recheck::excess_loss;
 use super::state::RunState;
+use super::stuck::recently_alive;
 use crate::advise;
 use crate::detect::PairContext;
 use crate::model::{Command, Ending, Mode, PageKind, Phase, Record, Role, Run, RunId, Site, Step, StepStatus, note};
@@ -141,27 +142,6 @@ impl RunState {
     }
 }
 
-impl PairContext<'_> {
-    /// Why a retry of `step`, which makes this site take writes, would start nothing now.
-    pub(crate) fn why_not_retried(&self, run: &Run, step: Step) -> Option<String> {
-        let is_unfenced = self.fenced(run).is_none();
-        match (step, recently_alive(self, run)) {
-            (Step::Release, _) if run.fence_confirmed().is_some() => None,
-            (Step::Release, Some(why)) => Some(format!("{why}, and its fence is not confirmed")),
-            (Step::Release, None) if is_unfenced => {
-                let remote = self.site(Site::Remote);
-                Some(format!("the fence is not confirmed, and no witness reports {remote} as down any more"))
-            }
-            (Step::Promote, Some(why)) => Some(why),
-            (Step::Promote, None) if is_unfenced => Some(
-                "the fence is not confirmed, no third-site witness says Down any more, and no operator accepted it"
-                    .to_owned(),
-            ),
-            _ => None,
-        }
-    }
-}
-
 /// Pages that a failover was cancelled: which site is active now, and which copies may be damaged.
 fn page_of_stop(pair: &mut PairContext<'_>, id: &RunId, why: &str) {
     let then = match pair.durable.role_before() {
@@ -180,13 +160,4 @@ fn page_of_stop(pair: &mut PairContext<'_>, id: &RunId, why: &str) {
     let cancelled = pair.durable.run.as_ref().map_or("cancelled", |run| run.kind.cancelled());
     let message = format!("run {id} was {cancelled}: {why}. {then}{interrupted}");
     pair.page(PageKind::Stopped, message);
-}
-
-fn recently_alive(pair: &PairContext<'_>, run: &Run) -> Option<String> {
-    if run.authority.is_forced() {
-        return pair.forbidding_sign_of_life(run);
-    }
-    let (what, at) = pair.watch.seen.life_source(pair.rules)?;
-    let recent = pair.now.since(at) < pair.rules.veto_within;
-    recent.then(|| format!("{} is up again: {what} shows it", pair.site(Site::Remote)))
 }

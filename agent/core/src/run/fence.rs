@@ -1,16 +1,16 @@
 //! Whether the other site can still write, and what allows a run to continue if that is unknown (S6).
 
 use crate::detect::PairContext;
-use crate::model::{Domain, FenceOutcome, FenceProof, Finding, Phase, Run, Site, StepResult};
+use crate::model::{Domain, FenceOutcome, FenceProof, Finding, Phase, Run, Site, Step, StepResult, note};
 
 impl PairContext<'_> {
     /// The proof that every step after the fence needs.
     pub(crate) fn fenced(&self, run: &Run) -> Option<FenceProof> {
         let FenceOutcome::Unconfirmed { .. } = run.fence.as_ref()? else { return Some(FenceProof::Confirmed) };
-        // In a forced run, a remote API server that is up must confirm the fence. No witness or consent can replace
-        // that.
+        // In a forced run, a remote API server that is up must confirm the fence. No witness can replace that, and a
+        // consent only where the storage is lost.
         if run.authority.is_forced() && self.remote_api_is_up() {
-            return None;
+            return run.unfenced.clone().filter(|_| self.is_stopped_without_storage(run)).map(FenceProof::Accepted);
         }
         // A forced run has no verdict. A witness's Down proves nothing if our own probes find the site up.
         let down = !run.authority.is_forced() || self.is_remote_down();
@@ -18,6 +18,14 @@ impl PairContext<'_> {
             Some(witness) => Some(FenceProof::Witnessed { witness: witness.to_owned() }),
             None => run.unfenced.clone().map(FenceProof::Accepted),
         }
+    }
+
+    /// Whether the fence has done all that it can: Nexus was told to stop and does not serve, and its volume cannot be released without
+    /// its storage. The standing fence does the rest (L7).
+    pub(super) fn is_stopped_without_storage(&self, run: &Run) -> bool {
+        run.noted(Step::Fence, &note::TOLD_TO_STOP).is_some_and(|by| by == run.id.as_str())
+            && self.rules.plan.standing_fence
+            && self.has_lost_storage()
     }
 
     /// The domains that the fence need not wait for. They answer no probe, the run may continue without a confirmation,
@@ -60,7 +68,8 @@ impl PairContext<'_> {
             return Some(format!("{remote} still takes uploads: {why}"));
         }
         if run.authority.is_forced() {
-            if matches!(run.fence, Some(FenceOutcome::Unconfirmed { .. })) && self.remote_api_is_up() {
+            let is_unconfirmed = matches!(run.fence, Some(FenceOutcome::Unconfirmed { .. }));
+            if is_unconfirmed && self.remote_api_is_up() && !self.is_stopped_without_storage(run) {
                 return Some(format!("the API server at {remote} answers but did not confirm the fence"));
             }
             let fenced = run.fence_confirmed()?;

@@ -86,7 +86,7 @@ impl PairContext<'_> {
     }
 
     /// The probes that a forced run checks: the remote Nexus after a confirmed fence, the remote API server after an
-    /// unconfirmed one. None before the fence, or while it is repeated.
+    /// unconfirmed one, or else Nexus, which has lost its storage then. None before the fence, or while it is repeated.
     pub(super) fn probes_of_force<'s>(
         &'s self,
         run: &Run,
@@ -95,6 +95,7 @@ impl PairContext<'_> {
             // The old Nexus keeps serving, read-only.
             FenceOutcome::Confirmed { .. } if !run.kind.is_failover() => return None,
             FenceOutcome::Confirmed { .. } => Domain::Service,
+            FenceOutcome::Unconfirmed { .. } if self.remote_api_is_up() => Domain::Service,
             FenceOutcome::Unconfirmed { .. } => Domain::ControlPlane,
         };
         Some(self.watch.seen.remote(self.rules, domain))

@@ -29,7 +29,7 @@ pub(super) fn describe(pair: &PairContext<'_>) -> Protection {
     }
     let (command, order) = action.command().cloned().map(|Offer { command, order }| (command, order)).unzip();
     let offers_force =
-        is_down && matches!(&action, Next::Choose { or: Offer { order: OperatorCommand::Failover { .. }, .. }, .. });
+        is_down && action.offer().is_some_and(|offer| matches!(offer.order, OperatorCommand::Failover { .. }));
     let advice = Some(text).filter(|text| !text.is_empty());
     Protection { state, reasons, outage, action, advice, next: command.or(see), order, offers_force }
 }

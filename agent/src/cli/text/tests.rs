@@ -258,7 +258,8 @@ fn a_protected_pair_is_one_word_and_nothing_of_it_looks_like_a_fault() {
 #[test]
 fn a_pair_that_is_not_protected_has_its_reasons_and_the_next_command() {
     let status = status(|pair| {
-        (pair.role, pair.protection) = (Role::AtLocal, crate::samples::protection(vec![Concern::OnClone]))
+        pair.role = Role::AtLocal;
+        crate::samples::on_clone(pair);
     });
 
     let text = status_text(&status, false, crate::i18n::Language::English);

@@ -163,7 +163,7 @@ impl Action {
             Self::Force => OperatorCommand::Failover {
                 force: true,
                 reason,
-                accept_unfenced: None,
+                accept_unfenced: advised_unfenced(pair).cloned(),
                 accept_loss_ms: match loss.trim() {
                     "" => None,
                     "unknown" => Some(ANY_LOSS),
@@ -228,6 +228,7 @@ impl Action {
             Self::Return => language.return_effect(from, to),
             Self::Stay => language.stay_effect(from, to),
             Self::Force if pair.purpose == Purpose::Route => language.force_route_effect(to),
+            Self::Force if advised_unfenced(pair).is_some() => language.force_unfenced_effect(from, to),
             Self::Force => language.force_effect(from, to),
             Self::LiftDenial => language.lift_denial_effect().into(),
             Self::Repair => language.repair_effect(from),
@@ -253,6 +254,12 @@ impl Action {
 /// The command that the advice names. The core has tried it.
 fn advised(pair: &PairView) -> Option<&OperatorCommand> {
     pair.protection.action.offer().map(|offer| &offer.order)
+}
+
+/// Why the advised failover accepts a fence that is not confirmed.
+fn advised_unfenced(pair: &PairView) -> Option<&String> {
+    let OperatorCommand::Failover { accept_unfenced, .. } = advised(pair)? else { return None };
+    accept_unfenced.as_ref()
 }
 
 /// The loss that the advised failover accepts, as it is typed.
@@ -288,7 +295,8 @@ fn has_swapped(pair: &PairView) -> bool {
 pub fn situation(pair: &PairView) -> String {
     let run = open_run(pair).map(|run| format!("{}/{}", run.id, run.is_past_no_return())).unwrap_or_default();
     let step = stuck(pair).map(|(_, step)| step.to_string()).unwrap_or_default();
-    format!("{}/{run}/{step}{}", pair.epoch, Doubt::names(doubts(pair)).concat())
+    let unfenced = advised_unfenced(pair).map_or("", String::as_str);
+    format!("{}/{run}/{step}{}{unfenced}", pair.epoch, Doubt::names(doubts(pair)).concat())
 }
 
 /// A link to the confirmation of each action. With `has_main` the first stands out.

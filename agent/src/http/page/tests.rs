@@ -164,7 +164,7 @@ fn after_a_failover_the_state_the_result_and_the_next_step_come_first_and_the_si
     failover().iter().for_each(|(at, record)| stored.apply(record, *at));
     let status = status(|pair| {
         (pair.role, pair.run, pair.hold) = (stored.role, stored.run, None);
-        pair.protection = protection(vec![Concern::OnClone]);
+        crate::samples::on_clone(pair);
     });
 
     let page = pair(&status, &status.view.pairs[0], &BTreeMap::new(), &Days::new(), &reader(Language::English));

@@ -378,6 +378,7 @@ impl NexusOperator {
                 self.delete(&mut store, "VolumeAttachment", &attachment);
             }
         }
+        self.report_volumes(&mut store);
     }
 
     fn set_phase(&self, key: &Key, phase: Phase) {
@@ -517,6 +518,26 @@ impl NexusOperator {
         self.apply(&mut store, "VolumeAttachment", "", &name, &body);
         let status = json!({ "status": { "attached": true } });
         self.write(&mut store, "VolumeAttachment", "", &name, Some("status"), &status);
+        self.report_volumes(&mut store);
+    }
+
+    /// A kubelet lists each volume in the status of its node until it has unmapped it.
+    fn report_volumes(&self, store: &mut Store) {
+        let attachments = self.objects(store, "VolumeAttachment");
+        let is_attached = |volume: &Key| {
+            attachments.iter().any(|(_, one)| one["spec"]["source"]["persistentVolumeName"] == volume.name.as_str())
+        };
+        let name = |csi: &Value| {
+            Some(format!("kubernetes.io/csi/{}^{}", csi["driver"].as_str()?, csi["volumeHandle"].as_str()?))
+        };
+        let volumes = self.objects(store, "PersistentVolume");
+        let in_use: Vec<String> = volumes
+            .iter()
+            .filter(|(key, _)| is_attached(key))
+            .filter_map(|(_, volume)| name(&volume["spec"]["csi"]))
+            .collect();
+        let status = json!({ "status": { "volumesInUse": in_use } });
+        self.write(store, "Node", "", &format!("node-{}", self.side), Some("status"), &status);
     }
 
     fn failed_mount(&self, pod: &Key, why: &str) {
