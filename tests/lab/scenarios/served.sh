@@ -5,11 +5,12 @@
 #   deleted     every artifact that existed at `init` is deleted
 #   overwrite   a restore begins to overwrite the image
 #   password    the password of the daemon's user is changed
+#   frozen      in place of the loss of a, its OSD hangs and Kubernetes stays up. It is thawed later, and the service returns
 # shellcheck shell=bash disable=SC2154,SC2034 # the variables are those of tests/lab/lab
 
 served() { # EVENT...
   local event
-  for event in "$@"; do [[ $event == @(configured|deleted|overwrite|password) ]] || die "no event $event: configured deleted overwrite password"; done
+  for event in "$@"; do [[ $event == @(configured|deleted|overwrite|password|frozen) ]] || die "no event $event: configured deleted overwrite password frozen"; done
   if [ -n "${LAB_OLD_KERNEL:-}" ]; then LAB_GRACE=15 up_sites; else LAB_GRACE=15 LAB_TAKEOVER=clone up_sites; fi
   scenario="served $*"
   touch "$LAB/spent"
@@ -32,7 +33,7 @@ events_and_outage() { # EVENT...
   until_copied
   if [[ $events == *" overwrite "* ]]; then begin_overwrite; fi
   if [[ $events == *" password "* ]]; then change_password "$files/secrets/nexus"; fi
-  announce "a is killed"; send_signal KILL a
+  if [[ $events == *" frozen "* ]]; then announce "the OSD of a hangs"; send_signal STOP a/osd; else announce "a is killed"; send_signal KILL a; fi
 
   type_next
   soon 90 "users upload to b" uploads_at b served/at-b
@@ -40,7 +41,19 @@ events_and_outage() { # EVENT...
   if [[ $events == *" password "* ]]; then
     expect "b takes the new password" at users curl -fsS -m 20 -u "understudy:$(<"$files/secrets/nexus")" "http://b:$port/service/rest/v1/system/node"
   fi
+  if [[ $events == *" frozen "* ]]; then thaw_and_return; fi
   journal_verifies
+}
+
+# A pair that promotes goes on with `reprotect` at a, which `lab home` has.
+thaw_and_return() {
+  expect "b has the old artifact" comes_from b first/1
+  announce "the OSD of a is thawed"; send_signal CONT a/osd
+  [ -z "${LAB_OLD_KERNEL:-}" ] || return 0
+  slowly 300 "next: offers the return" seen '.protection.order.order == "return"'
+  expect "the service returns" understudy_ return "$pair" --wait
+  soon 90 "users upload to a" uploads_at a served/at-a
+  expect "a has what was uploaded to b" comes_from a served/at-b
 }
 
 is_sampled() { grep -qF "releases/$1" "$LAB/newcomer/state/nexus/$pair.json"; } # NAME
