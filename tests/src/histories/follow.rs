@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use anyhow::{Context as _, anyhow};
+use anyhow::{Context as _, anyhow, ensure};
 use tokio::time::sleep;
 use understudy_agent::parse_commands;
-use understudy_core::{Act, Concern, Next, Offer, PairView, Problem, ProtectionState, Site};
+use understudy_core::{Act, Concern, Next, Offer, OperatorCommand, PairView, Problem, ProtectionState, Site};
 use understudy_fakes::side::Side;
 
 use super::machine::{now, simulated};
@@ -34,6 +34,21 @@ impl Play<'_> {
         }
     }
 
+    /// No command gives up the site that has the newest uploads and the only Nexus that works.
+    async fn check_advice(&self, action: &Next) -> anyhow::Result<()> {
+        let Some(Offer { command, order: OperatorCommand::Declare { site, .. } }) = action.command() else {
+            return Ok(());
+        };
+        let (declared, newest) =
+            (if site == "gz" { Side::A } else { Side::B }, self.judge.borrow().uploads.last_site());
+        // The approval of a move to sh has accepted the loss of the last uploads at gz.
+        let is_harmful = (declared, newest) == (Side::A, Side::B)
+            && self.sites.serves(newest).await
+            && !self.sites.serves(declared).await;
+        ensure!(!is_harmful, "harmful advice: `{command}` gives up the newest uploads and the only Nexus that works");
+        Ok(())
+    }
+
     async fn type_in(&self, Offer { command, order }: &Offer, pair: &PairView, host: usize) {
         say(&format!("=== next: {command}"));
         self.note(command);
@@ -48,6 +63,8 @@ impl Play<'_> {
         match act {
             Act::RepairService { .. } | Act::PromoteImage { .. } => !has_volume && !self.sites.is_switch,
             Act::CheckNetwork => self.sites.lacks("power on"),
+            // The daemon at gz makes no move in a history.
+            Act::CheckOtherDaemon => true,
             _ => false,
         }
     }
@@ -75,7 +92,10 @@ impl Play<'_> {
             Act::RepairNode => sites.end_hang(),
             Act::PromoteImage { .. } => has_lost_state && sites.promote_at_gz().await,
             Act::CorrectPassword => self.enter("understudy reload", pair, host).await,
-            Act::FindActiveSite => self.enter("understudy declare PAIR ROUTED-SITE --yes", pair, host).await,
+            Act::FindActiveSite => {
+                let site = if self.judge.borrow().uploads.last_site() == Side::A { "gz" } else { "sh" };
+                self.enter(&format!("understudy declare PAIR {site} --yes"), pair, host).await
+            }
             // `follow_next_at_gz` does that.
             Act::ReprotectOtherSite => false,
             // The fault that the drill has met has ended.
@@ -84,6 +104,7 @@ impl Play<'_> {
             Act::RollBackImage
             | Act::RecoverVolume
             | Act::CheckData
+            | Act::CheckOtherDaemon
             | Act::RepairData
             | Act::CheckNetwork
             | Act::FixSelfCheck
@@ -129,6 +150,7 @@ impl Play<'_> {
                 return Ok(pair);
             }
             if !is_served || !is_done {
+                self.check_advice(&protection.action).await?;
                 self.do_next(&pair, host, last.as_ref()).await;
             }
             last = Some(pair);

@@ -63,6 +63,12 @@ impl Uploads {
         self.add(path, site, Some(content), is_late);
     }
 
+    /// Where users have last uploaded by the route.
+    pub fn last_site(&self) -> Side {
+        let routed = self.files.values().flatten().filter(|write| !write.is_late);
+        routed.max_by_key(|write| write.at).map_or(Side::A, |write| write.site)
+    }
+
     /// Deletes the oldest files.
     pub fn delete(&mut self, site: Side, volume: &Volume, count: usize) {
         let mut files: Vec<_> =

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::advice::Advice;
 use super::commands::{self, reprotect};
-use super::moves::is_unsettled;
+use super::moves::{is_unsettled, unless_peer_moves};
 use super::route::wait_for_role;
 use crate::model::{
     Act, Activity, Concern, Demotion, HeldPoint, LossConsent, Proof, Site, Situation, Users, VolumeState, in_words,
@@ -33,7 +33,8 @@ impl Data {
         let is_idle = matches!(intent.activity, Activity::Idle | Activity::Restarting | Activity::Restored);
         // A run deals with the data itself, and a lost site is failed over whatever it holds.
         let stands_by = intent.active == Some(Site::Remote) && is_idle && !failover.is_site_down;
-        let is_untouched = stands_by && intent.activity == Activity::Idle && remote.is_up;
+        let is_reachable = intent.active == Some(Site::Remote) && !failover.is_site_down && remote.is_up;
+        let is_untouched = is_reachable && matches!(intent.activity, Activity::Idle | Activity::Running);
         match remote.volume {
             _ if data.restore.is_some() && intent.active == Some(Site::Remote) => Self::Overwritten,
             _ if is_unsettled(situation) => Self::Moved,
@@ -144,12 +145,7 @@ pub(super) fn demoted(situation: &Situation<'_>) -> Advice {
         (false, Users::Served(_)) => Advice::by_hand(promote, IF_DEMOTED),
         // Users have worked here last, so the copy at the other site may lack their last uploads.
         (true, Users::NotServed) if situation.route.site == Some(Site::Local) => {
-            let text = format!(
-                "The image is primary at neither site. Unless the daemon at {there} is moving the service now, the next command starts \
-                 Nexus at {}, where users are routed",
-                situation.name(Site::Local)
-            );
-            return Advice::run(force, text).named("demoted here");
+            return unless_peer_moves(situation, "The image is primary at neither site").named("demoted here");
         }
         (true, Users::NotServed) => {
             let text = format!(

@@ -17,13 +17,17 @@ pub(crate) use self::advice::Advice;
 use self::data::Data;
 pub(crate) use self::data::IF_DEMOTED;
 pub(crate) use self::steps::{after_stuck_promotion, not_retried, stuck};
-use crate::model::{Act, Activity, Next, Question, Situation, Until, Users};
+use crate::model::{Act, Activity, Left, Next, Question, Situation, Until, Users};
 
 /// The advice. Its command has not been tried yet.
 pub(crate) fn next(situation: &Situation<'_>) -> Advice {
     let Situation { second_writer, question, route, users, .. } = situation;
     match (second_writer, question, route.misrouted_to, Data::of(situation), users) {
         (Some(writer), ..) => writers::end(situation, writer),
+        // No failover starts beside a clone that no run will remove.
+        (None, Some(Question::Approval(_)), _, Data::Moved, _) if situation.data.left != Left::PromotedImage => {
+            moves::settle(situation)
+        }
         (None, Some(Question::Approval(approval)), ..) => steps::approval(situation, approval),
         (None, Some(Question::Stuck(step)), ..) => stuck(step),
         (None, None, Some(routed_to), ..) => route::switch_back(situation, routed_to),

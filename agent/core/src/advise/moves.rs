@@ -1,11 +1,12 @@
 //! The advice after a move to this site that no run continues (X9).
 //!
-//! An operator may have abandoned it, or the journal may lack it. The rows are the same: what the sites hold decides.
+//! An operator may have abandoned it, or the journal may lack it. The rows are the same: what the sites hold decides, and
+//! whether the old site has taken uploads since. Only a journal that has the move knows that.
 
 use super::advice::Advice;
 use super::commands::{self, declare};
-use super::route::{point_back, switch};
-use crate::model::{Act, Demotion, Left, Site, Situation, Until, VolumeState, Writes};
+use super::route::{point_back, switch, wait_for_role};
+use crate::model::{Act, Demotion, Left, Offer, Site, Situation, Until, VolumeState, Writes};
 
 /// The site that the move was to leave.
 #[derive(Clone, Copy)]
@@ -16,7 +17,7 @@ enum OldSite {
     Down,
     /// Its image is partly overwritten, or deleted.
     Ruined,
-    /// The image that this site has promoted is not primary there.
+    /// Its image is not primary, and this site has data of its own.
     Demoted,
     Unknown,
 }
@@ -26,7 +27,7 @@ impl OldSite {
         let remote = &situation.remote;
         match remote.serves {
             _ if matches!(remote.volume, VolumeState::Overwritten { .. }) || situation.data.is_deleted => Self::Ruined,
-            _ if situation.data.left == Left::PromotedImage && is_demoted(situation) => Self::Demoted,
+            _ if situation.data.left != Left::Nothing && is_demoted(situation) => Self::Demoted,
             Some(true) => Self::Serves,
             _ if situation.failover.is_site_down => Self::Down,
             Some(false) => Self::Stopped,
@@ -65,17 +66,24 @@ pub(super) fn settle(situation: &Situation<'_>) -> Advice {
     match (data.left, OldSite::of(situation), route, serves_here) {
         _ if data.is_unread => Advice::wait(Until::SitesRead, "Wait: the daemon reads both sites").named("unread"),
         (UnusedClone, ..) => there(),
-        (_, _, Some(Local), true) | (PromotedImage, Demoted, _, true) => here(),
+        (_, _, Some(Local), true) => wait_for_role(situation, Local).unwrap_or_else(here),
+        (PromotedImage, Demoted, _, true) => here(),
         (_, Serves, Some(Remote), _) | (_, Serves, None, false) => there(),
         // Recovery points go on beside a clone, so a new takeover gets the uploads of the old site, and names its loss.
         (ServedClone, Ruined, Some(Remote), _) if data.is_deleted && data.has_remote_uploads == Some(true) => there(),
         (ServedClone, Ruined, ..) | (ServedClone, _, Some(Local), false) => here(),
-        (ServedClone, Stopped | Down | Demoted, Some(Remote), true) if data.has_remote_uploads == Some(false) => here(),
-        (ServedClone, Stopped | Down | Demoted, Some(Remote), _) => there(),
+        (ServedClone, Down, Some(Remote), false) => there(),
+        (ServedClone, Stopped | Down | Demoted, Some(Remote), _) => match data.has_remote_uploads {
+            Some(false) if serves_here => here(),
+            Some(_) => there(),
+            None => ask(situation),
+        },
         (ServedClone, Stopped | Down | Demoted, None, true) => here(),
         (PromotedImage | Nothing, Demoted, _, _) if situation.remote.nexus == Writes::Accepted => {
             stop_old_site(situation)
         }
+        // Nothing is left to promote. The held points are offered once the move is over.
+        (Nothing, Ruined, _, false) if data.is_deleted => there(),
         // Without a reading nothing would show that the route is still to be switched.
         (PromotedImage | Nothing, Stopped | Down | Ruined, _, true) if situation.rules.plan.reads_sites => here(),
         (PromotedImage | Nothing, Stopped | Down | Ruined | Demoted, ..) => fail_over(situation),
@@ -84,14 +92,19 @@ pub(super) fn settle(situation: &Situation<'_>) -> Advice {
             Advice::by_hand(switch(situation, Remote), text).named("unrouted")
         }
         (_, Serves, None, true) | (_, Unknown, ..) | (ServedClone, Stopped | Down | Demoted, None, false) => {
-            let (local, remote) = (declare(situation, Local).command, declare(situation, Remote).command);
-            let text = format!(
-                "The daemon cannot tell at which site users work. Find that out, then run `{local}` or `{remote}`. Uploads that only \
-                 the other site has stay on its image"
-            );
-            Advice::by_hand(Act::FindActiveSite, text).see(commands::status(situation)).named("unsettled")
+            ask(situation)
         }
     }
+}
+
+/// Either site may have the newest uploads.
+fn ask(situation: &Situation<'_>) -> Advice {
+    let (local, remote) = (declare(situation, Site::Local).command, declare(situation, Site::Remote).command);
+    let text = format!(
+        "The daemon cannot tell at which site users have worked last. Find that out, then run `{local}` or `{remote}`. Uploads that only \
+         the other site has stay on its image"
+    );
+    Advice::by_hand(Act::FindActiveSite, text).see(commands::status(situation)).named("unsettled")
 }
 
 fn go_on_at(situation: &Situation<'_>, site: Site) -> Advice {
@@ -119,14 +132,26 @@ fn stop_old_site(situation: &Situation<'_>) -> Advice {
 }
 
 fn fail_over(situation: &Situation<'_>) -> Advice {
-    let (here, there) = situation.names();
-    let offer = commands::force(situation, "finish-the-move", situation.failover.consent);
-    let text = match situation.intent.active {
-        None => format!("The move to {here} is incomplete. The next command finishes it"),
-        Some(_) => format!(
-            "The image is primary only at {here}. Unless the daemon at {there} is moving the service now, the next command starts Nexus \
-             at {here}"
-        ),
-    };
-    Advice::run(offer, text).named("incomplete")
+    let here = situation.name(Site::Local);
+    match situation.intent.active {
+        None => {
+            let text = format!("The move to {here} is incomplete. The next command finishes it");
+            Advice::run(finish(situation), text).named("incomplete")
+        }
+        Some(_) => unless_peer_moves(situation, &format!("The image is primary only at {here}")).named("promoted here"),
+    }
+}
+
+fn finish(situation: &Situation<'_>) -> Offer {
+    commands::force(situation, "finish-the-move", situation.failover.consent)
+}
+
+/// The sites look the same while the daemon at the other site moves the service here.
+pub(super) fn unless_peer_moves(situation: &Situation<'_>, finding: &str) -> Advice {
+    let ((here, there), offer) = (situation.names(), finish(situation));
+    let text = format!(
+        "{finding}. Check whether the daemon at {there} is moving the service, and wait for it if so. Otherwise `{}` starts Nexus at {here}",
+        offer.command
+    );
+    Advice::choose(Act::CheckOtherDaemon, offer, text).see(commands::status(situation))
 }

@@ -7,6 +7,7 @@ use crate::model::{Act, MISROUTED, Site, Situation, Until};
 pub(super) fn switch_back(situation: &Situation<'_>, routed_to: Site) -> Advice {
     let (there, point_back) = (situation.name(routed_to), point_back(situation, routed_to.other()));
     let text = match situation.rules.plan.purpose.is_failover() {
+        true if situation.at(routed_to).serves == Some(true) => point_back,
         true => format!("{point_back}, whose Nexus works. Do not start Nexus at {there}"),
         false => format!("{point_back}, and find out what has changed it, such as GitOps"),
     };

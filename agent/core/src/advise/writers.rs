@@ -65,19 +65,21 @@ fn without_fence(situation: &Situation<'_>) -> Advice {
         Some(Site::Remote) => has_only_nexus,
         Some(Site::Local) => has_only_nexus && is_routed_there,
     };
-    let advice = match (why_unsound(situation, Site::Remote), is_routed_there, situation.local.serves) {
-        _ if is_about_to_serve => return stop_old_site(situation),
-        (Some(why), true, _) => Advice::by_hand(switch(situation, Site::Local), format!("{back}: {why}")),
+    match (why_unsound(situation, Site::Remote), is_routed_there, situation.local.serves) {
+        _ if is_about_to_serve => stop_old_site(situation),
+        (Some(why), true, _) => {
+            Advice::by_hand(switch(situation, Site::Local), format!("{back}: {why}")).named(", unsound")
+        }
         (None, ..) if stays_there => {
             let text = format!(
                 "Nexus works at {remote}. The next command makes it the active site. It lacks any uploads that only {here} has; those \
                  stay on its image"
             );
-            Advice::run(go_on_there, text)
+            Advice::run(go_on_there, text).named(", declare there")
         }
         (None, true, _) => {
             let text = format!("{back}. If users are meant to work at {remote}, run `{}`", go_on_there.command);
-            Advice::choose(switch(situation, Site::Local), go_on_there, text)
+            Advice::choose(switch(situation, Site::Local), go_on_there, text).named(", routed there")
         }
         (None, false, Some(false)) if situation.intent.is_returning => {
             let text = format!("A return has stopped uploads at {here}. The next command finishes it");
@@ -95,8 +97,7 @@ fn without_fence(situation: &Situation<'_>) -> Advice {
             Advice::choose(Act::StopNexus { site: Site::Remote }, go_on_there, text)
         }
         (Some(_), false, _) | (None, false, Some(true) | None) => stop_old_site(situation),
-    };
-    if is_routed_there { advice.named(", routed there") } else { advice }
+    }
 }
 
 fn stop_old_site(situation: &Situation<'_>) -> Advice {

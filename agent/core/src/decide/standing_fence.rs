@@ -122,6 +122,9 @@ impl PairContext<'_> {
         let is_only_copy = !needs_evidence && self.durable.runs_on_a_clone();
         match (writers.route, &self.durable.role) {
             (Routed::There, _) => Some("the route points to it".into()),
+            (Routed::Unknown, _) if self.route_targets().iter().any(|target| target.site == Some(Site::Remote)) => {
+                Some("a part of the route points to it".into())
+            }
             (Routed::Unknown | Routed::Unreadable, Role::Moving { run: incomplete }) => {
                 let id = run.map_or(incomplete, |run| &run.id);
                 Some(format!("run {id} was abandoned, and nothing shows that the route points to this site"))

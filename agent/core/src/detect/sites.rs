@@ -90,8 +90,10 @@ impl PairContext<'_> {
         }
         let (sites, routed_to) = (self.sites()?, active.other());
         let is_elsewhere = (sites.route.site() == Some(routed_to) || has_stray_target) && !is_expected;
-        (is_elsewhere && sites.can_serve(routed_to) == Some(false) && sites.can_serve(active) == Some(true))
-            .then_some(routed_to)
+        // Users of one name would miss what those of the others upload.
+        let is_split = has_stray_target && sites.route.site().is_none();
+        let fails_users = is_split || sites.can_serve(routed_to) == Some(false);
+        (is_elsewhere && fails_users && sites.can_serve(active) == Some(true)).then_some(routed_to)
     }
 
     /// Whether both sites take writes, as more than one reading has shown.

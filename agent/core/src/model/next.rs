@@ -103,7 +103,9 @@ pub enum Act {
         /// The positions in `route` of the targets that point elsewhere; empty if that is not known.
         targets: Vec<usize>,
     },
-    /// Find out at which site users work, and declare that one active.
+    /// Check whether the daemon at the other site is moving the service, and wait for it if so.
+    CheckOtherDaemon,
+    /// Find out at which site users have worked last, and declare that one active.
     FindActiveSite,
     /// Promote the images of the pair.
     PromoteImage {

@@ -9,7 +9,8 @@ use super::presence::{Description, Presence, has_lasted};
 use super::report::{conclude, page_kind};
 use crate::detect::PairContext;
 use crate::model::{
-    Alert, INTERMITTENT, MISROUTED, Notice, PageKind, Problem, Role, Run, RunKind, Site, Step, Users, Verdict, in_words,
+    Alert, INTERMITTENT, MISROUTED, Next, Notice, PageKind, Problem, Role, Run, RunKind, Site, Step, Until, Users,
+    Verdict, in_words,
 };
 
 /// The slowest probe of Nexus needs about this long to notice that it works again.
@@ -54,11 +55,10 @@ fn by_route(pair: &PairContext<'_>) -> Presence {
     let is_split = points_to(routed_to.other()).next().is_some();
     let cause = match (pair.rules.plan.purpose.is_failover(), is_split) {
         (true, false) => format!("The route points to {there}, where no Nexus takes writes"),
-        (true, true) => format!("A part of the route points to {there}, where no Nexus takes writes: {wrong}"),
         (false, false) => format!("The route points to {there}, which is down"),
-        (false, true) => format!("A part of the route points to {there}, which is down: {wrong}"),
+        (_, true) => format!("A part of the route points to {there}, which is not the active site: {wrong}"),
     };
-    Description::new(routed_to, cause, "status").following(pair.advise(&pair.situation(Users::NotServed))).into()
+    Description::new(routed_to, cause, "status").following(pair, pair.advise(&pair.situation(Users::NotServed))).into()
 }
 
 fn by_probes(pair: &PairContext<'_>) -> Presence {
@@ -94,7 +94,12 @@ fn by_probes(pair: &PairContext<'_>) -> Presence {
         return Presence::Undecided;
     }
     let facts = pair.read_outage();
-    let found = Description::new(site, facts.cause, "status").following(pair.advise(&pair.situation(Users::NotServed)));
+    let advice = pair.advise(&pair.situation(Users::NotServed));
+    // After a restart the open alert keeps its remedy until the sites were read.
+    if advice.next == (Next::Wait { until: Until::SitesRead }) && pair.durable.alert(Problem::Outage).is_some() {
+        return Presence::Undecided;
+    }
+    let found = Description::new(site, facts.cause, "status").following(pair, advice);
     Presence::Present(Description {
         since_wall_ms: Some(facts.since_wall_ms),
         faults: pair.faults(),

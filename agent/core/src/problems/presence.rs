@@ -42,11 +42,16 @@ impl Description {
         Self { advice: advice.into(), ..self }
     }
 
-    /// With the state, the words and the command of `advice`.
-    pub fn following(self, advice: Advice) -> Self {
-        let Advice { next, text, see, state } = advice;
-        let see = see.map(|command| command.trim_end_matches(" --verbose").to_owned());
-        Self { state, advice: text, command: next.command().map(|offer| offer.command.clone()).or(see), ..self }
+    /// With the state and the words of `advice`. A notice is read later, when a command that changes something may be wrong, so it
+    /// leaves that to `status`.
+    pub fn following(self, pair: &PairContext<'_>, advice: Advice) -> Self {
+        let Advice { next, mut text, see, state } = advice;
+        let is_unnamed = next.command().is_some_and(|offer| !text.contains(&offer.command));
+        if is_unnamed {
+            text = format!("{text}. `understudy status {}` shows the command", pair.rules.name);
+        }
+        let see = see.filter(|_| !is_unnamed).map(|command| command.trim_end_matches(" --verbose").to_owned());
+        Self { state, advice: text, command: see, ..self }
     }
 
     pub fn alert(&self, pair: &PairContext<'_>, (kind, subject): (AlertKind, &str)) -> Alert {

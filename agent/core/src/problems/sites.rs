@@ -42,7 +42,7 @@ pub(super) fn old_site_writes(pair: &PairContext<'_>) -> Presence {
 
 /// Adds what to do about `writer`.
 fn of_writer(pair: &PairContext<'_>, writer: SecondWriter, found: Description) -> Description {
-    found.following(pair.advise(&Situation { second_writer: Some(writer), ..pair.situation(Users::Served(&[])) }))
+    found.following(pair, pair.advise(&Situation { second_writer: Some(writer), ..pair.situation(Users::Served(&[])) }))
 }
 
 /// Both sites take writes, and the standing fence is not in charge: no move has left the other site behind.

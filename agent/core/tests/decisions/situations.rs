@@ -17,6 +17,8 @@ enum Here {
     UnusedClone,
     ServedClone(Writes),
     Promoted(Writes),
+    /// A return by promote has demoted the image.
+    Demoted,
     OtherVolume,
 }
 
@@ -31,7 +33,7 @@ enum There {
     OtherVolume,
 }
 
-const HERE: [Here; 8] = [
+const HERE: [Here; 9] = [
     Here::Copy,
     Here::UnusedClone,
     Here::ServedClone(Writes::Accepted),
@@ -39,6 +41,7 @@ const HERE: [Here; 8] = [
     Here::ServedClone(Writes::NoAnswer),
     Here::Promoted(Writes::Accepted),
     Here::Promoted(Writes::NoAnswer),
+    Here::Demoted,
     Here::OtherVolume,
 ];
 
@@ -81,6 +84,10 @@ intents! {
     every_advice_holds_for_a_standby_that_promotes: standby(policy());
     every_advice_holds_during_a_pause: after(standby(cloning()), OperatorCommand::Pause { for_ms: None, reason: "work".into() });
     every_advice_holds_after_a_declaration: after(standby(cloning()), declare("remote"));
+    every_advice_holds_in_auto: standby(Policy { pairs: vec![PairPolicy { mode: Mode::Auto, ..cloning().pairs.remove(0) }], ..cloning() });
+    every_advice_holds_after_a_denial: denied();
+    every_advice_holds_during_a_restore: restoring();
+    every_advice_holds_during_a_return: returning();
     every_advice_holds_while_a_route_is_stuck: stuck(cloning(), Step::Route(0));
     every_advice_holds_after_an_abandoned_takeover: abandoned(stuck(cloning(), Step::Route(0)));
     every_advice_holds_after_an_abandoned_promotion: abandoned(stuck(policy(), Step::Deploy));
@@ -103,6 +110,20 @@ fn an_abandoned_move_and_one_that_the_journal_lacks_get_the_same_advice() {
 
             assert_eq!(world.view().protection.order, Some(declare(site)), "{sites:?}, {:?}", world.durable().role);
         }
+    }
+}
+
+#[test]
+fn without_the_journal_an_operator_says_which_site_has_the_newest_uploads() {
+    for there in [There::Down, There::Primary(Writes::Refused)] {
+        let sites = Sites { here: Here::ServedClone(Writes::Accepted), there, route: ROUTES[0] };
+        let (mut known, mut forgotten) = (abandoned(stuck(cloning(), Step::Route(0))), standby(cloning()));
+
+        sites.show(&mut known, SETTLED);
+        sites.show(&mut forgotten, SETTLED);
+
+        assert_eq!(known.view().protection.order, Some(declare("local")));
+        assert_eq!(forgotten.view().protection.action.act(), Some(&Act::FindActiveSite));
     }
 }
 
@@ -152,14 +173,23 @@ fn check(mut world: World, sites: Sites) -> Result<(), String> {
     if let Some(Err(refusal)) = action.offer().map(|offer| world.clone().command(offer.order.clone())) {
         return fault(&refusal.why);
     }
-    if stopped_by(&action, sites).is_some_and(|site| sites.works(site) && !sites.works(site.other())) {
+    if stopped_by(&action).is_some_and(|site| sites.works(site) && !sites.works(site.other())) {
         return fault("it stops the only Nexus that works");
+    }
+    if let Some(alert) = world
+        .durable()
+        .alerts
+        .iter()
+        .find(|alert| alert.command.ends_with("--yes") || alert.command.contains("--force"))
+    {
+        return fault(&format!("a notice, which may be read later, has `{}`", alert.command));
     }
     let is_unserved = sites.route.iter().flatten().any(|site| !sites.takes_uploads(*site));
     match action {
         Next::Nothing | Next::Wait { until: Until::SiteUp } if is_unserved || state <= ProtectionState::Down => {
             fault("there is no remedy")
         }
+        Next::ByHand { act: Act::RemoveObstacle, .. } => fault("the remedy is refused"),
         Next::Wait { until: Until::SiteUp } if !matches!(sites.there, There::Down | There::CephDown) => {
             fault("the site is up")
         }
@@ -170,15 +200,13 @@ fn check(mut world: World, sites: Sites) -> Result<(), String> {
     }
 }
 
-/// The site whose Nexus is stopped or fenced by what is to be done first.
-fn stopped_by(action: &Next, sites: Sites) -> Option<Site> {
+/// The site whose Nexus is stopped, fenced or given up by what is to be done first.
+fn stopped_by(action: &Next) -> Option<Site> {
     match (action.act(), action.command().map(|offer| &offer.order)) {
         (Some(Act::StopNexus { site }), _) => Some(*site),
         (_, Some(OperatorCommand::Failover { .. } | OperatorCommand::Approve { .. })) => Some(Site::Remote),
-        // A declaration stops nothing by itself. It is wrong if it gives up the site at which all users work.
         (_, Some(OperatorCommand::Declare { site, .. })) => {
             Some(if site == "local" { Site::Remote } else { Site::Local })
-                .filter(|site| sites.route == [Some(*site); 2])
         }
         _ => None,
     }
@@ -216,6 +244,7 @@ impl Sites {
             (Site::Local, Here::UnusedClone, _) => (clone(CloneUsage::Prepared), Writes::Refused, copy),
             (Site::Local, Here::ServedClone(nexus), _) => (clone(CloneUsage::Served), nexus, copy),
             (Site::Local, Here::Promoted(nexus), _) => (VolumeState::Mirrored, nexus, Some(ImageRole::Primary)),
+            (Site::Local, Here::Demoted, _) => (VolumeState::Mirrored, Writes::NoAnswer, copy),
             (Site::Local, Here::OtherVolume, _) => (other(), Writes::NoAnswer, copy),
             (Site::Remote, _, There::Down | There::CephDown) => (VolumeState::Unknown, Writes::NoAnswer, None),
             (Site::Remote, _, There::Primary(nexus)) => (VolumeState::Mirrored, nexus, Some(ImageRole::Primary)),
@@ -303,6 +332,30 @@ fn failover(policy: Policy, step: Option<Step>) -> World {
     Sites { here: Here::Copy, there: There::Down, route: ROUTES[0] }.show(&mut world, 20);
     world.approve().expect("the request is good");
     world.play_until(step);
+    world
+}
+
+fn denied() -> World {
+    let mut world = standby(cloning());
+    Sites { here: Here::Copy, there: There::Down, route: ROUTES[0] }.show(&mut world, 20);
+    let request = world.request().expect("it is open").id;
+    after(world, OperatorCommand::Deny { request, reason: "not yet".into(), for_ms: None })
+}
+
+fn restoring() -> World {
+    let world = standby(cloning());
+    let point = world.points[0];
+    let mut world = after(world, restore(point, Some(3_600_000)));
+    world.play_until(Some(Step::Overwrite));
+    world
+}
+
+fn returning() -> World {
+    let mut world = moved(cloning());
+    let (here, there) = (Here::ServedClone(Writes::Accepted), There::Primary(Writes::Refused));
+    Sites { here, there, route: ROUTES[1] }.show(&mut world, SETTLED);
+    let mut world = after(world, OperatorCommand::Return { reason: "home".into(), copy_uploads: false });
+    world.play_until(Some(Step::CopyBack));
     world
 }
 
