@@ -259,7 +259,12 @@ pub fn every_kind() -> Vec<Record> {
         Record::ClientsRead {
             pair: pair(),
             clients: understudy_core::Clients {
-                absence: Some(understudy_core::Absence { since_wall_ms: 1, has_pod: true, is_gap: true }),
+                absence: Some(understudy_core::Absence {
+                    since_wall_ms: 1,
+                    has_pod: true,
+                    is_gap: true,
+                    is_seen_late: false,
+                }),
                 ..Default::default()
             },
         },
@@ -537,6 +542,7 @@ pub fn policy() -> Policy {
         standing_fence: false,
         reads_sites: false,
         fence_hooks: false,
+        fence_stops: false,
         compare: None,
         overlap: None,
         clone: None,

@@ -240,6 +240,7 @@ fn plan(pair: &Pair) -> core::PlanPolicy {
         standing_fence: pair.purpose().is_failover(),
         reads_sites: rbd.is_some() && pair.restore.is_some() && pair.nexus.is_some(),
         fence_hooks: !pair.fence.hooks.is_empty(),
+        fence_stops: pair.fence.workload,
         overlap: (pair.purpose() != Purpose::Watch).then_some(OVERLAP),
         compare: (pair.compare.enabled && rbd.is_some() && pair.rbd_to_read_active().is_some())
             .then_some(core::ComparePolicy { within: pair.compare.within.0 }),

@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tokio::time::{Instant, sleep_until, timeout_at};
 pub(crate) use understudy_core::note::DELETED;
-use understudy_core::note::TOLD_TO_STOP;
+use understudy_core::note::{STORAGE_LOST, TOLD_TO_STOP};
 use understudy_core::{Domain, Note, Step};
 
 use crate::context::poller::Poller;
@@ -88,8 +88,11 @@ impl Site<'_> {
     /// # Errors
     /// If the lease is lost or the journal is not writable.
     pub(crate) async fn stop(&self, ctx: &Context, how: Stop, within: Duration) -> Result<Verdict, StepError> {
-        // Without its storage no pod ends and no volume is released, and an operator has accepted that (L7).
-        let is_hung = how == Stop::Forcibly && !self.is_local && ctx.input.silent.contains(&Domain::Storage);
+        // Without its storage no pod ends, and no volume is released (L7).
+        let (is_hung, run) = (ctx.input.has_lost_storage, ctx.input.run.to_string());
+        if is_hung {
+            ctx.note(STORAGE_LOST, &run).await?;
+        }
         let within = if is_hung { within.min(WITHOUT_STORAGE) } else { within };
         let force_after = match how {
             Stop::Gracefully => None,
@@ -110,8 +113,9 @@ impl Site<'_> {
             Stopping { ctx, site, workload, forced, force_at, deletes: 0, deleted_pods, is_deleted: false };
         let verdict = stopping.until(deadline).await?;
         let verdict = self.checked_with_ceph(ctx, verdict, how, deadline).await;
-        if stopping.is_deleted && ctx.input.step == Step::Fence && !matches!(verdict, Verdict::Confirmed(_)) {
-            ctx.note(TOLD_TO_STOP, &ctx.input.run.to_string()).await?;
+        let was_hung = is_hung || ctx.noted(STORAGE_LOST)?.as_ref() == Some(&run);
+        if stopping.is_deleted && was_hung && !matches!(verdict, Verdict::Confirmed(_)) {
+            ctx.note(TOLD_TO_STOP, &run).await?;
         }
         Ok(verdict)
     }

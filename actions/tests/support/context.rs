@@ -27,6 +27,7 @@ pub fn step_input(run: &str, step: Step) -> StepInput {
         accepted_doubts: Vec::new(),
         mappings: Vec::new(),
         is_copy_suspect: false,
+        has_lost_storage: false,
     }
 }
 

@@ -103,6 +103,8 @@ pub struct TrackedRun {
     pub waits: BTreeMap<String, u64>,
     /// `copy-back` has brought a recovery point with the data of the clone to this site.
     pub is_copied_back: bool,
+    /// Its fence began while the old Nexus failed and had lost its storage.
+    pub had_lost_storage: bool,
     /// Its fence has read that the resource of Nexus is deleted.
     pub has_told_to_stop: bool,
     /// The names of the doubts of its last check that nobody has accepted.
@@ -144,6 +146,9 @@ impl TrackedRun {
             has_told_to_stop: run
                 .noted(Step::Fence, &understudy_core::note::TOLD_TO_STOP)
                 .is_some_and(|by| by == run.id.as_str()),
+            had_lost_storage: run
+                .noted(Step::Fence, &understudy_core::note::STORAGE_LOST)
+                .is_some_and(|by| by == run.id.as_str()),
             bound: run.bound,
             left: times_of(&run.points),
             seen_promoting: run.notes.keys().filter_map(|key| Some(key.strip_prefix("promote/")?.to_owned())).collect(),
@@ -155,6 +160,11 @@ impl TrackedRun {
             half_demoted: None,
             doubts: run.doubts.iter().map(|doubt| doubt.name.clone()).collect(),
         }
+    }
+
+    /// Its fence cannot be confirmed: the old Nexus had lost its storage, and was told to stop (L7).
+    pub fn is_stopped_without_storage(&self) -> bool {
+        self.had_lost_storage && self.has_told_to_stop && !self.is_fence_confirmed()
     }
 
     pub fn state(&self, step: Step) -> Option<StepState> {

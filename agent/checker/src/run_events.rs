@@ -25,7 +25,11 @@ impl Pair {
         match record {
             Record::Intent { run, step, attempt, key, epoch, lease_until_ms, .. } => {
                 self.check_writer(context, *step, *epoch, *lease_until_ms)?;
-                self.check_intent(context, run, *step, *attempt, key)
+                self.check_intent(context, run, *step, *attempt, key)?;
+                let is_lost = |rules| self.observed.has_lost_storage(rules, self.storage.is_node_silent);
+                let is_lost = *step == Step::Fence && context.rules.is_some_and(is_lost);
+                self.open_mut(run)?.had_lost_storage |= is_lost;
+                Ok(())
             }
             Record::Outcome { run, step, attempt, result, again_ms, .. } => {
                 self.end_attempt(context, run, *step, *attempt, result, again_ms.is_some())
@@ -277,7 +281,9 @@ impl Pair {
             let before_fence = step == Step::Recheck && !run.is_over(Step::Fence);
             return match () {
                 () if before_fence => Ok(()),
-                () if self.is_stopped_without_storage(context, run) => check_no_service(context, progress, finding),
+                () if run.is_stopped_without_storage() && is_of_service(context, finding) => {
+                    check_no_service(context, progress, finding)
+                }
                 () => check_forced_recheck(context, run, progress, finding),
             };
         }
@@ -469,6 +475,12 @@ fn check_forced_recheck(context: &mut Context<'_>, run: &TrackedRun, progress: P
         })?;
     }
     Ok(())
+}
+
+/// Whether a recheck has read Nexus, and not the API server.
+fn is_of_service(context: &Context<'_>, finding: &Finding) -> bool {
+    let (Finding::Rechecked(samples), Some(rules)) = (finding, context.rules) else { return false };
+    voters_of(rules, Domain::Service).any(|probe| samples.iter().any(|sample| sample.probe == probe.name))
 }
 
 /// Beside an API server that answers, a new reading must show that the old Nexus does not serve (L7).

@@ -231,8 +231,7 @@ impl Pair {
             }
             let left = point.snapshot.and_then(|id| self.storage.times.get(&point.image, id));
             // A snapshot is dated back to when its writer was last seen.
-            let is_dated_back =
-                self.storage.is_node_silent && point.source_time_ms.is_some() && point.source_time_ms < left;
+            let is_dated_back = self.storage.is_node_silent && point.source_time_ms < left;
             left != point.source_time_ms && !is_dated_back
                 || (point.mid_sync && point.snapshot >= point.newest_complete)
         });

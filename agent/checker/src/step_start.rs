@@ -94,21 +94,11 @@ impl Pair {
         context.rule(Invariant::S6, is_proven, || {
             format!("{step} was begun on an unconfirmed fence without a witness or consent")
         })?;
-        let is_accepted = run.consent.is_some() && self.is_stopped_without_storage(context, run);
+        let is_accepted = run.consent.is_some() && run.is_stopped_without_storage();
         let beside = !confirmed && forced && observed.api_is_up(context.rules) && !is_accepted;
         context.rule(Invariant::S6, !beside, || {
             format!("{step} was begun although the other site is up and did not confirm the fence")
         })
-    }
-
-    /// The API server of the old site answers, and its fence cannot be confirmed: Nexus there was told to stop, fails, and has lost its
-    /// storage (L7).
-    pub fn is_stopped_without_storage(&self, context: &Context<'_>, run: &TrackedRun) -> bool {
-        let has_lost_storage = |rules| self.observed.has_lost_storage(rules, self.storage.is_node_silent);
-        run.has_told_to_stop
-            && !run.is_fence_confirmed()
-            && self.observed.api_is_up(context.rules)
-            && context.rules.is_some_and(has_lost_storage)
     }
 
     /// The records support the recorded justification for a forced promotion (S6).

@@ -569,6 +569,7 @@ mod tests {
             accepted_doubts: Vec::new(),
             mappings: Vec::new(),
             is_copy_suspect: false,
+            has_lost_storage: false,
         };
         StepGate {
             pair: PAIR,

@@ -278,6 +278,7 @@ fn approve(pair: &mut PairContext<'_>, by: &str, id: &RequestId, accepts: Accept
             record_answer(pair, by, &request, accepts.answer());
             let accepted = accepts.bound(request.bound_at_expiry, pair.rules);
             pair.journal(Record::UnfencedAccepted { pair: pair.name(), run, consent, accepted });
+            pair.renew_accepted_fence();
             Ok("accepted: the run continues without a confirmed fence".into())
         }
     }

@@ -28,9 +28,7 @@ impl PairContext<'_> {
         match self.watch.verdict {
             _ if self.is_only_watched() => Proof::Watched(faults.first().map(|fault| fault.reason)),
             _ if self.distrusts_readings() => Proof::SelfCheckFails,
-            Verdict::ServiceDown | Verdict::StorageDown
-                if self.has_lost_storage() && self.rules.plan.standing_fence =>
-            {
+            Verdict::ServiceDown | Verdict::StorageDown if self.has_lost_storage() && self.rules.plan.fence_stops => {
                 Proof::StorageLost { is_ceph_up: self.is_storage_up() }
             }
             Verdict::ServiceDown => Proof::ServiceDown,

@@ -136,6 +136,9 @@ impl PairContext<'_> {
             );
         }
         match (points.iter().find(|point| point.source_time_ms.is_none()), skew_ms(&points)) {
+            (Some(_), _) if self.durable.clients.absence.is_some_and(|absence| absence.is_seen_late) => Some(format!(
+                "the node of Nexus at {there} has lost Ceph at an unknown time, and has written nothing since"
+            )),
             (Some(point), _) => {
                 Some(format!("it is unknown when {there} took the snapshots of {} that are at {here}", point.image))
             }

@@ -90,8 +90,9 @@ impl PairContext<'_> {
         let promoted = &self.durable.promoted;
         let in_doubt =
             |image: &ImageFacts| self.durable.in_doubt_mark(image).is_some() || self.durable.differs(&image.image);
-        let until_ms = self.durable.clients.written_until_ms(self.durable.moving_run().map(|run| run.started.wall_ms));
-        let point = |facts| consistency_point(facts, times, promoted, until_ms, in_doubt);
+        let began_ms = self.durable.moving_run().map(|run| run.started.wall_ms);
+        let data_time_ms = |taken_ms| self.durable.clients.data_time_ms(taken_ms, began_ms);
+        let point = |facts| consistency_point(facts, times, promoted, data_time_ms, in_doubt);
         self.watch.seen.mirror.as_ref().map(|(_, facts)| point(facts)).unwrap_or_default()
     }
 

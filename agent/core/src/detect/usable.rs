@@ -23,10 +23,7 @@ impl PairContext<'_> {
         let voters =
             |domain| self.watch.seen.voters(self.rules, Site::Remote).filter(move |(probe, _)| probe.domain == domain);
         let is_ceph_down = voters(Domain::Storage).map(|(_, signal)| signal.state.is_down()).min() == Some(true);
-        let clients = &self.durable.clients;
-        // The fence deletes the pod that has shown the silence.
-        let was_silent = self.durable.moving_run().is_some_and(|run| clients.was_silent_since(run.started.wall_ms));
-        (is_ceph_down || clients.is_silent() || was_silent)
+        (is_ceph_down || self.durable.clients.is_silent())
             && voters(Domain::Service).any(|(_, signal)| signal.state.is_down() && !signal.last.is_up())
     }
 

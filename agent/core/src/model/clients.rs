@@ -73,6 +73,9 @@ pub struct Absence {
     pub has_pod: bool,
     /// It has lasted too long for an ordinary stop.
     pub is_gap: bool,
+    /// Readings were missed before it was seen, so it may be much older.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_seen_late: bool,
 }
 
 /// What is known of the clients of the images.
@@ -108,13 +111,17 @@ impl Clients {
         self.open.is_empty() && self.gap_wall_ms >= Some(wall_ms)
     }
 
-    /// When the node of Nexus last reached Ceph at the earliest, if it has lost Ceph: no later snapshot has newer data (S8).
+    /// The time of the data in a snapshot of `taken_ms`. It is no later than when the node of Nexus last reached Ceph, and none if that is
+    /// unknown (S8).
     ///
     /// - `run_wall_ms`: when the open move began. A short absence since then is the work of its fence.
-    pub fn written_until_ms(&self, run_wall_ms: Option<i64>) -> Option<i64> {
+    pub fn data_time_ms(&self, taken_ms: i64, run_wall_ms: Option<i64>) -> Option<i64> {
         let is_earlier = |absence: &Absence| run_wall_ms.is_none_or(|began| absence.since_wall_ms < began);
-        let absence = self.absence.filter(|absence| absence.is_gap || absence.has_pod && is_earlier(absence))?;
-        Some(absence.since_wall_ms.saturating_sub(ABSENT_BEFORE_SEEN_MS))
+        match self.absence.filter(|absence| absence.is_gap || absence.has_pod && is_earlier(absence)) {
+            Some(absence) if absence.is_seen_late => None,
+            Some(absence) => Some(taken_ms.min(absence.since_wall_ms.saturating_sub(ABSENT_BEFORE_SEEN_MS))),
+            None => Some(taken_ms),
+        }
     }
 
     /// A mapping that may write again beside the one that Nexus uses now.
@@ -148,7 +155,9 @@ impl Clients {
 
         let is_absent = reading.is_silent || open.is_empty() && vanished.iter().any(|old| old.node.is_some());
         let absence = is_absent.then(|| {
-            let old = self.absence.unwrap_or(Absence { since_wall_ms: wall_ms, has_pod: false, is_gap: false });
+            let new =
+                Absence { since_wall_ms: wall_ms, has_pod: false, is_gap: false, is_seen_late: has_missed_readings };
+            let old = self.absence.unwrap_or(new);
             let is_gap = old.is_gap || is_unexplained || wall_ms.abs_diff(old.since_wall_ms) >= GAP_AFTER_MS;
             Absence { has_pod: old.has_pod || reading.is_silent, is_gap, ..old }
         });

@@ -254,19 +254,19 @@ pub type Promoted = BTreeMap<ImageName, ImagePoint>;
 ///
 /// The point is unknown for a partly copied demotion and for a copy in doubt (X5).
 ///
-/// - `written_until_ms`: when the writer was last seen, if it has lost Ceph. No snapshot counts as newer.
+/// - `data_time_ms`: the time of the data in a snapshot of this time. It is earlier if its writer has lost Ceph.
 /// - `in_doubt`: whether a copy may lack an object, whatever Ceph reports.
 pub fn consistency_point(
     facts: &MirrorFacts,
     times: &SourceTimes,
     promoted: &Promoted,
-    written_until_ms: Option<i64>,
+    data_time_ms: impl Fn(i64) -> Option<i64>,
     in_doubt: impl Fn(&ImageFacts) -> bool,
 ) -> Vec<ImagePoint> {
     let ours = |image: &ImageFacts| promoted.get(&image.image).filter(|_| image.primary && !image.orphan).cloned();
     let point = |image: &ImageFacts| {
         let point = point_of(image, times, !image.half_demoted && !in_doubt(image));
-        let source_time_ms = point.source_time_ms.map(|at| at.min(written_until_ms.unwrap_or(at)));
+        let source_time_ms = point.source_time_ms.and_then(&data_time_ms);
         ImagePoint { source_time_ms, ..point }
     };
     facts.images.iter().map(|image| ours(image).unwrap_or_else(|| point(image))).collect()

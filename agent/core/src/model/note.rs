@@ -59,7 +59,9 @@ pub const FROZEN: Note<String> = Note::text("frozen");
 pub const STOPPED: Note<String> = Note::text("stopped");
 /// Of `fence` and `shut-down`: the resource of Nexus was deleted, and a copy kept.
 pub const DELETED: Note<String> = Note::text("deleted");
-/// Of `fence`: the run that has read that the resource of Nexus is deleted, although its pod or its volume may stay.
+/// Of `fence`: the run whose fence began while Nexus failed and had lost its storage. The fence itself removes the evidence of that.
+pub const STORAGE_LOST: Note<String> = Note::text("storage-lost");
+/// Of `fence`: that run has read that the resource of Nexus is deleted, although its pod or its volume may stay.
 pub const TOLD_TO_STOP: Note<String> = Note::text("told-to-stop");
 /// Of `fence`, in a restart: the run whose folder has that copy.
 pub const STOPPED_BY: Note<String> = Note::text("stopped-by");

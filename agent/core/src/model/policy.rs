@@ -263,6 +263,9 @@ pub struct PlanPolicy {
     /// Whether the fence has a hook for power or network, which can confirm it while the site does not answer.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub fence_hooks: bool,
+    /// Whether the fence may delete Nexus.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub fence_stops: bool,
     /// Time between the extra readings that are started while a recheck is near; none = there are none, as in earlier releases.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub overlap: Option<Duration>,

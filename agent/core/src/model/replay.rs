@@ -626,11 +626,12 @@ impl DurablePair {
                     || self.comparisons.get(&image.image).is_some_and(|known| !known.differing.is_empty())
             };
             let named_ms = run.evidence.points.iter().filter_map(|point| point.source_time_ms).max();
-            let until_ms = match self.clients.was_silent_since(run.started.wall_ms) {
-                true => named_ms,
-                false => self.clients.written_until_ms(Some(run.started.wall_ms)),
+            // The fence deletes the pod that has shown the silence, so the time at the start of the run stays.
+            let data_time_ms = |taken_ms: i64| match self.clients.was_silent_since(run.started.wall_ms) {
+                true => named_ms.map(|named_ms| named_ms.min(taken_ms)),
+                false => self.clients.data_time_ms(taken_ms, Some(run.started.wall_ms)),
             };
-            run.points = consistency_point(facts, times, &self.promoted, until_ms, in_doubt);
+            run.points = consistency_point(facts, times, &self.promoted, data_time_ms, in_doubt);
             run.bound = Some(run.bound_at(at, clock_error));
         }
     }

@@ -556,4 +556,7 @@ pub struct StepInput {
     /// Whether the copy is known to lack data, or is being compared again after a node has lost Ceph.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_copy_suspect: bool,
+    /// Whether Nexus at the other site fails and has lost its storage, in a forced run. No fence can be confirmed then (L7).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_lost_storage: bool,
 }

@@ -92,6 +92,10 @@ impl PairContext<'_> {
             other_storage_up: self.remote_storage_is_up(&run.authority),
             silent: Vec::new(),
             mappings: self.durable.clients.known_mappings().cloned().collect(),
+            has_lost_storage: step == Step::Fence
+                && run.authority.is_forced()
+                && !run.has_ended()
+                && self.has_lost_storage(),
             is_copy_suspect: self.differing_images().next().is_some() || self.is_comparison_repeated(),
             accepted_doubts: run.accepted_doubts.iter().map(|accepted| accepted.doubt.name.clone()).collect(),
         }

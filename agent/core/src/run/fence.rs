@@ -25,7 +25,11 @@ impl PairContext<'_> {
     pub(super) fn is_stopped_without_storage(&self, run: &Run) -> bool {
         run.noted(Step::Fence, &note::TOLD_TO_STOP).is_some_and(|by| by == run.id.as_str())
             && self.rules.plan.standing_fence
-            && self.has_lost_storage()
+            && self
+                .watch
+                .seen
+                .voters(self.rules, Site::Remote)
+                .any(|(probe, signal)| probe.domain == Domain::Service && !signal.last.is_up())
     }
 
     /// The domains that the fence need not wait for. They answer no probe, the run may continue without a confirmation,

@@ -33,7 +33,11 @@ fn what_was_rechecked(pair: &PairContext<'_>) -> (String, Finding) {
             ("quorum Down in new readings; no sign of life".into(), Finding::Rechecked(readings))
         }
         Some(Some(probes)) => {
-            let detail = format!("verdict skipped by force; gates open; {} does not answer", pair.site(Site::Remote));
+            let site = pair.site(Site::Remote);
+            let detail = match forced.is_some_and(|run| pair.is_stopped_without_storage(run)) {
+                true => format!("verdict skipped by force; gates open; Nexus at {site} does not serve"),
+                false => format!("verdict skipped by force; gates open; {site} does not answer"),
+            };
             (detail, Finding::Rechecked(probes.map(reading_of).collect()))
         }
         Some(None) => ("skipped by force; gates open".into(), Finding::Nothing),

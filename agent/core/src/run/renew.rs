@@ -46,6 +46,17 @@ impl PairContext<'_> {
         }
     }
 
+    /// Repeats the fence that has waited for a consent beside an API server that answers. The storage may be back by now, or something
+    /// may have created Nexus again (L7).
+    pub(crate) fn renew_accepted_fence(&mut self) {
+        let is_due = |run: &Run| {
+            run.is_done(Step::Fence) && run.stuck().next().is_none() && self.is_stopped_without_storage(run)
+        };
+        if self.forward_run().is_some_and(is_due) {
+            self.repeat(Step::Fence, "the fence has waited for a consent");
+        }
+    }
+
     /// Repeats an unconfirmed fence before a release is retried. The site may have come back since the first attempt,
     /// and may accept uploads (S6, X4).
     fn renew_unconfirmed_fence(&mut self) {

@@ -704,3 +704,31 @@ fn a_retried_promote_counts_the_writes_since_the_site_was_seen_up() {
     let again = world.inputs().pop().expect("it is sent, to read what is done");
     assert_eq!((again.step, again.start_before_ms), (Step::Promote, Some(0)), "nothing more may be begun");
 }
+
+#[test]
+fn beside_an_api_server_that_answers_a_consent_counts_only_for_a_nexus_that_was_told_to_stop_and_does_not_serve() {
+    for (is_told, web, goes_on) in
+        [(true, DOWN, true), (true, UNKNOWN, true), (false, DOWN, false), (true, Reading::Up, false)]
+    {
+        let mut policy = policy();
+        policy.pairs[0].plan.standing_fence = true;
+        let mut world = World::healthy(policy);
+        world.sees = Sees { api: Reading::Up, ..DEAD };
+        world.run(20);
+        world.force(None).expect("it is forced");
+        world.second();
+        assert!(world.inputs().iter().any(|input| input.step == Step::Fence && input.has_lost_storage));
+
+        if is_told {
+            world.note(Step::Fence, note::TOLD_TO_STOP.key(), world.run_state().id.as_str());
+        }
+        world.sees.web = web;
+        world.second();
+        world.done(Step::Fence);
+        if goes_on {
+            world.play_until(Some(Step::Promote));
+        }
+
+        assert_eq!(world.run_state().phase == Phase::Forward, goes_on, "{is_told}, {web:?}");
+    }
+}

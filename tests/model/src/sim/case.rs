@@ -342,6 +342,7 @@ fn policy(rng: &mut Rng, environment: &Environment) -> Policy {
                 standing_fence: true,
                 reads_sites: true,
                 fence_hooks: false,
+                fence_stops: false,
                 compare: None,
                 overlap: Some(secs(1)),
                 clone: None,

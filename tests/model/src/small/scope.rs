@@ -153,6 +153,7 @@ fn pair(name: &str, mode: Mode, mirrored: bool, kubernetes: bool) -> PairPolicy 
             standing_fence: false,
             reads_sites: false,
             fence_hooks: false,
+            fence_stops: false,
             compare: None,
             overlap: None,
             ..of_tests.plan

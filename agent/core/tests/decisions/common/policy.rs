@@ -94,6 +94,7 @@ pub fn policy() -> Policy {
                 standing_fence: false,
                 reads_sites: false,
                 fence_hooks: false,
+                fence_stops: true,
                 compare: None,
                 overlap: None,
                 clone: None,
