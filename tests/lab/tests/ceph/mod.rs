@@ -402,7 +402,7 @@ impl Trial<'_> {
             // A daemon would have seen earlier copies.
             let mut times = SourceTimes::default();
             facts.images.iter().for_each(|image| times.learn(&image.image, 0, 0));
-            self.set_points(consistency_point(&facts, &times, &Promoted::new(), |_| false));
+            self.set_points(consistency_point(&facts, &times, &Promoted::new(), Some, |_| false));
         }
     }
 

@@ -182,7 +182,7 @@ async fn an_image_is_not_promoted_during_its_second_copy() {
     trial.freeze_a(0);
 
     let Finding::Mirror(facts) = trial.step(Step::ConsistencyPoint, 1).await else { panic!("no facts") };
-    trial.set_points(consistency_point(&facts, &SourceTimes::default(), &Promoted::new(), |_| false));
+    trial.set_points(consistency_point(&facts, &SourceTimes::default(), &Promoted::new(), Some, |_| false));
     let why = trial.refused(Step::Quiesce, Failure::Damaged).await;
 
     assert!(why.contains("may leave an empty image"), "{why}");
