@@ -1,7 +1,7 @@
 //! Says what an operator should do in a [`Situation`] (L5, L6, L7). It reads nothing else.
 //!
-//! [`next`] is the table. Each of its rows names a file with the rows of that topic. No match here has a default arm, so a new fact does
-//! not compile until it has its advice. `tests/decisions/situations.rs` enumerates the situations.
+//! [`next`] is the table. Each of its rows names a file with the rows of that topic. The first row that matches wins, and some rows have
+//! guards, so the compiler does not notice every new fact. `tests/decisions/situations.rs` enumerates the situations.
 
 mod advice;
 mod commands;
