@@ -19,12 +19,13 @@ use understudy_config::{DnsUpdate, Pair, Restore, RouteTarget, RouteWebhook};
 use crate::hook;
 use crate::k8s::call::CallFault;
 use crate::k8s::replication::{Replication, ReportedState, hangs};
-use crate::k8s::{lease, node_fit, pods};
+use crate::k8s::{lease, node_fit, pods, space};
 use crate::manifests::bundle::Bundle;
 use crate::manifests::ceph_csi::handle_for_standby;
 use crate::manifests::compare::differences;
 use crate::manifests::manifest;
 use crate::manifests::workload_objects::WorkloadObjects;
+use crate::nexus::{errors, log};
 use crate::route::{dns_update, switch, webhook};
 use crate::steps::storage::hooks;
 use crate::workload::{bound, deploy};
@@ -42,6 +43,13 @@ pub const ALL: &[Boundary] = &[
     }),
     Boundary::new("kubernetes", "volume replication", of_replication),
     Boundary::new("kubernetes", "refusal", of_refusal),
+    Boundary::new("nexus", "log", |log| {
+        let log = String::from_utf8_lossy(log);
+        Ok(format!("{:?} {}", log::gravest(&log), errors::last(&log, &[]).len()))
+    }),
+    Boundary::new("nexus", "free space", |output| {
+        outcome(space::parse(text(output)?).ok_or("no six numbers".to_owned()))
+    }),
     Boundary::new("webhook", "switch", of_switch),
     Boundary::new("webhook", "read back", of_read_back),
     Boundary::new("webhook", "records of external-dns", |body| {

@@ -3,7 +3,10 @@
 pub(crate) mod blobs;
 pub(crate) mod divergence;
 pub(crate) mod empty_properties;
+pub(crate) mod errors;
 pub mod expected;
+pub(crate) mod health;
+mod identity;
 pub(crate) mod inside;
 pub(crate) mod last_write;
 pub(crate) mod late_uploads;

@@ -23,6 +23,7 @@ mod published;
 mod receivers;
 mod related;
 mod routes;
+mod space;
 mod volumes;
 mod way_in;
 mod write_back;
@@ -69,6 +70,7 @@ pub async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
         ("way in", Box::pin(way_in::all(ctx))),
         ("exports", Box::pin(exports::all(ctx))),
         ("volumes", Box::pin(volumes::all(ctx))),
+        ("free space", Box::pin(space::all(ctx))),
         ("data loss", Box::pin(data_loss::all(ctx))),
         ("dependencies", Box::pin(dependencies::all(ctx))),
         ("nodes", Box::pin(nodes::all(ctx))),

@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use tokio::time::timeout;
-use understudy_core::{ImageMark, ImageName, ImageRole, Mapping, SiteReading, SitesReading, VolumeState};
+use understudy_core::{
+    HealthQuery, HealthReading, ImageMark, ImageName, ImageRole, Mapping, SiteReading, SitesReading, VolumeState,
+};
 
 use super::route::current;
 use crate::clones::{cli, serving};
@@ -48,6 +50,17 @@ pub async fn read(ctx: &ReadContext, known: &[Mapping]) -> (SitesReading, Option
         clients: clients.ok().and_then(Result::ok),
     };
     (sites, route.ttl)
+}
+
+/// Reads the Nexus that serves users.
+pub async fn health(ctx: &ReadContext, query: HealthQuery) -> HealthReading {
+    let may_fence = query.failing_for.is_some() && query.site == understudy_core::Site::Remote && ctx.uses_clone();
+    let obstacle = async {
+        let site = may_fence.then(|| ctx.remote())?;
+        timeout(WITHIN, site.why_claims_would_go()).await.ok()?.ok()?
+    };
+    let (reading, fence_obstacle) = tokio::join!(crate::nexus::health::read(ctx, query), obstacle);
+    HealthReading { fence_obstacle, ..reading }
 }
 
 /// The role of each of `images` at `site`. One that is missing, or whose Ceph does not answer, is left out.

@@ -32,7 +32,7 @@ use understudy_actions::replicas::lease_refusal;
 use understudy_config::Loaded;
 use understudy_core::{
     AlertKind, Command, DataEffect, DurablePair, Ending, Event, Notice, Now, OperatorCommand, PairId, PairName, Policy,
-    Record, Refusal, Role, State, Ticket, Writes, resume, step,
+    Reading, Reason, Record, Refusal, Role, State, Ticket, Writes, resume, step,
 };
 use understudy_probes::clock;
 use understudy_words::sites::Sites;
@@ -409,6 +409,9 @@ impl EventLoop {
                 self.step(Event::StepNoted { pair, run, step, key, value, ticket });
             }
             Incoming::StandsBy { pair, reply } => give(reply, self.stands_by(pair)),
+            Incoming::HealthQuery { pair, reply } => {
+                give(reply, self.state().health_query(&self.policy, pair, clock::now()))
+            }
             Incoming::Mappings { pair, reply } => {
                 let known = self.state().durable(pair).into_iter().flat_map(|durable| durable.clients.known_mappings());
                 give(reply, known.cloned().collect())
@@ -547,7 +550,14 @@ impl EventLoop {
                 self.metrics.journal_flushed(took);
             }
             self.watcher.see(record);
-            if matches!(record, Record::RoleChanged { .. } | Record::RunEnded { .. } | Record::Elected { .. }) {
+            // A closed database refuses every login, so one more is due when Nexus answers again.
+            let is_back = matches!(
+                record,
+                Record::Signal { from: Reading::Down(_), to: Reading::Unknown(Reason::Unauthorized), .. }
+            );
+            if is_back
+                || matches!(record, Record::RoleChanged { .. } | Record::RunEnded { .. } | Record::Elected { .. })
+            {
                 understudy_clients::nexus::logins::end_pauses();
             }
             self.observer.observe(now, record);

@@ -92,6 +92,7 @@ pub fn request() -> Request {
         fence: Some(understudy_core::FenceOutlook::Unreachable),
         doubts: Vec::new(),
         why_this_way: None,
+        full_volume: None,
     }
 }
 

@@ -2,6 +2,7 @@
 
 pub(crate) mod ceph;
 pub(crate) mod certificate;
+mod database;
 pub(crate) mod dns;
 pub(crate) mod exec;
 pub(crate) mod http;

@@ -8,8 +8,10 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 use understudy_clients::nexus::{Asset, NexusApi, NexusError, Repository, known, paths};
-use understudy_core::{millis, signed};
+use understudy_config::Nexus;
+use understudy_core::{Identity, millis, signed};
 
+use super::identity::Known;
 use super::{api_of, passwords};
 use crate::context::state_file::{as_file_name, load, save};
 use crate::{ReadContext, StepError};
@@ -40,6 +42,11 @@ pub(crate) struct Expected {
     sample: Vec<Sampled>,
     /// The repositories and artifacts under `verify` that production lacks, and since when that is known.
     lost: BTreeMap<String, i64>,
+    #[serde(default)]
+    known: Known,
+    /// The images of the pair when `known` was read. With `reprotect` an operator accepts the Nexus on another one.
+    #[serde(default)]
+    images: Vec<String>,
 }
 
 /// An artifact that was downloaded intact from production.
@@ -76,6 +83,46 @@ impl Expected {
     /// Whether production lacked this repository or artifact at `point_ms`, or else at the last reading.
     pub(crate) fn was_lost(&self, name: &str, point_ms: Option<i64>) -> bool {
         self.lost.get(name).is_some_and(|since_ms| point_ms.is_none_or(|point_ms| *since_ms <= point_ms))
+    }
+
+    /// Whether the Nexus behind `api` is the known one.
+    pub(crate) async fn identify(
+        &self,
+        ctx: &ReadContext,
+        api: &NexusApi,
+        settings: &Nexus,
+    ) -> Result<Identity, NexusError> {
+        match api.repositories().await {
+            Ok(all) => self.compare(ctx, &Known::read(api, &all).await?, api, settings).await,
+            Err(error) if error.is_refused_login() => self.identify_without_login(api, settings).await,
+            Err(error) => Err(error),
+        }
+    }
+
+    /// The same by what it shows to everybody.
+    pub(crate) async fn identify_without_login(
+        &self,
+        api: &NexusApi,
+        settings: &Nexus,
+    ) -> Result<Identity, NexusError> {
+        self.known.compare_without_login(&api.without_login(), settings, &self.paths()).await
+    }
+
+    async fn compare(
+        &self,
+        ctx: &ReadContext,
+        found: &Known,
+        api: &NexusApi,
+        settings: &Nexus,
+    ) -> Result<Identity, NexusError> {
+        if self.images != images(ctx) {
+            return Ok(Identity::Unknown);
+        }
+        self.known.compare(found, api, settings, &self.paths()).await
+    }
+
+    fn paths(&self) -> Vec<&str> {
+        self.current().map(|one| one.path.as_str()).collect()
     }
 
     fn current(&self) -> impl Iterator<Item = &Sampled> {
@@ -142,13 +189,15 @@ impl Sampler {
         // What is stored was reported. A reading that failed halfway may have found more.
         let (lost, checksums) = (self.stored.lost.clone(), self.checksums.clone());
         self.turn += 1;
-        match self.follow(ctx, &api, &nexus.canary_repository, now_ms).await {
-            Ok(()) => self.expected.read_ms = now_ms,
+        match self.follow(ctx, &api, nexus, now_ms).await {
+            Ok(Identity::Other) => return Ok(Sampling::Unchanged),
+            Ok(_) => self.expected.read_ms = now_ms,
             Err(error) if error.is_refused_login() => return Ok(Sampling::Refused),
             Err(error) => return Err(StepError::transient("failed to read the artifacts of Nexus").because(error)),
         }
         let (now, before) = (&self.expected, &self.stored);
-        if now.sample != before.sample || now.lost != before.lost || now_ms >= before.read_ms + STORED_EVERY_MS {
+        let has_changed = *now != Expected { read_ms: now.read_ms, ..before.clone() };
+        if has_changed || now_ms >= before.read_ms + STORED_EVERY_MS {
             save(&ctx.state.join(file(&ctx.pair.name)), &serde_json::json!(now).to_string())?;
             self.stored = now.clone();
         }
@@ -160,10 +209,20 @@ impl Sampler {
         &mut self,
         ctx: &ReadContext,
         api: &NexusApi,
-        canaries: &str,
+        settings: &Nexus,
         now_ms: i64,
-    ) -> Result<(), NexusError> {
-        let all = api.repositories().await?;
+    ) -> Result<Identity, NexusError> {
+        let (all, canaries) = (api.repositories().await?, settings.canary_repository.as_str());
+        let found = Known::read(api, &all).await?;
+        let identity = self.expected.compare(ctx, &found, api, settings).await?;
+        // What another Nexus lacks, the recovery points must still have.
+        if identity == Identity::Other {
+            return Ok(identity);
+        }
+        // A daemon that begins after the accident must not take the empty Nexus for production.
+        if identity == Identity::Same || !api.has_login() || all.iter().any(|one| one.name == canaries) {
+            (self.expected.known, self.expected.images) = (found, images(ctx));
+        }
         if let Err(error) = passwords::remember(ctx) {
             tracing::warn!(pair = ctx.pair.name, cause = %error, "failed to store the password of Nexus for older recovery points");
         }
@@ -184,7 +243,7 @@ impl Sampler {
             };
             self.follow_repository(api, repository, &assets, now_ms).await;
         }
-        Ok(())
+        Ok(identity)
     }
 
     async fn follow_configured(
@@ -253,6 +312,10 @@ impl Sampler {
             !goes
         });
     }
+}
+
+fn images(ctx: &ReadContext) -> Vec<String> {
+    ctx.pair.storage.rbd().map(|rbd| rbd.images.clone()).unwrap_or_default()
 }
 
 /// At most `count` of `all`; each turn takes the next ones.

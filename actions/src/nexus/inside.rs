@@ -26,6 +26,11 @@ impl<'a> Site<'a> {
     /// # Errors
     /// [`StepError::Transient`] if there is no such pod.
     pub(crate) async fn isolated_app(&self, bundle: &Bundle) -> Result<App<'a>, StepError> {
+        Ok(self.app_in_pod(bundle).await?.on_older_data())
+    }
+
+    /// The same with only the password of the settings.
+    pub(crate) async fn app_in_pod(&self, bundle: &Bundle) -> Result<App<'a>, StepError> {
         let client = self.kube()?;
         let all = pods::list(client, &bundle.namespace).await?;
         let shell = Shell::of(&all, bundle.claim_names())
@@ -40,7 +45,7 @@ impl<'a> Site<'a> {
         let _ = url.set_scheme("http");
         let _ = url.set_port(None);
         let connect_to = Some(ConnectTo { ip: address.ip(), port: Some(address.port()) });
-        let mut app = self.app_at(&Place { url, connect_to, ca: None }).await?.on_older_data();
+        let mut app = self.app_at(&Place { url, connect_to, ca: None }).await?;
         let pods = Api::namespaced(client.clone(), &bundle.namespace);
         app.forward.spawn(forward(listener, pods, pod, port_of(shell.container)));
         Ok(app)

@@ -1,6 +1,6 @@
 //! Finds faults of Nexus' database and disk in its log.
 //!
-//! In: the pods at the standby site. Out: the message in which H2 reports a damaged file, or the kernel a disk that
+//! In: the pods of a site. Out: the message in which H2 reports a damaged file, or the kernel a disk that
 //! takes no writes. A copy of a running Nexus is in the state after a power failure: H2 normally recovers, and if it
 //! does not, only the log says why. With a partly damaged database Nexus may still serve requests. Start reading at
 //! [`fault`].
@@ -16,6 +16,7 @@ use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
 use kube::Api;
 use kube::api::LogParams;
 use tokio::time::timeout;
+use understudy_core::LoggedFault;
 
 use crate::StepError;
 use crate::k8s::call::shortened;
@@ -72,7 +73,7 @@ async fn fault_in_logs(api: &Api<Pod>, pods: &[Pod], nexus: Nexus) -> Option<Fau
         for container in statuses(pod) {
             let before = (nexus == Nexus::Fails && container.restart_count > 0).then_some(true);
             for previous in before.into_iter().chain([false]) {
-                let log = log(api, pods::name(pod), &container.name, previous).await.unwrap_or_default();
+                let log = log(api, pods::name(pod), &container.name, previous, None).await.unwrap_or_default();
                 let log = String::from_utf8_lossy(&log);
                 // A running Nexus may recover.
                 let of_the_disk = || log.lines().find_map(full_or_read_only).filter(|_| previous || is_over(container));
@@ -87,11 +88,40 @@ async fn fault_in_logs(api: &Api<Pod>, pods: &[Pod], nexus: Nexus) -> Option<Fau
     None
 }
 
+/// What a container has logged `within` this time. While it crashes, its last complete run says more than the current one.
+pub(crate) async fn recent(client: &kube::Client, pod: &Pod, container: &str, within: Duration) -> Option<String> {
+    let api = Api::namespaced(client.clone(), pod.metadata.namespace.as_deref()?);
+    let status = pods::containers(pod).find(|one| one.name == container)?;
+    let previous = !status.ready && status.restart_count > 0 && !is_over(status);
+    let log = log(&api, pods::name(pod), container, previous, Some(within)).await.ok()?;
+    Some(String::from_utf8_lossy(&log).into_owned())
+}
+
+/// The fault in `log` that explains the others.
+pub(crate) fn gravest(log: &str) -> Option<LoggedFault> {
+    let of_line = |line: &str| match () {
+        () if line.contains("No space left on device") => Some(LoggedFault::NoSpace),
+        () if line.contains("Read-only file system") => Some(LoggedFault::ReadOnlyFileSystem),
+        () if damage(line).is_some() => Some(LoggedFault::DatabaseDamaged),
+        () if line.contains("java.lang.OutOfMemoryError") => Some(LoggedFault::OutOfHeap),
+        () if line.contains("The database has been closed [90098-") => Some(LoggedFault::DatabaseClosed),
+        () => None,
+    };
+    log.lines().filter_map(of_line).max()
+}
+
 /// The end of a container's log, or of its log before the last restart.
-async fn log(api: &Api<Pod>, pod: &str, container: &str, previous: bool) -> kube::Result<Vec<u8>> {
+async fn log(
+    api: &Api<Pod>,
+    pod: &str,
+    container: &str,
+    previous: bool,
+    within: Option<Duration>,
+) -> kube::Result<Vec<u8>> {
     let asked = LogParams {
         container: Some(container.to_owned()),
         previous,
+        since_seconds: within.and_then(|within| within.as_secs().try_into().ok()),
         tail_lines: Some(LAST_LINES),
         limit_bytes: Some(MAX_BYTES.into()),
         ..LogParams::default()

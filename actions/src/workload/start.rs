@@ -168,6 +168,11 @@ impl Site<'_> {
     /// Refuses claims that would be deleted with Nexus. A claim from a template outlives its StatefulSet; one that has an
     /// owner does not, nor one of a Helm release that an operator uninstalls.
     pub(crate) async fn refuse_owned_claims(&self) -> Result<(), StepError> {
+        self.why_claims_would_go().await?.map_or(Ok(()), |why| Err(StepError::permanent(why)))
+    }
+
+    /// Which claim would be deleted together with Nexus, and how to prevent that.
+    pub(crate) async fn why_claims_would_go(&self) -> Result<Option<String>, StepError> {
         let bundle = self.ctx.bundle()?;
         let api: Api<PersistentVolumeClaim> = Api::namespaced(self.kube()?.clone(), &bundle.namespace);
         let has_operator = !deploy::load(self.ctx, None).is_ok_and(|resource| resource.is_workload());
@@ -183,9 +188,9 @@ impl Site<'_> {
                 }
                 _ => continue,
             };
-            return Err(StepError::permanent(format!("claim {name} would be deleted together with Nexus: {fix}")));
+            return Ok(Some(format!("claim {name} would be deleted together with Nexus: {fix}")));
         }
-        Ok(())
+        Ok(None)
     }
 
     /// Nothing starts on an image that a return has not finished (X8).

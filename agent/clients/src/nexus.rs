@@ -59,8 +59,8 @@ pub const WRITABLE: &str = "service/rest/v1/status/writable";
 pub const CHECKS: &str = "service/rest/v1/status/check";
 /// The identity of the node: a [`Node`]. A copy of a Nexus has the same one.
 pub const NODE: &str = "service/rest/v1/system/node";
-
-const REPOSITORIES: &str = "service/rest/v1/repositories";
+/// A list of [`Repository`]. It needs the database, also without a login.
+pub const REPOSITORIES: &str = "service/rest/v1/repositories";
 /// The endpoint that the web UI polls. No documented endpoint reports the edition and the database type.
 const UI_STATE: &str = "service/extdirect/poll/rapture_State_get";
 
@@ -315,6 +315,13 @@ impl NexusApi {
     /// For a check that is repeated: after a refusal, it asks for no list [for a while](logins).
     pub fn for_routine(self) -> Self {
         Self { is_routine: true, ..self }
+    }
+
+    /// The same address, as everybody sees it.
+    pub fn without_login(&self) -> Self {
+        let (endpoint, downloads) = (self.endpoint.clone(), self.downloads.clone());
+        let (password, recognized, key) = Default::default();
+        Self { endpoint, downloads, login: None, password, recognized, key, is_routine: false }
     }
 
     /// Tries each of `earlier` once if the password is refused. Older data holds older passwords.

@@ -100,6 +100,7 @@ impl Pair<'_> {
             Event::PointPostponed { .. } => context.point_postponed(),
             Event::HistoryRead { reading, .. } => context.read_history(reading),
             Event::PoolRead { pool, .. } => context.read_pool(pool),
+            Event::HealthRead { site, started_ms, reading, .. } => context.read_health(site, started_ms, *reading),
             Event::PointsMeasured { from, to, bytes, .. } => context.points_measured(from, to, bytes),
             Event::CopyCompared { results, .. } => context.copy_compared(results),
             Event::CopyRepaired { written_bytes, problem, .. } => context.copy_repaired(written_bytes, problem),

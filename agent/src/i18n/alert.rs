@@ -28,6 +28,7 @@ messages! {
     alert_stale: "a failover now might lose more than the limit", "现在进行故障切换，丢失的数据可能超过上限";
     alert_no_standby(site): "the service at {site} has no standby", "{site} 的服务没有可用的备用站点";
     alert_pool_space(site): "the pool at {site} may be short of room", "{site} 的存储池可能空间不足";
+    alert_volume_space(site): "the volume of Nexus at {site} is nearly full", "{site} 的 Nexus 卷即将写满";
     alert_route(site): "the route does not point to the active site {site}", "路由没有指向主用站点 {site}";
     alert_probe(probe): "probe {probe} has found a problem that will cause an outage", "探测 {probe} 发现了即将导致故障的问题";
     alert_cancelled: "a run was cancelled", "一次运行已被取消";
@@ -77,6 +78,7 @@ fn headline(alert: &Alert, language: Language) -> String {
         Problem::OldCopy => language.alert_stale().into(),
         Problem::NoStandby => language.alert_no_standby(site),
         Problem::PoolSpace => language.alert_pool_space(site),
+        Problem::VolumeSpace => language.alert_volume_space(site),
         Problem::RouteMismatch => language.alert_route(site),
         Problem::ProbeWarning => language.alert_probe(&alert.subject),
         Problem::CancelledRun => language.alert_cancelled().into(),

@@ -29,6 +29,9 @@ messages! {
     partly_overwritten(active): "A restore or a return has partly overwritten the image at {active}. Nexus must not start on it.", "还原或切回已部分覆盖 {active} 的镜像。不得在其上启动 Nexus。";
     stray_clone(standby): "No failover can start: an earlier clone is in the way at {standby}. Declare which site is active.", "无法启动故障切换：{standby} 上留有先前的克隆卷。请声明哪个站点是主用站点。";
     users_not_served(site): "Users are not served at {site}.", "{site} 无法为用户提供服务。";
+    is_interrupted: "Meanwhile users cannot upload, or are not served at all.", "在此期间，用户无法上传，或完全无法使用服务。";
+    volume_full(site): "The volume of Nexus at {site} has almost no space or inodes left.", "{site} 的 Nexus 卷的空间或 inode 即将耗尽。";
+    last_errors: "Last errors of Nexus", "Nexus 最近的错误";
     approval_pending: "An approval request waits for an answer.", "有一项审批请求等待答复。";
     cleanup_is_stuck(site, why): "The Nexus that was prepared at {site} is not needed, and cannot be removed: {why}", "在 {site} 预先准备的 Nexus 已不再需要，但无法删除：{why}";
     step_is_stuck(run, step, why): "{run} is stuck at “{step}”: {why}", "{run}：步骤“{step}”卡住：{why}";
@@ -172,6 +175,8 @@ impl Language {
                 self.outage_words(outage, &|ms| self.moment(ms, now_ms))
             }
             Concern::Outage => self.users_not_served(site_name(pair, active, self)),
+            Concern::Interrupted => self.is_interrupted().into(),
+            Concern::VolumeFull => self.volume_full(site_name(pair, active, self)),
             Concern::ProbesNotUp => self.failing_probes(pair),
             Concern::OldSiteNotFenced => self.old_site_not_fenced(remote),
             Concern::ApprovalPending { .. } => self.approval_pending().into(),

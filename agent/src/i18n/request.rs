@@ -41,6 +41,7 @@ messages! {
     route_ttl_words(site, time): "Some users are still sent to {site} for {time} after the switch.", "切换之后的 {time}内，部分用户仍会访问 {site}。";
     unproven: "Not proven", "未证实";
     doubt: "Doubt", "疑点";
+    full_volume: "Full volume", "卷已满";
     way_changed: "Why this way", "为何采用此方式";
     would_fail: "It would fail", "将会失败";
     asked_again: "Asked again", "再次询问";
@@ -102,6 +103,7 @@ impl Language {
         request.obstacles.iter().for_each(|obstacle| add(self.would_fail(), self.reported(obstacle), true));
         request.unproven.iter().for_each(|why| add(self.unproven(), self.reported(why), true));
         request.doubts.iter().for_each(|doubt| add(self.doubt(), self.sentence(self.reported(&doubt.text)), true));
+        request.full_volume.iter().for_each(|why| add(self.full_volume(), self.sentence(self.reported(why)), true));
         request.why_this_way.iter().for_each(|why| add(self.way_changed(), self.sentence(self.reported(why)), true));
         if !request.kind.only_routes() {
             let is_damaged = request.copy.as_ref().is_some_and(|copy| copy.state == CopyState::Differs);

@@ -177,6 +177,7 @@ impl Monitor {
             let sampling =
                 readiness::sample::follow(id, of_pair.clone(), hold_down, self.of_settings(), changed.clone());
             self.after(first, "sample", sampling);
+            self.after(first, "health", readiness::health::watch(id, of_pair.clone(), hold_down, self.of_settings()));
             self.after(
                 first + FIRST_TRIAL,
                 "preflight",

@@ -2,6 +2,7 @@
 
 pub mod exports;
 pub mod files;
+pub mod health;
 mod programs;
 pub mod sample;
 pub mod sites;

@@ -5,7 +5,7 @@ use std::panic::AssertUnwindSafe;
 use futures::FutureExt;
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
-use understudy_core::{Event, Mapping, PairId, RunId, Step};
+use understudy_core::{Event, HealthQuery, Mapping, PairId, RunId, Step};
 
 /// How many messages may wait. Further senders wait, too: nothing is dropped.
 pub const INBOX: usize = 4096;
@@ -51,6 +51,13 @@ pub enum Incoming {
         /// The answer.
         reply: oneshot::Sender<Vec<Mapping>>,
     },
+    /// What the core wants to know of the Nexus that serves users.
+    HealthQuery {
+        /// The pair.
+        pair: PairId,
+        /// The answer.
+        reply: oneshot::Sender<Option<HealthQuery>>,
+    },
     /// A task beside the loop has panicked. What it reported last would stay in force, so the daemon must end.
     TaskFailed {
         /// What it did.
@@ -72,6 +79,7 @@ impl Incoming {
             Incoming::Note { .. }
             | Incoming::StandsBy { .. }
             | Incoming::Mappings { .. }
+            | Incoming::HealthQuery { .. }
             | Incoming::Process { .. }
             | Incoming::TaskFailed { .. } => None,
         }
@@ -155,6 +163,11 @@ impl Inbox {
     /// The mappings of the images at the other site that the core remembers.
     pub async fn mappings(&self, pair: PairId) -> Vec<Mapping> {
         self.ask(|reply| Incoming::Mappings { pair, reply }).await.unwrap_or_default()
+    }
+
+    /// What the core wants to know of the Nexus that serves users.
+    pub async fn health_query(&self, pair: PairId) -> Option<HealthQuery> {
+        self.ask(|reply| Incoming::HealthQuery { pair, reply }).await.unwrap_or_default()
     }
 
     /// Waits until everything that came in so far was judged, and what follows from it done.

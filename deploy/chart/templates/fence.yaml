@@ -22,8 +22,11 @@ rules:
   - { apiGroups: [""], resources: [persistentvolumeclaims], verbs: [get, list] }
   - { apiGroups: [""], resources: [secrets, configmaps], verbs: [get] } # `understudy capture` compares them with what was exported
   - { apiGroups: [networking.k8s.io], resources: [ingresses], verbs: [list] } # `understudy preflight` checks that all host names move
-  # For `takeover: clone`: the pod of Nexus runs `sync` before each recovery point.
+  # The pod of Nexus runs `sync` before each recovery point, and `stat` for its free space.
   - { apiGroups: [""], resources: [pods/exec], verbs: [get, create] }
+  # To name the cause of an outage: what Nexus has logged, and whether it works behind a dead ingress.
+  - { apiGroups: [""], resources: [pods/log], verbs: [get] }
+  - { apiGroups: [""], resources: [pods/portforward], verbs: [get, create] }
   # For `fence: { replication: true }`: csi-addons demotes a volume when its VolumeReplication says so.
   - { apiGroups: [replication.storage.openshift.io], resources: [volumereplications], verbs: [list, watch, patch] }
 ---

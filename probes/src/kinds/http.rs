@@ -10,6 +10,7 @@
 //! | 401 or 429 to a password, and the pause after it ([`crate::net::login`]) | Unknown(Unauthorized) |
 //! | 403 | Unknown(Forbidden) |
 //! | 5xx | Down(ServerError) |
+//! | the `status` of a Nexus that is only watched answers, and its [database] fails | Down(DatabaseFails) |
 //! | a redirect whose code is not in `expect` | the reading of its target; see [`Http::follow`] |
 //! | any other code | Unknown(Unmapped) |
 //! | no answer within the timeout | Down(TimedOut) |
@@ -21,10 +22,12 @@ use std::time::Duration;
 use http::header::{ACCEPT_ENCODING, AUTHORIZATION};
 use http::{HeaderValue, StatusCode};
 use understudy_clients::http::{MAX_REDIRECTS, Reach, redirect, shares_login};
+use understudy_clients::nexus::STATUS;
 use understudy_config::HttpProbe;
 use understudy_core::{Reading, Reason};
 use url::Url;
 
+use super::database;
 use crate::ProbeError;
 use crate::measurement::Measurement;
 use crate::net::Net;
@@ -39,6 +42,8 @@ pub(crate) struct Http {
     net: Net,
     /// Whether the pair is only monitored, so that no reading can start a failover.
     is_only_watched: bool,
+    /// For the `status` of a watched Nexus, which knows nothing of its disk.
+    database: Option<Box<(Target, Call)>>,
 }
 
 impl Http {
@@ -57,7 +62,16 @@ impl Http {
         if let (Some(user), Some(password)) = (&settings.user, &settings.password) {
             call = call.with_user(user, &password.read()?)?;
         }
-        Ok(Self { target, call, settings: settings.clone(), net: net.clone(), is_only_watched })
+        let nexus = settings.url.as_str().strip_suffix(STATUS).filter(|_| is_only_watched);
+        let database = match nexus.and_then(|url| Url::parse(url).ok()) {
+            Some(url) => {
+                let target = Target::new(&Reach { url: &url, ..Reach::from(settings) }, connect_within, net)?;
+                let call = database::call(&target)?;
+                Some(Box::new((target, call)))
+            }
+            None => None,
+        };
+        Ok(Self { target, call, settings: settings.clone(), net: net.clone(), is_only_watched, database })
     }
 
     pub(crate) async fn measure(&self) -> Measurement {
@@ -72,6 +86,13 @@ impl Http {
                 Reason::Unreachable,
                 format!("through a proxy: {}", measurement.detail.as_deref().unwrap_or_default()),
             ),
+            // On the heap, because most probes never need it.
+            reading
+                if !reading.is_down()
+                    && let Some((target, call)) = self.database.as_deref() =>
+            {
+                Box::pin(database::fault(target, call)).await.unwrap_or(measurement)
+            }
             _ => measurement,
         }
     }
@@ -316,6 +337,21 @@ mod tests {
             }
 
             assert_eq!(server.asked().iter().filter(|asked| asked.header("authorization").is_some()).count(), logins);
+        }
+    }
+
+    #[tokio::test]
+    async fn a_watched_nexus_is_down_if_its_database_fails_and_up_if_it_only_hides_its_repositories() {
+        for (code, is_only_watched, expected) in
+            [(500, true, Reading::Down(Reason::DatabaseFails)), (401, true, Reading::Up), (500, false, Reading::Up)]
+        {
+            let of = move |path: &str| if path == "/nexus/service/rest/v1/repositories" { code } else { 200 };
+            let server = Server::with(move |asked| Reply::of(of(&asked.path), &[], "")).await;
+            let settings = json!({ "url": server.url(("http", "/nexus/service/rest/v1/status")) });
+            let probe =
+                Http::new(&serde_json::from_value(settings).unwrap(), PATIENCE, is_only_watched, &mut Net::default());
+
+            assert_eq!(probe.unwrap().measure().await.reading, expected);
         }
     }
 

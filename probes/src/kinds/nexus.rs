@@ -17,6 +17,7 @@
 //! | 401 | Unknown(Unauthorized) | same | same | same |
 //! | 401 or 429 to a password, and the pause after it ([`crate::net::login`]) | Unknown(Unauthorized) | same | same | same |
 //! | 403 | Unknown(Forbidden) | same | same | same |
+//! | 401 or 403, and the [database] fails | Down(DatabaseFails) | same | same | same |
 //! | 402, or 403 with "PAYMENT REQUIRED": the licence allows no more | | | | Up with a warning if the last canary comes back, else Unknown(Forbidden) |
 //! | 5xx, 404 or 410 of another server: a proxy's error page | Down(WrongIdentity) | same | same | same |
 //! | 2xx of another server, with a body | Down(WrongIdentity) | same | by its JSON, as above | Down(WrongIdentity) |
@@ -52,6 +53,7 @@ use understudy_core::{Reading, Reason, Site};
 
 use self::canary::Canaries;
 use self::server::{Server, success, with_login};
+use super::database;
 use crate::ProbeError;
 use crate::context::ProbeContext;
 use crate::context::shared::Shared;
@@ -62,6 +64,7 @@ use crate::net::http1::{Call, Keep, Target};
 pub(crate) struct Nexus {
     server: Server,
     aspect: Aspect,
+    database: Call,
 }
 
 enum Aspect {
@@ -102,7 +105,11 @@ impl Nexus {
             }
         };
         // Only the clock of the watched site matters.
-        Ok(Self { server: Server::new(target, settings, site == Site::Remote)?, aspect })
+        Ok(Self {
+            database: database::call(&target)?,
+            server: Server::new(target, settings, site == Site::Remote)?,
+            aspect,
+        })
     }
 
     /// Never takes longer than `within`.
@@ -123,7 +130,13 @@ impl Nexus {
             Aspect::Checks { call, named } => self.checks(call, named).await,
             Aspect::Canary(canaries) => canaries.measure(&self.server).await,
         };
-        seen.unwrap_or_else(|measurement| measurement)
+        let seen = seen.unwrap_or_else(|measurement| measurement);
+        match seen.reading {
+            Reading::Unknown(Reason::Unauthorized | Reason::Forbidden) => {
+                database::fault(&self.server.target, &self.database).await.unwrap_or(seen)
+            }
+            _ => seen,
+        }
     }
 
     async fn checks(&self, call: &Call, named: &NamedChecks) -> Result<Measurement, Measurement> {

@@ -34,8 +34,11 @@ impl Play<'_> {
         }
     }
 
-    /// No command gives up the site that has the newest uploads and the only Nexus that works.
+    /// No command gives up the site that has the newest uploads and the only Nexus that works, or copies the fault.
     async fn check_advice(&self, action: &Next) -> anyhow::Result<()> {
+        let is_forced = action.offer().is_some_and(|offer| matches!(offer.order, OperatorCommand::Failover { .. }));
+        let is_copied = self.sites.is_nearly_full() && self.sites.faults.borrow().is_empty();
+        ensure!(!is_forced || !is_copied, "harmful advice: a failover would copy the full volume");
         let Some(Offer { command, order: OperatorCommand::Declare { site, .. } }) = action.command() else {
             return Ok(());
         };
@@ -62,6 +65,7 @@ impl Play<'_> {
         let has_volume = self.sites.world().a.kube.has("PersistentVolume");
         match act {
             Act::RepairService { .. } | Act::PromoteImage { .. } => !has_volume && !self.sites.is_switch,
+            Act::RecoverVolume => self.sites.has_empty_nexus(),
             Act::CheckNetwork => self.sites.lacks("power on"),
             // The daemon at gz makes no move in a history.
             Act::CheckOtherDaemon => true,
@@ -89,6 +93,14 @@ impl Play<'_> {
                 true
             }
             Act::RepairService { site } | Act::StartNexus { site } => has_lost_state && sites.repair(side(site)),
+            Act::EnlargeVolume { site } => sites.expand_volume(side(site)),
+            Act::RestartNexus { site } => sites.restart_nexus(side(site)),
+            Act::RaiseMemory { site } => sites.limit_memory(side(site), "4Gi"),
+            Act::RepairIngress { site } => sites.world().site(side(site)).nexus.set_ingress_down(false),
+            Act::EndReadOnly { site } => {
+                let is_not_ours = self.played.borrow().counts.contains_key("an administrator sets the read-only mode");
+                (has_lost_state || is_not_ours) && sites.world().site(side(site)).nexus.end_read_only_mode()
+            }
             Act::RepairNode => sites.end_hang(),
             Act::PromoteImage { .. } => has_lost_state && sites.promote_at_gz().await,
             Act::CorrectPassword => self.enter("understudy reload", pair, host).await,
@@ -106,6 +118,7 @@ impl Play<'_> {
             | Act::CheckData
             | Act::CheckOtherDaemon
             | Act::RepairData
+            | Act::RestoreData
             | Act::CheckNetwork
             | Act::FixSelfCheck
             | Act::OpenGate { .. }

@@ -66,13 +66,17 @@ pub const LASTING_FAULTS: [(&str, &str); 12] = [
 ];
 
 /// They do not end after the last line, but only by their cure.
-pub const PARTIAL_FAULTS: [&str; 8] = [
+pub const PARTIAL_FAULTS: [&str; 12] = [
     "Ceph hangs",
     "the node hangs",
     "the volume fills",
     "the database closes",
     "GitOps installs an empty Nexus",
     "GitOps installs an empty Nexus in a new namespace",
+    "GitOps installs an empty Nexus beside the old volume",
+    "the memory limit is lowered",
+    "the ingress dies",
+    "an administrator sets the read-only mode",
     "one target points back",
     "the witness ends",
 ];

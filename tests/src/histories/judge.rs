@@ -19,8 +19,8 @@ use serde_json::Value;
 use understudy_agent::journal::{self, Entry};
 use understudy_checker::{Checker, JournalEntry};
 use understudy_core::{
-    Authority, Ending, LossBound, OperatorCommand, PairView, PointComparison, ProtectionState, Record, RecoveryPoint,
-    Role, Run, RunKind, Step, StepResult,
+    Authority, Concern, Ending, LossBound, OperatorCommand, PairView, PointComparison, ProtectionState, Record,
+    RecoveryPoint, Role, Run, RunKind, Step, StepResult,
 };
 use understudy_fakes::ceph::model::Image;
 use understudy_fakes::effects::Kind;
@@ -423,7 +423,10 @@ impl Judge {
         let unsaid = self.held("hidden deletion", is_unsaid && sites.routed() == Side::A && is_watching);
         ensure!(unsaid < NOTICED_WITHIN / 3, "false status: {state:?}, and sh has no copy");
         // After a change of the role, the route must be read again.
-        let hidden = self.held("hidden outage", down >= NOTICED_WITHIN && state >= ProtectionState::AtRisk);
+        let is_said = |reason: &Concern| {
+            matches!(reason, Concern::Outage | Concern::Interrupted | Concern::ApprovalPending { .. })
+        };
+        let hidden = self.held("hidden outage", down >= NOTICED_WITHIN && !pair.protection.reasons.iter().any(is_said));
         ensure!(hidden < NOTICED_WITHIN / 3, "false status: {state:?}, and users are not served");
         ensure!(up < 2 * NOTICED_WITHIN || state != ProtectionState::Down, "false status: Down, and users are served");
         Ok(())

@@ -64,7 +64,7 @@ pub(super) struct Play<'a> {
     journal: RefCell<Vec<serde_json::Value>>,
     /// No operator follows `next:` before this time.
     operator_comes_at: Cell<Duration>,
-    played: &'a RefCell<Played>,
+    pub(super) played: &'a RefCell<Played>,
 }
 
 /// Prints the acts and the journal. Once in each process.

@@ -116,6 +116,30 @@ async fn a_refused_password_is_sent_once_and_a_corrected_one_at_once() {
     assert_eq!(site.read(12).await, Sampling::Unchanged);
 }
 
+#[tokio::test]
+async fn another_nexus_is_told_from_a_clean_up_and_from_a_migration_and_leaves_the_sample_alone() {
+    for (node, has_repositories, has_files, expected) in [
+        ("NODE-A", true, false, Identity::Same),
+        ("NODE-B", true, true, Identity::Same),
+        ("NODE-B", true, false, Identity::Other),
+        ("NODE-A", false, false, Identity::Other),
+    ] {
+        let mut site = Production::with("").await;
+        site.nexus.put("maven-releases/a.jar", "first", 1);
+        site.read(10).await;
+        site.nexus.inside().node = node.into();
+        site.nexus.inside().repositories.retain(|_| has_repositories);
+        site.nexus.inside().files.retain(|_, _| has_files);
+
+        site.read(20).await;
+
+        let settings = site.ctx.nexus().unwrap();
+        let api = api_of(&settings.primary, settings).await.unwrap();
+        assert_eq!(Expected::load(&site.ctx).identify(&site.ctx, &api, settings).await.unwrap(), expected);
+        assert_eq!(site.sample_at(15).is_empty(), expected == Identity::Same && !has_files);
+    }
+}
+
 struct Production {
     nexus: FakeNexus,
     ctx: ReadContext,

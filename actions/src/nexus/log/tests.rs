@@ -50,6 +50,15 @@ async fn a_pod_without_a_claim_is_no_nexus() {
 }
 
 #[test]
+fn a_full_disk_or_damage_explains_a_closed_database() {
+    let full = include_str!("../../../../tests/fuzz/corpus/nexus/full-disk.log");
+
+    assert_eq!(gravest(full), Some(LoggedFault::NoSpace));
+    assert_eq!(gravest(&format!("{DAMAGED}\n{CLOSED}")), Some(LoggedFault::DatabaseDamaged));
+    assert_eq!([CLOSED, "Started"].map(gravest), [Some(LoggedFault::DatabaseClosed), None]);
+}
+
+#[test]
 fn the_store_below_the_database_says_it_in_words_of_its_own() {
     let corrupt = "MVStoreException: File is corrupted - unable to recover a valid set of chunks [2.2.224/6]";
 

@@ -7,7 +7,8 @@ use super::commands::{self, reprotect};
 use super::moves::{is_unsettled, unless_peer_moves};
 use super::route::wait_for_role;
 use crate::model::{
-    Act, Activity, Concern, Demotion, HeldPoint, LossConsent, Proof, Site, Situation, Users, VolumeState, in_words,
+    Act, Activity, Cause, Concern, Demotion, HeldPoint, LossConsent, PodFault, Proof, Site, Situation, Until, Users,
+    VolumeState, in_words,
 };
 
 /// For a copy that is too old, and whose newest snapshot is a demotion, if the active site cannot be read.
@@ -113,6 +114,14 @@ pub(super) fn deleted(situation: &Situation<'_>) -> Advice {
     if let Some(wait) = wait_for_role(situation, Site::Local) {
         return wait;
     }
+    // Somebody may have moved the data there. Only a Nexus that answers shows that.
+    let is_unread = matches!(situation.remote.volume, VolumeState::Other { image: Some(_) })
+        && situation.health.cause != Some(Cause::OtherNexus);
+    if is_unread && situation.health.cause == Some(Cause::Pod(&PodFault::Restarting)) {
+        let text =
+            format!("Wait: Nexus at {there} starts on another volume. The daemon then checks whether it has its data");
+        return Advice::wait(Until::NexusStarts, text).named("restarting");
+    }
     let Some(HeldPoint { point, minutes }) = situation.data.held_point else {
         let text = format!(
             "{here} has no recovery point on which Nexus can start. Look for the image at {there}, also in the trash, or restore a backup"
@@ -127,6 +136,9 @@ pub(super) fn deleted(situation: &Situation<'_>) -> Advice {
         "The next command starts Nexus at {here} on {point}, which is held there. Later uploads are lost; the possible loss is {loss}. \
          If {there} still has the image, also in its trash, you may bring that back instead"
     );
+    if is_unread {
+        text = format!("{text}. If its data was moved to the new volume at {there}, start Nexus there instead");
+    }
     if let Some(clone) = situation.local.volume.served_clone() {
         let declare = commands::declare(situation, Site::Local).command;
         text = format!("{text}. The clone {} may have newer data: `{declare}` goes on with it", clone.image);

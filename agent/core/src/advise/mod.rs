@@ -4,6 +4,7 @@
 //! guards, so the compiler does not notice every new fact. `tests/decisions/situations.rs` enumerates the situations.
 
 mod advice;
+mod causes;
 mod commands;
 mod data;
 mod moves;
@@ -17,12 +18,12 @@ pub(crate) use self::advice::Advice;
 use self::data::Data;
 pub(crate) use self::data::IF_DEMOTED;
 pub(crate) use self::steps::{after_stuck_promotion, not_retried, stuck};
-use crate::model::{Act, Activity, Left, Next, Question, Situation, Until, Users};
+use crate::model::{Act, Left, Next, OperatorCommand, Question, Situation, Until, Users};
 
 /// The advice. Its command has not been tried yet.
 pub(crate) fn next(situation: &Situation<'_>) -> Advice {
     let Situation { second_writer, question, route, users, .. } = situation;
-    match (second_writer, question, route.misrouted_to, Data::of(situation), users) {
+    let advice = match (second_writer, question, route.misrouted_to, Data::of(situation), users) {
         (Some(writer), ..) => writers::end(situation, writer),
         // No failover starts beside a clone that no run will remove.
         (None, Some(Question::Approval(_)), _, Data::Moved, _) if situation.data.left != Left::PromotedImage => {
@@ -38,7 +39,18 @@ pub(crate) fn next(situation: &Situation<'_>) -> Advice {
         (None, None, None, Data::Demoted, _) => data::demoted(situation),
         (None, None, None, Data::InPlace, Users::NotServed) => outage::remedy(situation),
         (None, None, None, Data::InPlace, Users::Served(concerns)) => risks::first(situation, concerns),
-    }
+    };
+    after_fence_obstacle(situation, advice)
+}
+
+/// A forced failover is cancelled if its fence may not stop Nexus.
+fn after_fence_obstacle(situation: &Situation<'_>, advice: Advice) -> Advice {
+    let obstacle = situation.health.reading.and_then(|reading| reading.fence_obstacle.as_ref());
+    let is_forced = advice.next.offer().is_some_and(|offer| matches!(offer.order, OperatorCommand::Failover { .. }));
+    let Some(why) = obstacle.filter(|_| is_forced && !situation.failover.is_site_down) else { return advice };
+    let text = format!("{}. Before a failover, fix this, and look here again: {why}", advice.text);
+    let act = advice.next.act().cloned().unwrap_or(Act::RemoveObstacle);
+    Advice { next: Next::ByHand { act, then: None }, text, ..advice }
 }
 
 /// What to do instead, if the daemon refuses the command of `advice` for this reason.
@@ -48,11 +60,9 @@ pub(crate) fn refused(situation: &Situation<'_>, advice: Advice, why: &str) -> A
         return Advice { next: Next::ByHand { act: act.clone(), then: None }, text, ..advice };
     }
     let text = format!("The next step is not possible now: {why}");
-    let is_running =
-        !matches!(situation.intent.activity, Activity::Idle | Activity::Restored) && !situation.intent.is_stuck;
     let instead = match situation.users {
         _ if situation.intent.is_paused => Advice::run(commands::resume(situation), text),
-        _ if is_running => Advice::wait(Until::RunEnds, text),
+        _ if situation.intent.is_running() => Advice::wait(Until::RunEnds, text),
         Users::Served(_) if situation.question.is_none() && situation.second_writer.is_none() => Advice::none(text),
         Users::Served(_) | Users::NotServed => Advice::by_hand(Act::RemoveObstacle, text),
     };

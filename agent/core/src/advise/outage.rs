@@ -1,17 +1,27 @@
 //! The remedy for an outage in which the data is where it should be (L6).
 
 use super::advice::Advice;
+use super::causes;
 use super::commands::{self, force_in_outage, resume, status};
 use super::route::{point_back, switch, wait_for_role};
 use crate::model::{
-    Act, Activity, Demotion, Denial, Gate, GateState, Mode, Proof, Reason, Site, Situation, Until, VolumeState, Writes,
-    millis,
+    Act, Activity, Cause, Demotion, Denial, Gate, GateState, Mode, PodFault, Proof, Reason, Site, Situation, Until,
+    VolumeState, Writes, millis,
 };
 
 pub(super) fn remedy(situation: &Situation<'_>) -> Advice {
     let intent = &situation.intent;
     let advice = match (intent.serving, &intent.activity, intent.is_paused) {
+        (Site::Local, _, true) if is_stopped_by_run(situation) => {
+            after_pause(situation, "The run waits until the pause ends")
+        }
+        (Site::Local, _, false) if is_stopped_by_run(situation) => {
+            Advice::wait(Until::RunEnds, "A run is moving the service").named("moving")
+        }
         (Site::Local, ..) => return at_this_site(situation),
+        (Site::Remote, Activity::Running, false) if intent.is_returning && is_stopped_by_run(situation) => {
+            Advice::wait(Until::RunEnds, "A run is moving the service").named("moving")
+        }
         (Site::Remote, Activity::Moving, false) => {
             Advice::wait(Until::RunEnds, "A run is moving the service").named("moving")
         }
@@ -43,6 +53,13 @@ pub(super) fn remedy(situation: &Situation<'_>) -> Advice {
     Advice::run(offer, text).named("clone failed")
 }
 
+/// Whether a move is under way, and Nexus shows nothing that a move does not cause.
+fn is_stopped_by_run(Situation { intent, health, .. }: &Situation<'_>) -> bool {
+    intent.is_running()
+        && (intent.activity == Activity::Moving || intent.is_returning)
+        && matches!(health.cause, None | Some(Cause::ReadOnlyMode | Cause::NoPod | Cause::Pod(PodFault::Restarting)))
+}
+
 fn after_pause(situation: &Situation<'_>, text: &str) -> Advice {
     Advice::run(resume(situation), text).named("paused")
 }
@@ -65,6 +82,8 @@ fn at_this_site(situation: &Situation<'_>) -> Advice {
                         daemon\"";
             Advice::by_hand(Act::PublishClone, text).named("isolated")
         }
+        _ if let Some(advice) = causes::remedy(situation) => return advice,
+        _ if matches!(situation.failover.evidence, Proof::LoginRefused) => correct_password(),
         Some(_) | None => {
             let text = "There is no site to fail over to: repair it there";
             Advice::by_hand(Act::RepairService { site: Site::Local }, text).named("here")
@@ -79,9 +98,7 @@ fn at_other_site(situation: &Situation<'_>) -> Advice {
     let is_beside_clone = route.site == Some(Site::Remote) && local.nexus == Writes::Accepted;
     let repair = Act::RepairService { site: Site::Remote };
     match (&failover.evidence, &failover.standby_fault, failover.denial) {
-        (Proof::Watched(reason), ..) => {
-            Advice::by_hand(repair, hint_on_settings(*reason)).see(status(situation)).named("down")
-        }
+        (Proof::Watched(reason), ..) => Advice::by_hand(repair, hint(*reason)).see(status(situation)).named("down"),
         _ if intent.can_restart && intent.is_declared && !failover.is_site_down && is_beside_clone => {
             let text = format!("Stop Nexus at {here}. The daemon then ends its fence of {there}");
             Advice::by_hand(Act::StopNexus { site: Site::Local }, text).see(status(situation)).named("fenced")
@@ -110,6 +127,16 @@ fn at_other_site(situation: &Situation<'_>) -> Advice {
             );
             Advice::run(commands::force_unfenced(situation), text).named("storage lost")
         }
+        _ if let Some(advice) = causes::remedy(situation) => advice,
+        (Proof::ServiceDown, None, _) if situation.rules.plan.purpose.is_failover() => {
+            let force = force_in_outage(situation);
+            let text = format!(
+                "The site itself is up, so no failover is requested. The cause is unknown, and a failover cures nothing that lies in the \
+                 data or the settings of Nexus. Repair it there, or run `{}`",
+                force.command
+            );
+            Advice::choose(repair, force, text).see(commands::read(situation, "why")).named("site up")
+        }
         (Proof::ServiceDown | Proof::StorageDown, None, _) => {
             let force = force_in_outage(situation);
             let text = format!(
@@ -126,11 +153,7 @@ fn at_other_site(situation: &Situation<'_>) -> Advice {
         }
         (Proof::SiteDown { closed: Some(gate), .. }, None, None) => closed(situation, gate),
         (Proof::SiteDown { closed: None, is_requested }, None, None) => request(situation, *is_requested),
-        (Proof::LoginRefused, None, None) => {
-            let text = "Nexus answers, and refuses the daemon's login, so users may be served. Correct the password, then run \
-                        `understudy reload`";
-            Advice::by_hand(Act::CorrectPassword, text).see(status(situation)).named("login")
-        }
+        (Proof::LoginRefused, None, None) => correct_password().see(status(situation)),
         (Proof::Unproven(why), None, None) => {
             let force = force_in_outage(situation);
             let text = format!(
@@ -141,6 +164,12 @@ fn at_other_site(situation: &Situation<'_>) -> Advice {
             Advice::choose(Act::CheckNetwork, force, text).see(commands::read(situation, "why")).named("unproven")
         }
     }
+}
+
+fn correct_password() -> Advice {
+    let text = "Nexus answers, and refuses the daemon's login, so users may be served. Correct the password, then run \
+                `understudy reload`. If it refuses everybody, its database has closed: restart it";
+    Advice::by_hand(Act::CorrectPassword, text).named("login")
 }
 
 fn denied(situation: &Situation<'_>, denial: Denial) -> Advice {
@@ -184,13 +213,14 @@ fn request(situation: &Situation<'_>, is_requested: bool) -> Advice {
     Advice::wait(Until::OutageConfirmed, text).named("requested")
 }
 
-/// A hint for the case that the service works and the probe is misconfigured.
-fn hint_on_settings(reason: Option<Reason>) -> &'static str {
+/// What the failure of a probe suggests for a service that is only watched.
+fn hint(reason: Option<Reason>) -> &'static str {
     match reason {
         Some(Reason::Unauthorized | Reason::Forbidden) => {
             "If it needs a login, set `user` and `password` next to its `url`"
         }
         Some(Reason::Tls) => "If a private CA has signed its certificate, set `ca` next to its `url`",
+        Some(Reason::DatabaseFails) => "Check whether its disk is full or hangs. Then restart Nexus",
         Some(_) | None => "",
     }
 }

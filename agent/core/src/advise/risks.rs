@@ -1,6 +1,7 @@
 //! The advice while users are served: what leads the pair back to Protected (L5).
 
 use super::advice::Advice;
+use super::causes;
 use super::commands::{self, read, reprotect, resume, status};
 use crate::model::{Act, Activity, Concern, ProtectionState, Site, Situation, Until, VolumeState};
 
@@ -22,6 +23,7 @@ fn about(situation: &Situation<'_>, concern: &Concern) -> Option<Advice> {
         Concern::OnClone | Concern::Rerouted => go_back(situation, concern),
         Concern::NotReplicated => return replicate(situation),
         Concern::CopyDiffers { .. } => run(commands::repair(situation)),
+        Concern::VolumeFull => return causes::enlarge_in_time(situation),
         Concern::Paused => run(resume(situation)),
         Concern::NeverDrilled | Concern::DrillOverdue | Concern::DrillOutdated => run(commands::drill(situation)),
         Concern::DrillFailed { run: id } => drill_again(situation).see(format!("understudy report {id}")),
@@ -39,6 +41,7 @@ fn about(situation: &Situation<'_>, concern: &Concern) -> Option<Advice> {
         Concern::OldSiteWritable
         | Concern::StandbyWritable
         | Concern::Outage
+        | Concern::Interrupted
         | Concern::ApprovalPending { .. }
         | Concern::StepStuck { .. }
         | Concern::RunAbandoned { .. }

@@ -27,6 +27,7 @@ impl PairContext<'_> {
         let bound = self.bound();
         let bound_at_expiry = self.bound_at_expiry();
         let kind = self.durable.moving_run().map_or_else(|| self.run_kind(), |run| run.kind);
+        let data_wall_ms = evidence.points.iter().filter_map(|point| point.source_time_ms).min();
         Request {
             id: RequestId::numbered(&self.rules.name, self.durable.requests + 1),
             pair: self.name(),
@@ -49,6 +50,7 @@ impl PairContext<'_> {
             copy: self.durable.moving_run().map_or_else(|| self.copy_status(), |run| run.copy.clone()),
             outage: self.outage_facts(),
             fence: Some(self.fence_outlook(request_kind, kind)),
+            full_volume: self.why_copy_is_full(data_wall_ms),
             doubts: self.prepared_doubts().to_vec(),
             why_this_way: self.why_this_way().filter(|_| request_kind == RequestKind::Failover),
         }

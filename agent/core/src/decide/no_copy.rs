@@ -2,7 +2,7 @@
 
 use super::stopped::restore_minutes;
 use crate::detect::PairContext;
-use crate::model::{HeldPoint, LossBound, Run, RunKind, Site, Step, Verdict, VolumeState, Writes, note};
+use crate::model::{Cause, HeldPoint, LossBound, Run, RunKind, Site, Step, Verdict, VolumeState, Writes, note};
 
 /// What the offered consent allows for the full copy of a pair that promotes. Nobody uploads meanwhile, but the possible loss grows.
 const FULL_COPY_MINUTES: u64 = 12 * 60;
@@ -25,7 +25,8 @@ impl PairContext<'_> {
         let Some(active) = self.sites().map(|sites| &sites.remote) else { return false };
         let is_there = active.volume == VolumeState::Mirrored
             || active.volume == VolumeState::Unknown && active.nexus == Writes::Accepted;
-        self.is_copy_gone() && !is_there && self.watch.verdict != Verdict::Up
+        let is_missed = !is_there && !self.has_kept_its_data() && self.watch.verdict != Verdict::Up;
+        self.is_copy_gone() && (is_missed || self.outage_cause() == Some(Cause::OtherNexus))
     }
 
     /// Why the service cannot return from its clone, so that it must stay.
@@ -39,6 +40,9 @@ impl PairContext<'_> {
             () if self.rules.plan.holds_hourly => Some("a pair that promotes cannot copy its changes back".into()),
             () if self.was_return_refused() && self.sites()?.remote.volume == VolumeState::Absent => {
                 Some(format!("Nexus has no volume at {there}"))
+            }
+            () if matches!(self.sites()?.remote.volume, VolumeState::Other { image: Some(_) }) => {
+                Some(format!("the claim at {there} leads to another image"))
             }
             () => None,
         }

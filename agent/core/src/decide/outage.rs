@@ -49,6 +49,7 @@ impl PairContext<'_> {
         let mut probes = self.probes_of_users();
         (has_moved || !self.durable.alert(Problem::Outage).is_some_and(is_unsteady))
             && self.misrouted_to().is_none()
+            && !self.is_other_nexus()
             && probes.clone().all(|one| one.fault.is_none() || one.worked.0 > 0 && !one.is_intermittent())
             && (has_moved || probes.any(|one| one.worked.0 > 0))
     }
@@ -75,12 +76,14 @@ impl PairContext<'_> {
         let is_down = |domain: &Domain| {
             let mut voters = self.watch.seen.voters(self.rules, serving).filter(|(probe, _)| probe.domain == *domain);
             voters.any(|(probe, signal)| signal.state.is_down() || faults.iter().any(|fault| fault.probe == probe.name))
+                || *domain == Domain::Service && self.is_other_nexus()
         };
         let down: Vec<Domain> = Domain::ALL.into_iter().filter(is_down).collect();
         let why = faults.first().map_or_else(String::new, |fault| format!(": {}", fault.in_short()));
         let cause = match down[..] {
             _ if self.is_only_watched() && self.is_intermittent() => format!("{site} keeps failing{why}"),
             _ if self.is_only_watched() => format!("{site} is down{why}"),
+            [Domain::Service, ..] if let Some(cause) = self.outage_cause() => cause.describe(&site),
             _ if self.is_intermittent() => format!("The service at {site} keeps failing{why}"),
             [_, _, _] => format!("Nexus, Kubernetes and Ceph at {site} do not answer"),
             [Domain::Service, Domain::ControlPlane] => format!("The service and Kubernetes at {site} do not answer"),

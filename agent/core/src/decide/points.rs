@@ -23,8 +23,9 @@ impl PairContext<'_> {
             return;
         }
         let every = self.rules.plan.clone.as_ref().map_or(HOURLY_RETRY, |clone| clone.every);
+        let is_healthy = self.watch.verdict == Verdict::Up && !self.is_other_nexus();
         let points = &mut self.watch.points;
-        if self.watch.verdict == Verdict::Up {
+        if is_healthy {
             points.healthy = self.durable.point;
         }
         let is_recent = self.durable.point.is_some_and(|newest| self.now.wall_ms.abs_diff(newest.taken_ms) < HOURLY_MS);

@@ -14,9 +14,10 @@ impl PairContext<'_> {
         FailoverState {
             evidence: self.proof(),
             is_site_down: self.watch.hold.is_some(),
-            is_active_up: self.watch.verdict == Verdict::Up,
+            is_active_up: self.watch.verdict == Verdict::Up && !self.is_other_nexus(),
             denial,
             standby_fault: self.standby_fault(),
+            is_pod_refused: self.watch.broken.iter().any(|fault| fault.starts_with("pod") || fault.starts_with("node")),
             consent: self.loss_consent(),
             failed_point: self.point_to_try_again(),
         }

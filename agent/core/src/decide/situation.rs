@@ -3,9 +3,9 @@
 use crate::advise::{self, Advice};
 use crate::detect::PairContext;
 use crate::model::{
-    Activity, DataState, Demotion, Domain, ImageName, ImageRole, Intent, Left, OperatorCommand, Phase, Reading,
-    Refusal, Role, RouteState, Run, RunKind, Site, SiteState, SitesReading, Situation, Step, Users, VolumeState,
-    Writes,
+    Activity, DataState, Demotion, Domain, HealthState, ImageName, ImageRole, Intent, Left, OperatorCommand, Phase,
+    Reading, Refusal, Role, RouteState, Run, RunKind, Site, SiteState, SitesReading, Situation, Step, Users,
+    VolumeState, Writes,
 };
 use crate::run::RunState;
 
@@ -46,6 +46,14 @@ impl PairContext<'_> {
             route: self.route_state(),
             data: self.data_state(sites),
             failover: self.failover_state(),
+            health: HealthState {
+                reading: self.health(),
+                cause: self.outage_cause(),
+                is_on_own_volume: sites.is_some_and(|sites| {
+                    matches!(sites.at(self.serving_site()).volume, VolumeState::Mirrored | VolumeState::Clone(_))
+                }),
+                restore: self.restore_to_healthy(),
+            },
         }
     }
 

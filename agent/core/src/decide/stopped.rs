@@ -67,11 +67,23 @@ impl PairContext<'_> {
                 local => *local == VolumeState::Absent,
             })?,
         };
-        let minutes = restore_minutes(self.durable.drill, point, self.now);
-        let command = format!("understudy restore {} {point} --accept-loss {minutes}m --no-check", self.rules.name);
+        Some(self.restore_offer(point, true))
+    }
+
+    /// The restore to the last recovery point from when Nexus worked, unless the last run has tried that one.
+    pub(super) fn restore_to_healthy(&self) -> Option<Offer> {
+        self.rules.plan.clone.as_ref()?;
+        let tried = self.durable.run.as_ref().filter(|run| run.kind.is_restore()).and_then(Run::named_point);
+        let point = self.watch.points.healthy.filter(|point| tried.is_none_or(|tried| tried < *point))?;
+        Some(self.restore_offer(point, false))
+    }
+
+    fn restore_offer(&self, point: RecoveryPoint, no_check: bool) -> Offer {
+        let (pair, minutes) = (&self.rules.name, restore_minutes(self.durable.drill, point, self.now));
+        let flag = if no_check { " --no-check" } else { "" };
+        let command = format!("understudy restore {pair} {point} --accept-loss {minutes}m{flag}");
         let accept_loss_ms = Some(minutes.saturating_mul(60_000));
-        let order = OperatorCommand::Restore { reason: NO_REASON.into(), point, accept_loss_ms, no_check: true };
-        Some(Offer { command, order })
+        Offer { command, order: OperatorCommand::Restore { reason: NO_REASON.into(), point, accept_loss_ms, no_check } }
     }
 }
 

@@ -32,6 +32,9 @@ pub(crate) struct FailureHistory {
     pub failing: bool,
     /// It has worked for long enough to end an alert.
     pub healthy: bool,
+    /// Whether its last reading outside an outage was Up, and not inconclusive; none if there was no such reading.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub was_conclusive: Option<bool>,
 }
 
 impl FailureHistory {

@@ -3,6 +3,7 @@
 //! Start reading at [`PairContext::evaluate`]. Readings enter through `readings.rs`.
 
 mod alarms;
+mod cause;
 mod checks;
 mod clock;
 mod context;

@@ -9,7 +9,8 @@ use super::clock::ClockDoubt;
 use super::failure_history::AlertInputs;
 use super::observations::Observations;
 use crate::model::{
-    HistoryReading, Now, PairPolicy, PoolSpace, RecoveryPoint, RunId, SitesReading, TargetReading, Verdict, Writers,
+    HealthReading, HistoryReading, Now, PairPolicy, PoolSpace, RecoveryPoint, RunId, Site, SitesReading, TargetReading,
+    Verdict, VolumeState, Writers,
 };
 
 /// A hold-down that is running.
@@ -150,6 +151,22 @@ pub(crate) struct SiteReadings {
     pub targets: Option<(u64, Vec<TargetReading>)>,
 }
 
+/// What the readings of the serving Nexus have shown since the last start.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct SeenHealth {
+    /// The site that all of this is about.
+    pub site: Option<Site>,
+    /// The newest one, and when it began in milliseconds of `Now::boot_ms`.
+    pub newest: Option<(u64, Box<HealthReading>)>,
+    /// The volume on which Nexus was last found to hold its data.
+    pub same_on: Option<VolumeState>,
+    /// The size of the claim when it was last found full.
+    pub full_at_bytes: Option<u64>,
+    /// When the volume was first and last measured to be short of space, in milliseconds since the Unix epoch.
+    pub short_wall_ms: Option<(i64, i64)>,
+}
+
 /// What the standing fence remembers until the next restart (X7). Times are in milliseconds of `Now::boot_ms`.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(crate) struct StandingFence {
@@ -224,6 +241,9 @@ pub(crate) struct WatchState {
     /// The readings of both sites.
     #[serde(default)]
     pub sites: SiteReadings,
+    /// The readings of the serving Nexus.
+    #[serde(default)]
+    pub health: SeenHealth,
     /// What alerts are derived from.
     #[serde(default)]
     pub inputs: AlertInputs,
@@ -261,6 +281,7 @@ impl WatchState {
             fence: StandingFence::default(),
             has_revoked: false,
             sites: SiteReadings::default(),
+            health: SeenHealth::default(),
             inputs: AlertInputs::default(),
             elected_ms: None,
             clock_jumps_ms: 0,

@@ -34,7 +34,7 @@ macro_rules! kinds {
             /// Every kind.
             pub const ALL: &[AlertKind] = &[$(AlertKind::$kind,)*];
 
-            /// Its severity, unless the alert names a lower one.
+            /// Its severity, unless the alert names another.
             pub fn usual_severity(self) -> AlertSeverity {
                 match self {
                     $(AlertKind::$kind => AlertSeverity::$severity,)*
@@ -90,6 +90,8 @@ kinds! {
     RouteMismatch = "route_mismatch", Warning, Warning;
     /// The pool that Nexus uses, or one with older recovery points, is short of room, or its space is unknown.
     PoolSpace = "pool_space", Warning, Warning;
+    /// The volume of the Nexus that serves runs out of space or inodes. It is critical below 3 %.
+    VolumeSpace = "volume_space", Warning, Warning;
     /// A probe found something that will fail soon, such as a certificate.
     ProbeWarning = "probe_warning", Warning, Warning;
     /// Something happened once that an operator should know of, such as a cancelled run. It ends after an hour.

@@ -103,6 +103,9 @@ pub struct Request {
     /// Why the failover does not use a clone of the newest recovery point, although the settings ask for that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why_this_way: Option<String>,
+    /// That the volume was nearly full at about the time of the data, so that the standby's is too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub full_volume: Option<String>,
 }
 
 /// What an approval must accept explicitly.

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::comparison::{CompareInput, Comparison, RoundResult};
 use super::durable::DurablePair;
 use super::fence::Writers;
+use super::health::HealthReading;
 use super::history::{HistoryInput, HistoryReading, PoolSpace};
 use super::mirror::MirrorFacts;
 use super::names::{ImageName, PairId, PairName, RunId, Ticket};
@@ -228,6 +229,17 @@ pub enum Event {
         /// What was found.
         pool: PoolSpace,
     },
+    /// The pod, the volume and the identity of the serving Nexus were read.
+    HealthRead {
+        /// The pair.
+        pair: PairId,
+        /// Where.
+        site: Site,
+        /// When the reading began, in milliseconds of `Now::boot_ms`.
+        started_ms: u64,
+        /// What was found.
+        reading: Box<HealthReading>,
+    },
     /// A measurement of an older recovery point has ended.
     PointsMeasured {
         /// The pair.
@@ -305,6 +317,7 @@ impl Event {
             | Event::PointPostponed { pair }
             | Event::HistoryRead { pair, .. }
             | Event::PoolRead { pair, .. }
+            | Event::HealthRead { pair, .. }
             | Event::PointsMeasured { pair, .. }
             | Event::CopyCompared { pair, .. }
             | Event::CopyRepaired { pair, .. }

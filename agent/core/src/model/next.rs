@@ -82,6 +82,33 @@ pub enum Act {
         /// Where.
         site: Site,
     },
+    /// Enlarge the claim of Nexus.
+    EnlargeVolume {
+        /// Where.
+        site: Site,
+    },
+    /// Delete the pod of Nexus, so that it starts again.
+    RestartNexus {
+        /// Where.
+        site: Site,
+    },
+    /// Give Nexus more memory.
+    RaiseMemory {
+        /// Where.
+        site: Site,
+    },
+    /// End the read-only mode of Nexus.
+    EndReadOnly {
+        /// Where.
+        site: Site,
+    },
+    /// Repair what lies between the address of the site and the pod of Nexus.
+    RepairIngress {
+        /// Where.
+        site: Site,
+    },
+    /// Go back to a recovery point or a backup from before the damage.
+    RestoreData,
     /// Repair or restart the node at the other site that has lost Ceph.
     RepairNode,
     /// Start Nexus, or end its read-only mode.
@@ -120,7 +147,7 @@ pub enum Act {
     CheckData,
     /// Run `understudy reprotect` at the other site.
     ReprotectOtherSite,
-    /// Repair the data, as the message of the stuck step says.
+    /// Repair the damaged data.
     RepairData,
     /// Fix the cause that the report of the failed drill names.
     FixDrill,
@@ -145,7 +172,7 @@ pub enum Act {
 pub enum Until {
     /// The open run ends, or a step of it needs an operator.
     RunEnds,
-    /// Nexus, which the daemon starts, serves again. Otherwise the advice changes after `page_after`.
+    /// Nexus, which is starting, serves again. Otherwise the advice changes when the start is overdue.
     NexusStarts,
     /// The outage is confirmed, or ends.
     OutageConfirmed,

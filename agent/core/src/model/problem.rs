@@ -67,6 +67,7 @@ problems! {
     NoStandby = NoStandby "", state: Unprotected, repeats: [_];
     RouteMismatch = RouteMismatch "", adds: Concern::RouteMismatch;
     PoolSpace = PoolSpace "";
+    VolumeSpace = VolumeSpace "", repeats: [Concern::VolumeFull];
     ProbeWarning = ProbeWarning "";
     Attention = Attention "";
     CancelledRun = Attention "cancelled";

@@ -66,6 +66,9 @@ pub struct Protection {
     /// What is down, if users are not served or an outage is being confirmed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outage: Option<OutageFacts>,
+    /// The last errors in the log of Nexus, without secrets, if the cause of the outage is unknown or a crash.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub errors: Vec<String>,
     /// What to do next. `advice`, `next` and `order` are made from it.
     #[serde(default)]
     pub action: Next,
@@ -92,6 +95,10 @@ pub enum Concern {
     StandbyWritable,
     /// Users are not served.
     Outage,
+    /// A move has stopped Nexus or made it read-only, which does not count as an outage yet.
+    Interrupted,
+    /// The volume of the Nexus that serves is all but full. So is its copy.
+    VolumeFull,
     /// An approval request waits for an answer.
     ApprovalPending {
         /// The request.
@@ -242,10 +249,12 @@ impl Concern {
             Self::StepStuck { kind, .. } if kind.is_isolated() => ProtectionState::AtRisk,
             Self::Running { .. } | Self::StepStuck { .. } | Self::RunAbandoned { .. } => ProtectionState::Unprotected,
             Self::OnClone | Self::NotReplicated | Self::Rerouted | Self::StandbyDown => ProtectionState::Unprotected,
+            Self::Interrupted => ProtectionState::Moving,
             Self::JudgedByPeer => ProtectionState::Unknown,
             Self::NotDrillable => ProtectionState::Protected,
             Self::SelfCheckFailed
             | Self::CleanupStuck { .. }
+            | Self::VolumeFull
             | Self::ProbesNotUp
             | Self::ObserveOnly
             | Self::Paused

@@ -124,6 +124,8 @@ pub enum Reason {
     ProgramSaysDown,
     /// A name has no address, or not the expected one.
     WrongAnswer,
+    /// Nexus answers, and a request that needs its database fails.
+    DatabaseFails,
 
     // Causes of Unknown.
     /// Nothing was read yet.
@@ -180,6 +182,7 @@ impl Reason {
             Reason::StorageSilent => "the storage does not answer",
             Reason::ProgramSaysDown => "the check program reports a failure",
             Reason::WrongAnswer => "the name does not have the expected address",
+            Reason::DatabaseFails => "Nexus answers, but its database does not",
             Reason::Unauthorized => "the login is missing, wrong or locked",
             Reason::Forbidden => "access is denied",
             Reason::Tls => "the TLS connection fails",
@@ -214,6 +217,7 @@ impl fmt::Display for Reason {
             Reason::StorageSilent => "storage silent",
             Reason::ProgramSaysDown => "program says down",
             Reason::WrongAnswer => "wrong answer",
+            Reason::DatabaseFails => "database fails",
             Reason::NotYet => "not read yet",
             Reason::Stale => "stale",
             Reason::Late => "late",

@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::doubt::Doubt;
 use super::fence::Writes;
 use super::gate::GateState;
+use super::health::{Cause, HealthReading};
 use super::names::{ImageName, RunId};
 use super::next::Offer;
 use super::policy::PairPolicy;
@@ -28,6 +29,7 @@ pub(crate) struct Situation<'a> {
     pub route: RouteState<'a>,
     pub data: DataState<'a>,
     pub failover: FailoverState,
+    pub health: HealthState<'a>,
 }
 
 impl Situation<'_> {
@@ -144,6 +146,13 @@ pub(crate) struct Intent {
     pub is_returning: bool,
 }
 
+impl Intent {
+    /// Whether a run is open that needs no operator.
+    pub fn is_running(&self) -> bool {
+        !matches!(self.activity, Activity::Idle | Activity::Restored) && !self.is_stuck
+    }
+}
+
 /// What the daemon is doing.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Activity {
@@ -253,6 +262,19 @@ pub(crate) struct HeldPoint {
     pub minutes: Option<(u64, u64)>,
 }
 
+/// The Nexus that users are routed to.
+#[derive(Debug, Clone)]
+pub(crate) struct HealthState<'a> {
+    /// The newest reading, if it is recent.
+    pub reading: Option<&'a HealthReading>,
+    /// What would explain an outage.
+    pub cause: Option<Cause<'a>>,
+    /// Whether its claim was just read to lead to the image that it should have.
+    pub is_on_own_volume: bool,
+    /// The restore to the last recovery point from when it worked.
+    pub restore: Option<Offer>,
+}
+
 /// Whether a failover is to be expected.
 #[derive(Debug, Clone)]
 pub(crate) struct FailoverState {
@@ -264,6 +286,8 @@ pub(crate) struct FailoverState {
     pub denial: Option<Denial>,
     /// Why the standby of a switch would not serve.
     pub standby_fault: Option<String>,
+    /// Whether the preflight checks have found that the pod of Nexus would not run at this site.
+    pub is_pod_refused: bool,
     /// The loss that a forced failover must accept.
     pub consent: LossConsent,
     /// The recovery point whose clone has failed, and is the only way left.

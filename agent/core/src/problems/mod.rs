@@ -9,6 +9,7 @@ mod readiness;
 mod report;
 mod runs;
 mod sites;
+mod volume;
 
 use std::time::Duration;
 
@@ -50,6 +51,7 @@ const RULES: &[Rule] = &[
     (Problem::NotReady, readiness::closed_gate, Reported::AfterDelay),
     (Problem::NoStandby, sites::no_standby, Reported::AfterDelay),
     (Problem::PoolSpace, copy::pool_space, Reported::AtOnce),
+    (Problem::VolumeSpace, volume::space, Reported::AtOnce),
     (Problem::FailingPoints, copy::failing_points, Reported::AtOnce),
     (Problem::DifferingCopy, copy::differs, Reported::AtOnce),
     (Problem::FailingComparison, copy::failing_comparison, Reported::AtOnce),

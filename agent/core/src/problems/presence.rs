@@ -31,6 +31,8 @@ pub(super) struct Description {
     pub is_urgent: bool,
     /// It is only a warning, whatever its kind.
     pub is_harmless: bool,
+    /// It is critical, whatever its kind.
+    pub is_critical: bool,
 }
 
 impl Description {
@@ -58,7 +60,11 @@ impl Description {
         let command = self.command.clone().unwrap_or_else(|| format!("understudy {} {}", self.verb, pair.rules.name));
         Alert {
             subject: subject.into(),
-            severity: if self.is_harmless { AlertSeverity::Warning } else { kind.usual_severity() },
+            severity: match (self.is_harmless, self.is_critical) {
+                (true, _) => AlertSeverity::Warning,
+                (false, true) => AlertSeverity::Critical,
+                (false, false) => kind.usual_severity(),
+            },
             site: self.site.map_or("", |site| pair.site(site)).into(),
             faults: self.faults.clone(),
             advice: self.advice.clone(),

@@ -6,8 +6,8 @@ use super::estimate::targets;
 use crate::decide::{DrillObstacle, DrillState};
 use crate::detect::PairContext;
 use crate::model::{
-    Concern, Demotion, Ending, GateState, ImageName, LossBound, Mode, Phase, Problem, Protection, ProtectionState,
-    Purpose, Reading, Role, Run, RunKind, Site, Step, Verdict, VolumeState, Writes, millis,
+    AlertSeverity, Concern, Demotion, Ending, GateState, ImageName, LossBound, Mode, Phase, Problem, Protection,
+    ProtectionState, Purpose, Reading, Role, Run, RunKind, Site, Step, Verdict, VolumeState, Writes, millis,
 };
 use crate::problems::missed_rpo;
 
@@ -96,6 +96,9 @@ pub(super) fn assess(pair: &PairContext<'_>, observed: Observed) -> Protection {
     }
     let missing = pair.missing_copy().filter(|_| pair.durable.role == Role::AtRemote);
     reasons.extend(missing.map(|copy| Concern::CopyMissing { image: copy.image.clone() }));
+    let is_full =
+        pair.durable.alert(Problem::VolumeSpace).is_some_and(|alert| alert.severity == AlertSeverity::Critical);
+    reasons.extend(is_full.then_some(Concern::VolumeFull));
     reasons.sort_by_key(Concern::state);
     let state = reasons.first().map_or(ProtectionState::Protected, Concern::state);
     Protection { state, reasons, ..Protection::default() }
@@ -128,18 +131,24 @@ fn incidents(pair: &PairContext<'_>, observed: &Observed) -> Vec<Concern> {
             None => Concern::Running { run: run.id.clone(), kind: run.kind },
         }
     });
-    // A move that makes progress is the answer to the outage, or its planned cause.
+    // What a planned move causes is an outage only once it has an alert.
     let progresses = |run: &Concern| matches!(run, Concern::Running { .. }) && run.state() == ProtectionState::Moving;
-    let is_moving = run.as_ref().is_some_and(progresses) && durable.request.is_none();
+    let is_planned = run.as_ref().is_some_and(progresses)
+        && durable.request.is_none()
+        && durable.open_run().is_some_and(|run| run.plan().planned)
+        && durable.alert(Problem::Outage).is_none();
     let mut reasons = Vec::new();
     reasons.extend(has_two_writers(pair, Problem::OldSiteWrites).then_some(Concern::OldSiteWritable));
     reasons.extend(has_two_writers(pair, Problem::StandbyWrites).then_some(Concern::StandbyWritable));
-    reasons.extend((is_shut_down || !is_moving && is_down(pair, observed)).then_some(Concern::Outage));
+    reasons.extend((is_shut_down || !is_planned && is_down(pair, observed)).then_some(Concern::Outage));
     reasons.extend(durable.request.as_ref().map(|request| Concern::ApprovalPending { request: request.id.clone() }));
     if let (Role::Moving { run }, None) = (&durable.role, &run) {
         reasons.push(Concern::RunAbandoned { run: run.clone() });
     }
+    let is_failing = pair.probes_of_users().any(|probe| probe.fault.is_some() && probe.worked.0 == 0);
+    let is_interrupted = is_failing && run.as_ref().is_some_and(progresses) && !reasons.contains(&Concern::Outage);
     reasons.extend(run);
+    reasons.extend(is_interrupted.then_some(Concern::Interrupted));
     reasons
 }
 

@@ -14,9 +14,9 @@ pub use self::past::JournalView;
 use crate::decide::{DrillStatus, Initiator};
 use crate::detect::{DomainState, MIN_ROUNDS, PairContext, Signal};
 use crate::model::{
-    Alert, CopyStatus, Domain, Drill, GateState, ImageName, ImagePoint, LossBound, MirrorFacts, Mode, Now, PairId,
-    Pause, PlannedSwitchover, Policy, Protection, Purpose, Reading, RecoveryPoint, Request, Role, Run, RunKind, Site,
-    SiteNames, SitesReading, Targets, Verdict, WitnessKind, WitnessReport, millis,
+    Alert, CopyStatus, Domain, Drill, GateState, HealthQuery, ImageName, ImagePoint, LossBound, MirrorFacts, Mode, Now,
+    PairId, Pause, PlannedSwitchover, Policy, Protection, Purpose, Reading, RecoveryPoint, Request, Role, Run, RunKind,
+    Site, SiteNames, SitesReading, Targets, Verdict, WitnessKind, WitnessReport, millis,
 };
 use crate::step::State;
 
@@ -228,6 +228,12 @@ impl State {
     #[must_use]
     pub fn protection(&self, policy: &Policy, pair: PairId, now: Now) -> Option<Protection> {
         self.on_copy(pair.at(), policy, now, next::describe)
+    }
+
+    /// What is to be read of the Nexus that serves users.
+    #[must_use]
+    pub fn health_query(&self, policy: &Policy, pair: PairId, now: Now) -> Option<HealthQuery> {
+        self.on_copy(pair.at(), policy, now, |pair| pair.health_query())?
     }
 
     /// Calls `work` with a copy of a pair's state, so that nothing changes.

@@ -6,8 +6,8 @@ use super::assess::{Observed, assess};
 use crate::advise::Advice;
 use crate::detect::PairContext;
 use crate::model::{
-    Concern, Next, Offer, OperatorCommand, Protection, ProtectionState, Question, SecondWriter, Situation, Until,
-    Users, in_words,
+    Cause, Concern, Next, Offer, OperatorCommand, PodFault, Protection, ProtectionState, Question, SecondWriter,
+    Situation, Until, Users, in_words,
 };
 
 pub(super) fn describe(pair: &PairContext<'_>) -> Protection {
@@ -31,15 +31,19 @@ pub(super) fn describe(pair: &PairContext<'_>) -> Protection {
     let offers_force =
         is_down && action.offer().is_some_and(|offer| matches!(offer.order, OperatorCommand::Failover { .. }));
     let advice = Some(text).filter(|text| !text.is_empty());
-    Protection { state, reasons, outage, action, advice, next: command.or(see), order, offers_force }
+    let is_unexplained = matches!(situation.health.cause, None | Some(Cause::Pod(PodFault::Crashes { .. })));
+    let health = pair.health().filter(|_| is_down && is_unexplained && pair.watch.hold.is_none());
+    let errors = health.map(|health| health.errors.clone()).unwrap_or_default();
+    Protection { state, reasons, outage, errors, action, advice, next: command.or(see), order, offers_force }
 }
 
 /// The reasons of the worst state, except for two writers, which have their own advice.
 fn deciding(reasons: &[Concern]) -> Vec<&Concern> {
     let worst = reasons.iter().map(Concern::state).find(|state| *state != ProtectionState::TwoWriters);
-    let mut concerns: Vec<&Concern> = reasons.iter().filter(|reason| Some(reason.state()) == worst).collect();
-    // Its repair also ends the findings that follow from it.
-    concerns.sort_by_key(|concern| !matches!(concern, Concern::CopyDiffers { .. }));
+    let mut concerns: Vec<&Concern> =
+        reasons.iter().filter(|reason| Some(reason.state()) == worst || **reason == Concern::VolumeFull).collect();
+    // A full volume is about to stop Nexus. A repair of the copy also ends the findings that follow from it.
+    concerns.sort_by_key(|concern| (**concern != Concern::VolumeFull, !matches!(concern, Concern::CopyDiffers { .. })));
     concerns
 }
 

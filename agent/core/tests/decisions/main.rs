@@ -3,6 +3,7 @@
 mod alerting;
 mod approval;
 mod by_hand;
+mod causes;
 mod clocks;
 mod common;
 mod comparing;

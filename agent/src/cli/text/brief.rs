@@ -79,6 +79,10 @@ fn reasons(pair: &PairView, now: Now, language: Language) -> Vec<String> {
             lines.extend(findings.iter().map(|finding| format!("      {}", language.reported(finding))));
         }
     }
+    if !pair.protection.errors.is_empty() {
+        lines.push(format!("  {}{}", language.last_errors(), language.colon().trim_end()));
+        lines.extend(pair.protection.errors.iter().map(|error| format!("      {error}")));
+    }
     lines
 }
 

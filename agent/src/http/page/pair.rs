@@ -99,6 +99,10 @@ fn head(pair: &PairView, now: Now, reader: &Reader) -> Markup {
                         ul.small { @for finding in findings { li { (diagnostic(finding, language)) } } }
                     }
                 }
+                @if !protection.errors.is_empty() {
+                    p.small { (language.last_errors()) (language.colon()) }
+                    ul.small { @for error in &protection.errors { li { code { (one_line(error)) } } } }
+                }
                 @if let Some(choice) = language.choice_words(pair, now.wall_ms) { p { strong { (choice) } } }
                 @if let Some(advice) = language.advice(pair) { p.advice { (with_code(&advice)) } }
                 (buttons(pair, &remedies, true, reader))

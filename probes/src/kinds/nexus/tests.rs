@@ -28,6 +28,16 @@ async fn a_healthy_nexus_is_up_by_every_aspect() {
 }
 
 #[tokio::test]
+async fn a_refusal_by_a_nexus_whose_database_has_closed_is_an_outage() {
+    for (code, aspect) in [(401, "checks"), (403, "checks"), (401, "canary"), (403, "canary")] {
+        let of = move |path: &str| if path.ends_with("/repositories") { 500 } else { code };
+        let server = Server::with(move |asked| Reply::of(of(&asked.path), &[NEXUS], "")).await;
+
+        assert_eq!(measure(&server, LOGIN, aspect).await.observation.reading, Down(Reason::DatabaseFails));
+    }
+}
+
+#[tokio::test]
 async fn what_is_not_ours_or_not_allowed_reads_the_same_by_every_aspect() {
     let page = "<html>an error page</html>";
     let table = [

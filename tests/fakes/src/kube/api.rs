@@ -108,8 +108,13 @@ fn stream(server: &Server, request: &mut Request<Incoming>) -> Answer {
         return refusal.answer();
     }
     let port = web::query(request.uri(), "ports").and_then(|port| port.parse().ok());
+    let query = request.uri().query().unwrap_or_default();
     let wanted = match (target.subresource.as_deref(), port) {
-        (Some("exec"), _) if request.uri().query().is_some_and(|query| query.contains("walked")) => Stream::Walk,
+        // A drill finds an empty volume.
+        (Some("exec"), _) if query.contains("walked") => Stream::Output("#walked 0 0 0 1\n"),
+        (Some("exec"), _) if query.contains("stat+-f") => Stream::Output(
+            target.name.as_ref().and_then(|pod| server.nexus_in(pod)).map_or("", |nexus| nexus.free_space()),
+        ),
         (Some("exec"), _) => Stream::Program,
         (Some("portforward"), Some(port)) => Stream::Port(port),
         _ => return Refusal::bad_request("neither exec nor portforward").answer(),
@@ -117,7 +122,7 @@ fn stream(server: &Server, request: &mut Request<Incoming>) -> Answer {
     let Some(nexus) = server.nexus.lock().expect("no panic while held").clone() else {
         return Refusal::bad_request("no pod has a port").answer();
     };
-    if wanted == Stream::Program && request.uri().query().is_some_and(|query| query.contains("frozen.marker")) {
+    if wanted == Stream::Program && query.contains("frozen.marker") {
         nexus.volume().write(|content| content.frozen_marker = false);
     }
     let connection = streams::connection(request);
@@ -287,6 +292,11 @@ async fn read(server: &Server, call: &Call, target: &Target) -> Answer {
         let key = Key::new(resource, &target.namespace, name);
         return match store.get(&key) {
             Some(object) if target.subresource.as_deref() == Some("scale") => web::json(StatusCode::OK, &scale(object)),
+            Some(_) if target.subresource.as_deref() == Some("log") => web::typed(
+                StatusCode::OK,
+                "text/plain",
+                server.nexus_in(name).map(|nexus| nexus.log()).unwrap_or_default(),
+            ),
             Some(object) => web::json(StatusCode::OK, object),
             None => Refusal::not_found(&resource.group, &resource.plural, name).answer(),
         };

@@ -22,9 +22,10 @@ mod tests;
 mod tls;
 mod watching;
 
+use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
 use serde_json::{Value, json};
@@ -111,12 +112,19 @@ pub(super) struct Server {
     booted: Mutex<Instant>,
     /// The target of every port-forward.
     nexus: Mutex<Option<Arc<Nexus>>>,
+    /// Each Nexus by the name of its resource, with which the names of its pods begin.
+    instances: OnceLock<BTreeMap<String, Arc<Nexus>>>,
 }
 
 impl Server {
     /// Locks the store.
     pub(super) fn lock(&self) -> MutexGuard<'_, Store> {
         self.store.lock().expect("no panic while held")
+    }
+
+    /// The Nexus that runs in the pod of this name.
+    fn nexus_in(&self, pod: &str) -> Option<&Arc<Nexus>> {
+        self.instances.get()?.get(pod.split_once("-nxrm-ha")?.0)
     }
 
     /// Whether there are NetworkPolicies, and none has a rule for incoming traffic. Their selectors are ignored.
@@ -161,6 +169,7 @@ impl Kube {
             running: watch::channel(true).0,
             booted: Mutex::new(Instant::now()),
             nexus: Mutex::default(),
+            instances: OnceLock::new(),
         });
         let port = Port::open(ip, handler(&authority, server.clone())).await?;
         let stop = CancellationToken::new();

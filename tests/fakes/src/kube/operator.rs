@@ -72,6 +72,7 @@ pub struct NexusOperator {
 
 impl NexusOperator {
     pub fn new(side: Side, kube: &Kube, ceph: Arc<Ceph>, instances: BTreeMap<String, Arc<Nexus>>) -> Self {
+        kube.server.instances.get_or_init(|| instances.clone());
         Self { side, server: kube.server.clone(), ceph, instances, state: Mutex::default() }
     }
 
@@ -165,7 +166,7 @@ impl NexusOperator {
             let name = format!("{}-nxrm-ha", key.name);
             let labels = json!({ INSTANCE: key.name });
             let version = resource["spec"]["version"].as_str().or(own_version.as_deref()).unwrap_or("3.71.0");
-            let set = json!({
+            let mut set = json!({
                 "metadata": {
                     "labels": labels,
                     "ownerReferences": [{
@@ -185,6 +186,9 @@ impl NexusOperator {
                     "volumeClaimTemplates": [{ "metadata": { "name": "nexus-data" } }],
                 },
             });
+            if let Some(resources) = resource["spec"].get("resources") {
+                set["spec"]["template"]["spec"]["containers"][0]["resources"] = resources.clone();
+            }
             self.apply(store, "StatefulSet", &key.namespace, &name, &set);
         }
     }
@@ -403,7 +407,7 @@ impl NexusOperator {
             let Some(nexus) = self.instances.get(&instance).cloned() else { continue };
             let known = self.lock().processes.get(&key).map(|process| process.phase.clone());
             let died = known == Some(Phase::Running) && !nexus.is_running().await;
-            if self.lock().held_down.contains(&instance) || (known.is_some() && !died) {
+            if self.lock().held_down.contains(&instance) || lacks_memory(&pod) || (known.is_some() && !died) {
                 continue;
             }
             self.start(key, &pod, instance, nexus);
@@ -598,11 +602,19 @@ impl NexusOperator {
         if pod["status"]["conditions"][0]["status"] == word {
             return;
         }
+        let killed = json!({ "terminated": { "reason": "OOMKilled", "exitCode": 137, "finishedAt": now() } });
+        let containers = match (ready, lacks_memory(pod)) {
+            (true, _) => json!([{ "name": "nexus", "ready": true, "state": { "running": { "startedAt": now() } } }]),
+            (false, true) => json!([{
+                "name": "nexus", "restartCount": 2, "state": { "waiting": { "reason": "CrashLoopBackOff" } }, "lastState": killed,
+            }]),
+            (false, false) => json!([]),
+        };
         let status = json!({ "status": {
             "phase": if ready { "Running" } else { "Pending" },
             "podIP": if ready { json!("10.0.0.1") } else { Value::Null },
             "conditions": [{ "type": "Ready", "status": word, "lastTransitionTime": now() }],
-            "containerStatuses": if ready { json!([{ "name": "nexus", "ready": true, "state": { "running": {} } }]) } else { json!([]) },
+            "containerStatuses": containers,
         }});
         self.write(store, "Pod", &key.namespace, &key.name, Some("status"), &status);
     }
@@ -622,6 +634,11 @@ impl NexusOperator {
         let status = json!({ "status": { "conditions": conditions } });
         self.write(store, "Nexus", &key.namespace, &key.name, Some("status"), &status);
     }
+}
+
+/// With this limit a real Nexus is killed during its start.
+fn lacks_memory(pod: &Value) -> bool {
+    pod["spec"]["containers"][0]["resources"]["limits"]["memory"] == "200Mi"
 }
 
 #[cfg(test)]

@@ -29,8 +29,8 @@ const STATUS: u8 = 3;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stream {
     Program,
-    /// The script with which a drill reads the volume. It finds an empty one.
-    Walk,
+    /// A script that prints this.
+    Output(&'static str),
     Port(u16),
 }
 
@@ -62,7 +62,7 @@ pub(super) fn open(stream: Stream, connection: OnUpgrade, headers: &HeaderMap, n
         // An error means that the client disconnected.
         let _ = match stream {
             Stream::Program => end_with_success(&mut socket).await,
-            Stream::Walk => match socket.send(message(1, b"#walked 0 0 0 1\n")).await {
+            Stream::Output(text) => match socket.send(message(1, text.as_bytes())).await {
                 Ok(()) => end_with_success(&mut socket).await,
                 Err(error) => Err(error.into()),
             },

@@ -129,6 +129,9 @@ async fn route(process: &Process, version: Version, request: Request<Incoming>) 
         ("GET", "rest/v1/lifecycle/phase") => typed(StatusCode::OK, "text/plain", "TASKS"),
         ("GET", "rest/v1/repositories") => {
             process.login().await;
+            if process.lock().database_closed {
+                return empty(StatusCode::INTERNAL_SERVER_ERROR);
+            }
             repositories(process, host(&request))
         }
         ("GET", "rest/v1/assets") => assets(process, version, &request),
@@ -389,8 +392,9 @@ async fn repository(process: &Process, caller: Caller, path: &str, request: Requ
     if deadlocked {
         std::future::pending::<()>().await;
     }
+    // The rights of the anonymous user are in the database, too.
     if process.lock().database_closed {
-        return empty(StatusCode::INTERNAL_SERVER_ERROR);
+        return unauthorized();
     }
     match *request.method() {
         Method::GET | Method::HEAD => volume.read(|content| download(content, path)),

@@ -110,6 +110,10 @@ struct State {
     deadlocked: bool,
     /// H2 has closed itself. Every login is refused and every download fails, until the process ends.
     database_closed: bool,
+    /// Whether a write of this process has failed for lack of space.
+    was_full: bool,
+    /// Only a port-forward reaches it.
+    is_ingress_down: bool,
     /// Since when it has been writable on a volume that is nearly full.
     filling_since: Option<Instant>,
     version: Version,
@@ -143,6 +147,7 @@ impl State {
         if let Some(since) = self.filling_since.filter(|since| since.elapsed() >= timing.room_lasts) {
             self.volume.set_disk(Disk::Full(since + timing.room_lasts));
         }
+        self.was_full |= matches!(self.volume.disk(), Disk::Full(_));
         self.database_closed |=
             matches!(self.volume.disk(), Disk::Full(since) if since.elapsed() >= timing.database_closes);
     }
@@ -158,6 +163,8 @@ impl Nexus {
             answer_fault: AnswerFault::None,
             deadlocked: false,
             database_closed: false,
+            was_full: false,
+            is_ingress_down: false,
             filling_since: None,
             version: Version::default(),
             image_release: None,
@@ -176,7 +183,8 @@ impl Nexus {
         let service = web::service(move |request| answers::answer(serving.clone(), request));
         let (inner, guarded) = (web::handler(service), process.clone());
         let handler: Handler = Arc::new(move |wire| {
-            let is_cut_off = !wire.is_forwarded() && guarded.is_isolated.get().is_some_and(|is_isolated| is_isolated());
+            let is_isolated = guarded.is_isolated.get().is_some_and(|is_isolated| is_isolated());
+            let is_cut_off = !wire.is_forwarded() && (is_isolated || guarded.lock().is_ingress_down);
             if is_cut_off { Box::pin(async {}) } else { inner(wire) }
         });
         let port = Port::reserve(ip, handler).await?;
@@ -209,7 +217,7 @@ impl Nexus {
         let is_running = self.is_running().await;
         let state = self.process.lock();
         let is_broken = state.deadlocked || state.database_closed || state.volume.disk() != Disk::Sound;
-        is_running && !state.stopping && !state.is_frozen() && !is_broken
+        is_running && !state.stopping && !state.is_frozen() && !is_broken && !state.is_ingress_down
     }
 
     /// Starts the process on `volume` and returns when it answers. Until then it refuses.
@@ -225,7 +233,7 @@ impl Nexus {
             let mut state = self.process.lock();
             state.frozen = volume.read(|content| content.frozen_marker);
             state.volume = volume;
-            state.stopping = false;
+            (state.stopping, state.was_full) = (false, false);
             (state.deadlocked, state.database_closed, state.filling_since) = (false, false, None);
         }
         let address = self.address();
@@ -293,6 +301,37 @@ impl Nexus {
     /// H2 closes itself, as it does after a write has failed. Only a restart cures that.
     pub fn close_database(&self) {
         self.process.lock().database_closed = true;
+    }
+
+    /// An administrator sets the read-only mode. Returns whether this version has one.
+    pub fn set_read_only_mode(&self) -> bool {
+        let mut state = self.process.lock();
+        state.frozen = state.version.has_read_only_mode();
+        state.volume.write(|content| content.frozen_marker = state.frozen);
+        state.frozen
+    }
+
+    /// Breaks or repairs the way from its address to its pod. Returns whether that has changed.
+    pub fn set_ingress_down(&self, is_down: bool) -> bool {
+        std::mem::replace(&mut self.process.lock().is_ingress_down, is_down) != is_down
+    }
+
+    /// The lines of a real log that name the faults of this process.
+    pub(crate) fn log(&self) -> String {
+        let state = self.process.lock();
+        let closed = "org.h2.jdbc.JdbcSQLNonTransientConnectionException: The database has been closed [90098-224]";
+        let lines = [(state.database_closed, closed), (state.was_full, "java.io.IOException: No space left on device")];
+        lines.iter().filter(|(is_logged, _)| *is_logged).map(|(_, line)| format!("Caused by: {line}\n")).collect()
+    }
+
+    /// What `stat -f` counts on its volume: the size of a block, all blocks, the free ones, those for users, all inodes, and the free ones.
+    pub(crate) fn free_space(&self) -> &'static str {
+        let volume = self.volume();
+        match (volume.disk(), volume.read(|content| content.is_nearly_full)) {
+            (Disk::Full(_), _) => "4096 2554693 4096 0 655360 653797\n",
+            (_, true) => "4096 2554693 55108 51012 655360 653797\n",
+            (_, false) => "4096 2554693 2548289 2544193 655360 653797\n",
+        }
     }
 
     /// Reports another directory for its blob store.

@@ -69,7 +69,7 @@ impl Dice<'_> {
     /// Adds one after the last line, and returns it.
     fn partial_fault(&mut self, is_away: bool) -> &'static str {
         let fits = |fault: &&str| match *fault {
-            "the volume fills" | "the database closes" => true,
+            "the volume fills" | "the database closes" | "the memory limit is lowered" | "the ingress dies" => true,
             "one target points back" => is_away,
             _ => !is_away,
         };

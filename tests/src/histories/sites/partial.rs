@@ -6,10 +6,15 @@
 //! | the volume fills | [`Sites::expand_volume`], and then [`Sites::restart_nexus`] |
 //! | the database closes | [`Sites::restart_nexus`] |
 //! | GitOps installs an empty Nexus | a failover to a held point. [`Sites::create_account`] follows once users work at sh |
+//! | the same beside the old volume | a failover |
+//! | the memory limit is lowered | [`Sites::limit_memory`] |
+//! | the ingress dies, or an administrator sets the read-only mode | undoing that |
 //! | one target points back | [`Sites::switch_target_by_hand`] |
 //! | the witness ends | [`Sites::start_witness`] |
 
-use serde_json::json;
+use std::time::Duration;
+
+use serde_json::{Value, json};
 use understudy_fakes::side::Side;
 use understudy_fakes::site::World;
 
@@ -40,8 +45,18 @@ impl Sites {
                 if fault.ends_with("namespace") {
                     self.world().a.kube.set_account(false);
                 }
+                self.delete_volume().await;
                 self.install_empty_nexus().await;
             }
+            "GitOps installs an empty Nexus beside the old volume"
+                if is_at_gz && is_idle && self.has_data_at_standby() =>
+            {
+                self.delete_claim().await;
+                self.install_empty_nexus().await;
+            }
+            "the memory limit is lowered" if is_idle => return self.limit_memory(routed, "200Mi"),
+            "the ingress dies" if is_idle => return nexus.set_ingress_down(true),
+            "an administrator sets the read-only mode" if is_idle => return nexus.set_read_only_mode(),
             "one target points back" if routed == Side::B && self.second_target.is_some() => {
                 self.switch_target_by_hand(1, Side::A);
             }
@@ -123,10 +138,22 @@ impl Sites {
         self.edit(side, claim, |claim| claim["spec"]["resources"]["requests"]["storage"] = json!("10Gi"))
     }
 
-    /// Nexus is deleted with its volume, and comes back from Git on a new one.
+    /// Changes the resource of Nexus. Returns whether there is one.
+    pub fn limit_memory(&self, side: Side, limit: &str) -> bool {
+        self.edit(side, self.resource(side), |resource| {
+            let place = if resource["kind"] == "Nexus" { "/spec" } else { "/spec/template/spec/containers/0" };
+            resource.pointer_mut(place).expect("it has a spec")["resources"] = json!({ "limits": { "memory": limit } });
+        })
+    }
+
+    /// Whether gz has started a Nexus without the users' data.
+    pub fn has_empty_nexus(&self) -> bool {
+        self.world().a.nexus.volume().read(|content| content.node_id != self.node_id)
+    }
+
+    /// A Nexus that was deleted with its claim comes back from Git on a new volume. It does not know the daemon's password.
     async fn install_empty_nexus(&self) {
         let World { a, b, plan, .. } = self.world();
-        self.delete_volume().await;
         let mut claim = self.claim.take().expect("a Nexus that served had a claim");
         claim["spec"].as_object_mut().map(|spec| spec.remove("volumeName"));
         let mut class = b.kube.object("StorageClass", "", "ceph-rdb").expect("sh has the class");
@@ -136,5 +163,10 @@ impl Sites {
         for object in [class, claim, self.git.borrow().clone()] {
             a.kube.put(&object).expect("the API server takes what Git has");
         }
+        let is_ready = |pod: &Value| is_of_pair(pod, "Pod") && pod["status"]["phase"] == "Running";
+        while !a.kube.objects().iter().any(is_ready) {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+        a.nexus.volume().write(|content| content.admin_password = "generated".into());
     }
 }

@@ -1,0 +1,21 @@
+//! The free space on the volume at the active site. A copy has no more.
+
+use understudy_config::CheckResult;
+use understudy_core::{HealthQuery, Site, VOLUME_SHORT_PERCENT};
+
+use crate::ReadContext;
+use crate::nexus::health;
+
+pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
+    let site = ctx.active_site();
+    let query = HealthQuery { site: Site::Remote, failing_for: None };
+    let Some(claim) = health::read(ctx, query).await.claim else { return Vec::new() };
+    let found = match claim.free {
+        Some(free) if free.percent() >= VOLUME_SHORT_PERCENT => CheckResult::ok(free.describe(site)),
+        Some(free) => CheckResult::warning(format!("{}. {}", free.describe(site), claim.how_to_enlarge(site))),
+        None => CheckResult::skipped(format!(
+            "a full volume would get no warning: `stat -f` must work in the pod of Nexus at {site}, with the right pods/exec"
+        )),
+    };
+    vec![found.named("free space")]
+}

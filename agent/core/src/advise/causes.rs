@@ -1,0 +1,157 @@
+//! The remedy for each known cause of an outage. No failover is offered that would copy the cause (L7).
+
+use super::advice::Advice;
+use super::commands::{self, force_in_outage};
+use crate::model::{Act, Cause, PodFault, PodReading, Site, Situation, Until, VolumeState, Writes};
+
+/// None if the cause is unknown, or the rows about moves know better.
+pub(super) fn remedy(situation: &Situation<'_>) -> Option<Advice> {
+    let (cause, site) = (situation.health.cause?, situation.intent.serving);
+    let (name, restart) = (situation.name(site), restart(situation));
+    let advice = match cause {
+        Cause::OtherNexus => other_nexus(situation),
+        Cause::VolumeFull(claim) => {
+            let enlarge = claim.how_to_enlarge(name);
+            let text = format!(
+                "{enlarge}. Then look here again: Nexus may need a restart. A failover would copy the full volume"
+            );
+            Advice::by_hand(Act::EnlargeVolume { site }, text)
+        }
+        Cause::VolumeWasFull | Cause::DatabaseClosed => Advice::by_hand(
+            Act::RestartNexus { site },
+            format!("Nexus does not recover from that by itself. {restart}"),
+        ),
+        Cause::ReadOnlyFileSystem => {
+            let text = format!("{restart}. If it stays read-only, see docs/repairs.md, \"A damaged file system\"");
+            Advice::by_hand(Act::RestartNexus { site }, text)
+        }
+        Cause::DatabaseDamaged => go_back(situation),
+        Cause::OutOfHeap => {
+            let text = format!(
+                "Raise -Xmx or -XX:MaxDirectMemorySize, and the memory limit. A failover would copy them. {restart}"
+            );
+            Advice::by_hand(Act::RaiseMemory { site }, text)
+        }
+        // It may be a fence.
+        Cause::ReadOnlyMode if situation.intent.can_restart || situation.at(site.other()).nexus == Writes::Accepted => {
+            return None;
+        }
+        Cause::ReadOnlyMode => {
+            let text = "Unless a backup or a move by the other daemon is under way, end that mode as an administrator of Nexus: \
+                        `POST /service/rest/v1/read-only/release`. A failover would copy it";
+            Advice::by_hand(Act::EndReadOnly { site }, text)
+        }
+        Cause::Pod(fault) => return Some(of_pod(situation, fault)),
+        Cause::NoPod => {
+            let text = format!("Find out who has deleted Nexus at {name} or scaled it down, and start it again");
+            or_fail_over(situation, Act::RepairService { site }, text)
+        }
+        Cause::Ingress => {
+            let text = format!(
+                "Check the ingress controller, the Ingress and the Service at {name}, and the network up to them"
+            );
+            or_fail_over(situation, Act::RepairIngress { site }, text)
+        }
+    };
+    Some(advice.named(cause.to_string()))
+}
+
+/// Users are still served.
+pub(super) fn enlarge_in_time(situation: &Situation<'_>) -> Option<Advice> {
+    let (claim, site) = (situation.health.reading?.claim.as_ref()?, situation.intent.serving);
+    let is_waiting = situation.intent.is_paused && situation.intent.is_running();
+    (!is_waiting).then(|| Advice::by_hand(Act::EnlargeVolume { site }, claim.how_to_enlarge(situation.name(site))))
+}
+
+fn of_pod(situation: &Situation<'_>, fault: &PodFault) -> Advice {
+    let site = situation.intent.serving;
+    let (repair, restart) = (Act::RepairService { site }, restart(situation));
+    match fault {
+        PodFault::Restarting => Advice::wait(Until::NexusStarts, "Wait until Nexus has started").named("restarting"),
+        PodFault::OutOfMemory { container, limit } => {
+            // A StatefulSet does not replace a pod that is not ready.
+            let text = match limit {
+                Some(limit) => format!(
+                    "Raise the memory limit of container {container} above {limit}, where Nexus is defined. A failover would copy that \
+                     limit. {restart}"
+                ),
+                None => format!("Its node lacks memory: raise the memory request of container {container}. {restart}"),
+            };
+            Advice::by_hand(Act::RaiseMemory { site }, text).named("memory")
+        }
+        PodFault::Crashes { .. } => {
+            let text = format!(
+                "Fix what its log names, or undo the last change of Nexus. A failover would copy its data and its settings. {restart}"
+            );
+            Advice::by_hand(repair, text).named("crashes")
+        }
+        PodFault::NoImage { is_wrong: true, .. } => {
+            let text = format!(
+                "There is no such image: correct its name, or push it. A failover would copy that name. {restart}"
+            );
+            Advice::by_hand(repair, text).named("image")
+        }
+        PodFault::NoImage { is_wrong: false, .. } => {
+            let text = "Check the registry and the pull secret. The image must not come from this Nexus itself";
+            or_fail_over(situation, repair, text.into()).named("registry")
+        }
+        PodFault::Unschedulable { .. } => {
+            let text = "Add or free a node, or correct what the pod asks for";
+            or_fail_over(situation, repair, text.into()).named("unschedulable")
+        }
+    }
+}
+
+fn restart(situation: &Situation<'_>) -> String {
+    let site = situation.name(situation.intent.serving);
+    match situation.health.reading.and_then(|reading| reading.pod.as_ref()) {
+        Some(PodReading { namespace, name, .. }) => {
+            format!("Restart it at {site}: `kubectl -n {namespace} delete pod {name}`")
+        }
+        None => format!("Restart it at {site} by deleting its pod"),
+    }
+}
+
+/// For a cause that lies in the site. If it lies in the pod after all, the preflight checks find it at the standby too.
+fn or_fail_over(situation: &Situation<'_>, act: Act, text: String) -> Advice {
+    let is_copied = matches!(situation.health.cause, Some(Cause::Pod(_))) && situation.failover.is_pod_refused;
+    if situation.intent.serving == Site::Local || is_copied {
+        return Advice::by_hand(act, text);
+    }
+    let force = force_in_outage(situation);
+    let text = format!("{text}. If that takes too long, fail over: `{}`", force.command);
+    Advice::choose(act, force, text)
+}
+
+/// The copy still exists. `data.rs` has the row for a deleted one.
+fn other_nexus(situation: &Situation<'_>) -> Advice {
+    let site = situation.intent.serving;
+    if situation.health.is_on_own_volume {
+        return go_back(situation);
+    }
+    let text = format!(
+        "Stop that Nexus, and bind its claim at {} to the old volume again, which loses nothing",
+        situation.name(site)
+    );
+    or_fail_over(situation, Act::RecoverVolume, text)
+}
+
+/// The mirror has copied the damage.
+fn go_back(situation: &Situation<'_>) -> Advice {
+    let can_restore = situation.intent.serving == Site::Remote && *situation.remote.volume == VolumeState::Mirrored;
+    match situation.health.restore.clone().filter(|_| can_restore) {
+        Some(restore) => {
+            let text = format!(
+                "A failover would copy the damage. `{}` tries the last recovery point from before the outage, and goes back to it. That \
+                 undoes all later uploads. See docs/on-call.md, \"Nexus is ruined but its site is up\"",
+                restore.command
+            );
+            Advice::choose(Act::RepairData, restore, text).see(commands::read(situation, "points"))
+        }
+        None => {
+            let text = "Go back to a recovery point or a backup from before the damage, which a failover would copy. See docs/on-call.md, \
+                        \"Nexus is ruined but its site is up\"";
+            Advice::by_hand(Act::RestoreData, text)
+        }
+    }
+}

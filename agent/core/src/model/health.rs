@@ -1,0 +1,144 @@
+//! What the pod, the volume and the log of the serving Nexus show, and the causes of an outage that follow from it (L7).
+//!
+//! Start reading at [`HealthReading`].
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::reading::Site;
+use super::space::ClaimSpace;
+
+/// What the core wants to have read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct HealthQuery {
+    /// The site that users are routed to.
+    pub site: Site,
+    /// For how long something has been wrong. None if all is well: only the space and the identity are read then.
+    pub failing_for: Option<Duration>,
+}
+
+/// One reading. What could not be read is left out.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct HealthReading {
+    /// Which Nexus answers at the address of the site; none if none does.
+    pub identity: Option<Identity>,
+    pub is_read_only: bool,
+    /// The fullest claim.
+    pub claim: Option<ClaimSpace>,
+    pub pod: Option<PodReading>,
+    /// Whether the pods were listed, and none is that of Nexus.
+    pub lacks_pod: bool,
+    /// Whether the right Nexus works in its pod, and not at the address of the site.
+    pub works_only_inside: bool,
+    pub logged: Option<LoggedFault>,
+    /// The last errors in the log, oldest first, without secrets.
+    pub errors: Vec<String>,
+    /// Why a fence would refuse to stop Nexus.
+    pub fence_obstacle: Option<String>,
+}
+
+/// Whether a Nexus holds what production was last seen to hold.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Identity {
+    Same,
+    /// It is another one, or an empty one.
+    Other,
+    /// It refuses the login, and shows too little without one.
+    Hidden,
+    /// Nothing is known of production yet.
+    Unknown,
+}
+
+/// The pod of Nexus.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct PodReading {
+    pub namespace: String,
+    pub name: String,
+    /// Changes whenever Nexus starts.
+    pub instance: String,
+    pub fault: Option<PodFault>,
+}
+
+/// Why the pod does not serve, according to Kubernetes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case", tag = "fault")]
+pub enum PodFault {
+    /// It stops or starts, and is not overdue.
+    Restarting,
+    OutOfMemory {
+        container: String,
+        limit: Option<String>,
+    },
+    Crashes {
+        container: String,
+        exit_code: i32,
+    },
+    Unschedulable {
+        why: String,
+    },
+    /// `is_wrong`: the name is invalid, or the registry says that it has no such image.
+    NoImage {
+        image: String,
+        is_wrong: bool,
+    },
+}
+
+/// A fault in the log. A later one explains the earlier ones: H2 closes after each of them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum LoggedFault {
+    DatabaseClosed,
+    OutOfHeap,
+    DatabaseDamaged,
+    ReadOnlyFileSystem,
+    NoSpace,
+}
+
+/// Why users are not served although the site is up.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::Display)]
+#[strum(serialize_all = "snake_case")]
+pub(crate) enum Cause<'a> {
+    OtherNexus,
+    VolumeFull(&'a ClaimSpace),
+    /// The volume has room again, and Nexus does not recover by itself.
+    VolumeWasFull,
+    ReadOnlyFileSystem,
+    DatabaseClosed,
+    DatabaseDamaged,
+    OutOfHeap,
+    ReadOnlyMode,
+    Pod(&'a PodFault),
+    NoPod,
+    Ingress,
+}
+
+impl Cause<'_> {
+    /// The outage at `site` in one sentence.
+    pub fn describe(self, site: &str) -> String {
+        match self {
+            Self::OtherNexus => format!("Another or an empty Nexus answers at {site}, without the known artifacts"),
+            Self::VolumeFull(ClaimSpace { free: Some(free), .. }) if free.inodes_percent < free.bytes_percent => {
+                format!("Nexus at {site} fails, and its volume has run out of inodes")
+            }
+            Self::VolumeFull(_) => format!("Nexus at {site} fails, and its volume is full"),
+            Self::VolumeWasFull => format!("Nexus at {site} has not recovered from a full volume"),
+            Self::ReadOnlyFileSystem => format!("The file system of Nexus at {site} has become read-only"),
+            Self::DatabaseClosed => format!("The database of Nexus at {site} has closed or does not answer"),
+            Self::DatabaseDamaged => format!("The database of Nexus at {site} is damaged"),
+            Self::OutOfHeap => format!("Nexus at {site} has run out of Java memory"),
+            Self::ReadOnlyMode => format!("Nexus at {site} is in read-only mode, and refuses uploads"),
+            Self::Pod(PodFault::Restarting) => format!("Nexus at {site} is stopping or starting"),
+            Self::Pod(PodFault::OutOfMemory { .. }) => format!("Nexus at {site} is killed for lack of memory"),
+            Self::Pod(PodFault::Crashes { container, exit_code }) => {
+                format!("Nexus at {site} crashes: container {container} exits with code {exit_code}")
+            }
+            Self::Pod(PodFault::Unschedulable { why }) => format!("No node at {site} can run the pod of Nexus ({why})"),
+            Self::Pod(PodFault::NoImage { image, .. }) => format!("The pod of Nexus at {site} cannot pull {image}"),
+            Self::NoPod => format!("Nexus at {site} is down, and has no pod"),
+            Self::Ingress => format!("Nexus at {site} works in its pod, but its address does not lead to it"),
+        }
+    }
+}

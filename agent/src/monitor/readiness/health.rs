@@ -1,0 +1,45 @@
+//! Reads the Nexus that serves users: seldom while it works, and often while it fails.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+use understudy_actions::sites;
+use understudy_clients::nexus::logins;
+use understudy_core::{Event, PairId};
+use understudy_probes::clock;
+
+use crate::resources::inbox::Inbox;
+use crate::resources::pair::PairResources;
+
+/// Between two readings while it fails. The cause is then known before the alert opens.
+const OFTEN: Duration = Duration::from_secs(5);
+
+/// Between two readings while it works, unless the hold-down is shorter.
+const SELDOM: Duration = Duration::from_secs(60);
+
+/// Reports by [`Event::HealthRead`].
+pub async fn watch(pair: PairId, resources: PairResources, hold_down: Duration, inbox: Inbox) {
+    if resources.pair.nexus.is_none() || !resources.pair.purpose().is_failover() {
+        return;
+    }
+    let (mut last, mut due, mut instance) = (None, Instant::now(), None);
+    loop {
+        let query = inbox.health_query(pair).await;
+        // The query changes for as long as an outage lasts. It does not while a probe is only inconclusive.
+        if let Some(query) = query.filter(|_| query != last || Instant::now() >= due) {
+            let ctx = resources.with_exports().await.context();
+            let started_ms = clock::now().boot_ms;
+            let reading = Box::new(Box::pin(sites::health(&ctx, query)).await);
+            // A Nexus that has started again has no locked user, and its database is open.
+            if let Some(pod) = &reading.pod
+                && instance.replace(pod.instance.clone()).is_some_and(|before| before != pod.instance)
+            {
+                logins::end_pauses();
+            }
+            inbox.event(Event::HealthRead { pair, site: query.site, started_ms, reading }).await;
+            due = Instant::now() + SELDOM.min(hold_down);
+        }
+        last = query;
+        sleep(OFTEN.min(hold_down / 3)).await;
+    }
+}
