@@ -4,10 +4,12 @@
 
 use std::time::Duration;
 
+use http::StatusCode;
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
 use tokio::time::timeout;
 use understudy_clients::clock;
+use understudy_clients::nexus::NexusError;
 use understudy_core::{HealthQuery, HealthReading, Identity, PodFault, PodReading, Writes};
 
 use super::expected::Expected;
@@ -31,8 +33,15 @@ pub(crate) async fn read(ctx: &ReadContext, query: HealthQuery) -> HealthReading
         async { if recent.is_some() { site.writes().await } else { Writes::Accepted } },
         of_workload(&site, recent),
     );
-    let mut reading =
-        HealthReading { identity, is_read_only: writes == Writes::Refused, ..in_cluster.unwrap_or_default() };
+    let database_fails =
+        matches!(identity, Some(Err(NexusError::Status { status: StatusCode::INTERNAL_SERVER_ERROR, .. })));
+    let identity = identity.and_then(Result::ok);
+    let mut reading = HealthReading {
+        identity,
+        database_fails,
+        is_read_only: writes == Writes::Refused,
+        ..in_cluster.unwrap_or_default()
+    };
     let has_pod = reading.pod.as_ref().is_some_and(|pod| pod.fault.is_none());
     if has_pod && (writes == Writes::NoAnswer || identity == Some(Identity::Other)) {
         reading.works_only_inside = in_time(works_inside(&site, identity)).await == Some(true);
@@ -41,9 +50,9 @@ pub(crate) async fn read(ctx: &ReadContext, query: HealthQuery) -> HealthReading
 }
 
 impl App<'_> {
-    async fn identity(self) -> Option<Identity> {
+    async fn identity(self) -> Option<Result<Identity, NexusError>> {
         let (ctx, app) = (self.site.ctx, self.for_routine());
-        in_time(async { Expected::load(ctx).identify(ctx, &app.api, app.settings).await.ok() }).await
+        timeout(WITHIN, Expected::load(ctx).identify(ctx, &app.api, app.settings)).await.ok()
     }
 }
 

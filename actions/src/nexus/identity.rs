@@ -72,7 +72,12 @@ impl Known {
 async fn has_any(api: &NexusApi, paths: &[&str]) -> Result<Option<bool>, NexusError> {
     let mut is_complete = !paths.is_empty();
     for path in paths {
-        match unless_refused(api.known(path).await)? {
+        // One damaged file says nothing of the database.
+        let answer = match api.known(path).await {
+            Err(NexusError::Status { .. }) => None,
+            answer => unless_refused(answer)?,
+        };
+        match answer {
             Some(Some(_)) => return Ok(Some(true)),
             Some(None) => {}
             None => is_complete = false,

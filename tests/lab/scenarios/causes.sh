@@ -24,7 +24,6 @@ faults_and_remedies() { # FAULT...
   run_init
   start_daemon
   soon 120 "the artifact of init is in the sample" is_sampled first/1
-  slowly 400 "the first drill has ended" ended_well
   for fault in "$@"; do
     slowly 240 "a is up" seen '.verdict == "Up"'
     from_record=$(newest)

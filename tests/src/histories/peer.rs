@@ -8,7 +8,7 @@ use anyhow::anyhow;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 use understudy_agent::Watcher;
-use understudy_core::{Act, Next, ProtectionState, Record};
+use understudy_core::{Act, Next, ProtectionState, Record, VolumeState};
 use understudy_fakes::side::Side;
 
 use super::machine::{Host, PEER_STATE, now};
@@ -23,10 +23,15 @@ impl Play<'_> {
         let Some(host) = started else { return if is_asked { self.start_peer().map(|()| false) } else { Ok(true) } };
         let Some(pair) = self.operator.status_at_gz(host).await else { return Ok(false) };
         say(&format!("status at gz: {}", json!(pair.protection)));
+        // The refusal of a plain `reprotect` names it.
+        let set_aside = match pair.reading.as_ref().map(|reading| &reading.sites.local.volume) {
+            Some(VolumeState::Other { image: Some(image) }) => format!("understudy reprotect --set-aside {image}"),
+            _ => "understudy reprotect --set-aside IMAGE".into(),
+        };
         let line = match &pair.protection.action {
             Next::Run { offer } | Next::ByHand { act: Act::FixDrill, then: Some(offer) } => &offer.command,
             // The daemon at gz cannot tell a clone that will return from a volume that stays.
-            _ if is_asked && is_idle(&pair) => "understudy reprotect --set-aside IMAGE",
+            _ if is_asked && is_idle(&pair) => &set_aside,
             _ => return Ok(pair.protection.state == ProtectionState::Protected && is_idle(&pair)),
         };
         say(&format!("=== at gz: {line}"));

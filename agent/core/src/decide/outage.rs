@@ -49,7 +49,7 @@ impl PairContext<'_> {
         let mut probes = self.probes_of_users();
         (has_moved || !self.durable.alert(Problem::Outage).is_some_and(is_unsteady))
             && self.misrouted_to().is_none()
-            && !self.is_other_nexus()
+            && !self.is_read_unusable()
             && probes.clone().all(|one| one.fault.is_none() || one.worked.0 > 0 && !one.is_intermittent())
             && (has_moved || probes.any(|one| one.worked.0 > 0))
     }
@@ -76,7 +76,7 @@ impl PairContext<'_> {
         let is_down = |domain: &Domain| {
             let mut voters = self.watch.seen.voters(self.rules, serving).filter(|(probe, _)| probe.domain == *domain);
             voters.any(|(probe, signal)| signal.state.is_down() || faults.iter().any(|fault| fault.probe == probe.name))
-                || *domain == Domain::Service && self.is_other_nexus()
+                || *domain == Domain::Service && self.is_read_unusable()
         };
         let down: Vec<Domain> = Domain::ALL.into_iter().filter(is_down).collect();
         let why = faults.first().map_or_else(String::new, |fault| format!(": {}", fault.in_short()));

@@ -23,7 +23,7 @@ impl PairContext<'_> {
             return;
         }
         let every = self.rules.plan.clone.as_ref().map_or(HOURLY_RETRY, |clone| clone.every);
-        let is_healthy = self.watch.verdict == Verdict::Up && !self.is_other_nexus();
+        let is_healthy = self.watch.verdict == Verdict::Up && !self.is_read_unusable();
         let points = &mut self.watch.points;
         if is_healthy {
             points.healthy = self.durable.point;

@@ -14,7 +14,7 @@ impl PairContext<'_> {
         FailoverState {
             evidence: self.proof(),
             is_site_down: self.watch.hold.is_some(),
-            is_active_up: self.watch.verdict == Verdict::Up && !self.is_other_nexus(),
+            is_active_up: self.watch.verdict == Verdict::Up && !self.is_read_unusable(),
             denial,
             standby_fault: self.standby_fault(),
             is_pod_refused: self.watch.broken.iter().any(|fault| fault.starts_with("pod") || fault.starts_with("node")),

@@ -7,8 +7,8 @@ use std::time::Duration;
 use super::context::PairContext;
 use super::watch::SeenHealth;
 use crate::model::{
-    Cause, Domain, HealthQuery, HealthReading, Identity, LoggedFault, PodFault, Problem, RECENT_MS, Reading, Reason,
-    Site, VOLUME_FULL_PERCENT, VOLUME_SHORT_PERCENT, VolumeState,
+    Cause, Domain, HealthQuery, HealthReading, Identity, LoggedFault, PodFault, Problem, RECENT_MS, Reading, Site,
+    VOLUME_FULL_PERCENT, VOLUME_SHORT_PERCENT, VolumeState,
 };
 
 /// Readings come at least once a minute, and may wait for several timeouts.
@@ -23,6 +23,7 @@ impl PairContext<'_> {
         let since_wall_ms = failed.map(|since| since.wall_ms).chain(alerted).min();
         let is_doubted = self.service_readings().any(|reading| !reading.is_up())
             || self.is_other_nexus()
+            || self.health().is_some_and(|health| health.database_fails)
             || self.has_left_its_volume() && !self.has_kept_its_data();
         let since_wall_ms = since_wall_ms.or(is_doubted.then_some(self.now.wall_ms));
         let failing_for = since_wall_ms.map(|since| Duration::from_millis(self.now.wall_ms.abs_diff(since)));
@@ -42,6 +43,8 @@ impl PairContext<'_> {
         if seen.site != Some(site) {
             *seen = SeenHealth { site: Some(site), ..SeenHealth::default() };
         }
+        seen.has_database_failed =
+            reading.database_fails && seen.newest.as_ref().is_some_and(|(_, last)| last.database_fails);
         match reading.identity {
             Some(Identity::Same) => seen.same_on = Some(self.durable.volumes.remote.clone()),
             Some(Identity::Other) => seen.same_on = None,
@@ -71,8 +74,13 @@ impl PairContext<'_> {
             .then_some(reading)
     }
 
+    /// Whether the readings show an outage, whatever the probes say: the settings may have none that needs the data.
+    pub fn is_read_unusable(&self) -> bool {
+        self.is_other_nexus() || self.health().is_some() && self.watch.health.has_database_failed
+    }
+
     /// Whether users reach a Nexus without their data. A new installation does not know the daemon's user.
-    pub fn is_other_nexus(&self) -> bool {
+    fn is_other_nexus(&self) -> bool {
         match self.health().and_then(|health| health.identity) {
             Some(Identity::Other) => true,
             Some(Identity::Hidden) => self.has_left_its_volume() && !self.has_kept_its_data(),
@@ -126,9 +134,7 @@ impl PairContext<'_> {
             (Some(LoggedFault::DatabaseClosed), Some(crash)) => Cause::Pod(crash),
             (Some(LoggedFault::DatabaseClosed), None) => Cause::DatabaseClosed,
             (None, _) if health.lacks_pod && health.identity.is_none() => Cause::NoPod,
-            (None, _) if self.service_readings().any(|one| one == Reading::Down(Reason::DatabaseFails)) => {
-                Cause::DatabaseClosed
-            }
+            (None, _) if health.database_fails => Cause::DatabaseClosed,
             (None, _) if self.watch.health.full_at_bytes.is_some() && health.identity.is_none() => {
                 match &health.claim {
                     Some(claim) if claim.has_less_than(VOLUME_FULL_PERCENT) => Cause::VolumeFull(claim),

@@ -159,6 +159,8 @@ pub(crate) struct SeenHealth {
     pub site: Option<Site>,
     /// The newest one, and when it began in milliseconds of `Now::boot_ms`.
     pub newest: Option<(u64, Box<HealthReading>)>,
+    /// Whether the database has failed in the last two.
+    pub has_database_failed: bool,
     /// The volume on which Nexus was last found to hold its data.
     pub same_on: Option<VolumeState>,
     /// The size of the claim when it was last found full.

@@ -24,6 +24,8 @@ pub struct HealthQuery {
 pub struct HealthReading {
     /// Which Nexus answers at the address of the site; none if none does.
     pub identity: Option<Identity>,
+    /// Whether that request got the answer of a Nexus whose database has closed.
+    pub database_fails: bool,
     pub is_read_only: bool,
     /// The fullest claim.
     pub claim: Option<ClaimSpace>,

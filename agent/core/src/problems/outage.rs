@@ -85,7 +85,7 @@ fn by_probes(pair: &PairContext<'_>) -> Presence {
     if pair.has_moved_in_outage() && pair.serves_again() && probes.clone().any(|one| one.worked.0 > 0) {
         return Presence::Absent;
     }
-    if !by_verdict && !pair.is_other_nexus() && (planned.is_some() && !has_lasted(pair, since) || !is_failing) {
+    if !by_verdict && !pair.is_read_unusable() && (planned.is_some() && !has_lasted(pair, since) || !is_failing) {
         return Presence::absent_if(probes.all(|one| one.healthy));
     }
     // That step has seen Nexus take writes.

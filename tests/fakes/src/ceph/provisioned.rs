@@ -18,8 +18,8 @@ impl Ceph {
         let mut state = self.shared.lock();
         let (client, _) = state.model.new_client(side);
         let cluster = state.model.at_mut(side);
-        let mut uuids = (1..1000).map(|n| format!("00000000-0000-4000-8000-{n:012}"));
-        // The mirror may have brought an image that the other site has provisioned.
+        let site = u8::from(side == Side::A);
+        let mut uuids = (1..1000).map(|n| format!("00000000-0000-4000-800{site}-{n:012}"));
         let is_taken = |name: String| cluster.image_ids.contains_key(&name) || cluster.images.contains_key(&name);
         let is_free = |uuid: &String| !is_taken(format!("{PREFIX}{uuid}"));
         let uuid = uuids.find(is_free).expect("fewer than a thousand volumes");

@@ -406,8 +406,8 @@ impl NexusOperator {
             let instance = pod["metadata"]["labels"][INSTANCE].as_str().unwrap_or_default().to_owned();
             let Some(nexus) = self.instances.get(&instance).cloned() else { continue };
             let known = self.lock().processes.get(&key).map(|process| process.phase.clone());
-            let died = known == Some(Phase::Running) && !nexus.is_running().await;
-            if self.lock().held_down.contains(&instance) || lacks_memory(&pod) || (known.is_some() && !died) {
+            let died = known == Some(Phase::Running) && !lacks_memory(&pod) && !nexus.is_running().await;
+            if self.lock().held_down.contains(&instance) || (known.is_some() && !died) {
                 continue;
             }
             self.start(key, &pod, instance, nexus);
@@ -459,6 +459,10 @@ impl NexusOperator {
                 return;
             }
             state.processes.insert(key.clone(), process);
+        }
+        // The volume stays mounted while the container crashes.
+        if lacks_memory(pod) {
+            return self.set_phase(&key, Phase::Running);
         }
         let operator = self.clone();
         tokio::spawn(async move {
