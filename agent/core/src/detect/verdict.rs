@@ -27,6 +27,7 @@ impl PairContext<'_> {
         } else {
             match verdict_there(&seen, self.hold_is_complete(&seen)) {
                 Verdict::ServiceDown if self.is_back_by_plan() && !self.is_read_down(active) => Verdict::Suspect,
+                Verdict::ServiceDown | Verdict::StorageDown if self.awaits_hold_down() => Verdict::Suspect,
                 verdict => verdict,
             }
         };
@@ -42,6 +43,12 @@ impl PairContext<'_> {
         }
         self.watch_for_return();
         Changes { verdict: changed, round }
+    }
+
+    /// Whether a watched service has no probe yet that was Down for `hold_down`. Alerts, also those of Prometheus, follow the verdict.
+    fn awaits_hold_down(&self) -> bool {
+        let mut down = self.watch.seen.voters(self.rules, Site::Remote).filter(|(_, signal)| signal.state.is_down());
+        self.is_only_watched() && down.all(|(_, signal)| self.now.since(signal.since.boot_ms) < self.rules.hold_down)
     }
 
     /// Whether the last run left the service at the active site, after that run or the previous one had stopped Nexus

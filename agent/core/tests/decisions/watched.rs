@@ -40,11 +40,31 @@ fn one_probe_down_while_another_is_up_is_an_outage_too() {
     world.sent.clear();
 
     world.sees.web = DOWN;
-    world.run(10);
+    world.run(20);
 
     assert_eq!(world.verdict(), Verdict::ServiceDown);
     let reported = reported(&world);
     assert!(reported.len() == 1 && reported[0].contains("is down: the connection is refused"), "{reported:#?}");
+}
+
+#[test]
+fn one_failing_probe_is_reported_as_late_as_the_loss_of_all() {
+    let seconds_to_page = |fail: fn(&mut World)| {
+        let mut policy = watched();
+        policy.pairs[0].hold_down = std::time::Duration::from_secs(120);
+        let mut world = World::healthy(policy);
+        world.sent.clear();
+        fail(&mut world);
+        (1..200).find(|_| {
+            assert!(matches!(world.verdict(), Verdict::Up | Verdict::Suspect));
+            world.second();
+            !reported(&world).is_empty()
+        })
+    };
+
+    let (one, all) = (seconds_to_page(|world| world.sees.web = DOWN), seconds_to_page(|world| world.sees = DEAD));
+
+    assert_eq!((one, all), (Some(123), Some(123)));
 }
 
 #[test]
