@@ -1,5 +1,6 @@
 //! The state directory: the journal, recordings, and the history and reports that are read from them.
 
+mod downtime;
 pub mod evidence;
 pub mod expected;
 pub mod history;

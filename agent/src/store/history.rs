@@ -10,6 +10,7 @@ use understudy_core::{
 };
 use understudy_words::text::{Page, between, date_time, duration};
 
+use crate::store::downtime::Downtimes;
 use crate::store::journal::Entry;
 use crate::store::outage::OutageSpan;
 
@@ -49,9 +50,12 @@ const ONGOING: &str = "ongoing";
 /// All of them in these entries; only those of `pair`, if one is named.
 pub fn history(entries: &[Entry], pair: Option<&str>) -> Vec<HistoryItem> {
     let mut events: Vec<(HistoryItem, understudy_core::Now)> = vec![];
-    let ours = |entry: &&Entry| entry.record.pair().is_some_and(|named| pair.is_none_or(|p| named.as_str() == p));
+    let ours = |entry: &Entry| entry.record.pair().is_some_and(|named| pair.is_none_or(|p| named.as_str() == p));
     let mut spans: BTreeMap<Option<PairName>, OutageSpan> = BTreeMap::new();
-    for entry in entries.iter().filter(ours) {
+    let mut downtimes = Downtimes::default();
+    for (entry, changed_ms) in
+        entries.iter().map(|entry| (entry, downtimes.see(entry))).filter(|(entry, _)| ours(entry))
+    {
         let entry = &*entry.original();
         let span = spans.entry(entry.record.pair().cloned()).or_default();
         span.see(entry);
@@ -62,7 +66,7 @@ pub fn history(entries: &[Entry], pair: Option<&str>) -> Vec<HistoryItem> {
         {
             outage.took_ms = span.recovery_from(outage.at_wall_ms).or(outage.took_ms);
         }
-        if follow_outage(&mut events, entry) {
+        if follow_outage(&mut events, entry, changed_ms) {
             continue;
         }
         match begun(entry) {
@@ -83,6 +87,8 @@ pub fn is_relevant(record: &Record) -> bool {
             | Record::Answered { .. }
             | Record::Voided { .. }
             | Record::Outcome { step: Step::Fence | Step::Route(_) | Step::Report, .. }
+            | Record::PolicyLoaded { .. }
+            | Record::Signal { .. }
             | Record::Verdict { .. }
             | Record::Alerted { .. }
             | Record::AlertResolved { .. }
@@ -90,7 +96,13 @@ pub fn is_relevant(record: &Record) -> bool {
 }
 
 /// Takes a record of the alert of an outage; returns whether it is one.
-fn follow_outage(events: &mut Vec<(HistoryItem, understudy_core::Now)>, entry: &Entry) -> bool {
+///
+/// - `changed_ms`: when a watched service has failed or recovered, if the entry shows that.
+fn follow_outage(
+    events: &mut Vec<(HistoryItem, understudy_core::Now)>,
+    entry: &Entry,
+    changed_ms: Option<i64>,
+) -> bool {
     let is_open = |event: &HistoryItem| event.outcome == ONGOING && Some(&event.pair) == entry.record.pair();
     match &entry.record {
         Record::Alerted { pair, alert } if alert.kind == AlertKind::Outage => {
@@ -114,8 +126,9 @@ fn follow_outage(events: &mut Vec<(HistoryItem, understudy_core::Now)>, entry: &
         Record::AlertResolved { kind: AlertKind::Outage, .. } => {
             if let Some((event, opened)) = events.iter_mut().rfind(|(event, _)| is_open(event)) {
                 let before_ms = u64::try_from(opened.wall_ms.saturating_sub(event.at_wall_ms)).unwrap_or(0);
-                (event.outcome, event.took_ms) =
-                    ("resolved", event.took_ms.or(Some(before_ms + between(*opened, entry.at))));
+                let up_ms = changed_ms.and_then(|ms| u64::try_from(entry.at.wall_ms.saturating_sub(ms)).ok());
+                let took_ms = (before_ms + between(*opened, entry.at)).saturating_sub(up_ms.unwrap_or(0));
+                (event.outcome, event.took_ms) = ("resolved", event.took_ms.or(Some(took_ms)));
             }
             true
         }

@@ -13,7 +13,7 @@ use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, ToSpan as _};
 
-pub use self::content::{DAY_MS, Day, PairPeriod, PeriodReport, RunSummary};
+pub use self::content::{DAY_MS, Day, PairPeriod, PeriodReport, RunSummary, uptime};
 pub use self::ledger::{Ledger, Recent};
 use crate::store::journal::{JournalError, Routine, read_some_from};
 

@@ -95,8 +95,8 @@ fn summary(report: &PeriodReport, pair: &PairPeriod, language: Language) -> Mark
             dl.figures {
                 div {
                     dt { (good) }
-                    dd { (percent(pair.good_share())) }
-                    @if pair.unobserved_ms > 0 {
+                    dd { (pair.headline_share().map_or("–".into(), percent)) }
+                    @if pair.unobserved_ms > 0 && pair.purpose != Purpose::Watch {
                         @let share = percent(pair.good_ms() * 10_000 / observed_ms.max(1));
                         dd.soft.small { (language.of_observed(share, language.length(observed_ms))) }
                     }

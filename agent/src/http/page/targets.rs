@@ -2,11 +2,12 @@
 //! response time.
 
 use maud::{Markup, html};
-use understudy_core::{Concern, Now, PairView, ProtectionState, Purpose, Role};
+use understudy_core::{Concern, Now, PairView, Purpose, Role};
 
 use super::days::Days;
 use super::period::percent;
 use crate::i18n::Language;
+use crate::store::period::uptime;
 
 /// Nothing where this site does not stand by.
 ///
@@ -41,16 +42,12 @@ pub fn figures(pair: &PairView, days: &Days, now: Now, in_full: bool, language: 
     }
 }
 
-/// The uptime counts only the time in which the service was known to be up or down.
 fn of_watched(pair: &PairView, days: &Days, language: Language) -> Markup {
     let days = days.get(&pair.name).map_or(&[][..], |recent| &recent.days);
-    let time_ms = |state| days.iter().filter_map(|day| day.time_ms.get(&state)).sum::<u64>();
-    let up_ms = time_ms(ProtectionState::Up);
-    let uptime = (up_ms * 10_000).checked_div(up_ms + time_ms(ProtectionState::Down));
     let answered = pair.signals.iter().filter(|signal| signal.votes && signal.last.is_up());
     html! {
         dl.figures {
-            div { dt { (language.uptime()) } dd { (uptime.map_or("–".into(), percent)) } }
+            div { dt { (language.uptime()) } dd { (uptime(days).map_or("–".into(), percent)) } }
             div {
                 dt { (language.response_time()) }
                 dd { (answered.map(|signal| signal.latency_ms).max().map_or("–".into(), |ms| language.length(ms.into()))) }

@@ -142,6 +142,12 @@ impl PairPeriod {
         self.good_ms() * 10_000 / self.total_ms().max(1)
     }
 
+    /// The [`uptime`] of a watched service, or else the [`good_share`](Self::good_share).
+    #[must_use]
+    pub fn headline_share(&self) -> Option<u64> {
+        if self.purpose == Purpose::Watch { uptime(&self.days) } else { Some(self.good_share()) }
+    }
+
     /// The time in which it was protected or up.
     #[must_use]
     pub fn good_ms(&self) -> u64 {
@@ -153,4 +159,12 @@ impl PairPeriod {
     pub fn total_ms(&self) -> u64 {
         self.time_ms.values().sum::<u64>() + self.unobserved_ms
     }
+}
+
+/// In hundredths of a percent of the time in which a watched service was known to be up or down. None without such time.
+#[must_use]
+pub fn uptime(days: &[Day]) -> Option<u64> {
+    let time_ms = |state| days.iter().filter_map(|day| day.time_ms.get(&state)).sum::<u64>();
+    let up_ms = time_ms(ProtectionState::Up);
+    (up_ms * 10_000).checked_div(up_ms + time_ms(ProtectionState::Down))
 }

@@ -2,7 +2,7 @@
 //!
 //! Between the last record of a daemon and its next start nothing was observed. Start reading at [`Ledger::see`].
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use understudy_core::{
     AlertKind, FenceOutcome, JournalView, PairName, Phase, ProtectionState, Purpose, Record, SiteNames, millis,
@@ -10,6 +10,7 @@ use understudy_core::{
 use understudy_words::text::{between, ended_at};
 
 use super::content::{Approval, DAY_MS, Day, Outage, PairPeriod, PeriodReport, RecordRef, RunSummary};
+use crate::store::downtime::Downtimes;
 use crate::store::journal::Entry;
 use crate::store::outage::{OutageSpan, OutageTimes};
 use crate::store::report::{Results, approver};
@@ -18,6 +19,8 @@ use crate::store::report::{Results, approver};
 const STEP_MS: i64 = 60_000;
 /// Each list of a pair holds at most this many events.
 const MAX_EVENTS: usize = 2000;
+/// Far more changes of state than lie between a first failure and its alert.
+const MAX_STRETCHES: usize = 128;
 
 /// The period as far as it has been read.
 #[derive(Debug, Clone)]
@@ -26,6 +29,7 @@ pub struct Ledger {
     to_ms: i64,
     only: Option<PairName>,
     view: JournalView,
+    downtimes: Downtimes,
     pairs: BTreeMap<PairName, Tally>,
     /// Number and time of the last record.
     last: (u64, i64),
@@ -48,6 +52,16 @@ struct Tally {
     /// The record that started the open run.
     run: Option<u64>,
     losses: Vec<(i64, Option<u64>)>,
+    /// What was counted last of a watched service, oldest first. A later record may correct it.
+    stretches: VecDeque<Stretch>,
+}
+
+/// Observed time in one state, within one day.
+#[derive(Debug, Clone, Copy)]
+struct Stretch {
+    from_ms: i64,
+    to_ms: i64,
+    state: ProtectionState,
 }
 
 /// The recent past of a pair, for the web UI.
@@ -69,7 +83,16 @@ impl Ledger {
     pub fn new(from_ms: i64, to_ms: i64, only: Option<&str>) -> Self {
         let view = JournalView::default();
         let pairs = BTreeMap::new();
-        Self { from_ms, to_ms: to_ms.max(from_ms), only: only.map(Into::into), view, pairs, last: (0, 0), range: None }
+        Self {
+            from_ms,
+            to_ms: to_ms.max(from_ms),
+            only: only.map(Into::into),
+            view,
+            downtimes: Downtimes::default(),
+            pairs,
+            last: (0, 0),
+            range: None,
+        }
     }
 
     /// Moves the period forward, and forgets the days before it.
@@ -107,8 +130,18 @@ impl Ledger {
                 let tally = self.pairs.entry(rules.name.clone()).or_insert_with(new);
                 (tally.sites, tally.purpose) = (rules.sites.clone(), rules.plan.purpose);
             }
+            let removed = self.pairs.keys().filter(|name| self.view.settings_of(name).is_none());
+            for name in removed.cloned().collect::<Vec<_>>() {
+                self.close_outage(&name, Some(at_ms));
+            }
         }
-        self.collect(&entry.original());
+        let changed_ms = self.downtimes.see(entry);
+        if let Some((name, changed_ms)) = record.pair().zip(changed_ms)
+            && let Some((tally, state)) = self.pairs.get_mut(name).zip(self.downtimes.state(name))
+        {
+            tally.count_again(changed_ms, state);
+        }
+        self.collect(&entry.original(), changed_ms);
     }
 
     /// The report, with the time since the last record.
@@ -172,13 +205,16 @@ impl Ledger {
             let next_ms = (at_ms + step_ms).min(wall_ms + DAY_MS).min(end_ms);
             let day = tally.days.entry(wall_ms).or_insert_with(|| Day { wall_ms, ..Day::default() });
             // By the end of the step, where the copy is oldest: a doubtful minute does not count as protected.
-            match observed.then(|| self.view.state_at(name, next_ms)).flatten() {
+            match observed.then(|| self.downtimes.state(name).or_else(|| self.view.state_at(name, next_ms))).flatten() {
                 None => day.unobserved_ms += next_ms.abs_diff(at_ms),
                 Some(state) => {
                     *day.time_ms.entry(state).or_default() += next_ms.abs_diff(at_ms);
                     let loss = self.view.possible_loss_ms(name, next_ms).filter(|_| state > ProtectionState::Moving);
                     if loss > day.max_loss_ms {
                         (day.max_loss_ms, day.rpo_max_ms) = (loss, Some(rpo_max_ms));
+                    }
+                    if tally.purpose == Purpose::Watch {
+                        tally.note_stretch(Stretch { from_ms: at_ms, to_ms: next_ms, state });
                     }
                 }
             }
@@ -189,7 +225,8 @@ impl Ledger {
         }
     }
 
-    fn collect(&mut self, entry: &Entry) {
+    /// - `changed_ms`: when a watched service has failed or recovered, if the entry shows that.
+    fn collect(&mut self, entry: &Entry, changed_ms: Option<i64>) {
         let Some((name, tally)) = entry.record.pair().and_then(|name| Some((name, self.pairs.get_mut(name)?))) else {
             return;
         };
@@ -204,7 +241,9 @@ impl Ledger {
                 let cause = alert.cause.clone();
                 tally.outage.get_or_insert(Outage { seq, site, cause, at_wall_ms: alert.since_wall_ms, took_ms: None });
             }
-            Record::AlertResolved { kind: AlertKind::Outage, .. } => self.close_outage(name, Some(at_wall_ms)),
+            Record::AlertResolved { kind: AlertKind::Outage, .. } => {
+                self.close_outage(name, Some(changed_ms.unwrap_or(at_wall_ms).min(at_wall_ms)))
+            }
             Record::Answered { request, by, answer, .. } if (self.from_ms..self.to_ms).contains(&at_wall_ms) => {
                 let request = request.clone();
                 let by = by.clone();
@@ -261,6 +300,37 @@ fn push<T>(list: &mut Vec<T>, omitted: &mut u64, event: T) {
 }
 
 impl Tally {
+    fn note_stretch(&mut self, next: Stretch) {
+        let is_same_day = next.from_ms % DAY_MS != 0;
+        match self.stretches.back_mut() {
+            Some(last) if is_same_day && (last.to_ms, last.state) == (next.from_ms, next.state) => {
+                last.to_ms = next.to_ms
+            }
+            _ => self.stretches.push_back(next),
+        }
+        if self.stretches.len() > MAX_STRETCHES {
+            self.stretches.pop_front();
+        }
+    }
+
+    /// Moves the time that was observed since `since_ms` to `state`.
+    fn count_again(&mut self, since_ms: i64, state: ProtectionState) {
+        let kept = self.stretches.partition_point(|stretch| stretch.to_ms <= since_ms);
+        for old in self.stretches.split_off(kept) {
+            let from_ms = old.from_ms.max(since_ms);
+            let ms = old.to_ms.abs_diff(from_ms);
+            if let Some(day) = self.days.get_mut(&(from_ms - from_ms.rem_euclid(DAY_MS))) {
+                day.time_ms.entry(old.state).and_modify(|sum| *sum = sum.saturating_sub(ms));
+                *day.time_ms.entry(state).or_default() += ms;
+                day.time_ms.retain(|_, sum| *sum > 0);
+            }
+            if old.from_ms < from_ms {
+                self.note_stretch(Stretch { to_ms: from_ms, ..old });
+            }
+            self.note_stretch(Stretch { from_ms, state, ..old });
+        }
+    }
+
     /// The steps grow to five minutes with the time that is covered, so that a new daemon shows its first minutes in detail.
     fn note_loss(&mut self, at_ms: i64, loss_ms: Option<u64>) {
         let step_ms = self.losses.first().map_or(0, |(first_ms, _)| (at_ms - first_ms) / 60).clamp(500, 300_000);

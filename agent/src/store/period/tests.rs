@@ -1,4 +1,4 @@
-use understudy_core::{Alert, AlertKind, Now, ProtectionState, Record, Verdict};
+use understudy_core::{Alert, AlertKind, Now, ProtectionState, Purpose, Reading, Reason, Record, Verdict};
 
 use super::*;
 use crate::samples::{at, entries, failover, pair, policy, started};
@@ -99,4 +99,37 @@ fn a_clock_that_is_set_back_counts_no_time_twice() {
     let report = report([start(0), vec![copied(10), copied(2), copied(12)]].concat(), [0, 12], true);
 
     assert_eq!(report.pairs[0].total_ms(), 12 * MINUTE);
+}
+
+#[test]
+fn a_watched_service_is_down_from_its_first_failure_to_its_recovery() {
+    let mut policy = policy();
+    let (rules, minute) = (&mut policy.pairs[0], std::time::Duration::from_millis(MINUTE));
+    (rules.plan.purpose, rules.hold_down, rules.probes[0].period) = (Purpose::Watch, 10 * minute, minute);
+    let signal = |minute, to| (minute, Record::Signal { pair: pair(), probe: "web".into(), from: to, to });
+    let start = [(0, started()), (0, Record::PolicyLoaded { policy: Box::new(policy) }), signal(1, Reading::Up)];
+    let alert = Box::new(Alert::new(AlertKind::Outage, at(1430 * MINUTE).wall_ms, "down", ""));
+    let alerted = (1443, Record::Alerted { pair: pair(), alert });
+    let resolved =
+        |minute| (minute, Record::AlertResolved { pair: pair(), kind: AlertKind::Outage, subject: String::new() });
+    let (down, up) = (signal(1432, Reading::Down(Reason::Refused)), signal(1451, Reading::Up));
+    let untrusted = signal(1430, Reading::Unknown(Reason::Tls));
+
+    for (what, outage, listed) in [
+        ("without an alert", vec![down.clone(), up.clone()], None),
+        ("with one", vec![down, alerted.clone(), up.clone(), resolved(1451)], Some(20 * MINUTE)),
+        ("inconclusive", vec![untrusted, alerted.clone(), up, resolved(1451)], Some(20 * MINUTE)),
+        ("intermittent", vec![alerted, resolved(1463)], Some(20 * MINUTE)),
+    ] {
+        let records: Vec<_> =
+            start.iter().cloned().chain(outage).map(|(minute, record)| (at(minute * MINUTE), record)).collect();
+
+        let history = crate::store::history::history(&entries(records.clone()), None);
+        let report = report(records, [0, 2000], true);
+
+        assert_eq!(minutes(&report), (vec![(ProtectionState::Down, 20), (ProtectionState::Up, 1980)], 0), "{what}");
+        assert_eq!(report.pairs[0].headline_share(), Some(9900), "{what}");
+        assert_eq!(report.pairs[0].outages.first().and_then(|outage| outage.took_ms), listed, "{what}");
+        assert_eq!(history.first().and_then(|outage| outage.took_ms), listed, "{what}");
+    }
 }
