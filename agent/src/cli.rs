@@ -39,6 +39,7 @@ use clap::{CommandFactory, FromArgMatches};
 use client::Endpoint;
 use outcome::{Exit, Failure, Outcome, print_json};
 use understudy_actions::promote_supervisor;
+use understudy_clients::tls::{RootsIn, explained};
 use understudy_config::{Config, LoadError, Loaded, LogFormat, Severity};
 use understudy_core::{Purpose, millis};
 use understudy_scenario::forecast::forecast;
@@ -94,9 +95,10 @@ fn ended(json: bool, outcome: Outcome) -> ExitCode {
     match outcome {
         Ok(exit) => exit.into(),
         Err(Failure { exit, error }) => {
-            eprintln!("understudy: {}", understudy_words::text::printable(&for_people(&format!("{error:#}"))));
+            let error = explained(format!("{error:#}"), error.as_ref(), RootsIn::Settings);
+            eprintln!("understudy: {}", understudy_words::text::printable(&for_people(&error)));
             if json && matches!(exit, Exit::Refused | Exit::Usage) {
-                print_verbatim(&serde_json::json!({ "error": format!("{error:#}") }).to_string());
+                print_verbatim(&serde_json::json!({ "error": error }).to_string());
             }
             exit.into()
         }

@@ -2,6 +2,8 @@
 
 use std::error::Error;
 
+use crate::tls::{RootsIn, explained};
+
 /// The longest text that is shown, in characters.
 const LONGEST: usize = 200;
 
@@ -28,13 +30,14 @@ pub fn cause<'a, T: Error + 'static>(error: &'a (dyn Error + 'static)) -> Option
     std::iter::successors(Some(error), |&one| one.source()).find_map(|one| one.downcast_ref())
 }
 
-/// An error with all of its causes, on one line.
+/// An error with all of its causes, on one line. A refused certificate comes with its remedy.
 #[must_use]
-pub fn chain(error: &dyn Error) -> String {
-    std::iter::successors(error.source(), |&cause| cause.source())
+pub fn chain(error: &(dyn Error + 'static)) -> String {
+    let text = std::iter::successors(error.source(), |&cause| cause.source())
         .map(ToString::to_string)
         // Some errors repeat their source in their own text.
-        .fold(error.to_string(), |text, cause| if text.ends_with(&cause) { text } else { format!("{text}: {cause}") })
+        .fold(error.to_string(), |text, cause| if text.ends_with(&cause) { text } else { format!("{text}: {cause}") });
+    explained(text, error, RootsIn::Settings)
 }
 
 #[cfg(test)]

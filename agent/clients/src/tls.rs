@@ -1,5 +1,7 @@
 //! The certificates that we trust: the roots in a file, or those of the system. The TLS provider is always ring.
 
+mod refusal;
+
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -14,6 +16,8 @@ use rustls::{ClientConfig, ClientConnection, DigitallySignedStruct, RootCertStor
 use rustls_platform_verifier::Verifier;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
+
+pub use self::refusal::{RootsIn, explained};
 
 /// A longer file is not read; that of Mozilla has 220 KiB.
 const MAX_FILE: u64 = 4 * 1024 * 1024;

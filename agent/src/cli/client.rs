@@ -13,6 +13,7 @@ use secrecy::{ExposeSecret as _, SecretString};
 use serde::de::DeserializeOwned;
 use tokio::net::UnixStream;
 use tokio::time::timeout;
+use understudy_clients::tls::{RootsIn, explained};
 use understudy_words::text::one_line;
 use url::Url;
 
@@ -96,7 +97,8 @@ async fn request(daemon: &Endpoint, method: Method, path: &str, body: Vec<u8>) -
             Endpoint::Remote { url, token, client } => {
                 let request = client.request(method, format!("{}{path}", url.as_str().trim_end_matches('/')));
                 let sent = send_remote(request.bearer_auth(token.expose_secret()).body(body)).await;
-                sent.with_context(|| format!("failed to reach the daemon at {url}"))
+                sent.map_err(|error| anyhow!(explained(format!("{error:#}"), error.as_ref(), RootsIn::CommandLine)))
+                    .with_context(|| format!("failed to reach the daemon at {url}"))
             }
         }
     };

@@ -56,6 +56,6 @@ struct Delivery {
 async fn send_test(site: &str, pair: &str, link: String, n: usize, to: Receiver) -> Delivery {
     let sent = notify::send(&to.to, &test_message(&to, site, pair, link)).await;
     let delivered = sent.is_ok();
-    let detail = sent.unwrap_or_else(|error| format!("{:#}", anyhow::Error::from(error)));
+    let detail = sent.unwrap_or_else(|error| understudy_clients::text::chain(&error));
     Delivery { setting: format!("notify[{n}]"), receiver: notify::name(&to.to), delivered, detail }
 }

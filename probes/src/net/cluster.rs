@@ -17,6 +17,7 @@ use tokio::time;
 use understudy_clients::http::Reach;
 use understudy_clients::kubernetes;
 use understudy_clients::text::chain;
+use understudy_clients::tls::RootsIn;
 use understudy_config::Cluster;
 use understudy_core::Reason;
 use url::Url;
@@ -52,7 +53,8 @@ enum Login {
 impl Access {
     pub(crate) fn target(&self, connect_within: Duration, net: &mut Net) -> Result<Target, ProbeError> {
         let reach = Reach { url: &self.url, connect_to: None, ca: None, proxy: self.proxy.as_ref() };
-        let target = Target::with_tls(&reach, self.tls.clone(), connect_within, net)?;
+        let mut target = Target::with_tls(&reach, self.tls.clone(), connect_within, net)?;
+        target.tls.iter_mut().for_each(|tls| tls.roots = RootsIn::Kubeconfig);
         match &self.server_name {
             Some(name) => target.named(name),
             None => Ok(target),

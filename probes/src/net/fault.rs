@@ -21,6 +21,7 @@ use std::io::{self, ErrorKind};
 
 use rustix::io::Errno;
 use understudy_clients::text::cause;
+use understudy_clients::tls::{RootsIn, explained};
 use understudy_core::{Reading, Reason};
 
 use crate::measurement::Measurement;
@@ -64,8 +65,8 @@ impl Fault {
     }
 
     /// An error in the TLS handshake. It may wrap a socket error, or be wrapped by one.
-    pub(crate) fn tls(error: &io::Error) -> Self {
-        Self::new(Stage::Tls, of_io_after_tls(error), format!("TLS handshake: {error}"))
+    pub(crate) fn tls(error: &io::Error, roots: RootsIn) -> Self {
+        Self::new(Stage::Tls, of_io_after_tls(error), explained(format!("TLS handshake: {error}"), error, roots))
     }
 
     /// An HTTP error.
@@ -172,8 +173,8 @@ mod tests {
         let alert = io::Error::new(ErrorKind::InvalidData, rustls::Error::DecryptError);
         let reset = io::Error::from(ErrorKind::ConnectionReset);
 
-        assert_eq!(Fault::tls(&alert).reading, Reading::Unknown(Reason::Tls));
-        assert_eq!(Fault::tls(&reset).reading, Reading::Down(Reason::Reset));
+        assert_eq!(Fault::tls(&alert, RootsIn::Settings).reading, Reading::Unknown(Reason::Tls));
+        assert_eq!(Fault::tls(&reset, RootsIn::Settings).reading, Reading::Down(Reason::Reset));
         assert_eq!(of_io_after_tls(&alert), Reading::Unknown(Reason::Tls));
         assert_eq!(of_io_after_tls(&reset), Reading::Down(Reason::Reset));
     }

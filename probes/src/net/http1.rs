@@ -30,6 +30,7 @@ use tokio::net::TcpStream;
 use tokio::task::unconstrained;
 use tokio_rustls::TlsConnector;
 use understudy_clients::http::Reach;
+use understudy_clients::tls::RootsIn;
 use understudy_core::{Reading, Reason};
 use url::{Host, Url};
 
@@ -67,6 +68,8 @@ pub(crate) struct Target {
 pub(crate) struct Tls {
     config: Arc<ClientConfig>,
     name: ServerName<'static>,
+    /// For the remedy if the certificate is refused.
+    pub(crate) roots: RootsIn,
 }
 
 /// A request, ready to be sent.
@@ -139,7 +142,7 @@ impl Target {
         }
         let host = url.host().ok_or_else(|| unusable(url, "it has no host".into()))?;
         let tls = match config {
-            Some(config) => Some(Tls { config, name: server_name(&host, url)? }),
+            Some(config) => Some(Tls { config, name: server_name(&host, url)?, roots: RootsIn::Settings }),
             None => None,
         };
         let proxy = match reach.proxy {
@@ -257,7 +260,7 @@ impl Tls {
         // The handshake and the request are small consecutive writes, which Nagle's algorithm would delay.
         stream.set_nodelay(true).map_err(|error| Fault::io(Stage::Tls, &error))?;
         let connector = TlsConnector::from(self.config.clone());
-        connector.connect(self.name.clone(), stream).await.map_err(|error| Fault::tls(&error))
+        connector.connect(self.name.clone(), stream).await.map_err(|error| Fault::tls(&error, self.roots))
     }
 }
 

@@ -283,12 +283,13 @@ async fn certificate(ctx: &Context, bundle: &Bundle, place: &Place, trial: &Tria
     };
     let (host, name) = (place.url.host_str().unwrap_or_default(), name.unwrap_or_default());
     let pem = secret["data"]["tls.crt"].as_str().and_then(|pem| STANDARD.decode(pem).ok());
-    let why = match (pem.map(|pem| tls::verify(&pem, host, place.ca.as_deref())), &shown) {
-        (None | Some(Ok(())), Ok(_)) => return Ok(Ok(format!("{reached}, with a valid certificate"))),
-        (Some(Ok(())), Err(_)) => return Ok(Ok(format!("{reached}; the certificate in Secret {name} is valid"))),
-        (Some(Err(error)), _) => format!("that in Secret {name} is not valid for {host} ({error})"),
-        (None, Err(error)) => chain(error),
-    };
+    let why =
+        match (pem.map(|pem| tls::verify(&pem, host, place.ca.as_deref()).map_err(|error| chain(&*error))), &shown) {
+            (None | Some(Ok(())), Ok(_)) => return Ok(Ok(format!("{reached}, with a valid certificate"))),
+            (Some(Ok(())), Err(_)) => return Ok(Ok(format!("{reached}; the certificate in Secret {name} is valid"))),
+            (Some(Err(error)), _) => format!("that in Secret {name} is not valid for {host} ({error})"),
+            (None, Err(error)) => chain(error),
+        };
     // A controller with a valid default certificate may prefer that or the Secret's.
     if let Some(why) = trial.certificate_later.or(shown.is_ok().then_some(&why)) {
         return Ok(Err(format!("that users would get a valid certificate at {site}: {why}")));

@@ -244,6 +244,38 @@ async fn a_certificate_that_is_its_own_root_is_trusted_for_its_name_alone() {
 }
 
 #[tokio::test]
+async fn each_kind_of_refused_certificate_has_its_own_remedy() {
+    use rcgen::{BasicConstraints, DnType, ExtendedKeyUsagePurpose, IsCa, SanType, date_time_ymd};
+    type Change = fn(&mut rcgen::CertificateParams);
+    let (_, other_ca) = tls_server("nexus.test").await;
+    let table: [(Change, bool, &str); 8] = [
+        (|it| it.subject_alt_names.clear(), true, "issue one with nexus.test in its subjectAltName"),
+        (
+            |it| it.subject_alt_names = vec![SanType::DnsName("lb.test".try_into().unwrap())],
+            true,
+            "in the URL (lb.test)",
+        ),
+        (|it| it.not_after = date_time_ymd(2020, 1, 1), true, "expired on 2020-01-01T00:00:00Z: renew it"),
+        (|it| it.not_before = date_time_ymd(3000, 1, 1), true, "set the clocks"),
+        (|it| it.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth], true, "usage serverAuth"),
+        (|it| it.distinguished_name.push(DnType::CommonName, "private"), false, "set `ca` to that CA's certificate"),
+        (|_| (), false, "set `ca` to the current one"),
+        (|it| it.is_ca = IsCa::Ca(BasicConstraints::Unconstrained), false, "set `ca` to that very certificate"),
+    ];
+    for (change, is_trusted, remedy) in table {
+        let (address, own_ca) = tls_server_with("nexus.test", change).await;
+        let ca = Some(if is_trusted { own_ca.path() } else { other_ca.path() });
+        let connect_to = Some(ConnectTo { ip: address.ip(), port: Some(address.port()) });
+        let endpoint =
+            Endpoint::open(Reach { url: &url("https://nexus.test/"), connect_to, ca, proxy: None }, 10 * SOON).unwrap();
+
+        let text = chain(&endpoint.call(endpoint.request(Method::GET), 1024).await.unwrap_err());
+
+        assert!(text.contains(remedy) && text.contains("`ca`") != is_trusted, "{remedy}: {text}");
+    }
+}
+
+#[tokio::test]
 async fn a_receiver_behind_a_proxy_is_called_through_it() {
     let proxy = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let at: Url = format!("http://{}", proxy.local_addr().unwrap()).parse().unwrap();

@@ -132,6 +132,7 @@ async fn a_server_of_another_authority_is_a_tls_fault() {
     let measurement = look_at(&cluster.server.address.to_string(), &other, TOKEN).await;
 
     assert_eq!(measurement.reading, Unknown(Reason::Tls));
+    assert!(measurement.detail.unwrap().contains("certificate-authority"));
 }
 
 #[tokio::test]

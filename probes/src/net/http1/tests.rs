@@ -70,6 +70,7 @@ async fn a_certificate_of_another_name_or_another_root_is_a_tls_fault() {
     let root = send(&right_name, Some(server.address), Some(other.ca.path())).await;
     let system = send(&right_name, Some(server.address), None).await;
 
+    assert!(name.as_ref().is_err_and(|fault| fault.detail.ends_with("in the URL (nexus.example.net)")));
     assert_eq!(reading_of(name), Reading::Unknown(Reason::Tls));
     assert_eq!(reading_of(root), Reading::Unknown(Reason::Tls));
     assert_eq!(reading_of(system), Reading::Unknown(Reason::Tls));
