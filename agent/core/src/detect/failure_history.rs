@@ -123,6 +123,12 @@ pub(crate) struct AlertInputs {
 }
 
 impl AlertInputs {
+    /// The time since the first good reading of the probe that has recovered last, at the moment when its alert ends.
+    pub fn up_for_ms(&self, probes: &[ProbePolicy]) -> u64 {
+        let voters = probes.iter().zip(&self.probes).filter(|(probe, _)| probe.votes && probe.site == Site::Remote);
+        voters.map(|(probe, one)| one.worked.1.saturating_sub(millis(probe.period))).min().unwrap_or(0)
+    }
+
     /// The text of the last page of this kind.
     pub fn last_page(&self, kind: PageKind) -> Option<&str> {
         self.pages.iter().find(|(of, _)| *of == kind).map(|(_, text)| text.as_str())

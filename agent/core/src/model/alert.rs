@@ -215,11 +215,12 @@ pub struct ProbeFault {
 impl ProbeFault {
     /// Why it fails, without the probe's name, and with its detail only where that adds something, such as a status code.
     pub fn in_short(&self) -> String {
-        const MAX_DETAIL_CHARS: usize = 100;
+        // The detail of a refused certificate ends with its remedy.
+        let max_chars = if self.reason == Reason::Tls { 200 } else { 100 };
         let what = self.reason.explanation();
         let detail = self.detail.as_deref().filter(|_| !Reading::Down(self.reason).is_silence());
         match detail.and_then(|detail| detail.lines().next()) {
-            Some(detail) => format!("{what} ({})", detail.chars().take(MAX_DETAIL_CHARS).collect::<String>()),
+            Some(detail) => format!("{what} ({})", detail.chars().take(max_chars).collect::<String>()),
             None => what.into(),
         }
     }

@@ -153,6 +153,7 @@ fn report_end(pair: &mut PairContext<'_>) {
     let open = pair.durable.alert(Problem::Outage).filter(|alert| !alert.silenced && pair.is_only_watched());
     let Some(alert) = open else { return };
     let lasted = u64::try_from(pair.now.wall_ms.saturating_sub(alert.since_wall_ms)).unwrap_or(0);
+    let lasted = lasted.saturating_sub(pair.watch.inputs.up_for_ms(&pair.rules.probes));
     let message = format!("{} is up again. It was down for {}", alert.site, in_words(Duration::from_millis(lasted)));
     pair.notify(Notice::Recovered { message });
 }

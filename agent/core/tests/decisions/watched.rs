@@ -30,7 +30,7 @@ fn an_outage_is_paged_once_and_its_end_is_reported() {
     let reported = reported(&world);
     assert_eq!(reported.len(), 2, "{reported:#?}");
     assert!(reported[0].starts_with("SiteDown: the active site is down: the connection is refused"), "{reported:#?}");
-    assert!(reported[1].starts_with("the active site is up again. It was down for 61 s"), "{reported:#?}");
+    assert!(reported[1].starts_with("the active site is up again. It was down for 60 s"), "{reported:#?}");
     assert_eq!((world.request(), world.writes()), (None, 0));
 }
 
