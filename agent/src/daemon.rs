@@ -251,6 +251,8 @@ struct EventLoop {
     /// Probes, leases, readiness: everything that runs beside the loop for the pairs as configured.
     monitor: Monitor,
     resources: Vec<PairResources>,
+    /// Our name in the leases of the pairs.
+    holder: String,
     observer: Observer,
     recorder: Recorder,
     metrics: Arc<Metrics>,
@@ -324,7 +326,7 @@ impl EventLoop {
         let runner = Runner::new(directory, program, inbox.clone(), halted.clone(), sound, replica.clone());
         let notices = Notices::new(&loaded, start.metrics.clone());
         let versions = credentials::versions_of(&loaded.config.credential_files());
-        let prepared = Prepared::of(&loaded.config, &policy, Leases::New { holder: &holder }).await?;
+        let prepared = Prepared::of(&loaded.config, &policy, &Leases::new(&holder)).await?;
         let mut monitor = Monitor::new(inbox, &start.metrics);
         let resources = monitor.follow(prepared, None, Rules::of(&loaded, &policy));
         monitor.beside(
@@ -340,6 +342,7 @@ impl EventLoop {
             notices,
             monitor,
             resources,
+            holder,
             observer: Observer::new(start.metrics.clone()),
             recorder,
             metrics: start.metrics.clone(),
@@ -673,7 +676,8 @@ impl EventLoop {
     fn reload_of(&self, path: &Path) -> impl FnOnce() -> anyhow::Result<Reloaded> + use<> {
         let path = path.to_owned();
         let before = self.loaded.clone();
-        let leases = self.monitor.leases();
+        let kept = self.resources.iter().map(|of| (of.pair.name.clone(), of.lease.clone())).collect();
+        let leases = Leases { holder: self.holder.clone(), kept };
         move || reload::read(&path, &before, &leases)
     }
 
@@ -693,6 +697,12 @@ impl EventLoop {
 
     fn follow(&mut self, fresh: Reloaded) -> anyhow::Result<()> {
         let Reloaded { loaded, policy, prepared, versions } = fresh;
+        let (known, leads) = (self.policy.pairs.len(), self.leads(PairId(0)));
+        // A replica also reloads for new images, perhaps while these settings were read.
+        let kept = self.policy.pairs.iter().zip(&policy.pairs).filter(|(old, new)| old.name == new.name);
+        if self.replica.is_some() && kept.count() < known {
+            bail!("the pairs have changed during this reload: reload again");
+        }
         open_run::fits(self.state(), &self.loaded.config, &loaded.config)?;
         open_run::may_observe(self.state(), &self.policy, &policy)?;
         let before = Rules::of(&self.loaded, &self.policy);
@@ -706,8 +716,17 @@ impl EventLoop {
         }
         let now = clock::now();
         let state = self.state.take().expect("the state is put back after each step");
-        let state = state.reload(&self.policy, &policy, now);
+        let mut state = state.reload(&self.policy, &policy, now);
+        let resolved = state.resolve_removed(&self.policy, now);
+        let mut following = Vec::new();
+        if let Some(replica) = self.replica.as_ref().filter(|_| policy.pairs.len() > known) {
+            replica.add_pairs(&loaded, leads);
+            following = state.follow_from(known, &policy, now);
+        }
         let (state, mut commands) = resume(&policy, state, now);
+        // The first command journals the new policy. Each record must come under a policy that has its pair.
+        commands.splice(1..1, following.into_iter().map(Command::Journal));
+        commands.splice(0..0, resolved.into_iter().map(Command::Journal));
         commands.extend(self.recorder.change_policy(&policy).map(Command::Journal));
         self.state = Some(state);
         // Readings of replaced probes are dropped, and one of them may have been a sign of life: no promote begins on such a gap (S2).
@@ -718,6 +737,9 @@ impl EventLoop {
         self.loaded = loaded;
         self.follow_alerts();
         self.carry_out(now, commands);
+        if leads {
+            self.lead_added();
+        }
         Ok(())
     }
 }

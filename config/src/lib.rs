@@ -28,7 +28,7 @@ pub use host::site::{replica_name, run_at};
 pub use load::document::Document;
 pub use load::{LoadError, Loaded, manifest_options};
 pub use policy::{COPY_AGE, NEUTRAL};
-pub use reload::{plan_changed, reload_allowed};
+pub use reload::{PairChange, keep_positions, plan_changed, reload_allowed};
 pub use schema::schema;
 pub use settings::connect_to::ConnectTo;
 pub use settings::duration::Span;

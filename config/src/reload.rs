@@ -1,13 +1,15 @@
 //! Which settings may change while the daemon runs, and which while a run is open.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
+
+use understudy_core::Purpose;
 
 use crate::{Config, Pair, ReplicatedVolume, RouteTarget, Storage};
 
 /// Whether `new` can replace `old` without a restart.
 ///
-/// Settings for files, sockets and identities are only read at startup. Adding or removing a pair needs a restart too:
-/// the journal refers to pairs by name, and a run of a removed pair could never end.
+/// Settings for files, sockets and identities are only read at startup. [`keep_positions`] judges the list of pairs.
 ///
 /// # Errors
 /// The settings that need a restart, by their keys.
@@ -24,16 +26,73 @@ pub fn reload_allowed(old: &Config, new: &Config) -> Result<(), Vec<String>> {
     unless(old.clusters == new.clusters, "clusters");
     unless(old.high_availability == new.high_availability, "high_availability");
     unless(old.telemetry == new.telemetry, "telemetry");
-    let names = |config: &Config| config.pairs.iter().map(|pair| pair.name.clone()).collect::<Vec<_>>();
-    unless(names(old) == names(new), "pairs");
-    for (at, (old, new)) in old.pairs.iter().zip(&new.pairs).enumerate().filter(|(_, (old, new))| old.name == new.name)
-    {
+    let known = by_name(old);
+    for (at, new) in new.pairs.iter().enumerate() {
+        let Some(old) = known.get(new.name.as_str()) else { continue };
         unless(volumes(old) == volumes(new), &format!("pairs[{at}].storage"));
         unless(old.limits.lease == new.limits.lease, &format!("pairs[{at}].limits.lease"));
         let same_place = old.limits.lease_namespace == new.limits.lease_namespace;
         unless(same_place, &format!("pairs[{at}].limits.lease_namespace"));
     }
     if needs_restart.is_empty() { Ok(()) } else { Err(needs_restart) }
+}
+
+/// A change of the list of pairs that a reload cannot make.
+#[derive(Debug, PartialEq, Eq)]
+pub enum PairChange {
+    /// This pair comes or goes, and is more than watched.
+    FailsOver(String),
+    /// This pair would get another position.
+    Moves(String),
+    /// This pair goes, and replicas share its state.
+    Shared(String),
+    /// The URL of this pair would trade its name, and so its alerts and history, with another one.
+    LosesName(String),
+}
+
+/// Orders the pairs of `new` for a daemon that runs `old`: steps, leases and replicas know a pair by its position.
+///
+/// An added pair goes to the end, and the last pair takes the position of a removed one.
+///
+/// # Errors
+/// The first change that a reload cannot make.
+pub fn keep_positions(old: &Config, new: &mut Config) -> Result<(), PairChange> {
+    let (before, after) = (by_name(old), by_name(new));
+    let added = new.pairs.iter().filter(|pair| !before.contains_key(pair.name.as_str()));
+    let is_removed = |pair: &&Pair| !after.contains_key(pair.name.as_str());
+    let mut changed = old.pairs.iter().filter(is_removed).chain(added.clone());
+    if let Some(pair) = changed.clone().find(|pair| pair.purpose() != Purpose::Watch) {
+        return Err(PairChange::FailsOver(pair.name.clone()));
+    }
+    if let Some(name) = changed.next().and_then(|_| loses_name(&before, &after)) {
+        return Err(PairChange::LosesName(name.to_owned()));
+    }
+    let mut order: Vec<&Pair> = old.pairs.iter().chain(added).collect();
+    while let Some(at) = order.iter().rposition(is_removed) {
+        let removed = order.swap_remove(at);
+        if old.high_availability.is_some() {
+            return Err(PairChange::Shared(removed.name.clone()));
+        }
+        if let Some(moved) = order.get(at).filter(|pair| pair.purpose() != Purpose::Watch) {
+            return Err(PairChange::Moves(moved.name.clone()));
+        }
+    }
+    let positions: BTreeMap<String, usize> = order.iter().map(|pair| pair.name.clone()).zip(0..).collect();
+    new.pairs.sort_by_cached_key(|pair| positions[&pair.name]);
+    Ok(())
+}
+
+fn by_name(config: &Config) -> BTreeMap<&str, &Pair> {
+    config.pairs.iter().map(|pair| (pair.name.as_str(), pair)).collect()
+}
+
+/// Of several URLs of one host without a `name`, the first in the file gets the host's name.
+fn loses_name<'a>(before: &BTreeMap<&'a str, &'a Pair>, after: &BTreeMap<&'a str, &'a Pair>) -> Option<&'a str> {
+    let [was, is]: [BTreeSet<_>; 2] = [before, after]
+        .map(|pairs| pairs.iter().filter_map(|(name, pair)| Some((pair.watched_url()?, *name))).collect());
+    let renamed: BTreeMap<_, _> = is.difference(&was).copied().collect();
+    was.difference(&is)
+        .find_map(|(url, name)| (before.contains_key(renamed.get(url)?) || after.contains_key(name)).then_some(*name))
 }
 
 /// The volumes that the journaled consistency points refer to.
@@ -174,11 +233,38 @@ mod tests {
             ("mode: confirm", "mode: confirm\nlisten: { address: '127.0.0.1:7070' }", "listen"),
             ("mode: confirm", "mode: confirm\nclusters: { standby: { in_cluster: true } }", "clusters"),
             ("mode: confirm", "mode: confirm\ntelemetry: { log_format: json }", "telemetry"),
-            ("name: nexus-ddrs", "name: nexus-other", "pairs"),
             ("rpo_max: 15m", "rpo_max: 15m\n    limits: { lease: 1m }", "pairs[0].limits.lease"),
             ("rpo_max: 15m", "rpo_max: 15m\n    limits: { lease_namespace: b }", "pairs[0].limits.lease_namespace"),
         ] {
             assert_eq!(reload(&changed(from, to)), Err(vec![key.to_owned()]));
+        }
+    }
+
+    /// The names in the order of the daemon. Each word is a watched address, or `nexus` for a pair that fails over.
+    fn positions(from: &str, to: &str) -> Result<String, PairChange> {
+        let (head, nexus) = LEAST.split_once("pairs:\n").unwrap();
+        let entry = |word| if word == "nexus" { nexus.to_owned() } else { format!("  - url: 'http://{word}'\n") };
+        let [old, mut new] = [from, to].map(|words| {
+            load(&format!("{head}pairs:\n{}", words.split(' ').map(entry).collect::<String>())).unwrap().config
+        });
+        keep_positions(&old, &mut new)?;
+        Ok(new.pairs.iter().map(|pair| pair.name.as_str()).collect::<Vec<_>>().join(" "))
+    }
+
+    #[test]
+    fn watched_urls_come_and_go_while_other_pairs_keep_their_positions() {
+        for (from, to, expected) in [
+            ("nexus a", "b nexus c a", Ok("nexus-ddrs a b c")),
+            ("a nexus", "nexus b", Ok("b nexus-ddrs")),
+            ("a nexus b c", "nexus b", Ok("b nexus-ddrs")),
+            ("a/x", "a/x a/y", Ok("a a-y")),
+            ("a/x", "a/y a/x", Err(PairChange::LosesName("a".into()))),
+            ("a/x a/y", "a/y", Err(PairChange::LosesName("a-y".into()))),
+            ("a nexus", "nexus", Err(PairChange::Moves("nexus-ddrs".into()))),
+            ("a", "a nexus", Err(PairChange::FailsOver("nexus-ddrs".into()))),
+            ("a nexus", "a", Err(PairChange::FailsOver("nexus-ddrs".into()))),
+        ] {
+            assert_eq!(positions(from, to), expected.map(str::to_owned), "{from} to {to}");
         }
     }
 

@@ -105,6 +105,7 @@ scenarios! {
     a_leader_whose_disk_hangs_is_replaced "leader-disk-hangs"
     a_leader_whose_event_loop_hangs_is_replaced "leader-loop-hangs"
     the_stored_state_is_found_with_another_first_pair "pairs-changed"
+    replicas_share_a_url_that_a_reload_has_added "pair-added"
     replicas_with_their_pairs_in_another_order_elect_one_leader "pairs-reordered"
     a_pair_that_moves_to_another_daemon_has_one_leader "pairs-split"
     the_stored_state_is_found_in_the_namespace_of_any_pair "namespaces-differ"

@@ -79,7 +79,7 @@ pub struct LeaseHolder {
     lasts: Duration,
     boot: fn() -> Duration,
     /// The pairs that we name in the lease, and those that it named when it was last read.
-    pairs: (Option<String>, Mutex<Option<String>>),
+    pairs: (Mutex<Option<String>>, Mutex<Option<String>>),
     state: Mutex<State>,
     /// Held from a read to the write that depends on it: steps that start at the same time must not overtake each
     /// other.
@@ -115,9 +115,14 @@ impl LeaseHolder {
     }
 
     /// Names these pairs in the lease while we hold it.
-    pub fn for_pairs(mut self, pairs: &[String]) -> Self {
-        self.pairs.0 = Some(pairs.join(","));
+    pub fn for_pairs(self, pairs: &[String]) -> Self {
+        self.set_pairs(pairs);
         self
+    }
+
+    /// Names these pairs instead, from the next renewal on.
+    pub fn set_pairs(&self, pairs: &[String]) {
+        *self.pairs.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(pairs.join(","));
     }
 
     /// Whether the holder that was last read has a pair for which `is_ours` holds. One that names no pairs may have any.
@@ -240,7 +245,8 @@ impl LeaseHolder {
         let spec = before.and_then(|lease| lease.spec.clone()).unwrap_or_default();
         let same = before.is_some_and(|lease| holder_of(lease) == self.holder);
         let transitions = spec.lease_transitions.unwrap_or(0);
-        let pairs = self.pairs.0.clone().map(|pairs| (PAIRS.to_owned(), pairs));
+        let pairs =
+            self.pairs.0.lock().unwrap_or_else(PoisonError::into_inner).clone().map(|pairs| (PAIRS.to_owned(), pairs));
         Lease {
             metadata: ObjectMeta {
                 name: Some(self.name.clone()),

@@ -79,7 +79,8 @@ pub fn follow(config: &mut Config) -> io::Result<()> {
 /// As [`follow`].
 pub fn allow(before: &mut Config, after: &Config) -> io::Result<()> {
     let all = read(&after.state.file)?;
-    for (before, after) in before.pairs.iter_mut().zip(&after.pairs) {
+    for before in before.pairs.iter_mut().filter(|pair| all.contains_key(&pair.name)) {
+        let Some(after) = after.pairs.iter().find(|after| after.name == before.name) else { continue };
         let (Storage::Rbd(was), Storage::Rbd(is)) = (&mut before.storage, &after.storage) else { continue };
         if all.get(&after.name).is_some_and(|known| known.now == is.images) {
             was.images.clone_from(&is.images);

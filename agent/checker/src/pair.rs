@@ -125,6 +125,10 @@ impl Pair {
 
     /// Applies a reload. A running hold-down must not get shorter, and readings of other probes do not count (S5).
     pub fn reload(&mut self, before: Option<&PairPolicy>, after: Option<&PairPolicy>) {
+        // A pair that is added again begins without readings.
+        if after.is_none() {
+            self.observed = Observed::default();
+        }
         let (Some(before), Some(after)) = (before, after) else { return };
         let other_probes =
             (&before.probes, &before.witnesses, &before.aims) != (&after.probes, &after.witnesses, &after.aims);

@@ -88,6 +88,21 @@ impl State {
         Self { self_check, pairs, retired, automatic_wall_ms, left_off }
     }
 
+    /// Ends the alerts of the pairs that a reload from `old` has removed. Returns the records for that.
+    pub fn resolve_removed(&mut self, old: &Policy, now: Now) -> Vec<Record> {
+        let mut records = Vec::new();
+        for rules in &old.pairs {
+            let Some(durable) = self.retired.get_mut(&rules.name) else { continue };
+            for alert in durable.alerts.clone() {
+                let record =
+                    Record::AlertResolved { pair: rules.name.clone(), kind: alert.kind, subject: alert.subject };
+                durable.apply(&record, now);
+                records.push(record);
+            }
+        }
+        records
+    }
+
     /// Pairs that are no longer configured although a run of theirs is open.
     #[must_use]
     pub fn orphaned(&self) -> Vec<&PairName> {
@@ -106,12 +121,17 @@ impl State {
 
     /// With replicas, a daemon starts as a follower of every pair. Returns the records for that; call it before [`resume`].
     pub fn start_as_follower(&mut self, policy: &Policy, now: Now) -> Vec<Record> {
+        self.follow_from(0, policy, now)
+    }
+
+    /// The same for the pairs from position `first` on, which a reload has added.
+    pub fn follow_from(&mut self, first: usize, policy: &Policy, now: Now) -> Vec<Record> {
         let follow = |(rules, pair): (&PairPolicy, &mut PairState)| {
             let record = Record::Following { pair: rules.name.clone(), leader: None };
             pair.durable.apply(&record, now);
             record
         };
-        policy.pairs.iter().zip(&mut self.pairs).map(follow).collect()
+        policy.pairs.iter().zip(&mut self.pairs).skip(first).map(follow).collect()
     }
 
     /// The same state without the alerts and their inputs. It produces the same decisions.

@@ -175,6 +175,16 @@ impl EventLoop {
         std::fs::write(&path, "").with_context(|| format!("failed to write {}", path.display()))
     }
 
+    /// A leader leads the pairs that a reload has added. If one has a stored state, its first write finds that, and it is read.
+    pub(super) fn lead_added(&mut self) {
+        for pair in self.pairs() {
+            if !self.leads(pair) {
+                self.replica.iter().for_each(|replica| replica.continue_from(pair, None));
+                self.step(Event::Elected { pair, predecessor: None, clock_apart_ms: 0 });
+            }
+        }
+    }
+
     /// Every pair is elected; also by a daemon that starts without `high_availability` after it has followed.
     pub(super) fn lead(&mut self, mut from: Vec<Option<Resume>>) -> anyhow::Result<()> {
         open_run::still_fits(self.state(), &self.loaded.config.state.file, &self.policy)?;

@@ -203,7 +203,62 @@ async fn a_reload_may_mend_a_value_of_an_open_run_and_not_change_its_plan() {
     }
     with(&ROUTE.replace("/b", "/mended"));
     reload(&mut daemon, &trial.path()).expect("a value may be mended");
+    let text = fs::read_to_string(trial.path()).unwrap();
+    let watched = "pairs:\n  - { url: 'http://127.0.0.3:9/', notify: [{ command: [/bin/true] }] }\n";
+    fs::write(trial.path(), text.replace("pairs:\n", watched)).unwrap();
+    reload(&mut daemon, &trial.path()).expect("a URL may be added before it");
+    assert!(daemon.event_loop.state().durable(PairId(0)).unwrap().open_run().is_some());
     daemon.event_loop.monitor.end(true).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn watched_urls_come_and_go_by_reload_and_the_others_keep_their_alerts() {
+    let (saw, mut verdicts) = mpsc::unbounded_channel();
+    let watcher = Watcher::new(move |record| {
+        if let Record::Verdict { pair, to: understudy_core::Verdict::SiteDown, .. } = record {
+            saw.send(pair.to_string()).unwrap();
+        }
+    });
+    let trial = Trial::new("");
+    let state = trial.dir.path().join("state");
+    let list = |names: &[&str]| {
+        let entry =
+            |name| format!("  - {{ name: {name}, url: 'http://127.0.0.3:9/{name}', period: 600ms, hold_down: 2s }}\n");
+        let pairs: String = names.iter().map(entry).collect();
+        fs::write(
+            trial.path(),
+            format!("state: {{ file: {state:?} }}\nnotify: [{{ command: [/bin/true] }}]\npairs:\n{pairs}"),
+        )
+        .unwrap();
+    };
+    list(&["wiki"]);
+    let running = trial.run(Arc::default(), watcher).await;
+
+    for (names, added) in [
+        (&["wiki"][..], Some("wiki")),
+        (&["shop", "wiki"], Some("shop")),
+        (&["shop"], None),
+        (&["wiki", "shop"], Some("wiki")),
+    ] {
+        list(names);
+        let (reply, answer) = oneshot::channel();
+        running.asks.send(LoopRequest::Reload { reply }).await.unwrap();
+        assert_eq!(answer.await.unwrap(), Ok(()));
+        while added.is_some() && timeout(PATIENCE, verdicts.recv()).await.expect("it is watched").as_deref() != added {}
+    }
+    running.end().await;
+
+    let journal = crate::store::journal::read_all(&state).unwrap();
+    let outages = crate::store::history::history(&journal, None);
+    let outages: Vec<_> = outages.iter().map(|one| (one.pair.as_str(), one.outcome)).collect();
+    assert_eq!(outages, [("wiki", "resolved"), ("shop", "ongoing"), ("wiki", "ongoing")]);
+    assert_eq!(crate::store::replay::replay(&state, None).unwrap().differences.len(), 0);
+    let entries = journal.into_iter().map(|one| understudy_checker::JournalEntry {
+        seq: one.seq,
+        at: one.at,
+        record: one.record,
+    });
+    understudy_checker::check(entries).unwrap();
 }
 
 /// The settings come through a pipe here: whoever reads them waits until the test writes.

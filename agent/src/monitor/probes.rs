@@ -86,7 +86,7 @@ impl<'a> Rules<'a> {
     fn watch_alike(&self, other: &Self, n: usize) -> bool {
         let [one, two] = [self, other].map(|rules| rules.policy.pairs.get(n));
         one.zip(two).is_some_and(|(one, two)| {
-            (&one.probes, &one.witnesses, &one.aims) == (&two.probes, &two.witnesses, &two.aims)
+            one.name == two.name && (&one.probes, &one.witnesses, &one.aims) == (&two.probes, &two.witnesses, &two.aims)
         })
     }
 }
@@ -132,11 +132,6 @@ impl Monitor {
         self.preflight.send_replace(());
     }
 
-    /// The leases of the pairs, by their places.
-    pub fn leases(&self) -> Vec<Lease> {
-        self.leases.iter().map(|(_, lease)| lease.clone()).collect()
-    }
-
     /// Follows these settings from now on. This can neither fail nor wait, because the event loop stands still meanwhile.
     ///
     /// - `before`: the settings that were in force, if there were any.
@@ -150,6 +145,8 @@ impl Monitor {
         } else {
             self.self_checks = self.watch_ourselves(self_checks);
         }
+        self.pairs.truncate(pairs.len());
+        self.leases.truncate(pairs.len());
         let mut resources = Vec::new();
         for (n, pair) in pairs.into_iter().enumerate() {
             let id = PairId(u32::try_from(n).unwrap_or(u32::MAX));
@@ -161,7 +158,12 @@ impl Monitor {
                 Some(_) => self.pairs[n] = self.watch_pair(id, pair, now.policy),
                 None => self.pairs.push(self.watch_pair(id, pair, now.policy)),
             }
-            self.keep_lease(id, &of_pair, standby.as_ref());
+            let was_here = before.and_then(|before| before.config.pairs.get(n));
+            match was_here.is_some_and(|pair| pair.name == of_pair.pair.name) {
+                true => self.keep_lease(id, &of_pair),
+                false => self.add_lease(id, &of_pair),
+            }
+            of_pair.lease.set_client(standby.as_ref(), &of_pair.pair);
             if of_pair.pair.purpose() == Purpose::Watch {
                 // Nothing has to be ready.
                 resources.push(of_pair);
@@ -210,18 +212,25 @@ impl Monitor {
         self.inbox.of_monitor(self.settings.clone())
     }
 
-    /// Keeps the lease with the new clients, from the next command on: the new settings may want no lease.
-    fn keep_lease(&mut self, id: PairId, resources: &PairResources, standby: Option<&kube::Client>) {
+    /// Keeps the lease from the next command on: the new settings may want no lease.
+    fn keep_lease(&mut self, id: PairId, resources: &PairResources) {
         if let Some((wanted, lease)) = self.leases.get_mut(id.at()) {
             wanted.send_replace(false);
             *lease = resources.lease.clone();
-            return lease.set_client(standby, &resources.pair);
         }
+    }
+
+    /// The task of a pair that had this position ends with its sender.
+    fn add_lease(&mut self, id: PairId, resources: &PairResources) {
         let (wanted, wants) = watch::channel(false);
         let keeping =
             lease::keep(id, resources.lease.clone(), resources.pair.limits.lease.0, wants, self.inbox.clone());
         self.spawn("lease", &self.stop, keeping);
-        self.leases.push((wanted, resources.lease.clone()));
+        let entry = (wanted, resources.lease.clone());
+        match self.leases.get_mut(id.at()) {
+            Some(old) => *old = entry,
+            None => self.leases.push(entry),
+        }
     }
 
     fn watch_ourselves(&self, probes: Vec<Arc<Probe>>) -> ProbeSet {

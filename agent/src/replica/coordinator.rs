@@ -36,10 +36,9 @@ const COMPARE_CLOCKS_EVERY: Duration = Duration::from_secs(300);
 
 /// All tasks of a replica. Never ends.
 pub async fn run(replica: Arc<Replica>) {
-    let checkpoints = replica.pairs.iter().map(|_| None).collect();
     let mut coordinator = Coordinator {
         replica: replica.clone(),
-        checkpoints,
+        checkpoints: BTreeMap::new(),
         versions: HashMap::new(),
         stored_by: BTreeMap::new(),
         restored: BTreeSet::new(),
@@ -57,7 +56,7 @@ pub async fn run(replica: Arc<Replica>) {
 struct Coordinator {
     replica: Arc<Replica>,
     /// By pair: the checkpoint that was read last.
-    checkpoints: Vec<Option<Resume>>,
+    checkpoints: BTreeMap<PairId, Resume>,
     /// By the name of a Secret: the version that was read last.
     versions: HashMap<String, String>,
     /// The pairs that another group has stored last, and that group.
@@ -135,7 +134,8 @@ impl Coordinator {
     /// Returns when the event loop leads, so that nothing of an earlier term is stored.
     async fn lead(&mut self, role: ReplicaRole) {
         let replica = self.replica.clone();
-        let from = self.checkpoints.iter_mut().map(Option::take).collect();
+        let pairs = lock(&replica.pairs).len();
+        let from = (0..).map(PairId).take(pairs).map(|pair| self.checkpoints.remove(&pair)).collect();
         self.set_role(role, (role == ReplicaRole::Leader).then(|| replica.author.replica.clone()));
         carry_out(&replica, |done| Change::Lead { from, is_elected: role == ReplicaRole::Leader, done }).await;
     }
@@ -156,7 +156,8 @@ impl Coordinator {
         {
             return Err(format!("the state of the replicas is stored in namespace {other}: start the daemon again"));
         }
-        for pair in &self.replica.pairs {
+        let pairs = lock(&self.replica.pairs).clone();
+        for pair in pairs {
             *pair.written.lock().await = Written::default();
         }
         self.restored.clear();
@@ -235,15 +236,14 @@ impl Coordinator {
         let replica = &self.replica;
         let (FilesAuthor { author, position, hash }, seq, files): (FilesAuthor, u64, Files) =
             serde_json::from_slice(&replica.secrets.open(&stored)?).map_err(|error| error.to_string())?;
-        replica.pairs[pair.at()].written.lock().await.files_version = Some(stored.version);
+        replica.pair(pair).written.lock().await.files_version = Some(stored.version);
         let known = replica.known.get(&stored.name).position;
         let is_behind = position.is_some_and(|position| position.compare(known) != Succession::Current);
         if is_behind || replica.has_journaled(&author, seq, &hash).await {
             return Ok(());
         }
-        let loaded = replica.loaded.clone();
-        let written =
-            spawn_blocking(move || files.write(&loaded.config.state.file, &loaded.config.pairs[pair.at()].name));
+        let (loaded, store) = (replica.loaded.clone(), replica.pair(pair));
+        let written = spawn_blocking(move || files.write(&loaded.config.state.file, &store.settings.name));
         let has_other_images = written.await.map_err(std::io::Error::other).flatten();
         if has_other_images.map_err(|error| format!("its files cannot be written ({error})"))? {
             replica.send(Change::Images).await;
@@ -258,7 +258,7 @@ impl Coordinator {
         let replica = self.replica.clone();
         let checkpoint = Arc::new(Checkpoint::parse(&replica.secrets.open(&stored)?)?);
         self.note_group(pair, &stored);
-        replica.pairs[pair.at()].written.lock().await.state_version = Some(stored.version);
+        replica.pair(pair).written.lock().await.state_version = Some(stored.version);
         let position = checkpoint.position();
         let known = replica.known.get(&stored.name);
         let succession = position.compare(known.position);
@@ -267,7 +267,7 @@ impl Coordinator {
             self.restored.insert(pair);
             // A follower that is elected must still know that another replica has led.
             if !known.is_ours {
-                self.checkpoints[pair.at()].get_or_insert(Resume { checkpoint, is_ours: false });
+                self.checkpoints.entry(pair).or_insert(Resume { checkpoint, is_ours: false });
             }
             return Ok(());
         }
@@ -277,7 +277,10 @@ impl Coordinator {
         replica.last_author.send_replace(checkpoint.author.clone());
         let is_ours = replica.has_journaled(&checkpoint.author, checkpoint.seq, &checkpoint.hash).await;
         let is_earlier = checkpoint.author.process != replica.author.process;
-        self.checkpoints[pair.at()] = is_earlier.then(|| Resume { checkpoint: checkpoint.clone(), is_ours });
+        match is_earlier {
+            true => self.checkpoints.insert(pair, Resume { checkpoint: checkpoint.clone(), is_ours }),
+            false => self.checkpoints.remove(&pair),
+        };
         let has_diverged = succession == Succession::Diverged;
         if !is_ours {
             carry_out(&replica, |done| Change::Copy { pair, checkpoint, has_diverged, done }).await;

@@ -56,8 +56,8 @@ pub struct Election {
     lease: Arc<LeaseHolder>,
     /// Our group: the name of the first pair.
     group: String,
-    /// The names of all pairs, sorted.
-    pairs: Vec<String>,
+    /// The first pair in alphabetical order at the start. A reload keeps it, so that the leader stays elected.
+    first_by_name: String,
     namespace: String,
     holder: String,
     groups: Mutex<Groups>,
@@ -68,6 +68,8 @@ pub struct Election {
 
 struct Groups {
     client: kube::Client,
+    /// The names of all pairs, sorted.
+    pairs: Vec<String>,
     /// Those whose Leases a leader needs.
     needed: BTreeSet<String>,
     /// Their Leases, and those that are still to be released.
@@ -81,17 +83,17 @@ impl Election {
         let client = secrets.client();
         let namespace = secrets.namespace.clone();
         let group = config.pairs[0].name.clone();
-        let mut pairs: Vec<String> = config.pairs.iter().map(|pair| pair.name.clone()).collect();
-        pairs.sort();
+        let pairs = sorted_names(config);
+        let first_by_name = pairs[0].clone();
         let lease = LeaseHolder::new(&client, &namespace, leader_lease(&group), holder.clone(), lasts);
         let lease = Arc::new(lease.for_pairs(&pairs));
-        let groups = Groups { client, needed: BTreeSet::new(), leases: [(group.clone(), lease.clone())].into() };
+        let groups = Groups { client, pairs, needed: BTreeSet::new(), leases: [(group.clone(), lease.clone())].into() };
         let election = Self {
             standing: watch::Sender::new(Standing::Unknown),
             progress: watch::Sender::new(None),
             lease,
             group,
-            pairs,
+            first_by_name,
             namespace,
             holder,
             groups: Mutex::new(groups),
@@ -108,14 +110,15 @@ impl Election {
 
     /// Names the groups that have stored our pairs last. Returns whether one is new: a leader must then be elected again.
     pub fn require<'a>(&'a self, stored_by: impl IntoIterator<Item = &'a String>) -> bool {
-        let needed: BTreeSet<String> = stored_by.into_iter().chain([&self.group, &self.pairs[0]]).cloned().collect();
+        let needed: BTreeSet<String> =
+            stored_by.into_iter().chain([&self.group, &self.first_by_name]).cloned().collect();
         let groups = &mut *self.groups();
         for group in &needed {
             groups.leases.entry(group.clone()).or_insert_with(|| {
                 let name = leader_lease(group);
                 let holder = self.holder.clone();
                 let lease = LeaseHolder::new(&groups.client, &self.namespace, name, holder, self.lasts);
-                Arc::new(lease.for_pairs(&self.pairs))
+                Arc::new(lease.for_pairs(&groups.pairs))
             });
         }
         let has_new = !needed.is_subset(&groups.needed);
@@ -125,6 +128,13 @@ impl Election {
             self.standing.send_replace(Standing::Unknown);
         }
         has_new
+    }
+
+    /// Names the pairs of a reload in the Leases from now on.
+    pub fn set_pairs(&self, config: &Config) {
+        let groups = &mut *self.groups();
+        groups.pairs = sorted_names(config);
+        groups.leases.values().for_each(|lease| lease.set_pairs(&groups.pairs));
     }
 
     /// Uses another client from now on.
@@ -193,7 +203,8 @@ impl Election {
                 }
             };
             // A daemon that has given all of our pairs up is not our leader.
-            let is_ours = |pair: &str| self.pairs.binary_search_by(|ours| ours.as_str().cmp(pair)).is_ok();
+            let groups = self.groups();
+            let is_ours = |pair: &str| groups.pairs.binary_search_by(|ours| ours.as_str().cmp(pair)).is_ok();
             leader = holder.filter(|_| group == self.group || lease.holder_has_pair(is_ours)).or(leader);
         }
         Ok(leader.map_or(Standing::Leader { term }, |holder| Standing::following(&holder)))
@@ -239,6 +250,12 @@ impl Election {
         }
         self.lease.permit(margin, term).await
     }
+}
+
+fn sorted_names(config: &Config) -> Vec<String> {
+    let mut names: Vec<String> = config.pairs.iter().map(|pair| pair.name.clone()).collect();
+    names.sort();
+    names
 }
 
 /// Only a replica that can act may keep the others from leading.

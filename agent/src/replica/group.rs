@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use understudy_actions::replicas::files::{self, Listing};
 use understudy_actions::replicas::{SecretStore, StoreError, Stored, leader_lease};
 use understudy_actions::{Permit, StepError};
-use understudy_config::{Config, Loaded};
+use understudy_config::{Config, Loaded, Pair};
 use understudy_core::{
     DurablePair, Now, OperatorCommand, PairId, PairName, Purpose, Record, Refusal, SharedRecord, signed,
 };
@@ -96,8 +96,9 @@ pub struct Replica {
     pub(super) term: watch::Sender<Option<u64>>,
     pub(super) status: Mutex<ReplicaStatus>,
     pub(super) changes: mpsc::Sender<Change>,
-    pub(super) pairs: Vec<PairStore>,
-    pub(super) positions: HashMap<String, PairId>,
+    /// A reload may add to these two. `loaded` stays as it was at the start.
+    pub(super) pairs: Mutex<Vec<Arc<PairStore>>>,
+    positions: Mutex<HashMap<String, PairId>>,
     /// The pairs with changes that are not stored, and a signal for each new one.
     pub(super) unstored: (Mutex<BTreeSet<PairId>>, Notify),
     pub(super) known: Positions,
@@ -116,8 +117,8 @@ pub struct Replica {
     pub(super) opened: (Now, u64),
 }
 
-#[derive(Default)]
 pub(super) struct PairStore {
+    pub settings: Pair,
     /// What is to be stored, and a count of its changes.
     pub pending: Mutex<(Checkpoint, u64)>,
     /// Held while it is being stored.
@@ -191,8 +192,8 @@ impl Replica {
         let replica = Self {
             status: Mutex::new(ReplicaStatus { name: name.clone(), role: ReplicaRole::Follower, leader: None }),
             author: Author { replica: name, directory, process: uuid::Uuid::new_v4().to_string() },
-            pairs: config.pairs.iter().map(|_| PairStore::default()).collect(),
-            positions: config.pairs.iter().map(|pair| pair.name.clone()).zip((0..).map(PairId)).collect(),
+            pairs: Mutex::default(),
+            positions: Mutex::default(),
             known: Positions::read(&config.state.file),
             unread: Default::default(),
             leading_group: Mutex::new(config.pairs[0].name.clone()),
@@ -208,7 +209,33 @@ impl Replica {
             forwarding: tokio::sync::Mutex::default(),
             opened: (now, last_seq),
         };
+        replica.add_stores(&replica.loaded.config);
         (Arc::new(replica), receiver)
+    }
+
+    /// Takes the pairs that a reload has appended. A follower reads what the leader has stored of them.
+    pub fn add_pairs(&self, loaded: &Loaded, leads: bool) {
+        self.add_stores(&loaded.config);
+        self.election.set_pairs(&loaded.config);
+        if !leads {
+            self.unread.1.notify_one();
+        }
+    }
+
+    fn add_stores(&self, config: &Config) {
+        let mut pairs = lock(&self.pairs);
+        for (id, pair) in (0..).map(PairId).zip(&config.pairs).skip(pairs.len()) {
+            pairs.push(Arc::new(PairStore {
+                settings: pair.clone(),
+                pending: Mutex::default(),
+                written: Default::default(),
+            }));
+            lock(&self.positions).insert(pair.name.clone(), id);
+        }
+    }
+
+    pub(super) fn pair(&self, pair: PairId) -> Arc<PairStore> {
+        lock(&self.pairs)[pair.at()].clone()
     }
 
     /// The name under which all replicas hold the leases of the pairs: a new leader need not wait for them.
@@ -254,11 +281,11 @@ impl Replica {
 
     /// The name of one of the Secrets of `pair`.
     pub(super) fn secret(&self, prefix: &str, pair: PairId) -> String {
-        format!("{prefix}{}", self.loaded.config.pairs[pair.at()].name)
+        format!("{prefix}{}", self.pair(pair).settings.name)
     }
 
     pub fn position(&self, pair: &str) -> Option<PairId> {
-        self.positions.get(pair).copied()
+        lock(&self.positions).get(pair).copied()
     }
 
     /// The event loop and its disk have just been seen to work. Without that, the Lease is neither taken nor renewed.
@@ -304,7 +331,8 @@ impl Replica {
 
     /// - `change`: returns whether the checkpoint must be stored.
     fn change(&self, pair: PairId, change: impl FnOnce(&mut Checkpoint) -> bool) {
-        let (checkpoint, changes) = &mut *lock(&self.pairs[pair.at()].pending);
+        let store = self.pair(pair);
+        let (checkpoint, changes) = &mut *lock(&store.pending);
         if change(checkpoint) {
             *changes += 1;
             lock(&self.unstored.0).insert(pair);
@@ -340,7 +368,8 @@ impl Replica {
 
     /// Brings the Secrets of `pair` up to date. Nothing is written if nothing has changed.
     pub(super) async fn store(&self, pair: PairId, term: u64) -> Result<(), StoreError> {
-        let mut written = self.pairs[pair.at()].written.lock().await;
+        let store = self.pair(pair);
+        let mut written = store.written.lock().await;
         // The files come first: the state may refer to them. It is stored even if they are refused.
         let stored = match self.store_files(pair, term, &mut written).await {
             files @ (Ok(()) | Err(StoreError::Refused(_))) => {
@@ -359,10 +388,11 @@ impl Replica {
 
     async fn store_files(&self, pair: PairId, term: u64, written: &mut Written) -> Result<(), StoreError> {
         let loaded = self.loaded.clone();
+        let store = self.pair(pair);
         let known = written.files.clone();
         let author = self.author.clone();
         let (run, seq, author) = {
-            let (checkpoint, _) = &mut *lock(&self.pairs[pair.at()].pending);
+            let (checkpoint, _) = &mut *lock(&store.pending);
             self.stamp(checkpoint);
             let position = Some(Position { epoch: 0, ..checkpoint.position() });
             (
@@ -374,7 +404,7 @@ impl Replica {
         let position = author.position.unwrap_or_default();
         let read = spawn_blocking(move || {
             let state = &loaded.config.state.file;
-            let listing = files::list(state, &loaded.config.pairs[pair.at()], run.as_ref())?;
+            let listing = files::list(state, &store.settings, run.as_ref())?;
             if known.as_ref() == Some(&listing) {
                 return std::io::Result::Ok(None);
             }
@@ -391,7 +421,8 @@ impl Replica {
 
     async fn store_state(&self, pair: PairId, term: u64, written: &mut Written) -> Result<(), StoreError> {
         let (content, position, changes) = {
-            let (checkpoint, changes) = &mut *lock(&self.pairs[pair.at()].pending);
+            let store = self.pair(pair);
+            let (checkpoint, changes) = &mut *lock(&store.pending);
             if written.changes == Some(*changes) {
                 return Ok(());
             }
@@ -457,7 +488,8 @@ impl Replica {
     ///
     /// Returns whether `seen` is our last write.
     pub(super) async fn keep_stored(&self, pair: PairId, seen: &Stored) -> bool {
-        let written = &mut *self.pairs[pair.at()].written.lock().await;
+        let store = self.pair(pair);
+        let written = &mut *store.written.lock().await;
         let is_state = seen.name.starts_with(STATE);
         let version = if is_state { &mut written.state_version } else { &mut written.files_version };
         if version.as_ref() == Some(&seen.version) {

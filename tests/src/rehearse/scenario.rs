@@ -99,6 +99,7 @@ scenarios! {
     "leader-hangs", replicas::leader_hangs, "the leader hangs and the other replica takes over; the first follows, forwards a command, and leads again when the other stops";
     "leader-disk-hangs", replicas::disk_hangs, "the leader's disk hangs: it alerts and stops renewing its Lease, and the other replica reports the outage";
     "leader-loop-hangs", replicas::loop_hangs, "only the event loop of a new leader hangs: another replica takes over";
+    "pair-added", replicas::pair_added, "a reload adds a watched URL: the leader stays elected, and the follower continues from its state";
     "pairs-changed", replicas::pairs_changed, "replicas with empty directories and another first pair follow the leader, and continue from its state";
     "pairs-reordered", replicas::pairs_reordered, "two replicas list their pairs in another order, and have no stored state: only one leads";
     "pairs-split", replicas::pairs_split, "a pair moves to another daemon, which follows the old one only while that has the pair";

@@ -46,6 +46,7 @@ impl JournalView {
                 for (n, rules) in policy.pairs.iter().enumerate() {
                     self.pairs.entry(rules.name.clone()).or_default().watched = Some((n, WatchState::new(rules, at)));
                 }
+                self.pairs.values_mut().filter(|pair| pair.watched.is_none()).for_each(|pair| pair.verdict = None);
                 self.settings = Some(((**policy).clone(), SelfCheckState::new(policy, at)));
             }
             Record::Snapshot { pairs } => {

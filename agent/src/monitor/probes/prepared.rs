@@ -4,6 +4,7 @@
 //! setting that only shows when it is used: a secret, a kubeconfig, a file of roots. For thousands of pairs this takes
 //! seconds, so a reload does it beside the event loop. Start reading at [`Prepared::of`].
 
+use std::collections::HashMap;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -35,28 +36,34 @@ pub(super) struct PreparedPair {
 }
 
 /// Where the leases of the pairs come from.
-#[derive(Clone, Copy)]
-pub enum Leases<'a> {
-    /// At the start they are made, for this holder.
-    New { holder: &'a str },
-    /// A reload keeps them. They are in the order of the pairs, which it cannot change.
-    Kept(&'a [Lease]),
+pub struct Leases {
+    /// For whom those of new pairs are made.
+    pub holder: String,
+    /// Those that a reload keeps, by the names of their pairs.
+    pub kept: HashMap<String, Lease>,
+}
+
+impl Leases {
+    /// At the start, all are made for `holder`.
+    pub fn new(holder: &str) -> Self {
+        Self { holder: holder.to_owned(), kept: HashMap::new() }
+    }
 }
 
 impl Prepared {
     /// # Errors
     /// The first setting that cannot be used, with its fix.
-    pub async fn of(config: &Config, policy: &Policy, leases: Leases<'_>) -> anyhow::Result<Self> {
+    pub async fn of(config: &Config, policy: &Policy, leases: &Leases) -> anyhow::Result<Self> {
         understudy_clients::nexus::logins::end_pauses();
         let clients = Clients::of(&config.clusters).await?;
         let mut shared = Shared::of_daemon();
         let self_checks = self_checks_of(config, &mut shared).await?;
         let mut pairs = Vec::new();
         let state = Arc::<Path>::from(config.state.file.as_path());
-        for (n, (pair, rules)) in config.pairs.iter().zip(&policy.pairs).enumerate() {
-            let lease = match leases {
-                Leases::Kept(leases) => leases[n].kept(pair),
-                Leases::New { holder } => Lease::of(pair, clients.standby.as_ref(), holder),
+        for (pair, rules) in config.pairs.iter().zip(&policy.pairs) {
+            let lease = match leases.kept.get(&pair.name) {
+                Some(lease) => lease.kept(pair),
+                None => Lease::of(pair, clients.standby.as_ref(), &leases.holder),
             };
             let (primary, standby) = (clients.primary.clone(), clients.standby.clone());
             let pair = Arc::new(pair.clone());

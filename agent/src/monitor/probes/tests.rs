@@ -59,7 +59,7 @@ async fn steps_know_the_sites_by_the_names_of_the_settings() {
     let text = text.replace("site: standby-b", "site: sh\nother_site: gz");
     let loaded = Config::from_text("test", &text, []).unwrap();
 
-    let prepared = Prepared::of(&loaded.config, &loaded.policy(), Leases::New { holder: "we" }).await.unwrap();
+    let prepared = Prepared::of(&loaded.config, &loaded.policy(), &Leases::new("we")).await.unwrap();
 
     let names = SiteNames { remote: Some("gz".into()), local: Some("sh".into()) };
     assert_eq!(prepared.pairs[0].resources.sites, names);
@@ -77,15 +77,11 @@ async fn reload_during_a_look(from: &str, to: &str) -> (Monitor, TcpStream, mpsc
     let (before, now) = (Rules::of(&old, &old_policy), Rules::of(&new, &new_policy));
     let (inbox, messages) = Inbox::new();
     let mut monitor = Monitor::new(&inbox, &Arc::default());
-    monitor.follow(
-        Prepared::of(before.config, before.policy, Leases::New { holder: "we" }).await.unwrap(),
-        None,
-        before,
-    );
+    monitor.follow(Prepared::of(before.config, before.policy, &Leases::new("we")).await.unwrap(), None, before);
     // A probe with so long a period is read once at the start.
     let (asked, _) = timeout(PATIENCE, site.accept()).await.expect("it looks").unwrap();
 
-    let prepared = Prepared::of(now.config, now.policy, Leases::Kept(&monitor.leases())).await.unwrap();
+    let prepared = Prepared::of(now.config, now.policy, &Leases::new("we")).await.unwrap();
     monitor.follow(prepared, Some(before), now);
     (monitor, asked, messages)
 }

@@ -130,10 +130,6 @@ impl Ledger {
                 let tally = self.pairs.entry(rules.name.clone()).or_insert_with(new);
                 (tally.sites, tally.purpose) = (rules.sites.clone(), rules.plan.purpose);
             }
-            let removed = self.pairs.keys().filter(|name| self.view.settings_of(name).is_none());
-            for name in removed.cloned().collect::<Vec<_>>() {
-                self.close_outage(&name, Some(at_ms));
-            }
         }
         let changed_ms = self.downtimes.see(entry);
         if let Some((name, changed_ms)) = record.pair().zip(changed_ms)

@@ -53,6 +53,10 @@ impl Replica {
 
     /// - `pairs`: the names in its settings. All but that of the rehearsal are only watched.
     fn start_for(rehearsal: &Rehearsal, name: &'static str, pairs: &[&str]) -> anyhow::Result<Self> {
+        Self::start_with(rehearsal, name, None, &Self::write_settings(rehearsal, name, pairs)?)
+    }
+
+    fn write_settings(rehearsal: &Rehearsal, name: &str, pairs: &[&str]) -> anyhow::Result<PathBuf> {
         let testbed = &rehearsal.testbed;
         let text = std::fs::read_to_string(testbed.settings())?;
         let (head, nexus) = text.split_once("\npairs:\n").context("the settings have no pairs")?;
@@ -65,7 +69,7 @@ impl Replica {
         };
         let settings = testbed.directory.join(format!("{name}.yaml"));
         std::fs::write(&settings, format!("{head}\npairs:\n{}", pairs.iter().map(entry).collect::<String>()))?;
-        Self::start_with(rehearsal, name, None, &settings)
+        Ok(settings)
     }
 
     fn start_with(
@@ -406,6 +410,34 @@ pub async fn pairs_changed(directory: PathBuf, console: Console) -> anyhow::Resu
     split.leads_after("added").await?;
     removed.knows_pause("through the follower").await?;
     removed.verify_journal().await?;
+    Ok(Table::of(&[], None))
+}
+
+pub async fn pair_added(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let (rehearsal, first) = upgraded(directory, console, "3s").await?;
+    let nexus = &rehearsal.testbed.world.plan.name;
+    first.stop().await?;
+    let mut leader = Replica::start_for(&rehearsal, "leader", &[nexus])?;
+    leader.leads_after("state").await?;
+    let mut follower = Replica::start_for(&rehearsal, "follower", &[nexus])?;
+    follower.follows("leader").await?;
+
+    Replica::write_settings(&rehearsal, "leader", &["alpha", nexus])?;
+    leader.command(&["reload"]).await?;
+    leader.command(&["silence", "alpha", "--for", "1h", "--reason", "new"]).await?;
+    Replica::write_settings(&rehearsal, "follower", &["alpha", nexus])?;
+    follower.command(&["reload"]).await?;
+
+    let is_silenced = |r: &Record| matches!(r, Record::Silenced { .. });
+    leader.until("the new pair takes a command", is_silenced).await?;
+    follower.until("it has copied the new pair", is_silenced).await?;
+    let is_elected = |r: &Record| matches!(r, Record::Elected { pair, .. } if pair.as_str() == nexus);
+    ensure!(leader.count(is_elected) == 1, "the reload has interrupted the leader");
+    leader.verify_journal().await?;
+    leader.stop().await?;
+    let continues = |r: &Record| matches!(r, Record::Elected { state, .. } if state.silence.is_some());
+    follower.until("it leads the new pair", continues).await?;
+    follower.verify_journal().await?;
     Ok(Table::of(&[], None))
 }
 
