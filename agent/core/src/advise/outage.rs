@@ -219,7 +219,6 @@ fn hint(reason: Option<Reason>) -> &'static str {
         Some(Reason::Unauthorized | Reason::Forbidden) => {
             "If it needs a login, set `user` and `password` next to its `url`"
         }
-        Some(Reason::Tls) => "If a private CA has signed its certificate, set `ca` next to its `url`",
         Some(Reason::DatabaseFails) => "Check whether its disk is full or hangs. Then restart Nexus",
         Some(_) | None => "",
     }
