@@ -166,8 +166,8 @@ pairs:                                 # the protected pairs; one daemon can hav
       rbd:
         images: [myblock/csi-vol-459e6f28-a158-4ae9-b5da-163448c35119] # POOL/IMAGE of each volume
         rbd: [rbd, -c, /etc/understudy/ceph/b.conf]   # program and first arguments for the standby site (default [rbd])
-        # rbd: [kubectl, --kubeconfig, /etc/understudy/standby.kubeconfig, -n, rook-ceph, exec, deploy/rook-ceph-tools, --, rbd] # in Rook's toolbox
-        # ceph: [kubectl, --kubeconfig, /etc/understudy/standby.kubeconfig, -n, rook-ceph, exec, deploy/rook-ceph-tools, --, ceph] # the same for ceph
+        # rbd: [kubectl, --kubeconfig, /etc/understudy/standby.kubeconfig, -n, rook-ceph, exec, -i, deploy/rook-ceph-tools, --, rbd] # in Rook's toolbox
+        # ceph: [kubectl, --kubeconfig, /etc/understudy/standby.kubeconfig, -n, rook-ceph, exec, -i, deploy/rook-ceph-tools, --, ceph] # the same for ceph
         ceph: [ceph, -c, /etc/understudy/ceph/b.conf] # the same for ceph (default [ceph])
         timeout: 10s                   # of every call but the promote, which is never cut off (default)
         quiesce:                       # how rbd-mirror at the standby site is stopped, beside the blocklist: none (default), deployment or command
@@ -178,7 +178,7 @@ pairs:                                 # the protected pairs; one daemon can hav
           #   stop: [systemctl, stop, --no-block, ceph-rbd-mirror@b]   # exit 0: stopped, now or before, or sure to stop
           #   start: [systemctl, start, ceph-rbd-mirror@b] # exit 0: started
         undo_point: true               # keep a snapshot of the promoted image (default)
-        schedule: 1m                   # add a schedule of mirror snapshots at the standby site after the promote (default none)
+        schedule: 1m                   # add a schedule of mirror snapshots at the standby site after the promote (default: a quarter of rpo_max, if it has none)
       # volume_replication:            # the same images under csi-addons, which promotes by a VolumeReplication for each claim
       #   class: rbd-volumereplicationclass # the VolumeReplicationClass at the standby site
       #   volumes: [{ claim: nexus-data, name: nexus-data }] # the claim of each image, and its object (default: the name of the claim)

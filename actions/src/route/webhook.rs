@@ -198,11 +198,24 @@ async fn value_of(call: &Webhook, read: &ReadBack) -> Result<String, StepError> 
 /// The value in the body of an answer.
 pub(crate) fn value_in(body: &[u8], read: &ReadBack, what: impl Fn() -> String) -> Result<String, StepError> {
     let answer: Value = serde_json::from_slice(body).map_err(|source| StepError::transient(what()).because(source))?;
-    match answer.pointer(&read.pointer) {
+    match select(&answer, &read.pointer) {
         Some(Value::String(value)) => Ok(value.clone()),
         Some(value) => Ok(value.to_string()),
         None => Err(StepError::permanent(format!("{}: its answer has no {}", what(), read.pointer))),
     }
+}
+
+/// Follows a JSON pointer, in which `KEY=TEXT,KEY=TEXT` in place of an index names the only item with those fields.
+fn select<'v>(answer: &'v Value, pointer: &str) -> Option<&'v Value> {
+    let step = |value: &'v Value, segment: &str| {
+        let Some(all) = value.as_array().filter(|_| segment.contains('=')) else {
+            return value.pointer(&format!("/{segment}"));
+        };
+        let has = |item: &Value, field: &str| field.split_once('=').is_some_and(|(key, text)| item[key] == text);
+        let mut found = all.iter().filter(|item| segment.split(',').all(|field| has(item, field)));
+        found.next().filter(|_| found.next().is_none())
+    };
+    answer.pointer(pointer).or_else(|| pointer.strip_prefix('/')?.split('/').try_fold(answer, step))
 }
 
 fn name(call: &Webhook) -> String {

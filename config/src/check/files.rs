@@ -195,7 +195,10 @@ fn probe_files(files: &mut Files, kind: &ProbeKind, at: &Key) {
             http.password.iter().for_each(|password| secret(files, password, &at.key("password")));
         }
         ProbeKind::Ceph(ceph) => {
-            readable(files, &ceph.config, &at.key("config"));
+            // In a pod, `rbd` reads the file of that pod.
+            if !ceph.rbd.iter().any(|word| word == "exec") {
+                readable(files, &ceph.config, &at.key("config"));
+            }
             if let Some(keyring) = &ceph.keyring {
                 readable(files, keyring, &at.key("keyring"));
                 private(files, keyring, &at.key("keyring"));

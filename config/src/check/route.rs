@@ -131,6 +131,7 @@ fn check_proof(lint: &mut Lint<'_>, pair: &Pair, check: &RouteCheck, at: &Key) {
     let nonce = check.nonce_through_public && pair.nexus.is_some();
     if check.authoritative.is_empty() && !nonce {
         let remedy = match pair.nexus {
+            Some(_) if !pair.purpose().is_failover() => "add authoritative: a pair that moves no data uploads no nonce",
             Some(_) => "add authoritative, or write nonce_through_public: true",
             None => "add authoritative: only a nexus has a nonce",
         };

@@ -43,6 +43,16 @@ fn check_rbd(lint: &mut Lint<'_>, rbd: &Rbd, at: &Key) {
             lint.error(&at.key(key), "there is no program", format!("write [{key}], or remove the key"));
         }
     }
+    let options = rbd.rbd.iter().position(|word| word == "--").map_or(&[][..], |end| &rbd.rbd[..end]);
+    if options.iter().any(|word| word == "exec")
+        && !options.iter().any(|word| word.starts_with("-i") || word.starts_with("--stdin"))
+    {
+        lint.warn(
+            &at.key("rbd"),
+            "without -i, each reading starts a program in the pod, and a return cannot write",
+            "write exec, -i",
+        );
+    }
     lint.more_than_zero(&at.key("timeout"), rbd.timeout);
     if let Some(schedule) = rbd.schedule.as_deref().filter(|schedule| !is_interval(schedule)) {
         let message = format!("rbd does not accept the schedule {schedule:?}");

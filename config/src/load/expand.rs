@@ -244,16 +244,25 @@ fn probes(written: &mut MergedSettings, pair: &Key, [remote, local]: [&Site; 2])
     });
     let has_nexus = written.get(&pair.key("nexus")).is_some();
     for (site, list) in [(remote, &pair.key("probes")), (local, &pair.key("standby_probes"))] {
-        if written.get(list).is_some() {
+        // Probes that can confirm no outage are meant in addition.
+        let is_addition = site.called == "primary" && route_only::has_no_voter(written, list);
+        if written.get(list).is_some() && !is_addition {
             continue;
         }
-        let mut probes = probes_of(site, has_nexus, pool.as_deref());
+        let toolbox = toolbox(written, pair).filter(|_| site.called == "standby");
+        let mut probes = probes_of(site, has_nexus, pool.as_deref(), toolbox);
         if let Some(pool) = pool.as_ref().filter(|_| site.called == "primary") {
             probes.push(("ceph", json!({ "name": "mirror", "rbd_mirror": { "pool": pool } })));
         }
         let url = written.text(&pair.key("nexus").key("public").key("url"));
         if site.called == "primary" && url.is_some_and(|url| url.starts_with("https:")) {
             probes.push(("nexus", json!({ "name": "certificate", "kind": "certificate", "period": "1h" })));
+        }
+        if is_addition {
+            probes
+                .into_iter()
+                .for_each(|(part, probe)| written.push_named(list, probe, Origin::Follows(site.key.key(part))));
+            continue;
         }
         let (parts, probes): (Vec<&str>, Vec<Value>) = probes.into_iter().unzip();
         written.add(list, json!(probes), Origin::Follows(site.key.clone()));
@@ -264,8 +273,18 @@ fn probes(written: &mut MergedSettings, pair: &Key, [remote, local]: [&Site; 2])
     watch_only::all_must_agree(written, pair).map(drop)
 }
 
+/// The keys of a Ceph probe for this site, if `rbd` runs in a pod. The files of this machine are not there.
+fn toolbox(written: &MergedSettings, pair: &Key) -> Option<Value> {
+    let mut command: Vec<String> = written.read(&rbd(written, pair)?.key("rbd")).ok()?;
+    let inside =
+        command.iter().position(|word| word == "--").filter(|end| command[..*end].iter().any(|word| word == "exec"))?;
+    let option = (inside..command.len() - 1).find(|n| ["-c", "--conf"].contains(&command[*n].as_str()));
+    let config = option.and_then(|n| command.drain(n..n + 2).next_back()).unwrap_or("/etc/ceph/ceph.conf".into());
+    Some(json!({ "rbd": command, "config": config }))
+}
+
 /// The probes of a site, each with the key that it is derived from.
-fn probes_of(site: &Site, has_nexus: bool, pool: Option<&str>) -> Vec<(&'static str, Value)> {
+fn probes_of(site: &Site, has_nexus: bool, pool: Option<&str>, toolbox: Option<Value>) -> Vec<(&'static str, Value)> {
     let Site { name, parts, called, .. } = site;
     let mut probes = Vec::new();
     if has_nexus {
@@ -279,9 +298,11 @@ fn probes_of(site: &Site, has_nexus: bool, pool: Option<&str>) -> Vec<(&'static 
         probes.push(("cluster", json!({ "name": format!("{name}-api"), "kubernetes": called })));
     }
     if let (Some(CephAccess { config, user, keyring }), Some(pool)) = (&parts.ceph, pool) {
-        let mut ceph = json!({ "config": config, "pool": pool });
+        let mut ceph = json!({ "config": config });
         user.iter().for_each(|user| ceph["user"] = json!(user));
         keyring.iter().for_each(|keyring| ceph["keyring"] = json!(keyring));
+        let mut ceph = toolbox.unwrap_or(ceph);
+        ceph["pool"] = json!(pool);
         let probe =
             json!({ "name": format!("{name}-ceph"), "ceph": ceph, "period": "10s", "timeout": "8s", "fall": 2 });
         probes.push(("ceph", probe));
@@ -347,14 +368,20 @@ fn route(written: &mut MergedSettings, pair: &Key, remote: &Site, local: &Site, 
         if has_host { &mut servers } else { &mut of_other_zones }.extend(written.text(&server).map(str::to_owned));
     }
     // The server of another zone need not know the public name.
-    let servers = if servers.is_empty() { of_other_zones } else { servers };
+    let mut servers = if servers.is_empty() { of_other_zones } else { servers };
+    if written
+        .text(&pair.key("route_check").key("name"))
+        .is_some_and(|name| Some(name.trim_end_matches('.')) != host.as_deref())
+    {
+        servers.clear();
+    }
     let check = match is_switched {
-        true if servers.is_empty() => return,
+        true if servers.is_empty() && written.get(&pair.key("route_check")).is_none() => return,
         true => json!({ "name": host, "authoritative": servers, "nonce_through_public": false }),
         false => json!({ "authoritative": servers }),
     };
     if written.get(&url).is_some() {
-        written.add(&pair.key("route_check"), check, Origin::Follows(list));
+        written.add_each(&pair.key("route_check"), check, &Origin::Follows(list));
     }
 }
 

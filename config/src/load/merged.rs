@@ -80,6 +80,24 @@ impl MergedSettings {
         }
     }
 
+    /// The same for each value in a map, so that writing one key drops none of the others.
+    pub(crate) fn add_each(&mut self, key: &Key, value: serde_json::Value, origin: &Origin) {
+        match value {
+            serde_json::Value::Object(fields) if self.get(key).is_some() => {
+                fields.into_iter().for_each(|(name, value)| self.add_each(&key.key(&name), value, origin));
+            }
+            value => self.add(key, value, origin.clone()),
+        }
+    }
+
+    /// Adds an item to the list at `key`, unless it has one of that name.
+    pub(crate) fn push_named(&mut self, key: &Key, item: serde_json::Value, origin: Origin) {
+        let count = self.get(key).map_or(0, Tree::len);
+        if (0..count).all(|n| self.text(&key.item(n).key("name")) != item["name"].as_str()) {
+            self.set(&key.item(count), item.into(), origin);
+        }
+    }
+
     /// Records a more precise origin for a part of an added value.
     pub(crate) fn attribute(&mut self, key: &Key, origin: Origin) {
         self.origins.insert(key.clone(), origin);

@@ -305,7 +305,7 @@ settings! {
 }
 
 settings! {
-    /// What Rook, and csi-addons where it promotes, report of the mirror in the cluster of the site that is probed. It never reports Down.
+    /// What Rook, and csi-addons where it promotes, report of the mirror in the cluster of the site that is probed. Its Down counts towards no outage.
     pub struct RookProbe {
         /// The `CephBlockPool`.
         pub pool: String,

@@ -137,7 +137,7 @@ settings! {
     pub struct ReadBack {
         /// The URL to GET.
         pub url: url::Url,
-        /// JSON pointer (RFC 6901) into the answer.
+        /// JSON pointer (RFC 6901) into the answer. In place of an index, `KEY=TEXT,KEY=TEXT` names the only item with those fields.
         pub pointer: String,
         /// The value for the standby site.
         pub expect: String,

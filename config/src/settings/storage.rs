@@ -76,7 +76,8 @@ settings! {
         /// Whether a snapshot of the promoted image is kept as an undo point.
         #[serde(default = "defaults::yes")]
         pub undo_point: bool,
-        /// Schedule of mirror snapshots to add at the standby site after the promotion, such as `1m`.
+        /// Schedule of mirror snapshots to add at the standby site after the promotion, such as `1m`. If left out, an image
+        /// that no schedule covers gets a quarter of `rpo_max`.
         #[serde(default)]
         pub schedule: Option<String>,
     }

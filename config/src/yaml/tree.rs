@@ -137,7 +137,7 @@ impl Tree {
         }
     }
 
-    /// Sets `key` to `value`, with the position `at`. Missing maps on the way are created; list items must exist.
+    /// Sets `key` to `value`, with the position `at`. Missing maps on the way are created; a list grows by one item at most.
     pub(crate) fn set(&mut self, key: &Key, value: Node, at: Position) {
         let mut tree = self;
         for segment in &key.0 {
@@ -156,6 +156,7 @@ impl Tree {
                 }
                 Segment::Number(number) => {
                     let Node::List(items) = &mut tree.node else { return };
+                    items.extend((*number == items.len()).then_some(Tree { at, node: Node::Scalar(Scalar::Nothing) }));
                     let Some(item) = items.get_mut(*number) else { return };
                     item
                 }

@@ -237,3 +237,25 @@ fn a_relative_path_of_the_full_form_begins_at_the_file_unless_it_exists_in_the_w
     assert_eq!(config("Cargo.toml"), config(here.to_str().unwrap()));
     assert_ne!(config("Cargo.toml"), config("/etc/understudy/Cargo.toml"));
 }
+
+#[test]
+fn one_written_key_keeps_the_values_that_are_derived_beside_it() {
+    let with =
+        |line: &str| loaded(&changed("    storage:", &format!("    {line}\n    storage:")), &[]).config.pairs.remove(0);
+    let plain = with("");
+
+    assert_eq!(with("route_check: { within: 2m }").route_check, plain.route_check);
+    assert_eq!(with("site_down_when: { at_least: 3 }").site_down_when, plain.site_down_when);
+    assert_eq!(with("probes: [{ name: more, rbd_mirror: { pool: rbd } }]").probes[1..], plain.probes);
+    assert_eq!(with("probes: [{ name: only, nexus: status }]").probes.len(), 1, "this list has always replaced them");
+}
+
+#[test]
+fn the_ceph_probe_of_this_site_goes_through_the_toolbox_too() {
+    let text = changed("images:", "rbd: [kubectl, exec, -i, tools, --, rbd], images:");
+
+    let probe = loaded(&text, &[]).config.pairs.remove(0).standby_probes.pop().unwrap();
+
+    let understudy_config::ProbeKind::Ceph(ceph) = probe.kind else { panic!("{probe:?}") };
+    assert_eq!(ceph.command().join(" "), "kubectl exec -i tools -- rbd --conf /etc/ceph/ceph.conf");
+}

@@ -143,3 +143,15 @@ fn who_names_a_cluster_or_a_loss_has_data_and_must_say_where() {
         assert!(message.contains("storage is missing"), "{to}: {message}");
     }
 }
+
+#[test]
+fn a_written_time_limit_keeps_the_checks_that_are_derived() {
+    let text =
+        SWITCH.replacen("    route:", "    route_check: { within: 5m }\n    verify: { within: 5m }\n    route:", 1);
+
+    let pair = loaded(&text, "sh").config.pairs.remove(0);
+
+    let check = pair.route_check.unwrap();
+    assert_eq!((check.within.0.as_secs(), check.nonce_through_public, check.authoritative.len()), (300, false, 1));
+    assert!(pair.verify.http.is_some());
+}

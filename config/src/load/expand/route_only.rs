@@ -10,7 +10,7 @@ use url::Url;
 use crate::Span;
 use crate::load::expand::watch_only::{SOON, Service};
 use crate::load::merged::{MergedSettings, Origin, SettingError};
-use crate::settings::{SiteParts, Switch};
+use crate::settings::{Probe, SiteParts, Switch};
 use crate::yaml::tree::{Key, Tree};
 
 /// The keys that show that a pair has data to move.
@@ -57,12 +57,20 @@ pub(crate) fn complete(
         let probes = known.probes(place.name, written.text(&place.address));
         // Both sites present the same certificate.
         let probes = if list == "probes" { probes } else { json!([probes[0]]) };
+        if list == "probes" && has_no_voter(written, &pair.key(list)) {
+            for probe in probes.as_array().into_iter().flatten() {
+                written.push_named(&pair.key(list), probe.clone(), Origin::Follows(place.address.clone()));
+            }
+        }
         written.add(&pair.key(list), probes, Origin::Follows(place.address.clone()));
     }
     // Traffic is only routed to a site that serves.
     let http_probe = known.http_probe(written.text(&local.address));
-    written.add(&pair.key("verify"), json!({ "http": http_probe }), Origin::Follows(local.address.clone()));
-    written.add(&pair.key("site_down_when"), json!({ "at_least": 1, "of": ["service"] }), Origin::Default);
+    // A request with its own URL may go to another server.
+    if written.get(&pair.key("verify").key("http").key("url")).is_none() {
+        written.add_each(&pair.key("verify"), json!({ "http": http_probe }), &Origin::Follows(local.address.clone()));
+    }
+    written.add_each(&pair.key("site_down_when"), json!({ "at_least": 1, "of": ["service"] }), &Origin::Default);
     written.add(&pair.key("hold_down"), json!(Span(SOON)), Origin::Default);
     written.add(&pair.key("storage"), json!("none"), Origin::Default);
     no_loss(written, pair);
@@ -71,6 +79,12 @@ pub(crate) fn complete(
         written.add(&pair.key("limits").key("lease_namespace"), json!("understudy"), Origin::Default);
     }
     Ok(())
+}
+
+/// Whether probes are written at `list`, and none of them can report Down.
+pub(crate) fn has_no_voter(written: &MergedSettings, list: &Key) -> bool {
+    written.get(list).is_some()
+        && written.read::<Vec<Probe>>(list).is_ok_and(|all| !all.is_empty() && !all.iter().any(Probe::votes))
 }
 
 /// No data moves, so none can be lost.

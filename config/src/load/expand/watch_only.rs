@@ -12,7 +12,7 @@ use url::Url;
 
 use crate::load::merged::{MergedSettings, Origin, SettingError};
 use crate::settings::Probe;
-use crate::yaml::tree::Key;
+use crate::yaml::tree::{Key, Tree};
 use crate::{Config, Span};
 
 /// The default hold-down, unless three rounds of the slowest probe take longer. It is short because a false alarm
@@ -255,6 +255,11 @@ pub(crate) fn all_must_agree(written: &mut MergedSettings, pair: &Key) -> Result
     voters.retain(Probe::votes);
     let domains: BTreeSet<String> = voters.iter().map(|probe| probe.effective_domain().to_string()).collect();
     let all = json!({ "at_least": domains.len(), "of": domains });
-    written.add(&pair.key("site_down_when"), all, Origin::Follows(list));
+    // With other domains, all of those must agree.
+    let quorum = pair.key("site_down_when");
+    if let Some(count) = written.get(&quorum.key("of")).map(Tree::len) {
+        written.add(&quorum.key("at_least"), json!(count), Origin::Follows(quorum.key("of")));
+    }
+    written.add_each(&quorum, all, &Origin::Follows(list));
     Ok(voters)
 }
