@@ -33,11 +33,8 @@ def restore(conf: str, name: str, snapshot: int) -> int:
     """Writes each block that differs from the snapshot, and returns their number. Ceph 16 mirrors a rollback wrongly."""
     pool, _, image = name.rpartition("/")
     written = 0
-    with (
-        connect(conf).open_ioctx(pool) as io,
-        rbd.Image(io, image) as head,
-        rbd.Image(io, image, read_only=True) as complete,
-    ):
+    io = connect(conf).open_ioctx(pool)
+    with io, rbd.Image(io, image) as head, rbd.Image(io, image, read_only=True) as complete:
         complete.set_snap_by_id(snapshot)
         for offset in range(0, head.size(), BLOCK):
             length = min(BLOCK, head.size() - offset)

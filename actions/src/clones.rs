@@ -6,6 +6,7 @@
 pub(crate) mod isolation;
 pub(crate) mod objects;
 pub(crate) mod origin;
+pub(crate) mod private;
 pub(crate) mod provision;
 pub(crate) mod removal;
 pub(crate) mod serving;

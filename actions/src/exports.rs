@@ -21,6 +21,7 @@ pub(crate) mod dry_run;
 mod gather;
 mod last_resource;
 mod round;
+mod starved;
 mod store;
 #[cfg(test)]
 mod testing;

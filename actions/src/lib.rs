@@ -16,6 +16,7 @@ pub mod notify;
 pub mod preflight;
 mod promotion;
 mod rbd;
+pub mod recovery_point;
 pub mod replicas;
 pub mod route;
 pub mod sites;
@@ -41,11 +42,11 @@ pub use self::{
     manifests::{bundle, ceph_csi, helm, manifest, references, related, workload_objects},
     nexus::expected,
     promotion::supervisor as promote_supervisor,
-    rbd::{compare, demote, history, images_in_use, pool_space, recovery_point, repair, transfer::revoke_writes},
+    rbd::{compare, demote, history, images_in_use, pool_space, repair, transfer::revoke_writes},
     steps::fence::standing as standing_fence,
     steps::route::route_check,
     steps::{failback, restore, storage},
-    workload::discover,
+    workload::{data_version, discover},
 };
 
 #[cfg(test)]

@@ -13,6 +13,7 @@ mod drills;
 mod exports;
 mod gitops;
 mod hosts;
+mod mirror;
 mod network;
 mod nexus;
 mod nodes;
@@ -42,11 +43,23 @@ use understudy_core::Purpose;
 use crate::ReadContext;
 use crate::context::check::at_standby;
 use crate::exports::dry_run;
-use crate::k8s::lease;
+use crate::k8s::object::Object;
+use crate::k8s::{lease, pods};
 use crate::steps::storage::{self, volume_replication};
 
 /// A group of checks that takes longer is skipped.
 const WITHIN: Duration = Duration::from_secs(60);
+
+/// A site that is down must not delay the other checks.
+const IDENTITY_WITHIN: Duration = Duration::from_secs(3);
+
+/// The name of the check of the exported objects.
+pub const EXPORTS: &str = "exports";
+
+/// Whether a failover would serve users in spite of this failure. It makes the pair At risk, and closes no gate.
+pub fn is_only_a_risk(result: &CheckResult) -> bool {
+    [EXPORTS, mirror::DIRECTION, mirror::SCHEDULE].contains(&result.key.as_str())
+}
 
 /// Runs all checks of the pair concurrently. For a pair that is only monitored, only the receivers are checked.
 pub async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
@@ -59,9 +72,14 @@ pub async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
         }
         Purpose::Failover => {}
     }
+    // The other checks would take production for a left-over, and advise deleting it.
+    if let Ok(Some(fault)) = timeout(IDENTITY_WITHIN, one_cluster(ctx)).await {
+        return vec![fault];
+    }
     let parts: Vec<(&str, BoxFuture<'_, Vec<CheckResult>>)> = vec![
         ("storage", Box::pin(images(ctx))),
         ("ceph", Box::pin(ceph::all(ctx))),
+        ("mirror", Box::pin(mirror::all(ctx))),
         ("mirror pace", Box::pin(pace::all(ctx))),
         ("held points", Box::pin(points::held(ctx))),
         ("older points", Box::pin(points::of_rule(ctx))),
@@ -91,6 +109,20 @@ pub async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
         timeout(WITHIN, part).await.unwrap_or_else(late)
     });
     join_all(tried).await.concat()
+}
+
+/// Two copies of one machine have the same namespaces, but only one of them runs Nexus.
+async fn one_cluster(ctx: &ReadContext) -> Option<CheckResult> {
+    let bundle = ctx.bundle().ok()?;
+    let identity = async |client: &kube::Client| {
+        let cluster = Object::core(client, "", "Namespace", "kube-system").get().await.ok()??.metadata.uid?;
+        let all = pods::list(client, &bundle.namespace).await.ok()?;
+        Some((cluster, bundle.pods(&all).next()?.metadata.uid.clone()?))
+    };
+    let (here, there) = (ctx.standby_site(), ctx.active_site());
+    let why = format!("{there} and {here} are the same Kubernetes cluster: correct the kubeconfig of one of them");
+    (identity(ctx.standby.as_ref()?).await? == identity(ctx.primary.as_ref()?).await?)
+        .then(|| CheckResult::error(why).named("sites"))
 }
 
 async fn images(ctx: &ReadContext) -> Vec<CheckResult> {

@@ -80,6 +80,7 @@ case "$*" in
   "resize "*) exists;;
   "rm "*) exists; rm -r "$at";;
   "du "*) exists; echo "{\"images\":[{\"name\":\"i\",\"used_size\":$(cat "$dir/used")}]}";;
+  "mirror snapshot schedule ls "*--recursive*) echo "[]";;
   "mirror snapshot schedule ls "*) [ -f "$dir/schedule" ] || exit 2; cat "$dir/schedule";;
   "mirror snapshot schedule add "*) echo "[{\"interval\":\"$image\",\"start_time\":\"\"}]" > "$dir/schedule";;
   *) echo "rbd: unknown command: $*" >&2; exit 22;;

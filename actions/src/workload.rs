@@ -2,7 +2,9 @@
 
 mod apply;
 pub(crate) mod bound;
+pub(crate) mod changed;
 pub(crate) mod choice;
+pub mod data_version;
 pub(crate) mod deploy;
 pub mod discover;
 pub(crate) mod restore;

@@ -57,7 +57,7 @@ rules:
   # On a control-plane node the isolation is tested with a connection to one of these.
   - { apiGroups: [discovery.k8s.io], resources: [endpointslices], resourceNames: [kubernetes], verbs: [get] }
   - { apiGroups: [""], resources: [services], resourceNames: [kube-dns], verbs: [get] }
-  - { apiGroups: [policy.networking.k8s.io], resources: [adminnetworkpolicies], verbs: [list] } # they outrank the isolation of a clone
+  - { apiGroups: [policy.networking.k8s.io], resources: [adminnetworkpolicies, clusternetworkpolicies], verbs: [list] } # they outrank the isolation of a clone
   - { nonResourceURLs: [/readyz, /livez, /version], verbs: [get] }
 ---
 apiVersion: rbac.authorization.k8s.io/v1

@@ -28,7 +28,7 @@ const LAYERS: [(&str, &str); 4] = [
     ("agent", "i18n store replica resources process telemetry monitor notices daemon http cli boundary main"),
     (
         "actions",
-        "context hook k8s manifests nexus rbd promotion route workload clones sites notify exports steps replicas preflight fuzzing",
+        "context hook k8s manifests nexus rbd promotion route workload clones sites notify exports recovery_point steps replicas preflight fuzzing",
     ),
     ("config", "yaml host settings credentials load schema reload policy check effective fuzzing"),
     ("probes", "error measurement schedule result net context kinds probe witness fuzzing"),

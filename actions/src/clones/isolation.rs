@@ -283,19 +283,22 @@ fn allows(policy: &NetworkPolicy, labels: &BTreeMap<String, String>) -> bool {
     DIRECTIONS.iter().any(|direction| opens(&spec, labels, direction) == Some(true))
 }
 
-/// A warning if an AdminNetworkPolicy allows traffic of a pod with `labels`. It is no refusal: platforms allow their monitoring and
+/// A warning if a policy of the cluster allows traffic of a pod with `labels`. It is no refusal: platforms allow their monitoring and
 /// name servers this way.
 async fn outranking(ctx: &ReadContext, namespace: &str, labels: &BTreeMap<String, String>) -> Option<String> {
     let client = ctx.standby().ok()?;
-    let kind = GroupVersionKind::gvk("policy.networking.k8s.io", "v1alpha1", "AdminNetworkPolicy");
-    let api = Api::<DynamicObject>::all_with(client.clone(), &ApiResource::from_gvk(&kind));
-    // Most clusters do not have this kind.
-    let all = Watched::all(api, "the AdminNetworkPolicies").list().await.ok()?.items;
-    let namespace = Object::core(client, "", "Namespace", namespace).get().await.ok()??;
-    let allowing = all.iter().filter(|policy| admin_allows(&policy.data["spec"], namespace.labels(), labels));
-    let names: Vec<String> = allowing.map(ResourceExt::name_any).collect();
+    let mut names = Vec::new();
+    for (version, kind) in [("v1alpha1", "AdminNetworkPolicy"), ("v1alpha2", "ClusterNetworkPolicy")] {
+        let resource = ApiResource::from_gvk(&GroupVersionKind::gvk("policy.networking.k8s.io", version, kind));
+        let api = Api::<DynamicObject>::all_with(client.clone(), &resource);
+        // Most clusters do not have these kinds.
+        let Ok(all) = Watched::all(api, &resource.plural).list().await else { continue };
+        let namespace = Object::core(client, "", "Namespace", namespace).get().await.ok()??;
+        let allowing = all.items.iter().filter(|policy| admin_allows(&policy.data["spec"], namespace.labels(), labels));
+        names.extend(allowing.map(|policy| format!("{kind} {}", policy.name_any())));
+    }
     let warning = format!(
-        "AdminNetworkPolicy {} at {} allows traffic of Nexus in spite of its isolation: make sure that this includes no users, mail \
+        "{} at {} allows traffic of Nexus in spite of its isolation: make sure that this includes no users, mail \
          servers or webhooks",
         names.join(", "),
         ctx.standby_site()
@@ -309,7 +312,7 @@ fn admin_allows(spec: &Value, of_namespace: &BTreeMap<String, String>, of_pod: &
         None => selects(&spec["subject"]["namespaces"], of_namespace),
     };
     let mut rules = ["ingress", "egress"].into_iter().filter_map(|key| spec[key].as_array()).flatten();
-    applies && rules.any(|rule| rule["action"] == "Allow")
+    applies && spec["tier"] != "Baseline" && rules.any(|rule| rule["action"] == "Allow" || rule["action"] == "Accept")
 }
 
 /// Repeats the test in the pod of Nexus itself, if a script can be run there: it may be on another node than the init pod was.

@@ -24,8 +24,8 @@ use crate::rbd::images::exists;
 use crate::rbd::marks;
 use crate::rbd::trash::{self, KEPT_DAYS, Keep};
 use crate::route::current;
-use crate::workload::stop;
 use crate::workload::uninstall::Removed;
+use crate::workload::{changed, stop};
 use crate::{Context, StepError};
 
 /// The pod is stopped within seconds, and its volume is released half a minute after that at the latest.
@@ -102,7 +102,7 @@ pub(crate) async fn of_cancelled_promotion(ctx: &Context, bundle: &Bundle, image
             continue;
         }
         ctx.gate.progress(format!("removing what run {} has left", run.run));
-        for item in bundle.before.iter().filter(|item| item.kind != "Namespace") {
+        for item in unshared(ctx, bundle).await? {
             delete_and_wait(ctx, &at(item), &run, &mut poller).await?;
         }
         // The claim goes last, so that a later attempt finds the run. Its volume exists until then.
@@ -241,6 +241,9 @@ async fn keep(ctx: &Context, clone: &CloneRef, why: &str) -> Result<String, Step
 async fn remove_workload(ctx: &Context, clone: &CloneRef, fate: Fate) -> Result<usize, StepError> {
     let bundle = clone.bundle(ctx)?;
     isolation::close(ctx, clone, &bundle).await?;
+    if fate != Fate::Unused {
+        changed::keep_copies(ctx, &bundle.namespace).await?;
+    }
     let mut gone = usize::from(stop::discard(ctx, &ctx.local(), &clone.run, WITHIN).await?);
     gone += remove_related(ctx, clone, &bundle, fate).await?;
     let mut poller = Poller::within(WITHIN);
@@ -275,7 +278,7 @@ async fn remove_related(ctx: &Context, clone: &CloneRef, bundle: &Bundle, fate: 
 async fn remove_rest(ctx: &Context, clone: &CloneRef) -> Result<usize, StepError> {
     let client = ctx.standby()?;
     let bundle = clone.bundle(ctx)?;
-    let others = bundle.before.iter().filter(|item| item.kind != "Namespace");
+    let others = unshared(ctx, &bundle).await?.into_iter();
     let mut objects: Vec<_> =
         others.map(|item| Object::core(client, &bundle.namespace, &item.kind, &item.name)).collect();
     objects.extend((0..bundle.claims.len()).map(|n| Object::volume(client, &clone.static_name(n))));
@@ -286,6 +289,13 @@ async fn remove_rest(ctx: &Context, clone: &CloneRef) -> Result<usize, StepError
         gone += delete_and_wait(ctx, &object, clone, &mut poller).await?;
     }
     Ok(gone)
+}
+
+/// The Secrets and ConfigMaps of `bundle` that nothing else uses.
+async fn unshared<'b>(ctx: &Context, bundle: &'b Bundle) -> Result<Vec<&'b Item>, StepError> {
+    let used = changed::used_by_others(ctx).await?;
+    let is_used = |item: &Item| used.iter().any(|(kind, name)| item.kind == *kind && item.name == *name);
+    Ok(bundle.before.iter().filter(|item| item.kind != "Namespace" && !is_used(item)).collect())
 }
 
 /// Leaves a provisioned volume, whose image is gone, to the provisioner. Returns the end of the step's message.

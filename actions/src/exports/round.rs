@@ -16,6 +16,7 @@ use understudy_core::RecoveryPoint;
 use super::chosen::{in_use, readable};
 use super::drift::between;
 use super::gather::{Previous, gather};
+use super::starved;
 use super::store::{Export, Store, Validation, Version, time_of_snapshot, versions, with_version};
 use crate::ReadContext;
 use crate::exports::dry_run;
@@ -59,8 +60,13 @@ pub async fn round(ctx: &ReadContext) -> Result<ExportRound, Fault> {
         let written = written.map_err(|error| Fault::new(error, "see the log"))?;
         versions.insert(0, written?);
     }
-    if let Some(newest) = versions.first_mut().filter(|newest| !matches!(newest.trial, Validation::Proven { .. })) {
-        let trial = tried(ctx, &newest.name).await;
+    let starved = starved::refusal(ctx, &versions).await;
+    if let Some(newest) = versions.first_mut() {
+        let trial = match (starved, &newest.trial) {
+            (Some(why), _) => Validation::Refused { why },
+            (None, Validation::Proven { .. }) => newest.trial.clone(),
+            (None, _) => tried(ctx, &newest.name).await,
+        };
         if trial != newest.trial {
             newest.trial = trial;
             store.note(newest)?;
@@ -187,6 +193,9 @@ async fn tried(ctx: &ReadContext, name: &str) -> Validation {
 async fn refusal(ctx: &ReadContext) -> Option<String> {
     if let Err(fault) = readable(&ctx.pair) {
         return Some(fault.to_string());
+    }
+    if WorkloadObjects::of(&ctx.pair, None).is_ok_and(|resource| version::is_stopped(&resource.object)) {
+        return Some("its resource has 0 replicas, so Nexus would not start".into());
     }
     let result = dry_run::all(ctx).await;
     if result.is_empty() {

@@ -3,8 +3,12 @@
 //! # Source
 //! The `NodeUnschedulable`, `TaintToleration`, `NodeAffinity` and `VolumeBinding` plugins of kube-scheduler.
 
-use k8s_openapi::api::core::v1::{Node, NodeSelectorRequirement, NodeSelectorTerm, PodSpec, Taint, Toleration};
+use k8s_openapi::api::core::v1::{
+    Container, Node, NodeSelectorRequirement, NodeSelectorTerm, PodSpec, Taint, Toleration,
+};
 use kube::ResourceExt;
+
+use super::quantity;
 
 pub(crate) fn is_ready(node: &Node) -> bool {
     let conditions = node.status.as_ref().and_then(|status| status.conditions.as_ref());
@@ -30,6 +34,9 @@ pub(crate) fn refuses(node: &Node, pod: &PodSpec) -> Option<String> {
     if let Some(taint) = taints.find(repels) {
         return Some(format!("has the taint {}", taint.key));
     }
+    if let Some(resource) = too_small(node, pod) {
+        return Some(format!("has less {resource} than the pod requests"));
+    }
     let labels = node.labels();
     let mut selector = pod.node_selector.iter().flatten();
     if let Some((key, value)) = selector.find(|(key, value)| labels.get(*key) != Some(value)) {
@@ -38,6 +45,20 @@ pub(crate) fn refuses(node: &Node, pod: &PodSpec) -> Option<String> {
     let affinity = pod.affinity.as_ref()?.node_affinity.as_ref()?;
     let terms = &affinity.required_during_scheduling_ignored_during_execution.as_ref()?.node_selector_terms;
     (!matches(node, terms)).then(|| "does not match the pod's nodeAffinity".into())
+}
+
+/// A resource of which even the empty node has too little.
+fn too_small<'n>(node: &'n Node, pod: &PodSpec) -> Option<&'n String> {
+    let requested = |name: &str| -> f64 {
+        let of = |container: &Container| {
+            let resources = container.resources.as_ref()?;
+            // A limit is also the request, unless that is given.
+            quantity::parse(&resources.requests.iter().chain(&resources.limits).find_map(|all| all.get(name))?.0)
+        };
+        pod.init_containers.iter().flatten().filter_map(of).fold(pod.containers.iter().filter_map(of).sum(), f64::max)
+    };
+    let mut offered = node.status.as_ref()?.allocatable.iter().flatten();
+    offered.find(|(name, has)| quantity::parse(&has.0).is_some_and(|has| has < requested(name))).map(|(name, _)| name)
 }
 
 fn tolerates(toleration: &Toleration, taint: &Taint) -> bool {
@@ -99,6 +120,13 @@ pub fn maps_clones(kernel: &str) -> Option<bool> {
         [major, minor, ..] => Some((major, minor) >= (5, 5)),
         _ => None,
     }
+}
+
+/// Whether its kernel is known to map an image that has a clone. Linux accepts the feature `operations` since 4.16.
+pub(crate) fn maps_parents(node: &Node) -> bool {
+    let kernel =
+        node.status.as_ref().and_then(|status| status.node_info.as_ref()).map_or("", |info| &info.kernel_version);
+    kernel.split(['.', '-']).map_while(|part| part.parse::<u32>().ok()).ge([4, 16])
 }
 
 /// Whether it reports the image.

@@ -143,7 +143,13 @@ fn trouble(pod: &Pod) -> Option<String> {
     let status = pod.status.as_ref()?;
     let waiting = containers(pod).filter_map(|one| one.state.as_ref()?.waiting.as_ref()?.reason.clone()).next();
     let unmet = status.conditions.iter().flatten().find(|condition| condition.status != "True");
-    waiting.or_else(|| unmet.and_then(|condition| condition.reason.clone())).map(|reason| shortened(&reason))
+    let mut ends = containers(pod)
+        .filter(|one| !one.ready)
+        .filter_map(|one| one.last_state.as_ref()?.terminated.as_ref()?.reason.clone());
+    ends.find(|reason| reason == "OOMKilled")
+        .or(waiting)
+        .or_else(|| unmet.and_then(|condition| condition.reason.clone()))
+        .map(|reason| shortened(&reason))
 }
 
 /// How long the pod took to become ready; `None` if it is not ready, or was restarted.

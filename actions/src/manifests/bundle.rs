@@ -252,12 +252,23 @@ pub(crate) fn files_of(path: &Path) -> Result<Vec<PathBuf>, Fault> {
     Ok(files)
 }
 
+/// Whether a controller of each cluster puts its own version of `object` into the namespaces, such as the root certificate of a mesh.
+pub fn is_in_each_namespace(object: &Value) -> bool {
+    let metadata = &object["metadata"];
+    ["kube-root-ca.crt", "openshift-service-ca.crt", "istio-ca-root-cert", "istio-ca-crl"]
+        .iter()
+        .any(|name| metadata["name"] == *name)
+        || ["istio.io/config", "trust.cert-manager.io/bundle"].iter().any(|key| metadata["labels"][key].is_string())
+}
+
 /// The export of a whole namespace contains objects that each cluster creates itself, and the releases of Helm.
 pub(crate) fn is_made_by_cluster(manifest: &Manifest) -> bool {
     match manifest.kind.as_str() {
-        "ConfigMap" => matches!(manifest.name.as_str(), "kube-root-ca.crt" | "openshift-service-ca.crt"),
+        "ConfigMap" => is_in_each_namespace(&manifest.object),
         "Secret" => {
-            manifest.text("/type") == Some("kubernetes.io/service-account-token") || helm::is_record(&manifest.object)
+            manifest.text("/type") == Some("kubernetes.io/service-account-token")
+                || helm::is_record(&manifest.object)
+                || is_in_each_namespace(&manifest.object)
         }
         _ => false,
     }

@@ -91,5 +91,15 @@ fn split_hex(text: &str, digits: usize) -> Option<(&str, &str)> {
     Some((head, text.get(digits..)?.strip_prefix('-')?))
 }
 
+/// A claim or volume with its storage class in its `spec`. Kubernetes still prefers the annotation that came before that field.
+pub fn with_class(object: &Value) -> Value {
+    let class = &object["metadata"]["annotations"]["volume.beta.kubernetes.io/storage-class"];
+    let mut object = object.clone();
+    if class.is_string() && object["spec"]["accessModes"].is_array() {
+        object["spec"]["storageClassName"] = class.clone();
+    }
+    object
+}
+
 #[cfg(test)]
 mod tests;

@@ -10,7 +10,7 @@ use serde_json::{Map, Value, json};
 use understudy_config::Restore;
 
 use crate::k8s::object::REVISION;
-use crate::manifests::ceph_csi::{handle_for_standby, is_static};
+use crate::manifests::ceph_csi::{handle_for_standby, is_static, with_class};
 use crate::manifests::manifest::{Fault, Manifest};
 
 /// Prefixes of annotations that are valid only at the site of the export.
@@ -33,7 +33,7 @@ const FOREIGN_ANNOTATIONS: &[&str] = &[
 /// The object, ready to be applied at the standby site. It keeps its name, its labels and all other annotations.
 #[must_use]
 pub fn clean(manifest: &Manifest) -> Value {
-    let mut object = manifest.object.clone();
+    let mut object = with_class(&manifest.object);
     if let Some(fields) = object.as_object_mut() {
         fields.remove("status");
         if manifest.kind == "Namespace" {

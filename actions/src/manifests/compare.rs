@@ -9,12 +9,17 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
 use crate::k8s::nexus_container::items;
+use crate::manifests::ceph_csi::with_class;
 
 /// Attributes that identify the Ceph cluster and the image of a volume.
 const IDENTITY: [&str; 3] = ["clusterID", "pool", "imageName"];
 
 /// The annotations of a certificate that cert-manager or OpenShift has issued.
-const ISSUED: [&str; 2] = ["cert-manager.io/certificate-name", "service.beta.openshift.io/originating-service-name"];
+const ISSUED: [&str; 3] = [
+    "cert-manager.io/certificate-name",
+    "service.beta.openshift.io/inject-cabundle",
+    "service.beta.openshift.io/originating-service-name",
+];
 
 /// The annotations of controllers that write an object without owning it.
 const WRITTEN_BY: [(&str, &str); 3] = [
@@ -25,7 +30,9 @@ const WRITTEN_BY: [(&str, &str); 3] = [
 
 /// Whether it is a certificate of which each site gets its own.
 pub(crate) fn is_issued(object: &Value) -> bool {
-    ISSUED.iter().any(|key| object["metadata"]["annotations"][key].is_string())
+    let metadata = &object["metadata"];
+    ISSUED.iter().any(|key| metadata["annotations"][key].is_string())
+        || metadata["labels"]["config.openshift.io/inject-trusted-cabundle"] == "true"
 }
 
 /// What maintains `object`, and would undo a change or a deletion.
@@ -42,8 +49,8 @@ pub(crate) fn controller_of(object: &Value) -> Option<String> {
 /// How `current` differs from `wanted`; empty = it can be used. The data of an object that a controller maintains is left to it.
 pub(crate) fn differences(kind: &str, wanted: &Value, current: &Value) -> Vec<String> {
     let mut found = match kind {
-        "PersistentVolume" => of_volumes(wanted, current),
-        "PersistentVolumeClaim" => of_claims(wanted, current),
+        "PersistentVolume" => of_volumes(wanted, &with_class(current)),
+        "PersistentVolumeClaim" => of_claims(wanted, &with_class(current)),
         "Secret" | "ConfigMap" if is_issued(current) || controller_of(current).is_some() => Vec::new(),
         "Secret" | "ConfigMap" => of_data(wanted, current),
         _ => Vec::new(),

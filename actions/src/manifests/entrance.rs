@@ -40,8 +40,9 @@ const CERTIFICATE_LATER: [(&str, &str); 5] = [
     (ALB_TLS, "the load balancer shows it only for a published name"),
 ];
 
-/// external-dns ignores an object that names another controller.
+/// external-dns ignores an object that names another controller. From 0.22 on it reads the second key.
 const DNS_CONTROLLER: &str = "external-dns.alpha.kubernetes.io/controller";
+const NEW_DNS_CONTROLLER: &str = "external-dns.kubernetes.io/controller";
 
 /// How users reach Nexus, and what the copies are called.
 pub(crate) struct Wanted<'a> {
@@ -86,7 +87,7 @@ impl Trial {
             if route.is_none() {
                 (spec["type"], spec["ports"][0]["nodePort"]) = (json!("NodePort"), json!(wanted.port));
             }
-            let metadata = json!({ "name": wanted.name, "annotations": { DNS_CONTROLLER: "understudy" } });
+            let metadata = json!({ "name": wanted.name, "annotations": { DNS_CONTROLLER: "understudy", NEW_DNS_CONTROLLER: "understudy" } });
             let applies = |spec: &&Value| opens(spec, wanted.labels, "Ingress").is_some();
             let policies: Vec<_> = of_kind("NetworkPolicy").map(|one| &one["spec"]).filter(applies).collect();
             let allowed = match policies.is_empty() {
@@ -179,6 +180,7 @@ fn copy(original: &Value, spec: Value, wanted: &Wanted<'_>) -> Value {
     };
     let mut metadata = json!({ "name": wanted.name, "labels": kept("labels"), "annotations": kept("annotations") });
     metadata["annotations"][DNS_CONTROLLER] = json!("understudy");
+    metadata["annotations"][NEW_DNS_CONTROLLER] = json!("understudy");
     let mut secrets =
         text(&original["metadata"]["annotations"][ALB_TLS]).split(',').filter_map(|one| one.split_once('='));
     if let Some((_, secret)) = secrets.find(|(host, _)| wanted.is_at(&json!(host.trim()))) {

@@ -64,6 +64,22 @@ impl References {
     }
 }
 
+/// The host names that annotations ask external-dns for, at any depth, but not below `enabled: false`.
+pub fn annotated_hosts(value: &Value) -> Vec<String> {
+    let of_field = |(key, value): (&String, &Value)| match value.as_str() {
+        Some(names) if key.starts_with("external-dns.") && key.ends_with("/hostname") => names
+            .split(',')
+            .map(|name| name.trim().trim_end_matches('.').to_lowercase())
+            .filter(|name| !name.is_empty())
+            .collect(),
+        _ => annotated_hosts(value),
+    };
+    match value {
+        Value::Object(fields) if value["enabled"] != false => fields.iter().flat_map(of_field).collect(),
+        _ => items(value).flat_map(annotated_hosts).collect(),
+    }
+}
+
 /// Whether `object` belongs to the Nexus `name`, by its own name or its labels.
 pub fn is_part_of(object: &Value, name: &str) -> bool {
     let metadata = &object["metadata"];

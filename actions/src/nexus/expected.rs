@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
-use understudy_clients::nexus::{Asset, NexusApi, NexusError, Repository, known, paths};
+use understudy_clients::nexus::{Asset, Checksum, Downloaded, NexusApi, NexusError, Repository, known, paths};
 use understudy_config::Nexus;
 use understudy_core::{Identity, millis, signed};
 
@@ -55,6 +55,9 @@ pub(crate) struct Sampled {
     /// `REPOSITORY/PATH`.
     pub(crate) path: String,
     pub(crate) sha256: String,
+    /// Only if Nexus lists no SHA-256.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) sha1: Option<String>,
     since_ms: i64,
     /// When it was last seen, if it is gone.
     until_ms: Option<i64>,
@@ -282,16 +285,23 @@ impl Sampler {
         let is_fit = |asset: &&Asset| {
             asset.file_size.is_none_or(|size| size <= MAX_BYTES) && known::objection(repository, &asset.path).is_none()
         };
-        let entry =
-            |asset: &Asset| Some((format!("{}/{}", repository.name, asset.path), asset.checksum.sha256.clone()?));
-        let mut listed: BTreeMap<String, String> = assets.iter().filter(is_fit).filter_map(entry).collect();
-        self.end(|one| one.repository() == repository.name && listed.get(&one.path) != Some(&one.sha256));
+        let entry = |asset: &Asset| (format!("{}/{}", repository.name, asset.path), asset.checksum.clone());
+        let mut listed: BTreeMap<String, Checksum> = assets.iter().filter(is_fit).map(entry).collect();
+        let is_listed =
+            |one: &Sampled| listed.get(&one.path).is_some_and(|sums| is_equal(sums, &one.sha256, one.sha1.as_ref()));
+        self.end(|one| one.repository() == repository.name && !is_listed(one));
         let has = self.expected.current().filter(|one| listed.remove(&one.path).is_some()).count();
         listed.retain(|path, _| !self.unfit.contains(path));
-        for (path, sha256) in listed.into_iter().take(PER_REPOSITORY.saturating_sub(has)) {
+        let mut listed = Vec::from_iter(listed);
+        // A checksum file proves little.
+        listed.sort_by_key(|(path, _)| {
+            [".md5", ".sha1", ".sha256", ".sha512", ".asc"].iter().any(|end| path.ends_with(end))
+        });
+        for (path, sums) in listed.into_iter().take(PER_REPOSITORY.saturating_sub(has)) {
             match api.download(&path, MAX_BYTES).await {
-                Ok(found) if found.sha256 == sha256 => {
-                    self.expected.sample.push(Sampled { path, sha256, since_ms: now_ms, until_ms: None });
+                Ok(Downloaded { sha256, sha1, .. }) if is_equal(&sums, &sha256, Some(&sha1)) => {
+                    let sha1 = sums.sha256.is_none().then_some(sha1);
+                    self.expected.sample.push(Sampled { path, sha256, sha1, since_ms: now_ms, until_ms: None });
                 }
                 Err(NexusError::Http(_) | NexusError::NotNexus { .. }) => {}
                 Ok(_) | Err(_) => drop(self.unfit.insert(path)),
@@ -312,6 +322,11 @@ impl Sampler {
             !goes
         });
     }
+}
+
+/// For some formats and older uploads, Nexus lists only SHA-1.
+fn is_equal(listed: &Checksum, sha256: &str, sha1: Option<&String>) -> bool {
+    listed.sha256.as_ref().map_or(sha1.is_some() && listed.sha1.as_ref() == sha1, |listed| listed == sha256)
 }
 
 fn images(ctx: &ReadContext) -> Vec<String> {

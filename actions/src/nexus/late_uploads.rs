@@ -105,15 +105,8 @@ impl App<'_> {
         let diverged = diverged.by_our_clock(ahead(&self.api).await?);
         let source = self.site.clone();
         let to = target.app().await?.with_downloads_within(FILE_WITHIN).api;
-        let copier = Copier {
-            ctx,
-            source: &source,
-            target,
-            from: self.with_downloads_within(FILE_WITHIN).api,
-            to,
-            diverged,
-            mode,
-        };
+        let Self { api: from, forward: _open_until_the_end, .. } = self.with_downloads_within(FILE_WITHIN);
+        let copier = Copier { ctx, source: &source, target, from, to, diverged, mode };
         let Totals { copied, replaced, there, mut left } =
             under_lease::hold(&*ctx.gate, "the files", copier.copy_all()).await?;
         left.sort_unstable();

@@ -16,11 +16,11 @@ use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
 use kube::Api;
 use kube::api::LogParams;
 use tokio::time::timeout;
-use understudy_core::LoggedFault;
+use understudy_core::{LoggedFault, OLDER_NEXUS};
 
-use crate::StepError;
 use crate::k8s::call::shortened;
 use crate::k8s::pods;
+use crate::{Site, StepError};
 
 /// The message is followed by a stack trace and the shutdown of Nexus, of about 300 lines.
 const LAST_LINES: i64 = 1000;
@@ -37,6 +37,9 @@ const REMEDY: &str = "what to do: docs/on-call.md, \"A database that came over d
 /// What the operator should do about a failed disk.
 const REMEDY_OF_A_DISK: &str = "make room or have it checked, delete its pod, then retry";
 
+/// `UpgradeManagerImpl` of Nexus ends the start with this if the database has a migration that it does not know.
+const NEWER_DATA: &str = "The database appears to be from a later version of Nexus Repository";
+
 /// The state of the Nexus whose log is read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Nexus {
@@ -46,26 +49,29 @@ pub(crate) enum Nexus {
     Fails,
 }
 
-/// The fault in the log of any pod with a claim: the database is damaged, or the disk took no writes and Nexus exited.
+/// The fault in the log of a pod of the pair: the database is damaged, or the disk took no writes and Nexus exited.
 /// A log that cannot be read in time is ignored.
-pub(crate) async fn fault(
-    site: &str,
-    client: &kube::Client,
-    namespace: &str,
-    pods: &[Pod],
-    nexus: Nexus,
-) -> Option<StepError> {
-    let api = Api::namespaced(client.clone(), namespace);
+pub(crate) async fn fault(site: &Site<'_>, namespace: &str, pods: &[Pod], nexus: Nexus) -> Option<StepError> {
+    let api = Api::namespaced(site.kube().ok()?.clone(), namespace);
+    // Another Nexus may share the namespace.
+    let bundle = site.ctx.bundle().ok();
+    let is_ours =
+        |pod: &&Pod| bundle.as_ref().is_none_or(|bundle| bundle.claim_names().any(|claim| pods::mounts(pod, claim)));
+    let (site, pods) = (site.name(), &Vec::from_iter(pods.iter().filter(is_ours).cloned()));
     let at_site = |fault: String| format!("Nexus at {site}: {fault}");
     Some(match timeout(WITHIN, fault_in_logs(&api, pods, nexus)).await.ok()?? {
         Fault::Database(fault) => StepError::Damaged(at_site(fault)),
         Fault::Disk(fault) => StepError::permanent(at_site(fault)),
+        Fault::NewerData => StepError::permanent(format!(
+            "Nexus at {site} {OLDER_NEXUS}, and refuses it: upgrade it there, or the operator that chooses its version"
+        )),
     })
 }
 
 enum Fault {
     Database(String),
     Disk(String),
+    NewerData,
 }
 
 async fn fault_in_logs(api: &Api<Pod>, pods: &[Pod], nexus: Nexus) -> Option<Fault> {
@@ -75,6 +81,9 @@ async fn fault_in_logs(api: &Api<Pod>, pods: &[Pod], nexus: Nexus) -> Option<Fau
             for previous in before.into_iter().chain([false]) {
                 let log = log(api, pods::name(pod), &container.name, previous, None).await.unwrap_or_default();
                 let log = String::from_utf8_lossy(&log);
+                if log.contains(NEWER_DATA) {
+                    return Some(Fault::NewerData);
+                }
                 // A running Nexus may recover.
                 let of_the_disk = || log.lines().find_map(full_or_read_only).filter(|_| previous || is_over(container));
                 if let Some(found) =

@@ -5,6 +5,7 @@
 use serde_json::{Value, json};
 use understudy_config::CheckResult;
 
+use crate::k8s::pods;
 use crate::manifests::bundle::{AUTO_RESYNC, Claim};
 use crate::manifests::ceph_csi::{Handle, has_xfs, image_of, is_static};
 use crate::rbd::{claims, replications};
@@ -22,6 +23,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
             results.extend(omap(ctx, &claim.volume.object).await);
         }
     }
+    results.extend(unattached(ctx).await);
     // Those of the standby site are checked with its csi-addons.
     for object in replications::of_claims(&ctx.remote()).await.into_iter().flatten().filter(|one| one.is_auto_resync())
     {
@@ -29,6 +31,18 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
         results.push(CheckResult::warning(warning).named("csi-addons"));
     }
     results
+}
+
+/// A kubelet reports only the volumes that are attached.
+async fn unattached(ctx: &ReadContext) -> Option<CheckResult> {
+    let observed = ctx.remote().workload().await.ok()?.observe().await.ok()?;
+    let why = format!(
+        "the volume of Nexus has no VolumeAttachment at {}, so it is not proven that a node which loses Ceph has unmapped it: set \
+         attachRequired in the CSIDriver",
+        ctx.active_site()
+    );
+    (observed.attached_to.is_empty() && observed.pods.iter().any(pods::is_ready))
+        .then(|| CheckResult::skipped(why).named("attachment"))
 }
 
 async fn reclaim_policy(site: &Site<'_>, namespace: &str, Claim { claim, .. }: &Claim) -> Option<CheckResult> {

@@ -2,6 +2,7 @@
 
 use understudy_config::CheckResult;
 
+use super::EXPORTS;
 use crate::ReadContext;
 use crate::exports::capture::changes;
 use crate::exports::{Validation, Version, versions};
@@ -13,7 +14,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     if ctx.pair.restore.as_ref().is_some_and(|restore| restore.capture.is_some())
         && let Some(newest) = versions(&ctx.pair, &ctx.state).first()
     {
-        return vec![of_version(ctx, newest).named("exports")];
+        return vec![of_version(ctx, newest).named(EXPORTS)];
     }
     let site = ctx.active_site();
     let found = match changes(&ctx.pair, active).await {
@@ -28,7 +29,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
         }
         Err(fault) => CheckResult::skipped(fault.to_string()),
     };
-    vec![found.named("exports")]
+    vec![found.named(EXPORTS)]
 }
 
 /// Reports the state of the automatic export, which does the comparison itself.
@@ -38,7 +39,7 @@ fn of_version(ctx: &ReadContext, newest: &Version) -> CheckResult {
         Validation::Proven { .. } => CheckResult::ok(format!("{version}; {} would take them", ctx.standby_site())),
         Validation::Untried => CheckResult::skipped(format!("{version}: `understudy capture` tries them")),
         Validation::Refused { why } => {
-            CheckResult::warning(format!("{version} are not used, and a failover uses older ones: {why}"))
+            CheckResult::error(format!("{version} are not used, and a failover uses older ones: {why}"))
         }
     }
 }

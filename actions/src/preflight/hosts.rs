@@ -10,19 +10,22 @@ use understudy_config::{CheckResult, RouteTarget};
 
 use crate::ReadContext;
 use crate::k8s::watch::Watched;
-use crate::manifests::references::is_part_of;
+use crate::manifests::entrance::Published;
+use crate::manifests::references::{annotated_hosts, is_part_of};
+use crate::manifests::workload_objects::WorkloadObjects;
 use crate::route::backend::{Reading, host};
 use crate::route::dns_update;
 use crate::steps::route::route_check;
 use crate::workload::deploy;
 
 /// - `readings`: of each target of the route.
-pub(super) async fn all(ctx: &ReadContext, readings: &[Reading]) -> Option<CheckResult> {
-    let public = ctx.pair.nexus.as_ref()?.public.url.domain().map(host);
+pub(super) async fn all(ctx: &ReadContext, readings: &[Reading]) -> Vec<CheckResult> {
+    let Some(nexus) = &ctx.pair.nexus else { return Vec::new() };
+    let public = nexus.public.url.domain().map(host);
     let mut hosts = of_nexus(ctx).await;
     hosts.extend(public.clone());
-    if hosts.len() < 2 || ctx.pair.route.is_empty() {
-        return None;
+    if hosts.is_empty() || ctx.pair.route.is_empty() {
+        return Vec::new();
     }
     let mut moved = BTreeSet::new();
     let mut unknown = Vec::new();
@@ -38,17 +41,24 @@ pub(super) async fn all(ctx: &ReadContext, readings: &[Reading]) -> Option<Check
         }
         moved.extend(written.iter().chain(&reading.names).map(|name| host(name)));
     }
-    let mut behind = Vec::new();
+    let (mut behind, mut assumed) = (Vec::new(), None);
     for name in &hosts {
         // A target without names is assumed to switch the public name.
         let is_meant = !unknown.is_empty() && Some(name) == public.as_ref();
-        if !is_meant && !moves(ctx, name, &moved).await {
-            behind.push(name.as_str());
+        match moves(ctx, name, &moved).await {
+            true => {}
+            false if is_meant => assumed = Some(name),
+            false => behind.push(name.as_str()),
         }
     }
     let names = behind.join(", ");
     let site = ctx.active_site();
-    let found = if behind.is_empty() {
+    let found = if let Some(name) = assumed.filter(|_| behind.is_empty()) {
+        CheckResult::skipped(format!(
+            "the settings do not show whether {} moves {name}, or what else it moves",
+            unknown.join(" or ")
+        ))
+    } else if behind.is_empty() {
         CheckResult::ok(format!("the route moves {}", hosts.iter().cloned().collect::<Vec<_>>().join(", ")))
     } else if unknown.is_empty() {
         CheckResult::warning(format!(
@@ -61,7 +71,32 @@ pub(super) async fn all(ctx: &ReadContext, readings: &[Reading]) -> Option<Check
             unknown.join(" or ")
         ))
     };
-    Some(found.named("host names"))
+    [found.named("host names")].into_iter().chain(others(ctx, &hosts, &moved).await).collect()
+}
+
+/// Warns of whom else a switch sends to the standby site.
+async fn others(ctx: &ReadContext, hosts: &BTreeSet<String>, moved: &BTreeSet<String>) -> Option<CheckResult> {
+    let mut others: Vec<String> = moved.difference(hosts).map(|name| format!("all that uses {name}")).collect();
+    let url = &ctx.pair.nexus.as_ref()?.public.url;
+    if url.path() != "/" {
+        others.push(format!("all on {} that is not below {}", url.host_str()?, url.path()));
+    }
+    if let Ok(nexus) = deploy::load(ctx, None) {
+        let is_moved = |one: &&Value| Published::of(&one["spec"]).hosts.iter().any(|name| moved.contains(&host(name)));
+        let (_, foreign) = ingresses(ctx, &nexus).await;
+        others.extend(
+            foreign
+                .iter()
+                .filter(is_moved)
+                .filter_map(|one| Some(format!("Ingress {}", one["metadata"]["name"].as_str()?))),
+        );
+    }
+    let site = ctx.standby_site();
+    let why = format!(
+        "a switch also sends this to {site}: {}. Make sure that it works there, or give Nexus a name of its own",
+        others.join("; ")
+    );
+    (!others.is_empty()).then(|| CheckResult::warning(why).named("shared names"))
 }
 
 /// Whether `name` is one of `moved`, is covered by a wildcard among them, or is an alias of one.
@@ -89,15 +124,24 @@ pub(super) async fn of_nexus(ctx: &ReadContext) -> BTreeSet<String> {
         collect(spec, true, &mut hosts);
         hosts.extend(spec["hostnames"].as_array().into_iter().flatten().filter_map(Value::as_str).map(host));
     }
-    if let Some(client) = &ctx.primary {
-        let ingresses = Watched::<Ingress>::of_namespace(client, "ingresses", &nexus.namespace).list().await;
-        let all: Vec<Value> = ingresses.into_iter().flat_map(|list| list.items).map(|one| json!(one)).collect();
-        // The same rule as in `init`.
-        let is_own =
-            |one: &&Value| all.len() == 1 || is_part_of(one, &nexus.name) || one["metadata"]["name"] == nexus.name;
-        all.iter().filter(is_own).for_each(|one| collect(&one["spec"], true, &mut hosts));
-    }
+    let (own, _) = ingresses(ctx, &nexus).await;
+    own.iter().for_each(|one| collect(&one["spec"], true, &mut hosts));
+    let all = nexus.related.iter().map(|one| &one.object).chain(&own).chain([&nexus.object]);
+    hosts.extend(all.flat_map(annotated_hosts));
     hosts
+}
+
+/// The Ingresses in the namespace at the active site: those of Nexus, and the others.
+async fn ingresses(ctx: &ReadContext, nexus: &WorkloadObjects) -> (Vec<Value>, Vec<Value>) {
+    let Some(client) = &ctx.primary else { return Default::default() };
+    let listed = Watched::<Ingress>::of_namespace(client, "ingresses", &nexus.namespace).list().await;
+    let all = listed.map(|list| list.items).unwrap_or_default();
+    // The same rule as in `init`.
+    let is_own = |one: &Value| {
+        let mut names = nexus.related.iter().map(|related| &related.name).chain([&nexus.name]);
+        all.len() == 1 || is_part_of(one, &nexus.name) || names.any(|name| one["metadata"]["name"] == *name)
+    };
+    all.iter().map(|one| json!(one)).partition(is_own)
 }
 
 /// The values of `host` below a key that publishes something: that of a database or a mail server is no name of Nexus.
@@ -143,7 +187,7 @@ mod tests {
             manifest.display()
         ));
         let readings = vec![Reading::default(); pair.route.len()];
-        all(&context(pair, Step::Recheck, &Arc::default()), &readings).await.unwrap()
+        all(&context(pair, Step::Recheck, &Arc::default()), &readings).await.remove(0)
     }
 
     #[tokio::test]

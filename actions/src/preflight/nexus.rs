@@ -36,6 +36,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     results.push(canaries(&login.user, &nexus.canary_repository, api).await.named("nexus canaries"));
     results.push(system_checks(ctx, nexus, &login.user, api).await.named("nexus system checks"));
     results.extend(request_limit(ctx, api).await);
+    results.extend(outside(ctx, api).await);
     let pod = match (&ctx.primary, ctx.bundle()) {
         (Some(active), Ok(bundle)) => Layout::read(active, &bundle).await,
         _ => None,
@@ -48,6 +49,16 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
         results.extend(for_a_promote(survey, ctx.standby_site()));
     }
     results
+}
+
+/// A drill cuts Nexus off the network, so it proves none of these.
+async fn outside(ctx: &ReadContext, api: &NexusApi) -> Option<CheckResult> {
+    let mut needs = Vec::from_iter(api.outside_servers().await);
+    let has_proxies = api.repositories().await.iter().flatten().any(|one| one.sort == "proxy");
+    needs.extend(has_proxies.then(|| "the remote servers of its proxy repositories".to_owned()));
+    let (here, there) = (ctx.standby_site(), ctx.active_site());
+    let why = format!("it is not proven that Nexus at {here} would reach these without {there}: {}", needs.join(", "));
+    (!needs.is_empty()).then(|| CheckResult::skipped(why).named("outside servers"))
 }
 
 /// A clone contains only what is on the volume.
@@ -94,8 +105,7 @@ async fn fence(ctx: &ReadContext, api: &NexusApi) -> CheckResult {
     let absent = format!("Nexus at {site} has no read-only mode");
     match stop::dry_run_check(ctx).await {
         Ok(_) => CheckResult::ok(format!(
-            "{absent}, so it is stopped, and the rights for that exist. A switchover interrupts downloads, too; the way back is `stay`, \
-             `reprotect` and `switchover` instead of `return`"
+            "{absent}, so it is stopped, and the rights for that exist. A switchover interrupts downloads, too"
         )),
         Err(error) if is_silence(&error) => CheckResult::skipped(error.with_causes()),
         Err(error) if ctx.pair.fence.workload || ctx.pair.fence.hooks.is_empty() => {

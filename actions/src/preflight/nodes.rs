@@ -40,10 +40,29 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     };
     let names: Vec<String> = fitting.iter().map(|node| node.name_any()).collect();
     let found = CheckResult::ok(format!("{} may run Nexus", few(&names)));
+    let unjudged = pod.as_ref().and_then(|pod| unjudged(&pod.spec));
     let mut results = vec![found.named("nodes"), images(ctx, &fitting, pod).await.named("images")];
     let has_affinity = bundle.claims.iter().any(|claim| affinity(claim).is_some());
     results.extend(kernels(&fitting, has_affinity).filter(|_| ctx.uses_clone()));
+    results.extend(unjudged);
     results
+}
+
+/// The constraints that depend on other pods, which the daemon may not list.
+fn unjudged(pod: &PodSpec) -> Option<CheckResult> {
+    let requests =
+        |one: &Container| one.resources.as_ref().is_some_and(|all| all.requests.is_some() || all.limits.is_some());
+    let all = [
+        (pod.containers.iter().any(requests), "room beside the other pods"),
+        (
+            pod.affinity.as_ref().is_some_and(|all| all.pod_affinity.is_some() || all.pod_anti_affinity.is_some()),
+            "its affinity to other pods",
+        ),
+        (pod.topology_spread_constraints.is_some(), "its topologySpreadConstraints"),
+        (pod.scheduler_name.as_ref().is_some_and(|name| name != "default-scheduler"), "its schedulerName"),
+    ];
+    let named: Vec<&str> = all.into_iter().filter_map(|(applies, what)| applies.then_some(what)).collect();
+    (!named.is_empty()).then(|| untried("placement", format!("only a drill proves: {}", named.join(", "))))
 }
 
 /// Names the nodes whose kernel is too old for a clone, if there are any.

@@ -3,7 +3,7 @@
 //! Only the operator knows what a custom resource becomes, so the pod of the active site is sent instead, as a dry run. Its resource shows
 //! which conditions the operator reports. Start reading at [`all`].
 
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::core::v1::{Pod, PodTemplateSpec, Volume};
 use serde_json::{Value, json};
 use understudy_config::CheckResult;
 
@@ -19,9 +19,10 @@ use crate::k8s::pod_shell::Shell;
 use crate::k8s::pod_template::PodTemplate;
 use crate::k8s::{nexus_container, pods};
 use crate::manifests::bundle::Bundle;
+use crate::manifests::manifest::Manifest;
 use crate::manifests::workload_objects::{WorkloadObjects, replace_registries};
 use crate::steps::on_clone::init_pod::{self, accepted, remove_fields};
-use crate::workload::deploy;
+use crate::workload::{data_version, deploy};
 use crate::{ReadContext, StepError};
 
 const NAME: &str = "understudy-preflight";
@@ -41,12 +42,13 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
         return untried(format!("no running pod of Nexus was found at {}", ctx.active_site()));
     };
     let at = Object::core(client, &bundle.namespace, "Pod", NAME);
-    let mut results = vec![admitted(ctx, accepted(ctx, &at, copy_of(ctx, &pod)).await, true).named("pod")];
+    let mut results = vec![of_nexus(ctx, &at, &resource, &pod).await.named("pod")];
+    results.extend(chosen_version(ctx).await);
     results.extend(moving_tag(ctx, &resource, &template));
     if ctx.pair.has_second_nexus() {
         let clone = CloneRef { name: NAME.into(), ..CloneRef::named(ctx, NO_RUN) };
         let init = init_pod::manifest(ctx, &clone, &bundle, &template, &resource, &Targets::default());
-        results.push(of_second_nexus(ctx, admitted(ctx, accepted(ctx, &at, init).await, false)).named("init pod"));
+        results.push(of_second_nexus(ctx, admitted(accepted(ctx, &at, init).await.map(drop))).named("init pod"));
         let policies = isolation::check_others(ctx, &bundle.namespace, &template.labels, template.host_network).await;
         let found = match policies {
             Ok(None) => {
@@ -62,6 +64,52 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
         results.extend(conditions(ctx, &resource).await);
     }
     results
+}
+
+async fn of_nexus(ctx: &ReadContext, at: &Object, resource: &WorkloadObjects, active: &Pod) -> CheckResult {
+    let site = ctx.standby_site();
+    let mut pod = copy_of(ctx, &as_deployed(resource, active));
+    let mut tried = at.try_apply(site, &pod).await;
+    let is_its_account = |one: &Manifest| one.kind == "ServiceAccount" && pod["spec"]["serviceAccountName"] == one.name;
+    // The failover or the operator creates the account before the pod.
+    if tried.is_err() && (!resource.is_workload() || resource.related.iter().any(is_its_account)) {
+        remove_fields(&mut pod, &["serviceAccountName", "serviceAccount"]);
+        tried = at.try_apply(site, &pod).await;
+    }
+    let may_differ = !resource.is_workload() && ctx.pair.deploy.as_ref().is_some_and(|deploy| !deploy.patch.is_empty());
+    match tried {
+        // A controller creates this pod, so the daemon needs no right for it.
+        Err(error) if is_forbidden(&error) => CheckResult::skipped(error.with_causes()),
+        Err(error) if may_differ && !is_silence(&error) => {
+            CheckResult::warning(format!("{}, unless deploy.patch changes that in the pod", error.with_causes()))
+        }
+        tried => admitted(tried),
+    }
+}
+
+/// The template of a StatefulSet or Deployment has `deploy.patch`, and lacks what admission has added at the active site.
+fn as_deployed(resource: &WorkloadObjects, active: &Pod) -> Pod {
+    let template = serde_json::from_value::<PodTemplateSpec>(resource.object["spec"]["template"].clone()).ok();
+    let Some(PodTemplateSpec { metadata, spec: Some(mut spec) }) = template.filter(|_| resource.is_workload()) else {
+        return active.clone();
+    };
+    let is_of_template = |volume: &&Volume| {
+        nexus_container::items(&resource.object["spec"]["volumeClaimTemplates"])
+            .any(|one| one["metadata"]["name"] == volume.name)
+    };
+    let volumes = spec.volumes.get_or_insert_default();
+    volumes.retain(|volume| !is_of_template(&volume));
+    volumes.extend(active.spec.iter().flat_map(|spec| spec.volumes.iter().flatten()).filter(is_of_template).cloned());
+    Pod { metadata: metadata.unwrap_or_default(), spec: Some(spec), status: None }
+}
+
+/// No dry run shows which image an operator would choose.
+async fn chosen_version(ctx: &ReadContext) -> Option<CheckResult> {
+    let writer = data_version::running(&ctx.remote()).await?.writer;
+    let release = writer.release().filter(|_| writer.is_chosen_by_operator())?;
+    let why =
+        format!("only a drill proves that the operator at {} starts Nexus {release} or later", ctx.standby_site());
+    Some(CheckResult::skipped(why).named("version"))
 }
 
 /// A warning if the standby site would pull whatever the tag of Nexus means by then. An export pins it, except in a custom resource.
@@ -115,17 +163,10 @@ fn copy_of(ctx: &ReadContext, pod: &Pod) -> Value {
     copy
 }
 
-/// - `is_of_operator`: whether the operator would create this pod, not the daemon.
-fn admitted(ctx: &ReadContext, tried: Result<Value, StepError>, is_of_operator: bool) -> CheckResult {
-    let is_patched = ctx.pair.deploy.as_ref().is_some_and(|deploy| !deploy.patch.is_empty());
+fn admitted(tried: Result<(), StepError>) -> CheckResult {
     match tried {
-        Ok(_) => CheckResult::ok("the API server would admit it".into()),
-        Err(error) if is_silence(&error) || (is_of_operator && is_forbidden(&error)) => {
-            CheckResult::skipped(error.with_causes())
-        }
-        Err(error) if is_of_operator && is_patched => {
-            CheckResult::warning(format!("{}, unless deploy.patch changes that in the pod", error.with_causes()))
-        }
+        Ok(()) => CheckResult::ok("the API server would admit it".into()),
+        Err(error) if is_silence(&error) => CheckResult::skipped(error.with_causes()),
         Err(error) => CheckResult::error(error.with_causes()),
     }
 }

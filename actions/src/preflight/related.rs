@@ -8,6 +8,7 @@ use understudy_config::CheckResult;
 
 use super::drills::of_second_nexus;
 use crate::ReadContext;
+use crate::clones::private::published;
 use crate::k8s::call::send_once;
 use crate::k8s::object::{Object, run_of};
 use crate::manifests::compare::{controller_of, includes};
@@ -15,7 +16,6 @@ use crate::manifests::helm;
 use crate::manifests::manifest::Manifest;
 use crate::manifests::related::{self, Stage, is_service_of, kind_of};
 use crate::manifests::workload_objects::WorkloadObjects;
-use crate::steps::on_clone::private::published;
 use crate::workload::{deploy, discover};
 
 pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
@@ -139,9 +139,14 @@ fn addresses(object: &Value) -> Vec<(&str, &Value)> {
         let first = value.as_str().and_then(|text| text.split(',').next()).unwrap_or_default();
         let is_of_clients = ["source", "list", "allow", "deny"].iter().any(|word| key.contains(word));
         first.parse::<IpAddr>().is_ok() && !is_of_clients
-            || ["loadbalancer-id", "elb.id", "external-dns.alpha.kubernetes.io/target"]
-                .iter()
-                .any(|end| key.ends_with(end))
+            || [
+                "loadbalancer-id",
+                "elb.id",
+                "external-dns.alpha.kubernetes.io/target",
+                "external-dns.kubernetes.io/target",
+            ]
+            .iter()
+            .any(|end| key.ends_with(end))
     };
     let annotations = object["metadata"]["annotations"].as_object().into_iter().flatten();
     let annotations = annotations.map(|(key, value)| (key.as_str(), value)).filter(is_address);

@@ -44,6 +44,10 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
                 let warnings = trial.warning.into_iter().chain(long_ttl(ctx, &trial.reading));
                 results.push(CheckResult::ok(trial.detail).named(&name));
                 results.extend(warnings.map(|warning| CheckResult::warning(warning).named(format!("{name} records"))));
+                if !trial.is_write_tried {
+                    let why = "only a switch shows whether the daemon may change it: try `understudy switchover` once";
+                    results.push(CheckResult::skipped(why.into()).named(format!("{name} write")));
+                }
                 reading = trial.reading;
             }
             Err(error) => results.push(at_standby(name, Err(error))),
@@ -67,7 +71,12 @@ async fn dry_run_check(ctx: &ReadContext, target: &RouteTarget) -> Result<Option
         RouteTarget::Switch(switch) => switch::dry_run_check(ctx, switch).await.map(Some),
         RouteTarget::Webhook(route) => {
             let detail = webhook::dry_run_check(ctx, route).await?;
-            Ok(detail.map(|detail| DryRunResult { detail, warning: None, reading: Reading::default() }))
+            Ok(detail.map(|detail| DryRunResult {
+                is_write_tried: false,
+                detail,
+                warning: None,
+                reading: Reading::default(),
+            }))
         }
     }
 }

@@ -349,6 +349,63 @@ async fn a_quota_is_found_by_a_dry_run_of_both_pods_and_a_missing_right_breaks_o
 }
 
 #[tokio::test]
+async fn a_priority_class_that_the_standby_lacks_breaks_the_pod_of_nexus() {
+    let (mut site, mut nexus, active) = (admitting(None), running_nexus("nexus3:3.76.0"), Shelf::default());
+    nexus["spec"]["priorityClassName"] = json!("high");
+    active.put(&format!("{NAMESPACE}/pods/nexus-0"), nexus);
+    let shelf = site.shelf.clone();
+    let (standby, _) = server(move |asked| match asked.body["spec"]["priorityClassName"].is_string() {
+        true => Reply::status(403, "Forbidden", "no PriorityClass with name high was found", json!({})),
+        false => shelf.answer(asked),
+    });
+    (site.ctx.primary, site.ctx.standby) = (Some(server(move |asked| active.answer(asked)).0), Some(standby));
+
+    let broken = broken(&pod::all(&site.ctx).await);
+
+    assert!(matches!(&*broken, [one] if one.starts_with("pod: ") && one.contains("PriorityClass")), "{broken:?}");
+}
+
+#[tokio::test]
+async fn one_cluster_for_both_sites_is_the_only_finding() {
+    let (mut site, mut nexus) = (Site::new(None), running_nexus("nexus3:3.76.0"));
+    nexus["metadata"]["uid"] = json!("2");
+    site.shelf.put("/api/v1/namespaces/kube-system", json!({ "metadata": { "name": "kube-system", "uid": "1" } }));
+    site.shelf.put(&format!("{NAMESPACE}/pods/nexus-0"), nexus);
+    site.ctx.primary = site.ctx.standby.clone();
+
+    let results = all(&site.ctx).await;
+
+    assert!(matches!(&*results, [one] if one.is_error() && one.key == "sites"), "{results:?}");
+}
+
+#[tokio::test]
+async fn a_route_that_was_only_read_is_not_called_proven() {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    let records =
+        axum::Router::new().fallback(async || r#"[{ "name": "git", "to": "sh" }, { "name": "nexus", "to": "gz" }]"#);
+    tokio::spawn(async { axum::serve(listener, records).await });
+    let read = format!("{{ url: '{url}', pointer: /name=nexus/to, before: gz, expect: sh }}");
+    let pair = pair(&format!("route: [{{ webhook: {{ url: '{url}', read: {read} }} }}],"));
+
+    let results = routes::all(&ReadContext::new(Arc::new(pair), SiteNames::default())).await;
+
+    let found = Vec::from_iter(results.iter().map(|one| (one.key.as_str(), one.severity)));
+    assert_eq!(found, [("route-0", Severity::Ok), ("route-0 write", Severity::Skipped)]);
+}
+
+#[test]
+fn each_spelling_of_a_name_for_external_dns_is_found() {
+    let service = |key: &str, names: &str| json!({ "annotations": { key: names } });
+    let all = json!([
+        service("external-dns.alpha.kubernetes.io/hostname", "Docker.example.net., npm.example.net"),
+        service("external-dns.kubernetes.io/hostname", "pypi.example.net"),
+    ]);
+
+    assert_eq!(crate::references::annotated_hosts(&all), ["docker.example.net", "npm.example.net", "pypi.example.net"]);
+}
+
+#[tokio::test]
 async fn a_policy_that_would_defeat_the_isolation_is_named() {
     let site = admitting(None);
     let policy = json!({ "metadata": { "name": "allow-all" }, "spec": { "podSelector": {}, "ingress": [{}] } });

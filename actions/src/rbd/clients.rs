@@ -10,7 +10,7 @@ use k8s_openapi::api::core::v1::{Node, Pod};
 use kube::{Api, ResourceExt};
 use tokio::time::{Instant, timeout, timeout_at};
 use understudy_clients::rbd_output::Watcher;
-use understudy_core::{ClientsReading, ImageName, Mapping};
+use understudy_core::{ClientsReading, ImageName, Mapping, NodeUptime, VolumeState};
 
 use crate::context::poller::Poller;
 use crate::k8s::call::get;
@@ -149,23 +149,34 @@ async fn vanished(ctx: &Context, site: &Site<'_>) -> Option<String> {
 }
 
 /// Whether its node has released the volumes, or it is blocklisted.
-async fn has_ended(site: &Site<'_>, Mapping { address, node, .. }: &Mapping) -> bool {
+async fn has_ended(site: &Site<'_>, Mapping { address, node, uptime, .. }: &Mapping) -> bool {
     if let Some(node) = node
-        && has_released(site, node).await
+        && has_released(site, node, uptime.as_ref()).await
     {
         return true;
     }
     let Ok(cli) = site.rbd() else { return false };
-    let whole_host = format!("{}/0", address.split('/').next().unwrap_or_default());
-    cli.blocklist().await.is_ok_and(|blocked| blocked.contains(address) || blocked.contains(&whole_host))
+    cli.is_blocked(address).await.unwrap_or(false)
 }
 
-/// The kubelet lists a volume until it is unmapped, also if its pod was deleted by force.
-async fn has_released(site: &Site<'_>, node: &str) -> bool {
-    let (Ok(client), Ok(bundle)) = (site.kube(), site.ctx.bundle()) else { return false };
-    let Ok(Ok(Some(node))) = timeout(API_WITHIN, get(&Api::<Node>::all(client.clone()), "Node", node)).await else {
+async fn read_node(site: &Site<'_>, name: &str) -> Option<Node> {
+    timeout(API_WITHIN, get(&Api::<Node>::all(site.kube().ok()?.clone()), "Node", name)).await.ok()?.ok()?
+}
+
+fn uptime_of(node: &Node) -> Option<NodeUptime> {
+    let status = node.status.as_ref()?;
+    let ready = status.conditions.iter().flatten().find(|one| one.type_ == "Ready")?;
+    let ready_since = ready.last_transition_time.as_ref()?.0.to_string();
+    Some(NodeUptime { boot_id: status.node_info.as_ref()?.boot_id.clone(), ready_since })
+}
+
+/// The kubelet lists a volume until it is unmapped, also if its pod was deleted by force. But it may forget one that was detached while
+/// its node was not Ready, so only a restart counts then.
+async fn has_released(site: &Site<'_>, node: &str, before: Option<&NodeUptime>) -> bool {
+    let (Some(node), Ok(bundle)) = (read_node(site, node).await, site.ctx.bundle()) else { return false };
+    if before.zip(uptime_of(&node)).is_some_and(|(then, now)| then.boot_id == now.boot_id && *then != now) {
         return false;
-    };
+    }
     let handles = bundle.claims.iter().filter_map(|claim| claim.volume.object["spec"]["csi"]["volumeHandle"].as_str());
     let in_use = node.status.as_ref().and_then(|status| status.volumes_in_use.as_deref()).unwrap_or_default();
     is_ready(&node)
@@ -188,14 +199,21 @@ pub(crate) async fn read(site: &Site<'_>, known: &[Mapping]) -> Result<ClientsRe
         found = mappings(site, &images).await?;
     }
     let mut mappings = found;
+    let uptime = match node.as_ref().filter(|_| !mappings.is_empty()) {
+        Some(node) => read_node(site, node).await.as_ref().and_then(uptime_of),
+        None => None,
+    };
     for mapping in &mut mappings {
+        mapping.uptime.clone_from(&uptime);
         (mapping.node, mapping.pod) = (node.clone(), pod.and_then(ResourceExt::uid));
     }
     // Read again, because the pod may have started meanwhile. rbd-nbd is a client, too.
     let is_mounted = pod.is_some_and(has_mounted);
     let is_silent = mappings.is_empty()
         && is_mounted
-        && try_join_all(images.iter().map(|image| writers(site, image))).await?.iter().all(Vec::is_empty);
+        && try_join_all(images.iter().map(|image| writers(site, image))).await?.iter().all(Vec::is_empty)
+        // A pod on another image has no reason to open ours.
+        && !matches!(timeout(API_WITHIN, claims::volume_state(site)).await, Ok(Ok(VolumeState::Other { .. })));
     let mut released = Vec::new();
     for old in known.iter().filter(|old| !mappings.iter().any(|new| new.address == old.address)) {
         released.extend(has_ended(site, old).await.then(|| old.address.clone()));
@@ -214,6 +232,7 @@ pub(crate) async fn mappings(site: &Site<'_>, images: &[ImageName]) -> Result<Ve
             cookie: format!("{cookie:x}"),
             node: None,
             pod: None,
+            uptime: None,
         };
         watchers.into_iter().filter(Watcher::is_kernel).map(mapping).collect::<Vec<_>>()
     };

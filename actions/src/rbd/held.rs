@@ -5,13 +5,16 @@
 
 use std::collections::BTreeSet;
 
+use k8s_openapi::api::core::v1::Node;
 use serde_json::json;
 use understudy_clients::rbd::holders::{Holder, names_of, points_of};
 use understudy_clients::rbd::{Cli, RbdError};
 use understudy_clients::rbd_output::{Snapshot, recovery_points};
 use understudy_core::{ImageName, RecoveryPoint};
 
+use crate::k8s::node_fit::maps_parents;
 use crate::k8s::pod_template::PodTemplate;
+use crate::k8s::watch::Watched;
 use crate::rbd::images::exists;
 use crate::rbd::{change_again, snapshots};
 use crate::{Context, Gatekeeper, ReadContext, Site, StepError};
@@ -23,7 +26,7 @@ const POD: &str = "understudy.pod";
 ///
 /// - `holders`: those that exist. It is kept true, also after an error.
 /// - `arrived`: the points that are complete on the image.
-pub(super) async fn follow(
+pub(crate) async fn follow(
     ctx: &ReadContext,
     image: &ImageName,
     holders: &mut Vec<Holder>,
@@ -133,11 +136,10 @@ async fn release_at(ctx: &Context, site: &Site<'_>, image: &ImageName, all: bool
 
 /// The same, whatever the settings say today. A failure is a warning, unless Nexus could not start then.
 ///
-/// - `is_promoted`: whether Nexus is to use the image itself. A kernel that cannot map a clone cannot map its parent either, so a pair that
-///   promotes releases all.
+/// - `is_promoted`: whether Nexus is to use the image itself. Then all go, unless each node is known to map an image that has a clone.
 pub(crate) async fn release_or_warn(ctx: &Context, site: &Site<'_>, is_promoted: bool) -> Result<(), StepError> {
     let (Some(_), [image]) = (ctx.pair.storage.rbd(), &ctx.input.images[..]) else { return Ok(()) };
-    let all = is_promoted && !ctx.uses_clone();
+    let all = is_promoted && !ctx.uses_clone() && !do_nodes_map_parents(site).await;
     match release_at(ctx, site, image, all).await {
         Err(error) if !(all && ctx.pair.takes_points()) => {
             let warning =
@@ -146,6 +148,12 @@ pub(crate) async fn release_or_warn(ctx: &Context, site: &Site<'_>, is_promoted:
         }
         released => released,
     }
+}
+
+async fn do_nodes_map_parents(site: &Site<'_>) -> bool {
+    let Ok(client) = site.kube() else { return false };
+    let nodes = Watched::<Node>::all(kube::Api::all(client.clone()), "the nodes").list().await;
+    nodes.is_ok_and(|nodes| !nodes.items.is_empty() && nodes.items.iter().all(maps_parents))
 }
 
 /// Names the holders of an image that the pair no longer follows.

@@ -33,7 +33,7 @@ async fn stored(cli: &Cli<'_>, image: &ImageName) -> Result<(KeepOlder, Option<u
 
 /// The rule that applies now, and the percentage of a pool below which points are removed. Both are stored with the image at the active
 /// site, so that they hold for every replica.
-pub(super) async fn rule(
+pub(crate) async fn rule(
     ctx: &ReadContext,
     image: &ImageName,
     gate: &dyn Gatekeeper,
@@ -53,7 +53,7 @@ pub(super) async fn rule(
 /// Applies `changes` to the pins, and reads the pools if older points are kept.
 ///
 /// - `exists`: whether the active site has a point.
-pub(super) async fn read(
+pub(crate) async fn read(
     ctx: &ReadContext,
     image: &ImageName,
     (rule, keep_free_percent): (KeepOlder, u8),

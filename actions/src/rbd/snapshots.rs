@@ -1,4 +1,4 @@
-//! The snapshots that a return and a drill work with, and the schedule of mirror snapshots. Recovery points and kept snapshots have their names from the core.
+//! The snapshots that a return and a drill work with. Recovery points and kept snapshots have their names from the core.
 
 use jiff::Timestamp;
 use jiff::tz::Offset;
@@ -8,8 +8,8 @@ use understudy_clients::rbd_output::Snapshot;
 use understudy_core::{ImageName, RecoveryPoint};
 
 use crate::nexus::divergence::Divergence;
-use crate::rbd::{change, change_with_lock};
-use crate::{Context, Gatekeeper, StepError};
+use crate::rbd::change_with_lock;
+use crate::{Gatekeeper, StepError};
 
 /// On a clone, taken before anything has mounted it; the time of its recovery point follows.
 const BASE: &str = "understudy-base-";
@@ -89,21 +89,4 @@ pub(crate) async fn remove(
         }
     }
     Ok(())
-}
-
-/// Adds a schedule of mirror snapshots to an image that is primary. After a run that was cancelled before the promotion, none is.
-pub(crate) async fn schedule(
-    ctx: &Context,
-    cli: &Cli<'_>,
-    image: &ImageName,
-    interval: &str,
-) -> Result<Option<String>, StepError> {
-    let primary = cli.info(image).await?.mirroring.is_some_and(|mirroring| mirroring.primary);
-    if !primary {
-        return Ok(None);
-    }
-    if !cli.schedule(image).await?.iter().any(|known| known == interval) {
-        change(cli.add_schedule(image, interval), ctx.gate.permit().await?).await?;
-    }
-    Ok(Some(image.to_string()))
 }

@@ -100,6 +100,8 @@ pub(crate) struct Reading {
 /// The result of testing a target that can be switched.
 #[derive(Debug)]
 pub(crate) struct DryRunResult {
+    /// Whether the right to switch it was tried too.
+    pub is_write_tried: bool,
     pub(crate) detail: String,
     /// What the operator should change nevertheless.
     pub(crate) warning: Option<String>,

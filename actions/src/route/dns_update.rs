@@ -114,7 +114,7 @@ pub(crate) async fn dry_run_check(ctx: &ReadContext, update: &DnsUpdate) -> Resu
         ),
     });
     let detail = format!("{name} points to {before}{by}, and the key may change it");
-    Ok(DryRunResult { detail, warning, reading: plan.reading(End::From, &before) })
+    Ok(DryRunResult { is_write_tried: true, detail, warning, reading: plan.reading(End::From, &before) })
 }
 
 /// The site that the name points to.

@@ -84,7 +84,12 @@ pub(crate) async fn dry_run_check(ctx: &ReadContext, switch: &Switch) -> Result<
         None => return Err(neither(&direction, &*route, switch, &seen)),
     }
     let proven = route.dry_run_check(ctx, &seen).await?.map_or_else(String::new, |proven| format!(", and {proven}"));
-    Ok(DryRunResult { detail: format!("{name} points to {from}{proven}"), warning: None, reading: seen.reading })
+    Ok(DryRunResult {
+        is_write_tried: !proven.is_empty(),
+        detail: format!("{name} points to {from}{proven}"),
+        warning: None,
+        reading: seen.reading,
+    })
 }
 
 /// Its name in messages.

@@ -23,7 +23,6 @@ pub(crate) mod init_pod;
 pub(crate) mod last_point;
 mod ownership;
 mod placement;
-pub(crate) mod private;
 pub(crate) mod release;
 mod room;
 pub(crate) mod start;

@@ -14,6 +14,7 @@
 pub(crate) mod carry;
 pub(crate) mod clear;
 pub(crate) mod copy;
+mod isolated;
 pub(crate) mod survey;
 
 use understudy_clients::rbd::Cli;
@@ -62,6 +63,13 @@ fn active(ctx: &Context) -> Result<Cli<'_>, StepError> {
 /// The `rbd` of this site.
 fn standby(ctx: &Context) -> Result<Cli<'_>, StepError> {
     storage(ctx).and(ctx.local_rbd())
+}
+
+/// Whether `image` was demoted after the other site had promoted its own by force. It has data of its own then, and never follows.
+async fn is_split(cli: &Cli<'_>, image: &ImageName) -> Result<bool, StepError> {
+    let ((status, _), snapshots) = tokio::try_join!(cli.status(image), cli.snapshots(image))?;
+    let newest = snapshots.iter().rev().find_map(|snapshot| snapshot.mirror.as_ref());
+    Ok(status.is_split_brain() && newest.is_some_and(|newest| !newest.is_copy() && !newest.is_orphan()))
 }
 
 #[cfg(test)]

@@ -91,5 +91,5 @@ async fn check(ctx: &Context, direction: &Move<'_>, deadline: Instant) -> Result
 async fn fault_in_log(site: &Site<'_>, nexus: log::Nexus) -> Option<StepError> {
     let client = site.kube().ok()?;
     let namespace = site.ctx.pair.namespace.as_deref()?;
-    log::fault(site.name(), client, namespace, &pods::list(client, namespace).await.ok()?, nexus).await
+    log::fault(site, namespace, &pods::list(client, namespace).await.ok()?, nexus).await
 }

@@ -3,22 +3,96 @@
 //! What lets traffic in is created only by [`Workload::publish`], so a prepared Nexus is unpublished whatever its chart is. An object
 //! of a Helm release is left to Helm, so that `helm upgrade` can change it.
 
+use std::time::Duration;
+
 use futures::future::try_join_all;
+use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
 use kube::api::DynamicObject;
 use serde_json::{Value, json};
+use tokio::time::Instant;
 
 use crate::k8s::object::{Object, PUBLISH, run_of, written};
+use crate::k8s::pods;
+use crate::k8s::watch::Watched;
 use crate::manifests::bundle::Bundle;
 use crate::manifests::helm::{self, Shares};
 use crate::manifests::related::{self, Stage};
+use crate::manifests::workload_objects::replace_registries;
+use crate::workload::data_version::{self, Writer};
 use crate::workload::state::Workload;
-use crate::{Context, StepError};
+use crate::workload::{deploy, stop, version};
+use crate::{Context, Site, StepError};
+
+/// How long an operator may take to create the pod. After that only Nexus itself refuses newer data.
+const POD_WITHIN: Duration = Duration::from_secs(60);
 
 impl Workload {
     /// Creates or changes the resource of Nexus, and marks it as that of the run `owner`. Safe to repeat.
+    ///
+    /// # Errors
+    /// [`StepError::Permanent`] if an operator makes a pod of a Nexus that is older than the data.
     pub(crate) async fn put(&self, ctx: &Context, owner: &str, resource: &Value) -> Result<(), StepError> {
+        let mut resource = resource.clone();
+        let writer = Box::pin(self.fit_to_data(ctx, &mut resource)).await?;
+        self.put_one(ctx, &self.nexus, owner, &resource).await?;
+        match writer.filter(|_| !self.resource.is_workload()) {
+            Some(writer) => Box::pin(self.refuse_older_pod(ctx, owner, &writer)).await,
+            None => Ok(()),
+        }
+    }
+
+    /// The same for a resource that a fence has deleted. It has written the data itself, and Ceph may be down.
+    pub(super) async fn put_back(&self, ctx: &Context, owner: &str, resource: &Value) -> Result<(), StepError> {
         self.put_one(ctx, &self.nexus, owner, resource).await
+    }
+
+    /// Raises the version that `resource` names to that of the data. Returns the writer of the data, if that is recorded.
+    pub(crate) async fn fit_to_data(&self, ctx: &Context, resource: &mut Value) -> Result<Option<Writer>, StepError> {
+        let site = self.site(ctx);
+        let Some(writer) = data_version::of_volume(&site).await? else { return Ok(None) };
+        if version::set_release(&ctx.pair, resource, (&writer.image, &writer.resource), false) {
+            if let Some(deploy) = ctx.pair.deploy.as_ref().filter(|_| self.is_local && !self.resource.is_workload()) {
+                replace_registries(resource, &deploy.image_registry);
+            }
+            let warning = format!(
+                "Nexus at {} starts in the version of {}, which has written its data, and not in that of its saved objects",
+                site.name(),
+                writer.image
+            );
+            ctx.warn(Some("data-version"), warning).await?;
+        }
+        Ok(Some(writer))
+    }
+
+    /// Only the pod shows which version an operator has chosen. Nexus opens its database many seconds after the pod is created.
+    async fn refuse_older_pod(&self, ctx: &Context, owner: &str, writer: &Writer) -> Result<(), StepError> {
+        let (site, namespace) = (self.site(ctx), &self.resource.namespace);
+        let watched = Watched::<Pod>::of_namespace(&self.client, "pods", namespace);
+        let deadline = Instant::now() + POD_WITHIN;
+        while let Some(current) = self.current().await?.filter(|_| Instant::now() < deadline) {
+            let seen = watched.list().await?;
+            let is_new = |pod: &&Pod| {
+                pods::is_active(pod) && pod.metadata.deletion_timestamp.is_none() && run_of(*pod).is_none()
+            };
+            if let Some((_, container)) = self.nexus_among(seen.items.iter().filter(is_new)) {
+                let checked = writer.refuse_older(container.image.as_deref().unwrap_or_default(), site.name());
+                if checked.is_err() && site.why_claims_would_go().await?.is_none() {
+                    stop::discard(ctx, &site, owner, POD_WITHIN).await?;
+                }
+                return checked;
+            }
+            if deploy::failure(&json!(current)).is_some() {
+                break;
+            }
+            ctx.gate.check_cancelled().await?;
+            watched.changed(&seen.version).await;
+        }
+        Ok(())
+    }
+
+    fn site<'c>(&self, ctx: &'c Context) -> Site<'c> {
+        if self.is_local { ctx.local() } else { ctx.remote() }
     }
 
     /// Creates what the pod needs, and then the exported `resource`.

@@ -3,11 +3,15 @@
 //! Every resource that is saved for a start comes from [`choose`]. Start reading there.
 
 use serde_json::{Value, json};
+use understudy_core::ImageName;
 
 use crate::k8s::object::written;
 use crate::manifests::references::is_built_in;
+use crate::manifests::workload_objects::WorkloadObjects;
+use crate::rbd::marks;
+use crate::workload::data_version::{Record, Writer, time_of};
 use crate::workload::{deploy, version};
-use crate::{Context, Site, StepError};
+use crate::{Context, ReadContext, Site, StepError};
 
 /// The data that Nexus will start on.
 #[derive(Debug, Clone, Copy)]
@@ -18,14 +22,42 @@ pub(crate) enum Data<'a> {
     OfPoint,
     /// A recovery point without an export of its time. No newer Nexus than this [version](version::only) has written it.
     UpTo(&'a Value),
+    /// A recovery point whose writer is recorded, and has no export.
+    WrittenBy(&'a Writer),
     /// That of the standby site, where this resource runs.
     OfStandby(&'a Value),
 }
 
-impl<'a> Data<'a> {
-    /// The data after a restore. `newest` is the newest Nexus that a restore has stopped on the image.
-    pub(crate) fn restored(ctx: &Context, newest: &'a Value) -> Result<Self, StepError> {
-        Ok(if ctx.notes().of_any_step(&version::OF_ITS_TIME)?.is_some() { Self::OfPoint } else { Self::UpTo(newest) })
+/// What an image records of the data of a recovery point.
+#[derive(Default)]
+pub(crate) struct Recorded {
+    writer: Option<Writer>,
+    /// The newest Nexus that a restore has stopped on the image. It counts for points from before the record of writers.
+    newest: Value,
+}
+
+impl Recorded {
+    pub(crate) async fn read(site: &Site<'_>, image: &ImageName, point: &str) -> Result<Self, StepError> {
+        let writer = Record::read(site, image).await?.at(time_of(point)).cloned();
+        Ok(Self { writer, newest: marks::newest_nexus(&site.rbd()?, image).await? })
+    }
+
+    /// The data after the restore of this run.
+    pub(crate) fn restored(&self, ctx: &Context) -> Result<Data<'_>, StepError> {
+        Ok(self.data(ctx, ctx.notes().of_any_step(&version::OF_ITS_TIME)?.is_some()))
+    }
+
+    /// - `has_export`: whether the objects of `ctx` were exported before the point. Later exports may have been refused.
+    pub(crate) fn data(&self, ctx: &ReadContext, has_export: bool) -> Data<'_> {
+        let is_exported = |writer: &Writer| {
+            let exported = WorkloadObjects::as_exported(&ctx.pair);
+            has_export && exported.is_ok_and(|one| version::numbers(&one.object) == version::numbers(&writer.resource))
+        };
+        match &self.writer {
+            Some(writer) if !is_exported(writer) => Data::WrittenBy(writer),
+            _ if has_export => Data::OfPoint,
+            _ => Data::UpTo(&self.newest),
+        }
     }
 }
 
@@ -59,6 +91,11 @@ pub(crate) fn choose(site: &Site<'_>, found: Value, data: Data<'_>) -> Result<Ch
     let (change, kept) = match data {
         Data::Own => (None, None),
         Data::OfPoint => (version::revert(ctx, &mut resource)?, None),
+        Data::WrittenBy(Writer { image, resource: source }) => {
+            let change =
+                format!("Nexus at {name} starts in the version of {image}, which has written the recovery point");
+            (version::set_release(&ctx.pair, &mut resource, (image, source), true).then_some(change), None)
+        }
         Data::UpTo(newest) => (version::raise(ctx, &mut resource, newest), None),
         Data::OfStandby(running) => version::follow(ctx, &deployed, running, (&mut resource, &patched.object)),
     };

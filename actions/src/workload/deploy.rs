@@ -178,8 +178,7 @@ impl Wait<'_> {
         // With a damaged database or a full disk Nexus exits after each restart: waiting does not help.
         if !matches!(state, State::Ready(_))
             && pods.iter().any(log::has_ended)
-            && let Some(fault) =
-                log::fault(self.ctx.standby_site(), self.client, namespace, &pods, log::Nexus::Fails).await
+            && let Some(fault) = log::fault(&self.ctx.local(), namespace, &pods, log::Nexus::Fails).await
         {
             return Err(fault);
         }
@@ -229,7 +228,7 @@ impl Wait<'_> {
 }
 
 /// The failure that the operator reports, with its cause.
-fn failure(current: &Value) -> Option<String> {
+pub(super) fn failure(current: &Value) -> Option<String> {
     let mut conditions = current["status"]["conditions"].as_array().into_iter().flatten();
     let failed = conditions.find(|one| FAILURES.iter().any(|kind| one["type"] == *kind) && one["status"] == "True")?;
     let text = |key: &str| failed[key].as_str().unwrap_or_default();

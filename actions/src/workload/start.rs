@@ -55,12 +55,18 @@ impl Site<'_> {
         let workload = self.workload().await?;
         let nexus = &workload.nexus;
         let site = self.name();
+        let put = || async {
+            match saved {
+                Saved::ByFence => workload.put_back(ctx, owner, &object).await,
+                Saved::ByMove | Saved::OfClone { .. } => workload.put(ctx, owner, &object).await,
+            }
+        };
         // The account at the other site may read the resource, but not watch it.
         let missing = || async {
             let why = match nexus.get().await? {
                 Some(old) if old.metadata.deletion_timestamp.is_some() => Some("it is still being deleted".into()),
                 Some(current) if workload.is_half_put(&current, owner) => {
-                    workload.put(ctx, owner, &object).await?;
+                    put().await?;
                     Some("it was applied".into())
                 }
                 Some(current) if is_scaled_to_zero(&json!(current)) && !is_scaled_to_zero(&object) => {
@@ -71,7 +77,7 @@ impl Site<'_> {
                 Some(current) if until == Until::Ready => deploy::not_ready(ctx, &workload.resource, &json!(current)),
                 Some(_) => None,
                 None => {
-                    workload.put(ctx, owner, &object).await?;
+                    put().await?;
                     (until == Until::Ready).then(|| "it was applied".into())
                 }
             };

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use k8s_openapi::api::core::v1::{Node, PersistentVolumeClaim, Pod};
+use k8s_openapi::api::core::v1::{Container, Node, PersistentVolumeClaim, Pod};
 use k8s_openapi::api::storage::v1::VolumeAttachment;
 use kube::api::DynamicObject;
 use kube::{Api, ResourceExt};
@@ -23,6 +23,7 @@ pub(crate) struct Workload {
     pub(crate) pods: Api<Pod>,
     pub(super) client: kube::Client,
     pub(crate) resource: WorkloadObjects,
+    pub(super) is_local: bool,
     claims: BTreeSet<String>,
     /// From the bundle; the claims at the site may use other volumes by now.
     volumes: BTreeSet<String>,
@@ -75,7 +76,7 @@ impl Site<'_> {
         let all = || bundle.iter().flat_map(|bundle| &bundle.claims);
         let claims = all().map(|pair| pair.claim.name.clone()).collect();
         let volumes = all().map(|pair| pair.volume.name.clone()).collect();
-        Ok(Workload { nexus, pods, client, resource, claims, volumes })
+        Ok(Workload { nexus, pods, client, resource, is_local: self.is_local, claims, volumes })
     }
 
     /// Refuses if anything at the site may have mounted its image, which is being overwritten.
@@ -123,6 +124,12 @@ impl Workload {
         let mut pods = pods::list(&self.client, &self.resource.namespace).await?;
         pods.retain(|pod| self.claims.iter().any(|claim| pods::mounts(pod, claim)));
         Ok(pods)
+    }
+
+    /// The pod and the container of Nexus.
+    pub(super) fn nexus_among<'p>(&self, all: impl IntoIterator<Item = &'p Pod>) -> Option<(&'p Pod, &'p Container)> {
+        let claims: Vec<&str> = self.claims.iter().map(String::as_str).collect();
+        pods::nexus_among(all, &claims).map(|(pod, container, _)| (pod, container))
     }
 
     async fn all_volumes(&self) -> Result<BTreeSet<String>, StepError> {

@@ -491,6 +491,40 @@ impl Sites {
     }
 }
 
+#[test]
+fn only_the_fields_that_name_the_release_of_the_data_are_set() {
+    let with = |tag: &str, digest: &str, shell: &str| {
+        let images = json!({ "nexus": { "tag": tag, "digest": digest }, "shell": { "tag": shell } });
+        json!({ "apiVersion": "example.org/v1", "kind": "Nexus", "spec": images })
+    };
+    let source = with("3.76.0", "new", "3.20");
+    for (tag, may_lower, is_set) in
+        [("3.71.0", false, true), ("3.77.0", false, false), ("3.77.0", true, true), ("latest", true, false)]
+    {
+        let mut resource = with(tag, "old", "3.19");
+
+        version::set_release(&pair(""), &mut resource, ("nexus3:3.76.0", &source), may_lower);
+
+        assert_eq!(resource, if is_set { with("3.76.0", "new", "3.19") } else { with(tag, "old", "3.19") }, "{tag}");
+    }
+}
+
+#[tokio::test]
+async fn what_another_pod_uses_is_not_removed_with_nexus() {
+    let sites = Sites::new(false, "");
+    let workload = sites.ctx.local().workload().await.unwrap();
+    workload.deploy(&sites.ctx, &workload.resource.object).await.unwrap();
+    let spec = json!({ "containers": [], "serviceAccountName": "account", "imagePullSecrets": [{ "name": "pull" }] });
+    sites
+        .standby
+        .put("/api/v1/namespaces/nexus-dr/pods/build", json!({ "metadata": { "name": "build" }, "spec": spec }));
+
+    workload.remove_related(&sites.ctx, Removed::OfRun(RUN)).await.unwrap();
+
+    assert!(sites.standby.at("/api/v1/namespaces/nexus-dr/serviceaccounts/account").is_some());
+    assert!(super::changed::used_by_others(&sites.ctx).await.unwrap().contains(&("Secret", "pull".into())));
+}
+
 /// What a restore makes of `current`, and what it says. The changes for the standby site must not reach the active one.
 fn reverted(exported: &Value, current: &Value, is_of_its_time: bool) -> (Value, Option<String>) {
     let manifest = secret_file(&exported.to_string());
@@ -500,7 +534,7 @@ fn reverted(exported: &Value, current: &Value, is_of_its_time: bool) -> (Value, 
     let note = (format!("survey/{}", version::OF_ITS_TIME.key()), "true".to_owned());
     Arc::make_mut(&mut ctx.input).notes.extend(is_of_its_time.then_some(note));
     let mut resource = current.clone();
-    let change = match Data::restored(&ctx, &serde_json::Value::Null).unwrap() {
+    let change = match super::choice::Recorded::default().restored(&ctx).unwrap() {
         Data::OfPoint => version::revert(&ctx, &mut resource).unwrap(),
         _ => None,
     };

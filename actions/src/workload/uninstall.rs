@@ -9,6 +9,7 @@ use crate::k8s::call::OURS;
 use crate::manifests::helm;
 use crate::manifests::manifest::Manifest;
 use crate::manifests::related::{self, KINDS};
+use crate::workload::changed;
 use crate::workload::discover::list;
 use crate::workload::state::Workload;
 use crate::{Context, StepError};
@@ -48,7 +49,11 @@ impl Workload {
 
     /// Deletes them, and returns their number. Safe to repeat.
     pub(crate) async fn remove_related(&self, ctx: &Context, which: Removed<'_>) -> Result<usize, StepError> {
-        let all = self.related_to_remove(which).await?;
+        let mut all = self.related_to_remove(which).await?;
+        if !all.is_empty() {
+            let used = changed::used_by_others(ctx).await?;
+            all.retain(|one| !used.iter().any(|(kind, name)| one.kind == *kind && one.name == *name));
+        }
         for one in &all {
             let at = related::at(&self.client, &self.resource.namespace, one);
             if let Some(found) =

@@ -23,6 +23,81 @@ const REPLICA_KEYS: [&str; 2] = ["replicas", "replicaCount"];
 /// A warning names no more fields.
 const MAX_NAMED: usize = 8;
 
+/// A release of Nexus 3, as a tag names it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Release {
+    minor: u32,
+    patch: Option<u32>,
+}
+
+impl Release {
+    pub(crate) fn of_image(image: &str) -> Option<Self> {
+        Self::of_tag(split(image).1.strip_prefix(':')?)
+    }
+
+    /// Such as `3.76.0-java17` or `v3.76`.
+    pub(crate) fn of_tag(tag: &str) -> Option<Self> {
+        let rest = tag.trim_start_matches('v').strip_prefix("3.")?;
+        let mut numbers =
+            rest.split(|c: char| !c.is_ascii_digit() && c != '.').next()?.split('.').map(|part| part.parse().ok());
+        Some(Self { minor: numbers.next()??, patch: numbers.next().flatten() })
+    }
+
+    fn of_field(value: &Value) -> Option<Self> {
+        value.as_str().and_then(|text| Self::of_tag(text).or_else(|| Self::of_image(text)))
+    }
+
+    pub(crate) fn is_older_than(self, other: Self) -> bool {
+        let (ours, theirs) = self.patch.zip(other.patch).unwrap_or_default();
+        (self.minor, ours) < (other.minor, theirs)
+    }
+}
+
+impl std::fmt::Display for Release {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "3.{}", self.minor)?;
+        self.patch.map_or(Ok(()), |patch| write!(f, ".{patch}"))
+    }
+}
+
+/// Whether `resource` selects that release itself.
+pub(super) fn names(resource: &Value, release: Release) -> bool {
+    let is_it = |field: &Field<'_>| Release::of_field(field.ours) == Some(release);
+    is_built_in(resource) || differences(Vec::new(), &resource["spec"], &Value::Null, false).iter().any(is_it)
+}
+
+/// Gives `resource` the release of `written_by`, in the fields that `source` selects it by. Returns whether that changes it.
+///
+/// - `written_by`: a container image. The resource keeps its own registry.
+/// - `may_lower`: otherwise a newer release stays.
+pub(super) fn set_release(
+    pair: &Pair,
+    resource: &mut Value,
+    (written_by, source): (&str, &Value),
+    may_lower: bool,
+) -> bool {
+    let Some(needed) = Release::of_image(written_by) else { return false };
+    let goes = |own: Release| own.is_older_than(needed) || may_lower && needed.is_older_than(own);
+    let before = resource.clone();
+    if is_built_in(resource) {
+        if Release::of_image(image(&before)).is_some_and(goes) {
+            set_image(resource, &format!("{}{}", split(image(&before)).0, split(written_by).1));
+        }
+    } else if source["kind"] == before["kind"] {
+        let fields = differences(vec!["spec".into()], &source["spec"], &before["spec"], false);
+        let selects = |field: &&Field<'_>| {
+            Release::of_field(field.ours) == Some(needed)
+                && (field.theirs.is_null() || Release::of_field(field.theirs).is_some_and(goes))
+        };
+        for field in fields.iter().filter(selects) {
+            // A digest beside a tag takes precedence.
+            let is_its_digest = |other: &&Field<'_>| other.key() == "digest" && other.parent() == field.parent();
+            fields.iter().filter(is_its_digest).chain([field]).for_each(|field| field.copy_to(resource, pair));
+        }
+    }
+    *resource != before
+}
+
 /// Gives the `resource` of the active site the version of the exported objects. Returns what that changes.
 ///
 /// Only its operator knows which fields of a custom resource select the version, so it gets the whole `spec` of that time.
@@ -122,6 +197,14 @@ pub(crate) fn refuse_upgraded(ctx: &ReadContext, resource: &Value) -> Result<(),
     Ok(())
 }
 
+/// Whether a custom resource asks for no pod of Nexus. Deeper keys may be those of other parts of its chart.
+pub(crate) fn is_stopped(resource: &Value) -> bool {
+    let (spec, values) = (&resource["spec"], &resource["spec"]["helmValues"]);
+    [spec, &spec["statefulset"], values, &values["statefulset"]]
+        .iter()
+        .any(|one| REPLICA_KEYS.iter().any(|key| one[key] == 0))
+}
+
 /// `resource` with only the fields that select its version.
 pub(crate) fn only(resource: &Value) -> Value {
     let mut only = json!({ "apiVersion": resource["apiVersion"], "kind": resource["kind"], "spec": {} });
@@ -163,6 +246,10 @@ struct Field<'a> {
 impl Field<'_> {
     fn key(&self) -> &str {
         self.path.last().map_or("", String::as_str)
+    }
+
+    fn parent(&self) -> &[String] {
+        self.path.split_last().map_or(&[], |(_, parent)| parent)
     }
 
     fn must_follow(&self) -> bool {

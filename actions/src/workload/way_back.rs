@@ -2,13 +2,14 @@
 //! may not open the database of a newer one. Start reading at [`check`].
 
 use serde_json::{Value, json};
+use understudy_core::OLDER_NEXUS;
 
 use crate::k8s::object::Object;
 use crate::manifests::helm;
 use crate::manifests::related::{Stage, is_service_of};
 use crate::workload::choice::{Choice, Data, choose};
-use crate::workload::discover;
-use crate::workload::version::numbers;
+use crate::workload::version::{Release, numbers};
+use crate::workload::{changed, data_version, discover};
 use crate::{Move, Site, StepError};
 
 /// Refuses a return to a Nexus that could not be reached, or is older than the data. Returns a warning if the sites differ.
@@ -47,6 +48,12 @@ pub(crate) async fn check(Move { from, to }: &Move<'_>, resource: &Value) -> Res
             exported.namespace
         ));
     }
+    for one in changed::at_standby(from.ctx).await? {
+        warnings.push(format!(
+            "{} {} was changed at {here}, and {there} keeps its own: repeat that change there",
+            one.kind, one.name
+        ));
+    }
     for claim in from.ctx.bundle()?.claim_names() {
         let sizes =
             tokio::try_join!(requested(from, &exported.namespace, claim), requested(to, &exported.namespace, claim))?;
@@ -71,15 +78,22 @@ pub(crate) async fn follow_image(Move { from, to }: &Move<'_>) -> Result<(), Ste
 
 /// Equal resources may still run other versions: a tag can move, and an operator may choose the image. Returns whether both report one.
 async fn refuse_older(from: &Site<'_>, to: &Site<'_>) -> Result<bool, StepError> {
-    let (Some(ours), Some(theirs)) = tokio::join!(from.nexus_version(), to.nexus_version()) else { return Ok(false) };
-    let numbers = |version: &str| version.split('.').map_while(|part| part.parse().ok()).collect::<Vec<u32>>();
-    if numbers(&theirs) >= numbers(&ours) {
+    let (Some(ours), Some(theirs)) = tokio::join!(release(from), release(to)) else { return Ok(false) };
+    if !theirs.is_older_than(ours) {
         return Ok(true);
     }
     let (here, there) = (from.name(), to.name());
     Err(StepError::permanent(format!(
-        "Nexus {theirs} at {there} may not open the data of Nexus {ours} at {here}: upgrade it at {there} first"
+        "Nexus {theirs} at {there} {OLDER_NEXUS}, which {ours} at {here} has written: upgrade it at {there} first"
     )))
+}
+
+/// A proxy may hide the version that Nexus reports.
+async fn release(site: &Site<'_>) -> Option<Release> {
+    match site.nexus_version().await {
+        Some(reported) => Release::of_tag(&reported),
+        None => data_version::running(site).await?.writer.release(),
+    }
 }
 
 /// The size that a claim asks for.

@@ -145,6 +145,7 @@ impl Pair {
             | Record::Shadow { .. }
             | Record::SwitchoverPlanned { .. }
             | Record::Exported { .. }
+            | Record::ImageSeen { .. }
             | Record::HistoryChanged { .. }
             | Record::PinRequested { .. }
             | Record::RouteConfirmed { .. }

@@ -11,6 +11,7 @@ pub mod copy;
 pub mod known;
 pub mod logins;
 pub mod maven;
+mod outside;
 pub mod paths;
 mod refusal;
 

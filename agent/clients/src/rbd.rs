@@ -8,6 +8,7 @@
 pub mod blocks;
 pub mod connection;
 pub mod holders;
+pub mod mirroring;
 pub mod monitors;
 pub mod objects;
 pub mod trash;
@@ -265,6 +266,12 @@ impl<'a> Cli<'a> {
         Ok(output::used(&answer(Call { within: blocks::SCAN_WITHIN, ..call }).await?.stdout)?)
     }
 
+    /// Whether the OSDs block a client.
+    pub async fn is_blocked(&self, client: &str) -> Result<bool, RbdError> {
+        let call = self.ceph_call(&["osd", "blocklist", "ls", "--format", "json"]);
+        Ok(output::is_blocked(&answer(call).await?.stdout, client)?)
+    }
+
     /// The addresses that the OSDs block.
     pub async fn blocklist(&self) -> Result<Vec<String>, RbdError> {
         let call = self.ceph_call(&["osd", "blocklist", "ls", "--format", "json"]);
@@ -396,6 +403,11 @@ impl<'a> Cli<'a> {
     /// Tests the right to remove from the blocklist, with an address that no client has (RFC 5737).
     pub async fn try_blocklist_removal(&self) -> Result<(), RbdError> {
         answer(self.blocklist_remove("192.0.2.1:0/1").0).await.map(drop)
+    }
+
+    /// Makes an image primary again whose newest mirror snapshot is its own demotion. No data changes.
+    pub fn undo_demotion(&self, image: &ImageName) -> Change {
+        Change(self.rbd_call(&["mirror", "image", "promote", image.as_str()]))
     }
 
     /// Demotes an image.

@@ -277,6 +277,13 @@ pub struct ImageStatus {
     pub peer_states: Vec<String>,
 }
 
+impl ImageStatus {
+    /// Whether rbd-mirror refuses to copy to it, because it has data of its own.
+    pub fn is_split_brain(&self) -> bool {
+        self.state == "up+error" && self.description.contains("split-brain")
+    }
+}
+
 /// The progress of an image's replay, from the description in its status. Up to 30 s old.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 pub struct Replay {
@@ -434,6 +441,29 @@ pub fn schedule(json: &[u8]) -> Result<Vec<String>, Unreadable> {
 /// Ceph 16.2.15 prints two lists, one after the other: clients and ranges. Ceph pull request 65681 has both in one
 /// object.
 pub fn blocklist(json: &[u8]) -> Result<Vec<String>, Unreadable> {
+    Ok(clients_and_ranges(json)?.0)
+}
+
+/// Whether that list has the client `ADDRESS:PORT/NONCE`, its whole host, or a range with it. ceph-csi fences a lost node by a range.
+///
+/// # Errors
+/// [`Unreadable`].
+pub fn is_blocked(json: &[u8], client: &str) -> Result<bool, Unreadable> {
+    let split = |text: &str| {
+        let (socket, number) = text.rsplit_once('/')?;
+        Some((socket.parse::<std::net::SocketAddr>().ok()?.ip(), number.parse::<u64>().ok()?))
+    };
+    let covers = |range: &String| {
+        let (network, prefix) = split(range)?;
+        Some(ipnet::IpNet::new(network, prefix.try_into().ok()?).ok()?.contains(&split(client)?.0))
+    };
+    let whole_host = format!("{}/0", client.split('/').next().unwrap_or_default());
+    let (clients, ranges) = clients_and_ranges(json)?;
+    Ok(clients.iter().any(|one| one == client || *one == whole_host)
+        || ranges.iter().any(|one| covers(one) == Some(true)))
+}
+
+fn clients_and_ranges(json: &[u8]) -> Result<(Vec<String>, Vec<String>), Unreadable> {
     let unreadable = |why: String| Unreadable { what: "ceph osd blocklist ls", why: brief(&why) };
     let json = std::str::from_utf8(json).map_err(|error| unreadable(error.to_string()))?;
     let values: Result<Vec<Value>, _> = serde_json::Deserializer::from_str(json).into_iter().collect();
@@ -448,7 +478,7 @@ pub fn blocklist(json: &[u8]) -> Result<Vec<String>, Unreadable> {
         list.as_array()?.iter().map(|entry| Some(entry.get(key)?.as_str()?.to_owned())).collect()
     };
     match (clients.and_then(|list| texts(list, "addr")), ranges.map(|list| texts(list, "range"))) {
-        (Some(clients), None | Some(Some(_))) => Ok(clients),
+        (Some(clients), ranges @ (None | Some(Some(_)))) => Ok((clients, ranges.flatten().unwrap_or_default())),
         _ => Err(unreadable("it is not a list of clients, with or without one of ranges".into())),
     }
 }
@@ -570,6 +600,7 @@ pub fn facts(
         source_time_ms: newest_complete.and(source_time_s).map(|seconds| seconds.saturating_mul(1000)),
         orphan: copies.iter().any(|copy| copy.is_orphan()),
         peer_primary: status.is_some_and(|status| status.peer_primary),
+        split_brain: !mirroring.primary && status.is_some_and(ImageStatus::is_split_brain),
         half_demoted: syncing.is_some_and(|copy| copy.state == MirrorState::Demoted),
         demoted: snapshots
             .iter()

@@ -91,7 +91,8 @@ impl Pair<'_> {
                 None => {}
             },
             Event::Exported { version, .. } => context.take_exports(version),
-            Event::Tried { broken, .. } => context.take_preflight(broken),
+            Event::Tried { broken, risks, .. } => context.take_preflight(broken, risks),
+            Event::ImageRead { image, .. } => context.take_image(image),
             Event::Lease { until_ms, holder, epoch, .. } => {
                 (context.watch.lease_until_ms, context.watch.lease_holder) = (until_ms, holder);
                 follow_epoch(context, epoch);

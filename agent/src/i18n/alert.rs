@@ -21,6 +21,8 @@ messages! {
     alert_wrong_volume(site): "the mirrored volume does not hold the data of Nexus at {site}", "被镜像的卷不包含 {site} 的 Nexus 的数据";
     alert_missing_copy(site): "{site} has no copy of the volume", "{site} 没有该卷的副本";
     alert_drill: "a drill has failed, and a takeover would probably fail at the same step", "演练失败，接管很可能在同一步骤失败";
+    alert_degraded: "A failover would work only in part", "故障切换只能部分生效";
+    alert_not_automatic: "No failover would start automatically", "故障切换不会自动开始";
     alert_not_ready: "a failover would fail now", "现在进行故障切换将会失败";
     alert_points: "recovery points are not taken as configured", "恢复点未能按配置生成";
     alert_differs(site): "the copy at {site} lacks data", "{site} 的副本缺少数据";
@@ -72,6 +74,8 @@ fn headline(alert: &Alert, language: Language) -> String {
         Problem::MissingCopy => language.alert_missing_copy(site),
         Problem::FailedDrill => language.alert_drill().into(),
         Problem::FailedPreflight | Problem::NotReady | Problem::StrayClone => language.alert_not_ready().into(),
+        Problem::Degraded => language.alert_degraded().into(),
+        Problem::NotAutomatic => language.alert_not_automatic().into(),
         Problem::FailingPoints => language.alert_points().into(),
         Problem::DifferingCopy => language.alert_differs(site),
         Problem::FailingComparison => language.alert_not_compared().into(),

@@ -45,6 +45,8 @@ messages! {
     observe_only: "The mode is observe, so no failover starts. Set “mode: confirm” and reload.", "当前为 observe 模式，不会启动故障切换。请设置 “mode: confirm” 并重新加载。";
     failover_paused: "Failover is paused.", "故障切换已暂停。";
     not_ready(site): "{site} is not ready to take over.", "{site} 尚未做好接管准备。";
+    degraded: "A failover would work only in part.", "故障切换只能部分生效。";
+    not_automatic: "The mode is auto, but the next failover would wait for an approval.", "模式为 auto，但下一次故障切换将等待审批。";
     copy_in_doubt(image): "The copy of {image} may lack data. It is in doubt until it has been compared (docs/on-call.md).", "{image} 的副本可能缺少数据。在完成比较之前，它仍然存疑（docs/on-call.md）。";
     copy_differs(image): "The standby's copy of {image} lacks data. Production is not affected.", "备用站点的 {image} 副本缺少数据。生产环境不受影响。";
     node_silent(site): "The node of Nexus at {site} has lost Ceph. No recovery point is taken or proven until it is back.", "{site} 上 Nexus 所在的节点已与 Ceph 断开。恢复连接之前，不会创建或证实恢复点。";
@@ -59,7 +61,7 @@ messages! {
     never_drilled: "No drill has proven the takeover yet.", "接管尚未经过演练验证。";
     drill_failed(run): "Drill {run} failed. A takeover would probably fail too.", "演练 {run} 失败，接管很可能同样失败。";
     drill_overdue: "The last successful drill is too old.", "上次成功的演练已过去太久。";
-    drill_outdated: "The exported objects have changed since the last successful drill.", "上次成功演练之后，导出的对象已变更。";
+    drill_outdated: "The exported objects or the image of Nexus have changed since the last successful drill.", "上次成功演练之后，导出的对象或 Nexus 的容器镜像已变更。";
     no_recovery_point(site): "There is no recovery point at {site} yet.", "{site} 还没有恢复点。";
     points_fail: "Recovery points are not taken as configured.", "恢复点未能按配置生成。";
     not_drillable: "The takeover is not drilled (clone.drill_on_copy). Only the preflight checks vouch for it.", "接管未经演练（clone.drill_on_copy），仅由预检确认。";
@@ -198,6 +200,8 @@ impl Language {
             Concern::ObserveOnly => self.observe_only().into(),
             Concern::Paused => self.failover_paused().into(),
             Concern::NotReady { .. } => self.not_ready(local),
+            Concern::Degraded { .. } => self.degraded().into(),
+            Concern::NotAutomatic { .. } => self.not_automatic().into(),
             Concern::CopyInDoubt { image } => self.copy_in_doubt(image),
             Concern::CopyDiffers { image } => self.copy_differs(image),
             Concern::CopyNotCompared => self.copy_not_compared(remote),

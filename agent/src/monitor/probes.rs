@@ -180,12 +180,23 @@ impl Monitor {
                 readiness::sample::follow(id, of_pair.clone(), hold_down, self.of_settings(), changed.clone());
             self.after(first, "sample", sampling);
             self.after(first, "health", readiness::health::watch(id, of_pair.clone(), hold_down, self.of_settings()));
+            let (report, exports) = tokio::sync::watch::channel(readiness::exports::ExportState::default());
+            // No drill vouches for a switch, and its checks are cheap.
+            let is_switch = of_pair.pair.purpose() == understudy_core::Purpose::Route;
             self.after(
-                first + FIRST_TRIAL,
+                if is_switch { first } else { first + FIRST_TRIAL },
                 "preflight",
-                readiness::trials::renew(id, of_pair.clone(), self.of_settings(), self.preflight.subscribe(), changed),
+                readiness::trials::renew(
+                    id,
+                    of_pair.clone(),
+                    self.of_settings(),
+                    self.preflight.subscribe(),
+                    changed,
+                    exports,
+                ),
             );
-            let exporting = readiness::exports::renew(id, of_pair.clone(), self.of_settings(), self.metrics.clone());
+            let exporting =
+                readiness::exports::renew(id, of_pair.clone(), self.of_settings(), self.metrics.clone(), report);
             self.after(first, "exports", exporting);
             self.after(first, "lost artifacts", super::lost::watch(id, of_pair.clone(), self.of_settings()));
             resources.push(of_pair);

@@ -241,6 +241,7 @@ fn is_decision(record: &Record) -> bool {
             | Record::PointsLost { .. }
             | Record::HistoryChanged { .. }
             | Record::Exported { .. }
+            | Record::ImageSeen { .. }
             | Record::Alerted { .. }
             | Record::AlertResolved { .. }
     )

@@ -160,6 +160,7 @@ pub fn sentence(record: &Record, sites: &SiteNames) -> Option<String> {
             format!("{} planned a switchover for {}: {why}", plan.by, date_time(plan.at_wall_ms))
         }
         Record::SwitchoverPlanned { plan: None, why, .. } => format!("the planned switchover is over: {why}"),
+        Record::ImageSeen { image, .. } => format!("Nexus runs from the container image {image}"),
         Record::Exported { version, .. } => format!("a failover uses version {version} of the exported objects"),
         Record::Unblocked { by, .. } => format!("{by} allowed automatic failover again"),
         Record::OldPrimaryReturned { seen, .. } => {

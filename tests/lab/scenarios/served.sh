@@ -45,15 +45,38 @@ events_and_outage() { # EVENT...
   journal_verifies
 }
 
-# A pair that promotes goes on with `reprotect` at a, which `lab home` has.
 thaw_and_return() {
   expect "b has the old artifact" comes_from b first/1
   announce "the OSD of a is thawed"; send_signal CONT a/osd
-  [ -z "${LAB_OLD_KERNEL:-}" ] || return 0
-  slowly 300 "next: offers the return" seen '.protection.order.order == "return"'
-  expect "the service returns" understudy_ return "$pair" --wait
+  if [ -n "${LAB_OLD_KERNEL:-}" ]; then reprotect_and_switch_back; else return_from_clone; fi
   soon 90 "users upload to a" uploads_at a served/at-a
   expect "a has what was uploaded to b" comes_from a served/at-b
+}
+
+return_from_clone() {
+  slowly 300 "next: offers the return" seen '.protection.order.order == "return"'
+  expect "the service returns" understudy_ return "$pair" --wait
+}
+
+# The daemon at a has the settings of the same `init`. LAB_STAYS: the seconds for which it must keep its RPO.
+reprotect_and_switch_back() {
+  local end
+  slowly 300 "next: asks for a reprotect at a" seen '.protection.action.act.name == "reprotect_other_site"'
+  journal_verifies
+  send_signal KILL us/understudy
+  ln -sfn "$LAB/newcomer/gz" "$LAB/us-gz"
+  echo "state: { file: $LAB/newcomer/state-gz }" >>"$LAB/us-gz/understudy.yaml"
+  daemon_dir=us-gz from_record=0; start_daemon
+  soon 60 "the daemon at a answers" seen .role
+  type_next_until 600 '.run.kind == "reprotect" and .run.phase.ending.ending == "succeeded"'
+  end=$((SECONDS + ${LAB_STAYS:-1200}))
+  type_next_until 900 '.protection.state == "protected"'
+  understudy_ preflight >&2 || true
+  while [ $SECONDS -lt $end ]; do
+    sleep 60
+    expect "the possible loss is within rpo_max: $(seen .bound.at_most) ms" seen '(.bound.at_most // 1e12) < .targets.rpo_max_ms'
+  done
+  expect "the service moves back" understudy_ switchover "$pair" --reason home --wait
 }
 
 is_sampled() { grep -qF "releases/$1" "$LAB/newcomer/state/nexus/$pair.json"; } # NAME

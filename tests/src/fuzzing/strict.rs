@@ -34,6 +34,11 @@ pub(super) fn may_be(world: &str, name: &str, bytes: &[u8], value: &str) -> Verd
         ("nexus", "maven-metadata.xml") => {
             value.contains("<versions>").then_some(()).ok_or("it has no list of versions".into())
         }
+        // Any text is a log.
+        ("nexus", "log") => Ok(()),
+        ("nexus", "free space") => (String::from_utf8_lossy(bytes).split_whitespace().count() >= 6)
+            .then_some(())
+            .ok_or("it has no six numbers".into()),
         ("nexus", _) => is_json(bytes),
         // serde_json accepts invalid UTF-8 in unused keys, and kube passes it raw bytes.
         ("kubernetes", _) | ("orders", "status at the command line") => {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Context as _, anyhow, ensure};
 use tokio::time::sleep;
 use understudy_agent::parse_commands;
-use understudy_core::{Act, Concern, Next, Offer, OperatorCommand, PairView, Problem, ProtectionState, Site};
+use understudy_core::{Act, Concern, Gate, Next, Offer, OperatorCommand, PairView, Problem, ProtectionState, Site};
 use understudy_fakes::side::Side;
 
 use super::machine::{now, simulated};
@@ -101,6 +101,8 @@ impl Play<'_> {
                 let is_not_ours = self.played.borrow().counts.contains_key("an administrator sets the read-only mode");
                 (has_lost_state || is_not_ours) && sites.world().site(side(site)).nexus.end_read_only_mode()
             }
+            Act::UpgradeNexus { site } => sites.upgrade_operator(side(site)),
+            Act::OpenGate { gate: Gate::Witness } => sites.start_witness(),
             Act::RepairNode => sites.end_hang(),
             Act::PromoteImage { .. } => has_lost_state && sites.promote_at_gz().await,
             Act::CorrectPassword => self.enter("understudy reload", pair, host).await,

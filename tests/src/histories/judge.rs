@@ -480,8 +480,10 @@ impl Judge {
         let keeps_claim = !world.ledger.of(Kind::Demote).is_empty() || self.has_cancelled_promotion;
         let kinds = &kinds[..if keeps_claim { 5 } else { 7 }];
         let is_left = |object: &&Value| {
-            let is_of_run =
-                object["kind"] != "Namespace" && !object["metadata"]["annotations"]["understudy/run"].is_null();
+            let is_kept = self.renewal.is_some() && object["metadata"]["annotations"]["understudy/copy-of"].is_string();
+            let is_of_run = !is_kept
+                && object["kind"] != "Namespace"
+                && !object["metadata"]["annotations"]["understudy/run"].is_null();
             kinds.iter().any(|kind| object["kind"] == *kind) || is_of_run && !keeps_claim
         };
         let left: Vec<_> =

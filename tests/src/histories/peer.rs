@@ -30,6 +30,11 @@ impl Play<'_> {
         };
         let line = match &pair.protection.action {
             Next::Run { offer } | Next::ByHand { act: Act::FixDrill, then: Some(offer) } => &offer.command,
+            Next::ByHand { act: Act::UpgradeNexus { .. }, then: Some(offer) }
+                if self.sites.upgrade_operator(Side::A) =>
+            {
+                &offer.command
+            }
             // The daemon at gz cannot tell a clone that will return from a volume that stays.
             _ if is_asked && is_idle(&pair) => &set_aside,
             _ => return Ok(pair.protection.state == ProtectionState::Protected && is_idle(&pair)),

@@ -155,6 +155,7 @@ impl Sites {
         all["state"]["file"] = json!(state);
         (all["site"], all["other_site"]) = (json!("sh"), json!("gz"));
         slow_down(&mut all);
+        all["doubt"]["automatic_window"] = json!("5m");
         if history.has("replicas") {
             all["high_availability"] =
                 json!({ "encryption_key": all["pairs"][0]["restore"]["capture"]["encryption_key"] });

@@ -60,11 +60,21 @@ fn a_class_that_is_left_out_is_written_out_as_empty() {
 }
 
 #[test]
+fn a_class_in_the_old_annotation_moves_to_the_spec() {
+    let claim = "{ apiVersion: v1, kind: PersistentVolumeClaim, spec: { accessModes: [ReadWriteOnce] },
+        metadata: { name: data, annotations: { volume.beta.kubernetes.io/storage-class: fast } } }";
+    let claim = crate::manifest::read_bytes("claim", claim.as_bytes()).unwrap().remove(0);
+
+    assert_eq!(clean(&claim)["spec"]["storageClassName"], "fast");
+}
+
+#[test]
 fn what_every_cluster_makes_for_itself_is_left_out() {
     let of_cluster = "
 apiVersion: v1
 kind: List
 items:
+- {apiVersion: v1, kind: ConfigMap, metadata: {name: istio-ca-root-cert}}
 - {apiVersion: v1, kind: ConfigMap, metadata: {name: kube-root-ca.crt}}
 - {apiVersion: v1, kind: Secret, metadata: {name: default-token}, type: kubernetes.io/service-account-token}
 - {apiVersion: v1, kind: Secret, metadata: {name: sh.helm.release.v1.nexus.v1}, type: helm.sh/release.v1}

@@ -39,7 +39,10 @@ fn the_copy_of_an_ingress_has_its_class_and_certificate_and_no_real_name() {
     let copy = trial.route.unwrap();
     assert!(!copy.to_string().contains("example.net") && trial.certificate_later.is_some(), "{copy}");
     assert_eq!([&copy["spec"]["ingressClassName"], &copy["spec"]["tls"][0]["secretName"]], ["nginx", "tls"]);
-    let kept = json!({ DNS_CONTROLLER: "understudy", ALB_TLS: "x.understudy.invalid=system/tls", "nginx.ingress.kubernetes.io/proxy-body-size": "0" });
+    let kept = json!({
+        DNS_CONTROLLER: "understudy", NEW_DNS_CONTROLLER: "understudy", ALB_TLS: "x.understudy.invalid=system/tls",
+        "nginx.ingress.kubernetes.io/proxy-body-size": "0",
+    });
     assert_eq!(copy["metadata"]["annotations"], kept);
     assert_eq!(trial.service["spec"]["ports"], json!([{ "port": 80, "targetPort": "proxy" }]));
     assert_eq!(trial.allowed, [json!({ "ports": [{ "port": "proxy" }] })]);

@@ -100,6 +100,17 @@ fn a_container_that_never_ended_is_no_reason_to_read_logs() {
     assert!(has_ended(&pod(1, json!({ "running": {} }))));
 }
 
+#[tokio::test]
+async fn a_refusal_of_newer_data_is_recognised_in_our_pod_only() {
+    const LINE: &str = "org.sonatype.nexus.upgrade.datastore.UpgradeException: The database appears to be from a later version of Nexus Repository";
+    let (client, _) = server(|_| Reply::Text(200, LINE));
+    let ours = pod(1, json!({ "running": {} }));
+    let other = serde_json::from_str(&json!(ours).to_string().replace("\"data\"", "\"other\"")).unwrap();
+
+    assert!(message("sh", &client, "nexus-dr", &[ours], Nexus::Fails).await.unwrap().contains(OLDER_NEXUS));
+    assert_eq!(message("sh", &client, "nexus-dr", &[other], Nexus::Fails).await, None);
+}
+
 fn pod(restarts: u32, state: Value) -> Pod {
     let container = json!({ "name": "nexus", "image": "", "imageID": "", "ready": false, "restartCount": restarts, "state": state });
     let volumes = json!([{ "name": "data", "persistentVolumeClaim": { "claimName": "data" } }]);
@@ -110,7 +121,11 @@ fn pod(restarts: u32, state: Value) -> Pod {
 
 /// The message of the fault. Only that of a database may lead to an older recovery point.
 async fn message(site: &str, client: &kube::Client, namespace: &str, pods: &[Pod], nexus: Nexus) -> Option<String> {
-    let found = fault(site, client, namespace, pods, nexus).await?;
+    let (_files, settings) = crate::testing::kube::bundle();
+    let names = understudy_core::SiteNames { remote: None, local: Some(site.into()) };
+    let mut ctx = crate::ReadContext::new(crate::testing::pair(&settings).into(), names);
+    ctx.standby = Some(client.clone());
+    let found = fault(&ctx.local(), namespace, pods, nexus).await?;
     assert_eq!(matches!(found, StepError::Damaged(_)), found.to_string().ends_with(REMEDY));
     Some(found.to_string())
 }

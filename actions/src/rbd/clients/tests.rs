@@ -46,7 +46,8 @@ async fn a_mapping_that_has_vanished_counts_until_its_node_has_released_the_volu
         let site = Site::with(&["rbd/data"]);
         site.write("blocklist", blocklist);
         let (address, cookie) = ("10.0.0.7:0/77".into(), "1".into());
-        let mapping = Mapping { image: "rbd/data".into(), address, cookie, node: Some("a-1".into()), pod: None };
+        let mapping =
+            Mapping { image: "rbd/data".into(), address, cookie, node: Some("a-1".into()), pod: None, uptime: None };
         let mut ctx = site.context_of_both(Step::Overwrite, |input| input.mappings = vec![mapping]);
         let (_files, settings) = bundle();
         let own = std::sync::Arc::get_mut(&mut ctx.pair).unwrap();
@@ -80,4 +81,21 @@ async fn a_client_that_was_seen_still_counts_when_ceph_stops_answering() {
 async fn why_at(ctx: &Context) -> Option<String> {
     let left = remaining(ctx, &ctx.remote(), Duration::ZERO, Duration::from_secs(60)).await.unwrap();
     left.map(|(Remaining::Open(why) | Remaining::MayReturn(why))| why)
+}
+
+#[tokio::test]
+async fn a_node_that_was_not_ready_has_released_its_volumes_only_after_a_restart() {
+    let (then, later) = ("2026-01-01T00:00:00Z", "2026-01-02T00:00:00Z");
+    for (boot, since, expected) in [("1", then, true), ("1", later, false), ("2", later, true)] {
+        let ((_files, settings), shelf) = (bundle(), Shelf::default());
+        let conditions = json!([{ "type": "Ready", "status": "True", "lastTransitionTime": since }]);
+        let status = json!({ "conditions": conditions, "nodeInfo": { "bootID": boot } });
+        shelf.put("/api/v1/nodes/a-1", json!({ "metadata": { "name": "a-1" }, "status": status }));
+        let mut ctx = crate::ReadContext::new(pair(&settings).into(), understudy_core::SiteNames::default());
+        ctx.primary = Some(server(move |asked| shelf.answer(asked)).0);
+
+        let before = NodeUptime { boot_id: "1".into(), ready_since: then.into() };
+
+        assert_eq!(has_released(&ctx.remote(), "a-1", Some(&before)).await, expected, "{boot} {since}");
+    }
 }

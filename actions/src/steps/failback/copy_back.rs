@@ -14,8 +14,9 @@ use super::sites::{ReturnSites, STALLED_WHILE_SERVING as STALL_LIMIT};
 use super::users;
 use crate::context::estimate::size;
 use crate::exports::follow_upgrade;
-use crate::rbd::{recovery_point, snapshots};
-use crate::{Context, StepDone, StepError};
+use crate::rbd::snapshots;
+use crate::workload::data_version;
+use crate::{Context, StepDone, StepError, recovery_point};
 
 /// A pass that writes no more than this is the last of its kind.
 const LITTLE: u64 = 32 << 20;
@@ -107,6 +108,7 @@ async fn mirror(ctx: &Context, sites: &ReturnSites<'_>, passes: &Passes) -> Resu
     let taken_ms = snapshots::time_of_pass(&equal).unwrap_or_default() - signed(millis(ctx.pair.writeback_window.0));
     let point = RecoveryPoint { taken_ms };
     follow_upgrade(ctx, jiff::Timestamp::from_millisecond(taken_ms).unwrap_or_default()).await?;
+    data_version::note(ctx, &sites.there, taken_ms, data_version::running(&sites.here).await).await?;
     sites.until_room(ctx).await?.send(&point.to_string()).await?;
     ctx.note(COPIED_BACK, &sites.until_point_arrives(ctx, point).await?).await?;
     let is_older = |name: &str| snapshots::time_of_pass(name).is_some() && name != equal;

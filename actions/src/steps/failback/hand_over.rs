@@ -15,8 +15,9 @@ use super::{preserve, users};
 use crate::context::estimate::size;
 use crate::exports::follow_upgrade;
 use crate::nexus::App;
-use crate::rbd::{clients, recovery_point};
-use crate::{Context, StepDone, StepError};
+use crate::rbd::clients;
+use crate::workload::data_version;
+use crate::{Context, StepDone, StepError, recovery_point};
 
 /// The note with the recovery point.
 pub(super) const POINT: Note<RecoveryPoint> = Note::point("point");
@@ -44,6 +45,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         passes.run(ctx, &sites, Kind::Quick).await?;
     }
     follow_upgrade(ctx, understudy_clients::clock::timestamp()).await?;
+    data_version::note(ctx, &sites.there, wall_ms(), data_version::running(&sites.here).await).await?;
     let app = sites.here.app().await?;
     let frozen = stop_writes(ctx, &sites, &app).await?;
     let point = RecoveryPoint { taken_ms: wall_ms() };

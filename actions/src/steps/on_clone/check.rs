@@ -58,7 +58,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 async fn refuse_damaged(ctx: &Context, namespace: &str) -> Result<(), StepError> {
     let client = ctx.standby()?;
     let all = pods::list(client, namespace).await.unwrap_or_default();
-    match log::fault(ctx.standby_site(), client, namespace, &all, log::Nexus::Serves).await {
+    match log::fault(&ctx.local(), namespace, &all, log::Nexus::Serves).await {
         Some(error @ StepError::Damaged(_)) => note_point(ctx, DAMAGED).await.and(Err(error)),
         _ => Ok(()),
     }

@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use tokio::time::Instant;
+use understudy_clients::clock::wall_ms;
 use understudy_clients::rbd::Cli;
 use understudy_clients::rbd_output::{Snapshot, complete};
 use understudy_core::note::{HELD_POINT, MADE_BY, OLDER_THAN, PREFERRED, SNAPSHOT};
@@ -22,6 +23,7 @@ use crate::manifests::bundle::{Bundle, Claim};
 use crate::manifests::ceph_csi::is_encrypted;
 use crate::rbd::images::exists;
 use crate::rbd::{change, change_again, held, marks, snapshots};
+use crate::workload::data_version::{Record, time_of};
 use crate::workload::{bound, restore};
 use crate::{Context, ReadContext, StepDone, StepError};
 
@@ -91,7 +93,12 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         // A return needs this snapshot to find what has changed. Nothing has mounted the clone yet.
         snapshots::ensure(&cli, image, &snapshots::base_of(point), &*ctx.gate).await?;
     }
-    if ctx.input.kind.is_takeover() && ctx.noted(SNAPSHOT)?.is_some() {
+    // A clone inherits today's metadata, whichever snapshot it is made of.
+    Record::update(&ctx.local(), image, &*ctx.gate, |record| record.go_back(wall_ms(), time_of(&snapshot))).await?;
+    if ctx.input.kind.is_takeover()
+        && ctx.noted(SNAPSHOT)?.is_some()
+        && held::all_points(&cli, source).await?.pop() != point
+    {
         Origin::OlderPoint.mark(&cli, image, &*ctx.gate).await?;
     }
     let is_proven = ctx.noted(PREFERRED)?.is_some_and(|preference| Some(preference.proven) == point);

@@ -24,9 +24,9 @@ use crate::rbd::images::exists;
 use crate::rbd::mirror::Mirror;
 use crate::rbd::snapshots::DRILL;
 use crate::rbd::trash::{self, Keep};
-use crate::rbd::{beside_writer, claims, recovery_point};
+use crate::rbd::{beside_writer, claims};
 use crate::workload::deploy;
-use crate::{Context, ReadContext, StepDone, StepError};
+use crate::{Context, ReadContext, StepDone, StepError, recovery_point};
 
 /// The note with the time of the snapshots, once all of them are complete at this site.
 pub(crate) const TAKEN: Note<RecoveryPoint> = Note::point("taken");

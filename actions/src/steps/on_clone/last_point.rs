@@ -10,10 +10,10 @@ use understudy_clients::clock::wall_ms;
 use understudy_core::{DB_FLUSH_MS, PointState, RecoveryPoint};
 
 use crate::context::poller::Poller;
-use crate::rbd::{claims, recovery_point};
+use crate::rbd::claims;
 use crate::workload::stop::is_stopped_by_fence;
 use crate::workload::version;
-use crate::{Context, StepDone, StepError};
+use crate::{Context, StepDone, StepError, recovery_point};
 
 /// rbd-mirror records how far it is all the time. This leaves room for its restart.
 const STALL_LIMIT: Duration = Duration::from_secs(900);

@@ -9,14 +9,15 @@ use serde_json::json;
 use understudy_core::note::{DAMAGED, EXITS, NOT_READY};
 use understudy_core::{Note, RecoveryPoint, Step};
 
-use super::private::{published, unpublished};
 use super::{init_pod, ownership};
+use crate::clones::private::{published, unpublished};
 use crate::clones::{CloneRef, POINT, isolation, serving};
 use crate::k8s::object::{PUBLISH, run_of};
 use crate::k8s::pod_shell::Shell;
 use crate::k8s::pod_template::{PodTemplate, layout};
 use crate::k8s::pods;
 use crate::manifests::bundle::Bundle;
+use crate::workload::data_version;
 use crate::workload::deploy::{self, Ready};
 use crate::{Context, StepDone, StepError};
 
@@ -30,6 +31,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let bundle = clone.bundle(ctx)?;
     let template = PodTemplate::read(&ctx.state, &ctx.pair)?;
     let mut resource = deploy::load(ctx, Some(&bundle))?;
+    ctx.local().workload_of(resource.clone(), Some(&bundle)).await?.fit_to_data(ctx, &mut resource.object).await?;
     let publish = json!([{ "op": "replace", "path": "/spec", "value": resource.object["spec"] }]);
     let mut hidden = unpublished(&resource.object, &ctx.pair.clone.private);
     if !resource.is_workload() || hidden != resource.object {
@@ -112,6 +114,13 @@ async fn inspect(ctx: &Context, bundle: &Bundle, template: &PodTemplate) -> Resu
     let shell = Shell::of(&all, bundle.claim_names())
         .ok_or_else(|| StepError::transient("no pod of Nexus runs on the clone"))?;
     let pod = shell.pod;
+    // The point of a drill may be from before an upgrade, and that of the next failover is not.
+    if ctx.input.kind.is_drill()
+        && let Some(active) =
+            data_version::running(&ctx.remote()).await.filter(|one| one.writer.is_chosen_by_operator())
+    {
+        active.writer.refuse_older(shell.container.image.as_deref().unwrap_or_default(), ctx.standby_site())?;
+    }
     let is_on_host_network = PodTemplate::of(pod, shell.container).host_network;
     let (unlisted, (), exposed) = tokio::try_join!(
         isolation::check_others(ctx, &bundle.namespace, pod.labels(), is_on_host_network),

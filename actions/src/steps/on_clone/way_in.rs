@@ -17,7 +17,7 @@ use understudy_config::{ConnectTo, Place};
 use understudy_core::Routed;
 use understudy_core::note::UNPROVEN;
 
-use super::private::NO_HOST;
+use crate::clones::private::NO_HOST;
 use crate::clones::{CloneRef, isolation};
 use crate::context::poller::Poller;
 use crate::k8s::call::{is_forbidden, is_not_admitted};
@@ -113,7 +113,7 @@ async fn try_way(ctx: &Context, clone: &CloneRef, bundle: &Bundle, is_read_only:
             applied => applied?,
         };
     }
-    isolation::let_in(ctx, clone, bundle, &json!(labels), &trial.allowed).await?;
+    isolation::let_in(ctx, clone, bundle, &json!(labels), &by_number(&trial.allowed, shell.pod)).await?;
     let mut poller = Poller::within(WITHIN);
     loop {
         let answer = caller.ask().await;
@@ -135,6 +135,15 @@ async fn try_way(ctx: &Context, clone: &CloneRef, bundle: &Bundle, is_read_only:
         match status {
             Some(status) if is_login && (is_new || is_over) || is_new && status.is_redirection() => {
                 return unproven(&format!("{} answers with {status} before Nexus does", trial.title));
+            }
+            None | Some(StatusCode::NOT_FOUND)
+                if is_over && refusal.is_none() && may_have_other_listener(route).await? =>
+            {
+                return unproven(&format!(
+                    "the gateway has accepted a copy of {} under a made-up name, and does not serve it on port {port}. Its listener \
+                     there may have a host name; only a switchover proves that",
+                    trial.title
+                ));
             }
             _ if is_over => return Err(StepError::permanent(not_reached(ctx, place, &trial, &answer, refusal))),
             _ => {}
@@ -223,6 +232,27 @@ async fn refusal(route: &Object) -> Result<Option<String>, StepError> {
     let route = json!(route.get().await?);
     let mut conditions = items(&route["status"]["parents"]).flat_map(|parent| items(&parent["conditions"]));
     Ok(conditions.find(|one| one["status"] == "False").and_then(|one| Some(one["reason"].as_str()?.to_owned())))
+}
+
+/// A gateway accepts a route without a `sectionName` if any of its listeners does.
+async fn may_have_other_listener(route: Option<(&Value, &Object)>) -> Result<bool, StepError> {
+    let Some((_, at)) = route else { return Ok(false) };
+    let route = json!(at.get().await?);
+    let is_accepted = |one: &Value| one["type"] == "Accepted" && one["status"] == "True";
+    Ok(items(&route["status"]["parents"])
+        .any(|parent| parent["parentRef"]["sectionName"].is_null() && items(&parent["conditions"]).any(is_accepted)))
+}
+
+/// kube-ovn keeps one number for each name of a port in a namespace, which may be that of another pod.
+fn by_number(rules: &[Value], pod: &Pod) -> Vec<Value> {
+    let own = || pod.spec.iter().flat_map(|spec| &spec.containers).flat_map(|one| one.ports.iter().flatten());
+    let mut rules = rules.to_vec();
+    for port in rules.iter_mut().filter_map(|rule| rule.get_mut("ports")?.as_array_mut()).flatten() {
+        if let Some(named) = own().find(|one| one.name.as_ref().is_some_and(|name| port["port"] == *name)) {
+            port["port"] = json!(named.container_port);
+        }
+    }
+    rules
 }
 
 fn not_reached(

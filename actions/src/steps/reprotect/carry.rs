@@ -1,9 +1,9 @@
 //! Step `carry` of a reprotect: copies the uploads that only this site has to the active one. Start reading at [`run`].
 
 use understudy_core::note::FROZEN;
-use understudy_core::{KeepOlder, RecoveryPoint, Step};
+use understudy_core::{ImageName, KeepOlder, RecoveryPoint, Step};
 
-use super::{HERE, THERE, carry_mode, image_there, standby};
+use super::{HERE, THERE, carry_mode, image_there, isolated, standby};
 use crate::k8s::pods;
 use crate::nexus::divergence::Divergence;
 use crate::rbd::{history, marks, snapshots};
@@ -17,38 +17,49 @@ const MAX_LAG_MS: u64 = 12 * 3_600_000;
 /// # Errors
 /// [`StepError`] if the Nexus of either site does not answer.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    let diverged = match diverged_at(ctx).await? {
-        Ok(diverged) => diverged,
-        Err(nothing) => return Ok(StepDone::with_detail(nothing)),
+    let site = ctx.standby_site();
+    let Some(here) = ctx.noted_by(Step::Survey, HERE)? else {
+        return Ok(StepDone::with_detail(format!("{site} has no data that the other site lacks")));
     };
-    let app = ctx.local().app().await?.on_older_data();
+    let unsearched = async |why: String| {
+        let warning =
+            format!("the files that only {here} at {site} has were neither copied nor listed, and stay on it: {why}");
+        ctx.warn(None, warning).await.map(StepDone::with_detail)
+    };
+    let diverged = match diverged_at(ctx, &here).await? {
+        Ok(diverged) => diverged,
+        Err(why) => return unsearched(why).await,
+    };
+    let (local, bundle, mode) = (ctx.local(), ctx.bundle()?, carry_mode(ctx, &image_there(ctx)?).await?);
+    isolated::remove(ctx, &bundle).await?;
+    if bundle.pods(&pods::list(ctx.standby()?, &bundle.namespace).await?).next().is_none() {
+        let copied = async {
+            isolated::start(ctx, &bundle, &here).await?.copy_late_uploads(ctx, &ctx.remote(), diverged, mode).await
+        };
+        let copied = Box::pin(copied).await;
+        isolated::remove(ctx, &bundle).await?;
+        return match copied {
+            Err(error @ (StepError::Permanent { .. } | StepError::Damaged(_))) => unsearched(error.with_causes()).await,
+            copied => copied,
+        };
+    }
+    let app = local.app().await?.on_older_data();
     app.until_it_answers(ctx).await?.map_err(|error| {
-        let site = ctx.standby_site();
-        let what =
-            format!("Nexus at {site} does not list its repositories. To do without the uploads that only it has, stop it, then retry");
+        let what = format!("Nexus at {site} does not list its repositories. Repair or delete it, then retry");
         StepError::permanent(what).because(error)
     })?;
     if app.frozen_reason().await.is_ok_and(|reason| reason.is_some()) {
-        ctx.note(FROZEN, &ctx.standby_site().to_owned()).await?;
+        ctx.note(FROZEN, &site.to_owned()).await?;
     }
-    app.copy_late_uploads(ctx, &ctx.remote(), diverged, carry_mode(ctx, &image_there(ctx)?).await?).await
+    app.copy_late_uploads(ctx, &ctx.remote(), diverged, mode).await
 }
 
 /// The recovery point that the active site started from. A clone names it, and a promoted image has the points that had arrived.
 ///
 /// # Errors
 /// [`StepError`] if that cannot be read. The inner error says why there is nothing to compare.
-pub(super) async fn diverged_at(ctx: &Context) -> Result<Result<Divergence, String>, StepError> {
-    let site = ctx.standby_site();
-    let bundle = ctx.bundle()?;
-    let Some(here) = ctx.noted_by(Step::Survey, HERE)? else {
-        return Ok(Err(format!("{site} has no data that the other site lacks")));
-    };
-    let all = pods::list(ctx.standby()?, &bundle.namespace).await?;
-    if !all.iter().any(|pod| bundle.claims.iter().any(|one| pods::mounts(pod, &one.claim.name))) {
-        return Ok(Err(format!("Nexus at {site} does not run, so files that only {here} has were not searched")));
-    }
-    let snapshots = standby(ctx)?.snapshots(&here).await?;
+pub(super) async fn diverged_at(ctx: &Context, here: &ImageName) -> Result<Result<Divergence, String>, StepError> {
+    let snapshots = standby(ctx)?.snapshots(here).await?;
     let points: Vec<_> = snapshots.iter().filter_map(|snapshot| RecoveryPoint::named(&snapshot.name)).collect();
     let mut origin = None;
     let mut shared = Vec::new();
@@ -64,7 +75,7 @@ pub(super) async fn diverged_at(ctx: &Context) -> Result<Result<Divergence, Stri
         None if ctx.pair.clone.keep_older() != KeepOlder::default() => oldest_recent(&points, keep),
         // A clone of an earlier release names no point. Without older ones, each that is left may have been cloned.
         None => {
-            let pinned = history::pins(&standby(ctx)?, &here).await?;
+            let pinned = history::pins(&standby(ctx)?, here).await?;
             points.iter().copied().filter(|point| !pinned.contains(point)).min()
         }
     };

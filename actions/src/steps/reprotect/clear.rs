@@ -10,30 +10,27 @@ use kube::ResourceExt;
 use kube::api::DynamicObject;
 use serde::Serialize;
 use serde_json::json;
+use understudy_core::note::SET_ASIDE;
 use understudy_core::{ImageName, Routed, Step};
 
-use super::{HERE, image_there, standby};
+use super::{HERE, image_there, is_split, standby};
 use crate::context::poller::Poller;
 use crate::context::state_file::{as_file_name, save};
 use crate::context::verdict::Verdict;
 use crate::k8s::object::Object;
 use crate::k8s::replication::{OWNER, resource};
 use crate::manifests::bundle::Bundle;
-use crate::manifests::clean::clean;
-use crate::manifests::manifest::Manifest;
 use crate::rbd::change;
 use crate::rbd::claims::{ExistingObject, claim_and_volume, find, image_at};
 use crate::rbd::images::exists;
 use crate::route::current;
+use crate::workload::changed::keep_secret;
 use crate::workload::stop::Stop;
 use crate::workload::uninstall::Removed;
 use crate::{Context, StepDone, StepError};
 
 /// Nexus is given time to stop, and its node time to release the volume.
 const WITHIN: Duration = Duration::from_secs(100);
-
-/// The annotation of the copy of a Secret with the original, without its data.
-const COPY_OF: &str = "understudy/copy-of";
 
 /// Runs the step.
 ///
@@ -48,7 +45,11 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     stop(ctx).await?;
     remove_related(ctx).await?;
     remove_objects(ctx, &bundle).await?;
-    let kept = set_aside(ctx, &here).await?;
+    let mut kept = set_aside(ctx, &here).await?.to_string();
+    let there = image_there(ctx)?;
+    if there != here && ctx.noted_by(Step::Survey, SET_ASIDE)?.as_ref() == Some(&there) {
+        kept = format!("{kept}, {}", set_aside(ctx, &there).await?);
+    }
     Ok(StepDone::with_detail(format!("Nexus at {} is gone; its data stays on {kept}", ctx.standby_site())))
 }
 
@@ -81,22 +82,11 @@ async fn remove_related(ctx: &Context) -> Result<(), StepError> {
     let workload = ctx.local().workload().await?;
     for one in workload.related_to_remove(Removed::All).await? {
         match one.kind.as_str() {
-            "Secret" => keep_secret(ctx, &workload.resource.namespace, &one).await?,
+            "Secret" => drop(keep_secret(ctx, &workload.resource.namespace, &one).await?),
             kind => keep(ctx, &as_file_name(&format!("{kind}-{}", one.name)), &one.object).await?,
         }
     }
     workload.remove_related(ctx, Removed::All).await.map(drop)
-}
-
-/// Its copy stays in the cluster, so that no file has it unencrypted. It has no labels, so Helm ignores it.
-pub(super) async fn keep_secret(ctx: &Context, namespace: &str, secret: &Manifest) -> Result<(), StepError> {
-    let name = format!("{}.before-{}", secret.name, ctx.input.run);
-    let original = json!({
-        "apiVersion": "v1", "kind": "Secret", "type": secret.object["type"], "metadata": clean(secret)["metadata"],
-    });
-    let metadata = json!({ "name": name, "namespace": namespace, "annotations": { COPY_OF: original.to_string() } });
-    let copy = json!({ "apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": secret.object["data"] });
-    Object::core(ctx.standby()?, namespace, "Secret", &name).apply(ctx, &copy).await.map(drop)
 }
 
 /// Removes claim and volume. The reclaim policy is set to `Retain` first, so that the image stays.
@@ -158,6 +148,10 @@ async fn set_aside(ctx: &Context, here: &ImageName) -> Result<ImageName, StepErr
     let mut poller = Poller::within(WITHIN);
     while exists(&cli, here).await? {
         match cli.info(here).await?.mirroring {
+            // Mirroring can be disabled safely only on a primary image. Nothing can mount it any more.
+            Some(mirroring) if !mirroring.primary && needs_name && is_split(&cli, here).await? => {
+                change(cli.undo_demotion(here), ctx.gate.permit().await?).await?;
+            }
             // Either an earlier attempt has renamed it and this is already the new copy, or it was demoted and keeps
             // its name.
             Some(mirroring) if !mirroring.primary => return Ok(aside),

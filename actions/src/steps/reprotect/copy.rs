@@ -13,7 +13,7 @@ use crate::context::estimate::Estimate;
 use crate::context::poller::Poller;
 use crate::rbd::images::{exists, read};
 use crate::rbd::pool_space::{Needs, SURVEYED};
-use crate::rbd::{change_again, images_in_use};
+use crate::rbd::{change_again, images_in_use, schedule};
 use crate::{Context, StepDone, StepError};
 
 /// rbd-mirror records how far it is all the time. This leaves room for its restart, or a short break of the link.
@@ -49,6 +49,10 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         change_again(remote.enable_mirroring(&there), ctx.gate.permit().await?).await?;
     }
     needs.watch(Box::pin(until_complete(ctx, &local, &there, began))).await?;
+    // Each recovery point of a pair that clones brings its own mirror snapshot.
+    if !ctx.uses_clone() {
+        schedule::ensure(ctx, &remote, &there, None).await?;
+    }
     let written = images_in_use::write(&ctx.state, &ctx.pair, std::slice::from_ref(&there));
     written.map_err(|error| StepError::NotNoted(format!("the image in use: {error}")))?;
     let site = ctx.standby_site();

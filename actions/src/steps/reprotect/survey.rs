@@ -6,7 +6,7 @@ use understudy_clients::rbd::Cli;
 use understudy_core::ImageName;
 use understudy_core::note::SET_ASIDE;
 
-use super::{HERE, THERE, active, carry_mode, standby};
+use super::{HERE, THERE, active, carry_mode, is_split, standby};
 use crate::rbd::claims::image_at;
 use crate::rbd::held;
 use crate::rbd::images::exists;
@@ -51,11 +51,13 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let Some(here) = here else {
         return Ok(StepDone::with_detail(format!("{elsewhere} uses {there}; {site} has no volume of Nexus")));
     };
-    let is_copy = local.info(&here).await?.mirroring.is_some_and(|mirroring| !mirroring.primary);
-    if is_copy && here == there {
+    if here == there && !has_own_data(&local, &here).await? {
         return follows(ctx, &local, &here).await;
     }
-    if ctx.noted(SET_ASIDE)?.as_ref() != Some(&here) {
+    // After Nexus was installed anew, the claim leads to another image than the one with the data. Both are set aside.
+    let named = if here != there && has_own_data(&local, &there).await? { &there } else { &here };
+    if ctx.noted(SET_ASIDE)?.as_ref() != Some(named) {
+        let here = named;
         let refusal = format!(
             "{site} has data of its own on {here}, which would no longer be used; the image is kept. If it is not needed: \
              `understudy reprotect {} --set-aside {here}`",
@@ -68,6 +70,12 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     }
     ctx.note(HERE, &here).await?;
     Ok(StepDone::with_detail(format!("{elsewhere} uses {there}; {here} at {site} is set aside")))
+}
+
+/// Whether `image` exists, and is no copy.
+async fn has_own_data(cli: &Cli<'_>, image: &ImageName) -> Result<bool, StepError> {
+    Ok(exists(cli, image).await?
+        && (cli.info(image).await?.mirroring.is_none_or(|mirroring| mirroring.primary) || is_split(cli, image).await?))
 }
 
 /// A copy that follows the active site needs nothing. One that does not can only be resynced by Ceph itself.

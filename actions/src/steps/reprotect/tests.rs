@@ -136,7 +136,7 @@ async fn the_copy_of_a_secret_stays_in_the_cluster_without_the_labels_of_helm() 
     let secret = json!({ "apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": { "release": "eHh4" } });
     let secret = crate::manifests::manifest::read_bytes("secret", secret.to_string().as_bytes()).unwrap().remove(0);
 
-    clear::keep_secret(&sites.context(Step::Clear, None), "nexus-dr", &secret).await.unwrap();
+    crate::workload::changed::keep_secret(&sites.context(Step::Clear, None), "nexus-dr", &secret).await.unwrap();
 
     let copy = sites.shelf.at("/api/v1/namespaces/nexus-dr/secrets/release.v1.before-nexus-7-failover").unwrap();
     assert_eq!((&copy["data"], copy["metadata"].get("labels")), (&secret.object["data"], None));
@@ -244,7 +244,7 @@ async fn late_uploads_are_searched_from_the_origin_of_the_active_image_or_else_f
 
     let with_days = async |days| {
         let ctx = sites.context(Step::Carry, None).with(|read| Arc::make_mut(&mut read.pair).clone.keep_daily = days);
-        carry::diverged_at(&ctx).await.unwrap().unwrap().named.as_millisecond() / 60_000
+        carry::diverged_at(&ctx, &"rbd/data".into()).await.unwrap().unwrap().named.as_millisecond() / 60_000
     };
     let diverged = async || with_days(7).await;
     let origin = |minute| sites.there.write("rbd/understudy-nexus-5/understudy.origin", &at(minute).to_string());

@@ -3,11 +3,13 @@
 use std::time::Duration;
 
 use tokio::time::Instant;
+use understudy_clients::clock::wall_ms;
+use understudy_core::note::SNAPSHOT;
 use understudy_core::{RunKind, Step};
 
 use super::overwrite::EQUAL;
-use crate::rbd::marks;
-use crate::workload::choice::{Data, choose};
+use crate::workload::choice::{Recorded, choose};
+use crate::workload::data_version::{Record, time_of};
 use crate::workload::start::{Saved, Until};
 use crate::workload::stop::DELETED;
 use crate::{Context, StepDone, StepError};
@@ -26,9 +28,11 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     if !is_restored && !ctx.has_noted(Step::ShutDown, DELETED) {
         return Ok(StepDone::with_detail(format!("this run has not stopped Nexus at {there}")));
     }
-    if let Some(image) = ctx.input.images.first().filter(|_| is_restored) {
-        let newest = &marks::newest_nexus(&site.rbd()?, image).await?;
-        let choice = choose(&site, site.saved_resource()?, Data::restored(ctx, newest)?)?;
+    let point = ctx.noted_by(Step::Clone, SNAPSHOT)?;
+    if let Some((image, point)) = ctx.input.images.first().zip(point).filter(|_| is_restored) {
+        let recorded = Recorded::read(&site, image, &point).await?;
+        Record::update(&site, image, &*ctx.gate, |record| record.go_back(wall_ms(), time_of(&point))).await?;
+        let choice = choose(&site, site.saved_resource()?, recorded.restored(ctx)?)?;
         if choice.changes_version {
             site.save(choice).await?;
         }

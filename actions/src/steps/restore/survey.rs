@@ -12,10 +12,9 @@ use crate::context::estimate::size;
 use crate::exports::{at_point, last_resource};
 use crate::k8s::pods;
 use crate::rbd::claims::images_of;
-use crate::rbd::marks;
 use crate::rbd::pool_space::{Needs, SURVEYED};
 use crate::rbd::transfer::{reads_ranges, try_write};
-use crate::workload::choice::{Choice, Data, choose};
+use crate::workload::choice::{Choice, Data, Recorded, choose};
 use crate::{Context, ReadContext, StepDone, StepError};
 
 struct Survey {
@@ -38,9 +37,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let target = Target::read(ctx).await?;
     let Target { site, image, point, .. } = &target;
     try_write(ctx, site, image).await?;
-    let newest = &marks::newest_nexus(&site.rbd()?, image).await?;
+    let recorded = Recorded::read(site, image, point).await?;
     let Survey { current, warnings, bytes, downtime, .. } =
-        survey(ctx, &target, Data::restored(ctx, newest)?, &|text| ctx.gate.progress(text)).await?;
+        survey(ctx, &target, recorded.restored(ctx)?, &|text| ctx.gate.progress(text)).await?;
     for (n, warning) in warnings.into_iter().enumerate() {
         ctx.warn(Some(&format!("resource-{n}")), warning).await?;
     }
@@ -70,8 +69,8 @@ pub async fn preview(
     let images = images_of(ctx);
     let target = Target::of(ctx, &images, Some(point.to_string())).await?;
     let Target { site, image, .. } = &target;
-    let newest = &marks::newest_nexus(&site.rbd()?, image).await?;
-    let data = if has_export { Data::OfPoint } else { Data::UpTo(newest) };
+    let recorded = Recorded::read(site, image, &target.point).await?;
+    let data = recorded.data(ctx, has_export);
     let Survey { changes_version, warnings, bytes, downtime, .. } = survey(ctx, &target, data, &progress).await?;
     let room = Needs::of(&[site, &ctx.local()], image, bytes).check().await?.text;
     let (here, there) = (ctx.standby_site(), site.name());
@@ -86,7 +85,7 @@ pub async fn preview(
         },
         format!("2. Nexus at {there} stops. A pinned point keeps all that {image} has now, until you unpin it."),
         format!("3. {image} at {there} is overwritten: {} have changed; {room}.", size(bytes)),
-        match (has_export, changes_version) {
+        match (!matches!(data, Data::UpTo(_)), changes_version) {
             (true, true) => format!("4. Nexus starts at {there} in the version of that point; {downtime}."),
             (true, false) => format!("4. Nexus starts at {there} in the same version; {downtime}."),
             (false, _) => format!(

@@ -5,14 +5,12 @@
 //! addresses removed from the blocklist, rbd-mirror started again, Rook's operator enabled again, and a schedule of
 //! mirror snapshots on a promoted image. Each part reads first, so it is safe to repeat. Start reading at [`run`].
 
-use futures::future::try_join_all;
 use understudy_config::Rbd;
 
 use crate::promotion::attempt::refuse_if_any_runs;
-use crate::rbd::blocklist;
 use crate::rbd::interrupted::note_late_interruptions;
 use crate::rbd::quiesce_notes::has_begun;
-use crate::rbd::snapshots::schedule;
+use crate::rbd::{blocklist, schedule};
 use crate::steps::storage::quiesce;
 use crate::{Context, Site, StepDone, StepError};
 
@@ -31,11 +29,9 @@ pub(crate) async fn run(ctx: &Context, settings: &Rbd) -> Result<StepDone, StepE
     let started = quiesce::start_again(ctx, settings).await?;
     quiesce::remove_skip_label(ctx, settings).await?;
     let mut detail = format!("{lifted} addresses off the blocklist; {started}");
-    if let Some(interval) = &settings.schedule {
-        let scheduled = try_join_all(ctx.input.images.iter().map(|image| schedule(ctx, &cli, image, interval))).await?;
-        let scheduled: Vec<String> = scheduled.into_iter().flatten().collect();
-        if !scheduled.is_empty() {
-            detail.push_str(&format!("; mirror snapshots each {interval} of {}", scheduled.join(", ")));
+    for image in &ctx.input.images {
+        if let Some(interval) = schedule::ensure(ctx, &cli, image, settings.schedule.as_deref()).await? {
+            detail.push_str(&format!("; mirror snapshots each {interval} of {image}"));
         }
     }
     Ok(StepDone::with_detail(detail))

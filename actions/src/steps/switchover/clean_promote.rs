@@ -3,7 +3,7 @@
 use understudy_core::Step;
 
 use super::{BEGUN, roles};
-use crate::rbd::snapshots;
+use crate::rbd::schedule;
 use crate::{Context, Move, StepDone, StepError};
 
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
@@ -15,10 +15,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     }
     ctx.note(BEGUN, &to.name().into()).await?;
     roles::promote(ctx, &to).await?;
-    if let Some(interval) = ctx.pair.storage.rbd().and_then(|rbd| rbd.schedule.as_ref()).filter(|_| to.is_local) {
-        for image in &ctx.input.images {
-            snapshots::schedule(ctx, &to.rbd()?, image, interval).await?;
-        }
+    let configured = ctx.pair.storage.rbd().and_then(|rbd| rbd.schedule.as_deref()).filter(|_| to.is_local);
+    for image in &ctx.input.images {
+        schedule::ensure(ctx, &to.rbd()?, image, configured).await?;
     }
     Ok(StepDone::with_detail(format!("the images at {} are primary", to.name())))
 }

@@ -5,7 +5,7 @@ use understudy_core::Step;
 use super::BEGUN;
 use crate::exports::follow_upgrade;
 use crate::rbd::claims;
-use crate::workload::version;
+use crate::workload::{data_version, version};
 use crate::{Context, Move, StepDone, StepError};
 
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
@@ -18,6 +18,8 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         } else {
             version::refuse_upgraded(ctx, &from.saved_resource()?)?;
         }
+        data_version::note(ctx, &from, understudy_clients::clock::wall_ms(), data_version::running(&from).await)
+            .await?;
         if ctx.pair.nexus.is_some() {
             from.app().await?.upload_last(ctx).await?;
         }

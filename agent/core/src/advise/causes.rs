@@ -72,7 +72,7 @@ fn of_pod(situation: &Situation<'_>, fault: &PodFault) -> Advice {
             // A StatefulSet does not replace a pod that is not ready.
             let text = match limit {
                 Some(limit) => format!(
-                    "Raise the memory limit of container {container} above {limit}, where Nexus is defined. A failover would copy that \
+                    "Raise the memory limit of container {container} above {limit}, where Nexus is defined. A failover may copy that \
                      limit. {restart}"
                 ),
                 None => format!("Its node lacks memory: raise the memory request of container {container}. {restart}"),
@@ -130,7 +130,7 @@ fn other_nexus(situation: &Situation<'_>) -> Advice {
         return go_back(situation);
     }
     let text = format!(
-        "Stop that Nexus, and bind its claim at {} to the old volume again, which loses nothing",
+        "Stop that Nexus, and bind its claim at {} to the old volume again. Uploads to the empty Nexus stay on its own volume",
         situation.name(site)
     );
     or_fail_over(situation, Act::RecoverVolume, text)

@@ -40,7 +40,26 @@ pub(crate) fn next(situation: &Situation<'_>) -> Advice {
         (None, None, None, Data::InPlace, Users::NotServed) => outage::remedy(situation),
         (None, None, None, Data::InPlace, Users::Served(concerns)) => risks::first(situation, concerns),
     };
-    after_fence_obstacle(situation, advice)
+    after_upgrade(situation, after_fence_obstacle(situation, advice))
+}
+
+/// A command that starts the same Nexus again would fail again.
+fn after_upgrade(situation: &Situation<'_>, advice: Advice) -> Advice {
+    use OperatorCommand::{Drill, Failover, Retry, Return, UsePoint};
+    let (Some(site), Next::Run { offer } | Next::ByHand { act: Act::FixDrill, then: Some(offer) }) =
+        (situation.data.older_nexus, &advice.next)
+    else {
+        return advice;
+    };
+    if !matches!(offer.order, Drill { .. } | Failover { .. } | Retry { .. } | Return { .. } | UsePoint { .. }) {
+        return advice;
+    }
+    let text = format!(
+        "Nexus at {} is older than its data. Upgrade it there, or the operator that chooses its version. Then run `{}`",
+        situation.name(site),
+        offer.command
+    );
+    Advice { next: Next::ByHand { act: Act::UpgradeNexus { site }, then: Some(offer.clone()) }, text, ..advice }
 }
 
 /// A forced failover is cancelled if its fence may not stop Nexus.

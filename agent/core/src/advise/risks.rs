@@ -3,7 +3,7 @@
 use super::advice::Advice;
 use super::causes;
 use super::commands::{self, read, reprotect, resume, status};
-use crate::model::{Act, Activity, Concern, ProtectionState, Site, Situation, Until, VolumeState};
+use crate::model::{Act, Activity, Concern, Gate, ProtectionState, Site, Situation, Until, VolumeState};
 
 /// The advice for the first of `concerns` that has any.
 pub(super) fn first(situation: &Situation<'_>, concerns: &[&Concern]) -> Advice {
@@ -24,6 +24,11 @@ fn about(situation: &Situation<'_>, concern: &Concern) -> Option<Advice> {
         Concern::NotReplicated => return replicate(situation),
         Concern::CopyDiffers { .. } => run(commands::repair(situation)),
         Concern::VolumeFull => return causes::enlarge_in_time(situation),
+        Concern::NotAutomatic { gate: Gate::Block, .. } => run(commands::unblock(situation)),
+        Concern::NotAutomatic { gate: Gate::Witness, .. } => {
+            Advice::by_hand(Act::OpenGate { gate: Gate::Witness }, "Repair the witness, or set `mode: confirm`")
+                .see(read(situation, "why"))
+        }
         Concern::Paused => run(resume(situation)),
         Concern::NeverDrilled | Concern::DrillOverdue | Concern::DrillOutdated => run(commands::drill(situation)),
         Concern::DrillFailed { run: id } => drill_again(situation).see(format!("understudy report {id}")),
@@ -32,9 +37,10 @@ fn about(situation: &Situation<'_>, concern: &Concern) -> Option<Advice> {
             .unwrap_or_default()
             .see(read(situation, "preflight")),
         Concern::LossUnknown => set_image_aside(situation).unwrap_or_else(|| see(read(situation, "why"))),
-        Concern::NoRecoveryPoint | Concern::RecoveryPointsFail | Concern::PaceOverTarget { .. } => {
-            see(read(situation, "preflight"))
-        }
+        Concern::Degraded { .. }
+        | Concern::NoRecoveryPoint
+        | Concern::RecoveryPointsFail
+        | Concern::PaceOverTarget { .. } => see(read(situation, "preflight")),
         Concern::ProbesNotUp | Concern::LossOverTarget { .. } => see(read(situation, "why")),
         Concern::SelfCheckFailed | Concern::StandbyDown | Concern::RecoveryOverTarget { .. } => see(status(situation)),
         // Other rows of the table have these.
@@ -51,6 +57,7 @@ fn about(situation: &Situation<'_>, concern: &Concern) -> Option<Advice> {
         Concern::OldSiteNotFenced
         | Concern::JudgedByPeer
         | Concern::ObserveOnly
+        | Concern::NotAutomatic { .. }
         | Concern::CopyInDoubt { .. }
         | Concern::CopyNotCompared
         | Concern::NodeSilent
@@ -115,12 +122,13 @@ fn drill_again(situation: &Situation<'_>) -> Advice {
     Advice::by_hand_then(Act::FixDrill, drill, text)
 }
 
-/// An image is primary here too. If users are routed to it, this site is about to become the active one.
+/// An image is primary here too, or was until after the failover. If users are routed to it, this site is about to become the active one.
 fn set_image_aside(situation: &Situation<'_>) -> Option<Advice> {
     let is_unused = situation.failover.is_active_up && situation.route.site != Some(Site::Local);
-    let (image, here) = (situation.data.promoted.filter(|_| is_unused)?, situation.name(Site::Local));
+    let (image, here) =
+        (situation.data.promoted.or(situation.data.split).filter(|_| is_unused)?, situation.name(Site::Local));
     let text = format!(
-        "{image} is still primary at {here}. The next command keeps it under another name, and makes a new copy. Uploads that only it \
+        "{image} at {here} has data of its own, and is no copy. The next command keeps it under another name, and makes a new copy. Uploads that only it \
          has are not copied"
     );
     Some(Advice::run(reprotect(situation, Some(image)), text))

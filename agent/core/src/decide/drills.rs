@@ -83,7 +83,7 @@ pub enum DrillState {
     Failed,
     /// The last success is too old.
     Overdue,
-    /// The exported objects changed after the last success.
+    /// The exported objects or the image of Nexus changed after the last success.
     Outdated,
     /// No drill can run.
     Impossible,
@@ -127,6 +127,13 @@ impl PairContext<'_> {
     pub(crate) fn take_exports(&mut self, version: String) {
         if self.durable.drills.exports.as_ref() != Some(&version) {
             self.journal(Record::Exported { pair: self.name(), version });
+        }
+    }
+
+    /// Records the image of the pod, if it has changed. An operator may choose another one for the same objects.
+    pub(crate) fn take_image(&mut self, image: String) {
+        if self.durable.drills.image.as_ref() != Some(&image) {
+            self.journal(Record::ImageSeen { pair: self.name(), image });
         }
     }
 
@@ -245,9 +252,10 @@ impl PairContext<'_> {
             (None, None, last) => {
                 let (state, reason) = match last {
                     None => (DrillState::Never, "no drill has succeeded yet"),
-                    Some(_) if drills.changes.is_some() => {
-                        (DrillState::Outdated, "the exported objects have changed since the last successful drill")
-                    }
+                    Some(_) if drills.changes.is_some() => (
+                        DrillState::Outdated,
+                        "the exported objects or the image of Nexus have changed since the last successful drill",
+                    ),
                     Some(last) if self.after(last.at_wall_ms, self.recent()) <= self.now.wall_ms => {
                         (DrillState::Overdue, "the last successful drill is too old")
                     }

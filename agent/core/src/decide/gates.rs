@@ -4,7 +4,7 @@ use super::advice::how_to_continue;
 use crate::detect::PairContext;
 use crate::model::{
     ANY_LOSS, Doubt, Gate, GateAnswer, GateState, LossBound, Phase, Refusal, Role, RunKind, Step, Verdict, closed,
-    millis, signed,
+    millis,
 };
 
 /// Who wants to start a run. The gates differ by this.
@@ -44,7 +44,7 @@ impl PairContext<'_> {
             gates.push(self.rpo_gate(asking));
         }
         if automatic {
-            gates.extend([self.block_gate(), self.witness_gate(), self.blast_gate()]);
+            gates.extend(self.automatic_gates(self.witness_gate()));
             if self.rules.plan.clone.is_some() {
                 gates.push(self.takeover_gate());
             }
@@ -116,18 +116,6 @@ impl PairContext<'_> {
         })
     }
 
-    fn block_gate<T: GateAnswer>(&self) -> T {
-        let value = match self.durable.blocked_until_wall_ms {
-            // A denial blocks automatic failover until the site has recovered, not only during this hold-down (S2).
-            None if self.durable.denied => {
-                "failover was declined: approval is required until the active site recovers; `understudy unblock` lifts this"
-            }
-            None => return T::of(Gate::Block, true, || "no block".into()),
-            Some(_) => "there was a failover before; `understudy unblock` lifts the block",
-        };
-        T::of(Gate::Block, false, || value.into())
-    }
-
     fn witness_gate<T: GateAnswer>(&self) -> T {
         let seen = &self.watch.seen;
         let rules = self.rules;
@@ -146,21 +134,6 @@ impl PairContext<'_> {
             true => "the policy allows a takeover on a clone".into(),
             false => "there is no recent recovery point to clone, and a promotion needs approval".into(),
         })
-    }
-
-    /// Pairs of one site that fail together are one decision; further ones count against the limit (S11).
-    fn blast_gate<T: GateAnswer>(&self) -> T {
-        let now = self.now.wall_ms;
-        let window = signed(millis(self.policy.automatic_window));
-        let together = signed(millis(2 * self.rules.hold_down));
-        // A failover that seems far in the future happened before the clock was set back. Its age is unknown, so it
-        // counts.
-        let ages = self.automatic_wall_ms.iter().map(|at| now.saturating_sub(*at));
-        let earlier = ages.filter(|age| *age < window && age.saturating_abs() > together).count();
-        let max = self.policy.automatic_max;
-        let open = u32::try_from(earlier).unwrap_or(u32::MAX) < max;
-        let hint = if open { "" } else { "; approval is required until the window has passed" };
-        T::of(Gate::BlastRadius, open, || format!("{earlier} automatic failovers in the window, at most {max}{hint}"))
     }
 }
 

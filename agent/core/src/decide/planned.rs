@@ -141,7 +141,7 @@ fn refuse_by_sites(pair: &PairContext<'_>, kind: RunKind) -> Result<(), Refusal>
         .filter(|_| kind.swaps_roles() && kind.is_switchover() && pair.rules.plan.holds_hourly)
     {
         return Err(Refusal::new(format!(
-            "a promotion releases the pinned {point}, which is only held: unpin it first"
+            "a promotion may release the pinned {point}, which is only held: unpin it first"
         )));
     }
     // Its steps would find that only after they have stopped Nexus.

@@ -159,7 +159,16 @@ impl PairContext<'_> {
             held_point: self.held_point(),
             restore: self.restore_to_finish(),
             is_node_silent: durable.clients.is_silent(),
+            split: self
+                .watch
+                .seen
+                .mirror
+                .iter()
+                .flat_map(|(_, facts)| &facts.images)
+                .find(|one| one.split_brain)
+                .map(|one| &one.image),
             why_no_return: self.why_no_return(),
+            older_nexus: durable.run.as_ref().and_then(Run::older_nexus),
         }
     }
 

@@ -16,11 +16,17 @@ impl PairContext<'_> {
     }
 
     /// Applies the result of a preflight.
-    pub fn take_preflight(&mut self, mut broken: Vec<String>) {
+    pub fn take_preflight(&mut self, mut broken: Vec<String>, mut risks: Vec<String>) {
         let busy = |run: &Run| match &run.phase {
             Phase::Ended { at, .. } => self.now.since(at.boot_ms) < SETTLES_WITHIN,
             _ => true,
         };
+        if self.durable.role == Role::AtRemote {
+            // A move disturbs the mirror for a while. A risk that has ended goes at once.
+            let has_moved = self.durable.run.as_ref().is_some_and(|run| !run.kind.is_isolated() && busy(run));
+            risks.retain(|risk| !has_moved || self.watch.risks.contains(risk));
+            self.watch.risks = risks;
+        }
         // While the objects of a run may still be in the way, only what production has lost counts.
         let is_busy = !broken.is_empty() && self.durable.run.as_ref().is_some_and(busy);
         broken.retain(|fault| !is_busy || is_lost_by_production(fault));

@@ -91,6 +91,7 @@ impl PairContext<'_> {
             // What the preflight has found before a move need not hold after the return.
             if self.durable.role == Role::AtLocal {
                 self.watch.broken.clear();
+                self.watch.risks.clear();
             }
         }
         if matches!(record, Record::RunEnded { .. }) {

@@ -156,6 +156,9 @@ impl PairContext<'_> {
             return (!self.run_kind().is_takeover())
                 .then(|| format!("{} has no copy of {name}", self.site(Site::Local)));
         }
+        if image.split_brain {
+            return Some(format!("rbd-mirror reports a split-brain for {name}, and copies nothing to it"));
+        }
         if image.orphan {
             return Some(format!("{name} has the marker of a forced promotion that did not finish"));
         }

@@ -3,6 +3,7 @@
 //! Start reading at [`PairContext::evaluate`]. Readings enter through `readings.rs`.
 
 mod alarms;
+mod automatic;
 mod cause;
 mod checks;
 mod clock;
@@ -26,6 +27,7 @@ mod sites;
 mod standby;
 mod third_site;
 mod usable;
+mod users;
 mod verdict;
 mod watch;
 mod way;

@@ -4,7 +4,7 @@ use std::fmt;
 
 use super::observations::Observations;
 use super::witness::WitnessState;
-use crate::model::{PairPolicy, Policy, Speaker, WitnessKind, WitnessPolicy};
+use crate::model::{PairPolicy, Policy, Speaker, WitnessKind, WitnessPolicy, WitnessReport};
 
 /// Why a witness does not count as a third site.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -80,6 +80,23 @@ impl Observations {
             }
         }
         why
+    }
+
+    /// Why no witness could open the witness gate in the next outage; none if one could.
+    pub fn why_no_witness_would_confirm(&self, policy: &Policy, rules: &PairPolicy) -> Option<String> {
+        let mut reasons = Vec::new();
+        let all = rules.witnesses.iter().zip(&self.witnesses).enumerate();
+        for (n, (witness, state)) in all.filter(|(_, (witness, _))| witness.kind == WitnessKind::ThirdSite) {
+            let name = &witness.name;
+            reasons.push(match (self.not_a_third_site(policy, rules, n), &state.report) {
+                (Some(not), _) => format!("witness {name} {not}"),
+                (None, WitnessReport::Absent { why }) => format!("witness {name} does not answer: {why}"),
+                (None, WitnessReport::Blind) => format!("the self-check of witness {name} fails"),
+                (None, WitnessReport::Sees { .. }) if state.reads_enough() => return None,
+                (None, WitnessReport::Sees { .. }) => format!("witness {name} has readings of fewer than two domains"),
+            });
+        }
+        Some(if reasons.is_empty() { "the pair has no witness at a third site".into() } else { reasons.join("; ") })
     }
 
     /// A warning about the identity of the witness, with the fix.

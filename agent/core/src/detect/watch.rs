@@ -213,6 +213,9 @@ pub(crate) struct WatchState {
     /// The failures of the last preflight.
     #[serde(default)]
     pub broken: Vec<String>,
+    /// Those of its failures that do not stop a failover.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub risks: Vec<String>,
     /// The last warning of each probe that has been checked for one, by its name.
     #[serde(default)]
     pub warned: BTreeMap<String, Option<String>>,
@@ -272,6 +275,7 @@ impl WatchState {
             denied: None,
             missing: None,
             broken: Vec::new(),
+            risks: Vec::new(),
             warned: BTreeMap::new(),
             route_ttl_s: None,
             lease_until_ms: None,

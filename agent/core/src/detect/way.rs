@@ -22,6 +22,7 @@ impl PairContext<'_> {
             Some(_) if self.damaged_point().is_some() => {
                 format!("no older point is left, and a promotion would have the same damage. `{force}` promotes anyway")
             }
+            Some(run) if run.older_nexus().is_some() => "a promotion would start the same Nexus".into(),
             // The clone was tried again, and has failed again. The fault may be one of clones only.
             Some(_) if self.chosen_point().is_some() && self.chosen_point() == self.usual_point() => return None,
             Some(_) if self.chosen_point().is_some() => {

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::{Domain, Now, Speaker, WitnessReport, WitnessSays};
+use crate::model::{Domain, Now, Reading, Speaker, WitnessReport, WitnessSays};
 
 /// The last report of a witness, and what follows from it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -65,6 +65,11 @@ impl WitnessState {
         }
     }
 
+    /// Whether it reads as many domains as a report of Down needs.
+    pub fn reads_enough(&self) -> bool {
+        has_two_domains(&self.report, |reading| reading.is_up() || reading.is_down())
+    }
+
     /// Silence makes a witness absent.
     pub fn expire(&mut self, fresh_ms: u64, now: Now) {
         if self.last_started_ms.is_some_and(|last| now.boot_ms.saturating_sub(last) > fresh_ms) {
@@ -85,10 +90,11 @@ fn reports_up(report: &WitnessReport) -> bool {
 
 /// Whether it votes Down in at least two domains (S2), and sees no sign of life.
 fn says_down(report: &WitnessReport) -> bool {
+    !reports_up(report) && has_two_domains(report, Reading::is_down)
+}
+
+fn has_two_domains(report: &WitnessReport, counts: fn(Reading) -> bool) -> bool {
     let WitnessReport::Sees { domains } = report else { return false };
-    if reports_up(report) {
-        return false;
-    }
-    let down = |d: Domain| domains.iter().any(|(domain, reading)| *domain == d && reading.is_down());
-    Domain::ALL.into_iter().filter(|d| down(*d)).count() >= 2
+    let has = |wanted: &Domain| domains.iter().any(|(domain, reading)| domain == wanted && counts(*reading));
+    Domain::ALL.into_iter().filter(has).count() >= 2
 }

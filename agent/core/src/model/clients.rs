@@ -32,6 +32,18 @@ pub struct Mapping {
     pub node: Option<String>,
     /// The uid of that pod.
     pub pod: Option<String>,
+    /// The state of that node when the mapping was last seen.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub uptime: Option<NodeUptime>,
+}
+
+/// Shows whether a node has restarted, or was not Ready, between two readings.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+pub struct NodeUptime {
+    /// Changes with each restart.
+    pub boot_id: String,
+    /// When its condition Ready last changed.
+    pub ready_since: String,
 }
 
 impl Mapping {

@@ -26,7 +26,10 @@ pub struct Drills {
     pub unproven: Option<String>,
     /// The version of the exported objects that a failover would use.
     pub exports: Option<String>,
-    /// Changes of the exported objects that no successful drill has used.
+    /// The container image of Nexus at the active site.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub image: Option<String>,
+    /// Changes of those two that no successful drill has used.
     pub changes: Option<ExportChanges>,
 }
 

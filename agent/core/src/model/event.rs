@@ -121,6 +121,16 @@ pub enum Event {
         pair: PairId,
         /// The problems at which a failover would stop, each with its fix.
         broken: Vec<String>,
+        /// The problems in spite of which it would serve users.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        risks: Vec<String>,
+    },
+    /// A pod of Nexus has started at the other site.
+    ImageRead {
+        /// The pair.
+        pair: PairId,
+        /// Its container image.
+        image: String,
     },
     /// The exported objects were read.
     Exported {
@@ -310,6 +320,7 @@ impl Event {
             | Event::WitnessRead { pair, .. }
             | Event::Readiness { pair, .. }
             | Event::Tried { pair, .. }
+            | Event::ImageRead { pair, .. }
             | Event::Exported { pair, .. }
             | Event::SitesRead { pair, .. }
             | Event::RouteRead { pair, .. }

@@ -63,6 +63,9 @@ pub struct ImageFacts {
     /// Those of `points` that the image no longer has, and that are held at this site.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub held_only: Vec<RecoveryPoint>,
+    /// rbd-mirror reports a split-brain: the image was demoted after the other one had been promoted by force, and never follows it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub split_brain: bool,
     /// There is no such image at this site.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub gone: bool,
@@ -87,6 +90,7 @@ impl ImageFacts {
             points: Vec::new(),
             kept: Vec::new(),
             held_only: Vec::new(),
+            split_brain: false,
             gone: false,
         }
     }

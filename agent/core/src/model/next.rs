@@ -92,6 +92,11 @@ pub enum Act {
         /// Where.
         site: Site,
     },
+    /// Upgrade Nexus, or the operator that chooses its version.
+    UpgradeNexus {
+        /// Where.
+        site: Site,
+    },
     /// Give Nexus more memory.
     RaiseMemory {
         /// Where.

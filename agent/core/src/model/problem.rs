@@ -55,6 +55,8 @@ problems! {
     Partition = Blind "partition";
     FailedPreflight = NotReady "preflight", state: AtRisk, repeats: [Concern::NotReady { .. }];
     NotReady = NotReady "readiness", state: AtRisk, repeats: [Concern::NotReady { .. }];
+    Degraded = NotReady "degraded", state: AtRisk, repeats: [Concern::Degraded { .. }];
+    NotAutomatic = NotReady "automatic", state: AtRisk, repeats: [Concern::NotAutomatic { .. }];
     FailedDrill = NotReady "drill", state: AtRisk;
     StandbyDown = NotReady "service", state: Unprotected;
     WrongVolume = NotReady "volume", state: Unprotected;

@@ -4,6 +4,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::gate::Gate;
 use super::kind::RunKind;
 use super::names::{ImageName, RequestId, RunId};
 use super::next::Next;
@@ -169,6 +170,18 @@ pub enum Concern {
         /// What the checks have reported.
         findings: Vec<String>,
     },
+    /// A failover would work, but with outdated objects or data, or without a way back.
+    Degraded {
+        /// What the checks have reported.
+        findings: Vec<String>,
+    },
+    /// In mode `auto`, the next failover would wait for an approval.
+    NotAutomatic {
+        /// The gate that would be closed.
+        gate: Gate,
+        /// Why.
+        why: String,
+    },
     /// The copy of an image may lack data.
     CopyInDoubt {
         /// The image.
@@ -224,7 +237,7 @@ pub enum Concern {
     },
     /// The last successful drill is too old.
     DrillOverdue,
-    /// The exported objects changed after the last successful drill.
+    /// The exported objects or the image of Nexus changed after the last successful drill.
     DrillOutdated,
     /// There is no recovery point to clone.
     NoRecoveryPoint,
@@ -235,6 +248,15 @@ pub enum Concern {
 }
 
 impl Concern {
+    /// The details that are shown below its sentence.
+    pub fn findings(&self) -> &[String] {
+        match self {
+            Self::NotReady { findings } | Self::Degraded { findings } => findings,
+            Self::NotAutomatic { why, .. } => std::slice::from_ref(why),
+            _ => &[],
+        }
+    }
+
     /// The best state that a pair with this concern can have.
     pub fn state(&self) -> ProtectionState {
         let moves = |kind: &RunKind| kind.takes_over() || kind.is_return();
@@ -259,6 +281,8 @@ impl Concern {
             | Self::ObserveOnly
             | Self::Paused
             | Self::NotReady { .. }
+            | Self::Degraded { .. }
+            | Self::NotAutomatic { .. }
             | Self::CopyInDoubt { .. }
             | Self::CopyDiffers { .. }
             | Self::CopyNotCompared

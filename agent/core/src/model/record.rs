@@ -527,6 +527,13 @@ pub enum Record {
         /// The name of the version.
         version: String,
     },
+    /// Nexus at the other site runs from another container image than before.
+    ImageSeen {
+        /// The pair.
+        pair: PairName,
+        /// The image.
+        image: String,
+    },
     /// An operator lifted the block.
     Unblocked {
         /// The pair.
@@ -779,6 +786,7 @@ impl Record {
             | Record::Blocked { pair, .. }
             | Record::SwitchoverPlanned { pair, .. }
             | Record::Exported { pair, .. }
+            | Record::ImageSeen { pair, .. }
             | Record::Unblocked { pair, .. }
             | Record::SourceTime { pair, .. }
             | Record::SourceTimeRefused { pair, .. }

@@ -740,7 +740,14 @@ impl Drills {
             (Record::PointArrived { .. }, _) => {
                 self.first_point_wall_ms.get_or_insert(at.wall_ms);
             }
-            (Record::Exported { version, .. }, _) => self.use_version(version, at),
+            (Record::Exported { version, .. }, _) => {
+                let before = self.exports.replace(version.clone());
+                self.note_change(before.is_some(), at);
+            }
+            (Record::ImageSeen { image, .. }, _) => {
+                let before = self.image.replace(image.clone());
+                self.note_change(before.is_some(), at);
+            }
             (Record::RunStarted { run, .. }, _) if run.kind.is_drill() => {
                 self.changes.iter_mut().for_each(|changes| changes.tried = true);
             }
@@ -749,9 +756,9 @@ impl Drills {
         }
     }
 
-    /// The first version is no change: it holds what the files held.
-    fn use_version(&mut self, version: &str, at: Now) {
-        if self.exports.replace(version.to_owned()).is_some() {
+    /// The first version and the first image are no change: they are those of the files.
+    fn note_change(&mut self, was_known: bool, at: Now) {
+        if was_known {
             let first_wall_ms = self.changes.map_or(at.wall_ms, |changes| changes.first_wall_ms);
             self.changes = Some(ExportChanges { first_wall_ms, last_wall_ms: at.wall_ms, tried: false });
         }

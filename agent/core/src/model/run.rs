@@ -16,7 +16,7 @@ use super::mirror::ImagePoint;
 use super::names::{ImageName, RequestId, RunId};
 use super::note::{self, Note, Notes};
 use super::plan::Plan;
-use super::reading::Domain;
+use super::reading::{Domain, Site};
 use super::recovery::RecoveryPoint;
 use super::result::FenceOutcome;
 use super::step::Step;
@@ -27,6 +27,9 @@ pub const BY_OUTAGE: &str = "understudy";
 
 /// The value of `by` for drills that start automatically.
 pub const SCHEDULE: &str = "the schedule";
+
+/// In the message of a step that has refused to start Nexus for its version. Journals hold it, so it must not change.
+pub const OLDER_NEXUS: &str = "is older than its data";
 
 /// A durable run of a plan.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
@@ -114,6 +117,12 @@ impl Run {
     /// What `step` has noted. The core cannot fail, so here a note that cannot be read counts as missing. For a step it is an error.
     pub fn noted<T>(&self, step: Step, note: &Note<T>) -> Option<T> {
         Notes::of(&self.notes).get(step, note).ok().flatten()
+    }
+
+    /// The site at which it has failed because Nexus there is older than the data.
+    pub fn older_nexus(&self) -> Option<Site> {
+        let (step, _) = self.failure().filter(|(_, message)| message.contains(OLDER_NEXUS))?;
+        Some(if self.kind.is_return() || step == Step::StartUp { Site::Remote } else { Site::Local })
     }
 
     /// Which recovery point it clones, if not the newest.

@@ -226,6 +226,8 @@ pub(crate) struct DataState<'a> {
     pub left: Left,
     /// An image that is primary at this site.
     pub promoted: Option<&'a ImageName>,
+    /// An image at this site that is demoted, and cannot follow the other one.
+    pub split: Option<&'a ImageName>,
     /// Whether the other site has taken uploads since the service left it; none if the journal has no such move.
     pub has_remote_uploads: Option<bool>,
     /// Whether this site has no copy, because the other one has deleted its image or does not mirror it.
@@ -240,6 +242,8 @@ pub(crate) struct DataState<'a> {
     pub is_node_silent: bool,
     /// Why the service cannot return from its clone.
     pub why_no_return: Option<String>,
+    /// Where the last run has found a Nexus that is older than the data.
+    pub older_nexus: Option<Site>,
 }
 
 /// What a move has left at this site.

@@ -49,6 +49,8 @@ const RULES: &[Rule] = &[
     (Problem::RouteMismatch, sites::route_mismatch, Reported::AtOnce),
     (Problem::StandbyDown, readiness::standby_down, Reported::AtOnce),
     (Problem::NotReady, readiness::closed_gate, Reported::AfterDelay),
+    (Problem::Degraded, readiness::degraded, Reported::AfterDelay),
+    (Problem::NotAutomatic, readiness::not_automatic, Reported::AfterDelay),
     (Problem::NoStandby, sites::no_standby, Reported::AfterDelay),
     (Problem::PoolSpace, copy::pool_space, Reported::AtOnce),
     (Problem::VolumeSpace, volume::space, Reported::AtOnce),

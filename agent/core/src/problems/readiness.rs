@@ -63,6 +63,29 @@ pub(super) fn preflight(pair: &PairContext<'_>) -> Presence {
     Description { state: names.join(", "), ..Description::new(Site::Local, cause, "preflight") }.into()
 }
 
+pub(super) fn degraded(pair: &PairContext<'_>) -> Presence {
+    let risks = &pair.watch.risks;
+    if !stands_by(pair) || risks.is_empty() {
+        return Presence::absent_if(!stands_by(pair) || pair.watch.inputs.preflight_done);
+    }
+    let cause = format!("A failover would work only in part: {}", risks.join("; "));
+    unless_in_outage(pair, Description::new(Site::Local, cause, "preflight"))
+}
+
+pub(super) fn not_automatic(pair: &PairContext<'_>) -> Presence {
+    let closed = if stands_by(pair) { pair.gates_against_auto() } else { Vec::new() };
+    let Some(gate) = closed.first() else { return Presence::Absent };
+    let cause = format!("The mode is auto, but the next failover would wait for an approval: {}", gate.value);
+    unless_in_outage(
+        pair,
+        Description { state: gate.gate.to_string(), ..Description::new(Site::Local, cause, "status") },
+    )
+}
+
+fn unless_in_outage(pair: &PairContext<'_>, found: Description) -> Presence {
+    if is_in_outage(pair) { Presence::Explained(found) } else { found.into() }
+}
+
 /// The standby of a switch runs all the time.
 pub(super) fn standby_down(pair: &PairContext<'_>) -> Presence {
     if pair.durable.role == Role::AtLocal || pair.rules.plan.purpose != Purpose::Route {

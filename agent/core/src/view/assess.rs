@@ -19,6 +19,8 @@ pub(super) struct Observed {
     pub loss: Option<LossBound>,
     /// What a failover would stop at.
     pub findings: Vec<String>,
+    /// The gates at which mode `auto` would stop.
+    pub closed: Vec<GateState>,
     pub copies_in_doubt: Vec<ImageName>,
     /// Whether the probes succeed again, although the outage alert is still open.
     pub serves_again: bool,
@@ -58,6 +60,7 @@ impl Observed {
             self_check_fails: pair.self_check_fails(),
             loss: Some(pair.bound()),
             findings,
+            closed: pair.gates_against_auto(),
             copies_in_doubt: in_doubt.map(|image| image.image.clone()).collect(),
             serves_again: pair.serves_again(),
             standby_down: match pair.durable.role {
@@ -193,7 +196,7 @@ fn while_active(pair: &PairContext<'_>, observed: &Observed) -> Vec<Concern> {
 
 /// What stands between this site and a takeover within the targets.
 fn risks(pair: &PairContext<'_>, observed: Observed) -> Vec<Concern> {
-    let Observed { verdict, self_check_fails, loss, findings, copies_in_doubt, standby_down, .. } = observed;
+    let Observed { verdict, self_check_fails, loss, findings, closed, copies_in_doubt, standby_down, .. } = observed;
     let is_restoring =
         pair.durable.open_run().is_some_and(|run| run.kind.is_restore() && run.was_begun(Step::Overwrite));
     let flags = [
@@ -209,10 +212,12 @@ fn risks(pair: &PairContext<'_>, observed: Observed) -> Vec<Concern> {
         (pair.durable.pause.is_some(), Concern::Paused),
         (pair.durable.clients.is_silent(), Concern::NodeSilent),
         (!findings.is_empty(), Concern::NotReady { findings }),
+        (!pair.watch.risks.is_empty(), Concern::Degraded { findings: pair.watch.risks.clone() }),
     ];
     let mut reasons: Vec<Concern> = flags.into_iter().filter_map(|(holds, reason)| holds.then_some(reason)).collect();
     let of_alerts = pair.durable.alerts.iter().filter_map(|alert| alert.problem().concern());
     reasons.extend(of_alerts.filter(|concern| !reasons.contains(concern)).collect::<Vec<_>>());
+    reasons.extend(closed.into_iter().map(|one| Concern::NotAutomatic { gate: one.gate, why: one.value }));
     reasons.extend(stuck_cleanup(pair));
     let second = pair.durable.clients.second_mapping();
     reasons.extend(second.map(|mapping| Concern::NodeMayReturn { address: mapping.address.clone() }));

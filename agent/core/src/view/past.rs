@@ -114,6 +114,8 @@ impl JournalView {
             self_check_fails: self.self_check_fails,
             loss,
             findings: alerts(AlertKind::NotReady).map(|alert| alert.cause.clone()).collect(),
+            // Their alert is among the findings.
+            closed: Vec::new(),
             copies_in_doubt: resumed.map(|(image, _)| image.clone()).collect(),
             serves_again: false,
             standby_down: alerts(AlertKind::NoStandby).next().is_some()

@@ -194,6 +194,20 @@ fn a_change_starts_no_full_copy_before_the_first_drill_of_an_operator() {
 }
 
 #[test]
+fn another_image_of_the_pod_outdates_the_drill_also_across_a_restart() {
+    let mut world = World::with_a_point(weekly(false));
+    world.play_until(None);
+
+    let states = ["nexus3:3.71.0", "nexus3:3.71.0", "nexus3:3.76.0"].map(|image| {
+        world.restart();
+        world.event(Event::ImageRead { pair: PAIR, image: image.into() });
+        status(&world).state
+    });
+
+    assert_eq!(states, [DrillState::Passed, DrillState::Passed, DrillState::Outdated]);
+}
+
+#[test]
 fn the_warnings_of_a_drill_stand_until_the_next_one_succeeds() {
     let mut world = World::with_a_point(weekly(false));
     world.play_until(Some(Step::Start));

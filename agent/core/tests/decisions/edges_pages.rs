@@ -264,7 +264,7 @@ fn a_preflight_failure_is_paged_once_and_blocks_automatic_failover() {
     let mut world = World::healthy(auto());
     let tried = |world: &mut World, broken: &[&str]| {
         let broken = broken.iter().map(|fault| (*fault).to_owned()).collect();
-        world.event(Event::Tried { pair: PAIR, broken });
+        world.event(Event::Tried { pair: PAIR, risks: Vec::new(), broken });
     };
 
     tried(&mut world, &["lease: 403"]);
@@ -277,4 +277,15 @@ fn a_preflight_failure_is_paged_once_and_blocks_automatic_failover() {
 
     tried(&mut world, &[]);
     assert!(readiness(&world.view().automatic) && world.view().broken.is_empty());
+}
+
+#[test]
+fn refused_exports_put_the_pair_at_risk_and_close_no_gate() {
+    let mut world = World::healthy(auto());
+    let findings = vec!["exports: refused".to_owned()];
+
+    world.event(Event::Tried { pair: PAIR, risks: findings.clone(), broken: Vec::new() });
+
+    assert_eq!(world.view().protection.reasons[0], understudy_core::Concern::Degraded { findings });
+    assert!(world.view().automatic.iter().all(|gate| gate.open || gate.gate != Gate::Readiness));
 }

@@ -68,13 +68,13 @@ fn what_keeps_a_failover_from_starting_is_a_risk() {
 }
 
 #[test]
-fn a_failover_goes_from_down_through_moving_to_unprotected_and_two_writers() {
+fn a_failover_goes_from_down_to_unprotected_and_two_writers() {
     let asked = protection(&down_and_asked());
     assert!(asked.state == Down && asked.next.is_some_and(|next| next.starts_with("understudy approve nexus-")));
 
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Deploy));
-    assert_eq!(protection(&world).state, Moving);
+    assert_eq!(protection(&world).state, Down, "nobody is served yet");
 
     world.fail(Step::Deploy, Failure::Permanent);
     let (stuck, run) = (protection(&world), world.run_state().id);

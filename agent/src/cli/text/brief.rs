@@ -75,9 +75,7 @@ fn reasons(pair: &PairView, now: Now, language: Language) -> Vec<String> {
     let mut lines = Vec::new();
     for reason in pair.protection.reasons.iter().filter(|reason| pair.request.is_none() || !is_in_request(reason)) {
         lines.push(format!("  - {}", language.concern(pair, reason, now.wall_ms)));
-        if let Concern::NotReady { findings } = reason {
-            lines.extend(findings.iter().map(|finding| format!("      {}", language.reported(finding))));
-        }
+        lines.extend(reason.findings().iter().map(|finding| format!("      {}", language.reported(finding))));
     }
     if !pair.protection.errors.is_empty() {
         lines.push(format!("  {}{}", language.last_errors(), language.colon().trim_end()));

@@ -95,8 +95,8 @@ fn head(pair: &PairView, now: Now, reader: &Reader) -> Markup {
                 @if let Some(text) = language.assurance(pair) { p { (one_line(&text)) } }
                 @for reason in reasons {
                     p.soft[reason.state() == ProtectionState::Protected] { (with_code(&language.concern(pair, reason, now.wall_ms))) }
-                    @if let Concern::NotReady { findings } = reason {
-                        ul.small { @for finding in findings { li { (diagnostic(finding, language)) } } }
+                    @if !reason.findings().is_empty() {
+                        ul.small { @for finding in reason.findings() { li { (diagnostic(finding, language)) } } }
                     }
                 }
                 @if !protection.errors.is_empty() {

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 use understudy_actions::exports::{ExportRound, Validation, in_use, pod_image, round};
@@ -26,8 +26,30 @@ const WITHIN: Duration = Duration::from_secs(120);
 /// One pair after the other: each asks both API servers for a dozen objects.
 static TURN: Semaphore = Semaphore::const_new(1);
 
+/// After so many failed rounds the pair is At risk.
+const STALE_AFTER: u32 = 3;
+/// A round that has failed or was refused is repeated this soon.
+const RETRY: Duration = Duration::from_secs(60);
+
+/// Whether a failover would use the objects that the active site has now.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub enum ExportState {
+    #[default]
+    Current,
+    /// The standby site does not take them. The preflight reads why.
+    Refused,
+    /// Several rounds in a row have failed, the last one for this reason.
+    Stale(String),
+}
+
 /// Keeps the exported objects of a pair fresh, and tells `metrics` and the core which a failover would use.
-pub async fn renew(pair: PairId, resources: PairResources, inbox: Inbox, metrics: Arc<Metrics>) {
+pub async fn renew(
+    pair: PairId,
+    resources: PairResources,
+    inbox: Inbox,
+    metrics: Arc<Metrics>,
+    report: watch::Sender<ExportState>,
+) {
     let Some(capture) = resources.pair.restore.as_ref().and_then(|restore| restore.capture.clone()) else {
         return metrics.exports.set(resources.pair.name.clone(), None);
     };
@@ -48,10 +70,12 @@ pub async fn renew(pair: PairId, resources: PairResources, inbox: Inbox, metrics
             let mut pause = LOOK.min(capture.every.0);
             if inbox.stands_by(pair).await {
                 one(&resources, &mut last).await;
-                pause = capture.every.0;
+                let is_well = last.failures == 0 && last.state() == ExportState::Current;
+                pause = if is_well { capture.every.0 } else { RETRY.min(capture.every.0) };
             }
             next = Instant::now() + pause;
         }
+        report.send_if_modified(|known| std::mem::replace(known, last.state()) != *known);
         let (settings, state) = (resources.pair.clone(), resources.state.clone());
         let read = spawn_blocking(move || (shown(&settings, &state), in_use(&settings, &state).version));
         let (shown, version) = read.await.unwrap_or_default();
@@ -74,6 +98,20 @@ struct LastExport {
     newest: Option<(String, bool)>,
     /// The version in use, as the core knows it.
     in_use: Option<String>,
+    /// How many rounds in a row could not be done.
+    failures: u32,
+}
+
+impl LastExport {
+    fn state(&self) -> ExportState {
+        match (&self.trouble, &self.newest) {
+            (Some(why), _) if self.failures >= STALE_AFTER => {
+                ExportState::Stale(format!("a failover may use outdated objects: {why}"))
+            }
+            (_, Some((_, false))) => ExportState::Refused,
+            _ => ExportState::Current,
+        }
+    }
 }
 
 async fn one(resources: &PairResources, last: &mut LastExport) {
@@ -90,6 +128,7 @@ async fn one(resources: &PairResources, last: &mut LastExport) {
     if let Some(why) = trouble.as_ref().filter(|why| last.trouble.as_ref() != Some(why)) {
         tracing::warn!(pair = name, "exported objects: {why}");
     }
+    last.failures = if trouble.is_some() { last.failures.saturating_add(1) } else { 0 };
     last.trouble = trouble;
 }
 

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
-use understudy_actions::sites;
+use understudy_actions::{data_version, sites};
 use understudy_clients::nexus::logins;
-use understudy_core::{Event, PairId};
+use understudy_core::{Event, PairId, Site};
 use understudy_probes::clock;
 
 use crate::resources::inbox::Inbox;
@@ -23,6 +23,7 @@ pub async fn watch(pair: PairId, resources: PairResources, hold_down: Duration, 
         return;
     }
     let (mut last, mut due, mut instance) = (None, Instant::now(), None);
+    let mut followed = None;
     loop {
         let query = inbox.health_query(pair).await;
         // The query changes for as long as an outage lasts. It does not while a probe is only inconclusive.
@@ -37,6 +38,14 @@ pub async fn watch(pair: PairId, resources: PairResources, hold_down: Duration, 
                 logins::end_pauses();
             }
             inbox.event(Event::HealthRead { pair, site: query.site, started_ms, reading }).await;
+            if query.site == Site::Remote
+                && followed != instance
+                && let Some((image, is_ready)) = Box::pin(data_version::follow_pod(&ctx)).await
+                && is_ready
+            {
+                followed.clone_from(&instance);
+                inbox.event(Event::ImageRead { pair, image }).await;
+            }
             due = Instant::now() + SELDOM.min(hold_down);
         }
         last = query;

@@ -8,6 +8,7 @@ use understudy_actions::preflight;
 use understudy_config::CheckResult;
 use understudy_core::{Event, PairId};
 
+use super::exports::ExportState;
 use crate::resources::inbox::Inbox;
 use crate::resources::pair::PairResources;
 
@@ -28,16 +29,25 @@ pub async fn renew(
     inbox: Inbox,
     mut asked: watch::Receiver<()>,
     changed: Arc<Notify>,
+    mut exports: watch::Receiver<ExportState>,
 ) {
     loop {
         asked.mark_unchanged();
-        let broken = broken(&tried(&resources).await);
-        let is_broken = !broken.is_empty();
-        inbox.event(Event::Tried { pair, broken }).await;
+        let of_exports = exports.borrow_and_update().clone();
+        let mut failures = tried(&resources).await;
+        failures.retain(CheckResult::is_error);
+        if let ExportState::Stale(why) = of_exports {
+            failures.push(CheckResult::error(why).named(preflight::EXPORTS));
+        }
+        let is_broken = !failures.is_empty();
+        let (risks, broken): (Vec<_>, Vec<_>) = failures.into_iter().partition(preflight::is_only_a_risk);
+        let [risks, broken] = [risks, broken].map(|all| all.iter().map(ToString::to_string).collect());
+        inbox.event(Event::Tried { pair, broken, risks }).await;
         tokio::select! {
             () = tokio::time::sleep(if is_broken { WHILE_BROKEN } else { EVERY }) => {}
             Ok(()) = asked.changed(), if is_broken => {}
             () = changed.notified() => {}
+            Ok(()) = exports.changed() => {}
         }
     }
 }
@@ -46,9 +56,4 @@ async fn tried(resources: &PairResources) -> Vec<CheckResult> {
     let _turn = AT_ONCE.acquire().await.expect("the semaphore is never closed");
     let ctx = resources.with_exports().await.context();
     Box::pin(preflight::all(&ctx)).await
-}
-
-/// What is wrong, in words.
-fn broken(results: &[CheckResult]) -> Vec<String> {
-    results.iter().filter(|result| result.is_error()).map(ToString::to_string).collect()
 }

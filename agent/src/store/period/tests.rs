@@ -90,7 +90,7 @@ fn a_failover_has_the_same_results_as_in_its_own_report() {
     let PairPeriod { runs, approvals, time_ms, .. } = &report.pairs[0];
     assert_eq!((runs.len(), &runs[0].targets, runs[0].unfenced), (1, &own.targets, true));
     assert_eq!((approvals.len(), approvals[0].by.as_str()), (1, "uid 1000"));
-    assert_eq!((time_ms[&ProtectionState::Down], time_ms[&ProtectionState::Moving]), (3000, 7700));
+    assert_eq!((time_ms[&ProtectionState::Down], time_ms[&ProtectionState::Moving]), (9700, 1000));
     assert_eq!(time_ms[&ProtectionState::Unprotected], 10 * MINUTE - 22_700);
 }
 

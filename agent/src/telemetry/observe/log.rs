@@ -135,6 +135,7 @@ pub fn line(record: &Record, sites: &SiteNames) {
         Record::SwitchoverPlanned { plan: None, why, .. } => {
             info!(pair, cause = why, "no switchover is planned any more")
         }
+        Record::ImageSeen { image, .. } => debug!(pair, image, "container image of Nexus"),
         Record::Exported { version, .. } => debug!(pair, version, "exported objects in use"),
         Record::Unblocked { by, .. } => info!(pair, by, "automatic failover is allowed again"),
         Record::SourceTime { image, snapshot, time_ms, .. } => {

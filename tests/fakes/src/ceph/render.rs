@@ -269,7 +269,8 @@ pub(super) fn schedules(view: &View<'_>) -> Value {
         .iter()
         .map(|schedule| {
             json!({
-                "pool": view.pool, "namespace": "", "image": schedule.image.as_deref().unwrap_or(""),
+                "pool": view.pool, "namespace": if schedule.image.is_some() { "" } else { "-" },
+                "image": schedule.image.as_deref().unwrap_or("-"),
                 "items": [interval(schedule)],
             })
         })

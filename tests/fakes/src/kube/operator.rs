@@ -469,7 +469,14 @@ impl NexusOperator {
             nexus.set_image_release(release);
             match nexus.start(mounted.clone()).await {
                 Ok(()) if operator.lock().processes.contains_key(&key) => {
-                    release.into_iter().for_each(|release| operator.open_database(&image, &mounted, release));
+                    // Nexus opens its database late in its start.
+                    let pods = operator.objects(&operator.server.lock(), "Pod");
+                    let is_wanted =
+                        pods.iter().any(|(at, pod)| *at == key && pod["metadata"]["deletionTimestamp"].is_null());
+                    release
+                        .into_iter()
+                        .filter(|_| is_wanted)
+                        .for_each(|release| operator.open_database(&image, &mounted, release));
                     operator.set_phase(&key, Phase::Running);
                 }
                 // The node died while it started.

@@ -190,7 +190,8 @@ async fn a_closed_database_refuses_every_login_until_a_restart() {
     nexus.close_database();
 
     assert_eq!(ask(&nexus, "GET", "/service/rest/v1/status/writable", None).await.status(), 200);
-    assert_eq!(ask(&nexus, "GET", "/repository/raw/x", None).await.status(), 500);
+    assert_eq!(ask(&nexus, "GET", "/repository/raw/x", None).await.status(), 401);
+    assert_eq!(ask(&nexus, "GET", "/service/rest/v1/repositories", None).await.status(), 500);
     assert_eq!(ask(&nexus, "PUT", "/repository/raw/y", Some(ADMIN_PASSWORD)).await.status(), 401);
     nexus.kill().await;
     nexus.start(nexus.volume()).await.unwrap();

@@ -43,9 +43,14 @@ impl Sites {
         self.does_operator_choose_version()
     }
 
-    /// Whether the Secret of Nexus at `side` has the value that it was last given.
+    /// Whether the Secret of Nexus at `side`, or a kept copy of it, has the value that it was last given.
     pub fn has_newest_secret(&self, side: Side) -> bool {
-        self.secret(side).is_some_and(|secret| secret["data"]["token"] == self.newest_token())
+        self.world()
+            .site(side)
+            .kube
+            .objects()
+            .iter()
+            .any(|one| one["kind"] == "Secret" && one["data"]["token"] == self.newest_token())
     }
 
     fn renew_secret(&self, side: Side) -> bool {

@@ -216,6 +216,21 @@ async fn the_schedule_is_added_once_and_only_where_the_image_is_primary() {
     assert_eq!(added, ["rbd mirror snapshot schedule add --pool rbd --image data 1m"]);
 }
 
+#[tokio::test]
+async fn an_image_gets_a_schedule_without_the_setting_unless_its_pool_has_one() {
+    for (listed, added) in
+        [("[]", 1), (r#"[{"pool":"rbd","namespace":"-","image":"-","items":[{"interval":"1m"}]}]"#, 0)]
+    {
+        let site = Site::with(&["rbd/data"]);
+        site.write("rbd/data/info", &info(true, true));
+        site.break_call("mirror snapshot schedule ls", &format!("echo '{listed}'; exit 0"));
+
+        back(&site, "").await.unwrap();
+
+        assert_eq!(site.calls("rbd mirror snapshot schedule add").len(), added);
+    }
+}
+
 fn note(site: &Site, key: &str, value: &str) {
     site.gate.notes.lock().unwrap().push((key.into(), value.into()));
 }

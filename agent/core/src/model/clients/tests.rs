@@ -80,7 +80,7 @@ fn pending(node: &str, cookie: u8, pod: &str) -> ClientsReading {
 
 fn without_api(node: &str, cookie: u8) -> ClientsReading {
     let (address, cookie) = (format!("{node}:0/1"), cookie.to_string());
-    let mapping = Mapping { image: "rbd/data".into(), address, cookie, node: None, pod: None };
+    let mapping = Mapping { image: "rbd/data".into(), address, cookie, node: None, pod: None, uptime: None };
     ClientsReading { mappings: vec![mapping], ..ClientsReading::default() }
 }
 

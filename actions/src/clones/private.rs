@@ -30,10 +30,10 @@ const ONLY_IF_PUBLISHED: [&str; 5] =
 ///
 /// # Source
 /// RFC 6761, section 6.4.
-pub(super) const NO_HOST: &str = ".understudy.invalid";
+pub(crate) const NO_HOST: &str = ".understudy.invalid";
 
 /// `object` as it may run before the approval.
-pub(super) fn unpublished(object: &Value, private: &Value) -> Value {
+pub(crate) fn unpublished(object: &Value, private: &Value) -> Value {
     let mut object = object.clone();
     if !is_built_in(&object)
         && let Some(spec) = object.get_mut("spec")

@@ -29,6 +29,7 @@ use crate::manifests::bundle::Bundle;
 use crate::nexus::second_instance;
 use crate::rbd::mirror::{Mirror, Room, newest_copied};
 use crate::rbd::{beside_writer, change_with_lock, claims, held, history, marks, snapshots};
+use crate::workload::data_version::{self, Record};
 use crate::{Context, Gatekeeper, ReadContext, StepError};
 
 /// After large uploads a sync takes long. The next point waits for it, Nexus does not.
@@ -86,6 +87,8 @@ async fn expire_and_take(
         Ok(VolumeState::Absent) | Err(_) => marks::refuse_overwritten(&cli, &image, site).await?,
         Ok(volume) => claims::refuse_unprotected(site, &volume)?,
     }
+    // Also if no point is due: a promotion needs it.
+    follow_writer(ctx, &image, point, gate).await?;
     let refusal = second_instance::refusal(pair, site, ctx.primary()?, &ctx.state).await;
     let mirror = mirror(ctx, &image, gate)?;
     let has_room = mirror.room().await?.is_some();
@@ -152,12 +155,18 @@ async fn expire_and_take(
         }
         return Ok(Taken::Postponed);
     }
-    let (point, taken) = match sync(ctx).await {
+    let synced = sync(ctx).await;
+    let writers = follow_writer(ctx, &image, point, gate).await?;
+    let (point, taken) = match synced {
         Ok(()) => (point, Taken::Synced),
         Err(unsynced) => {
             let taken_ms = wall_ms().saturating_sub(signed(millis(pair.writeback_window.0)));
             // Its time selects the version of Nexus, which must not be older than its data.
-            if is_before_upgrade(ctx, RecoveryPoint { taken_ms }) {
+            let is_too_early = match writers.at(taken_ms) {
+                Some(then) => Some(then) != writers.last(),
+                None => is_before_upgrade(ctx, RecoveryPoint { taken_ms }),
+            };
+            if is_too_early {
                 return Ok(Taken::Postponed);
             }
             (RecoveryPoint { taken_ms }, Taken::Unsynced(unsynced.with_causes()))
@@ -169,6 +178,17 @@ async fn expire_and_take(
     unless_unheld(taken)
 }
 
+/// Records which Nexus may write to `image` from `point` on.
+async fn follow_writer(
+    ctx: &ReadContext,
+    image: &ImageName,
+    point: RecoveryPoint,
+    gate: &dyn Gatekeeper,
+) -> Result<Record, StepError> {
+    let running = data_version::running(&ctx.remote()).await;
+    Record::update(&ctx.remote(), image, gate, |record| record.follow(point.taken_ms, running)).await
+}
+
 /// Takes a recovery point after a sync, as soon as the mirror has room for it: a switchover waits for it.
 pub(crate) async fn take_last(ctx: &Context, point: RecoveryPoint) -> Result<(), StepError> {
     if let Some(why) = second_instance::refusal(&ctx.pair, ctx.active_site(), ctx.primary()?, &ctx.state).await {
@@ -176,7 +196,12 @@ pub(crate) async fn take_last(ctx: &Context, point: RecoveryPoint) -> Result<(),
     }
     sync(ctx).await?;
     let (_, image) = at_active_site(ctx)?;
-    beside_writer::in_step(ctx, &ctx.remote(), &image, send(ctx, point, &*ctx.gate)).await
+    let site = ctx.remote();
+    let taken = async {
+        data_version::note(ctx, &site, point.taken_ms, data_version::running(&site).await).await?;
+        send(ctx, point, &*ctx.gate).await
+    };
+    beside_writer::in_step(ctx, &site, &image, Box::pin(taken)).await
 }
 
 /// Waits for room, and takes the snapshots of a recovery point. If the second one fails, the next mirror snapshot carries the point.

@@ -1,0 +1,95 @@
+//! Starts the Nexus that a fence has deleted at this site, so that its last uploads can be read. It is cut off from the network, because
+//! it takes writes. Start reading at [`start`].
+
+use kube::ResourceExt;
+use serde_json::json;
+use understudy_core::ImageName;
+use understudy_core::note::WAITS;
+
+use super::standby;
+use crate::clones::private::unpublished;
+use crate::clones::{CloneRef, isolation, objects, removal};
+use crate::context::poller::Poller;
+use crate::k8s::object::run_of;
+use crate::k8s::pod_shell::Shell;
+use crate::k8s::pod_template::PodTemplate;
+use crate::k8s::pods;
+use crate::manifests::bundle::Bundle;
+use crate::manifests::references::isolated_labels;
+use crate::nexus::{App, log};
+use crate::rbd::{claims, marks};
+use crate::workload::state::Workload;
+use crate::workload::stop;
+use crate::{Context, StepError};
+
+/// Returns it once it answers.
+///
+/// # Errors
+/// [`StepError::Permanent`] if it cannot start on `image`, or would not be isolated.
+pub(super) async fn start<'c>(ctx: &'c Context, bundle: &Bundle, image: &ImageName) -> Result<App<'c>, StepError> {
+    let (cli, site) = (standby(ctx)?, ctx.local());
+    marks::refuse_overwritten(&cli, image, site.name()).await?;
+    let is_claimed = claims::image_at(&ctx.input.images, ctx.standby()?, bundle).await?.as_ref() == Some(image);
+    if !is_claimed || cli.info(image).await?.mirroring.is_some_and(|mirroring| !mirroring.primary) {
+        return Err(StepError::permanent("Nexus cannot start on it, because it is demoted or has no claim"));
+    }
+    let workload = site.workload().await?;
+    if workload.nexus.get().await?.is_some() {
+        return Err(StepError::permanent(format!("{} exists, and has no pod", workload.title())));
+    }
+    site.refuse_owned_claims().await?;
+    ctx.note(WAITS, &site.start_limit().as_secs()).await?;
+    isolate(ctx, bundle, &workload).await?;
+    workload.deploy(ctx, &unpublished(&workload.resource.object, &ctx.pair.clone.private)).await?;
+    until_ready(ctx, bundle, &workload).await?;
+    let app = site.isolated_app(bundle).await?;
+    app.until_it_answers(ctx).await?.map_err(|error| StepError::permanent(error.to_string()))?;
+    Ok(app)
+}
+
+/// The pod will have the labels of that at the active site.
+async fn isolate(ctx: &Context, bundle: &Bundle, workload: &Workload) -> Result<(), StepError> {
+    let active = pods::list(ctx.primary()?, &bundle.namespace).await?;
+    let shell = Shell::of(&active, bundle.claim_names()).ok_or_else(|| StepError::transient("no pod of Nexus runs"))?;
+    let (template, resource) = (PodTemplate::of(shell.pod, shell.container), &workload.resource.object);
+    template.store(&ctx.state, &ctx.pair)?;
+    isolation::spared_pods(ctx, bundle, resource, &isolated_labels(resource, &json!(template.labels))).await?;
+    isolation::check_others(ctx, &bundle.namespace, &template.labels, template.host_network).await?;
+    isolation::apply(ctx, &CloneRef::named(ctx, ctx.input.run.as_str()), bundle).await
+}
+
+async fn until_ready(ctx: &Context, bundle: &Bundle, workload: &Workload) -> Result<(), StepError> {
+    let site = ctx.local();
+    let mut poller = Poller::within(site.start_limit());
+    loop {
+        let all = workload.mounting_pods().await?;
+        if let Some(shell) = Shell::of(&all, bundle.claim_names()).filter(|shell| pods::is_ready(shell.pod)) {
+            // An operator may have made a policy of its own.
+            isolation::check_others(ctx, &bundle.namespace, shell.pod.labels(), false).await?;
+            return isolation::repeat_test(ctx, &shell).await;
+        }
+        ctx.gate.progress(format!("waiting until Nexus is ready; {}", pods::summary(&all)));
+        ctx.gate.check_cancelled().await?;
+        if all.iter().any(log::has_ended)
+            && let Some(fault) = log::fault(&site, &bundle.namespace, &all, log::Nexus::Fails).await
+        {
+            return Err(fault);
+        }
+        if workload.current().await?.is_none() || !poller.next().await {
+            return Err(StepError::permanent(format!("Nexus has not become ready: {}", pods::summary(&all))));
+        }
+    }
+}
+
+/// Deletes it, also if an abandoned run has left it. It is known by the NetworkPolicy of the run that has made it.
+pub(super) async fn remove(ctx: &Context, bundle: &Bundle) -> Result<(), StepError> {
+    let site = ctx.local();
+    let found = site.workload().await?.nexus.get().await?;
+    let made = CloneRef::named(ctx, found.as_ref().and_then(run_of).unwrap_or(ctx.input.run.as_str()));
+    let [policy, _] = isolation::policies(ctx.standby()?, bundle, &made);
+    if policy.get().await?.is_some() {
+        stop::discard(ctx, &site, &made.run, removal::WITHIN).await?;
+        objects::delete(ctx, &policy, &made).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,129 @@
+//! The objects that were changed at this site while it served, or that something else uses. Neither kind may be lost with a clone (X8).
+//!
+//! Start reading at [`at_standby`].
+
+use serde_json::{Value, json};
+
+use crate::context::state_file::{as_file_name, save};
+use crate::k8s::object::{Object, run_of};
+use crate::k8s::pods;
+use crate::manifests::bundle::Item;
+use crate::manifests::clean::clean;
+use crate::manifests::compare::{controller_of, data_of, is_issued};
+use crate::manifests::manifest::Manifest;
+use crate::manifests::references::{References, is_made_for};
+use crate::manifests::related::{self, Stage};
+use crate::workload::{deploy, discover};
+use crate::{Context, ReadContext, StepError};
+
+/// The annotation of the copy of a Secret with the original, without its data.
+const COPY_OF: &str = "understudy/copy-of";
+
+/// The objects that a run has created here, and that now differ both from their export and from those of the other site.
+pub(crate) async fn at_standby(ctx: &ReadContext) -> Result<Vec<Manifest>, StepError> {
+    let bundle = ctx.bundle()?;
+    let resource = deploy::load(ctx, Some(&bundle))?;
+    let core =
+        |Item { kind, name, object }| Manifest { file: String::new(), api_version: "v1".into(), kind, name, object };
+    let data = bundle.before.iter().filter(|item| item.kind != "Namespace").cloned().map(core);
+    let related = resource.of_stage(Stage::BeforePod).chain(resource.of_stage(Stage::Publish)).cloned();
+    let exported: Vec<Manifest> = data.chain(related).collect();
+    let mut changed = Vec::new();
+    for one in exported {
+        let found = related::at(ctx.standby()?, &bundle.namespace, &one).get().await?;
+        let Some(object) = found.filter(|found| run_of(found).is_some()).map(|found| json!(found)) else { continue };
+        if is_issued(&object) || controller_of(&object).is_some() || is_same(&one.object, &object) {
+            continue;
+        }
+        let there = async { related::at(ctx.primary.as_ref()?, &bundle.namespace, &one).get().await.ok()? };
+        let there = there.await.map(|there| clean(&Manifest { object: json!(there), ..one.clone() }));
+        if !there.is_some_and(|there| is_same(&there, &object)) {
+            changed.push(Manifest { object, ..one });
+        }
+    }
+    Ok(changed)
+}
+
+/// Servers and controllers add defaults and annotations, so only the data must be equal.
+fn is_same(created: &Value, now: &Value) -> bool {
+    let mut annotations = created["metadata"]["annotations"].as_object().into_iter().flatten();
+    data_of(created) == data_of(now)
+        && ["spec", "rules", "subjects"].iter().all(|key| contains(&now[key], &created[key]))
+        && annotations.all(|(key, value)| key.contains("understudy") || now["metadata"]["annotations"][key] == *value)
+}
+
+fn contains(whole: &Value, part: &Value) -> bool {
+    match (whole, part) {
+        (_, Value::Object(part)) => part.iter().all(|(key, value)| contains(&whole[key], value)),
+        (Value::Array(whole), Value::Array(part)) => {
+            whole.len() == part.len() && whole.iter().zip(part).all(|(whole, part)| contains(whole, part))
+        }
+        _ => part.is_null() || whole == part,
+    }
+}
+
+/// Keeps a copy of each of them. The original must go, because the next failover needs its name for the object of the active site.
+pub(crate) async fn keep_copies(ctx: &Context, namespace: &str) -> Result<(), StepError> {
+    for one in at_standby(ctx).await? {
+        let Manifest { kind, name, .. } = &one;
+        let subject = as_file_name(&format!("{kind}-{name}"));
+        let copy = if kind == "Secret" {
+            format!("Secret {}", keep_secret(ctx, namespace, &one).await?)
+        } else {
+            let path = ctx.folder_of(ctx.input.run.as_str()).join(format!("{subject}.json"));
+            save(&path, &clean(&one).to_string())?;
+            path.display().to_string()
+        };
+        let (here, there) = (ctx.standby_site(), ctx.active_site());
+        let warning =
+            format!("{kind} {name} was changed at {here}, and is kept there as {copy}: repeat that change at {there}");
+        ctx.warn(Some(&subject), warning).await?;
+    }
+    Ok(())
+}
+
+/// Returns the name of its copy. That stays in the cluster, so that no file has it unencrypted. It has no labels, so Helm ignores it.
+pub(crate) async fn keep_secret(ctx: &Context, namespace: &str, secret: &Manifest) -> Result<String, StepError> {
+    let name = format!("{}.before-{}", secret.name, ctx.input.run);
+    let original = json!({
+        "apiVersion": "v1", "kind": "Secret", "type": secret.object["type"], "metadata": clean(secret)["metadata"],
+    });
+    let metadata = json!({ "name": name, "namespace": namespace, "annotations": { COPY_OF: original.to_string() } });
+    let copy = json!({ "apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": secret.object["data"] });
+    Object::core(ctx.standby()?, namespace, "Secret", &name).apply(ctx, &copy).await.map(|_| name)
+}
+
+/// What the other pods and Ingresses in the namespace use, as kind and name.
+pub(crate) async fn used_by_others(ctx: &ReadContext) -> Result<Vec<(&'static str, String)>, StepError> {
+    let (client, bundle, nexus) = (ctx.standby()?, ctx.bundle()?, deploy::load(ctx, None)?);
+    let mut all = pods::list(client, &bundle.namespace).await?;
+    all.retain(|pod| pods::is_active(pod) && !bundle.claim_names().any(|claim| pods::mounts(pod, claim)));
+    // An account of an earlier release may not list them.
+    let mut ingresses =
+        discover::list(client, &bundle.namespace, ("networking.k8s.io/v1", "Ingress"), None).await.unwrap_or_default();
+    ingresses.retain(|one| !related::is_of_daemon(one) && nexus.related.iter().all(|ours| ours.name != one.name));
+    let (mut named, mut used) = (References::default(), Vec::new());
+    for one in all.iter().map(|pod| json!(pod)).chain(ingresses.into_iter().map(|one| one.object)) {
+        if one["metadata"]["deletionTimestamp"].is_null() && !is_made_for(&one, &nexus.object) {
+            named.add(&one["spec"]);
+            used.extend(one["spec"]["serviceAccountName"].as_str().map(|name| ("ServiceAccount", name.to_owned())));
+        }
+    }
+    used.extend(named.secrets.into_iter().map(|name| ("Secret", name)));
+    used.extend(named.config_maps.into_iter().map(|name| ("ConfigMap", name)));
+    Ok(used)
+}
+
+#[test]
+fn a_default_is_no_change_and_a_new_key_or_item_is_one() {
+    let created = json!({ "data": { "a": "1" }, "spec": { "ports": [{ "port": 80 }] } });
+    let with = |patch| {
+        let mut now = created.clone();
+        json_patch::merge(&mut now, &patch);
+        is_same(&created, &now)
+    };
+
+    assert!(with(json!({ "spec": { "clusterIP": "10.0.0.1", "ports": [{ "port": 80, "protocol": "TCP" }] } })));
+    assert!(!with(json!({ "data": { "b": "2" } })));
+    assert!(!with(json!({ "spec": { "ports": [{ "port": 80 }, { "port": 5000 }] } })));
+}

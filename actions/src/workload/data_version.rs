@@ -1,0 +1,251 @@
+//! Which version of Nexus has written an image, and since when (X9).
+//!
+//! The record is a list in the metadata of the image, so copies and clones inherit it. Its last entry is that of the current data. For a
+//! pair without recovery points the daemon writes nothing at the active site, so the list is a file in the state directory. Start reading
+//! at [`Record`] and [`of_volume`].
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use tokio::time::timeout;
+use understudy_core::{ImageName, OLDER_NEXUS, RecoveryPoint};
+
+use super::version::{self, Release};
+use crate::context::state_file::{as_file_name, load, save};
+use crate::k8s::pod_template::PodTemplate;
+use crate::k8s::pods;
+use crate::rbd::{change_again, claims};
+use crate::{Context, Gatekeeper, ReadContext, Site, StepError};
+
+const KEY: &str = "understudy.versions";
+
+/// Years of monthly upgrades. A point from before the oldest entry has no record.
+const MAX_ENTRIES: usize = 64;
+
+/// An API server that is down must not hold up a recovery point.
+const POD_WITHIN: Duration = Duration::from_secs(3);
+
+/// A Nexus that has had the data open.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Writer {
+    /// The container image; empty if it is unknown.
+    pub image: String,
+    /// The [fields of its resource](version::only) that select a version.
+    pub resource: Value,
+}
+
+impl Writer {
+    pub(crate) fn release(&self) -> Option<Release> {
+        Release::of_image(&self.image)
+    }
+
+    /// Whether its resource does not name its version.
+    pub(crate) fn is_chosen_by_operator(&self) -> bool {
+        self.release().is_some_and(|release| !version::names(&self.resource, release))
+    }
+
+    /// Refuses a Nexus from `image` at `site` on its data, if that is an older one.
+    pub(crate) fn refuse_older(&self, image: &str, site: &str) -> Result<(), StepError> {
+        match Release::of_image(image).zip(self.release()) {
+            Some((found, needed)) if found.is_older_than(needed) => Err(StepError::permanent(format!(
+                "Nexus {found} at {site} {OLDER_NEXUS}, which {needed} has written: upgrade it there, or the operator that chooses its version"
+            ))),
+            _ => Ok(()),
+        }
+    }
+}
+
+/// The writers of an image in their order, each after its first time in milliseconds since the Unix epoch.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Record(Vec<(i64, Writer)>);
+
+impl Record {
+    pub(crate) async fn read(site: &Site<'_>, image: &ImageName) -> Result<Self, StepError> {
+        if !site.ctx.pair.takes_points() {
+            return Ok(load(&file(site.ctx)).unwrap_or_default());
+        }
+        Ok(site
+            .rbd()?
+            .metadata(image, KEY)
+            .await?
+            .and_then(|text| serde_json::from_str(&text).ok())
+            .unwrap_or_default())
+    }
+
+    /// Changes the record of `image`, and writes it only if it differs then.
+    pub(crate) async fn update(
+        site: &Site<'_>,
+        image: &ImageName,
+        gate: &dyn Gatekeeper,
+        change: impl FnOnce(&mut Self),
+    ) -> Result<Self, StepError> {
+        let before = Self::read(site, image).await?;
+        let mut record = before.clone();
+        change(&mut record);
+        let text = json!(record).to_string();
+        match site.ctx.pair.takes_points() {
+            _ if record == before => {}
+            true => change_again(site.rbd()?.set_metadata(image, KEY, &text), gate.permit().await?).await?,
+            false => save(&file(site.ctx), &text)?,
+        }
+        Ok(record)
+    }
+
+    /// The writer of a snapshot of that time.
+    pub(crate) fn at(&self, time_ms: i64) -> Option<&Writer> {
+        let (_, writer) = self.0.iter().rfind(|(since_ms, _)| *since_ms <= time_ms)?;
+        writer.release().map(|_| writer)
+    }
+
+    /// The writer of the current data.
+    pub(crate) fn last(&self) -> Option<&Writer> {
+        self.at(i64::MAX)
+    }
+
+    /// From `since_ms` on, the data is that of `writer`.
+    pub(crate) fn append(&mut self, since_ms: i64, writer: Option<Writer>) {
+        let writer = writer.filter(|writer| writer.release().is_some());
+        // The two differ after the clock was set back.
+        if self.last() != writer.as_ref() || self.at(since_ms) != writer.as_ref() {
+            self.0.push((since_ms, writer.unwrap_or_default()));
+            self.0.drain(..self.0.len().saturating_sub(MAX_ENTRIES));
+        }
+    }
+
+    /// From `since_ms` on, the data is that of the snapshot of `taken_ms`.
+    pub(crate) fn go_back(&mut self, since_ms: i64, taken_ms: i64) {
+        self.append(since_ms.max(taken_ms + 1), self.at(taken_ms).cloned());
+    }
+
+    /// A newer Nexus may change the data from its start. Any other counts once it is ready.
+    pub(crate) fn follow(&mut self, since_ms: i64, running: Option<Running>) {
+        let Some(Running { writer, is_ready, .. }) = running else { return };
+        let both = self.last().and_then(Writer::release).zip(writer.release());
+        if is_ready || both.is_some_and(|(last, new)| last.is_older_than(new)) {
+            self.append(since_ms, Some(writer));
+        }
+    }
+}
+
+/// When a recovery point was taken. The name of any other snapshot does not date its data, so it counts as older than the record.
+pub(crate) fn time_of(snapshot: &str) -> i64 {
+    RecoveryPoint::named(snapshot).map_or(i64::MIN, |point| point.taken_ms)
+}
+
+fn file(ctx: &ReadContext) -> PathBuf {
+    ctx.state.join("pods").join(format!("{}.versions.json", as_file_name(&ctx.pair.name)))
+}
+
+/// The Nexus that runs at a site, or may start at any moment.
+#[derive(Clone)]
+pub(crate) struct Running {
+    pub writer: Writer,
+    is_ready: bool,
+    /// The image with its digest, if its tag moves.
+    pinned: Option<String>,
+}
+
+/// None if there is none, or the API server does not answer.
+pub(crate) async fn running(site: &Site<'_>) -> Option<Running> {
+    let read = async {
+        let workload = site.workload().await.ok()?;
+        let (all, resource) = tokio::try_join!(workload.mounting_pods(), workload.current()).ok()?;
+        let lacks_image = |pod| {
+            let mut reasons =
+                pods::containers(pod).filter_map(|one| one.state.as_ref()?.waiting.as_ref()?.reason.as_ref());
+            reasons.any(|reason| reason.contains("Image"))
+        };
+        let (pod, container) =
+            workload.nexus_among(all.iter().filter(|pod| pods::is_active(pod) && !lacks_image(*pod)))?;
+        let PodTemplate { image, pinned_image: pinned, .. } = PodTemplate::of(pod, container);
+        let writer = Writer { image, resource: version::only(&json!(resource?)) };
+        Some(Running { writer, is_ready: pods::is_ready(pod), pinned })
+    };
+    timeout(POD_WITHIN, Box::pin(read)).await.ok()?
+}
+
+/// The writer of the data that the claim of Nexus at `site` leads to.
+pub(crate) async fn of_volume(site: &Site<'_>) -> Result<Option<Writer>, StepError> {
+    let (ctx, images) = (site.ctx, claims::images_of(site.ctx));
+    let image = match ctx.bundle() {
+        Ok(bundle) if ctx.pair.takes_points() && bundle.claims.len() == 1 => {
+            claims::image_at(&images, site.kube()?, &bundle).await?
+        }
+        _ => images.into_iter().next(),
+    };
+    let Some(image) = image else { return Ok(None) };
+    Ok(Record::read(site, &image).await?.last().cloned())
+}
+
+/// Records on the pair's image at `site` that its data is that of `running` from `since_ms` on.
+pub(crate) async fn note(
+    ctx: &Context,
+    site: &Site<'_>,
+    since_ms: i64,
+    running: Option<Running>,
+) -> Result<(), StepError> {
+    let Some(image) = ctx.input.images.first().filter(|_| running.is_some()) else { return Ok(()) };
+    Record::update(site, image, &*ctx.gate, |record| record.follow(since_ms, running)).await.map(drop)
+}
+
+/// Returns the container image of Nexus at the active site, and whether it is ready. Keeps the record of a pair without recovery points.
+pub async fn follow_pod(ctx: &ReadContext) -> Option<(String, bool)> {
+    let running = running(&ctx.remote()).await?;
+    if !ctx.pair.takes_points() {
+        let mut record: Record = load(&file(ctx)).unwrap_or_default();
+        record.follow(0, Some(running.clone()));
+        save(&file(ctx), &json!(record).to_string()).ok()?;
+    }
+    Some((running.pinned.unwrap_or(running.writer.image), running.is_ready))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn seen(record: &mut Record, since_ms: i64, tag: &str, is_ready: bool) {
+        let writer = Writer { image: format!("nexus3:{tag}"), resource: Value::Null };
+        record.follow(since_ms, Some(Running { writer, is_ready, pinned: None }));
+    }
+
+    fn release_at(record: &Record, time_ms: i64) -> String {
+        record.at(time_ms).and_then(Writer::release).map(|release| release.to_string()).unwrap_or_default()
+    }
+
+    #[test]
+    fn each_point_keeps_its_version_through_an_upgrade_a_failed_downgrade_and_a_restore() {
+        let mut record = Record::default();
+
+        seen(&mut record, 10, "3.71.0", true);
+        seen(&mut record, 20, "v3.76.1-g12ab", false);
+        seen(&mut record, 30, "3.71.0", false);
+        record.go_back(40, 15);
+        seen(&mut record, 50, "latest", true);
+
+        let found = [5, 15, 25, 35, 45, 55].map(|time_ms| release_at(&record, time_ms));
+        assert_eq!(found, ["", "3.71.0", "3.76.1", "3.76.1", "3.71.0", ""]);
+    }
+
+    #[test]
+    fn a_point_after_the_clock_was_set_back_gets_the_newest_version() {
+        let mut record = Record::default();
+
+        [(10, "3.71.0"), (90, "3.76.0"), (20, "3.76.0")]
+            .into_iter()
+            .for_each(|(at, tag)| seen(&mut record, at, tag, true));
+
+        assert_eq!(release_at(&record, 20), "3.76.0");
+    }
+
+    #[test]
+    fn only_a_tag_that_names_an_older_nexus_is_refused() {
+        let writer = Writer { image: "hub:5000/nexus3:3.76.1-java17".into(), resource: Value::Null };
+
+        let refused = ["n:3.9.0", "n:3.76.0@sha256:1", "n:3.76", "n:3.100.0", "n:1.2", "n:latest", "n@sha256:3"]
+            .map(|image| writer.refuse_older(image, "sh").is_err());
+
+        assert_eq!(refused, [true, true, false, false, false, false, false]);
+    }
+}

@@ -1,0 +1,91 @@
+//! What a reading of a probe means for users. Start reading at [`PairContext::count_for_users`].
+
+use std::time::Duration;
+
+use super::context::PairContext;
+use crate::model::{
+    Cause, Domain, Identity, Observation, PodFault, ProbeFault, ProbePolicy, Problem, Purpose, Reading, Reason,
+};
+
+impl PairContext<'_> {
+    /// Counts a reading of the `n`th probe.
+    pub(super) fn count_for_users(&mut self, n: usize, seen: &Observation) {
+        let probe = &self.rules.probes[n];
+        let now = self.now;
+        if !probe.votes || self.distrusts_readings() {
+            return;
+        }
+        let Some(failure) = self.failure_for_users(n, seen.reading) else { return };
+        let threshold = self.alert_threshold(probe);
+        let Some(history) = self.watch.inputs.probes.get_mut(n) else { return };
+        let Some(ms) = history.time_covered(probe, seen.started_ms) else { return };
+        match failure {
+            None => {
+                history.count_success(probe.rise, ms, threshold);
+                history.was_conclusive = Some(seen.reading.is_up());
+            }
+            Some(reason) => {
+                let fault = ProbeFault { probe: probe.name.clone(), reason, detail: seen.detail.clone() };
+                history.count_failure(fault, ms, [threshold, self.policy.blind_page], now);
+            }
+        }
+    }
+
+    /// Why a user's request would have failed, if it would. The outer none means that the reading does not show it.
+    fn failure_for_users(&self, n: usize, reading: Reading) -> Option<Option<Reason>> {
+        let (probe, history) = (&self.rules.probes[n], self.watch.inputs.probes.get(n)?);
+        let reason = match reading {
+            Reading::Up => return Some(None),
+            Reading::Down(reason) => return Some(Some(reason)),
+            Reading::Unknown(Reason::NotYet | Reason::Stale | Reason::Late) => return None,
+            Reading::Unknown(reason) => reason,
+        };
+        let watched = self.rules.plan.purpose == Purpose::Watch;
+        let is_ours =
+            matches!(reason, Reason::LocalFault | Reason::ToolMissing) || !watched && probe.domain != Domain::Service;
+        // These two are successful answers that could not be examined.
+        let has_succeeded = matches!(reason, Reason::WrongIdentity | Reason::TooLarge);
+        // A probe that has shown an outage must show its end, too. One that was inconclusive before never will (L7).
+        let is_awaited = !history.healthy
+            && (watched || probe.domain == Domain::Service)
+            && (history.failing || self.durable.alert(Problem::Outage).is_some())
+            && history.was_conclusive.unwrap_or(!has_succeeded);
+        if is_awaited && !self.shows_its_data() {
+            return (!is_ours).then_some(Some(reason));
+        }
+        if has_succeeded {
+            return Some(None);
+        }
+        // Users and their rights are in the database.
+        if matches!(reason, Reason::Unauthorized | Reason::Forbidden) && !is_ours && self.has_lost_its_database() {
+            return Some(Some(reason));
+        }
+        // If another probe is Up, this probe is misconfigured. That is reported as `blind`.
+        let may_be_ours = is_ours || !watched || matches!(reason, Reason::Unauthorized | Reason::Forbidden);
+        let mut others = self.watch.seen.voters(self.rules, probe.site).filter(|(other, _)| other.name != probe.name);
+        if may_be_ours && others.any(|(other, signal)| other.domain == Domain::Service && signal.last.is_up()) {
+            return Some(None);
+        }
+        (!is_ours).then_some(Some(reason))
+    }
+
+    /// Whether the serving Nexus has shown its data, and nothing is known to be wrong with it.
+    fn shows_its_data(&self) -> bool {
+        self.health().is_some_and(|health| health.identity == Some(Identity::Same))
+            && matches!(self.outage_cause(), None | Some(Cause::Pod(PodFault::Restarting)))
+    }
+
+    /// Whether its log has a fault after which the database closes, and it shows no data.
+    fn has_lost_its_database(&self) -> bool {
+        self.health().is_some_and(|health| health.logged.is_some() && health.identity != Some(Identity::Same))
+    }
+
+    /// One round longer than a verdict takes, so that a plain outage is reported once, with its approval request.
+    fn alert_threshold(&self, probe: &ProbePolicy) -> Duration {
+        let threshold = self.rules.hold_down + probe.period * (probe.fall + 1);
+        match self.rules.plan.purpose {
+            Purpose::Watch => threshold,
+            Purpose::Route | Purpose::Failover => threshold.min(self.policy.blind_page).max(probe.period * probe.fall),
+        }
+    }
+}
