@@ -159,6 +159,11 @@ impl Ceph {
     }
 }
 
+/// The id of the cluster in a `ceph.conf`.
+pub fn fsid(conf: &str) -> Option<String> {
+    conf.lines().find_map(|line| Some(line.trim().strip_prefix("fsid")?.replace(['=', ' '], "")))
+}
+
 fn output_of(name: &str, answer: &process::Answer) -> Result<String> {
     if answer.exit != Exit::Code(0) {
         if let error @ RbdError::BadKey { .. } = RbdError::of(name.into(), answer) {

@@ -185,6 +185,14 @@ impl Cluster {
         Ok(())
     }
 
+    /// The stored version of `object`.
+    ///
+    /// # Errors
+    /// As [`Self::get`].
+    pub async fn current(&self, object: &Value) -> Result<Option<Value>> {
+        self.get(&path_of(object)?).await
+    }
+
     /// Sends a merge patch, unless `object` has changed since it was read. Returns the result.
     ///
     /// # Errors

@@ -79,6 +79,18 @@ impl Folder {
             .with_context(|| format!("{} cannot be written", path.display()))
     }
 
+    /// Adds something to a file that users may edit. It counts as edited only if it did before.
+    ///
+    /// # Errors
+    /// If it cannot be read or written, or `add` fails.
+    pub fn extend(&self, name: &str, add: impl Fn(&str) -> Result<String>) -> Result<()> {
+        let (known, as_written) = (std::fs::read_to_string(self.path.join(name))?, format!(".{name}.written"));
+        let content = add(&known)?;
+        self.renew(name, &content)?;
+        let is_unedited = std::fs::read_to_string(self.path.join(&as_written)).is_ok_and(|before| before == known);
+        if is_unedited { self.renew(&as_written, &content) } else { Ok(()) }
+    }
+
     /// Writes a file that users may edit. If it has been edited, it is kept.
     ///
     /// # Errors

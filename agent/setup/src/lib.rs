@@ -11,6 +11,7 @@ mod cluster;
 mod direct;
 mod folder;
 mod names;
+mod neighbours;
 mod offline;
 mod pod;
 mod published;
@@ -47,6 +48,7 @@ use url::{Host, Url};
 use self::account::Login;
 use self::ask::Prompter;
 use self::folder::{Folder, Put};
+use self::neighbours::Neighbours;
 pub use self::renew::renew;
 pub use self::route::RouteKind;
 use self::route::{Route, RouteOptions};
@@ -56,6 +58,8 @@ use self::sites::Site;
 use self::takeover::Takeover;
 use self::way_in::Way;
 use self::workload::{Parts, Workload};
+
+const SETTINGS: &str = "understudy.yaml";
 
 /// How a site is reached by its administrator.
 #[derive(Debug, Clone)]
@@ -106,6 +110,7 @@ impl InitOptions {
         Settings {
             here: self.standby.name.clone(),
             sites: [site(&self.active), site(&self.standby)],
+            neighbours: self.neighbours(&resource),
             resource,
             url,
             has_ca: self.ca.is_some(),
@@ -117,6 +122,11 @@ impl InitOptions {
             notify: self.notify.clone(),
             rpo_max: self.rpo_max.clone(),
         }
+    }
+
+    fn neighbours(&self, resource: &str) -> Neighbours {
+        let read = |access: &Access| std::fs::read_to_string(self.directory.join(&access.name).join(SETTINGS)).ok();
+        Neighbours::of(&read(&self.standby).or_else(|| read(&self.active)).unwrap_or_default(), resource)
     }
 
     /// Makes the directories of the active and of the standby site.
@@ -149,7 +159,9 @@ pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, show: &dyn Fn(
     };
     let mut standby =
         standby.inspect_err(|error| missing.push(format!("{} is out of reach: {error:#}", wanted.standby.name))).ok();
-
+    if let Some(standby) = &standby {
+        active.refuse_same(standby).await?;
+    }
     let workload = choose(&active, &wanted, prompter).await?;
     let resource = workload.title();
     show(&format!(
@@ -186,13 +198,16 @@ pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, show: &dyn Fn(
     let new_endpoint = format!("{}/understudy-{}", workload.namespace, workload.name);
     let mut offered = RouteOptions { other_hosts, new_endpoint, ..RouteOptions::default() };
     if let Some(standby) = &standby {
+        active.refuse_same_ceph(standby).await?;
         offered.inspect(standby).await;
     }
-    let route = ask(&mut wanted, &host, &offered, prompter, &mut missing, show).await?;
+    let route = ask(&mut wanted, (&resource, &host), &offered, prompter, &mut missing, show).await?;
     let sites: Vec<&Site> = [Some(&active), standby.as_ref()].into_iter().flatten().collect();
     let mut accounts = site_accounts::Accounts::of(&sites, &workload)?;
     accounts.allow_route(&wanted.standby.name, &route.objects());
     accounts.allow_reading(&workload, &parts.required, &way.kinds);
+    let Neighbours { namespaces, name, suffix, .. } = wanted.neighbours(&resource);
+    accounts.join(&workload, &namespaces).await?;
     let may_remove = wanted.apply;
     wanted.apply = wanted.apply || {
         accounts.lines().iter().for_each(|line| show(line));
@@ -215,7 +230,8 @@ pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, show: &dyn Fn(
     let admin = account::find_login(&place, wanted.login.take(), &parts.secrets, &folders[0]).await?;
     // A restored Nexus needs this Secret for its password, even if no object refers to it.
     admin.iter().filter_map(|admin| admin.secret.as_deref()).for_each(|name| parts.keep_secret(name));
-    nexus_password(&folders, &place, admin, wanted.apply, &mut missing, show).await?;
+    nexus_password(&folders, &format!("secrets/nexus{suffix}"), &place, admin, wanted.apply, &mut missing, show)
+        .await?;
     exports_key(&folders)?;
     let mut settings = wanted.settings(resource, place.url.clone(), &route);
     settings.images = parts.volumes.iter().map(|volume| format!("{}/{}", volume.pool, volume.image)).collect();
@@ -227,7 +243,13 @@ pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, show: &dyn Fn(
     }
     for (folder, here) in folders.iter().zip([&wanted.active.name, &wanted.standby.name]) {
         let is_active = *here == wanted.active.name;
-        objects(folder, &workload, &parts, class.as_ref().filter(|_| !is_active))?;
+        objects(
+            folder,
+            name.as_ref().unwrap_or(&workload.name),
+            &workload,
+            &parts,
+            class.as_ref().filter(|_| !is_active),
+        )?;
         for site in &sites {
             missing.extend(accounts.write(site, here, folder, wanted.apply).await?);
         }
@@ -246,7 +268,7 @@ pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, show: &dyn Fn(
     leave_endpoint(&route, &wanted)?;
     missing.sort();
     missing.dedup();
-    Ok(Output { settings: folders[1].path.join("understudy.yaml"), missing })
+    Ok(Output { settings: folders[1].path.join(SETTINGS), missing })
 }
 
 async fn choose_takeover(workload: &Workload, parts: &Parts, standby: Option<&Site>, show: &dyn Fn(&str)) -> Takeover {
@@ -299,7 +321,7 @@ async fn remove_copies(
 /// missing.
 async fn ask(
     wanted: &mut InitOptions,
-    host: &str,
+    (resource, host): (&str, &str),
     offered: &RouteOptions,
     prompter: &Prompter,
     missing: &mut Vec<String>,
@@ -316,6 +338,10 @@ async fn ask(
         }
     }
     let route = route::choose(host, offered, wanted, prompter, missing, show).await?;
+    if !wanted.neighbours(resource).namespaces.is_empty() {
+        show("receivers    those in the settings, which all pairs share; --notify does not change them");
+        return Ok(route);
+    }
     if wanted.notify.is_empty() {
         let answer =
             prompter.text("The URL of Alertmanager, of a chat room's webhook or of another webhook, for alerts")?;
@@ -335,14 +361,27 @@ fn write(
     tsig: Option<&TsigKey>,
     show: &dyn Fn(&str),
 ) -> Result<()> {
-    tsig.iter().try_for_each(|key| folder.renew("secrets/tsig", &key.secret))?;
-    receivers::secrets(&wanted.notify).try_for_each(|(file, address)| folder.renew(&file, address))?;
+    let Neighbours { namespaces, suffix, .. } = &own.neighbours;
+    tsig.iter().try_for_each(|key| folder.renew(&format!("secrets/tsig{suffix}"), &key.secret))?;
     if let Some(ca) = &wanted.ca {
         let text = std::fs::read_to_string(ca).with_context(|| format!("{} cannot be read", ca.display()))?;
-        folder.renew("ca.crt", &text)?;
+        folder.renew(&format!("ca{suffix}.crt"), &text)?;
     }
-    if let Put::Beside { new, diff } = folder.put("understudy.yaml", &own.text())? {
-        let path = folder.path.join("understudy.yaml");
+    let path = folder.path.join(SETTINGS);
+    let with_pair = |known: &str| self::neighbours::with_pair(known, &own.resource, &own.pair_text());
+    let text = match std::fs::read_to_string(&path).ok().filter(|_| !namespaces.is_empty()) {
+        Some(known) if self::neighbours::position(&known, &own.resource).is_some() => with_pair(&known)?,
+        Some(_) => {
+            folder.extend(SETTINGS, with_pair)?;
+            show(&format!("added        {} to {}", own.resource, path.display()));
+            return Ok(());
+        }
+        None => {
+            receivers::secrets(&wanted.notify).try_for_each(|(file, address)| folder.renew(&file, address))?;
+            own.text()
+        }
+    };
+    if let Put::Beside { new, diff } = folder.put(SETTINGS, &text)? {
         show(&format!("{} was edited, and stays as it is. The new content is in {}:", path.display(), new.display()));
         diff.lines().for_each(|line| show(&format!("  {line}")));
     }
@@ -455,22 +494,23 @@ fn leave_endpoint(route: &Route, wanted: &InitOptions) -> Result<()> {
 /// The password of the daemon's user in Nexus: the existing one if Nexus accepts it, or else a new one.
 async fn nexus_password(
     folders: &[Folder; 2],
+    file: &str,
     place: &Place,
     admin: Option<Login>,
     apply: bool,
     missing: &mut Vec<String>,
     show: &dyn Fn(&str),
 ) -> Result<()> {
-    let known = folders.iter().find_map(|folder| std::fs::read_to_string(folder.path.join("secrets/nexus")).ok());
+    let known = folders.iter().find_map(|folder| std::fs::read_to_string(folder.path.join(file)).ok());
     let known = known.map(SecretString::from);
     if let Some(known) = &known
         && account::takes(place, known, admin.as_ref(), &folders[0]).await?
     {
-        return folders.iter().try_for_each(|folder| folder.renew("secrets/nexus", known.expose_secret()));
+        return folders.iter().try_for_each(|folder| folder.renew(file, known.expose_secret()));
     }
     let password = known.unwrap_or_else(new_secret);
     // Save it before sending it: if the response is lost, the next run finds that Nexus accepts it.
-    folders.iter().try_for_each(|folder| folder.renew("secrets/nexus", password.expose_secret()))?;
+    folders.iter().try_for_each(|folder| folder.renew(file, password.expose_secret()))?;
     match admin.filter(|_| apply) {
         Some(admin) => {
             account::make(place, &admin, &password).await?;
@@ -478,7 +518,7 @@ async fn nexus_password(
             show(&format!("made         user {} and repository dr-canary in Nexus, as {}{from}", account::USER, admin.user));
         }
         None => missing.push(format!(
-            "the user {} in Nexus, with the role nx-admin and the password in secrets/nexus: use --apply with --admin USER=PASSWORD-FILE. \
+            "the user {} in Nexus, with the role nx-admin and the password in {file}: use --apply with --admin USER=PASSWORD-FILE. \
              Without an administrator, init tries that password at most twice in 15 minutes",
             account::USER
         )),
@@ -501,7 +541,7 @@ fn new_secret() -> SecretString {
 /// The objects of Nexus, as the API server gave them.
 ///
 /// - `class`: the storage class that its volumes are adapted to.
-fn objects(folder: &Folder, workload: &Workload, parts: &Parts, class: Option<&Value>) -> Result<()> {
+fn objects(folder: &Folder, pair: &str, workload: &Workload, parts: &Parts, class: Option<&Value>) -> Result<()> {
     let text = |object: &Value| -> Result<String> {
         let mut object = object.clone();
         if let Some(class) = class.filter(|_| object["kind"] == "PersistentVolume") {
@@ -516,10 +556,10 @@ fn objects(folder: &Folder, workload: &Workload, parts: &Parts, class: Option<&V
     let mut resource = workload.object.clone();
     pin_image(&mut resource, std::slice::from_ref(&parts.pod.0));
     let all = [&resource].into_iter().chain(parts.related.iter().chain(&parts.required).map(|one| &one.object));
-    folder.renew(&format!("{}.yaml", workload.name), &all.map(text).collect::<Result<Vec<_>>>()?.join("---\n"))?;
+    folder.renew(&format!("{pair}.yaml"), &all.map(text).collect::<Result<Vec<_>>>()?.join("---\n"))?;
     for object in &parts.objects {
         let field = |pointer: &str| object.pointer(pointer).and_then(Value::as_str).unwrap_or_default().to_lowercase();
-        let name = format!("{}/{}-{}.yaml", workload.name, field("/kind"), field("/metadata/name"));
+        let name = format!("{pair}/{}-{}.yaml", field("/kind"), field("/metadata/name"));
         folder.renew(&name, &text(object)?)?;
     }
     Ok(())

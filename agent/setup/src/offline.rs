@@ -47,7 +47,7 @@ pub async fn set_up(
     )];
     let host = url.host_str().unwrap_or_default().to_owned();
     let offered = RouteOptions { new_endpoint: resource.replace('/', "/understudy-"), ..RouteOptions::default() };
-    let route = ask(&mut wanted, &host, &offered, prompter, &mut missing, show).await?;
+    let route = ask(&mut wanted, (&resource, &host), &offered, prompter, &mut missing, show).await?;
     let settings = wanted.settings(resource, url, &route);
     let folders = wanted.folders()?;
     exports_key(&folders)?;

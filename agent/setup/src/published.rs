@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use serde_json::{Value, json};
+use understudy_actions::references::annotated_hosts;
 use understudy_actions::related::is_redirect;
 use url::Url;
 
@@ -44,7 +45,7 @@ impl Published<'_> {
         found.or_else(|| by_service(&|_, port| self.on_node(port)).map(|url| (url, "NodePort")))
     }
 
-    /// The host names of its Ingresses and HTTPRoutes other than `public`.
+    /// The host names of its Ingresses, HTTPRoutes and Services other than `public`.
     pub fn other_hosts(&self, public: &str) -> BTreeSet<String> {
         let rules = self.ingresses.iter().flat_map(|ingress| items(&ingress["spec"]["rules"]));
         let of_routes = self.routes.iter().flat_map(|route| items(&route["spec"]["hostnames"]));
@@ -52,8 +53,9 @@ impl Published<'_> {
             .map(|rule| &rule["host"])
             .chain(of_routes)
             .filter_map(Value::as_str)
-            .filter(|host| *host != public)
             .map(str::to_owned)
+            .chain(self.services.iter().chain(&self.ingresses).flat_map(annotated_hosts))
+            .filter(|host| host != public)
             .collect()
     }
 

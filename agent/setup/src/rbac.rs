@@ -9,7 +9,10 @@ use serde_json::{Value, json};
 use understudy_actions::manifest::{self, Manifest};
 
 use crate::cluster::Kind;
+use crate::pod::items;
 use crate::workload::Workload;
+
+pub const VERSION: &str = "rbac.authorization.k8s.io/v1";
 
 const OWN: &str = include_str!("../../../deploy/kubernetes/standby-account.yaml");
 const OTHER: &str = include_str!("../../../deploy/kubernetes/primary-fence.yaml");
@@ -30,6 +33,45 @@ impl Account {
     pub fn subject(&self) -> Value {
         let name = self.objects.iter().find(|one| one["kind"] == "ServiceAccount").and_then(name_of);
         json!({ "kind": "ServiceAccount", "name": name, "namespace": self.namespace })
+    }
+
+    /// Moves the account to the namespace `home`, and gives it the rights of its namesakes in `namespaces`. A daemon has one token for a
+    /// cluster, which must not go with the namespace of one of its pairs.
+    ///
+    /// - `bindings`: all that the cluster has, each after its kind.
+    pub fn share(&mut self, home: &str, namespaces: &[String], bindings: &[(&str, Value)]) {
+        let before = self.subject();
+        home.clone_into(&mut self.namespace);
+        let subject = self.subject();
+        for object in &mut self.objects {
+            if object["kind"] == "ServiceAccount" || object["kind"] == "Secret" {
+                object["metadata"]["namespace"] = json!(home);
+            }
+            let subjects = object.get_mut("subjects").and_then(Value::as_array_mut).into_iter().flatten();
+            subjects.filter(|one| **one == before).for_each(|one| one.clone_from(&subject));
+        }
+        let is_namesake =
+            |one: &Value| one["name"] == before["name"] && namespaces.iter().any(|name| one["namespace"] == *name);
+        for (kind, binding) in bindings.iter().filter(|(_, binding)| items(&binding["subjects"]).any(is_namesake)) {
+            let mut metadata = binding["metadata"].as_object().cloned().unwrap_or_default();
+            metadata.retain(|key, _| key == "name" || key == "namespace");
+            if !self.objects.iter().any(|one| one["kind"] == *kind && one["metadata"] == json!(metadata)) {
+                self.objects.push(json!({
+                    "apiVersion": VERSION, "kind": kind, "metadata": metadata, "roleRef": binding["roleRef"], "subjects": [subject],
+                }));
+            }
+        }
+    }
+}
+
+/// Adds to a role or a binding what its `current` version grants to other pairs. An apply replaces both lists as a whole.
+pub fn keep_granted(object: &mut Value, current: &Value) {
+    let of_rule = ["apiGroups", "resources", "resourceNames", "nonResourceURLs"];
+    for (list, keys) in [("subjects", &["kind", "name", "namespace"][..]), ("rules", &of_rule)] {
+        let Some(ours) = object.get_mut(list).and_then(Value::as_array_mut) else { continue };
+        let is_replaced = |old: &Value| ours.iter().any(|new| keys.iter().all(|key| new[key] == old[key]));
+        let kept: Vec<Value> = items(&current[list]).filter(|old| !is_replaced(old)).cloned().collect();
+        ours.extend(kept);
     }
 }
 
@@ -72,7 +114,7 @@ pub fn to_read(required: &[Manifest], kinds: &[Kind], own: &str, namespaces: &[S
 
 /// A role of `kind`, and its binding.
 fn granted(kind: &str, metadata: &Value, rules: &[Value], subjects: &[Value]) -> [Value; 2] {
-    let (group, version) = ("rbac.authorization.k8s.io", "rbac.authorization.k8s.io/v1");
+    let (group, version) = ("rbac.authorization.k8s.io", VERSION);
     let role = json!({ "apiGroup": group, "kind": kind, "name": metadata["name"] });
     [
         json!({ "apiVersion": version, "kind": kind, "metadata": metadata, "rules": rules }),
@@ -143,6 +185,25 @@ fn rename(value: &mut Value, workload: &Workload) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_shared_account_gets_the_rights_of_the_first_pair_which_keeps_them() {
+        let subject = |namespace| json!({ "kind": "ServiceAccount", "name": "fence", "namespace": namespace });
+        let rule = |name| json!({ "resources": ["nexuses"], "resourceNames": [name], "verbs": ["get"] });
+        let of =
+            |name| granted("Role", &json!({ "name": "fence", "namespace": name }), &[rule(name)], &[subject(name)]);
+        let ([first_role, first], [mut role, second], [_, foreign]) = (of("first"), of("second"), of("foreign"));
+        let objects = vec![json!({ "kind": "ServiceAccount", "metadata": { "name": "fence" } }), second];
+        let mut account = Account { namespace: "second".into(), secret: String::new(), objects };
+
+        account.share("home", &["first".into()], &[("RoleBinding", first.clone()), ("RoleBinding", foreign)]);
+        keep_granted(&mut account.objects[2], &first);
+        keep_granted(&mut role, &first_role);
+
+        let subjects = Vec::from_iter(account.objects[1..].iter().map(|one| &one["subjects"]));
+        assert_eq!(json!(subjects), json!([[subject("home")], [subject("home"), subject("first")]]));
+        assert_eq!(role["rules"], json!([rule("second"), rule("first")]));
+    }
     use crate::pod::items;
 
     fn workload() -> Workload {

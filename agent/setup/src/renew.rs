@@ -8,6 +8,7 @@ use serde_json::Value;
 use understudy_clients::rbd::monitors::mon_host;
 use understudy_config::{Cluster, Config, RouteTarget};
 
+use crate::ceph::fsid;
 use crate::folder::Folder;
 use crate::site_accounts::Accounts;
 use crate::sites::Site;
@@ -45,15 +46,10 @@ pub async fn renew(wanted: InitOptions, show: &dyn Fn(&str)) -> Result<Output> {
         "no pair of {} has accounts that init has made: replace its credentials yourself",
         settings.display()
     );
-    // A kubeconfig has one token, and the account that init makes has rights in one namespace.
-    let mut namespaces = config.pairs.iter().filter(|pair| pair.purpose().is_failover()).map(|pair| &pair.namespace);
-    let first = namespaces.next();
-    ensure!(
-        namespaces.all(|namespace| Some(namespace) == first),
-        "the pairs of {} are in several namespaces, and init makes an account for one: replace the tokens yourself",
-        settings.display()
-    );
+    let failing_over = config.pairs.iter().filter(|pair| pair.purpose().is_failover());
+    let namespaces: Vec<String> = failing_over.filter_map(|pair| pair.namespace.clone()).collect();
     let (mut active, mut standby) = futures::try_join!(Site::open(&wanted.active), Site::open(&wanted.standby))?;
+    active.refuse_same(&standby).await?;
     let mut missing = Vec::new();
     for pair in config.pairs.iter().filter(|pair| pair.purpose().is_failover()) {
         let title = format!("{}/{}", pair.namespace.as_deref().unwrap_or_default(), pair.name);
@@ -68,6 +64,7 @@ pub async fn renew(wanted: InitOptions, show: &dyn Fn(&str)) -> Result<Output> {
         futures::try_join!(active.find_ceph(volumes.first()), standby.find_ceph(volumes.first()))?;
         let mut accounts = Accounts::of(&[&active, &standby], &workload)?;
         accounts.allow_route(&standby.name, &pair.route.iter().filter_map(dns_endpoint).collect());
+        accounts.join(&workload, &namespaces).await?;
         accounts.make(show).await?;
         for site in [&active, &standby] {
             renew_token(site, &accounts.kubeconfig(site, &config.site).await?, &folder).await?;
@@ -146,8 +143,6 @@ async fn renew_ceph(site: &Site, folder: &Folder, show: &dyn Fn(&str)) -> Result
             "the Ceph cluster of {name}: use --ceph {name}=CEPH.CONF, with an administrator's keyring"
         )));
     };
-    let fsid =
-        |conf: &str| conf.lines().find_map(|line| Some(line.trim().strip_prefix("fsid")?.replace(['=', ' '], "")));
     let conf = format!("{name}.conf");
     let fresh = ceph.short_conf().await?;
     match std::fs::read_to_string(folder.path.join(&conf)) {

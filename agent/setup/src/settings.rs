@@ -8,6 +8,7 @@ use std::net::IpAddr;
 use understudy_config::Destination;
 use url::Url;
 
+use crate::neighbours::Neighbours;
 use crate::receivers;
 use crate::takeover::{Takeover, Timing};
 use crate::workload::Volume;
@@ -87,6 +88,7 @@ pub struct Settings {
     pub route: Vec<Target>,
     pub notify: Vec<Url>,
     pub rpo_max: String,
+    pub neighbours: Neighbours,
 }
 
 /// As a value in YAML, in quotes where it could be read as something else.
@@ -120,6 +122,10 @@ impl Settings {
 
     fn target(&self, Target { how, name, values }: &Target) -> String {
         let standby = &self.sites[1].name;
+        let of_pair = || {
+            self.own_addresses().map(|both| both.map(|ip| ip.to_string().parse().expect("an address is a destination")))
+        };
+        let values = values.clone().or_else(of_pair);
         let [from, to] =
             if self.here == *standby { [0, 1] } else { [1, 0] }.map(|n| values.as_ref().map(|both| &both[n]));
         let name = ("name", name.as_deref().map(quoted));
@@ -137,7 +143,7 @@ impl Settings {
                     ("to", to.map(list)),
                     ("key_name", key_name.as_deref().map(quoted)),
                     ("algorithm", algorithm.as_deref().map(quoted)),
-                    ("tsig", Some("'file:secrets/tsig'".into())),
+                    ("tsig", Some(format!("'file:secrets/tsig{}'", self.neighbours.suffix))),
                 ]);
                 return format!("{{ dns_update: {} }}", update.unwrap_or_default());
             }
@@ -206,6 +212,50 @@ impl Settings {
         lines
     }
 
+    /// The addresses of the two sites, if the pair cannot take them from `sites`.
+    fn own_addresses(&self) -> Option<[IpAddr; 2]> {
+        let both = [self.sites[0].address?, self.sites[1].address?];
+        self.sites
+            .iter()
+            .zip(both)
+            .any(|(site, address)| self.neighbours.has_other_address(&site.name, address))
+            .then_some(both)
+    }
+
+    /// The pair, as an item of `pairs`.
+    pub fn pair_text(&self) -> String {
+        let mut lines = Vec::new();
+        let mut line = |line: String| lines.push(line);
+        let Neighbours { name, suffix, .. } = &self.neighbours;
+        let places = self.own_addresses().map_or_else(String::new, |[first, second]| {
+            let (there, here) = if self.here == self.sites[1].name { (first, second) } else { (second, first) };
+            format!(", primary: {{ connect_to: '{there}' }}, standby: {{ connect_to: '{here}' }}")
+        });
+        let ca = if self.has_ca { format!("ca: ca{suffix}.crt, ") } else { String::new() };
+        line(format!(
+            "  - nexus: {{ resource: {}, url: '{}', {ca}user: understudy, password: 'file:secrets/nexus{suffix}'{places} }}",
+            quoted(&self.resource),
+            self.url.as_str().trim_end_matches('/')
+        ));
+        name.iter().for_each(|name| line(format!("    name: {}", quoted(name))));
+        let images: Vec<String> = self.images.iter().map(|image| quoted(image)).collect();
+        let unknown = if images.is_empty() { "       # POOL/IMAGE of Nexus' volume" } else { "" };
+        line(format!("    storage: {{ rbd: {{ images: [{}] }} }}{unknown}", images.join(", ")));
+        self.takeover_lines().into_iter().for_each(&mut line);
+        let Restore { storage_class, cluster_id, pool_id } = &self.restore;
+        let restore = map(&[
+            ("storage_class", storage_class.as_deref().map(quoted)),
+            ("cluster_id", cluster_id.as_deref().map(quoted)),
+            ("pool_id", pool_id.map(|id| id.to_string())),
+            // The daemon exports the objects by itself from now on.
+            ("capture", Some("{ encryption_key: 'file:secrets/exports' }".into())),
+        ]);
+        restore.into_iter().for_each(|restore| line(format!("    restore: {restore}")));
+        line(format!("    rpo_max: {:<27} # the greatest loss that is accepted without an override", self.rpo_max));
+        self.route_lines().into_iter().for_each(&mut line);
+        lines.join("\n")
+    }
+
     /// # Panics
     /// Never: writing to a string does not fail.
     pub fn text(&self) -> String {
@@ -231,27 +281,7 @@ impl Settings {
             ));
         }
         line("pairs:".into());
-        let ca = if self.has_ca { "ca: ca.crt, " } else { "" };
-        line(format!(
-            "  - nexus: {{ resource: {}, url: '{}', {ca}user: understudy, password: 'file:secrets/nexus' }}",
-            quoted(&self.resource),
-            self.url.as_str().trim_end_matches('/')
-        ));
-        let images: Vec<String> = self.images.iter().map(|image| quoted(image)).collect();
-        let unknown = if images.is_empty() { "       # POOL/IMAGE of Nexus' volume" } else { "" };
-        line(format!("    storage: {{ rbd: {{ images: [{}] }} }}{unknown}", images.join(", ")));
-        self.takeover_lines().into_iter().for_each(&mut line);
-        let Restore { storage_class, cluster_id, pool_id } = &self.restore;
-        let restore = map(&[
-            ("storage_class", storage_class.as_deref().map(quoted)),
-            ("cluster_id", cluster_id.as_deref().map(quoted)),
-            ("pool_id", pool_id.map(|id| id.to_string())),
-            // The daemon exports the objects by itself from now on.
-            ("capture", Some("{ encryption_key: 'file:secrets/exports' }".into())),
-        ]);
-        restore.into_iter().for_each(|restore| line(format!("    restore: {restore}")));
-        line(format!("    rpo_max: {:<27} # the greatest loss that is accepted without an override", self.rpo_max));
-        self.route_lines().into_iter().for_each(&mut line);
+        line(self.pair_text());
         let notify: Vec<String> = self.notify.iter().enumerate().map(|(n, url)| receivers::written(n, url)).collect();
         if notify.is_empty() {
             line(
@@ -278,10 +308,34 @@ mod tests {
         Method::DnsUpdate(DnsUpdate { server, zone, key_name: None, algorithm: None })
     }
 
+    #[test]
+    fn a_second_nexus_of_the_same_name_gets_its_own_pair_files_and_addresses() {
+        let first = settings().text() + "# edited\n";
+        let mut second =
+            Settings { resource: "team/nexus-ddrs".into(), images: vec!["rbd/second".into()], ..settings() };
+        second.neighbours = Neighbours::of(&first, &second.resource);
+        second.sites[1].address = "10.2.0.21".parse().ok();
+        let add = |text: &str| crate::neighbours::with_pair(text, &second.resource, &second.pair_text()).unwrap();
+
+        let both = add(&first);
+
+        assert_eq!(both.replace(&(second.pair_text() + "\n"), ""), first);
+        assert_eq!((add(&both), Neighbours::of(&both, &settings().resource).suffix), (both.clone(), String::new()));
+        assert_eq!(add(&first.replace('\n', "\r\n")), both.replace('\n', "\r\n"));
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, &both).unwrap();
+        let pair = understudy_config::Config::load(file.path()).unwrap().config.pairs.remove(1);
+        assert_eq!(pair.name, "team-nexus-ddrs");
+        assert_eq!(pair.route[0].destination().unwrap().to_string(), "10.2.0.21");
+        assert_eq!(pair.nexus.unwrap().standby.connect_to.map(|to| to.ip), second.sites[1].address);
+        assert!(both.contains("secrets/nexus-team-nexus-ddrs"), "{both}");
+    }
+
     fn settings() -> Settings {
         let site = |name: &str, address: &str| Site { name: name.into(), address: address.parse().ok() };
         Settings {
             here: "sh".into(),
+            neighbours: Neighbours::default(),
             sites: [site("gz", "10.1.0.20"), site("sh", "10.2.0.20")],
             resource: "nexus-dr/nexus-ddrs".into(),
             url: "https://nexus.example.net".parse().unwrap(),

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use anyhow::{Context as _, Result};
+use serde_json::Value;
 use understudy_actions::manifest::Manifest;
 
 use crate::ceph::{CLIENT, RIGHTS};
@@ -16,6 +17,9 @@ use crate::folder::Folder;
 use crate::rbac::{self, Account};
 use crate::sites::Site;
 use crate::workload::Workload;
+
+/// Alauda's load balancers serve only the namespaces of their projects.
+const PROJECT: &str = "cpaas.io/project";
 
 /// The accounts of one site.
 struct SiteAccounts<'s> {
@@ -58,6 +62,41 @@ impl<'s> Accounts<'s> {
         for SiteAccounts { site, own, .. } in &mut self.0 {
             own.objects.extend(rbac::to_read(required, kinds, &workload.namespace, &site.namespaces, &own.subject()));
         }
+    }
+
+    /// Fits the accounts to what the clusters have, so that applying them takes nothing from another pair. Call it last.
+    ///
+    /// - `namespaces`: those of the daemon's pairs.
+    ///
+    /// # Errors
+    /// If a site does not answer.
+    pub async fn join(&mut self, workload: &Workload, namespaces: &[String]) -> Result<()> {
+        let mut project = Value::Null;
+        for SiteAccounts { site, own, other } in &mut self.0 {
+            if namespaces.iter().any(|namespace| *namespace != workload.namespace) {
+                let mut bindings = Vec::new();
+                for kind in ["RoleBinding", "ClusterRoleBinding"] {
+                    let all = site.cluster.list(&format!("/apis/{}/{}s", rbac::VERSION, kind.to_lowercase())).await?;
+                    bindings.extend(all.into_iter().map(|binding| (kind, binding)));
+                }
+                other.share(&own.namespace, namespaces, &bindings);
+            }
+            for object in own.objects.iter_mut().chain(&mut other.objects) {
+                if object["apiVersion"] == rbac::VERSION {
+                    // Without the right to read it, there is none to apply it.
+                    let current = site.cluster.current(object).await.or_else(none_if_forbidden)?;
+                    rbac::keep_granted(object, &current.unwrap_or_default());
+                } else if object["kind"] == "Namespace" && object["metadata"]["name"] == workload.namespace {
+                    let current = site.cluster.current(object).await?.unwrap_or_default();
+                    // The active site comes first.
+                    project = current["metadata"]["labels"].get(PROJECT).cloned().unwrap_or(project);
+                    if project.is_string() {
+                        object["metadata"]["labels"][PROJECT] = project.clone();
+                    }
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Lists what would be created, for the confirmation prompt.
@@ -142,5 +181,12 @@ impl<'s> Accounts<'s> {
         let rights: Vec<String> =
             RIGHTS.iter().map(|word| if word.contains(' ') { format!("'{word}'") } else { (*word).into() }).collect();
         folder.renew("ceph.txt", &format!("ceph auth get-or-create {CLIENT} {}\n", rights.join(" ")))
+    }
+}
+
+fn none_if_forbidden(error: anyhow::Error) -> Result<Option<Value>> {
+    match error.downcast_ref() {
+        Some(kube::Error::Api(status)) if status.code == 403 => Ok(None),
+        _ => Err(error),
     }
 }

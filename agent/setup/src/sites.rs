@@ -7,7 +7,7 @@ use serde_json::Value;
 use understudy_actions::external_dns::Instance;
 
 use crate::Access;
-use crate::ceph::Ceph;
+use crate::ceph::{Ceph, fsid};
 use crate::cluster::{Cluster, Direct};
 use crate::direct;
 use crate::rook;
@@ -44,6 +44,47 @@ impl Site {
         let deployments = cluster.list("/apis/apps/v1/deployments").await.unwrap_or_default();
         let external_dns = deployments.iter().filter_map(Instance::of).collect();
         Ok(Self { name: access.name.clone(), cluster, ceph, rook: None, namespaces, external_dns })
+    }
+
+    /// Refuses two names for one Kubernetes cluster. Copies of one machine have the same ids, but not the same nodes.
+    ///
+    /// # Errors
+    /// If they are one.
+    pub async fn refuse_same(&self, other: &Self) -> Result<()> {
+        let identity = async |site: &Self| {
+            let namespace = site.cluster.get("/api/v1/namespaces/kube-system").await.ok()??;
+            let nodes = site.cluster.list("/api/v1/nodes").await.unwrap_or_default();
+            Some((
+                namespace["metadata"].get("uid")?.clone(),
+                Vec::from_iter(nodes.iter().map(|node| node["status"]["addresses"].clone())),
+            ))
+        };
+        let (ours, theirs) = futures::join!(identity(self), identity(other));
+        let is_one_server =
+            (&self.cluster.server, &self.cluster.proxy) == (&other.cluster.server, &other.cluster.proxy);
+        anyhow::ensure!(
+            ours != theirs || ours.is_none() && !is_one_server,
+            "{} and {} are the same Kubernetes cluster: give each site its own kubeconfig, or choose with --context SITE=NAME",
+            self.name,
+            other.name
+        );
+        Ok(())
+    }
+
+    /// The same for Ceph.
+    ///
+    /// # Errors
+    /// If both logins lead to one cluster.
+    pub async fn refuse_same_ceph(&self, other: &Self) -> Result<()> {
+        let id = async |site: &Self| fsid(&site.ceph.as_ref()?.short_conf().await.ok()?);
+        let (ours, theirs) = futures::join!(id(self), id(other));
+        anyhow::ensure!(
+            ours.is_none() || ours != theirs,
+            "{} and {} have the same Ceph cluster, so nothing is mirrored: name that of each site with --ceph SITE=CEPH.CONF",
+            self.name,
+            other.name
+        );
+        Ok(())
     }
 
     /// Logs in to the Ceph cluster of `volume` with the help of Rook, unless a login was given.

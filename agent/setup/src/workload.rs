@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use anyhow::{Result, bail};
 use serde_json::Value;
+use understudy_actions::bundle::is_in_each_namespace;
 use understudy_actions::ceph_csi;
 use understudy_actions::discover::{self, Found};
 use understudy_actions::manifest::Manifest;
@@ -240,10 +241,10 @@ impl Workload {
         for (plural, names) in [("secrets", &named.secrets), ("configmaps", &named.config_maps)] {
             for name in names {
                 // Objects that every cluster creates by itself are not restored.
-                let own = name.starts_with("default-token-") || name == "kube-root-ca.crt";
+                let own = name.starts_with("default-token-");
                 let found = if own { None } else { cluster.get(&format!("{core}/{plural}/{name}")).await? };
                 let token = |object: &Value| object["type"] == "kubernetes.io/service-account-token";
-                parts.objects.extend(found.filter(|object| !token(object)));
+                parts.objects.extend(found.filter(|object| !token(object) && !is_in_each_namespace(object)));
             }
         }
         parts.secrets = cluster.list(&format!("{core}/secrets")).await?;
@@ -312,7 +313,7 @@ fn volume_of(claim: &Value, volume: &Value) -> Result<Volume> {
         image,
         pool_id: text(csi, "/volumeHandle").and_then(ceph_csi::pool_id_of),
         cluster_id: attribute("clusterID"),
-        class: text(claim, "/spec/storageClassName").map(str::to_owned),
+        class: text(&ceph_csi::with_class(claim), "/spec/storageClassName").map(str::to_owned),
         // As ceph-csi reads it.
         encrypted: attribute("encrypted")
             .is_some_and(|value| matches!(value.to_lowercase().as_str(), "true" | "t" | "1")),
