@@ -39,6 +39,13 @@ impl PairContext<'_> {
         match self.durable.run.as_ref().filter(is_current).filter(has_switched) {
             Some(run) if run.kind.is_return() => Site::Remote,
             Some(_) => Site::Local,
+            // Somebody may have switched the route before or after the run was abandoned.
+            None if matches!(self.durable.role, Role::Moving { .. })
+                && self.durable.open_run().is_none()
+                && self.sites().is_some_and(|sites| sites.route.site() == Some(Site::Local)) =>
+            {
+                Site::Local
+            }
             None => self.durable.role.active_site(),
         }
     }
