@@ -182,7 +182,7 @@ async fn an_image_of_the_same_name_makes_way_for_its_new_copy_once() {
     sites.here.write("copy.info", &info(false, false));
     sites.here.break_call(
         "rename",
-        r#"mv "$dir/rbd/data" "$dir/$3"; mkdir "$dir/rbd/data"; cp "$dir/copy.info" "$dir/rbd/data/info"; exit 0"#,
+        r#"mv "$dir/rbd/data" "$dir/$3"; cp -r "$dir/$3" "$dir/rbd/data"; cp "$dir/copy.info" "$dir/rbd/data/info"; exit 0"#,
     );
 
     let done = clear::run(&sites.context(Step::Clear, None)).await.unwrap();
