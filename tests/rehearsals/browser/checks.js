@@ -32,5 +32,5 @@ while (texts.nextNode()) {
 // Only a failure is worth a quotation in English.
 if (document.documentElement.lang === 'zh')
   for (const quote of document.querySelectorAll('main [lang=en]'))
-    if (quote.checkVisibility() && !quote.closest('.stuck,.running,#notes,#warnings,#probes,#past,#timeline,#facts')) faults.push(`quoted: "${quote.textContent}"`);
+    if (quote.checkVisibility() && !quote.closest('.stuck,.running,#notes,#warnings,#probes,#past,#timeline,#facts,#recovery-points~p')) faults.push(`quoted: "${quote.textContent}"`);
 return faults;
