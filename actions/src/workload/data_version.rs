@@ -2,7 +2,7 @@
 //!
 //! The record is a list in the metadata of the image, so copies and clones inherit it. Its last entry is that of the current data. For a
 //! pair without recovery points the daemon writes nothing at the active site, so the list is a file in the state directory. Start reading
-//! at [`Record`] and [`of_volume`].
+//! at `Record` and `of_volume`.
 
 use std::path::PathBuf;
 use std::time::Duration;
