@@ -14,7 +14,7 @@ use super::space::ClaimSpace;
 pub struct HealthQuery {
     /// The site that users are routed to.
     pub site: Site,
-    /// For how long something has been wrong. None if all is well: only the space and the identity are read then.
+    /// For how long something has been wrong. None if Nexus is healthy: only the space and the identity are read then.
     pub failing_for: Option<Duration>,
 }
 
