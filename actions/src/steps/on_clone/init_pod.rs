@@ -66,7 +66,7 @@ const LIMIT: &str = "45";
 ///
 /// # Errors
 /// [`StepError::Permanent`] if the volume holds no Nexus, or the isolation is not proven.
-pub(super) async fn run(
+pub(crate) async fn run(
     ctx: &Context,
     clone: &CloneRef,
     bundle: &Bundle,
@@ -80,7 +80,7 @@ pub(super) async fn run(
     ctx.may_wait("init-pod", WITHIN).await?;
     loop {
         objects::delete_and_wait(ctx, &at, clone, &mut Poller::within(GONE_WITHIN)).await?;
-        if ctx.uses_clone() {
+        if ctx.uses_clone() && clone.image.is_some() {
             placement::avoid_old_kernels(ctx, bundle, &pod["spec"]).await?;
         }
         isolation::allow_test(ctx, clone, bundle).await?;

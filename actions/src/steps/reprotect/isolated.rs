@@ -1,5 +1,5 @@
-//! Starts the Nexus that a fence has deleted at this site, so that its last uploads can be read. It is cut off from the network, because
-//! it takes writes. Start reading at [`start`].
+//! Starts the Nexus that a fence has deleted at this site, so that its last uploads can be read. Like a prepared Nexus, it is read-only
+//! and cut off from the network. Start reading at [`start`].
 
 use kube::ResourceExt;
 use serde_json::json;
@@ -10,14 +10,15 @@ use super::standby;
 use crate::clones::private::unpublished;
 use crate::clones::{CloneRef, isolation, objects, removal};
 use crate::context::poller::Poller;
-use crate::k8s::object::run_of;
+use crate::k8s::object::{Object, run_of};
 use crate::k8s::pod_shell::Shell;
 use crate::k8s::pod_template::PodTemplate;
 use crate::k8s::pods;
 use crate::manifests::bundle::Bundle;
 use crate::manifests::references::isolated_labels;
 use crate::nexus::{App, log};
-use crate::rbd::{claims, marks};
+use crate::rbd::{claims, clients, marks};
+use crate::steps::on_clone::init_pod;
 use crate::workload::state::Workload;
 use crate::workload::stop;
 use crate::{Context, StepError};
@@ -38,6 +39,7 @@ pub(super) async fn start<'c>(ctx: &'c Context, bundle: &Bundle, image: &ImageNa
         return Err(StepError::permanent(format!("{} exists, and has no pod", workload.title())));
     }
     site.refuse_owned_claims().await?;
+    until_unmapped(ctx, image).await?;
     ctx.note(WAITS, &site.start_limit().as_secs()).await?;
     isolate(ctx, bundle, &workload).await?;
     workload.deploy(ctx, &unpublished(&workload.resource.object, &ctx.pair.clone.private)).await?;
@@ -45,6 +47,17 @@ pub(super) async fn start<'c>(ctx: &'c Context, bundle: &Bundle, image: &ImageNa
     let app = site.isolated_app(bundle).await?;
     app.until_it_answers(ctx).await?.map_err(|error| StepError::permanent(error.to_string()))?;
     Ok(app)
+}
+
+/// A node that has lost its pod may still have the file system mounted (X11). That of an earlier attempt unmaps it within seconds.
+async fn until_unmapped(ctx: &Context, image: &ImageName) -> Result<(), StepError> {
+    let mut poller = Poller::within(clients::CLOSED_WITHIN);
+    loop {
+        match clients::refuse_mapped(&ctx.local(), image).await {
+            Err(StepError::Permanent { .. }) if poller.next().await => ctx.gate.check_cancelled().await?,
+            checked => return checked,
+        }
+    }
 }
 
 /// The pod will have the labels of that at the active site.
@@ -55,7 +68,9 @@ async fn isolate(ctx: &Context, bundle: &Bundle, workload: &Workload) -> Result<
     template.store(&ctx.state, &ctx.pair)?;
     isolation::spared_pods(ctx, bundle, resource, &isolated_labels(resource, &json!(template.labels))).await?;
     isolation::check_others(ctx, &bundle.namespace, &template.labels, template.host_network).await?;
-    isolation::apply(ctx, &CloneRef::named(ctx, ctx.input.run.as_str()), bundle).await
+    let made = CloneRef::new(ctx);
+    isolation::apply(ctx, &made, bundle).await?;
+    init_pod::run(ctx, &made, bundle, &template, &workload.resource).await
 }
 
 async fn until_ready(ctx: &Context, bundle: &Bundle, workload: &Workload) -> Result<(), StepError> {
@@ -83,12 +98,16 @@ async fn until_ready(ctx: &Context, bundle: &Bundle, workload: &Workload) -> Res
 
 /// Deletes it, also if an abandoned run has left it. It is known by the NetworkPolicy of the run that has made it.
 pub(super) async fn remove(ctx: &Context, bundle: &Bundle) -> Result<(), StepError> {
-    let site = ctx.local();
-    let found = site.workload().await?.nexus.get().await?;
-    let made = CloneRef::named(ctx, found.as_ref().and_then(run_of).unwrap_or(ctx.input.run.as_str()));
-    let [policy, _] = isolation::policies(ctx.standby()?, bundle, &made);
+    let (site, client) = (ctx.local(), ctx.standby()?);
+    let (found, all) = (site.workload().await?.nexus.get().await?, pods::list(client, &bundle.namespace).await?);
+    let owner = found.as_ref().and_then(run_of).or_else(|| bundle.pods(&all).find_map(run_of));
+    let made = CloneRef::named(ctx, owner.unwrap_or(ctx.input.run.as_str()));
+    let [policy, _] = isolation::policies(client, bundle, &made);
     if policy.get().await?.is_some() {
         stop::discard(ctx, &site, &made.run, removal::WITHIN).await?;
+        let init_pod = Object::core(client, &bundle.namespace, "Pod", &made.name);
+        objects::delete_and_wait(ctx, &init_pod, &made, &mut Poller::within(removal::WITHIN)).await?;
+        isolation::end_test(ctx, &made, bundle).await?;
         objects::delete(ctx, &policy, &made).await?;
     }
     Ok(())
