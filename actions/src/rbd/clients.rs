@@ -149,9 +149,9 @@ async fn vanished(ctx: &Context, site: &Site<'_>) -> Option<String> {
 }
 
 /// Whether its node has released the volumes, or it is blocklisted.
-async fn has_ended(site: &Site<'_>, Mapping { address, node, uptime, .. }: &Mapping) -> bool {
+async fn has_ended(site: &Site<'_>, Mapping { address, node, pod, uptime, .. }: &Mapping) -> bool {
     if let Some(node) = node
-        && has_released(site, node, uptime.as_ref()).await
+        && has_released(site, node, uptime.as_ref(), pod.as_ref()).await
     {
         return true;
     }
@@ -167,20 +167,34 @@ fn uptime_of(node: &Node) -> Option<NodeUptime> {
     let status = node.status.as_ref()?;
     let ready = status.conditions.iter().flatten().find(|one| one.type_ == "Ready")?;
     let ready_since = ready.last_transition_time.as_ref()?.0.to_string();
-    Some(NodeUptime { boot_id: status.node_info.as_ref()?.boot_id.clone(), ready_since })
+    Some(NodeUptime { boot_id: status.node_info.as_ref()?.boot_id.clone(), ready_since, omits_volume: false })
 }
 
 /// The kubelet lists a volume until it is unmapped, also if its pod was deleted by force. But it may forget one that was detached while
 /// its node was not Ready, so only a restart counts then.
-async fn has_released(site: &Site<'_>, node: &str, before: Option<&NodeUptime>) -> bool {
-    let (Some(node), Ok(bundle)) = (read_node(site, node).await, site.ctx.bundle()) else { return false };
-    if before.zip(uptime_of(&node)).is_some_and(|(then, now)| then.boot_id == now.boot_id && *then != now) {
-        return false;
+///
+/// - `pod`: the uid of the pod that had the volume. The core forgets it if the pod outlasts the watch. Of a volume that was never listed,
+///   only the end of that pod shows an ordinary stop.
+async fn has_released(site: &Site<'_>, node: &str, before: Option<&NodeUptime>, pod: Option<&String>) -> bool {
+    let Some(node) = read_node(site, node).await else { return false };
+    if let Some((then, now)) = before.zip(uptime_of(&node)).filter(|(then, now)| then.boot_id == now.boot_id) {
+        let has_pod_ended = async {
+            let all = timeout(API_WITHIN, pods_of_nexus(site)).await;
+            pod.is_some() && matches!(all, Ok(Ok(all)) if all.iter().all(|one| one.metadata.uid.as_ref() != pod))
+        };
+        if then.ready_since != now.ready_since || then.omits_volume && !has_pod_ended.await {
+            return false;
+        }
     }
+    is_ready(&node) && !lists_volume(site, &node)
+}
+
+/// Also true if the volumes of the pair are unknown.
+fn lists_volume(site: &Site<'_>, node: &Node) -> bool {
+    let Ok(bundle) = site.ctx.bundle() else { return true };
     let handles = bundle.claims.iter().filter_map(|claim| claim.volume.object["spec"]["csi"]["volumeHandle"].as_str());
     let in_use = node.status.as_ref().and_then(|status| status.volumes_in_use.as_deref()).unwrap_or_default();
-    is_ready(&node)
-        && !handles.into_iter().any(|handle| in_use.iter().any(|name| name.ends_with(&format!("^{handle}"))))
+    handles.into_iter().any(|handle| in_use.iter().any(|name| name.ends_with(&format!("^{handle}"))))
 }
 
 /// The clients of the pair's images at `site`, for the regular reading.
@@ -200,7 +214,10 @@ pub(crate) async fn read(site: &Site<'_>, known: &[Mapping]) -> Result<ClientsRe
     }
     let mut mappings = found;
     let uptime = match node.as_ref().filter(|_| !mappings.is_empty()) {
-        Some(node) => read_node(site, node).await.as_ref().and_then(uptime_of),
+        Some(node) => read_node(site, node).await.and_then(|node| {
+            let omits_volume = pod.is_some_and(has_mounted) && !lists_volume(site, &node);
+            Some(NodeUptime { omits_volume, ..uptime_of(&node)? })
+        }),
         None => None,
     };
     for mapping in &mut mappings {

@@ -84,9 +84,16 @@ async fn why_at(ctx: &Context) -> Option<String> {
 }
 
 #[tokio::test]
-async fn a_node_that_was_not_ready_has_released_its_volumes_only_after_a_restart() {
+async fn a_node_that_may_not_report_a_volume_has_released_it_only_after_a_restart() {
     let (then, later) = ("2026-01-01T00:00:00Z", "2026-01-02T00:00:00Z");
-    for (boot, since, expected) in [("1", then, true), ("1", later, false), ("2", later, true)] {
+    let ended = "the uid of a pod that is gone".to_owned();
+    for (boot, since, omits_volume, pod, expected) in [
+        ("1", then, false, None, true),
+        ("1", later, false, None, false),
+        ("2", later, true, None, true),
+        ("1", then, true, None, false),
+        ("1", then, true, Some(&ended), true),
+    ] {
         let ((_files, settings), shelf) = (bundle(), Shelf::default());
         let conditions = json!([{ "type": "Ready", "status": "True", "lastTransitionTime": since }]);
         let status = json!({ "conditions": conditions, "nodeInfo": { "bootID": boot } });
@@ -94,8 +101,8 @@ async fn a_node_that_was_not_ready_has_released_its_volumes_only_after_a_restart
         let mut ctx = crate::ReadContext::new(pair(&settings).into(), understudy_core::SiteNames::default());
         ctx.primary = Some(server(move |asked| shelf.answer(asked)).0);
 
-        let before = NodeUptime { boot_id: "1".into(), ready_since: then.into() };
+        let before = NodeUptime { boot_id: "1".into(), ready_since: then.into(), omits_volume };
 
-        assert_eq!(has_released(&ctx.remote(), "a-1", Some(&before)).await, expected, "{boot} {since}");
+        assert_eq!(has_released(&ctx.remote(), "a-1", Some(&before), pod).await, expected, "{boot} {since}");
     }
 }

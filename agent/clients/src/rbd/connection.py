@@ -184,8 +184,9 @@ def status(reading: Reading) -> Dict[str, Any]:
     reading.callback(rbd.rbd_mirror_image_global_status_cleanup, c.byref(found))
     if found.mirroring.state == MIRRORING_DISABLED:
         raise CephError(errno.EINVAL, "read the status of an image that is not mirrored")
-    # `rbd` asks for the daemons too, and so shows a user who lacks that right, and monitors that are gone.
-    reading.ask_monitor({"prefix": "service dump"})
+    # While rbd-mirror runs, `rbd` asks for the daemons too, and so shows a user who lacks that right. Only a manager answers that.
+    is_up = any(one.up and not one.uuid for one in found.sites[:found.count])
+    reading.ask_monitor({"prefix": "service dump" if is_up else "fsid"})
     sites = {one.uuid: {"state": ("up+" if one.up else "down+") + STATUSES[one.state], "description": one.description.decode()}
              for one in found.sites[:found.count]}
     return dict(sites.pop(b"", {"state": "down+unknown", "description": "status not found"}), peer_sites=list(sites.values()))

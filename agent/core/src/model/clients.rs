@@ -44,6 +44,9 @@ pub struct NodeUptime {
     pub boot_id: String,
     /// When its condition Ready last changed.
     pub ready_since: String,
+    /// It did not report the volume although that was mounted, as with `attachRequired: false`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub omits_volume: bool,
 }
 
 impl Mapping {
