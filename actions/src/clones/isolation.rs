@@ -366,6 +366,7 @@ mod tests {
         let named = |value: &str| json!({ "matchLabels": { "name": value } });
         for (subject, action, expected) in [
             (json!({ "namespaces": {} }), "Allow", true),
+            (json!({ "namespaces": {} }), "Accept", true),
             (json!({ "namespaces": {} }), "Pass", false),
             (json!({ "namespaces": named("other") }), "Allow", false),
             (json!({ "pods": { "namespaceSelector": named("tools"), "podSelector": named("nexus") } }), "Allow", true),

@@ -10,6 +10,8 @@ use http::{Method, StatusCode};
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
 use serde_json::{Value, json};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
 use understudy_clients::http::{Answer, Endpoint, HttpError, MAX_ANSWER, Reach, shown};
 use understudy_clients::text::chain;
 use understudy_clients::tls;
@@ -137,7 +139,10 @@ async fn try_way(ctx: &Context, clone: &CloneRef, bundle: &Bundle, is_read_only:
                 return unproven(&format!("{} answers with {status} before Nexus does", trial.title));
             }
             None | Some(StatusCode::NOT_FOUND)
-                if is_over && refusal.is_none() && may_have_other_listener(route).await? =>
+                if is_over
+                    && refusal.is_none()
+                    && may_have_other_listener(route).await?
+                    && is_listening(place, port).await =>
             {
                 return unproven(&format!(
                     "the gateway has accepted a copy of {} under a made-up name, and does not serve it on port {port}. Its listener \
@@ -241,6 +246,13 @@ async fn may_have_other_listener(route: Option<(&Value, &Object)>) -> Result<boo
     let is_accepted = |one: &Value| one["type"] == "Accepted" && one["status"] == "True";
     Ok(items(&route["status"]["parents"])
         .any(|parent| parent["parentRef"]["sectionName"].is_null() && items(&parent["conditions"]).any(is_accepted)))
+}
+
+/// A listener with another host name takes the connection, and ends the handshake. A gateway that is down takes none.
+async fn is_listening(place: &Place, port: u16) -> bool {
+    let host = place.connect_to.map_or(place.url.host_str().unwrap_or_default().to_owned(), |to| to.ip.to_string());
+    let connected = TcpStream::connect((host.trim_matches(['[', ']']), port));
+    matches!(timeout(ANSWER_WITHIN, connected).await, Ok(Ok(_)))
 }
 
 /// kube-ovn keeps one number for each name of a port in a namespace, which may be that of another pod.

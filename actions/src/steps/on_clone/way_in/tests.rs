@@ -58,6 +58,26 @@ async fn a_controller_that_does_not_run_fails_the_drill() {
     assert_eq!(shelf.at(COPY), None);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_gateway_that_does_not_serve_the_made_up_name_is_not_proven_unless_it_is_down() {
+    let route = "{ apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute, metadata: { name: web }, spec: { \
+        parentRefs: [{ name: edge }], hostnames: [nexus.example.net], rules: [{ backendRefs: [{ name: web, port: 8081 }] }] } }";
+    let objects = format!("{}---\n{route}", OBJECTS.rsplit_once("---").unwrap().0);
+    // Short timers keep the paused clock from passing a time limit while a real connection is made.
+    tokio::spawn(async {
+        let mut ticks = tokio::time::interval(Duration::from_millis(10));
+        loop {
+            ticks.tick().await;
+        }
+    });
+
+    let (named, _) = drill_of(&objects, &Shelf::default(), serve(Router::new()).await, true).await;
+    let (down, _) = drill_of(&objects, &Shelf::default(), nobody().await, true).await;
+
+    assert!(named.unwrap().contains("may have a host name"));
+    assert!(down.unwrap_err().to_string().contains("does not answer"));
+}
+
 /// Answers `status` for the host of the copy, and 404 for any other.
 async fn controller(shelf: &Shelf, status: StatusCode) -> SocketAddr {
     let shelf = shelf.clone();
@@ -71,8 +91,17 @@ async fn controller(shelf: &Shelf, status: StatusCode) -> SocketAddr {
 
 /// The result, and how many notes say that something is not proven.
 async fn drill(shelf: &Shelf, address: SocketAddr, has_rights: bool) -> (Result<String, StepError>, usize) {
+    drill_of(OBJECTS, shelf, address, has_rights).await
+}
+
+async fn drill_of(
+    objects: &str,
+    shelf: &Shelf,
+    address: SocketAddr,
+    has_rights: bool,
+) -> (Result<String, StepError>, usize) {
     let ((_directory, restore), manifest) = (bundle(), tempfile::NamedTempFile::new().unwrap());
-    std::fs::write(&manifest, OBJECTS).unwrap();
+    std::fs::write(&manifest, objects).unwrap();
     let container = json!({ "name": "nexus", "volumeMounts": [{ "name": "data", "mountPath": "/nexus-data" }] });
     let volume = json!({ "name": "data", "persistentVolumeClaim": { "claimName": "data" } });
     let pod = json!({
@@ -82,7 +111,13 @@ async fn drill(shelf: &Shelf, address: SocketAddr, has_rights: bool) -> (Result<
     shelf.put(&format!("{NAMESPACE}/pods/nexus-0"), pod);
     let held = shelf.clone();
     let (client, _) = server(move |asked| match has_rights || !asked.path.contains("-way") {
-        true => held.answer(asked),
+        true => {
+            if let Some(mut route) = held.at(&asked.path).filter(|found| found["kind"] == "HTTPRoute") {
+                route["status"] = json!({ "parents": [{ "conditions": [{ "type": "Accepted", "status": "True" }] }] });
+                held.put(&asked.path, route);
+            }
+            held.answer(asked)
+        }
         false => Reply::status(403, "Forbidden", "User \"understudy\" cannot get it", json!({})),
     });
     let place = format!("{{ url: 'http://nexus.example.net', connect_to: '{address}' }}");
