@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use understudy_actions::run;
 use understudy_core::{Failure, Step};
 
-use crate::daemon::is_killed_in_both_directions;
+use crate::daemon::{goes_there_and_back, is_killed_in_both_directions};
 use crate::example;
 use crate::round_trip::{Relay, RoundTrip, is_http_write};
 use crate::servers::{directory, done};
@@ -67,6 +67,8 @@ async fn the_webhooks_for_cloudflare_and_f5_go_there_and_back_through_every_faul
         trip.play().await;
         if heading == "Cloudflare" {
             is_killed_in_both_directions(&trip, None).await;
+        } else {
+            goes_there_and_back(&settings, &get, [values[0], values[1]]).await;
         }
     }
 }

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use understudy_core::Failure;
 
+use crate::daemon::goes_there_and_back;
 use crate::example;
 use crate::servers::{NameServer, TTL, dig, overtake, rndc, signal};
 use crate::steps::{A, B, Gate, KEY, OTHER, Update, WRONG_KEY, check, detail, failed};
@@ -38,6 +39,7 @@ async fn the_example_of_the_manual_for_bind_switches_and_proves() {
     ];
     let settings = example::settings("BIND", &instead.each_ref().map(|(written, real)| (*written, real.as_str())));
 
+    goes_there_and_back(&settings, &|| bind.addresses().concat(), [A, B]).await;
     detail(example::switch(&settings, Arc::default()).await);
 
     // Its proof expects the addresses of `to`, without further settings.

@@ -1,6 +1,6 @@
-//! The real daemon with one target: it is killed while the answer to its write is held, on the way there and on the way back.
+//! The real daemon with one target: a failover and a return, each to the end of its run.
 //!
-//! Start reading at [`is_killed_in_both_directions`].
+//! Start reading at [`goes_there_and_back`].
 
 use std::path::{Path, PathBuf};
 use std::process::Output;
@@ -9,7 +9,7 @@ use std::time::Duration;
 use serde_json::Value;
 use tokio::process::Command;
 
-use crate::round_trip::RoundTrip;
+use crate::round_trip::{Relay, RoundTrip};
 use crate::servers::{Started, directory, words};
 use crate::support::until;
 
@@ -31,21 +31,41 @@ async fn understudy(settings: &Path, arguments: &[&str]) -> Output {
 async fn site(ip: &str) -> std::net::SocketAddr {
     let listener = tokio::net::TcpListener::bind((ip, 0)).await.unwrap();
     let address = listener.local_addr().unwrap();
-    tokio::spawn(async move { axum::serve(listener, axum::Router::new().fallback(async || "up")).await });
+    tokio::spawn(async move { axum::serve(listener, axum::Router::new().fallback(async || "")).await });
     address
 }
 
+/// Plays a recipe of the manual as it is written, with its `route_check`.
+///
+/// - `values`: what `get` returns for the active and for the standby site.
+pub async fn goes_there_and_back(recipe: &str, get: &dyn Fn() -> String, values: [&str; 2]) {
+    play(recipe, get, values, None, None).await;
+}
+
+/// The daemon is killed while the answer to each write is held.
+///
 /// - `kubeconfig`: of the standby's cluster, if the route needs one.
 pub async fn is_killed_in_both_directions(trip: &RoundTrip<'_>, kubeconfig: Option<&Path>) {
+    let route = trip.settings.split("route_check:").next().unwrap();
+    play(route, trip.get, [trip.values[0], trip.values[1]], Some(trip.relay), kubeconfig).await;
+}
+
+async fn play(
+    route: &str,
+    get: &dyn Fn() -> String,
+    values: [&str; 2],
+    relay: Option<&Relay>,
+    kubeconfig: Option<&Path>,
+) {
     let (files, gz, sh) = (directory(), site("127.0.0.2").await, site("127.0.0.3").await);
     let cluster =
         kubeconfig.map_or_else(String::new, |file| format!("cluster: {{ kubeconfig: '{}' }}, ", file.display()));
-    let route = trip.settings.split("route_check:").next().unwrap().replace('\n', "\n    ");
+    let route = route.replace('\n', "\n    ");
     // A call must fit into the margin, and the new daemon waits for the lease of the old one.
     let (lease, margin) = if route.contains("timeout: 20s") { (60, 22) } else { (30, 12) };
     let text = format!(
         "here: sh\nstate: {{ file: '{}/state' }}\nsites: {{ gz: {{ nexus: '{gz}' }}, sh: {{ {cluster}nexus: '{sh}' }} }}\n\
-         notify: [{{ webhook: {{ url: 'http://{sh}/' }} }}]\npairs:\n  - name: web\n    url: http://nexus.example.net/\n    limits: {{ lease: {lease}s, lease_margin: {margin}s }}\n    {route}\n",
+         notify: [{{ webhook: {{ url: 'http://{sh}/' }} }}]\npairs:\n  - name: web\n    nexus: {{ url: 'http://nexus.example.net/' }}\n    limits: {{ lease: {lease}s, lease_margin: {margin}s }}\n    {route}\n",
         files.path().display()
     );
     let settings = files.path().join("understudy.yaml");
@@ -54,9 +74,9 @@ pub async fn is_killed_in_both_directions(trip: &RoundTrip<'_>, kubeconfig: Opti
         Started::new(files, words(&[&program().to_string_lossy(), "run", "--config", &settings.to_string_lossy()]));
 
     for (arguments, value, role) in
-        [(&["failover", "--force"][..], trip.values[1], "at_b"), (&["return"], trip.values[0], "at_a")]
+        [(&["failover", "--force"][..], values[1], "at_b"), (&["return"], values[0], "at_a")]
     {
-        trip.relay.hold_the_next_write();
+        relay.into_iter().for_each(Relay::hold_the_next_write);
         // It is refused until the daemon has read its probes.
         let (arguments, mut pause) =
             ([arguments, &["web", "--reason", "a test"]].concat(), tokio::time::interval(Duration::from_millis(500)));
@@ -67,9 +87,10 @@ pub async fn is_killed_in_both_directions(trip: &RoundTrip<'_>, kubeconfig: Opti
             answer.status.success().then_some(())
         };
         until("the command is taken", PATIENCE, taken).await;
-        tokio::time::timeout(PATIENCE, trip.relay.holds.notified()).await.expect("the daemon writes");
-
-        daemon.kill_and_start_again();
+        if let Some(relay) = relay {
+            tokio::time::timeout(PATIENCE, relay.holds.notified()).await.expect("the daemon writes");
+            daemon.kill_and_start_again();
+        }
 
         let ended = async || {
             pause.tick().await;
@@ -81,6 +102,6 @@ pub async fn is_killed_in_both_directions(trip: &RoundTrip<'_>, kubeconfig: Opti
                 .then_some(())
         };
         until("the run succeeds", PATIENCE, ended).await;
-        assert_eq!((trip.get)(), value);
+        assert_eq!(get(), value);
     }
 }

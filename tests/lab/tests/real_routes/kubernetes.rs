@@ -62,21 +62,19 @@ async fn the_objects_of_the_manual_go_there_and_back_through_every_fault() {
             compares: true,
         };
         trip.play().await;
-        if heading == "A DNSEndpoint" {
-            // The daemon also renews its lease, so the relay must see what each request is.
-            let (_proxy, address) = server.without_tls().await;
-            let relay = Relay::to(address, |bytes| {
-                bytes.starts_with(b"PATCH ") && !String::from_utf8_lossy(bytes).contains("dryRun")
-            })
-            .await;
-            let kubeconfig = json!({
-                "current-context": "c", "contexts": [{ "name": "c", "context": { "cluster": "c", "user": "u" } }],
-                "clusters": [{ "name": "c", "cluster": { "server": format!("http://{}", relay.address) } }], "users": [{ "name": "u", "user": {} }],
-            });
-            let file = tempfile::NamedTempFile::new().unwrap();
-            std::fs::write(file.path(), kubeconfig.to_string()).unwrap();
-            is_killed_in_both_directions(&RoundTrip { relay: &relay, ..trip }, Some(file.path())).await;
-        }
+        // The daemon also renews its lease, so the relay must see what each request is.
+        let (_proxy, address) = server.without_tls().await;
+        let relay = Relay::to(address, |bytes| {
+            bytes.starts_with(b"PATCH ") && !String::from_utf8_lossy(bytes).contains("dryRun")
+        })
+        .await;
+        let kubeconfig = json!({
+            "current-context": "c", "contexts": [{ "name": "c", "context": { "cluster": "c", "user": "u" } }],
+            "clusters": [{ "name": "c", "cluster": { "server": format!("http://{}", relay.address) } }], "users": [{ "name": "u", "user": {} }],
+        });
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(file.path(), kubeconfig.to_string()).unwrap();
+        is_killed_in_both_directions(&RoundTrip { relay: &relay, ..trip }, Some(file.path())).await;
     }
 
     let with = |client: &kube::Client, settings: &str, gate| {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use understudy_core::Failure;
 
+use crate::daemon::goes_there_and_back;
 use crate::example::{prove, settings, switch};
 use crate::servers::{NameServer, PATIENCE, Started, TTL, dig, directory, done, free_address, overtake, signal, words};
 use crate::steps::{A, B, Gate, KEY, OTHER, Update, WRONG_KEY, detail, failed};
@@ -23,6 +24,7 @@ async fn power_dns_is_switched_by_its_api_and_proven_past_a_cache_and_a_second_t
     assert_eq!(cache.addresses(), [A], "the cache is filled before the switch");
     let settings = power.example(API_KEY, &cache);
 
+    goes_there_and_back(&settings.text, &|| power.server.addresses().concat(), [A, B]).await;
     let first = detail(switch(&settings.text, Arc::default()).await);
     let proof = detail(prove(&settings.text).await);
     let gate = Arc::new(Gate::default());

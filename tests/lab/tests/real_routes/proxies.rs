@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use tokio::time::timeout;
 use understudy_core::Failure;
 
+use crate::daemon::goes_there_and_back;
 use crate::example::switch;
 use crate::proxy::{BOTH, Kind, NEXUS, Proxy, Upload};
 use crate::servers::{PATIENCE, signal};
@@ -20,6 +21,7 @@ async fn traffic_is_routed_to_the_standby_and_a_repeat_or_a_restart_changes_noth
         let settings = proxy.example();
         let gate = Arc::new(Gate::default());
 
+        goes_there_and_back(&settings.text, &|| proxy.points_to().unwrap(), ["primary-a", "standby-b"]).await;
         let began = Instant::now();
         let first = detail(switch(&settings.text, Arc::default()).await);
         println!("measured: {kind:?} switched in {:.0?}", began.elapsed());

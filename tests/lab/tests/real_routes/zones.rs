@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use understudy_core::{Failure, Step};
 
-use crate::daemon::is_killed_in_both_directions;
+use crate::daemon::{goes_there_and_back, is_killed_in_both_directions};
 use crate::example;
 use crate::round_trip::{Relay, RoundTrip, preflight};
 use crate::servers::{NameServer, dig, done, overtake};
@@ -108,6 +108,8 @@ async fn the_example_of_the_manual_for_a_cname_switches_and_proves() {
     let settings = example::settings("A CNAME", &[("10.2.0.53:53", &server), ("/etc/understudy/secrets/tsig", &path)]);
     let early = settings.replace("route_check:\n", "route_check:\n  within: 1s\n");
 
+    let alias = || first(&bind, "nexus.example.net", "CNAME");
+    goes_there_and_back(&settings, &alias, ["lb-gz.example.org", "lb-sh.example.org"]).await;
     let (_, unproven) = failed(step(Step::RouteCheck, &early, Arc::default()).await);
     detail(example::switch(&settings, Arc::default()).await);
     detail(example::prove(&settings).await);
