@@ -25,6 +25,7 @@ mod receivers;
 mod related;
 mod routes;
 mod space;
+mod version;
 mod volumes;
 mod way_in;
 mod write_back;
@@ -58,7 +59,7 @@ pub const EXPORTS: &str = "exports";
 
 /// Whether a failover would serve users in spite of this failure. It makes the pair At risk, and closes no gate.
 pub fn is_only_a_risk(result: &CheckResult) -> bool {
-    [EXPORTS, mirror::DIRECTION, mirror::SCHEDULE].contains(&result.key.as_str())
+    [EXPORTS, mirror::DIRECTION, mirror::SCHEDULE, version::NAME].contains(&result.key.as_str())
 }
 
 /// Runs all checks of the pair concurrently. For a pair that is only monitored, only the receivers are checked.
@@ -93,6 +94,7 @@ pub async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
         ("dependencies", Box::pin(dependencies::all(ctx))),
         ("nodes", Box::pin(nodes::all(ctx))),
         ("pod", Box::pin(pod::all(ctx))),
+        (version::NAME, Box::pin(version::all(ctx))),
         ("clone", Box::pin(clone::all(ctx))),
         ("drills", Box::pin(drills::all(ctx))),
         ("ports and hosts", Box::pin(published::all(ctx))),

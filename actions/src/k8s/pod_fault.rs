@@ -64,7 +64,7 @@ fn condition<'p>(pod: &'p Pod, kind: &str) -> Option<&'p PodCondition> {
     pod.status.as_ref()?.conditions.as_ref()?.iter().find(|one| one.type_ == kind)
 }
 
-fn no_image(status: &ContainerStatus) -> Option<PodFault> {
+pub(crate) fn no_image(status: &ContainerStatus) -> Option<PodFault> {
     let waiting = status.state.as_ref()?.waiting.as_ref()?;
     let message = waiting.message.as_deref().unwrap_or_default();
     let is_wrong = match waiting.reason.as_deref()? {

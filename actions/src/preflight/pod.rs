@@ -22,7 +22,7 @@ use crate::manifests::bundle::Bundle;
 use crate::manifests::manifest::Manifest;
 use crate::manifests::workload_objects::{WorkloadObjects, replace_registries};
 use crate::steps::on_clone::init_pod::{self, accepted, remove_fields};
-use crate::workload::{data_version, deploy};
+use crate::workload::deploy;
 use crate::{ReadContext, StepError};
 
 const NAME: &str = "understudy-preflight";
@@ -43,7 +43,6 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     };
     let at = Object::core(client, &bundle.namespace, "Pod", NAME);
     let mut results = vec![of_nexus(ctx, &at, &resource, &pod).await.named("pod")];
-    results.extend(chosen_version(ctx).await);
     results.extend(moving_tag(ctx, &resource, &template));
     if ctx.pair.has_second_nexus() {
         let clone = CloneRef { name: NAME.into(), ..CloneRef::named(ctx, NO_RUN) };
@@ -101,15 +100,6 @@ fn as_deployed(resource: &WorkloadObjects, active: &Pod) -> Pod {
     volumes.retain(|volume| !is_of_template(&volume));
     volumes.extend(active.spec.iter().flat_map(|spec| spec.volumes.iter().flatten()).filter(is_of_template).cloned());
     Pod { metadata: metadata.unwrap_or_default(), spec: Some(spec), status: None }
-}
-
-/// No dry run shows which image an operator would choose.
-async fn chosen_version(ctx: &ReadContext) -> Option<CheckResult> {
-    let writer = data_version::running(&ctx.remote()).await?.writer;
-    let release = writer.release().filter(|_| writer.is_chosen_by_operator())?;
-    let why =
-        format!("only a drill proves that the operator at {} starts Nexus {release} or later", ctx.standby_site());
-    Some(CheckResult::skipped(why).named("version"))
 }
 
 /// A warning if the standby site would pull whatever the tag of Nexus means by then. An export pins it, except in a custom resource.

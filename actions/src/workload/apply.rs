@@ -42,7 +42,18 @@ impl Workload {
         }
     }
 
-    /// The same for a resource that a fence has deleted. It has written the data itself, and Ceph may be down.
+    /// Ends a [`Workload::put`] of `owner` that was interrupted before it had seen the pod.
+    pub(super) async fn check_pod(&self, ctx: &Context, owner: &str) -> Result<(), StepError> {
+        if self.resource.is_workload() || self.current().await?.as_ref().and_then(run_of) != Some(owner) {
+            return Ok(());
+        }
+        match data_version::of_volume(&self.site(ctx)).await? {
+            Some(writer) => self.refuse_older_pod(ctx, owner, &writer).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Creates a resource that a fence has deleted. It has written the data itself, and Ceph may be down.
     pub(super) async fn put_back(&self, ctx: &Context, owner: &str, resource: &Value) -> Result<(), StepError> {
         self.put_one(ctx, &self.nexus, owner, resource).await
     }

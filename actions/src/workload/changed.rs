@@ -2,7 +2,10 @@
 //!
 //! Start reading at [`at_standby`].
 
+use std::time::Duration;
+
 use serde_json::{Value, json};
+use tokio::time::{Instant, timeout_at};
 
 use crate::context::state_file::{as_file_name, save};
 use crate::k8s::object::{Object, run_of};
@@ -19,6 +22,9 @@ use crate::{Context, ReadContext, StepError};
 /// The annotation of the copy of a Secret with the original, without its data.
 const COPY_OF: &str = "understudy/copy-of";
 
+/// For all readings of the other site together: a failover may be waiting (L1).
+const OTHER_SITE_WITHIN: Duration = Duration::from_secs(3);
+
 /// The objects that a run has created here, and that now differ both from their export and from those of the other site.
 pub(crate) async fn at_standby(ctx: &ReadContext) -> Result<Vec<Manifest>, StepError> {
     let bundle = ctx.bundle()?;
@@ -28,7 +34,7 @@ pub(crate) async fn at_standby(ctx: &ReadContext) -> Result<Vec<Manifest>, StepE
     let data = bundle.before.iter().filter(|item| item.kind != "Namespace").cloned().map(core);
     let related = resource.of_stage(Stage::BeforePod).chain(resource.of_stage(Stage::Publish)).cloned();
     let exported: Vec<Manifest> = data.chain(related).collect();
-    let mut changed = Vec::new();
+    let (mut changed, mut deadline) = (Vec::new(), None);
     for one in exported {
         let found = related::at(ctx.standby()?, &bundle.namespace, &one).get().await?;
         let Some(object) = found.filter(|found| run_of(found).is_some()).map(|found| json!(found)) else { continue };
@@ -36,7 +42,8 @@ pub(crate) async fn at_standby(ctx: &ReadContext) -> Result<Vec<Manifest>, StepE
             continue;
         }
         let there = async { related::at(ctx.primary.as_ref()?, &bundle.namespace, &one).get().await.ok()? };
-        let there = there.await.map(|there| clean(&Manifest { object: json!(there), ..one.clone() }));
+        let there = timeout_at(*deadline.get_or_insert(Instant::now() + OTHER_SITE_WITHIN), there).await.ok().flatten();
+        let there = there.map(|there| clean(&Manifest { object: json!(there), ..one.clone() }));
         if !there.is_some_and(|there| is_same(&there, &object)) {
             changed.push(Manifest { object, ..one });
         }

@@ -7,16 +7,18 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use k8s_openapi::api::core::v1::Pod;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::time::timeout;
+use understudy_clients::clock::wall_ms;
 use understudy_core::{ImageName, OLDER_NEXUS, RecoveryPoint};
 
 use super::version::{self, Release};
 use crate::context::state_file::{as_file_name, load, save};
 use crate::k8s::pod_template::PodTemplate;
-use crate::k8s::pods;
-use crate::rbd::{change_again, claims};
+use crate::k8s::{pod_fault, pods};
+use crate::rbd::{beside_writer, change_again, claims};
 use crate::{Context, Gatekeeper, ReadContext, Site, StepError};
 
 const KEY: &str = "understudy.versions";
@@ -99,6 +101,11 @@ impl Record {
         writer.release().map(|_| writer)
     }
 
+    /// Whether an older Nexus than `release` has had the data.
+    pub(crate) fn has_older_than(&self, release: Release) -> bool {
+        self.0.iter().filter_map(|(_, writer)| writer.release()).any(|one| one.is_older_than(release))
+    }
+
     /// The writer of the current data.
     pub(crate) fn last(&self) -> Option<&Writer> {
         self.at(i64::MAX)
@@ -138,7 +145,7 @@ fn file(ctx: &ReadContext) -> PathBuf {
     ctx.state.join("pods").join(format!("{}.versions.json", as_file_name(&ctx.pair.name)))
 }
 
-/// The Nexus that runs at a site, or may start at any moment.
+/// The Nexus that was started at a site.
 #[derive(Clone)]
 pub(crate) struct Running {
     pub writer: Writer,
@@ -152,13 +159,12 @@ pub(crate) async fn running(site: &Site<'_>) -> Option<Running> {
     let read = async {
         let workload = site.workload().await.ok()?;
         let (all, resource) = tokio::try_join!(workload.mounting_pods(), workload.current()).ok()?;
-        let lacks_image = |pod| {
-            let mut reasons =
-                pods::containers(pod).filter_map(|one| one.state.as_ref()?.waiting.as_ref()?.reason.as_ref());
-            reasons.any(|reason| reason.contains("Image"))
+        // A tag that is still being pulled may be mistyped.
+        let has_started = |pod: &&Pod| {
+            pod.status.as_ref().is_some_and(|status| status.phase.as_deref() == Some("Running"))
+                && pods::containers(pod).all(|one| pod_fault::no_image(one).is_none())
         };
-        let (pod, container) =
-            workload.nexus_among(all.iter().filter(|pod| pods::is_active(pod) && !lacks_image(*pod)))?;
+        let (pod, container) = workload.nexus_among(all.iter().filter(has_started))?;
         let PodTemplate { image, pinned_image: pinned, .. } = PodTemplate::of(pod, container);
         let writer = Writer { image, resource: version::only(&json!(resource?)) };
         Some(Running { writer, is_ready: pods::is_ready(pod), pinned })
@@ -188,6 +194,15 @@ pub(crate) async fn note(
 ) -> Result<(), StepError> {
     let Some(image) = ctx.input.images.first().filter(|_| running.is_some()) else { return Ok(()) };
     Record::update(site, image, &*ctx.gate, |record| record.follow(since_ms, running)).await.map(drop)
+}
+
+/// The same for the Nexus at `site` that is about to be stopped, and still writes to the image.
+pub(crate) async fn note_before_stop(ctx: &Context, site: &Site<'_>) -> Result<(), StepError> {
+    let noted = note(ctx, site, wall_ms(), running(site).await);
+    match ctx.input.images.first().filter(|_| ctx.pair.takes_points()) {
+        Some(image) => beside_writer::in_step(ctx, site, image, noted).await,
+        None => noted.await,
+    }
 }
 
 /// Returns the container image of Nexus at the active site, and whether it is ready. Keeps the record of a pair without recovery points.

@@ -1,6 +1,8 @@
 //! Saves the resource of Nexus before it is deleted, and starts Nexus again from that copy. Start reading at [`Site::start`].
 
 use std::path::PathBuf;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, SystemTime};
 
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
@@ -13,7 +15,7 @@ use crate::context::poller::Poller;
 use crate::context::state_file::{as_file_name, load, save};
 use crate::k8s::call::get;
 use crate::k8s::object::written;
-use crate::rbd::{claims, marks};
+use crate::rbd::{beside_writer, claims, marks};
 use crate::workload::choice::{Choice, Data, choose, is_scaled_to_zero};
 use crate::workload::stop::copy_path;
 use crate::workload::{deploy, version};
@@ -55,11 +57,13 @@ impl Site<'_> {
         let workload = self.workload().await?;
         let nexus = &workload.nexus;
         let site = self.name();
+        let is_checked = AtomicBool::new(saved == Saved::ByFence);
         let put = || async {
-            match saved {
+            let put = match saved {
                 Saved::ByFence => workload.put_back(ctx, owner, &object).await,
                 Saved::ByMove | Saved::OfClone { .. } => workload.put(ctx, owner, &object).await,
-            }
+            };
+            put.inspect(|()| is_checked.store(true, Relaxed))
         };
         // The account at the other site may read the resource, but not watch it.
         let missing = || async {
@@ -81,6 +85,10 @@ impl Site<'_> {
                     (until == Until::Ready).then(|| "it was applied".into())
                 }
             };
+            if !is_checked.load(Relaxed) && workload.current().await?.is_some() {
+                Box::pin(workload.check_pod(ctx, owner)).await?;
+                is_checked.store(true, Relaxed);
+            }
             Ok(why.map(|why| format!("{nexus} at {site} is not ready: {why}")))
         };
         match until {
@@ -138,7 +146,8 @@ impl Site<'_> {
         if version::numbers(&running) <= version::numbers(&marks::newest_nexus(&cli, image).await?) {
             return Ok(());
         }
-        marks::set_newest_nexus(&cli, image, &running, &*ctx.gate).await
+        let marked = marks::set_newest_nexus(&cli, image, &running, &*ctx.gate);
+        beside_writer::run(self, image, &ctx.input.mappings, marked).await
     }
 
     /// Saves the resource as it is, if it exists.

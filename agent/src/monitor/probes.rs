@@ -179,7 +179,8 @@ impl Monitor {
             let sampling =
                 readiness::sample::follow(id, of_pair.clone(), hold_down, self.of_settings(), changed.clone());
             self.after(first, "sample", sampling);
-            self.after(first, "health", readiness::health::watch(id, of_pair.clone(), hold_down, self.of_settings()));
+            let health = readiness::health::watch(id, of_pair.clone(), hold_down, self.of_settings(), changed.clone());
+            self.after(first, "health", health);
             let (report, exports) = tokio::sync::watch::channel(readiness::exports::ExportState::default());
             // No drill vouches for a switch, and its checks are cheap.
             let is_switch = of_pair.pair.purpose() == understudy_core::Purpose::Route;

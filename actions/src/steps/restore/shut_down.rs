@@ -1,6 +1,5 @@
 //! Step `shut-down`: stops Nexus at the active site gracefully, so that its image has all that it has acknowledged.
 
-use understudy_clients::clock::wall_ms;
 use understudy_core::Step;
 
 use super::target::Target;
@@ -20,7 +19,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         Needs::of(&[site], target.image, ctx.noted_by(Step::Survey, SURVEYED)?.unwrap_or(0)).check().await?;
         target.until_room(ctx).await?;
         site.save_resource().await?;
-        data_version::note(ctx, site, wall_ms(), data_version::running(site).await).await?;
+        data_version::note_before_stop(ctx, site).await?;
         site.mark_version(ctx, target.image, &site.saved_resource()?).await?;
     }
     site.stop_for_move(ctx).await.map(StepDone::with_detail)

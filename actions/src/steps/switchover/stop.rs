@@ -18,8 +18,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         } else {
             version::refuse_upgraded(ctx, &from.saved_resource()?)?;
         }
-        data_version::note(ctx, &from, understudy_clients::clock::wall_ms(), data_version::running(&from).await)
-            .await?;
+        data_version::note_before_stop(ctx, &from).await?;
         if ctx.pair.nexus.is_some() {
             from.app().await?.upload_last(ctx).await?;
         }

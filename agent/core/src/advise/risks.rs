@@ -3,7 +3,9 @@
 use super::advice::Advice;
 use super::causes;
 use super::commands::{self, read, reprotect, resume, status};
-use crate::model::{Act, Activity, Concern, Gate, ProtectionState, Site, Situation, Until, VolumeState};
+use crate::model::{
+    Act, Activity, Concern, Gate, OPERATOR_STARTS, ProtectionState, Site, Situation, Until, VolumeState,
+};
 
 /// The advice for the first of `concerns` that has any.
 pub(super) fn first(situation: &Situation<'_>, concerns: &[&Concern]) -> Advice {
@@ -37,6 +39,11 @@ fn about(situation: &Situation<'_>, concern: &Concern) -> Option<Advice> {
             .unwrap_or_default()
             .see(read(situation, "preflight")),
         Concern::LossUnknown => set_image_aside(situation).unwrap_or_else(|| see(read(situation, "why"))),
+        Concern::Degraded { findings } if findings.iter().any(|one| one.contains(OPERATOR_STARTS)) => {
+            let here = situation.name(Site::Local);
+            let text = format!("Upgrade the operator of Nexus at {here}, and confirm that as `preflight` shows");
+            Advice::by_hand(Act::UpgradeNexus { site: Site::Local }, text).see(read(situation, "preflight"))
+        }
         Concern::Degraded { .. }
         | Concern::NoRecoveryPoint
         | Concern::RecoveryPointsFail

@@ -31,6 +31,9 @@ pub const SCHEDULE: &str = "the schedule";
 /// In the message of a step that has refused to start Nexus for its version. Journals hold it, so it must not change.
 pub const OLDER_NEXUS: &str = "is older than its data";
 
+/// The annotation of a namespace by which an administrator confirms the version of Nexus that the operator there starts.
+pub const OPERATOR_STARTS: &str = "understudy/operator-starts";
+
 /// A durable run of a plan.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct Run {

@@ -1,7 +1,9 @@
 //! Reads the Nexus that serves users: seldom while it works, and often while it fails.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 use understudy_actions::{data_version, sites};
 use understudy_clients::nexus::logins;
@@ -17,13 +19,13 @@ const OFTEN: Duration = Duration::from_secs(5);
 /// Between two readings while it works, unless the hold-down is shorter.
 const SELDOM: Duration = Duration::from_secs(60);
 
-/// Reports by [`Event::HealthRead`].
-pub async fn watch(pair: PairId, resources: PairResources, hold_down: Duration, inbox: Inbox) {
+/// Reports by [`Event::HealthRead`]. Notifies `changed` when Nexus runs from another image.
+pub async fn watch(pair: PairId, resources: PairResources, hold_down: Duration, inbox: Inbox, changed: Arc<Notify>) {
     if resources.pair.nexus.is_none() || !resources.pair.purpose().is_failover() {
         return;
     }
     let (mut last, mut due, mut instance) = (None, Instant::now(), None);
-    let mut followed = None;
+    let (mut followed, mut last_image) = (None, None);
     loop {
         let query = inbox.health_query(pair).await;
         // The query changes for as long as an outage lasts. It does not while a probe is only inconclusive.
@@ -44,6 +46,9 @@ pub async fn watch(pair: PairId, resources: PairResources, hold_down: Duration, 
                 && is_ready
             {
                 followed.clone_from(&instance);
+                if last_image.replace(image.clone()).is_some_and(|before| before != image) {
+                    changed.notify_one();
+                }
                 inbox.event(Event::ImageRead { pair, image }).await;
             }
             due = Instant::now() + SELDOM.min(hold_down);

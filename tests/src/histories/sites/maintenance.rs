@@ -1,6 +1,7 @@
 //! Ordinary changes of a Nexus that serves. Start reading at [`Sites::maintain`].
 
 use serde_json::{Value, json};
+use understudy_core::OPERATOR_STARTS;
 use understudy_fakes::side::Side;
 
 use super::{Sites, as_written};
@@ -40,6 +41,10 @@ impl Sites {
     /// Gives the operator at `side` the newest Nexus so far. Returns whether the pair's Nexus follows it.
     pub fn upgrade_operator(&self, side: Side) -> bool {
         self.world().site(side).upgrade_operator(&self.newest_tag());
+        let namespace = self.world().site(side).kube.object("Namespace", "", &self.world().plan.namespace);
+        self.edit(side, namespace.filter(|_| side != self.routed()), |namespace| {
+            namespace["metadata"]["annotations"] = json!({ OPERATOR_STARTS: self.newest_tag() });
+        });
         self.does_operator_choose_version()
     }
 
