@@ -20,7 +20,7 @@ use futures::future::BoxFuture;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use understudy_clients::permit::Permit;
-use understudy_core::note::{WAITS, WARNING};
+use understudy_core::note::{FOLLOW_UP, WAITS, WARNING};
 use understudy_core::{Note, Notes, Step, StepInput};
 
 use self::read::ReadContext;
@@ -128,6 +128,11 @@ impl Context {
     /// Journals a warning for operators, and returns it. It replaces this step's earlier warning about `subject`.
     pub(crate) async fn warn(&self, subject: Option<&str>, warning: String) -> Result<String, StepError> {
         self.note(subject.map_or(WARNING, |subject| WARNING.about(subject)), &warning).await.map(|()| warning)
+    }
+
+    /// The same for something that an operator must do. The notice about the end of the run has it, too.
+    pub(crate) async fn ask_for_follow_up(&self, subject: &str, what: String) -> Result<(), StepError> {
+        self.note(FOLLOW_UP.about(subject), &what).await
     }
 
     /// Has the core add `time` to the limit of this step.

@@ -1,6 +1,7 @@
 //! All that is special about Nexus. Steps reach it through [`App`]; each file here adds the methods of one subject.
 
 pub(crate) mod blobs;
+mod copier;
 pub(crate) mod divergence;
 pub(crate) mod empty_properties;
 pub(crate) mod errors;
@@ -15,8 +16,11 @@ mod maven_metadata;
 pub(crate) mod nonce;
 pub(crate) mod passwords;
 pub(crate) mod read_only;
+pub(crate) mod recovery;
 mod sample;
 pub(crate) mod second_instance;
+pub(crate) mod tasks;
+pub mod uploads;
 pub(crate) mod verify;
 
 use std::time::Duration;
@@ -91,6 +95,16 @@ impl App<'_> {
     /// Whether anything answers at its address.
     pub(crate) async fn is_reachable(&self) -> bool {
         !matches!(self.api.version().await, Err(NexusError::Http(_)))
+    }
+
+    /// Whether a proxy answers 404 for it, as one does that has no rule for its name.
+    pub(crate) async fn is_unrouted(&self) -> bool {
+        let answer = self
+            .api
+            .without_login()
+            .known(&format!("{}/understudy/no-such-file", self.settings.canary_repository))
+            .await;
+        matches!(answer, Err(NexusError::NotNexus { status: http::StatusCode::NOT_FOUND, .. }))
     }
 
     /// Whether it takes writes, however long the answer takes.

@@ -59,7 +59,7 @@ pub const EXPORTS: &str = "exports";
 
 /// Whether a failover would serve users in spite of this failure. It makes the pair At risk, and closes no gate.
 pub fn is_only_a_risk(result: &CheckResult) -> bool {
-    [EXPORTS, mirror::DIRECTION, mirror::SCHEDULE, version::NAME].contains(&result.key.as_str())
+    [EXPORTS, mirror::DIRECTION, mirror::SCHEDULE, nexus::SAMPLE, version::NAME].contains(&result.key.as_str())
 }
 
 /// Runs all checks of the pair concurrently. For a pair that is only monitored, only the receivers are checked.

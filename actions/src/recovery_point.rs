@@ -145,6 +145,7 @@ async fn expire_and_take(
         change_with_lock(cli.remove_snapshot(&format!("{image}@{name}")), gate).await?;
     }
     let newest = points.iter().rfind(|(_, state)| *state != PointState::Failed);
+    let newest = newest.filter(|(newest, _)| Some(newest.taken_ms) >= input.wanted_from_ms);
     if !ctx.uses_clone() && newest.is_some_and(|(newest, _)| newest.taken_ms.abs_diff(point.taken_ms) < HOURLY_MS) {
         return unless_unheld(Taken::Synced);
     }

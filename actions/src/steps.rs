@@ -78,7 +78,10 @@ fn dispatch(ctx: &Context) -> BoxFuture<'_, Result<StepDone, StepError>> {
         Step::Clone if ctx.pair.drills_on_copy() && ctx.input.kind.is_drill() => {
             Box::pin(on_clone::copy_volumes::run(ctx))
         }
-        Step::Clone => Box::pin(on_clone::clone::run(ctx)),
+        Step::Clone => Box::pin(async {
+            on_clone::hold::check_target(ctx).await?;
+            on_clone::clone::run(ctx).await
+        }),
         Step::Start => Box::pin(on_clone::start::run(ctx)),
         Step::Check => Box::pin(on_clone::check::run(ctx)),
         Step::Release => Box::pin(on_clone::release::run(ctx)),

@@ -7,6 +7,7 @@ pub(crate) mod choice;
 pub mod data_version;
 pub(crate) mod deploy;
 pub mod discover;
+mod placeholder;
 pub(crate) mod restore;
 pub(crate) mod start;
 pub(crate) mod state;

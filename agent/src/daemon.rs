@@ -450,6 +450,9 @@ impl EventLoop {
                     self.wait_for_reload.push(reply);
                     self.reload.notify_one();
                 }
+                LoopRequest::Resources { pair, reply } => {
+                    give(reply, self.resources.iter().find(|one| one.pair.name == pair.as_str()).cloned());
+                }
                 LoopRequest::Preflight => self.monitor.repeat_preflight(),
                 LoopRequest::Note { record } => self.carry_out(clock::now(), vec![Command::Journal(record)]),
             }

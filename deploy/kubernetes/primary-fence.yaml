@@ -44,6 +44,9 @@ rules:
   - { apiGroups: [""], resources: [persistentvolumeclaims], verbs: [get, list] }
   - { apiGroups: [""], resources: [secrets, configmaps], verbs: [get] } # `understudy capture` compares them with what was exported
   - { apiGroups: [networking.k8s.io], resources: [ingresses], verbs: [list] } # `understudy preflight` checks that all host names move
+  # While Nexus is stopped, copies of its Service and Ingress make its name answer 503, and not 404.
+  - { apiGroups: [""], resources: [services], verbs: [get] }
+  - { apiGroups: ["", networking.k8s.io], resources: [services, ingresses], resourceNames: [understudy-stopped-nexus-ddrs], verbs: [get, create, patch, delete] }
   # The pod of Nexus runs `sync` before each recovery point, and `stat` for its free space.
   - { apiGroups: [""], resources: [pods/exec], verbs: [get, create] }
   # To name the cause of an outage: what Nexus has logged, and whether it works behind a dead ingress.

@@ -14,7 +14,7 @@ use crate::manifests::references::has_labels;
 const PORT: u16 = 80;
 
 /// Labels and annotations with these parts would have a copy published, get a certificate for it, or give it to Helm or GitOps.
-const NOT_COPIED: [&str; 11] = [
+pub(super) const NOT_COPIED: [&str; 11] = [
     "external-dns",
     "cert-manager",
     "acme",
@@ -41,8 +41,8 @@ const CERTIFICATE_LATER: [(&str, &str); 5] = [
 ];
 
 /// external-dns ignores an object that names another controller. From 0.22 on it reads the second key.
-const DNS_CONTROLLER: &str = "external-dns.alpha.kubernetes.io/controller";
-const NEW_DNS_CONTROLLER: &str = "external-dns.kubernetes.io/controller";
+pub(super) const DNS_CONTROLLER: &str = "external-dns.alpha.kubernetes.io/controller";
+pub(super) const NEW_DNS_CONTROLLER: &str = "external-dns.kubernetes.io/controller";
 
 /// How users reach Nexus, and what the copies are called.
 pub(crate) struct Wanted<'a> {

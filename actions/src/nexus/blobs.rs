@@ -1,8 +1,7 @@
-//! Lists recent uploads from the blob store of Nexus, where each blob has a properties file with its repository and
-//! path.
+//! Reads the blob store in the pod of Nexus, where each blob has a properties file with its repository and path.
 //!
-//! Nexus' API returns ten files at a time and slows down as they grow: 45 s for 3,000 files. It is only used if the
-//! blob store cannot be read. Start reading at [`since`].
+//! That costs Nexus itself nothing. A blob stays for an hour or more after its file was deleted or replaced. Start reading at
+//! [`BlobStore`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -10,17 +9,12 @@ use std::time::Duration;
 use backon::{ExponentialBuilder, Retryable};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 use understudy_clients::clock;
-use understudy_clients::nexus::{Asset, Checksum};
-use understudy_core::Note;
-use understudy_core::note::FROZEN;
 
-use crate::context::estimate::Estimate;
-use crate::context::json_note;
+use crate::Site;
 use crate::k8s::pod_shell::Shell;
 use crate::k8s::pods;
-use crate::{Context, Site};
 
 /// For one call. None reads more than the directories of the blob store, or the files of [`DIRECTORIES_AT_ONCE`].
 const WITHIN: Duration = Duration::from_secs(600);
@@ -47,43 +41,43 @@ pub(super) const DIRECTORIES: &str = r#"find "$1" -path "$1/lost+found" -prune -
 const PROPERTIES: &str = r#"minutes=$2; shift 2
 for directory; do
     [ ! -d "$directory" ] ||
-        find "$directory" -maxdepth 1 -type f -name '*.properties' ! -name 'tmp$*' -mmin "-$minutes" -exec cat {} + || exit
+        find "$directory" -maxdepth 1 -type f -name '*.properties' ! -name 'tmp$*' -mmin "-$minutes" \
+            \( -size 0 -exec echo '#empty' \; -o -exec cat {} + \) || exit
 done; echo '#end'"#;
 
-/// The note of [`Searched`], which is written this often.
-const SEARCHED: Note<Searched> = json_note("searched");
-const NOTED_EVERY: Duration = Duration::from_secs(60);
+/// All inodes of the volume, and the free ones.
+const INODES: &str = r#"stat -f -c '%c %d' "$1""#;
+
+/// Directories by date hold the uploads of one minute each. Their names must fit into a URL.
+const MINUTES_AT_ONCE: usize = 60;
+
+/// Forty years. BusyBox counts the seconds in 32 bits.
+const MAX_MINUTES: u64 = 21_000_000;
+
+const UNEXPECTED: &str = "its blob store is not as expected";
 
 /// No more directories with new files are noted, which keeps the note small.
 const MAX_NOTED: usize = 400;
 
 /// How far a search has come. It resumes with the directories that had new files, and those that it has not reached.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-struct Searched {
+pub(super) struct Searched {
     /// The last directory that is done, in the order of their names.
     until: String,
     with_new_files: BTreeSet<String>,
-    has_canary: bool,
+    pub has_canary: bool,
 }
 
 impl Searched {
+    pub(super) fn fits_a_note(&self) -> bool {
+        self.with_new_files.len() <= MAX_NOTED
+    }
+
     fn rest<'a>(&self, directories: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
         let rest = directories.filter(|name| *name > self.until.as_str() || self.with_new_files.contains(*name));
         rest.collect::<BTreeSet<_>>().into_iter().collect()
     }
 }
-
-/// Which search of a step it is.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Search {
-    /// It may take long, so it resumes after a restart. It must find a canary, or the blob store is elsewhere.
-    First,
-    /// A short one, after the first has found the blob store on the volume.
-    Again,
-}
-
-/// Paths by repository. Some files may have been deleted since.
-pub(crate) type Files = BTreeMap<String, Vec<Asset>>;
 
 /// One content of a file.
 #[derive(Debug, PartialEq, Eq)]
@@ -92,96 +86,85 @@ pub(crate) struct Blob {
     pub path: String,
     pub created: Timestamp,
     pub sha1: Option<String>,
+    pub size: Option<u64>,
 }
 
-/// Whether the file at `path` is one of the daemon's own.
-pub(crate) fn is_canary(path: &str) -> bool {
-    path.starts_with("understudy/")
+/// A search of the blobs at one site. Each error says why the blob store cannot be read.
+pub(super) struct BlobStore<'a> {
+    site: Site<'a>,
+    /// Older properties files are not read. It is a time of our clock.
+    since: Timestamp,
+    directories: Vec<String>,
+    done: usize,
+    pub searched: Searched,
+    /// How many properties files were empty. A snapshot without a sync leaves such files.
+    pub empty: u64,
 }
 
-/// The files that were written at `site` since the two sites diverged, by our clock.
-///
-/// - `is_new`: whether a blob was created since then, by the clock of Nexus. A download rewrites the properties of an old one.
-///
-/// # Errors
-/// Why the blob store cannot be read.
-pub(crate) async fn since(
-    ctx: &Context,
-    site: &Site<'_>,
-    diverged: Timestamp,
-    is_new: impl Fn(Timestamp) -> bool,
-    search: Search,
-) -> Result<Files, String> {
-    let bundle = ctx.bundle().map_err(|error| error.to_string())?;
-    let client = site.kube().map_err(|error| error.to_string())?;
-    let canaries = &ctx.nexus().map_err(|error| error.to_string())?.canary_repository;
-    let bundle = &bundle;
-    let run = |script: &'static str, directories: Vec<String>| async move {
+impl<'a> BlobStore<'a> {
+    pub(super) async fn open(site: &Site<'a>, since: Timestamp, searched: Searched) -> Result<Self, String> {
+        site.ctx.bundle().and(site.kube()).map_err(|error| error.to_string())?;
+        let mut store = Self { site: site.clone(), since, directories: Vec::new(), done: 0, searched, empty: 0 };
+        let listed = (|| store.run(DIRECTORIES, &[])).retry(FIRST_RETRIES).await?;
+        let rest = store.searched.rest(listed.strip_suffix(END).ok_or(UNEXPECTED)?.split_terminator('\0'));
+        store.directories = rest.into_iter().map(str::to_owned).collect();
+        Ok(store)
+    }
+
+    /// How many directories are done, and how many there are.
+    pub(super) fn progress(&self) -> (u64, u64) {
+        (self.done as u64, self.directories.len() as u64)
+    }
+
+    /// The number of files and directories on the volume.
+    pub(super) async fn inodes(&self) -> Option<u64> {
+        let counted = self.run(INODES, &[]).await.ok()?;
+        let (all, free) = counted.trim().split_once(' ')?;
+        all.parse::<u64>().ok().filter(|all| *all > 0)?.checked_sub(free.parse().ok()?)
+    }
+
+    /// Those blobs of the next directories that are wanted, without the daemon's own; `None` at the end.
+    pub(super) async fn next(&mut self, is_wanted: impl Fn(&Blob) -> bool) -> Result<Option<Vec<Blob>>, String> {
+        let rest = &self.directories[self.done..];
+        let is_by_date = rest.iter().take(MINUTES_AT_ONCE).all(|name| !name.contains("/chap-"));
+        let Some(some) = rest.chunks(if is_by_date { MINUTES_AT_ONCE } else { DIRECTORIES_AT_ONCE }).next() else {
+            return Ok(None);
+        };
+        // Nexus' own list would take far longer than waiting for a link or a pod.
+        let text = (|| self.run(PROPERTIES, some)).retry(RETRIES).await?;
+        let mut found = text.strip_suffix(END).and_then(parse).ok_or(UNEXPECTED)?;
+        self.empty += text.lines().filter(|line| *line == "#empty").count() as u64;
+        let is_ours = |blob: &Blob| is_canary(&self.site, &blob.repository, &blob.path);
+        self.searched.has_canary |= found.iter().any(is_ours);
+        found.retain(|blob| is_wanted(blob) && !is_ours(blob));
+        if !found.is_empty() && self.searched.fits_a_note() {
+            self.searched.with_new_files.extend(some.iter().cloned());
+        }
+        self.searched.until = some.iter().fold(&self.searched.until, Ord::max).clone();
+        self.done += some.len();
+        Ok(Some(found))
+    }
+
+    async fn run(&self, script: &str, directories: &[String]) -> Result<String, String> {
+        let bundle = self.site.ctx.bundle().map_err(|error| error.to_string())?;
+        let client = self.site.kube().map_err(|error| error.to_string())?;
         // The pod may be replaced between two calls.
         let all = pods::list(client, &bundle.namespace).await.map_err(|error| error.to_string())?;
         let shell = Shell::of(&all, bundle.claim_names()).ok_or("no pod of Nexus runs here")?;
         // `find` counts back from its own start, which may be at the end of this call.
-        let minutes = clock::timestamp().duration_since(diverged).as_mins().unsigned_abs() + WITHIN.as_secs() / 60 + 2;
-        let arguments: Vec<String> = [minutes.to_string()].into_iter().chain(directories).collect();
-        let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
+        let minutes =
+            clock::timestamp().duration_since(self.since).as_mins().unsigned_abs() + WITHIN.as_secs() / 60 + 2;
+        let minutes = minutes.min(MAX_MINUTES).to_string();
+        let arguments: Vec<&str> = [&minutes].into_iter().chain(directories).map(String::as_str).collect();
         let listed = timeout(WITHIN, shell.run(client, script, &arguments)).await;
         let listed = listed.map_err(|_late| format!("its blob store was not listed within {WITHIN:?}"))??;
         String::from_utf8(listed).map_err(|error| error.to_string())
-    };
-    let is_first = search == Search::First;
-    let unexpected = "its blob store is not as expected";
-    let directories = (|| run(DIRECTORIES, Vec::new())).retry(FIRST_RETRIES).await?;
-    // Only a Nexus that was read-only has nothing new in the directories that are done.
-    let searched = ctx.noted(SEARCHED).map_err(|error| error.to_string())?;
-    let mut searched = searched.filter(|_| is_first && ctx.has_noted(ctx.input.step, FROZEN)).unwrap_or_default();
-    let directories = searched.rest(directories.strip_suffix(END).ok_or(unexpected)?.split_terminator('\0'));
-    let all = directories.len() as u64;
-    let estimate = Estimate::since(0);
-    let mut noted_at = Instant::now();
-    let mut blobs = Vec::new();
-    let mut done = 0;
-    for some in directories.chunks(DIRECTORIES_AT_ONCE) {
-        ctx.gate.progress(format!("{done} of {all} directories searched for uploads{}", estimate.time_left(done, all)));
-        // Nexus' own list would take far longer than waiting for a link or a pod.
-        let list = || run(PROPERTIES, some.iter().map(|&name| name.to_owned()).collect());
-        let text = list.retry(RETRIES).await?;
-        let found = text.strip_suffix(END).and_then(parse).ok_or(unexpected)?;
-        let is_ours = |blob: &Blob| blob.repository == *canaries && is_canary(&blob.path);
-        searched.has_canary |= found.iter().any(is_ours);
-        let before = blobs.len();
-        blobs.extend(found.into_iter().filter(|blob| is_new(blob.created) && !is_ours(blob)));
-        searched.with_new_files.extend(some.iter().filter(|_| blobs.len() > before).map(|&name| name.to_owned()));
-        searched.until = searched.until.max(some.last().map_or_else(String::new, |&name| name.to_owned()));
-        done += some.len() as u64;
-        if is_first && noted_at.elapsed() >= NOTED_EVERY && searched.with_new_files.len() <= MAX_NOTED {
-            // Without the note the search only starts earlier.
-            drop(ctx.note(SEARCHED, &searched).await);
-            noted_at = Instant::now();
-        }
     }
-    // The canary probe uploads all the time. If no canary is found, uploads go to another blob store.
-    (searched.has_canary || !is_first)
-        .then(|| newest(blobs))
-        .ok_or_else(|| "its blob store is not on the volume of Nexus".into())
 }
 
-/// The newest content of each file: an older one may still be there.
-fn newest(blobs: Vec<Blob>) -> Files {
-    let mut newest = BTreeMap::<(String, String), (Timestamp, Option<String>)>::new();
-    for Blob { repository, path, created, sha1 } in blobs {
-        let content = (created, sha1);
-        let known = newest.entry((repository, path)).or_insert_with(|| content.clone());
-        if known.0 < content.0 {
-            *known = content;
-        }
-    }
-    let mut files = Files::new();
-    for ((repository, path), (created, sha1)) in newest {
-        let checksum = Checksum { sha1, sha256: None };
-        let file = Asset { path, checksum, last_modified: None, blob_created: Some(created), file_size: None };
-        files.entry(repository).or_default().push(file);
-    }
-    files
+/// Whether a file is one of the daemon's own.
+pub(super) fn is_canary(site: &Site<'_>, repository: &str, path: &str) -> bool {
+    path.starts_with("understudy/") && site.ctx.nexus().is_ok_and(|nexus| nexus.canary_repository == repository)
 }
 
 /// Parses concatenated Java properties files, each of which starts with a comment, and leaves deleted blobs out. `None` if the format is
@@ -206,6 +189,7 @@ pub(crate) fn parse(text: &str) -> Option<Vec<Blob>> {
             path: plain(fields.get("@BlobStore.blob-name")?)?.trim_start_matches('/').to_owned(),
             created: Timestamp::from_millisecond(fields.get("creationTime")?.parse().ok()?).ok()?,
             sha1: fields.get("sha1").map(|&sha1| sha1.to_owned()),
+            size: fields.get("size").and_then(|size| size.parse().ok()),
         });
     }
     Some(blobs)
@@ -245,8 +229,9 @@ mod tests {
 
     use super::*;
 
-    fn read(text: &str) -> Option<Files> {
-        text.strip_suffix(END).and_then(parse).map(newest)
+    fn read(text: &str) -> Option<BTreeSet<String>> {
+        let blobs = text.strip_suffix(END).and_then(parse)?;
+        Some(blobs.iter().map(|blob| format!("{}/{}", blob.repository, blob.path)).collect())
     }
 
     fn run(script: &str, data: &Path, arguments: &[&str]) -> String {
@@ -280,11 +265,12 @@ mod tests {
 
         let listed = run(DIRECTORIES, data.path(), &["5"]);
         let directories: Vec<&str> = listed.strip_suffix(END).unwrap().split_terminator('\0').collect();
-        let files = read(&run(PROPERTIES, data.path(), &[&["5", "/removed/since"], &directories[..]].concat()));
+        write(content.join("vol-01/chap-02/unsynced.properties"), "").unwrap();
+        let text = run(PROPERTIES, data.path(), &[&["5", "/removed/since"], &directories[..]].concat());
 
         assert!(!listed.contains("chap-03"), "{listed}");
-        let paths: Vec<String> = files.unwrap()["releases"].iter().map(|file| file.path.clone()).collect();
-        assert_eq!(paths, ["by-date", "new", "odd"]);
+        assert_eq!(Vec::from_iter(read(&text).unwrap()), ["releases/by-date", "releases/new", "releases/odd"]);
+        assert_eq!(text.matches("#empty").count(), 1);
     }
 
     #[test]
@@ -304,11 +290,9 @@ mod tests {
     }
 
     #[test]
-    fn each_file_has_its_newest_content_and_deleted_ones_are_left_out() {
+    fn names_are_decoded_and_deleted_blobs_are_left_out() {
         let text = [
             blob("releases", "/a\\:b/\\u00e4 \\ud83d\\ude00\\t", 5, "aa", ""),
-            blob("releases", "/twice", 7, "new", ""),
-            blob("releases", "/twice", 6, "old", ""),
             blob("releases", "/gone", 9, "cc", "deleted=true\n"),
             blob("maven", "org/x.jar", 9, "dd", ""),
             END.into(),
@@ -317,11 +301,7 @@ mod tests {
 
         let files = read(&text).unwrap();
 
-        let told = |repository: &str| -> Vec<(String, String)> {
-            files[repository].iter().map(|file| (file.path.clone(), file.checksum.sha1.clone().unwrap())).collect()
-        };
-        assert_eq!(told("releases"), [("a:b/ä 😀\t".into(), "aa".into()), ("twice".into(), "new".into())]);
-        assert_eq!((told("maven"), files.len()), (vec![("org/x.jar".into(), "dd".into())], 2));
+        assert_eq!(Vec::from_iter(files), ["maven/org/x.jar", "releases/a:b/ä 😀\t"]);
         assert!(read(END).unwrap().is_empty());
     }
 

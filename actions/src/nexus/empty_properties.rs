@@ -9,9 +9,10 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 use understudy_clients::clock::wall_ms;
+use understudy_clients::nexus::Asset;
 
 use super::blobs::{DIRECTORIES, DIRECTORIES_AT_ONCE, END};
-use super::late_uploads::on_one_line;
+use super::copier::on_one_line;
 use crate::context::state_file::save;
 use crate::k8s::pod_shell::Shell;
 use crate::k8s::pods;
@@ -108,7 +109,7 @@ impl App<'_> {
     /// The artifacts with this content that Nexus cannot serve; or else the path of the blob.
     async fn names_of(&self, sha1: &str, blob: &str) -> Vec<String> {
         let mut names = Vec::new();
-        for name in self.api.with_content(sha1).await.unwrap_or_default() {
+        for name in self.api.search(&[("sha1", sha1)]).await.unwrap_or_default().iter().map(Asset::name) {
             if self.api.known(&name).await.is_err() {
                 names.push(name);
             }

@@ -22,6 +22,9 @@ pub(crate) const READ_ONLY: &str = "read-only";
 /// The timeout for reading the state.
 const WITHIN: Duration = Duration::from_secs(3);
 
+/// Between two looks for a container that has started.
+const MARKED_WITHIN: Duration = Duration::from_millis(500);
+
 impl App<'_> {
     /// Makes it read-only, and reads the state back. Returns the reason that Nexus gives for it.
     pub(crate) async fn freeze(&self, ctx: &Context) -> Result<String, StepError> {
@@ -50,7 +53,7 @@ impl App<'_> {
     }
 
     /// Without a login the mode ends only with a start that finds no marker.
-    async fn release_by_restart(&self, ctx: &Context) -> Result<(), StepError> {
+    pub(crate) async fn release_by_restart(&self, ctx: &Context) -> Result<(), StepError> {
         // Without an answer it may serve users already, and must not be restarted.
         if self.api.takes_writes().await.map_err(|error| StepError::transient(error.to_string()))? {
             return Ok(());
@@ -60,9 +63,7 @@ impl App<'_> {
         let shell =
             Shell::of(&all, bundle.claim_names()).ok_or_else(|| StepError::transient("no pod of Nexus runs"))?;
         ctx.may_wait("restart", within).await?;
-        ctx.gate.check_cancelled().await?;
-        let removed = shell.run(client, r#"rm -f "$1/db/frozen.marker" && sync"#, &[]).await;
-        removed.map_err(|why| StepError::transient(format!("failed to remove db/frozen.marker: {why}")))?;
+        self.remove_marker(ctx).await?;
         pods::kill(ctx, client, &bundle.namespace, shell.pod).await?;
         ctx.until(within, || async {
             let all = pods::list(client, &bundle.namespace).await?;
@@ -72,6 +73,39 @@ impl App<'_> {
                 .then(|| "Nexus restarts, because its read-only mode cannot be ended without the login".into()))
         })
         .await
+    }
+
+    /// Has its next start take writes.
+    pub(crate) async fn remove_marker(&self, ctx: &Context) -> Result<(), StepError> {
+        let removed = self.in_pod(ctx, r#"rm -f "$1/db/frozen.marker" && sync"#, "").await?;
+        removed.map_err(|why| StepError::transient(format!("failed to remove db/frozen.marker: {why}")))
+    }
+
+    /// Has a Nexus that is starting come up read-only. It reads the marker many seconds after its container has started, so this
+    /// needs no pod of its own. Returns false if Nexus has answered first, or its container has not run until `deadline`.
+    pub(crate) async fn mark_during_start(&self, ctx: &Context, deadline: Instant) -> Result<bool, StepError> {
+        let marker = Self::frozen_marker(ctx.input.run.as_str());
+        let mut ticks = tokio::time::interval(MARKED_WITHIN);
+        ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        ctx.gate.progress(format!("waiting for Nexus at {} to start", self.site.name()));
+        while ticks.tick().await < deadline && !matches!(timeout(MARKED_WITHIN, self.api.version()).await, Ok(Ok(_))) {
+            if self.in_pod(ctx, r#"printf %s "$2" >"$1/db/frozen.marker""#, &marker).await?.is_ok() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Runs a script that changes its data. The inner error says why that has failed.
+    async fn in_pod(&self, ctx: &Context, script: &str, argument: &str) -> Result<Result<(), String>, StepError> {
+        let (client, bundle) = (self.site.kube()?, ctx.bundle()?);
+        let all = pods::list(client, &bundle.namespace).await.unwrap_or_default();
+        let left = ctx.gate.permit().await?.time_or("the lease leaves no time for a write")?;
+        let Some(shell) = Shell::of(&all, bundle.claim_names()) else { return Ok(Err("no pod of Nexus runs".into())) };
+        Ok(timeout(left, shell.run(client, script, &[argument]))
+            .await
+            .unwrap_or(Err("it does not answer".into()))
+            .map(drop))
     }
 
     /// Waits until a starting Nexus takes writes, and ends a read-only mode that came with its data. Returns false at `deadline`.

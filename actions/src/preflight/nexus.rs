@@ -11,9 +11,12 @@ use understudy_config::{CheckResult, Nexus, NexusAspect, Pair, ProbeKind};
 use crate::context::check::at_active;
 use crate::k8s::call::is_silence;
 use crate::nexus::api_of;
+use crate::nexus::expected::Expected;
 use crate::nexus::second_instance::{self, Layout, Suitability, Survey, shared};
 use crate::steps::fence::stop;
 use crate::{ReadContext, StepError};
+
+pub(super) const SAMPLE: &str = "sample";
 
 /// Known artifacts are downloaded, which may take a while.
 const WITHIN: Duration = Duration::from_secs(50);
@@ -32,6 +35,10 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let mut results: Vec<CheckResult> = tried.into_iter().map(|(name, tried)| at_active(name, tried)).collect();
     let is_broken = results.iter().any(|result| result.is_error());
     results.extend(choice_of_artifacts(ctx, api).await);
+    results.extend(Expected::load(ctx).fault.map(|why| {
+        let what = format!("the sample of artifacts cannot be read, so a failover would check less of the data: {why}");
+        CheckResult::error(what).named(SAMPLE)
+    }));
     let (Some(login), false) = (&nexus.credentials, is_broken) else { return results };
     results.push(canaries(&login.user, &nexus.canary_repository, api).await.named("nexus canaries"));
     results.push(system_checks(ctx, nexus, &login.user, api).await.named("nexus system checks"));

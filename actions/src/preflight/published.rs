@@ -12,6 +12,7 @@ use understudy_config::CheckResult;
 use crate::clones::isolation::is_of_drill;
 use crate::k8s::watch::Watched;
 use crate::manifests::entrance::Published;
+use crate::manifests::placeholder;
 use crate::manifests::references::is_part_of;
 use crate::manifests::workload_objects::WorkloadObjects;
 use crate::workload::deploy;
@@ -68,8 +69,11 @@ fn taken<K: ResourceExt + serde::Serialize>(
         let object = json!(one);
         let namespace = one.namespace().unwrap_or_default();
         let is_related = nexus.related.iter().any(|related| related.name == one.name_any());
-        let is_own =
-            namespace == nexus.namespace && (is_related || is_of_drill(one) || is_part_of(&object, &nexus.name));
+        let is_own = namespace == nexus.namespace
+            && (is_related
+                || is_of_drill(one)
+                || one.name_any().starts_with(placeholder::PREFIX)
+                || is_part_of(&object, &nexus.name));
         let shared = shared(Published::of(&object["spec"])).filter(|_| !is_own)?;
         Some((shared, format!("{namespace}/{}", one.name_any())))
     })

@@ -97,7 +97,7 @@ async fn without_a_licence_for_a_second_nexus_the_copy_stays_fresh_and_no_point_
 async fn the_first_point_of_each_of_the_last_hours_stays_and_so_does_the_drilled_one() {
     let sites = Sites::at_minutes(&[0, 1, 2, 60, 61, 120, 121, 122], &[]).await.keeping_hours(2);
 
-    let (_, reading) = sites.take_with(HistoryInput { drilled: Some(at(1)), pins: vec![] }).await;
+    let (_, reading) = sites.take_with(HistoryInput { drilled: Some(at(1)), ..HistoryInput::default() }).await;
 
     assert_eq!(sites.removed(), [0, 2, 61].map(at));
     assert_eq!(reading.unwrap().pools.len(), 2);
@@ -385,7 +385,11 @@ fn at(minute: i64) -> RecoveryPoint {
 }
 
 fn pins(changes: &[(i64, bool)]) -> HistoryInput {
-    HistoryInput { drilled: None, pins: changes.iter().map(|(minute, pinned)| (at(*minute), *pinned)).collect() }
+    HistoryInput {
+        drilled: None,
+        wanted_from_ms: None,
+        pins: changes.iter().map(|(minute, pinned)| (at(*minute), *pinned)).collect(),
+    }
 }
 
 /// Its number is its time, too.

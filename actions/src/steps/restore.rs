@@ -5,7 +5,7 @@
 //! clone      and `start`, `check`, `discard`: Nexus is tried on the point at this site, as in a drill
 //! shut-down  Nexus at the active site stops
 //! overwrite  a pinned point keeps the image; what has changed since the older point is written back and compared
-//! start-up   Nexus starts in the version of the point; after a cancelled run, as it was
+//! start-up   Nexus starts in the version of the point, without the tasks that delete; after a cancelled run, as it was
 //! ```
 //!
 //! The image stays primary, and rbd-mirror copies the result like any other change. `docs/decisions/0022-a-restore-copies-blocks.md`
@@ -16,5 +16,6 @@ pub(crate) mod shut_down;
 pub(crate) mod start_up;
 pub(crate) mod survey;
 mod target;
+mod tasks;
 
-pub use self::survey::preview;
+pub use self::survey::{Preview, preview};

@@ -36,6 +36,7 @@ pub(crate) async fn deploy(ctx: &Context) -> Result<StepDone, StepError> {
     if ctx.pair.deploy.is_none() {
         return Ok(StepDone::with_detail("the pair has no deploy.manifest: nothing to deploy"));
     }
+    ctx.local().remove_placeholder(ctx, false).await;
     let bundle = ctx.pair.restore.as_ref().map(|_| ctx.bundle()).transpose()?;
     deploy::until_ready(ctx, &deploy::load(ctx, bundle.as_ref())?, bundle.as_ref(), Ready::Serving).await
 }

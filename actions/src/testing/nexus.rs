@@ -36,6 +36,10 @@ pub struct Inside {
     pub edition: Option<&'static str>,
     pub uses_postgresql: bool,
     pub has_read_only_mode: bool,
+    /// Otherwise its search finds nothing.
+    pub has_index: bool,
+    /// Requests whose path has this part get 500.
+    pub failing_path: Option<&'static str>,
     pub may_see_node: bool,
     pub may_see_checks: bool,
     /// An upload gets this status and has no effect.
@@ -71,6 +75,8 @@ impl FakeNexus {
             edition: Some("OSS"),
             uses_postgresql: false,
             has_read_only_mode: true,
+            has_index: true,
+            failing_path: None,
             may_see_node: true,
             may_see_checks: true,
             refuse_uploads: None,
@@ -90,6 +96,8 @@ impl FakeNexus {
             .route("/service/rest/v1/blobstores/file/default", get(file_store))
             .route("/service/extdirect/poll/rapture_State_get", get(ui_state))
             .route("/service/rest/v1/assets", get(assets))
+            .route("/service/rest/v1/assets/{id}", get(asset))
+            .route("/service/rest/v1/search/assets", get(search))
             .route("/repository/{*path}", get(download).put(upload).delete(delete))
             .layer(axum::middleware::from_fn_with_state(inside.clone(), front))
             .with_state(inside.clone());
@@ -108,6 +116,17 @@ impl FakeNexus {
     /// Adds a file whose blob is lost.
     pub fn put_broken(&self, path: &str, at: i64) {
         self.inside().files.insert(path.into(), (Err(100), at));
+    }
+
+    /// The key `nexus` of a pair in which this one is active.
+    pub fn settings_with_standby(&self, standby: &Self, password: &std::path::Path) -> String {
+        format!(
+            "nexus: {{ primary: {{ url: '{}' }}, standby: {{ url: '{}' }}, public: {{ url: 'http://nexus.invalid' }}, \
+               credentials: {{ user: admin, password: 'file:{}' }} }},",
+            self.url(),
+            standby.url(),
+            password.display()
+        )
     }
 
     pub fn url(&self) -> String {
@@ -145,6 +164,9 @@ async fn front(
     {
         let mut inside = inside.lock().unwrap();
         inside.asked.push(request.uri().path().to_owned());
+        if inside.failing_path.is_some_and(|part| request.uri().path().contains(part)) {
+            return (StatusCode::INTERNAL_SERVER_ERROR, [("server", inside.server)]).into_response();
+        }
         if inside.starting > 0 {
             inside.starting -= 1;
             return (StatusCode::SERVICE_UNAVAILABLE, [("server", "nginx")], "<html>503").into_response();
@@ -229,25 +251,35 @@ async fn repositories(State(inside): State<Shared>) -> String {
     .to_string()
 }
 
+fn listed(inside: &Inside) -> impl Iterator<Item = Value> {
+    inside.files.iter().map(|(name, (content, at))| {
+        let (digest, (repository, path)) =
+            (content.as_ref().ok().map(|bytes| sha256(bytes)), name.split_once('/').unwrap());
+        json!({
+            "id": sha256(name.as_bytes()), "repository": repository, "path": format!("/{path}"),
+            "checksum": { "sha256": digest, "sha1": digest.as_deref().map(short) },
+            "lastModified": jiff::Timestamp::from_second(*at).unwrap().to_string().replace('Z', ".000+00:00"),
+        })
+    })
+}
+
+async fn asset(State(inside): State<Shared>, Path(id): Path<String>) -> Result<String, StatusCode> {
+    listed(&inside.lock().unwrap()).find(|one| one["id"] == id).map(|one| one.to_string()).ok_or(StatusCode::NOT_FOUND)
+}
+
+async fn search(State(inside): State<Shared>, Query(query): Query<BTreeMap<String, String>>) -> String {
+    let inside = inside.lock().unwrap();
+    let matches = |one: &Value| query.iter().all(|(key, value)| one[key] == *value || one["checksum"][key] == *value);
+    json!({ "items": Vec::from_iter(listed(&inside).filter(|one| inside.has_index && matches(one))) }).to_string()
+}
+
 /// Two entries a page, in the order of their paths.
 async fn assets(State(inside): State<Shared>, Query(query): Query<BTreeMap<String, String>>) -> Response {
     let inside = inside.lock().unwrap();
     if !inside.repositories.contains(&query["repository"]) {
         return StatusCode::NOT_FOUND.into_response();
     }
-    let prefix = format!("{}/", query["repository"]);
-    let all: Vec<Value> = inside
-        .files
-        .iter()
-        .filter_map(|(path, (content, at))| {
-            let digest = content.as_ref().ok().map(|bytes| sha256(bytes));
-            Some(json!({
-                "path": format!("/{}", path.strip_prefix(&prefix)?),
-                "checksum": { "sha256": digest, "sha1": digest.as_deref().map(short) },
-                "lastModified": jiff::Timestamp::from_second(*at).unwrap().to_string().replace('Z', ".000+00:00"),
-            }))
-        })
-        .collect();
+    let all: Vec<Value> = listed(&inside).filter(|one| one["repository"] == query["repository"]).collect();
     let from: usize = query.get("continuationToken").map_or(0, |token| token.parse().unwrap());
     let next = (from + 2 < all.len()).then(|| (from + 2).to_string());
     let items: Vec<&Value> = all.iter().skip(from).take(2).collect();

@@ -109,6 +109,7 @@ impl Site<'_> {
                 }
             }
         }
+        self.remove_placeholder(ctx, true).await;
         Ok(format!("{nexus} at {site} is ready"))
     }
 

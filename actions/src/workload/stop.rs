@@ -106,6 +106,12 @@ impl Site<'_> {
             Ok(Err(error)) => return unconfirmed(&error.with_causes()),
             Err(_late) => return unconfirmed("its API server did not answer in time"),
         };
+        let is_planned = how == Stop::Gracefully && !is_hung && ctx.input.kind.plan().planned;
+        let has_users =
+            is_planned && matches!(ctx.input.step, Step::ShutDown | Step::Stop | Step::Fence | Step::HandOver);
+        if has_users {
+            self.leave_placeholder(ctx).await;
+        }
         let force_at = force_after.map(|after| Instant::now() + after);
         let forced = ctx.noted(FORCED)?;
         let (site, deleted_pods) = (self.name(), BTreeSet::new());
@@ -113,6 +119,9 @@ impl Site<'_> {
             Stopping { ctx, site, workload, forced, force_at, deletes: 0, deleted_pods, is_deleted: false };
         let verdict = stopping.until(deadline).await?;
         let verdict = self.checked_with_ceph(ctx, verdict, how, deadline).await;
+        if has_users && stopping.is_deleted {
+            self.warn_of_404(ctx).await?;
+        }
         let was_hung = is_hung || ctx.noted(STORAGE_LOST)?.as_ref() == Some(&run);
         if stopping.is_deleted && was_hung && !matches!(verdict, Verdict::Confirmed(_)) {
             ctx.note(TOLD_TO_STOP, &run).await?;

@@ -6,6 +6,7 @@
 //! balancer or of a stopping web server does not count. Downloads are digested while they are received, and need no
 //! memory. Start reading at [`NexusApi`].
 
+mod assets;
 mod checks;
 pub mod copy;
 pub mod known;
@@ -14,6 +15,7 @@ pub mod maven;
 mod outside;
 pub mod paths;
 mod refusal;
+pub mod tasks;
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
@@ -34,6 +36,8 @@ use crate::http::{Answer, Endpoint, HttpError, MAX_ANSWER, Reach, time_in};
 use crate::permit::{Expired, Permit};
 use crate::text::brief;
 
+use self::assets::Page;
+pub use self::assets::{Asset, Checksum};
 pub use self::checks::{NamedChecks, SystemCheck};
 pub use self::refusal::{AT_LIMIT, NO_EULA, causes_of_refused_upload, is_at_limit, lacks_eula};
 
@@ -45,9 +49,6 @@ const MAX_LIST: usize = 8 * 1024 * 1024;
 
 /// This many bytes of a download are kept, in case it is an error message.
 const MAX_REFUSAL: usize = 4096;
-
-/// At most this many pages of a list are read. A page has 10 entries in Nexus 3.71, and 100 since 3.76.
-const MAX_PAGES: usize = 100;
 
 const PAUSED: &str = ": the password was refused, and logins pause for up to 35 minutes so that the user is not locked. Correct \
                       `credentials`, or run `understudy reload` to try now";
@@ -207,26 +208,6 @@ pub struct Installation {
     pub uses_postgresql: Option<bool>,
 }
 
-/// A file of a repository, as listed.
-#[derive(Debug, Clone, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Asset {
-    pub path: String,
-    #[serde(default)]
-    pub checksum: Checksum,
-    pub last_modified: Option<jiff::Timestamp>,
-    /// When its content was last written. Old versions do not report it.
-    pub blob_created: Option<jiff::Timestamp>,
-    /// In bytes. Old versions do not report it.
-    pub file_size: Option<u64>,
-}
-
-#[derive(Debug, Clone, Default, Deserialize)]
-pub struct Checksum {
-    pub sha1: Option<String>,
-    pub sha256: Option<String>,
-}
-
 /// A file that was downloaded completely.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Downloaded {
@@ -244,13 +225,6 @@ struct Freeze {
     system_initiated: bool,
     #[serde(default, rename = "summaryReason")]
     summary_reason: Option<String>,
-}
-
-#[derive(Debug, Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Page {
-    items: Vec<Asset>,
-    continuation_token: Option<String>,
 }
 
 /// A repository, as listed.
@@ -358,7 +332,7 @@ impl NexusApi {
         self.login.is_some()
     }
 
-    /// Sets the time limit of a download.
+    /// Sets the time limit of a download, and of a page of files.
     pub fn with_downloads_within(self, within: Duration) -> Self {
         Self { downloads: self.downloads.within(within), ..self }
     }
@@ -446,54 +420,6 @@ impl NexusApi {
     pub async fn path_of_blob_store(&self, name: &str) -> Result<String, NexusError> {
         let path = format!("service/rest/v1/blobstores/file/{}", paths::encoded(name));
         Ok(self.list::<FileStore>(&format!("blob store {name}"), &path, &[]).await?.path)
-    }
-
-    /// The files of `repository` whose path begins with `prefix`. `None` if the repository has too many files to list.
-    pub async fn assets(&self, repository: &str, prefix: &str) -> Result<Option<Vec<Asset>>, NexusError> {
-        let mut found = Vec::new();
-        let mut next = None;
-        for _ in 0..MAX_PAGES {
-            let (assets, token) = self.page_of_assets(repository, next.as_deref()).await?;
-            found.extend(assets.into_iter().filter(|asset| asset.path.starts_with(prefix)));
-            if token.is_none() {
-                return Ok(Some(found));
-            }
-            next = token;
-        }
-        Ok(None)
-    }
-
-    /// One page of the files of `repository`, and the continuation token.
-    pub async fn page_of_assets(
-        &self,
-        repository: &str,
-        token: Option<&str>,
-    ) -> Result<(Vec<Asset>, Option<String>), NexusError> {
-        let mut query = vec![("repository", repository)];
-        query.extend(token.map(|token| ("continuationToken", token)));
-        let page: Page = self.list(&format!("files of {repository}"), "service/rest/v1/assets", &query).await?;
-        // Raw repositories list their paths with or without a leading slash, depending on the version.
-        let bare = |asset: Asset| Asset { path: asset.path.trim_start_matches('/').to_owned(), ..asset };
-        Ok((page.items.into_iter().map(bare).collect(), page.continuation_token))
-    }
-
-    /// `REPOSITORY/PATH` of the first files with this content, as far as the search index knows them.
-    pub async fn with_content(&self, sha1: &str) -> Result<Vec<String>, NexusError> {
-        #[derive(Deserialize)]
-        struct Found {
-            items: Vec<Item>,
-        }
-        #[derive(Deserialize)]
-        struct Item {
-            repository: String,
-            path: String,
-        }
-        let found: Found = self.list("the search", "service/rest/v1/search/assets", &[("sha1", sha1)]).await?;
-        Ok(found
-            .items
-            .iter()
-            .map(|item| format!("{}/{}", item.repository, item.path.trim_start_matches('/')))
-            .collect())
     }
 
     /// Metadata of the file at `REPOSITORY/PATH`, if it exists.
@@ -611,11 +537,19 @@ impl NexusApi {
     }
 
     async fn list<T: DeserializeOwned>(&self, what: &str, path: &str, query: &[(&str, &str)]) -> Result<T, NexusError> {
-        let request = || self.request(Method::GET, path, query);
+        self.json(what, &self.endpoint, || self.request(Method::GET, path, query)).await
+    }
+
+    async fn json<T: DeserializeOwned>(
+        &self,
+        what: &str,
+        endpoint: &Endpoint,
+        request: impl Fn() -> RequestBuilder,
+    ) -> Result<T, NexusError> {
         if let Some(status) = logins::paused(&self.key).filter(|_| self.is_routine) {
             return Err(NexusError::Status { what: self.located(what), status, reply: PAUSED.into() });
         }
-        let answer = self.with_each_password(what, &self.endpoint, request, MAX_LIST).await;
+        let answer = self.with_each_password(what, endpoint, request, MAX_LIST).await;
         match answer.as_ref().map_err(NexusError::refusal) {
             Ok(_) if !self.uses_earlier_password() => logins::note(self.key, None),
             Err(Some(status)) if self.is_routine => logins::note(self.key, Some(status)),

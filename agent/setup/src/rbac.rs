@@ -175,6 +175,9 @@ fn rename(value: &mut Value, workload: &Workload) {
         Value::String(text) if text == "nexus-dr" => text.clone_from(&workload.namespace),
         Value::String(text) if text == "operator.alaudadevops.io" => text.clone_from(&workload.group),
         Value::String(text) if text == "nexus-ddrs" => text.clone_from(&workload.name),
+        Value::String(text) if text == "understudy-stopped-nexus-ddrs" => {
+            *text = text.replace("nexus-ddrs", &workload.name)
+        }
         Value::String(text) if text == "nexuses" => text.clone_from(&workload.plural),
         Value::Array(items) => items.iter_mut().for_each(|item| rename(item, workload)),
         Value::Object(fields) => fields.values_mut().for_each(|field| rename(field, workload)),

@@ -50,6 +50,10 @@ pub async fn send(daemon: &Endpoint, mut typed: arguments::Change, json: bool) -
              `reprotect`. With --promote the pair stays protected.\n"
         ));
     }
+    let asked_ms = match command {
+        OperatorCommand::PinNow { .. } => client::status(daemon).await?.view.now.wall_ms,
+        _ => 0,
+    };
     for pair in &pairs {
         let answer = client::command(daemon, &CommandBody { pair: pair.clone(), command: command.clone() }).await?;
         let named = if pairs.len() > 1 { format!("{pair}: ") } else { String::new() };
@@ -63,6 +67,10 @@ pub async fn send(daemon: &Endpoint, mut typed: arguments::Change, json: bool) -
     match command {
         OperatorCommand::Pin { point, pinned, .. } => {
             points::until_pinned(daemon, first.as_str(), point, pinned, json).await?;
+        }
+        OperatorCommand::PinNow { .. } => points::until_new_pin(daemon, first.as_str(), asked_ms, json).await?,
+        OperatorCommand::Inspect { recover: Some(_), .. } if !waits => {
+            show(&format!("`understudy status {first}` shows the progress, and `understudy report` the result.\n"));
         }
         OperatorCommand::Inspect { .. } if !waits => {
             show(&format!("Once that Nexus is ready, `understudy status {first}` shows how to reach it.\n"));

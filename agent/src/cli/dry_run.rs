@@ -36,7 +36,9 @@ pub async fn show(mut loaded: Loaded, pair: Option<String>, of: Of, json: bool) 
         let progress = |text| eprintln!("{name}: {text}");
         let lines = match of {
             Of::Return { copy_uploads } => Box::pin(failback::preview(&ctx, copy_uploads, progress)).await,
-            Of::Restore { point, no_check } => Box::pin(restore::preview(&ctx, point, no_check, progress)).await,
+            Of::Restore { point, no_check } => Box::pin(restore::preview(&ctx, point, no_check, progress))
+                .await
+                .map(|plan| [plan.steps, plan.warnings].concat()),
         };
         let mut page = Page::default();
         for line in lines.map_err(|error| Failure::new(Exit::Refused, anyhow::anyhow!(error.with_causes())))? {

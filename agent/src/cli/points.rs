@@ -10,7 +10,7 @@ use anyhow::{Context as _, anyhow};
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, Zoned};
 use tokio::time::{Instant, sleep};
-use understudy_core::{KeptSnapshot, PairView, RecoveryPoint};
+use understudy_core::{KeptSnapshot, PIN_NOW_WITHIN, PairView, RecoveryPoint};
 use understudy_words::people::local_time;
 
 use self::table::points;
@@ -116,6 +116,30 @@ pub async fn until_pinned(
         }
         sleep(POLL).await;
     }
+}
+
+/// Waits until a point that was taken after `asked_ms` is pinned.
+///
+/// # Errors
+/// If none is in time.
+pub async fn until_new_pin(daemon: &Endpoint, name: &str, asked_ms: i64, json: bool) -> Result<(), Failure> {
+    let (began, mut shown) = (Instant::now(), None);
+    while began.elapsed() < PIN_NOW_WITHIN {
+        let (pair, now) = read(daemon, name).await?;
+        let is_new = |point: &RecoveryPoint| (asked_ms..=now.timestamp().as_millisecond()).contains(&point.taken_ms);
+        if let Some(listed) = points(&pair).iter().find(|listed| listed.pinned && is_new(&listed.point)) {
+            return until_pinned(daemon, name, listed.point, true, json).await;
+        }
+        if let Some(why) = pair.point_problem.filter(|why| shown.as_ref() != Some(why)) {
+            progress(json, &format!("still waiting: {}\n", shown.insert(why)));
+        }
+        sleep(POLL).await;
+    }
+    let minutes = PIN_NOW_WITHIN.as_secs() / 60;
+    Err(anyhow!(
+        "no new point was pinned within {minutes} minutes: see `understudy status {name}`, and repeat the command"
+    )
+    .into())
 }
 
 /// None while the wait goes on.

@@ -36,8 +36,8 @@ pub fn to_command(typed: Typed) -> Result<(Pairs, OperatorCommand), String> {
             (pair, OperatorCommand::Failover { force, reason, accept_unfenced, accept_loss_ms, accept_doubts })
         }
         Typed::Drill(planned) => (planned.pair, OperatorCommand::Drill { reason: planned.reason }),
-        Typed::Inspect { planned, snapshot, for_ms } => {
-            (planned.pair, OperatorCommand::Inspect { reason: planned.reason, snapshot, for_ms })
+        Typed::Inspect { planned, snapshot, for_ms, recover, dry_run } => {
+            (planned.pair, OperatorCommand::Inspect { reason: planned.reason, snapshot, for_ms, recover, dry_run })
         }
         Typed::Restore { planned, point, accept_loss: accept_loss_ms, no_check, .. } => {
             let point = point_named(&point)?;
@@ -46,6 +46,7 @@ pub fn to_command(typed: Typed) -> Result<(Pairs, OperatorCommand), String> {
         Typed::UsePoint(OnPoint { pair, point, reason }) => {
             (pair, OperatorCommand::UsePoint { reason, point: point_named(&point)? })
         }
+        Typed::Pin(on) if on.is_now() => (on.pair, OperatorCommand::PinNow { reason: on.reason }),
         Typed::Pin(OnPoint { pair, point, reason }) => {
             (pair, OperatorCommand::Pin { reason, point: point_named(&point)?, pinned: true })
         }

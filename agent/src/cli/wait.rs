@@ -1,6 +1,6 @@
 //! Follows a run to its end.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -18,6 +18,8 @@ use crate::http::bodies::Status;
 /// Time between two requests to the daemon.
 const LOOK: Duration = Duration::from_millis(300);
 
+const COUNTED_EVERY: Duration = Duration::from_secs(5);
+
 /// A daemon that is restarted answers again long before this.
 const BACK_WITHIN: Duration = Duration::from_secs(300);
 
@@ -34,9 +36,14 @@ pub async fn until_run_ends(daemon: &Endpoint, pair: &PairName, json: bool) -> R
                 };
                 shown.silent_since = None;
                 let progress = progress.get(pair);
-                show(&changes(run, progress, &mut shown.steps));
+                if shown.is_due(run, progress) {
+                    show(&changes(run, progress, &mut shown.steps));
+                }
                 let is_held = run.running().any(|(step, ..)| step == Step::Hold) && run.phase == Phase::Forward;
-                if is_held && progress.is_some_and(|steps| steps.contains_key(&Step::Hold)) {
+                if is_held {
+                    show(&shown.follow_ups(run));
+                }
+                if is_held && !run.is_recovery() && progress.is_some_and(|steps| steps.contains_key(&Step::Hold)) {
                     return Ok((Exit::Done, run.clone()));
                 }
                 if let Some((exit, text)) = verdict(run, &seen.sites) {
@@ -58,9 +65,34 @@ struct Printed {
     request: Option<RequestId>,
     /// Since when the daemon does not answer.
     silent_since: Option<Instant>,
+    /// The first word of the last line about a recovery that is no number, and when it was printed.
+    counted: Option<(String, Instant)>,
+    follow_ups: BTreeSet<String>,
 }
 
 impl Printed {
+    /// A recovery counts each file. Its progress is printed when a part of it begins, and then every few seconds.
+    fn is_due(&mut self, run: &Run, progress: Option<&BTreeMap<Step, String>>) -> bool {
+        let text = progress.and_then(|steps| steps.get(&Step::Hold)).filter(|_| run.is_recovery() && !run.has_ended());
+        let Some(word) = text.and_then(|text| text.split(' ').find(|word| word.parse::<u64>().is_err())) else {
+            return true;
+        };
+        let is_due = self.counted.as_ref().is_none_or(|(last, at)| last != word || at.elapsed() >= COUNTED_EVERY);
+        if is_due {
+            self.counted = Some((word.to_owned(), Instant::now()));
+        }
+        is_due
+    }
+
+    /// Each once.
+    fn follow_ups(&mut self, run: &Run) -> Page {
+        let mut page = Page::default();
+        run.follow_ups()
+            .filter(|one| self.follow_ups.insert((*one).to_owned()))
+            .for_each(|one| page.line(format!("WARNING: {one}")));
+        page
+    }
+
     /// The open approval request, once: the run waits for its answer.
     fn request_page(&mut self, pair: &PairView, now: Now) -> Page {
         let open = pair.request.as_ref().map(|request| request.id.clone());

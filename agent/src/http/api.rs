@@ -32,6 +32,7 @@ pub(crate) mod auth;
 mod commands;
 mod cookies;
 mod days;
+mod dry_run;
 mod forms;
 mod listen;
 mod local;

@@ -18,6 +18,7 @@ mod point_actions;
 mod points;
 mod probes;
 mod report;
+mod restore;
 mod run;
 mod runbook;
 mod sites;
@@ -35,7 +36,9 @@ pub use note::{error, note};
 pub use overview::overview;
 pub use pair::pair;
 pub use period::{period, period_file};
+pub use point_actions::Form;
 pub use report::{report, report_file};
+pub use restore::DryRun;
 pub use runbook::runbook;
 
 #[cfg(test)]

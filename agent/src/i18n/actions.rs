@@ -21,8 +21,23 @@ messages! {
     unpin_effect(time): "The recovery point of {time} expires like any other. It may be removed at once.", "{time} 的恢复点将像其他恢复点一样过期，可能立即被删除。";
     do_inspect: "Inspect", "查看";
     inspect_effect(time, to): "An isolated Nexus runs at {to} for an hour, on the data of {time}. The run shows how to reach it. Users notice nothing.", "在 {to} 基于 {time} 的数据运行一个与外界断开的 Nexus，持续一小时。运行中会显示访问方法。用户不受影响。";
+    do_pin_now: "Pin the present state", "固定当前状态";
+    pin_now_effect(to): "A recovery point with all uploads so far is taken, and pinned once it has arrived at {to}. Wait until the list shows that pin before you change anything.", "将生成一个包含目前全部上传的恢复点，到达 {to} 后予以固定。请等列表显示该固定后再做任何变更。";
+    do_recover: "Bring back files", "找回文件";
+    recover_effect(time, from, to): "An isolated Nexus starts at {to} on the data of {time}. The files that {from} has lost since then are counted and copied back, also those that were deleted on purpose. No artifact is replaced, and users go on working.", "在 {to} 基于 {time} 的数据启动一个与外界断开的 Nexus，统计 {from} 此后丢失的文件并将其复制回去，包括有意删除的文件。不会替换任何制品，用户可继续使用。";
+    recover_path: "Repository, or a path in it", "仓库或其中的路径";
+    recover_mode: "The missing files", "缺失的文件";
+    recover_copy: "Count them, then copy them", "统计后复制";
+    recover_count: "Only count them", "仅统计";
+    recover_instead: "If only artifacts are missing, bring them back instead. That needs no downtime, and undoes nothing.", "如果只是缺少制品，请改为找回文件：无需停机，也不会撤销任何变更。";
+    undoes_last: "Undoes the last", "撤销最近的";
+    down_for_about: "No Nexus for about", "预计停机";
+    overwritten(size): "To be overwritten: {size}. That copy adds to the downtime.", "需覆盖的数据：{size}。复制所需的时间会延长停机。";
+    suspend_gitops: "Suspend it for Nexus first, or it starts Nexus too early.", "请先暂停 Nexus 的 GitOps，否则它会过早启动 Nexus。";
+    dry_run_label: "Dry run", "试运行";
+    no_dry_run(pair, point): "It has no result yet. Reload this page, or run `understudy restore {pair} {point} --dry-run`.", "尚无结果。请刷新此页面，或运行 `understudy restore {pair} {point} --dry-run`。";
     do_restore: "Restore", "还原";
-    restore_effect(time, from, to, pair, point): "All changes in Nexus at {from} since {time} are undone: uploads, deletions, users, settings and upgrades. First Nexus is tried on that point at {to}. Then users have no Nexus while the changes are overwritten. A pinned point keeps the current state. Suspend GitOps first, or it starts Nexus too early. `understudy restore {pair} {point} --dry-run` shows how long it takes.", "{from} 的 Nexus 自 {time} 以来的全部变更都将被撤销：上传、删除、用户、设置和升级。先在 {to} 试运行该恢复点，随后覆盖变更，期间用户无法使用 Nexus。当前状态会保留为一个已固定的恢复点。请先暂停 GitOps，否则它会过早启动 Nexus。`understudy restore {pair} {point} --dry-run` 会显示所需时间。";
+    restore_effect(time, from, to): "All changes in Nexus at {from} since {time} are undone: uploads, deletions, users, settings and upgrades. First Nexus is tried on that point at {to}. Then users have no Nexus while the changes are overwritten. A pinned point keeps the current state.", "{from} 的 Nexus 自 {time} 以来的全部变更都将被撤销：上传、删除、用户、设置和升级。先在 {to} 试运行该恢复点，随后覆盖变更，期间用户无法使用 Nexus。当前状态会保留为一个已固定的恢复点。";
     type_lost: "The possible loss is above the limit. To accept losing the uploads of at most this long, type", "可能的数据丢失超过上限。如接受最多丢失以下时长的上传，请输入";
     type_undone: "Users keep working until Nexus stops, and those changes are undone too. To accept undoing at most this long, type", "Nexus 停止之前用户仍在使用，这些变更也会被撤销。如接受最多撤销以下时长的变更，请输入";
 

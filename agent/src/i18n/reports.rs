@@ -78,7 +78,8 @@ messages! {
     only_old_title(site): "Uploads that only {site} has", "仅存在于 {site} 的上传";
     list_pending: "Not known yet. The daemon adds the list as soon as it can be read.", "尚未得知。一旦可以读取，守护进程会补充该列表。";
     list_summary(found, checked, time): "{found} of {checked} recent artifacts, checked at {time}", "最近的 {checked} 个制品中有 {found} 个，检查于 {time}";
-    list_unverified(count): "{count} more have no SHA-256 in Nexus and could not be compared", "另有 {count} 个在 Nexus 中没有 SHA-256，无法比较";
+    list_unnamed(count): "up to {count} more are damaged and have lost their names, which only the list of the old site can show", "另有最多 {count} 个已损坏且名称丢失，只能从原站点的列表中得知";
+    list_unverified(count): "{count} more have no checksum in Nexus and could not be compared", "另有 {count} 个在 Nexus 中没有校验和，无法比较";
     list_cut(count): "{count} more are not listed", "另有 {count} 项未列出";
     repository: "Repository", "仓库";
     path: "Path", "路径";

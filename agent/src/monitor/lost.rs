@@ -11,10 +11,11 @@ use anyhow::Context as _;
 use jiff::{SignedDuration, Timestamp};
 use serde::Deserialize;
 use tokio::task::spawn_blocking;
-use understudy_clients::nexus::copy::Upload;
-use understudy_clients::nexus::{Asset, NexusApi, NexusError};
+use understudy_actions::ReadContext;
+use understudy_actions::uploads::{Uploads, Wanted, confirmed};
+use understudy_clients::nexus::{Asset, FileInfo, NexusApi, NexusError};
 use understudy_config::Nexus;
-use understudy_core::{ImagePoint, PairId, PairName, RunId, RunKind};
+use understudy_core::{ImagePoint, PairId, PairName, RunId, RunKind, Site};
 use understudy_probes::clock;
 
 use crate::resources::inbox::Inbox;
@@ -30,8 +31,6 @@ const MAX_PAUSE: Duration = Duration::from_secs(600);
 const DOWNLOAD_WITHIN: Duration = Duration::from_secs(3600);
 /// The clocks of Nexus, Ceph and this machine may differ by this much. More only means more checks.
 const CLOCK_SLACK: SignedDuration = SignedDuration::from_secs(120);
-/// Where the daemon uploads its own test files.
-const OWN_FILES: &str = "understudy/";
 
 /// What is needed of a stored report.
 #[derive(Debug, Clone, Deserialize)]
@@ -64,7 +63,7 @@ pub async fn watch(pair: PairId, resources: PairResources, inbox: Inbox) {
         reports = spawn_blocking(move || reports.refreshed(&state, &name)).await.unwrap_or_default();
         let Some(last) = reports.last.as_ref().filter(|last| last.lost_artifacts.is_some()) else { continue };
         let began = tokio::time::Instant::now();
-        match Box::pin(complete(&resources.state, last, nexus, resources.pair.writeback_window.0)).await {
+        match Box::pin(complete(&resources.with_exports().await.context(), last, nexus)).await {
             Ok(()) => (reports.last, pause, has_failed) = (None, PAUSE, false),
             Err(error) => {
                 if !std::mem::replace(&mut has_failed, true) {
@@ -104,14 +103,15 @@ impl Reports {
 }
 
 /// Makes the lists that `last` still lacks. One that fails does not hold up the other.
-async fn complete(state: &Path, last: &Move, nexus: &Nexus, writeback: Duration) -> anyhow::Result<()> {
+async fn complete(ctx: &ReadContext, last: &Move, nexus: &Nexus) -> anyhow::Result<()> {
+    let state = &ctx.state;
     let mut lost = LostArtifacts::load(state, &last.run).unwrap_or_default();
-    let since = first_doubtful(&last.loss.points, writeback);
+    let since = first_doubtful(&last.loss.points, ctx.pair.writeback_window.0);
     let new = NexusApi::open(&nexus.standby, nexus.credentials.as_ref()).await?.with_downloads_within(DOWNLOAD_WITHIN);
     let mut outcome = Ok(());
     if lost.damaged.is_none() && last.kind.is_failover() {
         let until = Timestamp::from_millisecond(last.started_wall_ms)?.saturating_add(CLOCK_SLACK)?;
-        outcome = match damaged(&new, since, until).await {
+        outcome = match damaged(ctx, &new, Wanted::between(since, until)).await {
             Ok(list) => {
                 lost.damaged = Some(list);
                 save(state, &last.run, &lost).await
@@ -120,8 +120,10 @@ async fn complete(state: &Path, last: &Move, nexus: &Nexus, writeback: Duration)
         };
     }
     if lost.only_at_old_site.is_none() {
-        let old = NexusApi::open(&nexus.primary, nexus.credentials.as_ref()).await?;
-        let list = only_at(&old, &new, since, lost.damaged.as_ref()).await.context("failed to compare both sites")?;
+        let old =
+            NexusApi::open(&nexus.primary, nexus.credentials.as_ref()).await?.with_downloads_within(DOWNLOAD_WITHIN);
+        let list =
+            only_at(ctx, (&old, &new), since, last.kind.is_failover()).await.context("failed to compare both sites")?;
         lost.only_at_old_site = Some(list);
         save(state, &last.run, &lost).await?;
     }
@@ -151,64 +153,35 @@ async fn save(state: &Path, run: &RunId, lost: &LostArtifacts) -> anyhow::Result
     spawn_blocking(write).await?
 }
 
-/// The uploads of hosted repositories between two times, page by page.
-struct Uploads<'a> {
-    api: &'a NexusApi,
-    times: std::ops::RangeInclusive<Timestamp>,
-    /// Name and format of the repositories that are left. The last one is being read.
-    repositories: Vec<(String, String)>,
-    token: Option<String>,
-}
-
-impl<'a> Uploads<'a> {
-    async fn of(api: &'a NexusApi, since: Timestamp, until: Timestamp) -> Result<Self, NexusError> {
-        let hosted = api.repositories().await?.into_iter().filter(|repository| repository.sort == "hosted");
-        let repositories = hosted.map(|repository| (repository.name, repository.format)).collect();
-        Ok(Self { api, times: since..=until, repositories, token: None })
-    }
-
-    async fn next_page(&mut self) -> Result<Option<(String, Vec<Asset>)>, NexusError> {
-        let Some((repository, format)) = self.repositories.last().cloned() else { return Ok(None) };
-        let (mut assets, token) = self.api.page_of_assets(&repository, self.token.as_deref()).await?;
-        assets.retain(|asset| {
-            let is_recent = asset.blob_created.or(asset.last_modified).is_none_or(|at| self.times.contains(&at));
-            is_recent && !asset.path.starts_with(OWN_FILES) && Upload::of(&format, &asset.path) != Upload::Generated
-        });
-        if token.is_none() {
-            self.repositories.pop();
-        }
-        self.token = token;
-        Ok(Some((repository, assets)))
-    }
-}
-
 /// Downloads each upload of the last write-back window, and lists those whose content is not what Nexus says.
-async fn damaged(api: &NexusApi, since: Timestamp, until: Timestamp) -> Result<ArtifactList, NexusError> {
-    let (mut uploads, mut list) = (Uploads::of(api, since, until).await?, ArtifactList::default());
-    while let Some((repository, assets)) = uploads.next_page().await? {
-        for asset in assets {
+async fn damaged(ctx: &ReadContext, api: &NexusApi, wanted: Wanted) -> Result<ArtifactList, NexusError> {
+    let mut uploads = Uploads::at(ctx, Site::Local, api, Wanted { is_serving: true, ..wanted }).await?;
+    uploads.list_if_small().await;
+    let mut list = ArtifactList::default();
+    while let Some(batch) = uploads.next_batch().await? {
+        for asset in batch {
+            let Some(asset) = confirmed(api, asset).await? else { continue };
             list.checked += 1;
-            let artifact = format!("{repository}/{}", asset.path);
-            let mut intact = is_intact(api, &artifact, &asset).await?;
+            let mut intact = is_intact(api, &asset).await?;
             if intact == Some(false) {
                 // A Nexus that restarts, or a broken connection, looks the same once.
                 api.repositories().await?;
-                intact = is_intact(api, &artifact, &asset).await?;
+                intact = is_intact(api, &asset).await?;
             }
             match intact {
                 Some(true) => {}
-                Some(false) => list.add(&repository, &asset.path),
+                Some(false) => list.add(&asset.repository, &asset.path),
                 None => list.unverified += 1,
             }
         }
     }
-    Ok(finished(list))
+    Ok(finished(ArtifactList { unnamed: uploads.unnamed(), ..list }))
 }
 
 /// None if it downloads and there is no digest to compare with.
-async fn is_intact(api: &NexusApi, artifact: &str, asset: &Asset) -> Result<Option<bool>, NexusError> {
-    match api.download(artifact, u64::MAX).await {
-        Ok(content) => Ok(asset.checksum.sha256.as_ref().map(|listed| listed.eq_ignore_ascii_case(&content.sha256))),
+async fn is_intact(api: &NexusApi, asset: &Asset) -> Result<Option<bool>, NexusError> {
+    match api.download(&asset.name(), u64::MAX).await {
+        Ok(content) => Ok(asset.checksum.matches(&content)),
         Err(NexusError::Broken { .. }) => Ok(Some(false)),
         // Nexus answers so for an artifact whose blob is missing.
         Err(NexusError::Status { status, .. }) if matches!(status.as_u16(), 404 | 500) => Ok(Some(false)),
@@ -217,25 +190,29 @@ async fn is_intact(api: &NexusApi, artifact: &str, asset: &Asset) -> Result<Opti
 }
 
 /// The recent uploads of `old` that `new` lacks, has with other content, or has only in its list.
+///
+/// - `is_unsynced`: whether `new` may have lost content. Only a download shows that.
 async fn only_at(
-    old: &NexusApi,
-    new: &NexusApi,
+    ctx: &ReadContext,
+    (old, new): (&NexusApi, &NexusApi),
     since: Timestamp,
-    damaged: Option<&ArtifactList>,
+    is_unsynced: bool,
 ) -> Result<ArtifactList, NexusError> {
-    let (mut uploads, mut list) = (Uploads::of(old, since, Timestamp::MAX).await?, ArtifactList::default());
-    let damaged = damaged.iter().flat_map(|list| &list.artifacts);
-    let damaged: BTreeSet<String> = damaged.map(|one| format!("{}/{}", one.repository, one.path)).collect();
-    while let Some((repository, assets)) = uploads.next_page().await? {
-        for asset in assets {
+    let mut uploads = Uploads::at(ctx, Site::Remote, old, Wanted::between(since, Timestamp::MAX)).await?;
+    let mut list = ArtifactList::default();
+    while let Some(batch) = uploads.next_batch().await? {
+        for asset in batch {
+            let Some(asset) = confirmed(old, asset).await? else { continue };
             list.checked += 1;
-            let artifact = format!("{repository}/{}", asset.path);
-            let is_there = !damaged.contains(&artifact)
-                && new.known(&artifact).await?.is_some_and(|known| {
-                    known.sha1.as_ref().zip(asset.checksum.sha1.as_ref()).is_none_or(|(new, old)| new == old)
-                });
+            let is_same = |known: FileInfo| {
+                known.sha1.as_ref().zip(asset.checksum.sha1.as_ref()).is_none_or(|(new, old)| new == old)
+            };
+            let is_there = match is_unsynced {
+                true => is_intact(new, &asset).await? != Some(false),
+                false => new.known(&asset.name()).await?.is_some_and(is_same),
+            };
             if !is_there {
-                list.add(&repository, &asset.path);
+                list.add(&asset.repository, &asset.path);
             }
         }
     }

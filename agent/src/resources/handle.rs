@@ -11,6 +11,8 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 use understudy_core::{OperatorCommand, PairName, Record, Refusal, View};
 
+use super::pair::PairResources;
+
 /// Asks that may wait. The loop takes thousands a second, so that a full channel means that it hangs.
 const WAITING: usize = 64;
 /// A loop that does not answer within this time hangs. A flush of the journal takes milliseconds.
@@ -46,6 +48,13 @@ pub enum LoopRequest {
     Reload {
         /// Who waits for the result: why they were refused, if they were.
         reply: oneshot::Sender<Result<(), String>>,
+    },
+    /// The settings and clients of a pair, for a dry run.
+    Resources {
+        /// The pair.
+        pair: PairName,
+        /// Who waits for them.
+        reply: oneshot::Sender<Option<PairResources>>,
     },
     /// Repeat the preflight checks now.
     Preflight,
@@ -96,6 +105,14 @@ impl Handle {
     /// [`LoopUnavailable`] if the loop does not answer.
     pub async fn view(&self) -> Result<Arc<View>, LoopUnavailable> {
         self.ask(|reply| LoopRequest::View { reply }).await
+    }
+
+    /// The settings and clients of `pair`, if it is configured.
+    ///
+    /// # Errors
+    /// [`LoopUnavailable`] if the loop does not answer.
+    pub async fn resources(&self, pair: PairName) -> Result<Option<PairResources>, LoopUnavailable> {
+        self.ask(|reply| LoopRequest::Resources { pair, reply }).await
     }
 
     /// Sends a command and waits for the result.

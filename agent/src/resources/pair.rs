@@ -28,6 +28,12 @@ pub struct PairResources {
     pub state: Arc<Path>,
 }
 
+impl std::fmt::Debug for PairResources {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("PairResources").field("pair", &self.pair.name).finish_non_exhaustive()
+    }
+}
+
 impl PairResources {
     /// The context for preflight checks and exports.
     pub fn context(&self) -> ReadContext {

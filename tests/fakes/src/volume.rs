@@ -63,6 +63,17 @@ impl Artifact {
     }
 }
 
+/// The files that the clean-up policy matches.
+pub const EXPIRED: &str = "raw/expired/";
+
+/// The task that deletes them. Times are in seconds since the epoch.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct Cleanup {
+    pub is_enabled: bool,
+    pub due_s: i64,
+    pub last_run_s: Option<i64>,
+}
+
 /// Everything a data directory holds.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Content {
@@ -73,6 +84,8 @@ pub struct Content {
     pub node_id: String,
     /// `db/frozen.marker` is there: the next start is read-only.
     pub frozen_marker: bool,
+    /// The daily clean-up, if the repository `raw` has a policy.
+    pub cleanup: Option<Cleanup>,
     pub admin_password: String,
     /// A counter that tests raise to distinguish states of the data.
     pub generation: u64,
@@ -90,6 +103,7 @@ impl Default for Content {
             artifacts: BTreeMap::new(),
             node_id: Uuid::new_v4().simple().to_string().to_uppercase(),
             frozen_marker: false,
+            cleanup: None,
             admin_password: ADMIN_PASSWORD.to_owned(),
             generation: 0,
             release: 0,
@@ -99,6 +113,15 @@ impl Default for Content {
 }
 
 impl Content {
+    /// Runs the clean-up if it is due, or overdue.
+    pub(crate) fn run_tasks(&mut self) {
+        let now_s = || clock::timestamp().as_second();
+        if let Some(task) = self.cleanup.as_mut().filter(|task| task.is_enabled && task.due_s <= now_s()) {
+            (task.due_s, task.last_run_s) = (now_s() + 86_400, Some(now_s()));
+            self.artifacts.retain(|path, _| !path.starts_with(EXPIRED));
+        }
+    }
+
     /// What a block snapshot sees when the last `unwritten` of uploads had not reached the device.
     pub fn as_the_device_has_it(&self, unwritten: Duration) -> Self {
         let mut seen = self.clone();

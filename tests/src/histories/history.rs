@@ -94,6 +94,17 @@ pub const START_PEER: &str = "start the daemon at gz";
 /// Changes that the resource of Nexus does not show.
 const UNSEEN_CHANGES: [&str; 2] = ["upgrade the operator", "renew the Secret"];
 
+/// A clean-up that deletes too much: its beginning, each remedy, and its end.
+pub const SET_POLICY: &str = "a clean-up policy is set";
+const PIN_NOW: &str = "understudy pin now";
+const REMEDIES: [&str; 4] = [
+    "understudy inspect PINNED-POINT --recover raw/expired",
+    "understudy restore PINNED-POINT --accept-loss 1h",
+    "understudy restore PINNED-POINT --accept-loss 1h --no-check",
+    "understudy use-point PINNED-POINT",
+];
+pub const NEED_FILES: &str = "users need the files that it has deleted";
+
 /// The wall clocks of all machines jump by so many hours.
 pub const TIME_PASSES: [(&str, u64); 2] = [("an hour passes", 1), ("a day passes", 24)];
 
@@ -171,7 +182,8 @@ pub fn all_acts() -> Vec<&'static str> {
         .chain(UNSEEN_CHANGES)
         .chain(TIME_PASSES.map(|(act, _)| act))
         .chain(COMMANDS)
-        .chain([FORCE_WITHOUT_CONSENT, START_PEER, LOST_FOR_GOOD])
+        .chain(REMEDIES)
+        .chain([SET_POLICY, PIN_NOW, NEED_FILES, FORCE_WITHOUT_CONSENT, START_PEER, LOST_FOR_GOOD])
         .collect()
 }
 

@@ -2,6 +2,7 @@
 //!
 //! Each history is played by a process of its own. Start reading at [`main`].
 
+mod cleanup;
 mod expectation;
 mod follow;
 mod history;

@@ -82,6 +82,9 @@ impl Operator<'_> {
             "STUCK-STEP" => {
                 run.and_then(|run| run.steps.iter().find(|one| is_stuck(&one.status))).map(|one| one.step.to_string())
             }
+            "PINNED-POINT" => {
+                pair.history.iter().flat_map(|all| &all.points).find(|one| one.pinned).map(|one| one.point.to_string())
+            }
             "OLDEST-POINT" => points.next(),
             "OLDER-POINT" => points.rev().take(2).last(),
             "NEWEST-POINT" => points.next_back(),

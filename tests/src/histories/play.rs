@@ -17,7 +17,8 @@ use understudy_core::{OperatorCommand, PairView, Phase, ProtectionState, Record,
 use understudy_fakes::side::Side;
 
 use super::history::{
-    ACCIDENTS, CURES, History, LASTING_FAULTS, LOST_FOR_GOOD, PARTIAL_FAULTS, START_PEER, TIME_PASSES, When,
+    ACCIDENTS, CURES, History, LASTING_FAULTS, LOST_FOR_GOOD, NEED_FILES, PARTIAL_FAULTS, SET_POLICY, START_PEER,
+    TIME_PASSES, When,
 };
 use super::judge::{CLOCK_ERROR, Judge, NOTICED_WITHIN, check_journal};
 use super::machine::{CallFault, Host, drive, now, simulated};
@@ -311,6 +312,8 @@ impl Play<'_> {
                 Some((pair, host)) => self.enter(act, &pair, host).await,
                 None => false,
             },
+            SET_POLICY => self.operator.set_policy().await,
+            NEED_FILES => self.operator.expect_expired_files().await?,
             START_PEER => self.start_peer().map(|()| true)?,
             "users delete a file" | "clean up" => self.act_as_user(act).await,
             _ if let Some((_, hours)) = TIME_PASSES.iter().find(|(name, _)| *name == act) => self.skip(*hours).await,

@@ -5,6 +5,7 @@ use tempfile::{NamedTempFile, TempDir};
 use understudy_core::Step;
 
 use super::*;
+use crate::nexus::{api_of, passwords};
 use crate::testing::nexus::{FakeNexus, sha256};
 use crate::testing::{context, pair, secret_file};
 
@@ -138,6 +139,38 @@ async fn another_nexus_is_told_from_a_clean_up_and_from_a_migration_and_leaves_t
         assert_eq!(Expected::load(&site.ctx).identify(&site.ctx, &api, settings).await.unwrap(), expected);
         assert_eq!(site.sample_at(15).is_empty(), expected == Identity::Same && !has_files);
     }
+}
+
+#[tokio::test]
+async fn a_repository_is_listed_only_to_fill_a_vacancy_and_only_if_the_search_finds_nothing() {
+    for (has_index, lists) in [(true, 0), (false, 1)] {
+        let mut site = Production::with("").await;
+        site.nexus.inside().has_index = has_index;
+        ["a", "b", "c"].iter().for_each(|name| site.nexus.put(&format!("maven-releases/{name}.jar"), "jar", 1));
+
+        for minute in 1..9 {
+            site.read(minute).await;
+        }
+
+        assert_eq!(site.sample_at(5), ["a.jar", "b.jar"]);
+        assert_eq!(site.nexus.inside().asked.iter().filter(|path| path.ends_with("v1/assets")).count(), lists);
+    }
+}
+
+#[tokio::test]
+async fn a_sample_that_cannot_be_read_is_reported_until_it_can() {
+    let mut site = Production::with("").await;
+    site.nexus.put("maven-releases/a.jar", "jar", 1);
+    site.read(1).await;
+    site.nexus.inside().failing_path = Some("/assets");
+
+    for (minute, is_reported) in [(2, false), (3, false), (4, true)] {
+        site.read(minute).await;
+        assert_eq!(Expected::load(&site.ctx).fault.is_some(), is_reported);
+    }
+
+    site.nexus.inside().failing_path = None;
+    assert_eq!((site.read(5).await, Expected::load(&site.ctx).fault), (Sampling::Changed, None));
 }
 
 struct Production {

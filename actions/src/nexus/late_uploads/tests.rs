@@ -29,13 +29,7 @@ impl Sites {
     }
 
     async fn carry_as(&self, mode: Carry) -> (String, String) {
-        let settings = format!(
-            "nexus: {{ primary: {{ url: '{}' }}, standby: {{ url: '{}' }}, public: {{ url: 'http://nexus.invalid' }}, \
-               credentials: {{ user: admin, password: 'file:{}' }} }},",
-            self.serving.url(),
-            self.old.url(),
-            self.password.path().display()
-        );
+        let settings = self.serving.settings_with_standby(&self.old, self.password.path());
         let ctx = context(pair(&settings), Step::Carry, &Arc::<Gate>::default())
             .with(|read| read.state = self.state.path().into());
         let done = ctx

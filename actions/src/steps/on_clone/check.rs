@@ -5,18 +5,26 @@
 //! it has such a mode. Nothing is uploaded. Start reading at [`run`].
 
 use tokio::time::{Instant, timeout_at};
-use understudy_core::note::{DAMAGED, READ_MS};
-use understudy_core::{Finding, millis};
+use understudy_core::note::{DAMAGED, READ_MS, SNAPSHOT};
+use understudy_core::{Finding, Note, Step, millis};
 
 use super::start::note_point;
 use super::way_in;
 use crate::clones::{CloneRef, isolation};
+use crate::context::json_note;
 use crate::k8s::pods;
 use crate::nexus::read_only::READ_ONLY;
 use crate::nexus::second_instance::Layout;
 use crate::nexus::verify::Summary;
 use crate::nexus::{App, last_write, log};
+use crate::workload::data_version::time_of;
 use crate::{Context, StepDone, StepError};
+
+/// The note with the tasks that ran when Nexus started.
+const TASKS_RAN: Note<Vec<String>> = json_note("tasks-ran");
+
+/// The name of the doubt that a task may delete files again.
+pub(crate) const TASKS_DOUBT: &str = "tasks";
 
 /// Runs the step.
 ///
@@ -50,8 +58,36 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         summary.results.push(way_in::prove(ctx, &clone, &bundle, is_read_only).await?);
         ctx.note(READ_MS, &millis(began.elapsed())).await?;
     }
+    if let Some(point) = ctx.noted_by(Step::Clone, SNAPSHOT)?.filter(|_| !ctx.input.kind.is_drill()) {
+        keep_older_data(ctx, &app, &point, &mut summary).await?;
+    }
     last_write::confirm_fenced(ctx).await?;
     Ok(summary.into_done(Finding::Nothing))
+}
+
+/// Disables the tasks that would undo the choice of `point`. For a restore this is the trial of that, before anything stops.
+async fn keep_older_data(ctx: &Context, app: &App<'_>, point: &str, summary: &mut Summary) -> Result<(), StepError> {
+    if summary.is_locked_out {
+        return ctx
+            .ask_for_follow_up(
+                "tasks",
+                "without the login no task is disabled, so a clean-up may delete files again".into(),
+            )
+            .await;
+    }
+    // The note comes first, because a later attempt finds the tasks disabled.
+    let ran = match ctx.noted(TASKS_RAN)? {
+        Some(ran) => ran,
+        None => app.tasks_that_ran(time_of(point)).await,
+    };
+    if !ran.is_empty() {
+        ctx.note(TASKS_RAN, &ran).await?;
+    }
+    let faults = [ran, app.suspend_tasks(ctx, ctx.input.kind.is_restore()).await?].concat();
+    if !faults.is_empty() {
+        summary.doubt(TASKS_DOUBT.into(), faults.join("; "));
+    }
+    Ok(())
 }
 
 /// With a partly damaged database Nexus starts, and most requests succeed. Only its log shows it.

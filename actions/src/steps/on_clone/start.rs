@@ -47,6 +47,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         )));
     }
     serving::refuse_served(ctx).await?;
+    ctx.local().remove_placeholder(ctx, false).await;
     isolation::check_others(ctx, &bundle.namespace, &template.labels, template.host_network).await?;
     isolation::apply(ctx, &clone, &bundle).await?;
     let started = async {

@@ -8,6 +8,7 @@ use understudy_core::note::SNAPSHOT;
 use understudy_core::{RunKind, Step};
 
 use super::overwrite::EQUAL;
+use super::tasks;
 use crate::workload::choice::{Recorded, choose};
 use crate::workload::data_version::{Record, time_of};
 use crate::workload::start::{Saved, Until};
@@ -43,6 +44,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     // A Nexus that was not tried may never start, and the run must not keep recovery points and failovers waiting.
     let within = if is_tried { site.start_limit() } else { site.start_limit().min(UNTRIED_START) };
     let deadline = Instant::now() + within;
+    if is_restored {
+        Box::pin(tasks::start_without(ctx, deadline)).await?;
+    }
     site.start(ctx, Saved::ByMove, if is_tried { Until::Ready } else { Until::Created(site.start_limit()) }).await?;
     if !is_restored {
         return Ok(starting());

@@ -11,11 +11,12 @@ use super::target::Target;
 use crate::context::estimate::size;
 use crate::exports::{at_point, last_resource};
 use crate::k8s::pods;
+use crate::nexus::expected::Expected;
 use crate::rbd::claims::images_of;
 use crate::rbd::pool_space::{Needs, SURVEYED};
 use crate::rbd::transfer::{reads_ranges, try_write};
 use crate::workload::choice::{Choice, Data, Recorded, choose};
-use crate::{Context, ReadContext, StepDone, StepError};
+use crate::{Context, ReadContext, Site, StepDone, StepError};
 
 struct Survey {
     /// The resource as it is now, for a run that is cancelled.
@@ -27,6 +28,19 @@ struct Survey {
     bytes: u64,
     /// For how long users have no Nexus.
     downtime: String,
+    seconds: Option<u64>,
+}
+
+/// What a restore would do now.
+#[derive(Debug, Clone, Default)]
+pub struct Preview {
+    /// A line for each part.
+    pub steps: Vec<String>,
+    pub warnings: Vec<String>,
+    /// How much is overwritten.
+    pub bytes: u64,
+    /// For how long users have no Nexus, without the time of the copy. None if it is unknown how long Nexus takes to start.
+    pub seconds: Option<u64>,
 }
 
 /// Runs the step.
@@ -53,7 +67,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     Ok(StepDone::with_detail(format!("{} have changed since {point}; {room}; {downtime}", size(bytes))))
 }
 
-/// What a restore to `point` would do now, a line for each part.
+/// What a restore to `point` would do now.
 ///
 /// # Errors
 /// Why that restore is not possible.
@@ -62,7 +76,7 @@ pub async fn preview(
     point: RecoveryPoint,
     no_check: bool,
     progress: impl Fn(String) + Sync,
-) -> Result<Vec<String>, StepError> {
+) -> Result<Preview, StepError> {
     let of_its_time = at_point(ctx, point);
     let has_export = of_its_time.is_some();
     let ctx = &ReadContext { pair: of_its_time.unwrap_or_else(|| ctx.pair.clone()), ..ctx.clone() };
@@ -71,7 +85,9 @@ pub async fn preview(
     let Target { site, image, .. } = &target;
     let recorded = Recorded::read(site, image, &target.point).await?;
     let data = recorded.data(ctx, has_export);
-    let Survey { changes_version, warnings, bytes, downtime, .. } = survey(ctx, &target, data, &progress).await?;
+    let Survey { changes_version, mut warnings, bytes, downtime, seconds, .. } =
+        survey(ctx, &target, data, &progress).await?;
+    warnings.extend(about_tasks(site).await);
     let room = Needs::of(&[site, &ctx.local()], image, bytes).check().await?.text;
     let (here, there) = (ctx.standby_site(), site.name());
     let minutes = wall_ms().abs_diff(point.taken_ms).div_ceil(60_000);
@@ -93,7 +109,16 @@ pub async fn preview(
             ),
         },
     ];
-    Ok(steps.into_iter().chain(warnings).collect())
+    Ok(Preview { steps: steps.into(), warnings, bytes, seconds })
+}
+
+/// What becomes of the tasks that delete, if production has had any.
+async fn about_tasks(site: &Site<'_>) -> Option<String> {
+    Expected::load(site.ctx).schedules.first_key_value()?;
+    Some(match site.app().await.ok()?.can_freeze().await {
+        Ok(false) => "This Nexus has no read-only mode, so overdue clean-up tasks run when it starts, and may delete the files again",
+        _ => "The tasks that delete artifacts are disabled afterwards, until you enable them",
+    }.to_owned())
 }
 
 async fn survey(
@@ -125,12 +150,12 @@ async fn survey(
     }
     let began = Instant::now();
     let bytes = total(&target.scan(progress).await?);
-    let downtime = downtime(ctx, began.elapsed().as_secs(), bytes).await?;
-    Ok(Survey { current: choose(site, found, Data::Own)?, changes_version, warnings, bytes, downtime })
+    let (downtime, seconds) = downtime(ctx, began.elapsed().as_secs(), bytes).await?;
+    Ok(Survey { current: choose(site, found, Data::Own)?, changes_version, warnings, bytes, downtime, seconds })
 }
 
 /// Nexus stops, the scan is repeated, and Nexus needs about as long to start as it did last time. The rate of the link is unknown.
-async fn downtime(ctx: &ReadContext, scan_s: u64, bytes: u64) -> Result<String, StepError> {
+async fn downtime(ctx: &ReadContext, scan_s: u64, bytes: u64) -> Result<(String, Option<u64>), StepError> {
     let bundle = ctx.bundle()?;
     let all = pods::list(ctx.primary()?, &bundle.namespace).await?;
     let pod = bundle.pods(&all).next();
@@ -140,8 +165,8 @@ async fn downtime(ctx: &ReadContext, scan_s: u64, bytes: u64) -> Result<String, 
     Ok(match pod.and_then(pods::seconds_to_start) {
         Some(start) => {
             let seconds = seconds + start.unsigned_abs();
-            format!("users have no Nexus for about {seconds} s, and while {link} cross the link")
+            (format!("users have no Nexus for about {seconds} s, and while {link} cross the link"), Some(seconds))
         }
-        None => format!("users have no Nexus while {link} cross the link, and until it has started"),
+        None => (format!("users have no Nexus while {link} cross the link, and until it has started"), None),
     })
 }

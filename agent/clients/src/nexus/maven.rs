@@ -12,8 +12,8 @@ use sha2::{Digest, Sha256, Sha512};
 /// The name of the file.
 pub const METADATA: &str = "maven-metadata.xml";
 
-/// `ours` with those versions of `theirs` that it lacks and that `is_wanted`. They go before the versions that only `ours` has, which
-/// were deployed later. `None` if one of the two has no list of versions.
+/// `ours` with those versions of `theirs` that it lacks and that `is_wanted`. They keep their place among the shared ones, and go
+/// before those that only `ours` has, which were deployed later. `None` if one of the two has no list of versions.
 #[must_use]
 pub fn with_versions(ours: &str, theirs: &str, is_wanted: impl Fn(&str) -> bool) -> Option<String> {
     let list = inside(ours, "versions")?;
@@ -23,8 +23,15 @@ pub fn with_versions(ours: &str, theirs: &str, is_wanted: impl Fn(&str) -> bool)
     if added.is_empty() {
         return Some(ours.to_owned());
     }
-    let place = all.iter().rposition(|one| of_theirs.contains(one)).map_or(0, |last| last + 1);
-    all.splice(place..place, added.iter().copied());
+    let mut place = 0;
+    for version in &of_theirs {
+        if let Some(known) = all.iter().position(|one| one == version) {
+            place = place.max(known + 1);
+        } else if added.contains(version) {
+            all.insert(place, version);
+            place += 1;
+        }
+    }
     let lines: Vec<String> = all.iter().map(|version| format!("\n      <version>{version}</version>")).collect();
     let mut merged = ours.to_owned();
     merged.replace_range(list, &format!("{}\n    ", lines.concat()));
@@ -36,6 +43,20 @@ pub fn with_versions(ours: &str, theirs: &str, is_wanted: impl Fn(&str) -> bool)
         }
     }
     Some(merged)
+}
+
+/// The versions that `metadata` lists. `None` if it has no such list, as that of a snapshot or a group.
+#[must_use]
+pub fn versions_in(metadata: &str) -> Option<Vec<&str>> {
+    Some(versions(&metadata[inside(metadata, "versions")?]))
+}
+
+/// `metadata` with an empty list of versions.
+#[must_use]
+pub fn without_versions(metadata: &str) -> String {
+    let mut emptied = metadata.to_owned();
+    emptied.replace_range(inside(metadata, "versions").unwrap_or_default(), "");
+    emptied
 }
 
 /// The ending and the content of each checksum file that may lie beside a file with `content`.
@@ -75,9 +96,13 @@ mod tests {
 
     #[test]
     fn wanted_versions_are_added_in_the_order_of_their_deployment() {
-        for (ours, theirs, expected) in
-            [("1 3", "1 2", "1 2 3"), ("1", "0 1 2", "1 2"), ("3", "2", "2 3"), ("1 2 3", "1 2", "1 2 3")]
-        {
+        for (ours, theirs, expected) in [
+            ("1 3", "1 2", "1 2 3"),
+            ("3 4", "1 2 3", "2 3 4"),
+            ("1", "0 1 2", "1 2"),
+            ("3", "2", "2 3"),
+            ("1 2 3", "1 2", "1 2 3"),
+        ] {
             let merged = with_versions(&metadata(ours), &metadata(theirs), |version| version == "2");
 
             assert_eq!(merged, Some(metadata(expected)), "{ours} and {theirs}");

@@ -147,9 +147,10 @@ impl PairContext<'_> {
             OperatorCommand::TrustCopy { image, reason } => trust_copy(run, pair, by, image, reason),
             OperatorCommand::Repair { reason, dry_run } => pair.repair(by, reason, dry_run),
             OperatorCommand::Drill { reason } => planned::start_kind(pair, RunKind::Drill, by, reason, Vec::new()),
-            OperatorCommand::Inspect { reason, snapshot, for_ms } => {
-                planned::inspect(pair, by, reason, &snapshot, for_ms)
+            OperatorCommand::Inspect { reason, snapshot, for_ms, recover, dry_run } => {
+                planned::inspect(pair, by, reason, &snapshot, for_ms, recover.map(|path| (path, dry_run)))
             }
+            OperatorCommand::PinNow { reason } => pair.pin_now(Consent { by: by.into(), reason }),
             OperatorCommand::Pin { reason, point, pinned } => {
                 pair.pin(point, pinned, Consent { by: by.into(), reason })
             }
@@ -505,6 +506,7 @@ fn name_of(command: &OperatorCommand) -> String {
         OperatorCommand::Repair { .. } => "repair".into(),
         OperatorCommand::TrustCopy { image, .. } => format!("trust-copy {image}"),
         OperatorCommand::Drill { .. } => "drill".into(),
+        OperatorCommand::PinNow { .. } => "pin now".into(),
         OperatorCommand::Inspect { snapshot, .. } => format!("inspect {snapshot}"),
         OperatorCommand::Pin { point, pinned: true, .. } => format!("pin {point}"),
         OperatorCommand::Pin { point, pinned: false, .. } => format!("unpin {point}"),

@@ -8,7 +8,8 @@ use super::gates::refuse_if_closed;
 use super::points::leaves_image_alone;
 use crate::detect::{Measured, PairContext};
 use crate::model::{
-    Command, Consent, MAX_PINS, Phase, Record, RecoveryPoint, Refusal, Request, Role, Run, Site, Verdict,
+    Command, Consent, MAX_PINS, PIN_NOW_WITHIN, Phase, Record, RecoveryPoint, Refusal, Request, Role, Run, Site,
+    Verdict,
 };
 use crate::run::RunState;
 
@@ -18,18 +19,14 @@ const MEASURED_AGAIN: Duration = Duration::from_secs(3600);
 /// After a measurement, none begins for so many times its duration.
 const PAUSE_FACTOR: u32 = 10;
 
+/// The database of Nexus writes an acknowledged upload to its file within a second.
+const WRITE_DELAY: Duration = Duration::from_secs(2);
+
 impl PairContext<'_> {
     /// Refuses unless this site stands by, and has `point`.
     pub(super) fn refuse_unlisted(&self, point: RecoveryPoint) -> Result<(), Refusal> {
+        self.refuse_without_points()?;
         let here = self.site(Site::Local);
-        if self.durable.role != Role::AtRemote || !self.rules.plan.takes_points() {
-            return Err(Refusal::new(format!(
-                "recovery points can be used only while {here} stands by with `takeover: clone` or `clone.hold_hourly`"
-            )));
-        }
-        if self.watch.seen.mirror.is_none() {
-            return Err(Refusal::new(format!("the images at {here} were not read yet: try again in a minute")));
-        }
         // rbd-mirror may have passed over the point that undoes a restore. The steps read the sites again.
         if !self.listed_points().contains(&point) && !self.durable.history.pinned.contains(&point) {
             return Err(Refusal::new(format!(
@@ -40,17 +37,40 @@ impl PairContext<'_> {
         Ok(())
     }
 
+    fn refuse_without_points(&self) -> Result<(), Refusal> {
+        let here = self.site(Site::Local);
+        if self.durable.role != Role::AtRemote || !self.rules.plan.takes_points() {
+            return Err(Refusal::new(format!(
+                "recovery points can be used only while {here} stands by with `takeover: clone` or `clone.hold_hourly`"
+            )));
+        }
+        if self.watch.seen.mirror.is_none() {
+            return Err(Refusal::new(format!("the images at {here} were not read yet: try again in a minute")));
+        }
+        Ok(())
+    }
+
     /// Handles `pin` and `unpin`. The pin is written with the next recovery point, which is due at once.
     pub(super) fn pin(&mut self, point: RecoveryPoint, pinned: bool, consent: Consent) -> Result<String, Refusal> {
         self.refuse_unlisted(point)?;
+        self.refuse_pin(pinned && !self.durable.history.pinned.contains(&point))?;
+        let there = self.site(Site::Remote).to_owned();
+        self.journal(Record::PinRequested { pair: self.name(), point, pinned, consent });
+        let seen = &mut self.watch.history;
+        seen.pins.retain(|(other, _)| *other != point);
+        seen.pins.push((point, pinned));
+        seen.has_new_pins = true;
+        Ok(if pinned { format!("pinning {point} at {there}") } else { format!("unpinning {point} at {there}") })
+    }
+
+    fn refuse_pin(&self, is_new: bool) -> Result<(), Refusal> {
         if self.is_copy_gone() {
             return Err(Refusal::new(format!(
                 "the copy at {} is gone, and no held point expires meanwhile",
                 self.site(Site::Local)
             )));
         }
-        let pins = &self.durable.history.pinned;
-        if pinned && !pins.contains(&point) && pins.len() >= MAX_PINS {
+        if is_new && self.durable.history.pinned.len() >= MAX_PINS {
             return Err(Refusal::new(format!("{MAX_PINS} points are pinned already: unpin one first")));
         }
         if let Some(run) = self.durable.open_run().filter(|run| !leaves_image_alone(run)) {
@@ -59,17 +79,36 @@ impl PairContext<'_> {
         if let Some(why) = self.why_unprotected() {
             return Err(Refusal::new(why));
         }
-        let there = self.site(Site::Remote).to_owned();
+        let there = self.site(Site::Remote);
         if !self.is_storage_up() {
             return Err(Refusal::new(format!("the storage of {there} must be up for it: see `understudy why`")));
         }
-        refuse_if_closed(&[self.mode_gate(false), self.pause_gate(), self.lease_gate()])?;
-        self.journal(Record::PinRequested { pair: self.name(), point, pinned, consent });
-        let seen = &mut self.watch.history;
-        seen.pins.retain(|(other, _)| *other != point);
-        seen.pins.push((point, pinned));
-        seen.has_new_pins = true;
-        Ok(if pinned { format!("pinning {point} at {there}") } else { format!("unpinning {point} at {there}") })
+        refuse_if_closed(&[self.mode_gate(false), self.pause_gate(), self.lease_gate()])
+    }
+
+    /// Handles `pin now`.
+    pub(super) fn pin_now(&mut self, consent: Consent) -> Result<String, Refusal> {
+        self.refuse_without_points()?;
+        self.refuse_pin(true)?;
+        self.watch.history.pin_from = Some((self.now + WRITE_DELAY, consent));
+        let (here, there) = (self.site(Site::Local), self.site(Site::Remote));
+        Ok(format!("taking a recovery point at {there}. It is pinned once it has arrived at {here}"))
+    }
+
+    /// Pins the point of `pin now` once it is listed. Called on every tick.
+    pub(super) fn pin_arrived_point(&mut self) {
+        let Some((from, consent)) = self.watch.history.pin_from.clone() else { return };
+        // A clock that was set back may have left points in the future.
+        let arrived = self
+            .listed_points()
+            .iter()
+            .copied()
+            .find(|point| (from.wall_ms..=self.now.wall_ms).contains(&point.taken_ms));
+        if self.now.since(from.boot_ms) >= PIN_NOW_WITHIN
+            || arrived.is_some_and(|point| self.pin(point, true, consent).is_ok())
+        {
+            self.watch.history.pin_from = None;
+        }
     }
 
     /// Handles `use-point`. A preparation on another point is discarded, and the next request names the new loss (S8).

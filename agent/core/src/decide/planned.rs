@@ -175,12 +175,15 @@ pub(super) fn switchover(promote: bool) -> RunKind {
 }
 
 /// Opens a recovery point, or a snapshot that a return has kept.
+///
+/// - `recover`: the path whose lost files are copied back, and whether that is a dry run.
 pub(super) fn inspect(
     pair: &mut PairContext<'_>,
     by: &str,
     reason: String,
     snapshot: &str,
     for_ms: u64,
+    recover: Option<(String, bool)>,
 ) -> Result<String, Refusal> {
     let snapshot = snapshot.rsplit('@').next().unwrap_or(snapshot);
     if let Some(point) = RecoveryPoint::named(snapshot) {
@@ -194,7 +197,18 @@ pub(super) fn inspect(
         return Err(Refusal::new("a snapshot stays open for 24 hours at most"));
     }
     let waits = note::WAITS.entry(Step::Hold, &for_ms.div_ceil(1000));
-    start_kind(pair, RunKind::Inspect, by, reason, vec![note::SNAPSHOT.entry(Step::Clone, &snapshot.into()), waits])
+    let mut notes = vec![note::SNAPSHOT.entry(Step::Clone, &snapshot.into()), waits];
+    if let Some((typed, is_dry_run)) = recover {
+        // The error of a build has the whole URL.
+        let of_url = typed.split_once("://").map(|(_, rest)| rest.split_once("/repository/").unwrap_or_default().1);
+        let path = of_url.unwrap_or(&typed).trim().trim_matches('/');
+        if path.is_empty() || path.contains(char::is_control) {
+            return Err(Refusal::new("name a repository, or a path in one, such as maven-releases/com/example"));
+        }
+        notes.push(note::RECOVER.entry(Step::Hold, &path.into()));
+        notes.extend(is_dry_run.then(|| note::DRY_RUN.entry(Step::Hold, &true)));
+    }
+    start_kind(pair, RunKind::Inspect, by, reason, notes)
 }
 
 /// The kind of run to use. A pair without clones moves by promotion, and a return uses the method of the last move.

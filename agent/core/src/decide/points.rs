@@ -22,6 +22,9 @@ impl PairContext<'_> {
         if !self.rules.plan.takes_points() {
             return;
         }
+        self.pin_arrived_point();
+        let wanted =
+            self.watch.history.pin_from.as_ref().map(|(from, _)| *from).filter(|from| from.boot_ms <= self.now.boot_ms);
         let every = self.rules.plan.clone.as_ref().map_or(HOURLY_RETRY, |clone| clone.every);
         let is_healthy = self.watch.verdict == Verdict::Up && !self.is_read_unusable();
         let points = &mut self.watch.points;
@@ -29,11 +32,15 @@ impl PairContext<'_> {
             points.healthy = self.durable.point;
         }
         let is_recent = self.durable.point.is_some_and(|newest| self.now.wall_ms.abs_diff(newest.taken_ms) < HOURLY_MS);
-        let is_done =
-            self.rules.plan.holds_hourly && is_recent && points.held == self.durable.point && points.problem.is_none();
+        let is_done = self.rules.plan.holds_hourly
+            && is_recent
+            && points.held == self.durable.point
+            && points.problem.is_none()
+            && wanted.is_none();
         let is_due = !points.under_way
             && (!is_done && points.requested_ms.is_none_or(|at| self.now.since(at) >= every)
-                || self.watch.history.has_new_pins);
+                || self.watch.history.has_new_pins
+                || wanted.is_some_and(|from| points.requested_ms < Some(from.boot_ms)));
         if !is_due
             || self.is_copy_gone()
             || !(self.may_write() || self.serves_beside_abandoned_clone() && self.has_write_permission())
@@ -51,7 +58,11 @@ impl PairContext<'_> {
         self.note_health_at(point);
         self.journal(Record::PointBegun { pair: self.name(), point, protected: Some(protected.clone()) });
         let drilled = self.durable.history.drilled.last().copied();
-        let history = HistoryInput { drilled, pins: self.watch.history.pins.clone() };
+        let history = HistoryInput {
+            drilled,
+            pins: self.watch.history.pins.clone(),
+            wanted_from_ms: wanted.map(|from| from.wall_ms),
+        };
         self.watch.history.has_new_pins = false;
         self.out.push(Command::TakePoint { pair: self.id, point, protected, history, epoch: self.durable.epoch });
     }

@@ -56,13 +56,16 @@ fn what_it_undoes(pair: &PairContext<'_>, kind: RunKind, point: RecoveryPoint, a
     let minutes = restore_minutes(pair.durable.drill, point, pair.now);
     let (proof, flag) = match kind {
         RunKind::Restore => (format!("First Nexus is tried on that point at {}", pair.site(Site::Local)), ""),
-        _ => ("Nothing checks that Nexus starts on that point".to_owned(), " --no-check"),
+        _ => (
+            "Nothing checks that Nexus starts on that point, or that its clean-up tasks can be stopped".to_owned(),
+            " --no-check",
+        ),
     };
     format!(
         "a restore to {point} undoes all that has changed in Nexus at {there} in the last {age}, and until it stops: uploads, \
          deletions, users, settings and upgrades. {proof}. Then Nexus at {there} is down while the changes are overwritten. A \
          pinned point keeps what it has now. With --dry-run the command shows how much is copied, how long Nexus is down, and whether \
-         GitOps must be suspended. To accept that, with a margin until Nexus has stopped, run `understudy restore {} {point} --accept-loss {minutes}m{flag}`",
+         GitOps must be suspended. If only artifacts are missing, `inspect --recover` brings them back instead. To accept the restore, with a margin until Nexus has stopped, run `understudy restore {} {point} --accept-loss {minutes}m{flag}`",
         pair.rules.name
     )
 }

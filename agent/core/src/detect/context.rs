@@ -125,6 +125,7 @@ impl PairContext<'_> {
     /// Reports how the last run has ended.
     pub fn notify_end(&mut self, how: String, succeeded: bool) {
         let Some(run) = &self.durable.run else { return };
+        let how = Vec::from_iter([how.as_str()].into_iter().chain(run.follow_ups())).join("; ");
         self.notify(Notice::RunEnded { run: run.id.clone(), how, succeeded, about: run.about() });
     }
 

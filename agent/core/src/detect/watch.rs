@@ -9,8 +9,8 @@ use super::clock::ClockDoubt;
 use super::failure_history::AlertInputs;
 use super::observations::Observations;
 use crate::model::{
-    HealthReading, HistoryReading, Now, PairPolicy, PoolSpace, RecoveryPoint, RunId, Site, SitesReading, TargetReading,
-    Verdict, VolumeState, Writers,
+    Consent, HealthReading, HistoryReading, Now, PairPolicy, PoolSpace, RecoveryPoint, RunId, Site, SitesReading,
+    TargetReading, Verdict, VolumeState, Writers,
 };
 
 /// A hold-down that is running.
@@ -66,6 +66,9 @@ pub(crate) struct SeenHistory {
     pub pins: Vec<(RecoveryPoint, bool)>,
     /// Whether one of them was not sent yet.
     pub has_new_pins: bool,
+    /// The first point from this time on is to be pinned.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pin_from: Option<(Now, Consent)>,
     /// The run that was given up before an operator last chose a point. Its failure says nothing against that choice.
     pub superseded: Option<RunId>,
     /// The last reading of pins and pools.

@@ -123,6 +123,9 @@ pub struct Pin {
     pub reason: String,
 }
 
+/// How long `pin now` waits for its point.
+pub const PIN_NOW_WITHIN: std::time::Duration = std::time::Duration::from_secs(1800);
+
 /// What the taking of a recovery point needs to know of the older ones.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct HistoryInput {
@@ -130,6 +133,8 @@ pub struct HistoryInput {
     pub drilled: Option<RecoveryPoint>,
     /// The points that operators have pinned (true) or unpinned since the last one.
     pub pins: Vec<(RecoveryPoint, bool)>,
+    /// An operator waits for a point that is no older than this, in milliseconds since the Unix epoch.
+    pub wanted_from_ms: Option<i64>,
 }
 
 /// What it has found at the sites.

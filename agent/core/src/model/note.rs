@@ -20,6 +20,12 @@ pub const UNDO_POINT: &str = "undo-point";
 pub const WAITS: Note<u64> = Note::text("waits");
 /// Of any step: a warning for operators, although the step did not fail.
 pub const WARNING: Note<String> = Note::text("warning");
+/// Of any step: a warning about something that an operator must do after the run.
+pub const FOLLOW_UP: Note<String> = Note::text("warning-follow-up");
+/// Of `hold`: the `REPOSITORY` or `REPOSITORY/PATH` whose lost files it copies to the active site.
+pub const RECOVER: Note<String> = Note::text("recover");
+/// Of `hold`: it only counts and lists them.
+pub const DRY_RUN: Note<bool> = Note::text("dry-run");
 /// Of `clone`, `survey` and `flatten`: the run that has made the clone.
 pub const MADE_BY: Note<String> = Note::text("run");
 /// Of `clone`: it must clone a recovery point that is older than this one.

@@ -145,6 +145,17 @@ pub enum OperatorCommand {
         snapshot: String,
         /// For how long, in milliseconds.
         for_ms: u64,
+        /// `REPOSITORY` or `REPOSITORY/PATH`: copy what the active site has lost there back to it, and end then.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        recover: Option<String>,
+        /// Only count and list those files.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        dry_run: bool,
+    },
+    /// Take a recovery point with all uploads so far, and pin it once it has arrived.
+    PinNow {
+        /// The reason, for the journal.
+        reason: String,
     },
     /// Keep a recovery point until it is unpinned, or unpin it.
     Pin {

@@ -264,6 +264,11 @@ impl Run {
         matches!(&self.authority, Authority::Commanded { by, .. } if by == SCHEDULE)
     }
 
+    /// Those of its warnings that an operator must act on.
+    pub fn follow_ups(&self) -> impl Iterator<Item = &str> {
+        self.steps.iter().flat_map(|entry| Notes::of(&self.notes).texts(entry.step, &note::FOLLOW_UP))
+    }
+
     /// What its steps have noted as [`note::WARNING`].
     pub fn warnings(&self) -> impl Iterator<Item = &str> {
         self.steps.iter().flat_map(|entry| Notes::of(&self.notes).texts(entry.step, &note::WARNING))

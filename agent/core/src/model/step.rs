@@ -30,7 +30,7 @@ pub struct StepSpec {
 pub enum StepEffect {
     /// Nothing: the core performs it itself, from new readings.
     Recheck,
-    /// Nothing in production, so it can be cancelled at any moment.
+    /// Nothing that production has, so it can be cancelled at any moment.
     Preparation,
     /// Anything.
     Write,
@@ -190,9 +190,9 @@ steps! {
     Refence "refence" [Write, Normal, Seconds(4), EXPORTS, None]
         "Fence the old site again"
         "Stops writes at the other site again, after a return was cancelled.";
-    Hold "hold" [Preparation, Normal, Unknown, EXPORTS, None]
+    Hold "hold" [Preparation, Long, Unknown, EXPORTS, None]
         "Keep the snapshot open"
-        "Keeps Nexus on the clone running, so that an operator can read from it.";
+        "Keeps Nexus on the clone running, so that an operator can read from it, or copies lost files from it.";
     Flatten "flatten" [Write, Long, Unknown, NO_EXPORTS, TAKEOVER]
         "Make the clone independent"
         "Copies the data that the clone still shares with its parent image.";

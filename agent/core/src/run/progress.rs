@@ -1,6 +1,6 @@
 //! The progress of a run through its plan: which steps may start, and which must be undone.
 
-use crate::model::note::COPIED_BACK;
+use crate::model::note::{COPIED_BACK, RECOVER};
 use crate::model::{DataFault, Notes, Row, Run, RunKind, Step, StepStatus};
 
 impl Run {
@@ -59,14 +59,24 @@ impl Run {
 
     /// Whether it is an inspection whose Nexus has started, so that ending it early is no failure.
     pub(crate) fn is_sound_inspection(&self) -> bool {
-        self.kind == RunKind::Inspect && self.was_begun(Step::Hold) && self.fatal_failure().is_none()
+        self.kind == RunKind::Inspect
+            && self.was_begun(Step::Hold)
+            && self.fatal_failure().is_none()
+            && !self.is_recovery()
+    }
+
+    /// Whether it is an inspection that copies lost files back.
+    pub fn is_recovery(&self) -> bool {
+        Notes::of(&self.notes).has(Step::Hold, &RECOVER)
     }
 
     /// Why the run cannot continue, if such a step has failed.
     pub(crate) fn fatal_failure(&self) -> Option<String> {
         self.steps.iter().find_map(|entry| match &entry.status {
             StepStatus::Stuck { .. } if !self.is_cancelled_by(entry.step) => None,
-            StepStatus::Stuck { .. } if entry.step.is_preparation() && !self.kind.is_return() => {
+            StepStatus::Stuck { .. }
+                if entry.step.is_preparation() && !self.kind.is_return() && !self.is_recovery() =>
+            {
                 Some("it could not be prepared".into())
             }
             StepStatus::Stuck { message, .. } => Some(format!("{} failed: {message}", entry.step)),

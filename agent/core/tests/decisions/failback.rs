@@ -202,6 +202,8 @@ fn a_return_of_an_earlier_release_is_cancelled_or_ends_without_deleting_the_imag
 fn only_a_kept_snapshot_is_opened_and_that_is_no_drill() {
     let mut world = World::with_a_point(cloning());
     let inspect = |snapshot: &str| OperatorCommand::Inspect {
+        recover: None,
+        dry_run: false,
         reason: "a file".into(),
         snapshot: snapshot.into(),
         for_ms: 3_600_000,

@@ -371,7 +371,15 @@ fn inspecting_an_old_point_changes_neither_the_newest_one_nor_the_drilled_ones()
     let arrivals = |world: &World| world.records(|record| matches!(record, Record::PointArrived { .. }));
     let snapshot = world.points[0].to_string();
 
-    world.command(OperatorCommand::Inspect { reason: "test".into(), snapshot, for_ms: 1000 }).expect("it is listed");
+    world
+        .command(OperatorCommand::Inspect {
+            reason: "test".into(),
+            snapshot,
+            for_ms: 1000,
+            recover: None,
+            dry_run: false,
+        })
+        .expect("it is listed");
     world.play_until(None);
     world.second();
 

@@ -89,13 +89,13 @@ pub enum Change {
         #[arg(long)]
         copy_uploads: bool,
     },
-    /// Start an isolated, read-only Nexus on a recovery point, to fetch what was lost.
+    /// Start an isolated, read-only Nexus on a recovery point, to fetch what was lost or to copy it back.
     ///
-    /// It also opens a snapshot that `return` has kept; `points` lists both. Users and the active site are not affected. Once that Nexus is
+    /// It also opens a snapshot that `return` has kept; `points` lists both. Users go on working. Once that Nexus is
     /// ready, `status` shows how to reach it, and so does --wait, which then returns. It is removed after the time, by `abandon`, or when an outage is suspected.
     #[command(
         allow_missing_positional = true,
-        after_help = point_help("  understudy inspect nexus-ddrs \"yesterday 14:05\" --wait\n  understudy inspect nexus-ddrs understudy-kept-1798254000-12MiB --for 30m")
+        after_help = point_help("  understudy inspect nexus-ddrs \"yesterday 14:05\" --recover maven-releases/com/example --wait\n  understudy inspect nexus-ddrs understudy-kept-1798254000-12MiB --for 30m")
     )]
     Inspect {
         #[command(flatten)]
@@ -106,6 +106,12 @@ pub enum Change {
         /// For how long it stays open.
         #[arg(long = "for", value_name = "DURATION", value_parser = milliseconds, default_value = "1h")]
         for_ms: u64,
+        /// Copy the files that this hosted repository has lost since the point back to the active site, and end then. No artifact is replaced.
+        #[arg(long, value_name = "REPOSITORY[/PATH]", conflicts_with = "for_ms")]
+        recover: Option<String>,
+        /// With --recover: only count and list the files. The command waits for the result.
+        #[arg(long, requires = "recover")]
+        dry_run: bool,
     },
     /// Take the active site back to a recovery point, while both sites are up.
     ///
@@ -144,11 +150,13 @@ pub enum Change {
     UsePoint(OnPoint),
     /// Keep a recovery point until it is unpinned, for example before an upgrade.
     ///
+    /// With `now`, a new point is taken first, which has all uploads so far.
+    ///
     /// A pinned point stays even when a pool gets short of space. The pin is stored at the active site, which must be up. The command waits
     /// until that is confirmed.
     #[command(
         allow_missing_positional = true,
-        after_help = point_help("  understudy pin nexus-ddrs newest --reason \"before the upgrade\"")
+        after_help = point_help("  understudy pin nexus-ddrs now --reason \"before the upgrade\"")
     )]
     Pin(OnPoint),
     /// Let a pinned recovery point expire.
@@ -399,6 +407,12 @@ pub struct OnPoint {
     pub reason: String,
 }
 
+impl OnPoint {
+    pub fn is_now(&self) -> bool {
+        self.point.eq_ignore_ascii_case("now") || self.point == "现在"
+    }
+}
+
 impl Change {
     /// The pair and the recovery point as they were typed, if the command takes a point.
     pub fn point_mut(&mut self) -> Option<(Option<String>, &mut String)> {
@@ -406,6 +420,7 @@ impl Change {
             Change::Inspect { planned, snapshot: point, .. } | Change::Restore { planned, point, .. } => {
                 Some((planned.pair.clone(), point))
             }
+            Change::Pin(on) if on.is_now() => None,
             Change::UsePoint(on) | Change::Pin(on) | Change::Unpin(on) => Some((on.pair.clone(), &mut on.point)),
             _ => None,
         }
@@ -418,7 +433,8 @@ impl Change {
             Change::Retry { follow, .. } | Change::Skip { follow, .. } => follow.wait,
             Change::Repair { wait, .. } => *wait,
             Change::Drill(planned) | Change::Stay(planned) => planned.follow.wait,
-            Change::Return { planned, .. } | Change::Inspect { planned, .. } => planned.follow.wait,
+            Change::Return { planned, .. } => planned.follow.wait,
+            Change::Inspect { planned, dry_run, .. } => planned.follow.wait || *dry_run,
             Change::Switchover { planned, .. } | Change::Reprotect { planned, .. } => planned.follow.wait,
             Change::Restore { planned, .. } => planned.follow.wait,
             Change::UsePoint(_) | Change::Pin(_) | Change::Unpin(_) => false,

@@ -121,6 +121,7 @@ pub fn role_for(command: &OperatorCommand) -> ApiRole {
         | OperatorCommand::Drill { .. }
         | OperatorCommand::Inspect { .. }
         | OperatorCommand::Pin { .. }
+        | OperatorCommand::PinNow { .. }
         | OperatorCommand::UsePoint { .. }
         | OperatorCommand::Restore { .. }
         | OperatorCommand::Return { .. }

@@ -11,7 +11,7 @@ use super::forms::{Fields, see};
 use super::slots::FullBody;
 use super::state::{SharedState, pair_of};
 use super::visitor::{Browser, Visitor, html};
-use crate::http::page::{Action, confirmation, note, situation};
+use crate::http::page::{Action, Form, confirmation, note, situation};
 
 type Target = Path<(String, String)>;
 
@@ -23,7 +23,11 @@ pub async fn confirm(
 ) -> Result<Response, Response> {
     let view = state.view().await.map_err(|error| browser.error_page(error, "/"))?;
     let (pair, action) = find(&browser, &view, &target).map_err(|page| *page)?;
-    Ok(html(StatusCode::OK, confirmation(pair, action, view.now, &browser.reader)))
+    let dry_run = match action.restored_point().filter(|_| browser.reader.may_operate) {
+        Some(point) => state.dry_run.of(&state.deps.handle, &pair.name, point).await,
+        None => None,
+    };
+    Ok(html(StatusCode::OK, confirmation(pair, action, &dry_run, view.now, &browser.reader)))
 }
 
 /// Sends the command in the visitor's name.
@@ -43,7 +47,10 @@ pub async fn carry_out(
     if fields.get("situation") != situation(pair) {
         return Err(refuse(StatusCode::CONFLICT, language.not_offered(), language.not_offered_how()));
     }
-    let command = action.command(pair, fields.get("reason"), fields.get("hours").parse().ok(), fields.get("loss"));
+    let [reason, hours, loss, path, dry_run] =
+        ["reason", "hours", "loss", "path", "dry-run"].map(|name| fields.get(name));
+    let command =
+        action.command(pair, &Form { reason, hours: hours.parse().ok(), loss, path, is_dry_run: dry_run == "yes" });
     let command =
         command.ok_or_else(|| refuse(StatusCode::BAD_REQUEST, language.missing(), language.action_needs_reason()))?;
     let answer = state.command(caller, PairName::from(pair.name.as_str()), command).await;

@@ -22,6 +22,7 @@ use understudy_words::text::no_such_pair;
 
 use super::auth::{AuthError, Caller, Peer, holder, identify, role_for, role_name, token_digest};
 use super::days::RecentDays;
+use super::dry_run::LastDryRun;
 use super::rate_limit::RateLimiter;
 use super::sessions::Sessions;
 use super::witness;
@@ -99,6 +100,7 @@ pub struct State {
     shown: Mutex<Option<(Instant, Arc<Status>)>>,
     pub sessions: Sessions,
     pub days: RecentDays,
+    pub dry_run: LastDryRun,
     forged: RateLimiter,
     links: RateLimiter,
     beyond: RateLimiter,
@@ -109,8 +111,8 @@ impl State {
         let [forged, links, beyond] = std::array::from_fn(|_| RateLimiter::default());
         let reading = Arc::new(Semaphore::new(1));
         let sessions = Sessions::new(settings.session_key.clone());
-        let shown = Mutex::default();
-        Arc::new(Self { deps, settings, reading, shown, sessions, days: RecentDays::default(), forged, links, beyond })
+        let (shown, days, dry_run) = Default::default();
+        Arc::new(Self { deps, settings, reading, shown, sessions, days, dry_run, forged, links, beyond })
     }
 
     /// Who has logged in with this session.

@@ -468,6 +468,7 @@ async fn answer(mut asks: mpsc::Receiver<LoopRequest>, heard: Arc<Mutex<Heard>>)
                 heard.lock().unwrap().commands.push((pair, by, command));
                 drop(reply.send(answer));
             }
+            LoopRequest::Resources { reply, .. } => drop(reply.send(None)),
             LoopRequest::Note { record } => heard.lock().unwrap().noted.push(record),
             LoopRequest::Reload { reply } => drop(reply.send(Err("line 3: unknown key".into()))),
             LoopRequest::Preflight => {}

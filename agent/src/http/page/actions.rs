@@ -8,7 +8,8 @@ use understudy_core::{
 use understudy_words::text::one_line;
 
 use super::frame::{Page, Reader};
-use super::point_actions::{OnPoint, minutes_in_ms};
+use super::point_actions::{Form, OnPoint, minutes_in_ms};
+use super::restore::{self, DryRun};
 use super::sites::lacks_copy;
 use super::state::{badge, old_and_new_site};
 use crate::i18n::{Language, with_code};
@@ -29,6 +30,7 @@ pub enum Action {
     LiftDenial,
     Repair,
     Drill,
+    PinNow,
     Switchover,
     CancelSwitchover,
     Pause,
@@ -39,7 +41,7 @@ pub enum Action {
 }
 
 /// Each action with its name in addresses.
-const NAMES: [(Action, &str); 16] = [
+const NAMES: [(Action, &str); 17] = [
     (Action::Retry, "retry"),
     (Action::AcceptDoubts, "accept-doubts"),
     (Action::Skip, "skip"),
@@ -50,6 +52,7 @@ const NAMES: [(Action, &str); 16] = [
     (Action::LiftDenial, "lift-denial"),
     (Action::Repair, "repair"),
     (Action::Drill, "drill"),
+    (Action::PinNow, "pin-now"),
     (Action::Switchover, "switchover"),
     (Action::CancelSwitchover, "cancel-switchover"),
     (Action::Pause, "pause"),
@@ -81,6 +84,11 @@ impl Action {
     pub fn named(pair: &PairView, name: &str) -> Option<Self> {
         let points = pair.history.iter().flat_map(|history| &history.points);
         Self::offered(pair).chain(points.flat_map(|listed| Self::of_point(pair, listed))).find(|one| one.name() == name)
+    }
+
+    /// The point, if it is a restore.
+    pub fn restored_point(self) -> Option<RecoveryPoint> {
+        if let Self::On(OnPoint::Restore, point) = self { Some(point) } else { None }
     }
 
     /// Whether it belongs to the open run.
@@ -129,6 +137,7 @@ impl Action {
                     && pair.hold.is_none()
                     && pair.drill_status.as_ref().is_some_and(|one| one.state != DrillState::Impossible)
             }
+            Self::PinNow => stands_by && pair.hold.is_none() && pair.history.is_some(),
             Self::Switchover => stands_by && pair.verdict == Verdict::Up,
             Self::CancelSwitchover => pair.planned.is_some(),
             Self::Pause => moves && pair.pause.is_none(),
@@ -144,7 +153,8 @@ impl Action {
     }
 
     /// The command; none if the form lacks something.
-    pub fn command(self, pair: &PairView, reason: &str, hours: Option<u64>, loss: &str) -> Option<OperatorCommand> {
+    pub fn command(self, pair: &PairView, form: &Form<'_>) -> Option<OperatorCommand> {
+        let Form { reason, hours, loss, .. } = *form;
         if reason.is_empty() && self.needs_reason() {
             return None;
         }
@@ -173,6 +183,7 @@ impl Action {
             },
             Self::LiftDenial => OperatorCommand::Unblock,
             Self::Repair => OperatorCommand::Repair { reason, dry_run: false },
+            Self::PinNow => OperatorCommand::PinNow { reason },
             Self::Drill => OperatorCommand::Drill { reason },
             Self::Switchover => OperatorCommand::Switchover { reason, at_wall_ms: None, promote: false },
             Self::CancelSwitchover => OperatorCommand::CancelSwitchover { reason },
@@ -180,7 +191,7 @@ impl Action {
             Self::Resume => OperatorCommand::Resume,
             Self::Silence => OperatorCommand::Silence { for_ms: for_ms?, reason },
             Self::EndSilence => OperatorCommand::EndSilence,
-            Self::On(action, point) => action.command(point, reason, loss)?,
+            Self::On(action, point) => action.command(point, reason, form)?,
         })
     }
 
@@ -197,6 +208,7 @@ impl Action {
             Self::Force => language.do_force(to),
             Self::LiftDenial => language.do_lift_denial().into(),
             Self::Repair => language.do_repair().into(),
+            Self::PinNow => language.do_pin_now().into(),
             Self::Drill => language.do_drill().into(),
             Self::Switchover => language.do_switchover(to),
             Self::CancelSwitchover => language.do_cancel_switchover().into(),
@@ -232,6 +244,7 @@ impl Action {
             Self::Force => language.force_effect(from, to),
             Self::LiftDenial => language.lift_denial_effect().into(),
             Self::Repair => language.repair_effect(from),
+            Self::PinNow => language.pin_now_effect(to),
             Self::Drill => language.drill_effect(to),
             Self::Switchover if pair.drill_status.as_ref().is_some_and(DrillStatus::is_of_promotion) => {
                 language.switchover_promote_effect(from, to)
@@ -315,7 +328,7 @@ pub(super) fn buttons(pair: &PairView, actions: &[Action], has_main: bool, reade
 }
 
 /// The page that says what `action` will do, with the form that does it.
-pub fn confirmation(pair: &PairView, action: Action, now: Now, reader: &Reader) -> String {
+pub fn confirmation(pair: &PairView, action: Action, dry_run: &DryRun, now: Now, reader: &Reader) -> String {
     let language = reader.language;
     let path = action.path(pair);
     let back = reader.link(&format!("/pairs/{}", pair.name));
@@ -328,6 +341,11 @@ pub fn confirmation(pair: &PairView, action: Action, now: Now, reader: &Reader) 
         div.card.narrow {
             div.line { strong { (pair.name) } (badge(pair.protection.state, language)) }
             h1 { (one_line(&title)) }
+            @if let Some(point) = action.restored_point() {
+                (restore::figures(pair, point, dry_run, now, language))
+                p { (language.recover_instead()) }
+                (buttons(pair, &[Action::On(OnPoint::Recover, point)], false, reader))
+            }
             div { p.soft.small { (language.what_happens()) } p { (with_code(&action.effect(pair, language))) } }
             @if reader.may_operate {
                 form.answer method="post" action=(reader.link(&path)) {
@@ -346,6 +364,19 @@ pub fn confirmation(pair: &PairView, action: Action, now: Now, reader: &Reader) 
                         label {
                             span { (language.type_undone()) " " code #consent { (restore_minutes(pair.drill, point, now)) "m" } }
                             input name="loss" required pattern="[0-9]+m" autocomplete="off" autocapitalize="none";
+                        }
+                    }
+                    @if matches!(action, Action::On(OnPoint::Recover, _)) {
+                        label {
+                            (language.recover_path())
+                            input name="path" required placeholder="maven-releases/com/example" autocapitalize="none";
+                        }
+                        label {
+                            (language.recover_mode())
+                            select name="dry-run" {
+                                option value="" { (language.recover_copy()) }
+                                option value="yes" { (language.recover_count()) }
+                            }
                         }
                     }
                     @if let Some(loss) = advised_loss(pair).filter(|_| action == Action::Force) {

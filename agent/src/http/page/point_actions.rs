@@ -10,17 +10,29 @@ use crate::i18n::Language;
 /// As for the command `inspect`.
 const INSPECTED_MS: u64 = 3_600_000;
 
+/// What was entered into a confirmation.
+#[derive(Debug, Default)]
+pub struct Form<'a> {
+    pub reason: &'a str,
+    pub hours: Option<u64>,
+    pub loss: &'a str,
+    /// Of a recovery.
+    pub path: &'a str,
+    pub is_dry_run: bool,
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OnPoint {
     Use,
     Pin,
     Unpin,
     Inspect,
+    Recover,
     Restore,
 }
 
 impl OnPoint {
-    pub(super) const ALL: [Self; 5] = [Self::Use, Self::Pin, Self::Unpin, Self::Inspect, Self::Restore];
+    pub(super) const ALL: [Self; 6] = [Self::Use, Self::Pin, Self::Unpin, Self::Inspect, Self::Recover, Self::Restore];
 
     pub(super) fn name(self) -> &'static str {
         match self {
@@ -28,6 +40,7 @@ impl OnPoint {
             Self::Pin => "pin",
             Self::Unpin => "unpin",
             Self::Inspect => "inspect",
+            Self::Recover => "recover",
             Self::Restore => "restore",
         }
     }
@@ -42,20 +55,23 @@ impl OnPoint {
             Self::Use => is_outage && used != Some(listed.point) && run.is_none_or(Run::is_preparing),
             Self::Pin => !listed.pinned && pair.hold.is_none() && !lacks_copy(pair),
             Self::Unpin => listed.pinned && pair.hold.is_none() && !lacks_copy(pair),
-            Self::Inspect => run.is_none() && pair.hold.is_none(),
+            Self::Inspect | Self::Recover => run.is_none() && pair.hold.is_none(),
             Self::Restore => run.is_none() && pair.hold.is_none() && !listed.held_only && !promotes,
         };
         fits && pair.role == Role::AtRemote && pair.mode != Mode::Observe
     }
 
     /// None if a restore lacks its consent, which is a number of minutes such as `32m`.
-    pub(super) fn command(self, point: RecoveryPoint, reason: String, loss: &str) -> Option<OperatorCommand> {
+    pub(super) fn command(self, point: RecoveryPoint, reason: String, form: &Form<'_>) -> Option<OperatorCommand> {
         Some(match self {
             Self::Use => OperatorCommand::UsePoint { reason, point },
             Self::Pin | Self::Unpin => OperatorCommand::Pin { reason, point, pinned: self == Self::Pin },
-            Self::Inspect => OperatorCommand::Inspect { reason, snapshot: point.to_string(), for_ms: INSPECTED_MS },
+            Self::Inspect | Self::Recover => {
+                let (recover, dry_run) = ((self == Self::Recover).then(|| form.path.to_owned()), form.is_dry_run);
+                OperatorCommand::Inspect { reason, snapshot: point.to_string(), for_ms: INSPECTED_MS, recover, dry_run }
+            }
             Self::Restore => {
-                let accept_loss_ms = Some(minutes_in_ms(loss)?);
+                let accept_loss_ms = Some(minutes_in_ms(form.loss)?);
                 OperatorCommand::Restore { reason, point, accept_loss_ms, no_check: false }
             }
         })
@@ -67,6 +83,7 @@ impl OnPoint {
             Self::Pin => language.do_pin(),
             Self::Unpin => language.do_unpin(),
             Self::Inspect => language.do_inspect(),
+            Self::Recover => language.do_recover(),
             Self::Restore => language.do_restore(),
         }
     }
@@ -78,7 +95,8 @@ impl OnPoint {
             Self::Pin => language.pin_effect(time),
             Self::Unpin => language.unpin_effect(time),
             Self::Inspect => language.inspect_effect(time, to),
-            Self::Restore => language.restore_effect(time, from, to, &pair.name, point),
+            Self::Recover => language.recover_effect(time, from, to),
+            Self::Restore => language.restore_effect(time, from, to),
         }
     }
 }

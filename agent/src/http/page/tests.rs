@@ -40,7 +40,7 @@ fn whatever_others_have_said_stays_text_on_every_page() {
             pair(&status, &status.view.pairs[0], &BTreeMap::new(), &Days::new(), &reader),
             report(&told, &reader),
             report_file(&told, language),
-            confirmation(&status.view.pairs[0], Action::Return, status.view.now, &reader),
+            confirmation(&status.view.pairs[0], Action::Return, &None, status.view.now, &reader),
             error(FORGED, FORGED, "/", &reader),
             note(FORGED, FORGED, None, &reader),
             log_in(FORGED, None, &reader),
@@ -242,14 +242,14 @@ fn a_point_is_restored_only_with_a_typed_loss_and_in_an_outage_it_can_only_be_ch
     let mut pair = PairView { verdict: understudy_core::Verdict::Up, hold: None, ..crate::samples::with_history() };
     let oldest = pair.history.as_ref().unwrap().points[0].point;
     let offered = |pair: &PairView| {
-        let names = ["use-point", "pin", "unpin", "inspect", "restore"].into_iter();
+        let names = ["use-point", "pin", "unpin", "inspect", "recover", "restore"].into_iter();
         names.filter(|name| Action::named(pair, &format!("{name}-{}", oldest.taken_ms)).is_some()).collect::<Vec<_>>()
     };
-    assert_eq!(offered(&pair), ["unpin", "inspect", "restore"]);
+    assert_eq!(offered(&pair), ["unpin", "inspect", "recover", "restore"]);
 
     let restore = Action::named(&pair, &format!("restore-{}", oldest.taken_ms)).unwrap();
-    assert_eq!(restore.command(&pair, "", None, ""), None);
-    let accepted = serde_json::json!(restore.command(&pair, "", None, "150m"));
+    assert_eq!(restore.command(&pair, &Form::default()), None);
+    let accepted = serde_json::json!(restore.command(&pair, &Form { loss: "150m", ..Form::default() }));
     assert_eq!(accepted["accept_loss_ms"], 9_000_000);
 
     (pair.verdict, pair.hold) = (understudy_core::Verdict::SiteDown, view().pairs[0].hold);

@@ -40,7 +40,10 @@ async fn the_report_gains_each_list_as_soon_as_its_site_can_be_read() {
     }
     let text = file::save(state.path(), &report::read(state.path(), None).unwrap().unwrap()).unwrap();
     let last = Reports::default().refreshed(state.path(), pair().as_str()).last.unwrap();
-    let mut nexus = understudy_config::fuzzing::example().config.pairs[0].nexus.clone().unwrap();
+    let mut settings = understudy_config::fuzzing::example().config.pairs[0].clone();
+    let mut nexus = Nexus { canary_repository: "releases".into(), ..settings.nexus.take().unwrap() };
+    settings.nexus = Some(nexus.clone());
+    let ctx = ReadContext { state: state.path().into(), ..ReadContext::new(settings.into(), Default::default()) };
     let listed = |list: Option<ArtifactList>| {
         list.map(|list| list.artifacts.into_iter().map(|one| one.path).collect::<Vec<_>>())
     };
@@ -49,14 +52,14 @@ async fn the_report_gains_each_list_as_soon_as_its_site_can_be_read() {
     serve(&mut nexus.standby, Some(NEW_SITE)).await;
     serve(&mut nexus.primary, None).await;
 
-    complete(state.path(), &last, &nexus, Duration::from_secs(35)).await.unwrap_err();
+    complete(&ctx, &last, &nexus).await.unwrap_err();
 
     assert_eq!(listed(lost().damaged).unwrap(), ["empty.jar", "zeros.jar"]);
     assert_eq!(lost().only_at_old_site, None);
     assert!(std::fs::read_to_string(&text).unwrap().contains("only gz has: Not known yet"));
 
     serve(&mut nexus.primary, Some(OLD_SITE)).await;
-    complete(state.path(), &last, &nexus, Duration::from_secs(35)).await.unwrap();
+    complete(&ctx, &last, &nexus).await.unwrap();
 
     assert_eq!(listed(lost().only_at_old_site).unwrap(), ["empty.jar", "late.jar", "replaced.jar"]);
     let text = std::fs::read_to_string(&text).unwrap();
@@ -94,7 +97,7 @@ async fn answer(
             let (path, after_s, uploaded, _) = files[n];
             let created = Timestamp::from_millisecond(at(0).wall_ms + after_s * 1000).unwrap();
             let checksum = json!({ "sha256": digest(uploaded), "sha1": digest(uploaded)[..40] });
-            let items = [json!({ "path": path, "blobCreated": created, "checksum": checksum })];
+            let items = [json!({ "id": path, "path": path, "blobCreated": created, "checksum": checksum })];
             let token = (n + 1 < files.len()).then(|| (n + 1).to_string());
             json!({ "items": items, "continuationToken": token }).to_string().into_response()
         }

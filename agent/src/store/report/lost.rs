@@ -31,8 +31,11 @@ pub struct ArtifactList {
     pub at_wall_ms: i64,
     /// How many artifacts were recent enough to be checked.
     pub checked: u64,
-    /// How many of those could not be compared, because Nexus has no SHA-256 for them.
+    /// How many of those could not be compared, because Nexus has no checksum for them.
     pub unverified: u64,
+    /// How many more recent blobs have lost their properties, and with them their names.
+    #[serde(default)]
+    pub unnamed: u64,
     /// How many were found.
     pub found: u64,
     /// The first 10,000 of those.
@@ -82,6 +85,7 @@ impl ArtifactList {
         let cut = self.found.saturating_sub(self.artifacts.len() as u64);
         let mut parts = vec![language.list_summary(self.found, self.checked, date_time(self.at_wall_ms))];
         parts.extend((self.unverified > 0).then(|| language.list_unverified(self.unverified)));
+        parts.extend((self.unnamed > 0).then(|| language.list_unnamed(self.unnamed)));
         parts.extend((cut > 0).then(|| language.list_cut(cut)));
         parts.join(language.semicolon())
     }

@@ -16,7 +16,7 @@ use super::client::Output;
 use super::command::{Answer, Session, fail, print};
 use super::model::Image;
 use crate::effects::Kind;
-use crate::volume::{Artifact, Content};
+use crate::volume::{Artifact, Cleanup, Content};
 
 /// The unit of changes, in bytes.
 const BLOCK: usize = 512;
@@ -114,6 +114,7 @@ struct Stored {
     artifacts: BTreeMap<String, (Option<String>, String, usize, i64)>,
     node_id: String,
     frozen_marker: bool,
+    cleanup: Option<Cleanup>,
     admin_password: String,
     generation: u64,
     release: u32,
@@ -126,6 +127,7 @@ pub(super) fn encoded(content: &Content) -> Vec<u8> {
         artifacts,
         node_id,
         frozen_marker,
+        cleanup,
         admin_password,
         generation,
         release,
@@ -139,6 +141,7 @@ pub(super) fn encoded(content: &Content) -> Vec<u8> {
         artifacts,
         node_id,
         frozen_marker,
+        cleanup,
         admin_password,
         generation,
         release,
@@ -153,8 +156,17 @@ pub(super) fn encoded(content: &Content) -> Vec<u8> {
 }
 
 fn decoded(bytes: &[u8]) -> Option<Content> {
-    let Stored { repositories, artifacts, node_id, frozen_marker, admin_password, generation, release, is_nearly_full } =
-        serde_json::from_slice(bytes.split(|byte| *byte == 0).next()?).ok()?;
+    let Stored {
+        repositories,
+        artifacts,
+        node_id,
+        frozen_marker,
+        cleanup,
+        admin_password,
+        generation,
+        release,
+        is_nearly_full,
+    } = serde_json::from_slice(bytes.split(|byte| *byte == 0).next()?).ok()?;
     // Imported data are written through to the device.
     let written = Instant::now().checked_sub(Duration::from_secs(60))?;
     let artifact = |(text, content_type, length, modified): (Option<String>, String, usize, i64)| {
@@ -173,6 +185,7 @@ fn decoded(bytes: &[u8]) -> Option<Content> {
         artifacts,
         node_id,
         frozen_marker,
+        cleanup,
         admin_password,
         generation,
         release,

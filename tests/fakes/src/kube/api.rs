@@ -123,7 +123,7 @@ fn stream(server: &Server, request: &mut Request<Incoming>) -> Answer {
         return Refusal::bad_request("no pod has a port").answer();
     };
     if wanted == Stream::Program && query.contains("frozen.marker") {
-        nexus.volume().write(|content| content.frozen_marker = false);
+        nexus.set_marker(query.contains("printf"));
     }
     let connection = streams::connection(request);
     streams::open(wanted, connection, request.headers(), nexus.address())

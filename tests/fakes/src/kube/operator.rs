@@ -573,7 +573,7 @@ impl NexusOperator {
     async fn report(&self) {
         let processes: Vec<(Key, Process)> =
             self.lock().processes.iter().map(|(key, process)| (key.clone(), process.clone())).collect();
-        let mut ready = BTreeSet::new();
+        let (mut ready, mut starting) = (BTreeSet::new(), BTreeSet::new());
         for (key, process) in processes {
             let nexus = self.instances.get(&process.instance);
             let alive = match nexus {
@@ -582,11 +582,13 @@ impl NexusOperator {
             };
             if process.phase == Phase::Running && alive {
                 ready.insert(key);
+            } else if process.phase == Phase::Starting {
+                starting.insert(key);
             }
         }
         let store = &mut self.server.lock();
         for (key, pod) in self.objects(store, "Pod") {
-            self.pod_status(store, &key, &pod, ready.contains(&key));
+            self.pod_status(store, &key, &pod, ready.contains(&key), starting.contains(&key));
         }
         for (kind, key, set) in self.sets(store) {
             let mine = |pod: &Key| pod.namespace == key.namespace && pod.name.starts_with(&format!("{}-", key.name));
@@ -605,24 +607,25 @@ impl NexusOperator {
         }
     }
 
-    fn pod_status(&self, store: &mut Store, key: &Key, pod: &Value, ready: bool) {
+    fn pod_status(&self, store: &mut Store, key: &Key, pod: &Value, ready: bool, is_starting: bool) {
         if !pod["spec"]["containers"][0]["command"].is_null() {
             return;
         }
         let word = if ready { "True" } else { "False" };
-        if pod["status"]["conditions"][0]["status"] == word {
+        let phase = if ready || is_starting { "Running" } else { "Pending" };
+        if pod["status"]["conditions"][0]["status"] == word && pod["status"]["phase"] == phase {
             return;
         }
         let killed = json!({ "terminated": { "reason": "OOMKilled", "exitCode": 137, "finishedAt": now() } });
-        let containers = match (ready, lacks_memory(pod)) {
-            (true, _) => json!([{ "name": "nexus", "ready": true, "state": { "running": { "startedAt": now() } } }]),
+        let containers = match (ready || is_starting, lacks_memory(pod)) {
+            (true, _) => json!([{ "name": "nexus", "ready": ready, "state": { "running": { "startedAt": now() } } }]),
             (false, true) => json!([{
                 "name": "nexus", "restartCount": 2, "state": { "waiting": { "reason": "CrashLoopBackOff" } }, "lastState": killed,
             }]),
             (false, false) => json!([]),
         };
         let status = json!({ "status": {
-            "phase": if ready { "Running" } else { "Pending" },
+            "phase": phase,
             "podIP": if ready { json!("10.0.0.1") } else { Value::Null },
             "conditions": [{ "type": "Ready", "status": word, "lastTransitionTime": now() }],
             "containerStatuses": containers,

@@ -20,7 +20,7 @@ use tokio::time::Instant;
 use understudy_clients::clock;
 use understudy_clients::nexus::paths;
 
-use super::{AnswerFault, Header, Process, Version};
+use super::{AnswerFault, Header, Process, Version, tasks};
 use crate::effects::Kind;
 use crate::volume::{Artifact, Content, Disk};
 use crate::web::{self, Answer, cut_short, empty, full, typed};
@@ -135,6 +135,14 @@ async fn route(process: &Process, version: Version, request: Request<Incoming>) 
             repositories(process, host(&request))
         }
         ("GET", "rest/v1/assets") => assets(process, version, &request),
+        ("GET", rest) if let Some(id) = rest.strip_prefix("rest/v1/assets/") => {
+            asset_by_id(process, &host(&request), id).unwrap_or_else(|| empty(StatusCode::NOT_FOUND))
+        }
+        ("GET", "rest/v1/repositorySettings") => guarded(caller, || tasks::repository_settings(process)),
+        ("POST", "extdirect") => {
+            let body = web::collect(request.into_body()).await.unwrap_or_default();
+            guarded(caller, || tasks::call(process, &body))
+        }
         ("GET", "rest/v1/blobstores") => guarded(caller, || {
             web::json(
                 StatusCode::OK,
@@ -329,6 +337,16 @@ fn assets(process: &Process, version: Version, request: &Request<Incoming>) -> A
         }
         None => empty(StatusCode::NOT_FOUND),
     }
+}
+
+fn asset_by_id(process: &Process, host: &str, id: &str) -> Option<Answer> {
+    let name = String::from_utf8(STANDARD.decode(id).ok()?).ok()?;
+    let (repository, path) = name.split_once(':')?;
+    process.lock().volume.read(|content| {
+        let (format, artifact) =
+            (content.repositories.get(repository)?, content.artifacts.get(&format!("{repository}/{path}"))?);
+        Some(web::json(StatusCode::OK, &asset(host, repository, format, path, artifact)))
+    })
 }
 
 fn asset(host: &str, repository: &str, format: &str, path: &str, artifact: &Artifact) -> Value {

@@ -6,6 +6,7 @@
 //! process is dead (connections refused) until [`Nexus::start`]. Start at [`Nexus`].
 
 mod answers;
+mod tasks;
 #[cfg(test)]
 mod tests;
 mod version;
@@ -102,6 +103,10 @@ struct Process {
 
 struct State {
     volume: Volume,
+    /// The volume of a process that does not answer yet.
+    starting_on: Option<Volume>,
+    /// It has started read-only, and has not read the schedules of its tasks.
+    hides_schedules: bool,
     stopping: bool,
     /// Read-only by REST or by the marker.
     frozen: bool,
@@ -137,8 +142,12 @@ impl State {
         self.version.number_after(release.map_or(0, |release| release.saturating_sub(FIRST_RELEASE)))
     }
 
-    /// Applies what time does: a nearly full volume fills up, and then the database closes.
+    /// Applies what time does: tasks run, a nearly full volume fills up, and then the database closes.
     fn catch_up(&mut self, timing: &Timing) {
+        self.hides_schedules &= self.is_frozen();
+        if !self.stopping && !self.is_frozen() {
+            self.volume.write(super::volume::Content::run_tasks);
+        }
         let fills = !self.stopping
             && !self.is_frozen()
             && self.volume.disk() == Disk::Sound
@@ -158,6 +167,8 @@ impl Nexus {
     pub async fn new(name: &str, ip: IpAddr, timing: Timing, ledger: Ledger) -> io::Result<Self> {
         let state = State {
             volume: Volume::default(),
+            starting_on: None,
+            hides_schedules: false,
             stopping: false,
             frozen: false,
             answer_fault: AnswerFault::None,
@@ -228,11 +239,12 @@ impl Nexus {
         if matches!(volume.disk(), Disk::Full(_) | Disk::ReadOnly(_)) {
             return Err(StartError::Disk);
         }
+        self.process.lock().starting_on = Some(volume.clone());
         tokio::time::sleep(self.timing.start).await;
         {
             let mut state = self.process.lock();
             state.frozen = volume.read(|content| content.frozen_marker);
-            state.volume = volume;
+            (state.volume, state.starting_on, state.hides_schedules) = (volume, None, true);
             (state.stopping, state.was_full) = (false, false);
             (state.deadlocked, state.database_closed, state.filling_since) = (false, false, None);
         }
@@ -274,6 +286,12 @@ impl Nexus {
     /// As SIGCONT.
     pub fn thaw(&self) {
         self.port.thaw();
+    }
+
+    /// A script in its pod writes or removes `db/frozen.marker`.
+    pub(crate) fn set_marker(&self, exists: bool) {
+        let state = self.process.lock();
+        state.starting_on.as_ref().unwrap_or(&state.volume).write(|content| content.frozen_marker = exists);
     }
 
     /// An administrator ends the read-only mode. Returns whether it was set.

@@ -2,9 +2,13 @@
 //!
 //! It has its own dice, so a change here leaves the other lines of each seed as they are.
 
+use understudy_core::Step;
 use understudy_model::sim::rng::Rng;
 
-use super::{HOURLY, History, LIFE, LOST_FOR_GOOD, PARTIAL_FAULTS, TIME_PASSES, UNSEEN_CHANGES, When};
+use super::{
+    HOURLY, History, LIFE, LOST_FOR_GOOD, NEED_FILES, PARTIAL_FAULTS, PIN_NOW, REMEDIES, SET_POLICY, TIME_PASSES,
+    UNSEEN_CHANGES, When,
+};
 
 /// More words of the first line, with their odds.
 pub const OPTIONS: [(&str, u64); 4] = [("auto", 12), ("two-targets", 15), ("two-pairs", 10), ("older-points", 15)];
@@ -35,6 +39,9 @@ pub(super) fn vary(history: &mut History, seed: u64, is_away: bool) {
     }
     let test = dice.rng.chance(30).then_some((When::Protected, LOST_FOR_GOOD));
     dice.history.lines.extend(loss.or(test));
+    if dice.rng.chance(8) {
+        dice.clean_up();
+    }
 }
 
 fn is_ordinary(act: &str) -> bool {
@@ -64,6 +71,20 @@ impl Dice<'_> {
                 self.insert(act);
             }
         }
+    }
+
+    /// Begins with a clean-up that deletes too much, and a remedy that leaves gz active.
+    fn clean_up(&mut self) {
+        let remedy = self.rng.pick(&REMEDIES[..3]);
+        let mut lines =
+            Vec::from([(1, SET_POLICY), (1, PIN_NOW), (130, remedy)].map(|(s, act)| (When::AfterSeconds(s), act)));
+        if self.rng.chance(50) {
+            let step = if remedy == REMEDIES[0] { Step::Hold } else { Step::StartUp };
+            let act = self.rng.pick(&["kill the daemon", "freeze the daemon", "understudy abandon RUN --reason test"]);
+            lines.push((When::InStep(step, self.rng.pick(&[0, 1000, 3000, 6000])), act));
+        }
+        lines.push((When::Idle, NEED_FILES));
+        self.history.lines.splice(..0, lines);
     }
 
     /// Adds one after the last line, and returns it.

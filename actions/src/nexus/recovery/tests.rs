@@ -1,0 +1,107 @@
+use std::sync::Arc;
+
+use understudy_clients::nexus::maven::{checksums, versions_in};
+use understudy_core::Step;
+
+use super::*;
+use crate::testing::nexus::FakeNexus;
+use crate::testing::{Gate, context, pair, secret_file};
+
+const LIST: &str = "maven-releases/org/x/maven-metadata.xml";
+
+#[tokio::test]
+async fn what_is_missing_under_the_path_comes_back_once_and_nothing_is_replaced() {
+    let sites = Sites::new().await;
+    for name in ["a/gone 100%", "a/kept", "a/replaced", "ab/outside"] {
+        sites.point.put(&format!("maven-releases/{name}"), "old", 1);
+    }
+    sites.point.put_broken("maven-releases/a/damaged", 1);
+    sites.production.put("maven-releases/a/kept", "old", 1);
+    sites.production.put("maven-releases/a/replaced", "newer", 2);
+
+    let dry_run = sites.recover("maven-releases/a", true).await.unwrap();
+    assert!(dry_run.starts_with("missing at gz: 2 files") && sites.production.inside().uploads.is_empty(), "{dry_run}");
+    let first = sites.recover("maven-releases/a", false).await.unwrap();
+    let second = sites.recover("maven-releases/a", false).await.unwrap();
+
+    assert!(
+        first.ends_with("gz: 1, there already: 1") && second.ends_with("gz: 0, there already: 2"),
+        "{first}\n{second}"
+    );
+    assert_eq!(sites.production.inside().uploads, ["maven-releases/a/gone 100%"]);
+    let left = std::fs::read_to_string(sites.state.path().join("runs/nexus-7-failover").join(LEFT)).unwrap();
+    assert!(left.contains("replaced: production has another") && left.contains("damaged: its content"), "{left}");
+    assert!(!sites.production.inside().asked.iter().any(|path| path.ends_with("/a/kept")), "that counts as a download");
+}
+
+#[tokio::test]
+async fn the_metadata_lists_the_versions_that_production_has_afterwards_in_their_order() {
+    let metadata = |all: &str| -> &'static str {
+        let versions = Vec::from_iter(all.split(' ').map(|one| format!("<version>{one}</version>"))).concat();
+        format!("<release>{}</release><versions>{versions}</versions>", &all[all.len() - 1..]).leak()
+    };
+    for (left, path, expected, release) in
+        [(Some("3 4"), "maven-releases", "1 2 3 4", 4), (None, "maven-releases/org/x/2", "2", 2)]
+    {
+        let sites = Sites::new().await;
+        (1..=3).for_each(|n| sites.point.put(&format!("maven-releases/org/x/{n}/x-{n}.pom"), "pom", 1));
+        sites.point.put(LIST, metadata("1 2 3"), 1);
+        if let Some(left) = left {
+            sites.production.put(LIST, metadata(left), 2);
+            sites.production.put(&format!("{LIST}.sha1"), "outdated", 2);
+        }
+
+        sites.recover(path, false).await.unwrap();
+
+        let served = sites.served(LIST);
+        assert_eq!(versions_in(&served).unwrap().join(" "), expected);
+        assert!(served.starts_with(&format!("<release>{release}<")), "{served}");
+        assert_eq!(sites.served(&format!("{LIST}.sha1")), checksums(&served)[1].1);
+    }
+}
+
+#[tokio::test]
+async fn a_path_or_a_repository_that_does_not_exist_is_no_success() {
+    let sites = Sites::new().await;
+    sites.point.inside().repositories.push("deleted".into());
+
+    for (path, expected) in [
+        ("maven-releases/typo", "has no file under"),
+        ("typo", "It has: maven-releases"),
+        ("deleted", "create it again"),
+    ] {
+        let error = sites.recover(path, false).await.unwrap_err();
+
+        assert!(error.is_permanent() && error.to_string().contains(expected), "{error}");
+    }
+}
+
+struct Sites {
+    point: FakeNexus,
+    production: FakeNexus,
+    state: tempfile::TempDir,
+}
+
+impl Sites {
+    async fn new() -> Self {
+        Self {
+            point: FakeNexus::start().await,
+            production: FakeNexus::start().await,
+            state: tempfile::tempdir().unwrap(),
+        }
+    }
+
+    async fn recover(&self, path: &str, is_dry_run: bool) -> Result<String, StepError> {
+        let password = secret_file("right");
+        let settings = self.production.settings_with_standby(&self.point, password.path());
+        let ctx = context(pair(&settings), Step::Hold, &Arc::<Gate>::default())
+            .with(|read| read.state = self.state.path().into());
+        let done =
+            ctx.local().app().await?.recover(&ctx, &ctx.remote(), Request { path, point: "p", is_dry_run }).await?;
+        Ok(done.detail)
+    }
+
+    fn served(&self, path: &str) -> String {
+        String::from_utf8(self.production.inside().files[path].0.clone().unwrap().into()).unwrap()
+    }
+}
