@@ -38,11 +38,11 @@ pub(super) const DIRECTORIES: &str = r#"find "$1" -path "$1/lost+found" -prune -
     \( -path '*/content/vol-[0-9][0-9]/chap-[0-9][0-9]' -o -path '*/content/[0-9][0-9][0-9][0-9]/??/??/??/??' \) -prune && echo '#end'"#;
 
 /// The properties that were written in the last `$2` minutes, in the directories from `$3` on. `tmp$…` belongs to uploads in progress.
+/// BusyBox drops an `-exec +` that stands in parentheses.
 const PROPERTIES: &str = r#"minutes=$2; shift 2
 for directory; do
-    [ ! -d "$directory" ] ||
-        find "$directory" -maxdepth 1 -type f -name '*.properties' ! -name 'tmp$*' -mmin "-$minutes" \
-            \( -size 0 -exec echo '#empty' \; -o -exec cat {} + \) || exit
+    [ ! -d "$directory" ] || find "$directory" -maxdepth 1 -type f -name '*.properties' ! -name 'tmp$*' -mmin "-$minutes" \
+        \( -size +0 -o -exec echo '#empty' \; \) -exec cat {} + || exit
 done; echo '#end'"#;
 
 /// All inodes of the volume, and the free ones.

@@ -101,8 +101,11 @@ pub(super) struct Copier<'a> {
 
 impl<'a> Copier<'a> {
     pub(super) async fn new(ctx: &'a Context, from: App<'a>, target: &Site<'a>) -> Result<Self, StepError> {
-        let [from, to] = [from, target.app().await?].map(|app| app.with_downloads_within(FILE_WITHIN));
-        Ok(Self { ctx, from, to })
+        let prepared = |app: App<'a>| match app.api.for_many_files(FILE_WITHIN) {
+            Ok(api) => Ok(App { api, ..app }),
+            Err(error) => Err(StepError::permanent(error.to_string())),
+        };
+        Ok(Self { ctx, from: prepared(from)?, to: prepared(target.app().await?)? })
     }
 
     /// Copies one file, unless the target has anything but `replaced` at its path by then.

@@ -77,6 +77,7 @@ async fn pass_on(
     pod: &str,
     port: u16,
 ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
+    connection.set_nodelay(true)?;
     let mut forwarder = pods.portforward(pod, &[port]).await?;
     let mut stream = forwarder.take_stream(port).ok_or("the port was not forwarded")?;
     copy_bidirectional(&mut connection, &mut stream).await?;

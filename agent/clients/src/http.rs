@@ -110,6 +110,9 @@ pub fn shown_call(url: &CallUrl) -> String {
     }
 }
 
+/// Servers and proxies keep an idle connection for longer.
+const IDLE_FOR: Duration = Duration::from_secs(1);
+
 /// An address that can be called.
 #[derive(Debug, Clone)]
 pub struct Endpoint {
@@ -140,7 +143,15 @@ impl Endpoint {
     /// # Errors
     /// [`HttpError::Unusable`] if the URL, `connect_to` or the CA file cannot be used.
     pub fn open(reach: Reach<'_>, within: Duration) -> Result<Self, HttpError> {
-        Self::with_checks(reach, within, true)
+        Self::with_checks(reach, within, true, 0)
+    }
+
+    /// Like [`Endpoint::open`], for many calls that are safe to repeat: a connection is used again.
+    ///
+    /// # Errors
+    /// The same.
+    pub fn with_keep_alive(reach: Reach<'_>, within: Duration) -> Result<Self, HttpError> {
+        Self::with_checks(reach, within, true, usize::MAX)
     }
 
     /// Like [`Endpoint::open`], but it accepts any certificate: send nothing secret. `host` replaces the header `Host`.
@@ -148,11 +159,11 @@ impl Endpoint {
     /// # Errors
     /// The same.
     pub fn unverified(reach: Reach<'_>, host: Option<&str>, within: Duration) -> Result<Self, HttpError> {
-        let endpoint = Self::with_checks(reach, within, false)?;
+        let endpoint = Self::with_checks(reach, within, false, 0)?;
         Ok(Self { host: host.and_then(|host| host.parse().ok()).or(endpoint.host), ..endpoint })
     }
 
-    fn with_checks(reach: Reach<'_>, within: Duration, is_verified: bool) -> Result<Self, HttpError> {
+    fn with_checks(reach: Reach<'_>, within: Duration, is_verified: bool, max_idle: usize) -> Result<Self, HttpError> {
         let target = shown(reach.url);
         let unusable = |why: &str, source| HttpError::Unusable { target: target.clone(), why: why.into(), source };
         let (base, host) = base_of(reach.url, reach.connect_to).map_err(|why| unusable(why, None))?;
@@ -160,9 +171,10 @@ impl Endpoint {
             .redirect(Policy::none())
             .no_proxy()
             .connect_timeout(CONNECT_WITHIN.min(within / 2))
-            // A new connection for each call: an idle one may be broken, and then it is unclear whether the request was
+            // Usually a new connection for each call: an idle one may be broken, and then it is unclear whether the request was
             // sent.
-            .pool_max_idle_per_host(0)
+            .pool_max_idle_per_host(max_idle)
+            .pool_idle_timeout(IDLE_FOR)
             .user_agent(concat!("understudy/", env!("CARGO_PKG_VERSION")));
         if let Some(proxy) = reach.proxy {
             let proxy = Proxy::all(proxy.clone()).map_err(|source| unusable("its proxy", Some(source.into())))?;

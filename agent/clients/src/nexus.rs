@@ -159,6 +159,7 @@ impl NexusError {
 
 /// One address of a Nexus.
 pub struct NexusApi {
+    place: Place,
     endpoint: Endpoint,
     /// The same endpoint with a longer timeout.
     downloads: Endpoint,
@@ -284,7 +285,16 @@ impl NexusApi {
         let (password, recognized) = Default::default();
         let secret = login.as_ref().map(|(user, passwords)| (user, passwords[0].expose_secret()));
         let key = Sha256::digest(format!("{} {:?} {secret:?}", place.url, place.connect_to)).into();
-        Ok(Self { downloads: endpoint.clone(), endpoint, login, password, recognized, key, is_routine: false })
+        Ok(Self {
+            place: place.clone(),
+            downloads: endpoint.clone(),
+            endpoint,
+            login,
+            password,
+            recognized,
+            key,
+            is_routine: false,
+        })
     }
 
     /// For a check that is repeated: after a refusal, it asks for no list [for a while](logins).
@@ -296,7 +306,16 @@ impl NexusApi {
     pub fn without_login(&self) -> Self {
         let (endpoint, downloads) = (self.endpoint.clone(), self.downloads.clone());
         let (password, recognized, key) = Default::default();
-        Self { endpoint, downloads, login: None, password, recognized, key, is_routine: false }
+        Self {
+            place: self.place.clone(),
+            endpoint,
+            downloads,
+            login: None,
+            password,
+            recognized,
+            key,
+            is_routine: false,
+        }
     }
 
     /// Tries each of `earlier` once if the password is refused. Older data holds older passwords.
@@ -330,6 +349,12 @@ impl NexusApi {
     /// Whether there is a login.
     pub fn has_login(&self) -> bool {
         self.login.is_some()
+    }
+
+    /// For the copy of many files, each `within` this time. A new connection through a port forward costs more than a small file.
+    pub fn for_many_files(self, within: Duration) -> Result<Self, HttpError> {
+        let endpoint = Endpoint::with_keep_alive(Reach::from(&self.place), CALL_WITHIN)?;
+        Ok(Self { downloads: endpoint.clone().within(within), endpoint, ..self })
     }
 
     /// Sets the time limit of a download, and of a page of files.

@@ -16,6 +16,9 @@ const MAX_POINTS_IN_TRANSIT: usize = 8;
 /// A pair that promotes repeats a request no sooner.
 const HOURLY_RETRY: Duration = Duration::from_secs(60);
 
+/// An operator who waits for a point gets it as soon as the mirror has room.
+const PIN_RETRY: Duration = Duration::from_secs(5);
+
 impl PairContext<'_> {
     /// Called on every tick.
     pub(crate) fn take_points(&mut self) {
@@ -37,10 +40,12 @@ impl PairContext<'_> {
             && points.held == self.durable.point
             && points.problem.is_none()
             && wanted.is_none();
+        let is_asked_again = self.watch.history.is_pin_postponed
+            && points.requested_ms.is_some_and(|at| self.now.since(at) >= PIN_RETRY);
         let is_due = !points.under_way
             && (!is_done && points.requested_ms.is_none_or(|at| self.now.since(at) >= every)
                 || self.watch.history.has_new_pins
-                || wanted.is_some_and(|from| points.requested_ms < Some(from.boot_ms)));
+                || wanted.is_some_and(|from| points.requested_ms < Some(from.boot_ms) || is_asked_again));
         if !is_due
             || self.is_copy_gone()
             || !(self.may_write() || self.serves_beside_abandoned_clone() && self.has_write_permission())
@@ -63,7 +68,7 @@ impl PairContext<'_> {
             pins: self.watch.history.pins.clone(),
             wanted_from_ms: wanted.map(|from| from.wall_ms),
         };
-        self.watch.history.has_new_pins = false;
+        (self.watch.history.has_new_pins, self.watch.history.is_pin_postponed) = (false, false);
         self.out.push(Command::TakePoint { pair: self.id, point, protected, history, epoch: self.durable.epoch });
     }
 
@@ -107,6 +112,7 @@ impl PairContext<'_> {
         let allowed_ms = millis(self.rules.rpo_max) + if self.rules.plan.holds_hourly { HOURLY_MS } else { 0 };
         let oldest_ms = self.now.wall_ms.saturating_sub(signed(allowed_ms));
         self.watch.points.held = None;
+        self.watch.history.is_pin_postponed = self.watch.history.pin_from.is_some();
         if self.durable.point.is_some_and(|point| point.taken_ms >= oldest_ms) {
             self.watch.points.under_way = false;
             return;

@@ -69,6 +69,9 @@ pub(crate) struct SeenHistory {
     /// The first point from this time on is to be pinned.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pin_from: Option<(Now, Consent)>,
+    /// Whether the mirror had no room for that point.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_pin_postponed: bool,
     /// The run that was given up before an operator last chose a point. Its failure says nothing against that choice.
     pub superseded: Option<RunId>,
     /// The last reading of pins and pools.
