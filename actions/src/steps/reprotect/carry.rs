@@ -44,10 +44,15 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         };
     }
     let app = local.app().await?.on_older_data();
-    app.until_it_answers(ctx).await?.map_err(|error| {
-        let what = format!("Nexus at {site} does not list its repositories. Repair or delete it, then retry");
-        StepError::permanent(what).because(error)
-    })?;
+    match app.until_it_answers(ctx).await? {
+        Ok(()) => {}
+        // The password was changed after the takeover, and this daemon has never had the old one.
+        Err(error) if error.is_refused_login() => return unsearched(error.to_string()).await,
+        Err(error) => {
+            let what = format!("Nexus at {site} does not list its repositories. Repair or delete it, then retry");
+            return Err(StepError::permanent(what).because(error));
+        }
+    }
     if app.frozen_reason().await.is_ok_and(|reason| reason.is_some()) {
         ctx.note(FROZEN, &site.to_owned()).await?;
     }

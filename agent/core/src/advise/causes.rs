@@ -4,6 +4,17 @@ use super::advice::Advice;
 use super::commands::{self, force_in_outage};
 use crate::model::{Act, Cause, PodFault, PodReading, Site, Situation, Until, VolumeState, Writes};
 
+/// For a Nexus at this site that should take writes, and does not.
+pub(super) fn start_here(situation: &Situation<'_>) -> Advice {
+    let is_fault = situation.intent.serving == Site::Local
+        && !matches!(situation.health.cause, Some(Cause::NoPod | Cause::ReadOnlyMode));
+    remedy(situation).filter(|_| is_fault).unwrap_or_else(|| {
+        let here = situation.name(Site::Local);
+        let text = format!("Nexus at {here} takes no writes: start it, or end its read-only mode");
+        Advice::by_hand(Act::StartNexus { site: Site::Local }, text)
+    })
+}
+
 /// None if the cause is unknown, or the rows about moves know better.
 pub(super) fn remedy(situation: &Situation<'_>) -> Option<Advice> {
     let (cause, site) = (situation.health.cause?, situation.intent.serving);
@@ -38,7 +49,7 @@ pub(super) fn remedy(situation: &Situation<'_>) -> Option<Advice> {
         }
         Cause::ReadOnlyMode => {
             let text = "Unless a backup or a move by the other daemon is under way, end that mode as an administrator of Nexus: \
-                        `POST /service/rest/v1/read-only/release`. A failover would copy it";
+                        `POST /service/rest/v1/read-only/release`. After a restore, disable its clean-up tasks first. A failover would copy it";
             Advice::by_hand(Act::EndReadOnly { site }, text)
         }
         Cause::Pod(fault) => return Some(of_pod(situation, fault)),

@@ -78,11 +78,8 @@ fn about(situation: &Situation<'_>, concern: &Concern) -> Option<Advice> {
 /// A return or a `stay` needs a Nexus that works here.
 fn start_nexus(situation: &Situation<'_>) -> Option<Advice> {
     let is_read = situation.rules.plan.reads_sites && !situation.data.is_unread;
-    (is_read && situation.local.serves == Some(false) && !situation.intent.is_returning).then(|| {
-        let here = situation.name(Site::Local);
-        let text = format!("Nexus at {here} takes no writes: start it, or end its read-only mode");
-        Advice::by_hand(Act::StartNexus { site: Site::Local }, text)
-    })
+    (is_read && situation.local.serves == Some(false) && !situation.intent.is_returning)
+        .then(|| causes::start_here(situation))
 }
 
 fn go_back(situation: &Situation<'_>, concern: &Concern) -> Advice {

@@ -1,6 +1,7 @@
 //! The advice while two sites may take writes (X7). It stops the only Nexus that works only if a run is about to replace it.
 
 use super::advice::Advice;
+use super::causes;
 use super::commands::{self, declare};
 use super::route::{point_back, switch, wait_for_role};
 use crate::model::{Act, Activity, Demotion, FenceState, SecondWriter, Site, Situation, Until, VolumeState};
@@ -85,10 +86,7 @@ fn without_fence(situation: &Situation<'_>) -> Advice {
             let text = format!("A return has stopped uploads at {here}. The next command finishes it");
             Advice::run(commands::go_back(situation), text).named(", returning")
         }
-        (None, false, Some(false)) => {
-            let text = format!("Nexus at {here} takes no writes: start it, or end its read-only mode");
-            Advice::by_hand(Act::StartNexus { site: Site::Local }, text).named(", stopped here")
-        }
+        (None, false, Some(false)) => causes::start_here(situation).named(", stopped here"),
         (None, false, Some(true) | None) if situation.rules.plan.reads_sites && situation.route.site.is_none() => {
             let text = format!(
                 "If users are meant to work at {remote}, run `{}`. Otherwise make Nexus there read-only, or stop it",

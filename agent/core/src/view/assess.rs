@@ -2,7 +2,7 @@
 //!
 //! Start reading at [`assess`].
 
-use super::estimate::targets;
+use super::estimate::{loss_at_request, targets};
 use crate::decide::{DrillObstacle, DrillState};
 use crate::detect::PairContext;
 use crate::model::{
@@ -58,7 +58,7 @@ impl Observed {
         Self {
             verdict: pair.watch.verdict,
             self_check_fails: pair.self_check_fails(),
-            loss: Some(pair.bound()),
+            loss: Some(loss_at_request(pair)),
             findings,
             closed: pair.gates_against_auto(),
             copies_in_doubt: in_doubt.map(|image| image.image.clone()).collect(),

@@ -1,7 +1,7 @@
 //! The expected time to recover, from the settings, the last drill and the route's TTL. No decision depends on it.
 
 use crate::detect::PairContext;
-use crate::model::{Drill, PairPolicy, Purpose, RecoveryEstimate, Role, RunKind, Site, Targets, millis};
+use crate::model::{Drill, LossBound, PairPolicy, Purpose, RecoveryEstimate, Role, RunKind, Site, Targets, millis};
 
 // The times of steps are those of `docs/performance.md`, rounded up.
 /// The start of Nexus until a drill has measured it.
@@ -21,6 +21,17 @@ pub(super) fn targets(pair: &PairContext<'_>) -> Targets {
         rto_max_ms: rules.rto_max.map(millis),
         recovery: stands_by
             .then(|| estimate_recovery(rules, pair.run_kind(), pair.durable.drill, pair.watch.route_ttl_s)),
+    }
+}
+
+/// The possible loss that the gate of a failover would meet. It may grow until the outage is declared.
+pub(super) fn loss_at_request(pair: &PairContext<'_>) -> LossBound {
+    match pair.bound() {
+        LossBound::AtMost(loss_ms) if pair.watch.hold.is_none() => {
+            let detection_ms = estimate_recovery(pair.rules, pair.run_kind(), None, None).detection_ms;
+            LossBound::AtMost(loss_ms.saturating_add(detection_ms))
+        }
+        bound => bound,
     }
 }
 
