@@ -43,6 +43,9 @@ pub(crate) struct Expected {
     /// The last known schedule of each task that deletes artifacts, by its id. A read-only Nexus does not report them.
     #[serde(default)]
     pub(crate) schedules: BTreeMap<String, Schedule>,
+    /// Whether the tasks were ever read. Otherwise `schedules` says nothing.
+    #[serde(default)]
+    pub(crate) has_read_tasks: bool,
     /// Why the sample cannot be read, although Nexus answers.
     #[serde(default)]
     pub(crate) fault: Option<String>,

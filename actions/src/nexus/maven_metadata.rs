@@ -1,6 +1,8 @@
 //! Adds copied versions to a `maven-metadata.xml` that users may be changing. Start reading at [`merge`].
 
-use understudy_clients::nexus::maven::{METADATA, checksums, versions_in, with_versions, without_versions};
+use understudy_clients::nexus::maven::{
+    METADATA, checksums, newest_build, versions_in, with_versions, without_versions,
+};
 use understudy_clients::nexus::{NexusApi, NexusError};
 
 use crate::{Gatekeeper, StepError};
@@ -67,7 +69,11 @@ pub(super) async fn recover(
         Ok((None, _)) => return Ok(Recovered::Unchanged),
         Err(_) => return Ok(Recovered::Failed),
     };
-    let base = ours.clone().unwrap_or_else(|| without_versions(&theirs));
+    let base = match newest_build(&theirs).filter(|build| Some(*build) > ours.as_deref().and_then(newest_build)) {
+        Some(build) if has_build(to, path, build).await => theirs.clone(),
+        Some(_) => return Ok(Recovered::Failed),
+        None => ours.clone().unwrap_or_else(|| without_versions(&theirs)),
+    };
     let (listed, mut present) = (versions_in(&base).unwrap_or_default(), Vec::new());
     for version in versions_in(&theirs).unwrap_or_default() {
         if !listed.contains(&version) {
@@ -98,6 +104,18 @@ async fn has_files(api: &NexusApi, path: &str, version: &str) -> Result<bool, Ne
         }
     }
     Ok(false)
+}
+
+/// Whether Maven could resolve this build of the snapshot whose metadata is at `path`.
+async fn has_build(api: &NexusApi, path: &str, (time, number): (&str, &str)) -> bool {
+    let [_, version, artifact, ..] = Vec::from_iter(path.rsplit('/'))[..] else { return false };
+    let (folder, version) = (path.trim_end_matches(METADATA), version.trim_end_matches("SNAPSHOT"));
+    for ending in ["pom", "jar"] {
+        if let Ok(Some(_)) = api.known(&format!("{folder}{artifact}-{version}{time}-{number}.{ending}")).await {
+            return true;
+        }
+    }
+    false
 }
 
 /// Also true of the metadata of a group, which lists no versions.

@@ -17,6 +17,7 @@ use understudy_clients::nexus::copy::Upload;
 use understudy_clients::nexus::maven::METADATA;
 use understudy_clients::nexus::{Asset, NexusApi, NexusError, paths};
 use understudy_clients::text::brief;
+use understudy_core::note::INCOMPLETE;
 
 use super::blobs::Searched;
 use super::copier::{AT_ONCE, Copier, MAY_LACK_VERSIONS, Outcome, Totals, failed, on_one_line};
@@ -77,10 +78,12 @@ impl App<'_> {
             true => StepError::permanent(error.to_string()),
             false => failed("list repositories")(error),
         })?;
+        let is_of_other_type = all.iter().any(|one| one.name == name);
         all.retain(|one| one.sort == "hosted");
         let names = brief(&Vec::from_iter(all.iter().map(|one| one.name.as_str())).join(", "));
         all.into_iter().find(|one| one.name == name).map(|one| one.format).ok_or_else(|| {
             StepError::permanent(match self.site.is_local {
+                _ if is_of_other_type => format!("{name} is a group or a proxy: name one of the hosted repositories {names}"),
                 true => format!("the recovery point has no hosted repository {name}. It has: {names}"),
                 false => format!("Nexus at {site} has no hosted repository {name}. If it was deleted, create it again first. It has: {names}"),
             })
@@ -139,14 +142,18 @@ impl Recovery<'_> {
                 "{point} has no file under {path}: check the path, or choose an older point"
             )));
         }
-        let counted = format!("missing at {site}: {} files, {}", missing.files, size(missing.bytes));
-        ctx.gate.progress(counted.clone());
+        let (files, bytes) = (missing.files, size(missing.bytes));
+        ctx.gate.progress(format!("missing at {site}: {files} files, {bytes} in all"));
         self.refuse_without_room(&missing).await?;
+        let differing = sum.left;
         if !is_dry_run {
-            self.copy(&missing, &counted, &mut sum).await?;
+            self.copy(&missing, &mut sum).await?;
             self.correct_metadata(&missing, &mut sum).await?;
         }
         let Totals { copied, there, left, list, .. } = sum;
+        if !is_dry_run && left > differing {
+            ctx.note(INCOMPLETE, &true).await?;
+        }
         if left > 0 {
             let warning = format!(
                 "files that were not recovered: {left}, listed in {}. `understudy inspect {} {point}` lets you download them",
@@ -157,10 +164,12 @@ impl Recovery<'_> {
         }
         Ok(match is_dry_run {
             true => format!(
-                "{counted}; they are listed in {}, and nothing was copied",
+                "missing at {site}: {files} files, {bytes} in all. They are listed in {}, and nothing was copied",
                 list.with_file_name(MISSING).display()
             ),
-            false => format!("{counted}; files copied to {site}: {copied}, there already: {there}"),
+            false => format!(
+                "missing at {site}: {files} files, {bytes} in all. Copied to {site}: {copied}, there already: {there}"
+            ),
         })
     }
 
@@ -235,6 +244,9 @@ impl Recovery<'_> {
         }
         let Some(asset) = confirmed(&from.api, asset).await? else { return Ok(Err(Outcome::NotNeeded)) };
         Ok(match to.api.known(&asset.name()).await {
+            Ok(None) if self.is_of_replaced_file(&asset).await? => {
+                Err(Outcome::Left("it belongs to a file that has another content now".into()))
+            }
             Ok(None) => Ok(asset),
             Ok(Some(now)) if now.sha1.is_none() || now.sha1 == asset.checksum.sha1 => Err(Outcome::IsThere),
             Ok(Some(_)) => Err(Outcome::Left("production has another content at this path".into())),
@@ -243,6 +255,20 @@ impl Recovery<'_> {
             ))),
             Err(error) => return Err(error),
         })
+    }
+
+    /// An old checksum or signature beside a newer file would fail the builds that verify it.
+    async fn is_of_replaced_file(&self, asset: &Asset) -> Result<bool, NexusError> {
+        let name = asset.name();
+        let mut file = name.as_str();
+        while let Some((rest, "md5" | "sha1" | "sha256" | "sha512" | "asc" | "sig")) = file.rsplit_once('.') {
+            file = rest;
+            if let Some(now) = self.copier.to.api.known(file).await.or_else(unless_answered)? {
+                let then = self.copier.from.api.known(file).await.or_else(unless_answered)?;
+                return Ok(then.is_none_or(|then| then.sha1 != now.sha1));
+            }
+        }
+        Ok(false)
     }
 
     /// The clean-up may have been meant to free space, and a full volume is an outage.
@@ -267,7 +293,7 @@ impl Recovery<'_> {
         }
     }
 
-    async fn copy(&self, missing: &Missing, counted: &str, sum: &mut Totals) -> Result<(), StepError> {
+    async fn copy(&self, missing: &Missing, sum: &mut Totals) -> Result<(), StepError> {
         let copy = |found: Result<Asset, StepError>| async move {
             let asset = found?;
             let outcome = match self.is_metadata(&asset) {
@@ -290,10 +316,11 @@ impl Recovery<'_> {
                 (name, Some(outcome)) => sum.add(&name, &outcome)?,
             }
             done += 1;
+            let (files, bytes, left) = (missing.files, size(missing.bytes), estimate.time_left(done, missing.files));
             self.copier
                 .ctx
                 .gate
-                .progress(format!("{counted}; {done} files are done{}", estimate.time_left(done, missing.files)));
+                .progress(format!("copying {files} missing files, {bytes} in all: {done} are done{left}"));
         }
         Ok(())
     }
@@ -325,6 +352,14 @@ impl Recovery<'_> {
         let unread = |error: std::io::Error| StepError::NotNoted(format!("{}: {error}", self.found.display()));
         let lines = BufReader::new(File::open(&self.found).map_err(unread)?).lines();
         Ok(lines.map(move |line| line.and_then(|line| Ok(serde_json::from_str(&line)?)).map_err(unread)))
+    }
+}
+
+/// A file that Nexus refuses or has damaged counts as absent.
+fn unless_answered<T>(error: NexusError) -> Result<Option<T>, NexusError> {
+    match error {
+        NexusError::Status { status, .. } if status.as_u16() <= 500 => Ok(None),
+        error => Err(error),
     }
 }
 

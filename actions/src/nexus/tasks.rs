@@ -54,7 +54,7 @@ impl App<'_> {
             let report = async |what| if is_trial { Ok(()) } else { ctx.ask_for_follow_up(&subject, what).await };
             // Before the change, because the next attempt would not find the task.
             report(match schedule {
-                Some(_) => format!("the task {name:?} is disabled, so that it does not delete the files again. Correct what it deletes, then enable it in Nexus under System, Tasks"),
+                Some(_) => format!("the task {name:?} is disabled, so that it does not delete the files again. Correct what it deletes, then enable it and check its time in Nexus under System, Tasks"),
                 None => format!("the task {name:?} is disabled and set to Manual, so that it does not delete the files again. Correct what it deletes, then enable it and set its schedule in Nexus under System, Tasks"),
             })
             .await?;

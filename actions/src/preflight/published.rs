@@ -3,10 +3,13 @@
 //! A drill tries only the way to the URL of Nexus, so another conflict would only show after the fence. Start
 //! reading at [`all`].
 
+use std::time::Duration;
+
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::networking::v1::Ingress;
 use kube::{Api, ResourceExt};
 use serde_json::json;
+use tokio::time::timeout;
 use understudy_config::CheckResult;
 
 use crate::clones::isolation::is_of_drill;
@@ -18,7 +21,19 @@ use crate::manifests::workload_objects::WorkloadObjects;
 use crate::workload::deploy;
 use crate::{ReadContext, StepError};
 
+/// The other site may be down, which its own checks report.
+const PLACEHOLDER_WITHIN: Duration = Duration::from_secs(2);
+
 pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
+    let mut results = conflicts(ctx).await;
+    for site in [ctx.remote(), ctx.local()] {
+        let stray = timeout(PLACEHOLDER_WITHIN, site.stray_placeholder()).await.ok().flatten();
+        results.extend(stray.map(|what| CheckResult::warning(what).named("ports and hosts")));
+    }
+    results
+}
+
+async fn conflicts(ctx: &ReadContext) -> Vec<CheckResult> {
     let (Some(client), Ok(resource)) = (&ctx.standby, deploy::load(ctx, None)) else { return Vec::new() };
     let wanted = resource.published();
     if wanted.ports.is_empty() && wanted.hosts.is_empty() {

@@ -1,6 +1,6 @@
 //! Has the name of a stopped Nexus answer 503. An operator deletes its Ingress with it, and Maven remembers a 404 for a day.
 //!
-//! The placeholder stays until Nexus is started at that site again. No step fails for it. Start reading at [`Site::leave_placeholder`].
+//! The placeholder stays until the daemon starts Nexus at that site again. No step fails for it. Start reading at [`Site::leave_placeholder`].
 
 use std::time::Duration;
 
@@ -83,6 +83,17 @@ impl Site<'_> {
             );
             drop(ctx.warn(Some("placeholder"), warning).await);
         }
+    }
+
+    /// A warning if it stands beside the original, because somebody else has started Nexus.
+    pub(crate) async fn stray_placeholder(&self) -> Option<String> {
+        let (nexus, [at, _]) = self.placeholder()?;
+        at.get().await.ok()??;
+        self.copy_of_ingress(&nexus, "").await.ok()??;
+        let (site, namespace, name) = (self.name(), &nexus.namespace, &at.name);
+        Some(format!(
+            "a planned stop has left a second Ingress at {site}. Once Nexus runs there, run `kubectl -n {namespace} delete ingress,service {name}`"
+        ))
     }
 
     /// The resource of Nexus, and where the Ingress and the Service are. None without an operator: then the originals stay.

@@ -147,6 +147,7 @@ impl Pair {
             | Record::Exported { .. }
             | Record::ImageSeen { .. }
             | Record::HistoryChanged { .. }
+            | Record::PointRequested { .. }
             | Record::PinRequested { .. }
             | Record::RouteConfirmed { .. }
             | Record::RepairEnded { .. }

@@ -68,7 +68,10 @@ pub async fn send(daemon: &Endpoint, mut typed: arguments::Change, json: bool) -
         OperatorCommand::Pin { point, pinned, .. } => {
             points::until_pinned(daemon, first.as_str(), point, pinned, json).await?;
         }
-        OperatorCommand::PinNow { .. } => points::until_new_pin(daemon, first.as_str(), asked_ms, json).await?,
+        OperatorCommand::PinNow { .. } => {
+            let point = points::until_new_pin(daemon, first.as_str(), asked_ms, json).await?;
+            answers[0]["point"] = json!(point.to_string());
+        }
         OperatorCommand::Inspect { recover: Some(_), .. } if !waits => {
             show(&format!("`understudy status {first}` shows the progress, and `understudy report` the result.\n"));
         }

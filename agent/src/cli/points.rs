@@ -122,13 +122,13 @@ pub async fn until_pinned(
 ///
 /// # Errors
 /// If none is in time.
-pub async fn until_new_pin(daemon: &Endpoint, name: &str, asked_ms: i64, json: bool) -> Result<(), Failure> {
+pub async fn until_new_pin(daemon: &Endpoint, name: &str, asked_ms: i64, json: bool) -> Result<RecoveryPoint, Failure> {
     let (began, mut shown) = (Instant::now(), None);
     while began.elapsed() < PIN_NOW_WITHIN {
         let (pair, now) = read(daemon, name).await?;
         let is_new = |point: &RecoveryPoint| (asked_ms..=now.timestamp().as_millisecond()).contains(&point.taken_ms);
         if let Some(listed) = points(&pair).iter().find(|listed| listed.pinned && is_new(&listed.point)) {
-            return until_pinned(daemon, name, listed.point, true, json).await;
+            return until_pinned(daemon, name, listed.point, true, json).await.map(|()| listed.point);
         }
         if let Some(why) = pair.point_problem.filter(|why| shown.as_ref() != Some(why)) {
             progress(json, &format!("still waiting: {}\n", shown.insert(why)));

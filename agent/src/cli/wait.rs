@@ -162,7 +162,11 @@ fn verdict(run: &Run, sites: &SiteNames) -> Option<(Exit, Page)> {
                     understudy_words::sites::from(sites)
                 ));
             }
-            (ending_words(run.kind, ending, sites), exit)
+            match exit {
+                Exit::Done if run.is_incomplete() => ("has ended, and files are still missing".into(), Exit::Failed),
+                Exit::Done if run.is_recovery() => ("succeeded".into(), exit),
+                _ => (ending_words(run.kind, ending, sites), exit),
+            }
         }
         Phase::Forward | Phase::RollingBack { .. } => {
             let stuck = run.stuck().find(|step| !run.is_cancelled_by(*step))?;

@@ -31,7 +31,7 @@ messages! {
     recover_count: "Only count them", "仅统计";
     recover_instead: "If only artifacts are missing, bring them back instead. That needs no downtime, and undoes nothing.", "如果只是缺少制品，请改为找回文件：无需停机，也不会撤销任何变更。";
     undoes_last: "Undoes the last", "撤销最近的";
-    down_for_about: "No Nexus for about", "预计停机";
+    expected_downtime: "Expected downtime", "预计停机";
     overwritten(size): "To be overwritten: {size}. That copy adds to the downtime.", "需覆盖的数据：{size}。复制所需的时间会延长停机。";
     suspend_gitops: "Suspend it for Nexus first, or it starts Nexus too early.", "请先暂停 Nexus 的 GitOps，否则它会过早启动 Nexus。";
     dry_run_label: "Dry run", "试运行";

@@ -64,6 +64,9 @@ pub fn sentence(record: &Record, sites: &SiteNames) -> Option<String> {
             history.drilled.len(),
             history.pinned.len()
         ),
+        Record::PointRequested { consent, .. } => {
+            format!("{} has a recovery point taken and pinned: {}", consent.by, consent.reason)
+        }
         Record::PinRequested { point, pinned: true, consent, .. } => {
             format!("{} pins the recovery point of {}: {}", consent.by, date_time(point.taken_ms), consent.reason)
         }

@@ -161,8 +161,10 @@ impl Sampler {
 
     /// A task that is deleted or disabled after an accident is still in the points from before it, so its schedule stays.
     async fn follow_tasks(&mut self, api: &NexusApi) {
+        let Ok(tasks) = api.deleting_tasks().await else { return };
+        self.expected.has_read_tasks = true;
         let schedules = &mut self.expected.schedules;
-        for task in api.deleting_tasks().await.unwrap_or_default() {
+        for task in tasks {
             if task.schedule.is_recurring() && (schedules.len() < MAX_SCHEDULES || schedules.contains_key(&task.id)) {
                 schedules.insert(task.id, task.schedule);
             }

@@ -61,6 +61,38 @@ async fn the_metadata_lists_the_versions_that_production_has_afterwards_in_their
 }
 
 #[tokio::test]
+async fn an_old_checksum_is_not_put_beside_a_newer_file() {
+    let sites = Sites::new().await;
+    for name in ["newer", "newer.sha256", "newer.asc", "newer.asc.md5", "same", "same.sha256"] {
+        sites.point.put(&format!("maven-releases/{name}"), "old", 1);
+    }
+    sites.production.put("maven-releases/newer", "new", 2);
+    sites.production.put("maven-releases/same", "old", 1);
+
+    sites.recover("maven-releases", false).await.unwrap();
+
+    assert_eq!(sites.production.inside().uploads, ["maven-releases/same.sha256"]);
+}
+
+#[tokio::test]
+async fn the_metadata_of_a_snapshot_names_the_newest_build_that_production_has_afterwards() {
+    let path = "maven-releases/org/x/1-SNAPSHOT/maven-metadata.xml";
+    let metadata = |n: u8| -> &'static str {
+        format!("<snapshot><timestamp>2026010{n}.120000</timestamp><buildNumber>{n}</buildNumber></snapshot>").leak()
+    };
+    for (left, expected) in [(1, 2), (3, 3)] {
+        let sites = Sites::new().await;
+        sites.point.put("maven-releases/org/x/1-SNAPSHOT/x-1-20260102.120000-2.pom", "pom", 1);
+        sites.point.put(path, metadata(2), 1);
+        sites.production.put(path, metadata(left), 2);
+
+        sites.recover("maven-releases", false).await.unwrap();
+
+        assert_eq!(sites.served(path), metadata(expected));
+    }
+}
+
+#[tokio::test]
 async fn a_path_or_a_repository_that_does_not_exist_is_no_success() {
     let sites = Sites::new().await;
     sites.point.inside().repositories.push("deleted".into());

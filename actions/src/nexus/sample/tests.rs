@@ -112,7 +112,7 @@ fn walked(volume: &Path, most: usize) -> Walk {
 
 fn blob(path: &str, created_ms: i64) -> Blob {
     let created = jiff::Timestamp::from_millisecond(created_ms).unwrap();
-    Blob { repository: "maven-releases".into(), path: path.into(), created, sha1: Some(ABC.into()) }
+    Blob { repository: "maven-releases".into(), path: path.into(), created, sha1: Some(ABC.into()), size: None }
 }
 
 async fn judged(nexus: &FakeNexus, walk: Walk) -> Result<String, StepError> {

@@ -6,13 +6,14 @@
 
 use tokio::time::{Instant, timeout_at};
 use understudy_core::note::{DAMAGED, READ_MS, SNAPSHOT};
-use understudy_core::{Finding, Note, Step, millis};
+use understudy_core::{Doubt, Finding, Note, Step, millis};
 
 use super::start::note_point;
 use super::way_in;
 use crate::clones::{CloneRef, isolation};
 use crate::context::json_note;
 use crate::k8s::pods;
+use crate::nexus::expected::Expected;
 use crate::nexus::read_only::READ_ONLY;
 use crate::nexus::second_instance::Layout;
 use crate::nexus::verify::Summary;
@@ -22,9 +23,6 @@ use crate::{Context, StepDone, StepError};
 
 /// The note with the tasks that ran when Nexus started.
 const TASKS_RAN: Note<Vec<String>> = json_note("tasks-ran");
-
-/// The name of the doubt that a task may delete files again.
-pub(crate) const TASKS_DOUBT: &str = "tasks";
 
 /// Runs the step.
 ///
@@ -68,12 +66,11 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 /// Disables the tasks that would undo the choice of `point`. For a restore this is the trial of that, before anything stops.
 async fn keep_older_data(ctx: &Context, app: &App<'_>, point: &str, summary: &mut Summary) -> Result<(), StepError> {
     if summary.is_locked_out {
-        return ctx
-            .ask_for_follow_up(
-                "tasks",
-                "without the login no task is disabled, so a clean-up may delete files again".into(),
-            )
-            .await;
+        let what = "without the login no task is disabled, so a clean-up may delete files again";
+        if !Expected::load(ctx).schedules.is_empty() {
+            summary.doubt(Doubt::TASKS.into(), what.into());
+        }
+        return ctx.ask_for_follow_up("tasks", what.into()).await;
     }
     // The note comes first, because a later attempt finds the tasks disabled.
     let ran = match ctx.noted(TASKS_RAN)? {
@@ -85,7 +82,7 @@ async fn keep_older_data(ctx: &Context, app: &App<'_>, point: &str, summary: &mu
     }
     let faults = [ran, app.suspend_tasks(ctx, ctx.input.kind.is_restore()).await?].concat();
     if !faults.is_empty() {
-        summary.doubt(TASKS_DOUBT.into(), faults.join("; "));
+        summary.doubt(Doubt::TASKS.into(), faults.join("; "));
     }
     Ok(())
 }

@@ -2,11 +2,10 @@
 
 use tokio::time::Instant;
 use understudy_core::note::SNAPSHOT;
-use understudy_core::{Note, RunKind, Step};
+use understudy_core::{Doubt, Note, RunKind, Step};
 
 use crate::nexus::expected::Expected;
 use crate::nexus::tasks::HAS_TASKS;
-use crate::steps::on_clone::check::TASKS_DOUBT;
 use crate::workload::data_version::time_of;
 use crate::workload::start::{Saved, Until};
 use crate::{Context, StepError};
@@ -14,14 +13,17 @@ use crate::{Context, StepError};
 /// The note that the tasks were dealt with. An administrator may have enabled them again since.
 const SUSPENDED: Note<bool> = Note::text("suspended");
 
-/// Starts Nexus read-only and disables those tasks, if it has any. The caller ends the read-only mode.
+/// Starts Nexus read-only and disables those tasks, if it may have any. The caller ends the read-only mode.
 ///
 /// # Errors
 /// [`StepError::Permanent`] if they cannot be disabled, although the trial could. Nexus then stays read-only, and serves the files.
 pub(super) async fn start_without(ctx: &Context, deadline: Instant) -> Result<(), StepError> {
     let is_tried = ctx.input.kind == RunKind::Restore;
-    let has_tasks = ctx.has_noted(Step::Check, HAS_TASKS) || !is_tried && !Expected::load(ctx).schedules.is_empty();
-    if !has_tasks || ctx.has_noted(Step::StartUp, SUSPENDED) {
+    let known = Expected::load(ctx);
+    let is_unknown = !known.has_read_tasks && ctx.pair.nexus.as_ref().is_some_and(|nexus| nexus.credentials.is_some());
+    let may_have_tasks =
+        ctx.has_noted(Step::Check, HAS_TASKS) || !is_tried && (is_unknown || !known.schedules.is_empty());
+    if !may_have_tasks || ctx.has_noted(Step::StartUp, SUSPENDED) {
         return Ok(());
     }
     let (site, point) = (ctx.remote(), ctx.noted_by(Step::Clone, SNAPSHOT)?.unwrap_or_default());
@@ -45,7 +47,7 @@ pub(super) async fn start_without(ctx: &Context, deadline: Instant) -> Result<()
         ctx.ask_for_follow_up("ran", what).await?;
     }
     let faults = app.suspend_tasks(ctx, false).await?.join("; ");
-    let is_accepted = !is_tried || ctx.input.accepted_doubts.iter().any(|name| name == TASKS_DOUBT);
+    let is_accepted = !is_tried || ctx.input.accepted_doubts.iter().any(|name| name == Doubt::TASKS);
     if app.is_writable().await {
         app.remove_marker(ctx).await?;
     } else if !faults.is_empty() && !is_accepted {

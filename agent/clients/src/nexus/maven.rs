@@ -51,6 +51,13 @@ pub fn versions_in(metadata: &str) -> Option<Vec<&str>> {
     Some(versions(&metadata[inside(metadata, "versions")?]))
 }
 
+/// The time and the number of the build that the metadata of a snapshot names. The times sort as text.
+#[must_use]
+pub fn newest_build(metadata: &str) -> Option<(&str, &str)> {
+    let snapshot = &metadata[inside(metadata, "snapshot")?];
+    Some((snapshot[inside(snapshot, "timestamp")?].trim(), snapshot[inside(snapshot, "buildNumber")?].trim()))
+}
+
 /// `metadata` with an empty list of versions.
 #[must_use]
 pub fn without_versions(metadata: &str) -> String {

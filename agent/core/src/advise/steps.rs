@@ -33,6 +33,15 @@ pub(crate) fn stuck(StuckStep { run: id, step, cause }: &StuckStep) -> Advice {
             );
             Advice::run(accept, text)
         }
+        StuckCause::OverdueTasks(doubts) => {
+            let (offer, accept) = (abandon(id, "a-task-deletes-again"), retry(id, *step, doubts));
+            let text = format!(
+                "The restore would undo later uploads, and a clean-up may delete the files again. Run `{}`, and choose a point from \
+                 before its policy. If you do not need those files, `{}` goes on",
+                offer.command, accept.command
+            );
+            Advice::run(offer, text)
+        }
         StuckCause::Damage { has_other_way: true } => {
             let offer = abandon(id, "the-copy-is-damaged");
             let text =

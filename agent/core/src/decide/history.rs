@@ -9,7 +9,7 @@ use super::points::leaves_image_alone;
 use crate::detect::{Measured, PairContext};
 use crate::model::{
     Command, Consent, MAX_PINS, PIN_NOW_WITHIN, Phase, Record, RecoveryPoint, Refusal, Request, Role, Run, Site,
-    Verdict,
+    Verdict, millis, signed,
 };
 use crate::run::RunState;
 
@@ -90,25 +90,27 @@ impl PairContext<'_> {
     pub(super) fn pin_now(&mut self, consent: Consent) -> Result<String, Refusal> {
         self.refuse_without_points()?;
         self.refuse_pin(true)?;
-        self.watch.history.pin_from = Some((self.now + WRITE_DELAY, consent));
+        self.journal(Record::PointRequested { pair: self.name(), from_ms: (self.now + WRITE_DELAY).wall_ms, consent });
         let (here, there) = (self.site(Site::Local), self.site(Site::Remote));
         Ok(format!("taking a recovery point at {there}. It is pinned once it has arrived at {here}"))
     }
 
     /// Pins the point of `pin now` once it is listed. Called on every tick.
     pub(super) fn pin_arrived_point(&mut self) {
-        let Some((from, consent)) = self.watch.history.pin_from.clone() else { return };
+        let Some((from_ms, consent)) = self.durable.pin_from.clone() else { return };
         // A clock that was set back may have left points in the future.
-        let arrived = self
-            .listed_points()
-            .iter()
-            .copied()
-            .find(|point| (from.wall_ms..=self.now.wall_ms).contains(&point.taken_ms));
-        if self.now.since(from.boot_ms) >= PIN_NOW_WITHIN
-            || arrived.is_some_and(|point| self.pin(point, true, consent).is_ok())
-        {
-            self.watch.history.pin_from = None;
+        let times = from_ms..=self.now.wall_ms.min(from_ms + signed(millis(PIN_NOW_WITHIN)));
+        if let Some(point) = self.listed_points().iter().copied().find(|point| times.contains(&point.taken_ms)) {
+            // After a refusal the next tick tries again.
+            drop(self.pin(point, true, consent));
         }
+    }
+
+    /// The time that `pin now` wants a point from, and how long ago that is. None once a new point would be too late.
+    pub(super) fn wanted_point(&self) -> Option<(i64, Duration)> {
+        let (from_ms, _) = self.durable.pin_from.as_ref()?;
+        let waited = Duration::from_millis(u64::try_from(self.now.wall_ms - from_ms).ok()?);
+        (waited < PIN_NOW_WITHIN).then_some((*from_ms, waited))
     }
 
     /// Handles `use-point`. A preparation on another point is discarded, and the next request names the new loss (S8).

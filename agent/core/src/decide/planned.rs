@@ -106,7 +106,10 @@ pub(super) fn refuse_kind(pair: &PairContext<'_>, kind: RunKind) -> Result<(), R
         }
         _ => {}
     }
-    if let Some(run) = pair.durable.open_run().filter(|run| run.kind == RunKind::Inspect && run.phase == Phase::Forward)
+    if let Some(run) = pair
+        .durable
+        .open_run()
+        .filter(|run| run.kind == RunKind::Inspect && run.phase == Phase::Forward && !run.is_recovery())
     {
         return refuse(format!("an inspection is open: `understudy abandon {} --reason done` closes it", run.id));
     }

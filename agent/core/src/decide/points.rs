@@ -26,8 +26,7 @@ impl PairContext<'_> {
             return;
         }
         self.pin_arrived_point();
-        let wanted =
-            self.watch.history.pin_from.as_ref().map(|(from, _)| *from).filter(|from| from.boot_ms <= self.now.boot_ms);
+        let wanted = self.wanted_point();
         let every = self.rules.plan.clone.as_ref().map_or(HOURLY_RETRY, |clone| clone.every);
         let is_healthy = self.watch.verdict == Verdict::Up && !self.is_read_unusable();
         let points = &mut self.watch.points;
@@ -45,7 +44,9 @@ impl PairContext<'_> {
         let is_due = !points.under_way
             && (!is_done && points.requested_ms.is_none_or(|at| self.now.since(at) >= every)
                 || self.watch.history.has_new_pins
-                || wanted.is_some_and(|from| points.requested_ms < Some(from.boot_ms) || is_asked_again));
+                || wanted.is_some_and(|(_, waited)| {
+                    points.requested_ms.is_none_or(|at| self.now.since(at) > waited) || is_asked_again
+                }));
         if !is_due
             || self.is_copy_gone()
             || !(self.may_write() || self.serves_beside_abandoned_clone() && self.has_write_permission())
@@ -66,7 +67,7 @@ impl PairContext<'_> {
         let history = HistoryInput {
             drilled,
             pins: self.watch.history.pins.clone(),
-            wanted_from_ms: wanted.map(|from| from.wall_ms),
+            wanted_from_ms: wanted.map(|(from_ms, _)| from_ms),
         };
         (self.watch.history.has_new_pins, self.watch.history.is_pin_postponed) = (false, false);
         self.out.push(Command::TakePoint { pair: self.id, point, protected, history, epoch: self.durable.epoch });
@@ -112,7 +113,7 @@ impl PairContext<'_> {
         let allowed_ms = millis(self.rules.rpo_max) + if self.rules.plan.holds_hourly { HOURLY_MS } else { 0 };
         let oldest_ms = self.now.wall_ms.saturating_sub(signed(allowed_ms));
         self.watch.points.held = None;
-        self.watch.history.is_pin_postponed = self.watch.history.pin_from.is_some();
+        self.watch.history.is_pin_postponed = self.wanted_point().is_some();
         if self.durable.point.is_some_and(|point| point.taken_ms >= oldest_ms) {
             self.watch.points.under_way = false;
             return;

@@ -9,8 +9,8 @@ use super::clock::ClockDoubt;
 use super::failure_history::AlertInputs;
 use super::observations::Observations;
 use crate::model::{
-    Consent, HealthReading, HistoryReading, Now, PairPolicy, PoolSpace, RecoveryPoint, RunId, Site, SitesReading,
-    TargetReading, Verdict, VolumeState, Writers,
+    HealthReading, HistoryReading, Now, PairPolicy, PoolSpace, RecoveryPoint, RunId, Site, SitesReading, TargetReading,
+    Verdict, VolumeState, Writers,
 };
 
 /// A hold-down that is running.
@@ -66,10 +66,7 @@ pub(crate) struct SeenHistory {
     pub pins: Vec<(RecoveryPoint, bool)>,
     /// Whether one of them was not sent yet.
     pub has_new_pins: bool,
-    /// The first point from this time on is to be pinned.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub pin_from: Option<(Now, Consent)>,
-    /// Whether the mirror had no room for that point.
+    /// Whether the mirror had no room for the point of `pin now`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_pin_postponed: bool,
     /// The run that was given up before an operator last chose a point. Its failure says nothing against that choice.

@@ -23,6 +23,9 @@ pub struct Doubt {
 }
 
 impl Doubt {
+    /// The name of the doubt that an overdue task deletes files again.
+    pub const TASKS: &str = "tasks";
+
     /// The texts of `doubts`, on one line.
     pub fn describe(doubts: &[Self]) -> String {
         doubts.iter().map(|doubt| doubt.text.as_str()).collect::<Vec<_>>().join("; ")

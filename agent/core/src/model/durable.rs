@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::alert::Alert;
-use super::approval::Request;
+use super::approval::{Consent, Request};
 use super::clients::Clients;
 use super::comparison::Comparison;
 use super::copies::Interrupted;
@@ -108,6 +108,9 @@ pub struct DurablePair {
     /// Who has pinned a point, and why.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pins: Vec<Pin>,
+    /// The first point from this time on is to be pinned.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pin_from: Option<(i64, Consent)>,
     /// The point that a failover in this outage uses in place of the newest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub chosen: Option<RecoveryPoint>,

@@ -26,6 +26,9 @@ pub const FOLLOW_UP: Note<String> = Note::text("warning-follow-up");
 pub const RECOVER: Note<String> = Note::text("recover");
 /// Of `hold`: it only counts and lists them.
 pub const DRY_RUN: Note<bool> = Note::text("dry-run");
+
+/// Of `hold`: a recovery could not copy all missing files.
+pub const INCOMPLETE: Note<bool> = Note::text("incomplete");
 /// Of `clone`, `survey` and `flatten`: the run that has made the clone.
 pub const MADE_BY: Note<String> = Note::text("run");
 /// Of `clone`: it must clone a recovery point that is older than this one.

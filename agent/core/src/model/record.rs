@@ -237,6 +237,15 @@ pub enum Record {
         /// All that is known now.
         history: Box<History>,
     },
+    /// An operator has a recovery point taken, which is pinned once it has arrived.
+    PointRequested {
+        /// The pair.
+        pair: PairName,
+        /// The earliest time of that point, in milliseconds since the Unix epoch.
+        from_ms: i64,
+        /// Who, and why.
+        consent: Consent,
+    },
     /// An operator pins a recovery point, or unpins it.
     PinRequested {
         /// The pair.
@@ -752,6 +761,7 @@ impl Record {
             | Record::PointArrived { pair, .. }
             | Record::PointsLost { pair }
             | Record::HistoryChanged { pair, .. }
+            | Record::PointRequested { pair, .. }
             | Record::PinRequested { pair, .. }
             | Record::PointChosen { pair, .. }
             | Record::OldSiteRead { pair, .. }

@@ -36,7 +36,6 @@ use super::witness::WitnessSays;
 impl DurablePair {
     /// Applies one record. `at` is the record's own time.
     pub fn apply(&mut self, record: &Record, at: Now) {
-        self.remember_pin(record);
         match record {
             // A start does not forget that another replica has led.
             Record::Following { leader: None, .. } if !self.leadership.leads() => {}
@@ -93,6 +92,7 @@ impl DurablePair {
 
     /// Applies a record as the replica that wrote it did.
     fn apply_own(&mut self, record: &Record, at: Now) {
+        self.remember_pin(record);
         self.drills.take(record, self.run.as_ref(), at);
         match record {
             Record::Requested { request } => {
@@ -301,7 +301,12 @@ impl DurablePair {
 
     fn remember_pin(&mut self, record: &Record) {
         let pin = match record {
+            Record::PointRequested { from_ms, consent, .. } => {
+                self.pin_from = Some((*from_ms, consent.clone()));
+                return;
+            }
             Record::PinRequested { point, pinned: true, consent, .. } => {
+                self.pin_from.take_if(|(from_ms, _)| point.taken_ms >= *from_ms);
                 Pin { point: *point, by: consent.by.clone(), reason: consent.reason.clone() }
             }
             Record::Noted { run, key, value, .. }

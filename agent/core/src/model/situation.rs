@@ -107,6 +107,8 @@ pub(crate) enum StuckCause {
     /// The run needs the mirrored image, which is gone.
     ImageGone,
     Doubts(Vec<Doubt>),
+    /// A restore has these doubts, and one of them says that it may not bring the files back.
+    OverdueTasks(Vec<Doubt>),
     /// The data is damaged. The run may be one that can be given up for a recovery point.
     Damage {
         has_other_way: bool,

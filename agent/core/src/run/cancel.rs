@@ -52,13 +52,13 @@ impl RunState {
         }
         assert!(!run.is_past_no_return(), "a run is stopped before its point of no return or not at all");
         let id = run.id.clone();
-        let moves = run.is_moving();
+        let (moves, fate) = (run.is_moving(), run.fate_of_changes());
         let is_routine = run.is_preparing() || run.is_sound_inspection();
         pair.journal(Record::RunStopping { pair: pair.name(), run: id.clone(), why: why.into() });
         if moves {
             page_of_stop(pair, &id, why);
         } else if !is_routine {
-            pair.page(PageKind::Stopped, format!("run {id} was cancelled: {why}. Its changes are undone"));
+            pair.page(PageKind::Stopped, format!("run {id} was cancelled: {why}. {fate}"));
         }
         pair.cancel_preparation();
         self.leave_unsent(pair);

@@ -1,6 +1,6 @@
 //! The progress of a run through its plan: which steps may start, and which must be undone.
 
-use crate::model::note::{COPIED_BACK, RECOVER};
+use crate::model::note::{COPIED_BACK, INCOMPLETE, RECOVER};
 use crate::model::{DataFault, Notes, Row, Run, RunKind, Step, StepStatus};
 
 impl Run {
@@ -68,6 +68,19 @@ impl Run {
     /// Whether it is an inspection that copies lost files back.
     pub fn is_recovery(&self) -> bool {
         Notes::of(&self.notes).has(Step::Hold, &RECOVER)
+    }
+
+    /// Whether it is a recovery after which files are still missing.
+    pub fn is_incomplete(&self) -> bool {
+        Notes::of(&self.notes).has(Step::Hold, &INCOMPLETE)
+    }
+
+    /// What becomes of its work if it is cancelled.
+    pub(crate) fn fate_of_changes(&self) -> &'static str {
+        match self.is_recovery() && self.was_begun(Step::Hold) {
+            true => "The files that it has copied stay, and the same command copies the rest",
+            false => "Its changes are undone",
+        }
     }
 
     /// Why the run cannot continue, if such a step has failed.

@@ -89,7 +89,7 @@ impl PairContext<'_> {
         self.journal(Record::Outcome { pair: self.name(), run: run.clone(), step, attempt, result, again_ms });
         let (Some(message), Some(open)) = (failed, self.durable.open_run()) else { return };
         let mut hint = match open.is_cancelled_by(step) {
-            true if step.is_preparation() => "Its changes are undone".to_owned(),
+            true if step.is_preparation() => open.fate_of_changes().to_owned(),
             true => {
                 return self
                     .page(PageKind::Stuck, format!("run {run}: {step} failed: {message}. The run is rolled back"));

@@ -1,7 +1,7 @@
 //! Why a step is stuck, by the type of its cause. `advise/steps.rs` says what to do about it (L6).
 
 use crate::detect::PairContext;
-use crate::model::{DataFault, Phase, Run, Site, Step, StuckCause, StuckStep};
+use crate::model::{DataFault, Doubt, Phase, Run, Site, Step, StuckCause, StuckStep};
 
 impl PairContext<'_> {
     /// Describes `step`, which is stuck in `run`.
@@ -14,6 +14,11 @@ impl PairContext<'_> {
                 StuckCause::NotRetried { why, reads_result: run.overdue_promote().is_some() }
             }
             _ if needs_image && run.phase == Phase::Forward && self.is_copy_gone() => StuckCause::ImageGone,
+            Some(DataFault::Doubt)
+                if run.kind.is_restore() && run.doubts.iter().any(|one| one.name == Doubt::TASKS) =>
+            {
+                StuckCause::OverdueTasks(run.doubts.clone())
+            }
             Some(DataFault::Doubt) => StuckCause::Doubts(run.doubts.clone()),
             Some(DataFault::Damage) => {
                 StuckCause::Damage { has_other_way: may_cancel && run.kind.is_failover() && self.has_point_to_clone() }

@@ -18,7 +18,7 @@ pub(super) fn figures(pair: &PairView, point: RecoveryPoint, dry_run: &DryRun, n
     html! {
         dl.large {
             div.bad { dt { (language.undoes_last()) } dd { (language.rounded(now.wall_ms.abs_diff(point.taken_ms))) } }
-            div.warn { dt { (language.down_for_about()) } dd { (known(downtime)) } }
+            div.warn { dt { (language.expected_downtime()) } dd { (known(downtime)) } }
         }
         dl.decision {
             div { dt { (language.data()) } dd { (language.overwritten(known(plan.map(|plan| size(plan.bytes))))) } }

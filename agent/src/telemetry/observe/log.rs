@@ -55,6 +55,7 @@ pub fn line(record: &Record, sites: &SiteNames) {
         Record::PointBegun { point, .. } => debug!(pair, %point, "recovery point started"),
         Record::PointArrived { point, .. } => debug!(pair, %point, "recovery point complete"),
         Record::HistoryChanged { .. } => debug!(pair, "older recovery points changed"),
+        Record::PointRequested { consent, .. } => info!(pair, by = consent.by, "pinned recovery point requested"),
         Record::PinRequested { point, pinned, consent, .. } => {
             info!(pair, %point, pinned, by = consent.by, "pin requested")
         }
