@@ -281,11 +281,7 @@ is_missing() { [ "$(at users curl -sS -m 20 -o /dev/null -w '%{http_code}' "http
 
 # Pins a point that holds every upload so far, and writes it to $past/pinned.
 pin_the_present() {
-  # A point holds what was acknowledged a second before it.
-  local after=$(($(now_ms) + 2000))
-  soon 180 "a point holds the uploads" seen ".history.points[-1].point > $after"
-  expect "the newest point is pinned" understudy_ pin "$pair" newest
-  soon 10 "status shows that" seen "any(.history.points[]; .pinned and .point > $after)"
+  expect "the present is pinned" understudy_ pin "$pair" now
   seen '[.history.points[] | select(.pinned)][-1].point' >"$past/pinned"
 }
 is_listed() { seen "any(.history.points[]; .point == $1 and ($2))"; } # POINT FILTER

@@ -1,0 +1,81 @@
+# assets.sh - what the daemon costs a Nexus with many assets, and how long its runs take there, with the settings that `init` writes.
+# The assets are rows that are inserted into H2, and share one blob. Each size adds a row to tests/bench/results/assets.jsonl.
+# shellcheck shell=bash disable=SC2154,SC2034 # the variables are those of tests/lab/lab
+
+assets() { # COUNT...: rising. A lab that is up is used.
+  local count
+  for count in "$@"; do [[ $count =~ ^[0-9]+$ ]] || die "not a number of assets: $count"; done
+  scenario=assets
+  if [ ! -e "$LAB" ]; then
+    OSD_BYTES=$((16 << 30)) LAB_VOLUME=8Gi LAB_GRACE=15 LAB_TAKEOVER=clone up_sites
+    touch "$LAB/spent"
+    run_init --no-drill
+    expect "a gets a Maven repository" make_repository maven
+  fi
+  for count in "$@"; do scenario="assets $count"; announce "$scenario"; noted with_assets "$count"; done
+}
+
+with_assets() { # COUNT
+  local figures=() since run late
+  figure() { figures+=(--argjson "$1" "$2"); say "  $1: $2"; } # NAME NUMBER
+  gone "$LAB/run/us/${daemon_dir/#us/understudy}.pid" || send_signal KILL us/understudy
+  insert_assets "$1"
+  start_daemon
+  slowly 900 "a point has the assets" seen ".verdict == \"Up\" and .point > $(now_ms)"
+  since=$SECONDS; expect "a drill passes" understudy_ drill "$pair" --wait
+  figure drill_s $((SECONDS - since))
+
+  figure nexus_percent "$(nexus_percent)"
+  send_signal STOP us/understudy
+  figure nexus_alone_percent "$(nexus_percent)"
+  since=$(nexus_ticks); expect "Nexus lists one page" nexus_at a 'assets?repository=maven' -m 900
+  figure page_cpu_s "$(jq -n "($(nexus_ticks) - $since) / 100")"
+  send_signal CONT us/understudy
+  slowly 400 "the next point has arrived" seen ".verdict == \"Up\" and .point > $(now_ms)"
+
+  late=$(upload_jar); sleep 2; on_volume a 'sync -f .'
+  since=$SECONDS; outage_is_approved
+  figure takeover_s $((SECONDS - since))
+  run=$(seen .run.id | jq -r .)
+  old_site_is_back
+  soon 300 "Nexus answers at a" nexus_at a status
+  since=$SECONDS; soon 900 "the report lists the late upload" grep -F "$late" "$LAB/newcomer/state/runs/$run/lost.json"
+  figure list_s $((SECONDS - since))
+  from_record=$(newest) since=$SECONDS; expect "the service returns" returns
+  figure return_s $((SECONDS - since))
+  figure carry_s "$(durations | jq '.carry / 1000 | round')"
+  expect "a has the late upload" as_admin -o /dev/null "http://a:$port/repository/maven/$late"
+  journal_verifies
+  jq -nc --arg at "$(date -u +%FT%TZ)" --arg commit "$(commit)" --argjson assets "$1" "${figures[@]}" '$ARGS.named' |
+    tee -a "$root/tests/bench/results/assets.jsonl"
+}
+
+# Prints its path.
+upload_jar() {
+  local version; version=$(now_ms)
+  as_admin -T "$LAB/users/first/1" "http://a:$port/repository/maven/lab/new/$version/new-$version.jar" && echo "lab/new/$version/new-$version.jar"
+}
+
+# Into a copy of the database, which then replaces that of the stopped process.
+insert_assets() { # COUNT
+  local path; path=$(upload_jar); sleep 2
+  send_signal STOP a/nexus; on_volume a 'cat db/nexus.mv.db' >"$LAB/nexus.mv.db"
+  expect "the repository gets $1 assets" java -Xmx6g -cp "$(find "$UNDERSTUDY_NEXUS" -name 'h2-*.jar')" org.h2.tools.Shell -user '' -password '' \
+    -url "jdbc:h2:$LAB/nexus;CACHE_SIZE=2000000" -sql "
+    insert into maven2_asset (repository_id, path, kind, asset_blob_id, attributes, asset_blob_size)
+      select repository_id, '/lab/many/' || (10000000 + x) || '/many-' || (10000000 + x) || '.jar', kind, asset_blob_id, attributes, asset_blob_size
+      from system_range((select count(*) + 1 from maven2_asset), $1), (select * from maven2_asset where path = '/$path' limit 1);
+    set cache_size 16384; analyze; shutdown compact"
+  on_volume a 'cat >db/new; chown 200:200 db/new; mv db/new db/nexus.mv.db; sync -f .' <"$LAB/nexus.mv.db"
+  send_signal KILL a/nexus
+  slowly 600 "Nexus serves the last of them" as_admin -o /dev/null "http://a:$port/repository/maven/lab/many/$((10000000 + $1))/many-$((10000000 + $1)).jar"
+}
+
+# Hundredths of a second of processor time.
+nexus_ticks() { kubectl_at a -n "$namespace" exec "$(pod_name a)" -c nxrm-app -- cat /proc/1/stat | awk '{ print $14 + $15 }'; }
+# Of one core, over two minutes with an upload every five seconds.
+nexus_percent() {
+  local before since; before=$(nexus_ticks) since=$SECONDS
+  for _ in {1..24}; do upload_jar >/dev/null; sleep 5; done
+  jq -n "($(nexus_ticks) - $before) / $((SECONDS - since)) * 100 | round / 100"
+}
