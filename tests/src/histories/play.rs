@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 use understudy_agent::Watcher;
 use understudy_agent::replay::replay;
 use understudy_clients::clock::wall_ms;
-use understudy_core::{OperatorCommand, PairView, Phase, ProtectionState, Record, Step};
+use understudy_core::{Act, Next, OperatorCommand, PairView, Phase, ProtectionState, Record, Step};
 use understudy_fakes::side::Side;
 
 use super::history::{
@@ -258,15 +258,22 @@ impl Play<'_> {
         Ok(is_protected)
     }
 
-    /// Both sites work, so the second pair is Protected too, without a command.
+    /// Both sites work, so the second pair is Protected too, without a command. It shares the operator of Nexus, and its upgrades.
     async fn await_protected_neighbour(&self) -> anyhow::Result<()> {
-        let limit = now() + 2 * NOTICED_WITHIN;
+        let (limit, mut longer) = (now() + 2 * NOTICED_WITHIN, Duration::ZERO);
         while self.sites.neighbour.is_some() {
             let protection = self.operator.status_of(1).await.map(|(pair, _)| pair.protection);
             if protection.as_ref().is_some_and(|protection| protection.state == ProtectionState::Protected) {
                 break;
             }
-            ensure!(now() < limit, "disturbed neighbour: it is not Protected: {protection:?}");
+            if let Some(Next::ByHand { act: Act::UpgradeNexus { .. }, .. }) = protection.as_ref().map(|one| &one.action)
+            {
+                self.sites.upgrade_operator(Side::B);
+                self.sites.confirm_operator(Side::B, NEIGHBOUR);
+                // The daemon repeats a failed preflight after this time.
+                longer = 300 * SECOND;
+            }
+            ensure!(now() < limit + longer, "disturbed neighbour: it is not Protected: {protection:?}");
             sleep(10 * SECOND).await;
         }
         Ok(())

@@ -8,7 +8,7 @@ use super::context::PairContext;
 use super::watch::SeenHealth;
 use crate::model::{
     Cause, Domain, HealthQuery, HealthReading, Identity, LoggedFault, PodFault, Problem, RECENT_MS, Reading, Site,
-    VOLUME_FULL_PERCENT, VOLUME_SHORT_PERCENT, VolumeState,
+    VOLUME_FULL_PERCENT, VOLUME_SHORT_PERCENT, VolumeState, Writes,
 };
 
 /// Readings come at least once a minute, and may wait for several timeouts.
@@ -23,6 +23,7 @@ impl PairContext<'_> {
         let since_wall_ms = failed.map(|since| since.wall_ms).chain(alerted).min();
         let is_doubted = self.service_readings().any(|reading| !reading.is_up())
             || self.is_other_nexus()
+            || self.refuses_writes_here()
             || self.health().is_some_and(|health| health.database_fails)
             || self.has_left_its_volume() && !self.has_kept_its_data();
         let since_wall_ms = since_wall_ms.or(is_doubted.then_some(self.now.wall_ms));
@@ -39,10 +40,12 @@ impl PairContext<'_> {
         if self.is_other_nexus() && !self.service_readings().any(Reading::is_down) {
             reading.identity.get_or_insert(Identity::Other);
         }
+        let is_read_only = reading.is_read_only && self.refuses_writes_here();
         let seen = &mut self.watch.health;
         if seen.site != Some(site) {
             *seen = SeenHealth { site: Some(site), ..SeenHealth::default() };
         }
+        seen.stays_read_only = is_read_only && seen.newest.as_ref().is_some_and(|(_, last)| last.is_read_only);
         seen.has_database_failed =
             reading.database_fails && seen.newest.as_ref().is_some_and(|(_, last)| last.database_fails);
         match reading.identity {
@@ -76,7 +79,19 @@ impl PairContext<'_> {
 
     /// Whether the readings show an outage, whatever the probes say: the settings may have none that needs the data.
     pub fn is_read_unusable(&self) -> bool {
-        self.is_other_nexus() || self.health().is_some() && self.watch.health.has_database_failed
+        let seen = &self.watch.health;
+        self.is_other_nexus()
+            || self.health().is_some()
+                && (seen.has_database_failed || seen.stays_read_only && self.refuses_writes_here())
+    }
+
+    /// Whether users reach a read-only Nexus at this site, and no run is about to change that. Often no probe writes here.
+    fn refuses_writes_here(&self) -> bool {
+        self.serving_site() == Site::Local
+            && self.durable.open_run().is_none_or(|run| run.stuck().next().is_some())
+            && self
+                .sites()
+                .is_some_and(|sites| sites.local.nexus == Writes::Refused && sites.route.site() != Some(Site::Remote))
     }
 
     /// Whether users reach a Nexus without their data. A new installation does not know the daemon's user.

@@ -164,6 +164,9 @@ pub(crate) struct SeenHealth {
     pub newest: Option<(u64, Box<HealthReading>)>,
     /// Whether the database has failed in the last two.
     pub has_database_failed: bool,
+    /// Whether Nexus at this site was read-only in the last two.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub stays_read_only: bool,
     /// The volume on which Nexus was last found to hold its data.
     pub same_on: Option<VolumeState>,
     /// The size of the claim when it was last found full.

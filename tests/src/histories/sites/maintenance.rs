@@ -41,11 +41,17 @@ impl Sites {
     /// Gives the operator at `side` the newest Nexus so far. Returns whether the pair's Nexus follows it.
     pub fn upgrade_operator(&self, side: Side) -> bool {
         self.world().site(side).upgrade_operator(&self.newest_tag());
-        let namespace = self.world().site(side).kube.object("Namespace", "", &self.world().plan.namespace);
-        self.edit(side, namespace.filter(|_| side != self.routed()), |namespace| {
+        if side != self.routed() {
+            self.confirm_operator(side, &self.world().plan.namespace);
+        }
+        self.does_operator_choose_version()
+    }
+
+    /// What `preflight` asks of a pair without drills.
+    pub fn confirm_operator(&self, side: Side, namespace: &str) {
+        self.edit(side, self.world().site(side).kube.object("Namespace", "", namespace), |namespace| {
             namespace["metadata"]["annotations"] = json!({ OPERATOR_STARTS: self.newest_tag() });
         });
-        self.does_operator_choose_version()
     }
 
     /// Whether the Secret of Nexus at `side`, or a kept copy of it, has the value that it was last given.
