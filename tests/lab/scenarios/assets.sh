@@ -2,8 +2,9 @@
 # The assets are rows that are inserted into H2, and share one blob. Each size adds a row to tests/bench/results/assets.jsonl.
 # shellcheck shell=bash disable=SC2154,SC2034 # the variables are those of tests/lab/lab
 
-assets() { # COUNT...: rising. A lab that is up is used.
+assets() { # COUNT... | idle. The counts rise. A lab that is up is used.
   local count
+  if [ "$*" = idle ]; then idle_cost; return; fi
   for count in "$@"; do [[ $count =~ ^[0-9]+$ ]] || die "not a number of assets: $count"; done
   scenario=assets
   if [ ! -e "$LAB" ]; then
@@ -78,4 +79,19 @@ nexus_percent() {
   local before since; before=$(nexus_ticks) since=$SECONDS
   for _ in {1..24}; do upload_jar >/dev/null; sleep 5; done
   jq -n "($(nexus_ticks) - $before) / $((SECONDS - since)) * 100 | round / 100"
+}
+
+# The same by thread, in turns with and without the daemon. For long after its start, a JVM spends much of its time on compiling.
+idle_cost() {
+  local turn before since
+  thread_ticks() {
+    kubectl_at a -n "$namespace" exec "$(pod_name a)" -c nxrm-app -- sh -c 'cat /proc/1/task/*/stat 2>/dev/null; true' |
+      awk '/CompilerThre/ { sum += $15 + $16 } END { print sum }'
+  }
+  for turn in CONT STOP CONT STOP CONT STOP; do
+    send_signal $turn us/understudy
+    before=$(thread_ticks) since=$SECONDS
+    say "  after SIG$turn to the daemon: $(nexus_percent) % of a core, and $(jq -n "($(thread_ticks) - $before) / $((SECONDS - since))") % for the compiler"
+  done
+  send_signal CONT us/understudy
 }
