@@ -3,9 +3,11 @@
 //! Every object is annotated with the run that created it, and nothing else is ever deleted (X3). The journal names the
 //! clone, but only the site shows whether it has served (X9). Start reading at [`CloneRef::of`].
 
+pub(crate) mod init_pod;
 pub(crate) mod isolation;
 pub(crate) mod objects;
 pub(crate) mod origin;
+mod placement;
 pub(crate) mod private;
 pub(crate) mod provision;
 pub(crate) mod removal;

@@ -8,8 +8,9 @@ use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 use understudy_clients::clock;
+use understudy_clients::nexus::assets::Asset;
 use understudy_clients::nexus::copy::Upload;
-use understudy_clients::nexus::{Asset, Downloaded, FileInfo, NexusApi, NexusError};
+use understudy_clients::nexus::{Downloaded, FileInfo, NexusApi, NexusError};
 
 use super::blobs::Searched;
 use super::maven_metadata;

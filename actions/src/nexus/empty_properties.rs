@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 use understudy_clients::clock::wall_ms;
-use understudy_clients::nexus::Asset;
+use understudy_clients::nexus::assets::Asset;
 
 use super::blobs::{DIRECTORIES, DIRECTORIES_AT_ONCE, END};
 use super::copier::on_one_line;

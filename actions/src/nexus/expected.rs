@@ -1,20 +1,20 @@
 //! What production had at which time. A recovery point is checked against that, and not against today's data (L6).
 //!
 //! It has a sample of small artifacts, each with the time in which production had it, and the parts of `verify` that production has
-//! lost. The [`Sampler`] keeps it current.
+//! lost. The [`sampler`] keeps it current.
 
-mod sampler;
+pub mod sampler;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
+use understudy_clients::nexus::assets::Asset;
 use understudy_clients::nexus::tasks::Schedule;
-use understudy_clients::nexus::{Asset, Downloaded, NexusApi, NexusError};
+use understudy_clients::nexus::{Downloaded, NexusApi, NexusError};
 use understudy_config::Nexus;
 use understudy_core::{Identity, millis, signed};
 
-pub use self::sampler::{Sampler, Sampling};
 use super::identity::Known;
 use crate::ReadContext;
 use crate::context::state_file::{as_file_name, load};

@@ -11,8 +11,9 @@ use futures::{StreamExt, stream};
 use jiff::Timestamp;
 use tokio::time::Instant;
 use understudy_clients::clock;
+use understudy_clients::nexus::assets::Asset;
 use understudy_clients::nexus::copy::Upload;
-use understudy_clients::nexus::{Asset, FileInfo, NexusError};
+use understudy_clients::nexus::{FileInfo, NexusError};
 use understudy_core::Note;
 use understudy_core::note::FROZEN;
 

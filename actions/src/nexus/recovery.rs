@@ -13,9 +13,10 @@ use futures::{StreamExt, stream};
 use jiff::Timestamp;
 use serde_json::json;
 use understudy_clients::clock;
+use understudy_clients::nexus::assets::Asset;
 use understudy_clients::nexus::copy::Upload;
 use understudy_clients::nexus::maven::METADATA;
-use understudy_clients::nexus::{Asset, NexusApi, NexusError, paths};
+use understudy_clients::nexus::{NexusApi, NexusError, paths};
 use understudy_clients::text::brief;
 use understudy_core::note::INCOMPLETE;
 

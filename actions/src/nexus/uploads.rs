@@ -9,8 +9,9 @@ use std::ops::RangeInclusive;
 
 use jiff::Timestamp;
 use tokio::time::{Instant, sleep_until};
+use understudy_clients::nexus::assets::{Asset, Checksum};
 use understudy_clients::nexus::copy::Upload;
-use understudy_clients::nexus::{Asset, Checksum, NexusApi, NexusError};
+use understudy_clients::nexus::{NexusApi, NexusError};
 
 use super::blobs::{Blob, BlobStore, Searched, is_canary};
 use crate::context::estimate::Estimate;

@@ -11,12 +11,12 @@ use understudy_config::CheckResult;
 
 use super::dependencies::{ActiveSite, Belongs};
 use crate::ReadContext;
+use crate::clones::init_pod::find;
 use crate::exports::dry_run;
 use crate::k8s::watch::Watched;
 use crate::k8s::{node_fit as fit, pods};
 use crate::manifests::bundle::{Bundle, Claim};
 use crate::manifests::workload_objects::{WorkloadObjects, replace_registries};
-use crate::steps::on_clone::init_pod::find;
 use crate::workload::deploy;
 
 pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {

@@ -10,6 +10,7 @@ use understudy_config::CheckResult;
 use super::drills::of_second_nexus;
 use super::network;
 use crate::clones::CloneRef;
+use crate::clones::init_pod::{self, accepted, remove_fields};
 use crate::clones::isolation::{self, Targets};
 use crate::context::read::NO_RUN;
 use crate::exports::dry_run;
@@ -21,7 +22,6 @@ use crate::k8s::{nexus_container, pods};
 use crate::manifests::bundle::Bundle;
 use crate::manifests::manifest::Manifest;
 use crate::manifests::workload_objects::{WorkloadObjects, replace_registries};
-use crate::steps::on_clone::init_pod::{self, accepted, remove_fields};
 use crate::workload::deploy;
 use crate::{ReadContext, StepError};
 

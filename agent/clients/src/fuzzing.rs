@@ -24,7 +24,7 @@ pub const ALL: &[Boundary] = &[
     Boundary::new("ceph", "rbd --version", |text| outcome(rbd::release(text))),
     Boundary::new("ceph", "facts", facts),
     Boundary::new("ceph", "rbd export-diff", of_diff),
-    Boundary::new("nexus", "lists", |body| outcome(nexus::parse_any_for_fuzzing(body))),
+    Boundary::new("nexus", "lists", |body| outcome(nexus::fuzzing::parse_any_for_fuzzing(body))),
     Boundary::new("nexus", "maven-metadata.xml", |bytes| {
         let text = String::from_utf8_lossy(bytes);
         let (ours, theirs) = text.split_once('\0').unwrap_or((&text, "<versions><version>1</version></versions>"));

@@ -6,9 +6,10 @@
 //! balancer or of a stopping web server does not count. Downloads are digested while they are received, and need no
 //! memory. Start reading at [`NexusApi`].
 
-mod assets;
+pub mod assets;
 mod checks;
 pub mod copy;
+pub mod fuzzing;
 pub mod known;
 pub mod logins;
 pub mod maven;
@@ -36,8 +37,6 @@ use crate::http::{Answer, Endpoint, HttpError, MAX_ANSWER, Reach, time_in};
 use crate::permit::{Expired, Permit};
 use crate::text::brief;
 
-use self::assets::Page;
-pub use self::assets::{Asset, Checksum};
 pub use self::checks::{NamedChecks, SystemCheck};
 pub use self::refusal::{AT_LIMIT, NO_EULA, causes_of_refused_upload, is_at_limit, lacks_eula};
 
@@ -682,18 +681,6 @@ fn understood<T: DeserializeOwned>(what: &str, body: &[u8]) -> Result<T, NexusEr
     // For unused keys serde_json skips the bytes without checking them.
     let text = std::str::from_utf8(body).map_err(|error| garbled(error.to_string()))?;
     serde_json::from_str(text).map_err(|error| garbled(error.to_string()))
-}
-
-/// Parses `body` as each of the used answers; for [`crate::fuzzing`].
-pub fn parse_any_for_fuzzing(body: &[u8]) -> Result<String, NexusError> {
-    fn read<T: DeserializeOwned + std::fmt::Debug>(what: &str, body: &[u8]) -> Result<String, NexusError> {
-        understood::<T>(what, body).map(|value| format!("{value:?}"))
-    }
-    read::<Page>("files", body)
-        .or_else(|_| read::<Freeze>("read-only", body))
-        .or_else(|_| read::<Node>("login", body))
-        .or_else(|_| read::<std::collections::BTreeMap<String, SystemCheck>>("status/check", body))
-        .or_else(|_| read::<Vec<Repository>>("repositories", body))
 }
 
 /// Why no request is possible.

@@ -131,6 +131,7 @@ impl Pair<'_> {
         self.context.compare_copy();
         self.context.record_history();
         self.context.end_choice();
+        self.context.pin_arrived_point();
         self.context.take_points();
         self.context.measure_points();
         if self.context.leads() {

@@ -6,7 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tokio::time::Instant;
-use understudy_clients::nexus::{Asset, NexusApi, NexusError, Repository, known, paths};
+use understudy_clients::nexus::assets::Asset;
+use understudy_clients::nexus::{NexusApi, NexusError, Repository, known, paths};
 use understudy_config::Nexus;
 use understudy_core::{Identity, millis};
 

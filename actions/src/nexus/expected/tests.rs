@@ -4,6 +4,7 @@ use secrecy::ExposeSecret;
 use tempfile::{NamedTempFile, TempDir};
 use understudy_core::Step;
 
+use super::sampler::{Sampler, Sampling};
 use super::*;
 use crate::nexus::{api_of, passwords};
 use crate::testing::nexus::{FakeNexus, sha256};

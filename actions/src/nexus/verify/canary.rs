@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use understudy_clients::nexus::{Asset, NexusApi};
+use understudy_clients::nexus::NexusApi;
+use understudy_clients::nexus::assets::Asset;
 use understudy_config::{NexusAspect, Probe, ProbeKind};
 use understudy_core::note::WRITTEN_UNTIL;
 use understudy_core::{LossBound, Step, bound_after, millis, signed};

@@ -9,9 +9,9 @@ use serde_json::json;
 use understudy_core::note::{DAMAGED, EXITS, NOT_READY};
 use understudy_core::{Note, RecoveryPoint, Step};
 
-use super::{init_pod, ownership};
+use super::ownership;
 use crate::clones::private::{published, unpublished};
-use crate::clones::{CloneRef, POINT, isolation, serving};
+use crate::clones::{CloneRef, POINT, init_pod, isolation, serving};
 use crate::k8s::object::{PUBLISH, run_of};
 use crate::k8s::pod_shell::Shell;
 use crate::k8s::pod_template::{PodTemplate, layout};

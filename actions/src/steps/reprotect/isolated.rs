@@ -7,6 +7,7 @@ use understudy_core::ImageName;
 use understudy_core::note::WAITS;
 
 use super::standby;
+use crate::clones::init_pod;
 use crate::clones::private::unpublished;
 use crate::clones::{CloneRef, isolation, objects, removal};
 use crate::context::poller::Poller;
@@ -18,7 +19,6 @@ use crate::manifests::bundle::Bundle;
 use crate::manifests::references::isolated_labels;
 use crate::nexus::{App, log};
 use crate::rbd::{claims, clients, marks};
-use crate::steps::on_clone::init_pod;
 use crate::workload::state::Workload;
 use crate::workload::stop;
 use crate::{Context, StepError};

@@ -96,7 +96,7 @@ impl PairContext<'_> {
     }
 
     /// Pins the point of `pin now` once it is listed. Called on every tick.
-    pub(super) fn pin_arrived_point(&mut self) {
+    pub(crate) fn pin_arrived_point(&mut self) {
         let Some((from_ms, consent)) = self.durable.pin_from.clone() else { return };
         // A clock that was set back may have left points in the future.
         let times = from_ms..=self.now.wall_ms.min(from_ms + signed(millis(PIN_NOW_WITHIN)));
@@ -104,13 +104,6 @@ impl PairContext<'_> {
             // After a refusal the next tick tries again.
             drop(self.pin(point, true, consent));
         }
-    }
-
-    /// The time that `pin now` wants a point from, and how long ago that is. None once a new point would be too late.
-    pub(super) fn wanted_point(&self) -> Option<(i64, Duration)> {
-        let (from_ms, _) = self.durable.pin_from.as_ref()?;
-        let waited = Duration::from_millis(u64::try_from(self.now.wall_ms - from_ms).ok()?);
-        (waited < PIN_NOW_WITHIN).then_some((*from_ms, waited))
     }
 
     /// Handles `use-point`. A preparation on another point is discarded, and the next request names the new loss (S8).

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use crate::detect::PairContext;
 use crate::model::{
-    Command, HOURLY_MS, HistoryInput, Record, RecoveryPoint, Routed, Run, Site, SitesReading, Step, Verdict, millis,
-    signed,
+    Command, HOURLY_MS, HistoryInput, PIN_NOW_WITHIN, Record, RecoveryPoint, Routed, Run, Site, SitesReading, Step,
+    Verdict, millis, signed,
 };
 
 /// More than can be on their way to this site at once.
@@ -20,12 +20,18 @@ const HOURLY_RETRY: Duration = Duration::from_secs(60);
 const PIN_RETRY: Duration = Duration::from_secs(5);
 
 impl PairContext<'_> {
+    /// The time that `pin now` wants a point from, and how long ago that is. None once a new point would be too late.
+    fn wanted_point(&self) -> Option<(i64, Duration)> {
+        let (from_ms, _) = self.durable.pin_from.as_ref()?;
+        let waited = Duration::from_millis(u64::try_from(self.now.wall_ms - from_ms).ok()?);
+        (waited < PIN_NOW_WITHIN).then_some((*from_ms, waited))
+    }
+
     /// Called on every tick.
     pub(crate) fn take_points(&mut self) {
         if !self.rules.plan.takes_points() {
             return;
         }
-        self.pin_arrived_point();
         let wanted = self.wanted_point();
         let every = self.rules.plan.clone.as_ref().map_or(HOURLY_RETRY, |clone| clone.every);
         let is_healthy = self.watch.verdict == Verdict::Up && !self.is_read_unusable();

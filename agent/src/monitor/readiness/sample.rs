@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::Notify;
-use understudy_actions::expected::{Sampler, Sampling};
+use understudy_actions::expected::sampler::{Sampler, Sampling};
 use understudy_clients::clock::wall_ms;
 use understudy_core::PairId;
 
