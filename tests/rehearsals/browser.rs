@@ -203,7 +203,9 @@ async fn every_screen_of_a_restore_by_clicks_and_of_a_deleted_volume() {
     outage.rehearsal.testbed.world.a.nexus.volume().write(|content| content.artifacts.remove(ARTIFACT));
 
     browser.click(&format!("[data-action=restore-{point}]")).await.unwrap();
-    browser.reads("Suspend GitOps first", NOW).await.unwrap();
+    for text in ["Suspend it for Nexus first", "To be overwritten:", "Bring back files"] {
+        browser.reads(text, NOW).await.unwrap();
+    }
     let mut faults = check(browser, "confirm-restore", &format!("{pair}/actions/restore-{point}")).await;
     let consent = browser.run("return document.getElementById('consent').textContent").await.unwrap();
     browser.fill("[name=loss]", consent.as_str().unwrap()).await.unwrap();

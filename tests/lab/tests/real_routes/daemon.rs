@@ -39,7 +39,12 @@ async fn site(ip: &str) -> std::net::SocketAddr {
 ///
 /// - `values`: what `get` returns for the active and for the standby site.
 pub async fn goes_there_and_back(recipe: &str, get: &dyn Fn() -> String, values: [&str; 2]) {
-    play(recipe, get, values, None, None).await;
+    play(recipe, get, &[values[1], values[0]], None, None).await;
+}
+
+/// The same for a recipe of which the manual says that `return` cannot switch it back.
+pub async fn goes_there(recipe: &str, get: &dyn Fn() -> String, value: &str) {
+    play(recipe, get, &[value], None, None).await;
 }
 
 /// The daemon is killed while the answer to each write is held.
@@ -47,13 +52,14 @@ pub async fn goes_there_and_back(recipe: &str, get: &dyn Fn() -> String, values:
 /// - `kubeconfig`: of the standby's cluster, if the route needs one.
 pub async fn is_killed_in_both_directions(trip: &RoundTrip<'_>, kubeconfig: Option<&Path>) {
     let route = trip.settings.split("route_check:").next().unwrap();
-    play(route, trip.get, [trip.values[0], trip.values[1]], Some(trip.relay), kubeconfig).await;
+    play(route, trip.get, &[trip.values[1], trip.values[0]], Some(trip.relay), kubeconfig).await;
 }
 
+/// - `values`: what `get` returns after the failover, and after the return.
 async fn play(
     route: &str,
     get: &dyn Fn() -> String,
-    values: [&str; 2],
+    values: &[&str],
     relay: Option<&Relay>,
     kubeconfig: Option<&Path>,
 ) {
@@ -73,8 +79,8 @@ async fn play(
     let mut daemon =
         Started::new(files, words(&[&program().to_string_lossy(), "run", "--config", &settings.to_string_lossy()]));
 
-    for (arguments, value, role) in
-        [(&["failover", "--force"][..], values[1], "at_b"), (&["return"], values[0], "at_a")]
+    for ((arguments, role), &value) in
+        [(&["failover", "--force"][..], "at_b"), (&["return"], "at_a")].into_iter().zip(values)
     {
         relay.into_iter().for_each(Relay::hold_the_next_write);
         // It is refused until the daemon has read its probes.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use understudy_core::Failure;
 
-use crate::daemon::goes_there_and_back;
+use crate::daemon::goes_there;
 use crate::example::{prove, settings, switch};
 use crate::servers::{NameServer, PATIENCE, Started, TTL, dig, directory, done, free_address, overtake, signal, words};
 use crate::steps::{A, B, Gate, KEY, OTHER, Update, WRONG_KEY, detail, failed};
@@ -18,13 +18,22 @@ const NAME: &str = "nexus.example.net";
 
 #[tokio::test]
 #[ignore = "needs a real PowerDNS and a real unbound"]
+async fn the_daemon_plays_the_recipe_for_the_api() {
+    let power = PowerDns::start(&[]).await;
+    let cache = NameServer::cache(&power.server).await;
+    let settings = power.example(API_KEY, &cache);
+
+    goes_there(&settings.text, &|| power.server.addresses().concat(), B).await;
+}
+
+#[tokio::test]
+#[ignore = "needs a real PowerDNS and a real unbound"]
 async fn power_dns_is_switched_by_its_api_and_proven_past_a_cache_and_a_second_time_changes_nothing() {
     let power = PowerDns::start(&[]).await;
     let cache = NameServer::cache(&power.server).await;
     assert_eq!(cache.addresses(), [A], "the cache is filled before the switch");
     let settings = power.example(API_KEY, &cache);
 
-    goes_there_and_back(&settings.text, &|| power.server.addresses().concat(), [A, B]).await;
     let first = detail(switch(&settings.text, Arc::default()).await);
     let proof = detail(prove(&settings.text).await);
     let gate = Arc::new(Gate::default());
