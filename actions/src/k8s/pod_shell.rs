@@ -14,7 +14,7 @@ use crate::k8s::pods;
 pub(crate) struct Shell<'p> {
     pub(crate) pod: &'p Pod,
     pub(crate) container: &'p Container,
-    path: &'p str,
+    pub(crate) path: &'p str,
 }
 
 impl<'p> Shell<'p> {

@@ -116,6 +116,13 @@ impl<'a> BlobStore<'a> {
         (self.done as u64, self.directories.len() as u64)
     }
 
+    /// The directory that is searched.
+    pub(super) async fn root(&self) -> Option<String> {
+        let bundle = self.site.ctx.bundle().ok()?;
+        let all = pods::list(self.site.kube().ok()?, &bundle.namespace).await.ok()?;
+        Some(Shell::of(&all, bundle.claim_names())?.path.to_owned())
+    }
+
     /// The number of files and directories on the volume.
     pub(super) async fn inodes(&self) -> Option<u64> {
         let counted = self.run(INODES, &[]).await.ok()?;

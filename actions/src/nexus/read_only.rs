@@ -82,18 +82,18 @@ impl App<'_> {
     }
 
     /// Has a Nexus that is starting come up read-only. It reads the marker many seconds after its container has started, so this
-    /// needs no pod of its own. Returns false if Nexus has answered first, or its container has not run until `deadline`.
-    pub(crate) async fn mark_during_start(&self, ctx: &Context, deadline: Instant) -> Result<bool, StepError> {
+    /// needs no pod of its own. It gives up if Nexus has answered first, or its container has not run until `deadline`.
+    pub(crate) async fn mark_during_start(&self, ctx: &Context, deadline: Instant) -> Result<(), StepError> {
         let marker = Self::frozen_marker(ctx.input.run.as_str());
         let mut ticks = tokio::time::interval(MARKED_WITHIN);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         ctx.gate.progress(format!("waiting for Nexus at {} to start", self.site.name()));
         while ticks.tick().await < deadline && !matches!(timeout(MARKED_WITHIN, self.api.version()).await, Ok(Ok(_))) {
             if self.in_pod(ctx, r#"printf %s "$2" >"$1/db/frozen.marker""#, &marker).await?.is_ok() {
-                return Ok(true);
+                break;
             }
         }
-        Ok(false)
+        Ok(())
     }
 
     /// Runs a script that changes its data. The inner error says why that has failed.

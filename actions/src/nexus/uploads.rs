@@ -122,6 +122,7 @@ impl<'a> Uploads<'a> {
     /// If Nexus does not answer.
     pub async fn next_batch(&mut self) -> Result<Option<Vec<Asset>>, NexusError> {
         let mut found = match self.next_blobs().await {
+            Ok(None) => self.next_page_outside().await?,
             Ok(found) => found,
             Err(why) => {
                 self.store = Err(why);
@@ -154,6 +155,23 @@ impl<'a> Uploads<'a> {
             }
             found => Ok(found.map(|blobs| blobs.into_iter().map(of_blob).collect())),
         }
+    }
+
+    /// After the search, Nexus lists the repositories of other blob stores itself.
+    async fn next_page_outside(&mut self) -> Result<Option<Vec<Asset>>, NexusError> {
+        let Ok(store) = &self.store else { return Ok(None) };
+        // Without a pod, only a relative path is known to be on the volume.
+        let outside = match self.api.repositories_outside(store.root().await.as_deref().unwrap_or(".")).await {
+            // `preflight` reports that the blob stores are unknown.
+            Err(error) if error.is_refused_login() => return Ok(None),
+            outside => outside?,
+        };
+        self.list.repositories.retain(|name| outside.contains(name));
+        if !self.list.repositories.is_empty() {
+            self.store =
+                Err(format!("the blobs of {} are not on the volume of Nexus", self.list.repositories.join(", ")));
+        }
+        self.next_page().await
     }
 
     async fn next_page(&mut self) -> Result<Option<Vec<Asset>>, NexusError> {

@@ -16,6 +16,7 @@ pub mod maven;
 mod outside;
 pub mod paths;
 mod refusal;
+mod stores;
 pub mod tasks;
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -254,11 +255,6 @@ pub struct BlobStore {
     pub sort: String,
 }
 
-#[derive(Debug, Deserialize)]
-struct FileStore {
-    path: String,
-}
-
 /// Metadata of the file at a path.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FileInfo {
@@ -434,16 +430,6 @@ impl NexusApi {
 
     pub async fn repositories(&self) -> Result<Vec<Repository>, NexusError> {
         self.list("repositories", REPOSITORIES, &[]).await
-    }
-
-    pub async fn blob_stores(&self) -> Result<Vec<BlobStore>, NexusError> {
-        self.list("blob stores", "service/rest/v1/blobstores", &[]).await
-    }
-
-    /// The directory of a blob store of the type `File`: absolute, or below `blobs` of the data directory.
-    pub async fn path_of_blob_store(&self, name: &str) -> Result<String, NexusError> {
-        let path = format!("service/rest/v1/blobstores/file/{}", paths::encoded(name));
-        Ok(self.list::<FileStore>(&format!("blob store {name}"), &path, &[]).await?.path)
     }
 
     /// Metadata of the file at `REPOSITORY/PATH`, if it exists.
