@@ -25,6 +25,7 @@ mod receivers;
 mod related;
 mod routes;
 mod space;
+mod toolbox;
 mod version;
 mod volumes;
 mod way_in;
@@ -80,6 +81,7 @@ pub async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let parts: Vec<(&str, BoxFuture<'_, Vec<CheckResult>>)> = vec![
         ("storage", Box::pin(images(ctx))),
         ("ceph", Box::pin(ceph::all(ctx))),
+        ("toolbox", Box::pin(toolbox::all(ctx))),
         ("mirror", Box::pin(mirror::all(ctx))),
         ("mirror pace", Box::pin(pace::all(ctx))),
         ("held points", Box::pin(points::held(ctx))),
@@ -131,6 +133,9 @@ async fn images(ctx: &ReadContext) -> Vec<CheckResult> {
     let pair = &ctx.pair;
     let site = ctx.standby_site();
     let found = match storage::images(pair, site).await {
+        Ok(_) if pair.storage.rbd().is_none() => {
+            CheckResult::skipped("without rbd, the copy itself cannot be read".into())
+        }
         Ok(faults) if faults.is_empty() => CheckResult::ok("the data is there, and its pool has room".into()),
         Ok(faults) => CheckResult::error(faults.join("; ")),
         Err(fault) => CheckResult::error(fault),
@@ -143,6 +148,9 @@ async fn images(ctx: &ReadContext) -> Vec<CheckResult> {
             Err(fault) => CheckResult::error(fault),
         };
         results.push(found.named("csi-addons"));
+        if settings.rbd.is_none() {
+            results.push(storage::last_sync::check(ctx, settings).await);
+        }
     } else if pair.storage.rbd().is_some() && !ctx.uses_clone() {
         results.extend(rival(ctx).await);
     }

@@ -15,7 +15,7 @@ use tokio::time::timeout;
 use understudy_clients::clock::wall_ms;
 use understudy_clients::rbd::Cli;
 use understudy_clients::rbd::holders::points_of;
-use understudy_clients::rbd_output::{Snapshot, recovery_points};
+use understudy_clients::rbd_output::{Snapshot, newest_copied, recovery_points};
 use understudy_core::{
     HOURLY_MS, HistoryInput, HistoryReading, ImageName, Mapping, OlderPoints, PointState, RecoveryPoint, Retention,
     Site, VolumeState, millis, older_points, retention, signed,
@@ -27,7 +27,7 @@ use crate::k8s::pod_template::PodTemplate;
 use crate::k8s::pods;
 use crate::manifests::bundle::Bundle;
 use crate::nexus::second_instance;
-use crate::rbd::mirror::{Mirror, Room, newest_copied};
+use crate::rbd::mirror::{Mirror, Room};
 use crate::rbd::{beside_writer, change_with_lock, claims, held, history, marks, snapshots};
 use crate::workload::data_version::{self, Record};
 use crate::{Context, Gatekeeper, ReadContext, StepError};

@@ -12,9 +12,9 @@ use crate::{
     Config, Limits, Loaded, Pair, Probe, ProbeKind, RouteTarget, SelfCheck, SelfCheckLimits, Storage, Takeover, Witness,
 };
 
-/// The look at the copy's age, which a pair with an age hook has beside the probes of the file.
+/// The probe of the copy's age, which a pair with an [`AgeSource`](crate::AgeSource) has beside the probes of the file.
 pub const COPY_AGE: &str = "copy-age";
-/// How often the age hook is asked: a copy that grows old slowly is not worth more.
+/// How often that source is asked: a copy that grows old slowly is not worth more.
 const COPY_AGE_PERIOD: Duration = Duration::from_secs(30);
 
 /// The group of self-checks that look at the world outside and stand in for each other.

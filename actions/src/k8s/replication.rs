@@ -88,6 +88,14 @@ impl Replication {
         self.text("/metadata/deletionTimestamp").is_some()
     }
 
+    /// When the last sync began, at the earliest, in milliseconds since the Unix epoch. A driver may report its beginning or its end.
+    pub(crate) fn last_sync_ms(&self) -> Option<i64> {
+        let time: jiff::Timestamp = self.text("/status/lastSyncTime")?.parse().ok()?;
+        let took: jiff::SignedDuration = self.text("/status/lastSyncDuration").unwrap_or("0s").parse().ok()?;
+        // A driver that has no time may report the epoch.
+        Some(time.checked_sub(took.abs()).ok()?.as_millisecond()).filter(|time_ms| *time_ms > 0)
+    }
+
     /// Changes with every write.
     pub(crate) fn version(&self) -> &str {
         self.text("/metadata/resourceVersion").unwrap_or_default()

@@ -4,12 +4,12 @@
 
 use jiff::tz::Offset;
 use understudy_clients::clock;
-use understudy_clients::rbd::mirroring::{Peer, parts};
+use understudy_clients::rbd::mirroring::{Peer, default_interval, parts};
 use understudy_clients::rbd_output::{Snapshot, mirrored_by_snapshots};
 use understudy_config::{CheckResult, Span};
 use understudy_core::ImageName;
 
-use crate::rbd::{claims, schedule};
+use crate::rbd::claims;
 use crate::{ReadContext, Site, StepError};
 
 pub(super) const DIRECTION: &str = "mirror direction";
@@ -92,7 +92,7 @@ async fn scheduled(site: &Site<'_>, image: &ImageName) -> Result<CheckResult, St
     let why = format!(
         "no schedule at {name} takes a mirror snapshot of {image} within rpo_max ({rpo_max}): run `rbd mirror snapshot schedule add \
          --pool {pool}{namespace} --image {own} {}` there",
-        schedule::default_interval(&site.ctx.pair)
+        default_interval(rpo_max.0)
     );
     let is_recent = |snapshot: &&Snapshot| {
         let taken = snapshot.created.and_then(|created| Offset::UTC.to_timestamp(created).ok());

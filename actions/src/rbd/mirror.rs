@@ -10,7 +10,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use understudy_clients::rbd::Cli;
-use understudy_clients::rbd_output::{Snapshot, complete, held_for_the_peer};
+use understudy_clients::rbd_output::{Snapshot, complete, held_for_the_peer, newest_copied};
 use understudy_core::{ImageName, mirror_has_room};
 
 use crate::context::poller::while_progressing;
@@ -132,18 +132,6 @@ impl<'a> Mirror<'a> {
         let held = held_for_the_peer(&snapshots);
         Ok(if mirror_has_room(held.len()) { Ok(Room { mirror: self, snapshots }) } else { Err(held) })
     }
-}
-
-/// The id at the source of the newest mirror snapshot that is complete in `at_copy`.
-///
-/// Only a snapshot before it may be removed. If one goes just as its copy begins, the copy lacks data from then on, and Ceph reports
-/// nothing.
-///
-/// # Source
-/// Reproduced with `rbd` alone on Ceph 16.2.15.
-pub(crate) fn newest_copied(at_copy: &[Snapshot]) -> Option<u64> {
-    let mut copies = at_copy.iter().filter_map(|snapshot| snapshot.mirror.as_ref());
-    copies.rfind(|copy| copy.is_copy() && copy.complete)?.primary_snap_id
 }
 
 /// Whether the newest of `snapshots` has no mirror snapshot that carries it.

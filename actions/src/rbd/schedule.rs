@@ -2,7 +2,7 @@
 //! gets no new data. Start reading at [`ensure`].
 
 use understudy_clients::rbd::Cli;
-use understudy_config::Pair;
+use understudy_clients::rbd::mirroring::default_interval;
 use understudy_core::ImageName;
 
 use crate::rbd::change;
@@ -38,14 +38,9 @@ async fn add(
     {
         return Ok(None);
     }
-    let interval = configured.map_or_else(|| default_interval(&ctx.pair), str::to_owned);
+    let interval = configured.map_or_else(|| default_interval(ctx.pair.rpo_max.0), str::to_owned);
     if configured.is_none() || !cli.schedule(image).await?.contains(&interval) {
         change(cli.add_schedule(image, &interval), ctx.gate.permit().await?).await?;
     }
     Ok(Some(interval))
-}
-
-/// A quarter of `rpo_max` leaves time for the copy, the hold-down and the approval.
-pub(crate) fn default_interval(pair: &Pair) -> String {
-    format!("{}m", (pair.rpo_max.0.as_secs() / 60 / 4).max(1))
 }

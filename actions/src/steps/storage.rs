@@ -11,12 +11,14 @@
 //!   that the storage is mirrored. [`mirror_back()`] also runs when a run is cancelled before the promotion.
 //!
 //! `rbd` implements all of them. `volume_replication` does the same except for the promotion, which writes an object.
-//! `hooks` implements the promotion, and the consistency point if there is an age hook: how its replication is stopped
+//! Without `rbd`, it and `hooks` implement the promotion, and the consistency point by an age: how the replication is stopped
 //! and started is unknown, so the plan omits the other steps. A new kind is a variant of
 //! [`understudy_config::Storage`], and does not compile until it implements every step.
 
+mod age;
 pub(crate) mod consistency_point;
 pub(crate) mod hooks;
+pub(crate) mod last_sync;
 pub(crate) mod mirror_back;
 mod object_map;
 pub(crate) mod promote;
@@ -34,7 +36,7 @@ use crate::manifests::ceph_csi::Handle;
 use crate::rbd::held;
 use crate::{Context, ReadContext, StepDone, StepError};
 
-pub use self::hooks::copy_age;
+pub use self::age::copy_age;
 
 /// Checks the storage of the standby site. Only reads, and does not contact the active site.
 ///
@@ -125,10 +127,9 @@ fn in_other_pools(pair: &Pair, settings: &Rbd, site: &str, pools: &[Pool]) -> Ve
 /// # Errors
 /// [`StepError`] if this cannot be read.
 pub async fn consistency_point(ctx: &Context) -> Result<StepDone, StepError> {
-    match &ctx.pair.storage {
-        Storage::Rbd(_) | Storage::VolumeReplication(_) => consistency_point::run(ctx, mirrored(ctx)?).await,
-        Storage::Hooks(hooks) => hooks::consistency_point(ctx, hooks).await,
-        Storage::None => Err(no_storage(ctx)),
+    match ctx.pair.storage.copy_age() {
+        Some(source) => age::consistency_point(ctx, source).await,
+        None => consistency_point::run(ctx, mirrored(ctx)?).await,
     }
 }
 
@@ -148,10 +149,13 @@ pub async fn promote(ctx: &Context) -> Result<StepDone, StepError> {
     let promoted = match &ctx.pair.storage {
         Storage::Rbd(settings) => promote::run(ctx, settings).await?,
         Storage::VolumeReplication(settings) => volume_replication::run(ctx, settings).await?,
-        Storage::Hooks(hooks) => return hooks::promote(ctx, hooks).await,
+        Storage::Hooks(hooks) => hooks::promote(ctx, hooks).await?,
         Storage::None => return Err(no_storage(ctx)),
     };
-    object_map::reset_after(promoted, ctx, mirrored(ctx)?).await
+    match ctx.pair.storage.rbd() {
+        Some(settings) => object_map::reset_after(promoted, ctx, settings).await,
+        None => Ok(promoted),
+    }
 }
 
 /// Takes a snapshot of the promoted volumes in their current state.
@@ -180,7 +184,7 @@ fn no_storage(ctx: &Context) -> StepError {
 fn mirrored(ctx: &Context) -> Result<&Rbd, StepError> {
     ctx.pair.storage.rbd().ok_or_else(|| {
         StepError::permanent(format!(
-            "storage by hooks has no step {}: the settings changed while the run was in progress",
+            "storage without rbd has no step {}: the settings changed while the run was in progress",
             ctx.input.step
         ))
     })

@@ -564,7 +564,7 @@ fn of_pool(op: &str, pool: &str) -> Value {
 }
 
 /// The image as options for the schedule commands.
-fn by_options(image: &ImageName) -> Vec<&str> {
+pub fn by_options(image: &ImageName) -> Vec<&str> {
     let (pool, name) = image.as_str().rsplit_once('/').unwrap_or(("rbd", image.as_str()));
     match pool.split_once('/') {
         Some((pool, namespace)) => vec!["--pool", pool, "--namespace", namespace, "--image", name],

@@ -641,6 +641,18 @@ pub fn held_for_the_peer(snapshots: &[Snapshot]) -> Vec<u64> {
     ids
 }
 
+/// The id at the source of the newest mirror snapshot that is complete in `at_copy`.
+///
+/// Only a snapshot before it may be removed. If one goes just as its copy begins, the copy lacks data from then on, and Ceph reports
+/// nothing.
+///
+/// # Source
+/// Reproduced with `rbd` alone on Ceph 16.2.15.
+pub fn newest_copied(at_copy: &[Snapshot]) -> Option<u64> {
+    let mut copies = at_copy.iter().filter_map(|snapshot| snapshot.mirror.as_ref());
+    copies.rfind(|copy| copy.is_copy() && copy.complete)?.primary_snap_id
+}
+
 /// Whether the newest copy is that of a demotion of the primary: nothing was written there since.
 ///
 /// # Source

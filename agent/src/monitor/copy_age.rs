@@ -1,4 +1,4 @@
-//! Runs the `age` hook of storage that is promoted by hooks. The age of the copy gives the possible loss (S8).
+//! Reads the age of the copy for storage without `rbd`. It gives the possible loss (S8).
 //!
 //! It reports like a mirror probe with one image. A copy that advances is a sign of life; an unknown or growing age never counts as
 //! Down (S4). Start reading at [`CopyAge`].
@@ -7,8 +7,8 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use tokio::time::Instant;
-use understudy_actions::{TemplateVars, storage};
-use understudy_config::{Hook, Pair};
+use understudy_actions::{ReadContext, TemplateVars, storage};
+use understudy_config::AgeSource;
 use understudy_core::{CopyTime, MirrorFacts, Observation, Reading, Reason};
 use understudy_probes::{Late, Periodic, ProbeResult, clock};
 
@@ -17,17 +17,18 @@ const SHOWN_CHARS: usize = 200;
 
 /// Reads the copy's age.
 pub struct CopyAge {
-    hook: Hook,
+    ctx: ReadContext,
     words: TemplateVars,
     timeout: Duration,
     time: Mutex<CopyTime>,
 }
 
 impl CopyAge {
-    /// For the pair, if its storage has such a hook.
+    /// For the pair, if its storage reports an age.
     #[must_use]
-    pub fn of(pair: &Pair, site: &str) -> Option<Self> {
-        let hook = pair.storage.copy_age()?;
+    pub fn of(ctx: ReadContext, site: &str) -> Option<Self> {
+        let pair = &ctx.pair;
+        let timeout = pair.storage.copy_age()?.timeout();
         let message = format!("how old is the copy of {} at {site}?", pair.name);
         let words = TemplateVars {
             pair: pair.name.clone(),
@@ -36,7 +37,7 @@ impl CopyAge {
             message,
             ..TemplateVars::default()
         };
-        Some(Self { hook: hook.clone(), words, timeout: hook.timeout(), time: Mutex::default() })
+        Some(Self { ctx, words, timeout, time: Mutex::default() })
     }
 
     /// The facts without the jitter of rounded ages.
@@ -56,11 +57,12 @@ impl Periodic for CopyAge {
 
     async fn measure(&self) -> ProbeResult {
         let (started_ms, began) = (clock::now().boot_ms, Instant::now());
-        let seen = storage::copy_age(&self.hook, &self.words).await;
+        let source = self.ctx.pair.storage.copy_age().expect("`of` has checked that");
+        let seen = storage::copy_age(&self.ctx, source, &self.words).await;
         let latency_ms = u32::try_from(began.elapsed().as_millis()).unwrap_or(u32::MAX);
         match seen {
             Ok(facts) => ProbeResult {
-                mirror: Some(self.steady(facts, started_ms)),
+                mirror: Some(if let AgeSource::Hook(_) = source { self.steady(facts, started_ms) } else { facts }),
                 ..unknown(Reason::NoAdvance, "", started_ms, latency_ms)
             },
             Err(error) => unknown(Reason::Unmapped, &error.with_causes(), started_ms, latency_ms),
@@ -88,9 +90,13 @@ mod tests {
     use super::*;
 
     fn age() -> CopyAge {
-        let hook: Hook = serde_json::from_value(serde_json::json!({ "command": { "command": ["age"] } })).unwrap();
-        let timeout = hook.timeout();
-        CopyAge { hook, words: TemplateVars::default(), timeout, time: Mutex::default() }
+        let hook = serde_json::json!({ "command": { "command": ["age"] } });
+        let pair = serde_json::json!({
+            "name": "nexus", "probes": [], "site_down_when": { "at_least": 1, "of": [] }, "rpo_max": "1m",
+            "storage": { "hooks": { "status": hook, "promote": hook, "age": hook } },
+        });
+        let pair = std::sync::Arc::new(serde_json::from_value(pair).unwrap());
+        CopyAge::of(ReadContext::new(pair, understudy_core::SiteNames::default()), "sh").unwrap()
     }
 
     #[tokio::test]

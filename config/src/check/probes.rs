@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::address::Address;
 use super::lint::{Lint, probes};
-use crate::{COPY_AGE, Key, NexusAspect, Pair, Probe, ProbeKind, Span, WhichCluster};
+use crate::{AgeSource, COPY_AGE, Key, NexusAspect, Pair, Probe, ProbeKind, Span, WhichCluster};
 
 /// The first SYN is retransmitted after this time (RFC 6298, section 2.1). With a shorter timeout, one lost packet is a
 /// failure.
@@ -56,7 +56,10 @@ fn check_clock(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
 }
 
 pub(super) fn check(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
-    let own = pair.storage.copy_age().map(|_| (COPY_AGE, at.key("storage").key("hooks").key("age")));
+    let own = pair.storage.copy_age().map(|source| match source {
+        AgeSource::Hook(_) => (COPY_AGE, at.key("storage").key("hooks").key("age")),
+        AgeSource::LastSync(_) => (COPY_AGE, at.key("storage").key("volume_replication")),
+    });
     lint.unique(own.into_iter().chain(probes(pair, at).map(|(probe, at, _)| (probe.name.as_str(), at.key("name")))));
     for (probe, at, _) in probes(pair, at) {
         check_probe(lint, pair, probe, &at);

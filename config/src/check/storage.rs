@@ -11,10 +11,10 @@ pub(super) fn check<'a>(lint: &mut Lint<'a>, pair: &'a Pair, at: &Key) {
     let storage = at.key("storage");
     if let Some(rbd) = pair.storage.rbd() {
         check_rbd(lint, rbd, &pair.storage.key_of_rbd(&storage));
-        if let Storage::VolumeReplication(replication) = &pair.storage {
-            check_replication(lint, pair, replication, at);
-        }
         check_images_once(lint, rbd, &pair.storage.key_of_rbd(&storage));
+    }
+    if let Storage::VolumeReplication(replication) = &pair.storage {
+        check_replication(lint, pair, replication, at);
     }
     storage_hooks(pair, at).iter().for_each(|(hook, at)| check_hook(lint, hook, at));
     if matches!(&pair.storage, Storage::Hooks(hooks) if hooks.age.is_none()) {
@@ -74,8 +74,15 @@ fn check_rbd(lint: &mut Lint<'_>, rbd: &Rbd, at: &Key) {
 fn check_replication(lint: &mut Lint<'_>, pair: &Pair, replication: &VolumeReplication, of_pair: &Key) {
     let at = of_pair.key("storage").key("volume_replication");
     let list = at.key("volumes");
-    let (volumes, images) = (replication.volumes.len(), replication.rbd.images.len());
-    if volumes != images {
+    let volumes = replication.volumes.len();
+    if replication.rbd.is_none() {
+        if volumes == 0 {
+            lint.error(&list, "there is no volume to promote", "write each as { claim: NAME }");
+        }
+        // Only there is the time of the last sync.
+        lint.needs_cluster(&at, WhichCluster::Primary);
+    }
+    if let Some(images) = replication.rbd.as_ref().map(|rbd| rbd.images.len()).filter(|images| *images != volumes) {
         let message =
             format!("{volumes} claims and {images} images: each image is promoted by the object of its claim");
         lint.error(&list, message, "name the claim of every image, and no other");

@@ -110,7 +110,6 @@ records! {
     CertificateProbe as "KindLook" { name, url, connect_to, ca } added { proxy };
 
     Rbd as "Rbd" { images, replaced = "replaced", rbd, ceph, timeout, quiesce, undo_point, schedule };
-    VolumeReplication as "VolumeReplication" { class, volumes, rbd, leases };
     ReplicatedVolume as "ReplicatedVolume" { claim, name };
     DeploymentRef as "DeploymentRef" { namespace, name };
     QuiesceCommand as "QuiesceCommand" { stop, start };
@@ -194,6 +193,18 @@ texts! {
     Program => |program| wrapped("Program", &program.0);
     Network => |network| format!("Network({})", String::from(network.clone()));
     Alertmanager => |to| if to.is_plain() && to.0.url.0.len() == 1 { to.url().text() } else { to.0.text() };
+}
+
+/// `rbd` has no `Some`, because earlier releases required it.
+impl Canonical for VolumeReplication {
+    fn text(&self) -> String {
+        let Self { class, volumes, rbd, leases } = self;
+        let rbd = rbd.as_ref().map_or_else(|| "None".into(), Rbd::text);
+        record(
+            "VolumeReplication",
+            [("class", class.text()), ("volumes", volumes.text()), ("rbd", rbd), ("leases", leases.text())].into_iter(),
+        )
+    }
 }
 
 impl Canonical for Receiver {

@@ -297,11 +297,13 @@ fn probes_of(site: &Site, has_nexus: bool, pool: Option<&str>, toolbox: Option<V
     if parts.cluster.is_some() {
         probes.push(("cluster", json!({ "name": format!("{name}-api"), "kubernetes": called })));
     }
-    if let (Some(CephAccess { config, user, keyring }), Some(pool)) = (&parts.ceph, pool) {
+    let of_files = parts.ceph.as_ref().map(|CephAccess { config, user, keyring }| {
         let mut ceph = json!({ "config": config });
         user.iter().for_each(|user| ceph["user"] = json!(user));
         keyring.iter().for_each(|keyring| ceph["keyring"] = json!(keyring));
-        let mut ceph = toolbox.unwrap_or(ceph);
+        ceph
+    });
+    if let (Some(mut ceph), Some(pool)) = (toolbox.or(of_files), pool) {
         ceph["pool"] = json!(pool);
         let probe =
             json!({ "name": format!("{name}-ceph"), "ceph": ceph, "period": "10s", "timeout": "8s", "fall": 2 });

@@ -18,7 +18,7 @@ use crate::{Key, SecretRef, Span};
 pub enum Storage {
     /// RBD images with snapshot mirroring, by the `rbd` and `ceph` programs.
     Rbd(Rbd),
-    /// The same images under csi-addons: each is promoted by an object beside its claim.
+    /// Any storage under csi-addons: each volume is promoted by an object beside its claim.
     VolumeReplication(VolumeReplication),
     /// Any other block storage, through your own commands or webhooks.
     Hooks(StorageHooks),
@@ -26,12 +26,32 @@ pub enum Storage {
     None,
 }
 
-impl Storage {
-    /// The hook that reports the age of the copy, if there is one.
-    pub fn copy_age(&self) -> Option<&Hook> {
+/// What reports the age of a copy that `rbd` does not read.
+#[derive(Debug, Clone, Copy)]
+pub enum AgeSource<'a> {
+    /// `storage.hooks.age`.
+    Hook(&'a Hook),
+    /// `lastSyncTime` of the VolumeReplications at the active site.
+    LastSync(&'a VolumeReplication),
+}
+
+impl AgeSource<'_> {
+    /// How long one reading may take.
+    pub fn timeout(self) -> Duration {
         match self {
-            Storage::Rbd(_) | Storage::VolumeReplication(_) | Storage::None => None,
-            Storage::Hooks(hooks) => hooks.age.as_ref(),
+            AgeSource::Hook(hook) => hook.timeout(),
+            AgeSource::LastSync(_) => defaults::call().0,
+        }
+    }
+}
+
+impl Storage {
+    /// What reports the age of the copy in place of `rbd`, if anything does.
+    pub fn copy_age(&self) -> Option<AgeSource<'_>> {
+        match self {
+            Storage::Rbd(_) | Storage::None => None,
+            Storage::VolumeReplication(settings) => settings.rbd.is_none().then_some(AgeSource::LastSync(settings)),
+            Storage::Hooks(hooks) => hooks.age.as_ref().map(AgeSource::Hook),
         }
     }
 
@@ -39,7 +59,7 @@ impl Storage {
     pub fn rbd(&self) -> Option<&Rbd> {
         match self {
             Storage::Rbd(rbd) => Some(rbd),
-            Storage::VolumeReplication(replication) => Some(&replication.rbd),
+            Storage::VolumeReplication(replication) => replication.rbd.as_ref(),
             Storage::Hooks(_) | Storage::None => None,
         }
     }
@@ -84,14 +104,16 @@ settings! {
 }
 
 settings! {
-    /// RBD images that csi-addons promotes. A VolumeReplication for each claim sets its role.
+    /// Volumes that csi-addons promotes. A VolumeReplication for each claim sets its role.
     pub struct VolumeReplication {
         /// The VolumeReplicationClass at the standby site, for objects that do not exist yet.
         pub class: String,
-        /// The claims of the images, each with its VolumeReplication. They are in the pair's namespace.
+        /// The claims, each with its VolumeReplication. They are in the pair's namespace.
         pub volumes: Vec<ReplicatedVolume>,
-        /// The images, and how they are read and stopped: the keys of `storage: { rbd: … }`.
-        pub rbd: Rbd,
+        /// On Ceph: the images, and how they are read and stopped, by the keys of `storage: { rbd: … }`. Without it the possible loss follows
+        /// from the last sync that the active site has reported.
+        #[serde(default)]
+        pub rbd: Option<Rbd>,
         /// `NAMESPACE/NAME` of the Leases that csi-addons renews at the standby site while it runs: the manager's, and optionally the sidecar's.
         #[serde(default = "defaults::leases")]
         pub leases: Vec<String>,

@@ -5,9 +5,6 @@
 //! apply. A webhook has its timeout. The promote hook must make sure that the copy can be promoted and that nothing
 //! replicates into it meanwhile.
 //!
-//! The age hook reports the age of the copy. If it does not, the run continues: the possible loss is then unknown, and
-//! the core knows whether that was accepted.
-//!
 //! In: the hooks. Out: the copy's age, and the standby site primary according to the status hook. Start reading at
 //! [`promote`].
 
@@ -15,7 +12,7 @@ use std::time::Duration;
 
 use understudy_clients::clock;
 use understudy_config::{Hook, StorageHooks, Webhook};
-use understudy_core::{COPY, Failure, Finding, ImageFacts, MirrorFacts, Note};
+use understudy_core::{Failure, Note};
 
 use crate::context::poller::Poller;
 use crate::promotion::attempt::{Promote, Subject, classify_by_progress, in_time};
@@ -28,9 +25,6 @@ const ASKED: Note<Option<u32>> = Note::new(
     |text| if text == NO_EFFECT { Some(None) } else { text.parse().ok().map(Some) },
 );
 const NO_EFFECT: &str = "in vain";
-
-/// An age hook that reports no age is retried for this long.
-const AGE_WITHIN: Duration = Duration::from_secs(10);
 
 /// Older than any copy.
 const OLDEST: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
@@ -124,44 +118,15 @@ async fn call(ctx: &Context, promote: &Webhook, words: &TemplateVars) -> Result<
     })
 }
 
-/// Reads the age of the copy.
-///
-/// # Errors
-/// [`StepError::Permanent`] if there is no age hook.
-pub(crate) async fn consistency_point(ctx: &Context, hooks: &StorageHooks) -> Result<StepDone, StepError> {
-    let Some(age) = &hooks.age else {
-        let what = "storage by hooks has no consistency point without `age`: the settings changed while the run was in progress";
-        return Err(StepError::permanent(what));
-    };
-    let words =
-        TemplateVars::of_step(ctx, format!("how old is the copy of {} at {}?", ctx.pair.name, ctx.standby_site()));
-    let mut poller = Poller::within(AGE_WITHIN);
-    loop {
-        let error = match copy_age(age, &words).await {
-            Ok(facts) => return Ok(StepDone::finding(sentence(&facts), Finding::Mirror(facts))),
-            Err(error) => error,
-        };
-        if error.is_permanent() || !poller.next().await {
-            let detail = format!("the age of the copy is unknown: {}", error.with_causes());
-            return Ok(StepDone::finding(detail, Finding::Mirror(copy_as_of(None))));
-        }
-    }
-}
-
-fn sentence(facts: &MirrorFacts) -> String {
-    let as_of = facts.images.iter().find_map(|copy| jiff::Timestamp::from_millisecond(copy.source_time_ms?).ok());
-    as_of.map_or_else(|| "the time of the copy is unknown".into(), |as_of| format!("the copy is as of {as_of:.0}"))
-}
-
-/// The copy at the standby site according to the age hook. Its time is the time before the hook ran minus the age, and
+/// The time of the copy according to the age hook, in milliseconds since the Unix epoch. It is the time before the hook ran minus the age, and
 /// minus one second, because a hook may round down to whole seconds: the result is never too late.
 ///
 /// # Errors
 /// [`StepError`] if the hook reports no age.
-pub async fn copy_age(age: &Hook, words: &TemplateVars) -> Result<MirrorFacts, StepError> {
+pub(super) async fn time_of_copy(age: &Hook, words: &TemplateVars) -> Result<Option<i64>, StepError> {
     let asked_ms = clock::timestamp().as_millisecond();
     let age = age_in(&hook::read(age, words).await?)? + Duration::from_secs(1);
-    Ok(copy_as_of(i64::try_from(age.as_millis()).ok().map(|age_ms| asked_ms - age_ms)))
+    Ok(i64::try_from(age.as_millis()).ok().map(|age_ms| asked_ms - age_ms))
 }
 
 /// The age in the output of an age hook.
@@ -172,16 +137,6 @@ pub(crate) fn age_in(reported: &str) -> Result<Duration, StepError> {
         let reported: String = reported.chars().take(40).collect();
         StepError::permanent(format!("the age hook said {reported:?}: it must say whole seconds, such as 75"))
     })
-}
-
-/// Snapshots have numbers; a copy without numbers is identified by its time.
-fn copy_as_of(as_of_ms: Option<i64>) -> MirrorFacts {
-    let copy = ImageFacts {
-        newest_complete: as_of_ms.and_then(|ms| u64::try_from(ms).ok()),
-        source_time_ms: as_of_ms,
-        ..ImageFacts::named(COPY.into())
-    };
-    MirrorFacts { images: vec![copy] }
 }
 
 async fn was_asked(hooks: &StorageHooks, words: &TemplateVars) -> Result<StepDone, StepError> {

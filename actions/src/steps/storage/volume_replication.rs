@@ -14,7 +14,7 @@
 //! requests a retry, a meaningless change of the spec triggers it at once.
 //!
 //! In: the claims and their objects. Out: every image primary, according to both `rbd` and csi-addons: if both sites
-//! are primary, both objects look healthy. Start reading at [`run`].
+//! are primary, both objects look healthy. Without `rbd` in the settings, only csi-addons is asked. Start reading at [`run`].
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -86,7 +86,8 @@ pub(crate) async fn run(ctx: &Context, settings: &VolumeReplication) -> Result<S
 }
 
 async fn run_with(ctx: &Context, settings: &VolumeReplication, timeouts: Timeouts) -> Result<StepDone, StepError> {
-    let noted = ctx.input.images.iter().any(|image| ctx.has_noted(ctx.input.step, asked(image)));
+    let claims = settings.volumes.iter().map(|volume| ImageName::from(volume.claim.as_str()));
+    let noted = ctx.input.images.iter().cloned().chain(claims).any(|name| ctx.has_noted(ctx.input.step, asked(&name)));
     let promoter = Promoter::at(ctx, settings, timeouts).map_err(|error| classify_by_progress(noted, error))?;
     match promoter.promote().await {
         Ok(done) => Ok(done),
@@ -110,7 +111,8 @@ pub(crate) async fn refuse_pending_promotion(ctx: &Context, settings: &VolumeRep
 struct Volume<'a> {
     claim: &'a str,
     object: &'a str,
-    image: &'a ImageName,
+    /// Without `rbd`, the name of the claim.
+    image: ImageName,
 }
 
 /// What to do about a volume.
@@ -147,7 +149,7 @@ struct Promoter<'a> {
     client: &'a kube::Client,
     namespace: &'a str,
     objects: Api<DynamicObject>,
-    cli: Cli<'a>,
+    cli: Option<Cli<'a>>,
     /// Whether this attempt has sent any write.
     sent: AtomicBool,
 }
@@ -164,7 +166,7 @@ impl<'a> Promoter<'a> {
             client,
             namespace,
             objects: collection(client, &resource(), Some(namespace)),
-            cli: Site::local_rbd(&settings.rbd),
+            cli: settings.rbd.as_ref().map(Site::local_rbd),
             sent: AtomicBool::new(false),
         })
     }
@@ -187,10 +189,10 @@ impl<'a> Promoter<'a> {
         for (volume, chosen) in volumes.iter().zip(&moves) {
             // Nothing was sent before this note; after it this is uncertain. The core counts the note as the promotion of
             // this run.
-            if !chosen.writes() && self.ctx.noted(asked(volume.image))?.is_some() {
+            if !chosen.writes() && self.ctx.noted(asked(&volume.image))?.is_some() {
                 continue;
             }
-            match self.ctx.note(asked(volume.image), &self.ctx.input.attempt).await {
+            match self.ctx.note(asked(&volume.image), &self.ctx.input.attempt).await {
                 // A volume that is already primary needs no permission.
                 Err(error) if !chosen.writes() => {
                     tracing::warn!(%error, image = %volume.image, "not journaled as promoted")
@@ -205,12 +207,12 @@ impl<'a> Promoter<'a> {
     async fn volumes(&self) -> Result<Vec<Volume<'_>>, StepError> {
         let volumes = all(join_all(self.settings.volumes.iter().map(|volume| self.volume(volume))).await)?;
         let images = &self.ctx.input.images;
-        if images.is_empty() {
+        if images.is_empty() && self.cli.is_some() {
             return Err(StepError::permanent(
                 "the pair has no images: name them in storage.volume_replication.rbd.images",
             ));
         }
-        match images.iter().find(|image| !volumes.iter().any(|volume| volume.image == *image)) {
+        match images.iter().find(|image| !volumes.iter().any(|volume| volume.image == **image)) {
             None => Ok(volumes),
             Some(image) => {
                 let what =
@@ -237,6 +239,9 @@ impl<'a> Promoter<'a> {
         if let Some(why) = owned_by_another(&found, object, site) {
             return Err(StepError::permanent(why));
         }
+        if self.cli.is_none() {
+            return Ok(Volume { claim, object, image: claim.into() });
+        }
         let name = found.spec.and_then(|spec| spec.volume_name).unwrap_or_default();
         let at = Object::volume(self.client, &name);
         let found = with_retries(|| at.get()).await?;
@@ -248,11 +253,17 @@ impl<'a> Promoter<'a> {
         let image = self.ctx.input.images.iter().find(is_it).ok_or_else(|| {
             StepError::permanent(format!("claim {claim} points to image {points_to}, which the pair does not promote"))
         })?;
-        Ok(Volume { claim, object, image })
+        Ok(Volume { claim, object, image: image.clone() })
     }
 
-    fn image<'v>(&'v self, volume: &Volume<'v>) -> Image<'v> {
-        Image { cli: self.cli, image: volume.image }
+    fn image<'v>(&'v self, volume: &'v Volume<'_>) -> Option<Image<'v>> {
+        self.cli.map(|cli| Image { cli, image: &volume.image })
+    }
+
+    /// What `rbd` says of the volume, if the settings have it.
+    async fn state(&self, volume: &Volume<'_>) -> Result<Option<ImageState>, StepError> {
+        let Some(image) = self.image(volume) else { return Ok(None) };
+        image.read_with_retries().await.map(Some)
     }
 
     async fn all_objects(&self) -> Result<impl Iterator<Item = Replication>, StepError> {
@@ -272,7 +283,7 @@ impl<'a> Promoter<'a> {
             let of_pair = self.settings.volumes.iter().find(|volume| object.claim() == Some(&volume.claim));
             let Some(volume) = of_pair else { continue };
             let is_primary = match self.volume(volume).await {
-                Ok(volume) => matches!(self.image(&volume).read_with_retries().await?, ImageState::Primary),
+                Ok(volume) => matches!(self.state(&volume).await?, Some(ImageState::Primary)),
                 // The request takes effect once the claim is repaired.
                 Err(StepError::Permanent { .. }) => false,
                 Err(error) => return Err(error),
@@ -323,14 +334,14 @@ impl<'a> Promoter<'a> {
 
     async fn choose(&self, volume: &Volume<'_>) -> Result<Action, StepError> {
         let Some(object) = self.object(volume).await? else { return Ok(Action::Create) };
-        let seen = self.image(volume).read_with_retries().await?;
-        let asked_now = self.ctx.noted(asked(volume.image))? == Some(self.ctx.input.attempt);
+        let seen = self.state(volume).await?;
+        let asked_now = self.ctx.noted(asked(&volume.image))? == Some(self.ctx.input.attempt);
         Ok(match (object.word(), seen) {
             _ if !object.asks_for_primary() => Action::Turn,
             // An interrupted trigger. If it stayed like this, the next planned move would destroy the healthy copy.
             _ if object.is_auto_resync() => Action::Nudge,
-            (ReportedState::Promoted, ImageState::Primary) => Action::Settled,
-            (ReportedState::Promoted, ImageState::Copy(_) | ImageState::Unclean(_)) => Action::Follow,
+            (ReportedState::Promoted, Some(ImageState::Primary) | None) => Action::Settled,
+            (ReportedState::Promoted, Some(ImageState::Copy(_) | ImageState::Unclean(_))) => Action::Follow,
             _ if asked_now => Action::Follow,
             _ => Action::Nudge,
         })
@@ -350,16 +361,16 @@ impl<'a> Promoter<'a> {
     }
 
     async fn may_promote(&self, volume: &Volume<'_>, chosen: Action) -> Result<(), StepError> {
-        let image = self.image(volume);
+        let Some(image) = self.image(volume) else { return Ok(()) };
         match image.read_with_retries().await? {
             ImageState::Primary => return Ok(()),
             // Do not trigger it if that would do harm. A first request has more checks, below.
-            ImageState::Copy(facts) if !chosen.begins() => promotable::check(self.ctx, &self.cli, &facts).await?,
+            ImageState::Copy(facts) if !chosen.begins() => promotable::check(self.ctx, &image.cli, &facts).await?,
             ImageState::Copy(_) | ImageState::Unclean(_) => {}
         }
         let began = Instant::now();
         loop {
-            let open = with_retries(|| blocklist::opened(&self.cli, std::slice::from_ref(volume.image))).await?;
+            let open = with_retries(|| blocklist::opened(&image.cli, std::slice::from_ref(&volume.image))).await?;
             match open {
                 open if open.is_empty() => break,
                 open if began.elapsed() >= self.timeouts.open => return Err(still_open(&open)),
@@ -449,7 +460,10 @@ impl<'a> Promoter<'a> {
     }
 
     fn is_primary(&self, volume: &Volume<'_>) -> String {
-        format!("{} is primary, by rbd and by VolumeReplication {}", volume.image, volume.object)
+        match self.cli {
+            Some(_) => format!("{} is primary, by rbd and by VolumeReplication {}", volume.image, volume.object),
+            None => format!("claim {} is primary, by VolumeReplication {}", volume.claim, volume.object),
+        }
     }
 
     /// Waits until csi-addons and `rbd` both report primary, or csi-addons reports a failure.
@@ -492,7 +506,7 @@ impl<'a> Promoter<'a> {
         wait.hear(object);
         let name = volume.object;
         match object.word() {
-            ReportedState::Promoted => match self.image(volume).read_with_retries().await? {
+            ReportedState::Promoted => match self.state(volume).await?.unwrap_or(ImageState::Primary) {
                 ImageState::Primary => {
                     let mut message = self.is_primary(volume);
                     message.push_str(&format!(" after {:.1} s", wait.began.elapsed().as_secs_f64()));
@@ -537,6 +551,7 @@ impl<'a> Promoter<'a> {
 
     async fn report_hanging(&self, volume: &Volume<'_>, wait: &Wait) {
         let who = match liveness_of(self.client, &self.settings.leases, self.ctx.standby_site()).await {
+            Liveness::Alive if self.cli.is_none() => "csi-addons is running: read the log of its driver".into(),
             Liveness::Alive => {
                 format!(
                     "csi-addons is running, so its promote hangs: make sure that no rbd-mirror at {} uses the image",
@@ -545,10 +560,11 @@ impl<'a> Promoter<'a> {
             }
             Liveness::Silent(why) | Liveness::Unknown(why) => why,
         };
-        let role = match self.image(volume).read_with_retries().await {
-            Ok(ImageState::Primary) => "rbd says primary",
-            Ok(ImageState::Copy(_)) => "rbd says that it is a copy",
-            Ok(ImageState::Unclean(_)) => "rbd shows the mark of a promote that did not finish",
+        let role = match self.state(volume).await {
+            Ok(None) => "nothing else reports the role",
+            Ok(Some(ImageState::Primary)) => "rbd says primary",
+            Ok(Some(ImageState::Copy(_))) => "rbd says that it is a copy",
+            Ok(Some(ImageState::Unclean(_))) => "rbd shows the mark of a promote that did not finish",
             Err(_) => "rbd does not say what it is",
         };
         let text = format!(

@@ -28,7 +28,8 @@ impl Holder {
         format!("{}{}{}", names_of(image), self.point.taken_ms, if self.is_pinned { PINNED } else { "" }).into()
     }
 
-    fn named(name: &str, image: &ImageName) -> Option<Self> {
+    /// The holder of `image` that `rbd ls` lists as `name`.
+    pub fn named(name: &str, image: &ImageName) -> Option<Self> {
         let name = format!("{}/{name}", pool_of(image));
         let rest = name.strip_prefix(&names_of(image))?;
         let point = RecoveryPoint { taken_ms: rest.trim_end_matches(PINNED).parse().ok()? };

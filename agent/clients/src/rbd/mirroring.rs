@@ -6,7 +6,7 @@ use serde::Deserialize;
 use understudy_core::ImageName;
 
 use super::{Cli, ENOENT, RbdError, pool_of};
-use crate::rbd_output::parse;
+use crate::rbd_output::{Unreadable, parse};
 
 /// The name of a cluster, and the peers of one of its pools.
 #[derive(Debug, Deserialize)]
@@ -55,7 +55,7 @@ impl Cli<'_> {
     pub async fn snapshot_interval(&self, image: &ImageName) -> Result<Option<Duration>, RbdError> {
         match self.read(&["mirror", "snapshot", "schedule", "ls", "--pool", parts(image)[0], "--recursive"]).await {
             Err(error) if error.code() == Some(ENOENT) => Ok(None),
-            answer => Ok(interval(&parse::<Vec<Level>>("rbd mirror snapshot schedule ls", &answer?.stdout)?, image)),
+            answer => Ok(interval_in(&answer?.stdout, image)?),
         }
     }
 }
@@ -64,6 +64,19 @@ impl Cli<'_> {
 pub fn parts(image: &ImageName) -> [&str; 3] {
     let (pool, namespace) = pool_of(image).split_once('/').unwrap_or((pool_of(image), ""));
     [pool, namespace, image.as_str().rsplit('/').next().unwrap_or_default()]
+}
+
+/// The interval of `image` in the output of `rbd mirror snapshot schedule ls --recursive`.
+///
+/// # Errors
+/// [`Unreadable`].
+pub fn interval_in(json: &[u8], image: &ImageName) -> Result<Option<Duration>, Unreadable> {
+    Ok(interval(&parse::<Vec<Level>>("rbd mirror snapshot schedule ls", json)?, image))
+}
+
+/// A quarter of `rpo_max` leaves time for the copy, the hold-down and the approval.
+pub fn default_interval(rpo_max: Duration) -> String {
+    format!("{}m", (rpo_max.as_secs() / 60 / 4).max(1))
 }
 
 /// Only the narrowest level counts.

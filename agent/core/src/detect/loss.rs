@@ -110,7 +110,12 @@ impl PairContext<'_> {
             return None;
         }
         let (here, there) = (self.site(Site::Local), self.site(Site::Remote));
-        if !self.rules.plan.mirrored {
+        if self.rules.plan.aged && self.durable.clock_error_ms.is_some() {
+            return Some(
+                "the storage has not reported how old the copy is (docs/storage.md, \"The possible loss without Ceph\")".into(),
+            );
+        }
+        if !self.rules.plan.mirrored && !self.rules.plan.aged {
             return Some("nothing reports how old the copy is: an `age` hook would".into());
         }
         if let Some(image) = self.differing_images().next().or(self.damaged_clone()) {

@@ -9,7 +9,7 @@ use super::names::ImageName;
 use super::recovery::{KeptSnapshot, RecoveryPoint};
 use super::time::signed;
 
-/// The image name used for storage by hooks, which has no known images: a single copy with one timestamp.
+/// The image name used for storage without `rbd`, which has no known images: a single copy with one timestamp.
 pub const COPY: &str = "copy";
 
 /// The images of a pair as seen at this site in one reading.

@@ -70,7 +70,8 @@ impl Prepared {
             let sites = rules.sites.clone();
             let resources = PairResources { pair, sites, primary, standby, lease, state: state.clone() };
             let (probes, witnesses) = probes_of(&resources.pair, config, &mut shared).await?;
-            let age = CopyAge::of(&resources.pair, &config.site).map(Arc::new);
+            let age =
+                CopyAge::of(clients.context(resources.pair.clone(), &rules.sites, &state), &config.site).map(Arc::new);
             pairs.push(PreparedPair { probes, witnesses, age, resources });
         }
         Ok(Self { standby: clients.standby, self_checks, pairs })

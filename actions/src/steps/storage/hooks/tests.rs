@@ -1,8 +1,10 @@
 //! Hooks that are shell scripts, run by real supervisors.
 
-use understudy_core::{Failure, Step};
+use understudy_config::AgeSource;
+use understudy_core::{Failure, Finding, Step};
 
 use super::*;
+use crate::steps::storage::age::{consistency_point, copy_age};
 use crate::testing::yaml;
 use crate::testing_rbd::{Site, refused, until};
 
@@ -208,7 +210,13 @@ fn an_age_is_intact_seconds_and_nothing_else() {
 async fn the_copy_is_never_reported_younger_than_it_may_be() {
     let before = jiff::Timestamp::now().as_millisecond();
 
-    let facts = copy_age(&age_hook("echo 60"), &TemplateVars::default()).await.unwrap();
+    let facts = copy_age(
+        &site("").context(Step::ConsistencyPoint),
+        AgeSource::Hook(&age_hook("echo 60")),
+        &TemplateVars::default(),
+    )
+    .await
+    .unwrap();
 
     let as_of = facts.images[0].source_time_ms.unwrap();
     assert!((before - 61_000..=jiff::Timestamp::now().as_millisecond() - 61_000).contains(&as_of), "{as_of}");
@@ -221,9 +229,7 @@ async fn a_hook_that_reports_no_age_leaves_the_loss_unbounded_and_the_decision_t
     let site = site("echo secondary");
     let missing = yaml("{ command: { command: [/nonexistent/age] } }");
     for (hook, why) in [(age_hook("echo soon"), "it must say whole seconds"), (missing, "there is no program")] {
-        let hooks = StorageHooks { age: Some(hook), ..yaml(HOOKS) };
-
-        let done = consistency_point(&site.context(Step::ConsistencyPoint), &hooks).await.unwrap();
+        let done = consistency_point(&site.context(Step::ConsistencyPoint), AgeSource::Hook(&hook)).await.unwrap();
 
         assert!(done.detail.contains(why), "{}", done.detail);
         let Finding::Mirror(facts) = done.finding else { panic!("{:?}", done.finding) };
@@ -236,18 +242,13 @@ async fn a_hook_that_reports_no_age_leaves_the_loss_unbounded_and_the_decision_t
 async fn a_hook_that_fails_once_is_asked_for_the_age_again() {
     let site = site("echo secondary");
     let asked = site.path("asked").display().to_string();
-    let hooks = StorageHooks {
-        age: Some(age_hook(&format!("[ -f {asked} ] && echo 60 || {{ touch {asked}; exit 3; }}"))),
-        ..yaml(HOOKS)
-    };
+    let hook = age_hook(&format!("[ -f {asked} ] && echo 60 || {{ touch {asked}; exit 3; }}"));
 
-    let done = consistency_point(&site.context(Step::ConsistencyPoint), &hooks).await.unwrap();
+    let done = consistency_point(&site.context(Step::ConsistencyPoint), AgeSource::Hook(&hook)).await.unwrap();
 
     let Finding::Mirror(facts) = done.finding else { panic!("{:?}", done.finding) };
     assert!(facts.images[0].source_time_ms.is_some(), "{}", done.detail);
 }
-
-const HOOKS: &str = "{ status: { command: { command: ['true'] } }, promote: { command: { command: ['true'] } } }";
 
 fn age_hook(script: &str) -> Hook {
     yaml(&format!("{{ command: {{ command: [sh, -c, '{script}'] }} }}"))

@@ -35,7 +35,13 @@ async fn observe(
 ) -> Result<Vec<String>, StepError> {
     let mut warnings = Vec::new();
     match Object::new(client, &classes(), None, &settings.class).get().await {
-        Ok(Some(_)) => {}
+        Ok(Some(class)) => {
+            let is_ceph =
+                class.data["spec"]["provisioner"].as_str().is_some_and(|name| name.ends_with("rbd.csi.ceph.com"));
+            warnings.extend((is_ceph && settings.rbd.is_none()).then(|| {
+                "nothing stops rbd-mirror, and a promotion during a sync can hang or leave older data: add storage.volume_replication.rbd".into()
+            }));
+        }
         Ok(None) => {
             let what = format!(
                 "there is no VolumeReplicationClass {} at {site}: create it as at the other site",

@@ -64,6 +64,22 @@ async fn the_object_of_a_standby_is_turned_and_its_automatic_resync_taken_off() 
 }
 
 #[tokio::test]
+async fn without_rbd_the_report_of_csi_addons_is_enough() {
+    let bench = Bench::new();
+    let settings = VolumeReplication { rbd: None, ..bench.settings() };
+
+    for attempt in [1, 2] {
+        let mut ctx = bench.again(attempt).ctx;
+        Arc::make_mut(&mut ctx.input).images.clear();
+        let done = run_with(&ctx, &settings, SHORT).await.unwrap();
+
+        assert!(done.detail.starts_with("claim data is primary, by VolumeReplication data"), "{}", done.detail);
+    }
+    assert_eq!(bench.asked.write_lines(), [format!("POST {OBJECTS}")]);
+    assert_eq!((bench.rbd.gate.notes(), bench.rbd.calls("").len()), (vec![("data".into(), "1".into())], 0));
+}
+
+#[tokio::test]
 async fn twice_is_the_same_as_once() {
     let bench = Bench::new();
     bench.run().await.unwrap();
@@ -493,7 +509,7 @@ impl Bench {
         let mut settings: VolumeReplication = yaml(
             "{ class: rbd, volumes: [{ claim: data }], leases: [csi-addons-system/manager], rbd: { images: [] } }",
         );
-        settings.rbd = rbd.settings("");
+        settings.rbd = Some(rbd.settings(""));
         pair.storage = understudy_config::Storage::VolumeReplication(settings);
         (ctx.pair, ctx.standby) = (Arc::new(pair), Some(client));
         let renewed = format!("{:.6}", jiff::Timestamp::now());
