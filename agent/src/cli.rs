@@ -27,6 +27,7 @@ mod test;
 pub(crate) mod text;
 mod time;
 pub(crate) mod typed;
+mod uninstall;
 mod wait;
 
 use std::ffi::OsString;
@@ -127,6 +128,9 @@ fn dispatch(arguments: Arguments, watcher: Watcher) -> Outcome {
         Command::Run => serve(run::RunAs::Daemon),
         Command::Witness => serve(run::RunAs::Witness),
         Command::Init(wanted) => talk(init::init(*wanted, &global.config, json)),
+        Command::Uninstall(wanted) => {
+            talk(uninstall::uninstall(*wanted, local_settings(global)?, &global.config, json))
+        }
         Command::Capture { pair, dry_run, list } => {
             let loaded = local_settings(global)?;
             let socket = global.socket.clone().unwrap_or_else(|| loaded.config.state.file.join(SOCKET));

@@ -22,5 +22,5 @@ mod position;
 pub use checkpoint::{Checkpoint, Delivered};
 pub use commands::forward;
 pub use coordinator::run;
-pub use group::{Change, Replica, ReplicaRole, ReplicaStatus, Resume, secret_store};
+pub use group::{Change, Replica, ReplicaRole, ReplicaStatus, Resume, STATE, secret_store};
 pub use position::forget_positions;

@@ -16,13 +16,13 @@ use understudy_config::Place;
 use crate::folder::Folder;
 
 /// The timeout of one call.
-const WITHIN: Duration = Duration::from_secs(15);
+pub(crate) const WITHIN: Duration = Duration::from_secs(15);
 
 /// The name of the daemon's user, in Nexus and in Ceph.
 pub const USER: &str = "understudy";
 
 /// The default of `nexus.canary_repository`.
-const CANARIES: &str = "dr-canary";
+pub(crate) const CANARIES: &str = "dr-canary";
 
 /// Nexus 3.93 and later lock a user at the fourth wrong password in a row. Two guesses leave one try for `--admin`.
 const MAX_GUESSES: usize = 2;
@@ -213,7 +213,7 @@ async fn post_command(place: &Place, admin: &Login, path: &str, body: Value) -> 
     Ok(())
 }
 
-async fn call(
+pub(crate) async fn call(
     place: &Place,
     login: &Login,
     method: Method,
@@ -221,7 +221,7 @@ async fn call(
     body: Option<Value>,
 ) -> Result<(StatusCode, Value)> {
     let (path, query) = path.split_once('?').unwrap_or((path, ""));
-    let query: Vec<(&str, &str)> = query.split_once('=').into_iter().collect();
+    let query: Vec<(&str, &str)> = query.split('&').filter_map(|pair| pair.split_once('=')).collect();
     let endpoint = Endpoint::open(Reach::from(place), WITHIN).context("Nexus cannot be called")?;
     let mut request = endpoint.request_below(method, path, &query);
     match body {

@@ -1,4 +1,4 @@
-//! Administrator access to a Ceph cluster: creates the daemon's user, and reads a minimal `ceph.conf` and pool ids.
+//! Administrator access to a Ceph cluster: creates the daemon's user, and runs `ceph`, `rbd` and `rados`.
 //!
 //! The login is a `ceph.conf` with the administrator's keyring, or is taken from Rook's objects. If `ceph` does not work on this
 //! machine, it runs in Rook's toolbox. Start reading at [`Ceph`].
@@ -11,8 +11,9 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 use understudy_clients::process::{self, Call, Exit};
-use understudy_clients::rbd::{EACCES, RbdError};
-use understudy_clients::rbd_output::{self, Release};
+use understudy_clients::rbd::mirroring::{interval_in, parts};
+use understudy_clients::rbd::{EACCES, ENOENT, RbdError, beside};
+use understudy_clients::rbd_output::{self, Info, Release, Snapshot};
 
 use crate::cluster::Cluster;
 use crate::rook::Toolbox;
@@ -30,10 +31,11 @@ pub const RIGHTS: [&str; 6] = [
     "profile rbd",
 ];
 
-const WITHIN: Duration = Duration::from_secs(20);
+pub const WITHIN: Duration = Duration::from_secs(20);
 
 /// How an administrator reaches a Ceph cluster.
 pub struct Ceph {
+    /// `rbd` with the login.
     words: Vec<String>,
     /// Where `ceph` runs, if not on this machine.
     pub toolbox: Option<Toolbox>,
@@ -56,7 +58,7 @@ impl Drop for TempDir {
 impl Ceph {
     /// Logs in with a `ceph.conf`, and with a keyring if that file names none.
     pub fn of_files(conf: &Path, keyring: Option<&Path>) -> Self {
-        let mut words = vec!["ceph".to_owned(), "--conf".into(), conf.display().to_string()];
+        let mut words = vec!["rbd".to_owned(), "--conf".into(), conf.display().to_string()];
         words.extend(keyring.iter().flat_map(|keyring| ["--keyring".to_owned(), keyring.display().to_string()]));
         Self { words, toolbox: None, from: conf.display().to_string(), _found: None }
     }
@@ -75,7 +77,7 @@ impl Ceph {
                 Err(error) => from = format!("{from} (on this machine, {error:#})"),
             }
         }
-        Ok(Some(Self { words: vec!["ceph".into()], toolbox: Some(toolbox), from, _found: None }))
+        Ok(Some(Self { words: vec!["rbd".into()], toolbox: Some(toolbox), from, _found: None }))
     }
 
     async fn of_rook_login(cluster: &Cluster, namespace: &str) -> Result<Option<Self>> {
@@ -109,7 +111,7 @@ impl Ceph {
         if make {
             self.make_user().await?;
         }
-        let answer = self.run("ceph auth get", &["auth", "get", CLIENT]).await?;
+        let answer = self.run("ceph", &["auth", "get", CLIENT], WITHIN).await?;
         // No such user.
         if answer.exit == Exit::Code(2) && !make {
             return Ok(None);
@@ -131,32 +133,78 @@ impl Ceph {
         Ok(())
     }
 
-    /// The id of a pool.
+    /// The id of a pool, if it exists.
     ///
     /// # Errors
-    /// As [`Self::short_conf`], or if there is no such pool.
-    pub async fn pool_id(&self, pool: &str) -> Result<u64> {
+    /// As [`Self::short_conf`].
+    pub async fn pool_id(&self, pool: &str) -> Result<Option<u64>> {
         let pools = self.call(&["osd", "pool", "ls", "detail", "--format", "json"]).await?;
         let name = pool.split('/').next().unwrap_or_default();
         let found = rbd_output::pools(pools.as_bytes())?.into_iter().find(|one| one.name == name);
-        found.and_then(|one| one.id).with_context(|| format!("no pool {name} in the Ceph cluster of {}", self.from))
+        Ok(found.and_then(|one| one.id))
     }
 
-    async fn run(&self, name: &str, words: &[&str]) -> Result<process::Answer> {
-        let words = self.words.iter().cloned().chain(words.iter().map(|word| (*word).to_owned())).collect();
+    /// The JSON output of `rbd`; `None` if the pool or the image does not exist.
+    ///
+    /// # Errors
+    /// As [`Self::short_conf`], here and below.
+    pub async fn rbd(&self, words: &[&str]) -> Result<Option<String>> {
+        let answer = self.run("rbd", &[words, &["--format", "json"]].concat(), WITHIN).await?;
+        (answer.exit != Exit::Code(ENOENT)).then(|| output_of(&name_of("rbd", words), &answer)).transpose()
+    }
+
+    /// The same as a value, which is null then.
+    pub async fn rbd_value(&self, words: &[&str]) -> Result<Value> {
+        let text = self.rbd(words).await?.filter(|text| !text.trim().is_empty());
+        serde_json::from_str(text.as_deref().unwrap_or("null"))
+            .with_context(|| format!("{} prints no JSON", name_of("rbd", words)))
+    }
+
+    pub async fn info(&self, image: &str) -> Result<Option<Info>> {
+        Ok(self.rbd(&["info", image]).await?.map(|json| rbd_output::info(json.as_bytes())).transpose()?)
+    }
+
+    /// Empty if there is no such image.
+    pub async fn snapshots(&self, image: &str) -> Result<Vec<Snapshot>> {
+        Ok(rbd_output::snapshots(
+            self.rbd(&["snap", "ls", "--all", image]).await?.as_deref().unwrap_or("[]").as_bytes(),
+        )?)
+    }
+
+    /// Whether Ceph takes mirror snapshots of `image` by itself.
+    pub async fn has_schedule(&self, image: &str) -> Result<bool> {
+        let image = image.into();
+        let listed =
+            self.rbd(&["mirror", "snapshot", "schedule", "ls", "--recursive", "--pool", parts(&image)[0]]).await?;
+        Ok(interval_in(listed.as_deref().unwrap_or("[]").as_bytes(), &image)?.is_some())
+    }
+
+    /// The output of `ceph`.
+    pub async fn call(&self, words: &[&str]) -> Result<String> {
+        self.output("ceph", words, WITHIN).await
+    }
+
+    /// The output of `ceph`, `rbd` or `rados`, which take the same login.
+    pub async fn output(&self, program: &str, words: &[&str], within: Duration) -> Result<String> {
+        output_of(&name_of(program, words), &self.run(program, words, within).await?)
+    }
+
+    async fn run(&self, program: &str, words: &[&str], within: Duration) -> Result<process::Answer> {
+        let name = name_of(program, words);
+        let mut all = beside(&self.words, program).unwrap_or_else(|| self.words.clone());
+        all.extend(words.iter().map(|word| (*word).to_owned()));
         match &self.toolbox {
-            None => Ok(process::run(Call::new(name, words, WITHIN)).await?),
+            None => Ok(process::run(Call::new(name, all, within)).await?),
             Some(toolbox) => {
-                let answer = tokio::time::timeout(WITHIN, toolbox.run(words)).await;
-                answer.with_context(|| format!("{name} did not end within {WITHIN:?}"))?
+                let answer = tokio::time::timeout(within, toolbox.run(all)).await;
+                answer.with_context(|| format!("{name} did not end within {within:?}"))?
             }
         }
     }
+}
 
-    async fn call(&self, words: &[&str]) -> Result<String> {
-        let name = format!("ceph {}", words[..2.min(words.len())].join(" "));
-        output_of(&name, &self.run(&name, words).await?)
-    }
+fn name_of(program: &str, words: &[&str]) -> String {
+    format!("{program} {}", words[..2.min(words.len())].join(" "))
 }
 
 /// The id of the cluster in a `ceph.conf`.
@@ -193,7 +241,7 @@ fn files_of_rook(secret: &Value, map: &Value) -> Option<(String, String)> {
 }
 
 #[cfg(test)]
-mod tests {
+pub mod tests {
     use serde_json::json;
 
     use super::*;
@@ -234,7 +282,7 @@ mod tests {
         assert!(refused.to_string().contains("--ceph"), "{refused}");
     }
 
-    fn scripted(script: &str) -> Ceph {
+    pub fn scripted(script: &str) -> Ceph {
         let words = ["/bin/sh", "-c", script, "ceph"].map(String::from).into();
         Ceph { words, toolbox: None, from: "a script".into(), _found: None }
     }

@@ -27,7 +27,7 @@ const WITHIN: Duration = Duration::from_secs(15);
 const TOKEN_WITHIN: Duration = Duration::from_secs(20);
 
 /// The field manager for server-side apply.
-const MANAGER: &str = "understudy-init";
+pub const MANAGER: &str = "understudy-init";
 
 /// An address at which the API server itself has answered.
 pub struct Direct {
@@ -152,15 +152,25 @@ impl Cluster {
     /// # Errors
     /// As [`Self::get`].
     pub async fn custom_kinds(&self) -> Result<Vec<Kind>> {
+        let is_built_in =
+            |version: &str| !version.contains('.') || version.contains(".k8s.io/") && !version.starts_with("gateway.");
+        self.kinds(|version| !is_built_in(version)).await
+    }
+
+    /// The same for any `apiVersion` that `is_wanted`.
+    ///
+    /// # Errors
+    /// As [`Self::get`].
+    pub async fn kinds(&self, is_wanted: impl Fn(&str) -> bool) -> Result<Vec<Kind>> {
         let groups = self.get("/apis").await?.unwrap_or_default();
+        let versions = items(&groups["groups"]).filter_map(|group| group["preferredVersion"]["groupVersion"].as_str());
         let mut kinds = Vec::new();
-        for version in items(&groups["groups"]).filter_map(|group| group["preferredVersion"]["groupVersion"].as_str()) {
-            let is_built_in =
-                !version.contains('.') || version.contains(".k8s.io/") && !version.starts_with("gateway.");
-            if is_built_in {
-                continue;
-            }
-            let Ok(Some(served)) = self.get(&format!("/apis/{version}")).await else { continue };
+        for version in versions.chain(["v1"]).filter(|version| is_wanted(version)) {
+            let served = match version {
+                "v1" => self.get("/api/v1").await?,
+                _ => self.get(&format!("/apis/{version}")).await.unwrap_or_default(),
+            };
+            let served = served.unwrap_or_default();
             // A subresource cannot be listed.
             let listed = items(&served["resources"]).filter(|one| items(&one["verbs"]).any(|verb| verb == "list"));
             kinds.extend(listed.filter_map(|one| {
@@ -199,9 +209,18 @@ impl Cluster {
     /// If the API server refuses.
     pub async fn patch(&self, object: &Value, mut change: Value) -> Result<Value> {
         change["metadata"]["resourceVersion"] = object["metadata"]["resourceVersion"].clone();
-        let request = Request::patch(path_of(object)?).header("content-type", "application/merge-patch+json");
-        let patched = self.client.request(request.body(serde_json::to_vec(&change)?)?).await;
-        patched.with_context(|| format!("{} refuses {}", self.server, name_of(object)))
+        self.merge(&path_of(object)?, &change)
+            .await
+            .with_context(|| format!("{} refuses {}", self.server, name_of(object)))
+    }
+
+    /// Sends a merge patch to an object of any kind.
+    ///
+    /// # Errors
+    /// If the API server refuses.
+    pub async fn merge(&self, path: &str, change: &Value) -> Result<Value> {
+        let request = Request::patch(path).header("content-type", "application/merge-patch+json");
+        Ok(self.client.request(request.body(serde_json::to_vec(change)?)?).await?)
     }
 
     /// Deletes `object`, but no later one of its name, and waits until it is gone.
@@ -209,15 +228,23 @@ impl Cluster {
     /// # Errors
     /// If the API server refuses.
     pub async fn delete(&self, object: &Value) -> Result<()> {
-        let (path, uid) = (path_of(object)?, &object["metadata"]["uid"]);
+        self.delete_at(&path_of(object)?, object).await
+    }
+
+    /// The same for an object of any kind.
+    ///
+    /// # Errors
+    /// If the API server refuses.
+    pub async fn delete_at(&self, path: &str, object: &Value) -> Result<()> {
+        let uid = &object["metadata"]["uid"];
         let options = json!({ "preconditions": { "uid": uid } });
         let request =
-            Request::delete(&path).header("content-type", "application/json").body(serde_json::to_vec(&options)?)?;
+            Request::delete(path).header("content-type", "application/json").body(serde_json::to_vec(&options)?)?;
         match self.client.request_text(request).await {
             Err(kube::Error::Api(status)) if status.code == 404 => return Ok(()),
             sent => sent.with_context(|| format!("{} refuses {}", self.server, name_of(object)))?,
         };
-        while self.get(&path).await?.is_some_and(|found| found["metadata"]["uid"] == *uid) {
+        while self.get(path).await?.is_some_and(|found| found["metadata"]["uid"] == *uid) {
             tokio::time::sleep(Duration::from_millis(200)).await;
         }
         Ok(())

@@ -2,7 +2,7 @@
 //!
 //! It inspects both sites and prompts for the rest. The output is a directory for each site, with settings,
 //! kubeconfigs, keyrings, secrets and Nexus' objects. The administrators' logins are never stored. Start reading at
-//! [`set_up`].
+//! [`set_up`]. [`uninstall`] undoes it.
 
 pub mod account;
 pub mod ask;
@@ -10,6 +10,7 @@ mod ceph;
 mod cluster;
 mod direct;
 mod folder;
+mod mirror;
 mod names;
 mod neighbours;
 mod offline;
@@ -26,6 +27,7 @@ mod site_accounts;
 mod sites;
 mod storage_class;
 mod takeover;
+pub mod uninstall;
 mod way_in;
 mod workload;
 
@@ -234,7 +236,7 @@ pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, show: &dyn Fn(
         .await?;
     exports_key(&folders)?;
     let mut settings = wanted.settings(resource, place.url.clone(), &route);
-    settings.images = parts.volumes.iter().map(|volume| format!("{}/{}", volume.pool, volume.image)).collect();
+    settings.images = parts.volumes.iter().map(workload::Volume::spec).collect();
     settings.takeover = takeover;
     let mut class = None;
     if let Some(standby) = &standby {
@@ -266,6 +268,7 @@ pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, show: &dyn Fn(
         accounts.leave(&wanted.directory)?;
     }
     leave_endpoint(&route, &wanted)?;
+    missing.extend(mirror::guide(&sites, &wanted, &parts, show).await?);
     missing.sort();
     missing.dedup();
     Ok(Output { settings: folders[1].path.join(SETTINGS), missing })

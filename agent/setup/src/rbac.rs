@@ -122,6 +122,14 @@ fn granted(kind: &str, metadata: &Value, rules: &[Value], subjects: &[Value]) ->
     ]
 }
 
+/// Whether a role, a binding, an account or its token of this name comes from `init`, the shipped manifests or the manual.
+pub fn is_shipped(name: &str) -> bool {
+    let is_in = |text: &&str| [",", " }"].iter().any(|end| text.contains(&format!("metadata: {{ name: {name}{end}")));
+    name.starts_with("understudy") && [OWN, OTHER, OWN_RELATED, OTHER_RELATED].iter().any(is_in)
+        || ["understudy-find-external-dns", "understudy-toolbox"].contains(&name)
+        || ["understudy-route-", "understudy-required-"].iter().any(|prefix| name.starts_with(prefix))
+}
+
 /// The account of the daemon at its own site.
 ///
 /// # Errors

@@ -94,7 +94,7 @@ pub async fn renew(wanted: InitOptions, show: &dyn Fn(&str)) -> Result<Output> {
     Ok(Output { settings, missing })
 }
 
-fn dns_endpoint(target: &RouteTarget) -> Option<&str> {
+pub(crate) fn dns_endpoint(target: &RouteTarget) -> Option<&str> {
     let RouteTarget::Switch(switch) = target else { return None };
     switch.with["object"].as_str().filter(|_| switch.with["kind"] == "DNSEndpoint")
 }

@@ -39,6 +39,10 @@ fn choose<'a>(clusters: &'a [Value], pools: &[Value], volume: Option<&Volume>) -
     fitting.pop().filter(|_| fitting.is_empty())
 }
 
+/// Runs its arguments, and prints a space to standard error now and then: a silent connection is closed after the read timeout.
+const KEEP_ALIVE: &str =
+    r#"while sleep 5 >/dev/null 2>&1; do printf ' ' >&2; done & "$@"; status=$?; kill $!; exit $status"#;
+
 /// A running pod of Rook's toolbox.
 pub struct Toolbox {
     pods: Api<Pod>,
@@ -57,6 +61,7 @@ impl Toolbox {
     /// If the command cannot be started, or the connection ends first.
     pub async fn run(&self, words: Vec<String>) -> Result<Answer> {
         let lost = || format!("the connection to pod {} was lost", self.name);
+        let words: Vec<String> = ["sh", "-c", KEEP_ALIVE, "sh"].map(String::from).into_iter().chain(words).collect();
         let mut process = self.pods.exec(&self.name, words, &AttachParams::default()).await?;
         let mut out = process.stdout().with_context(lost)?;
         let mut err = process.stderr().with_context(lost)?;

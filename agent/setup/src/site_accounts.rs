@@ -19,7 +19,7 @@ use crate::sites::Site;
 use crate::workload::Workload;
 
 /// Alauda's load balancers serve only the namespaces of their projects.
-const PROJECT: &str = "cpaas.io/project";
+pub const PROJECT: &str = "cpaas.io/project";
 
 /// The accounts of one site.
 struct SiteAccounts<'s> {

@@ -22,7 +22,7 @@ pub struct Site {
     /// `None` if no login was given, and [`Site::find_ceph`] has found none.
     pub ceph: Option<Ceph>,
     /// The namespace of Rook's Ceph cluster.
-    rook: Option<String>,
+    pub rook: Option<String>,
     pub namespaces: Vec<String>,
     /// The external-dns instances in its cluster.
     pub external_dns: Vec<Instance>,
@@ -92,13 +92,25 @@ impl Site {
     /// # Errors
     /// If the API server does not answer.
     pub async fn find_ceph(&mut self, volume: Option<&Volume>) -> Result<()> {
-        if self.ceph.is_none()
-            && let Some(namespace) = rook::namespace_of(&self.cluster, volume).await?
-        {
-            self.ceph = Ceph::of_rook(&self.cluster, &namespace).await?;
-            self.rook = Some(namespace);
+        self.rook = match rook::namespace_of(&self.cluster, volume).await {
+            Err(_) if self.ceph.is_some() => None,
+            found => found?,
+        };
+        if let (None, Some(namespace)) = (&self.ceph, &self.rook) {
+            self.ceph = Ceph::of_rook(&self.cluster, namespace).await?;
         }
         Ok(())
+    }
+
+    /// Its Ceph, where nothing works without it.
+    ///
+    /// # Errors
+    /// If no login was given or found.
+    pub fn ceph(&self) -> Result<&Ceph> {
+        let name = &self.name;
+        self.ceph.as_ref().with_context(|| {
+            format!("Ceph at {name} was not found: use --ceph {name}=CEPH.CONF, with an administrator's keyring")
+        })
     }
 
     /// Says how the daemon will reach the API server and Ceph, where that differs from the administrator's way.
@@ -154,7 +166,8 @@ impl Site {
                 .pool_id(pool)
                 .await
                 .with_context(|| format!("the pool of Nexus was not found at {}", self.name))?;
-            restore.pool_id = Some(id).filter(|id| Some(*id) != volume.pool_id);
+            missing.extend(id.is_none().then(|| format!("the pool {pool} at {}", self.name)));
+            restore.pool_id = id.filter(|id| Some(*id) != volume.pool_id);
         }
         Ok(restore)
     }

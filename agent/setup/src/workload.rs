@@ -49,6 +49,13 @@ pub struct Volume {
     pub encrypted: bool,
 }
 
+impl Volume {
+    /// `POOL/IMAGE`.
+    pub fn spec(&self) -> String {
+        format!("{}/{}", self.pool, self.image)
+    }
+}
+
 /// The objects of the active cluster that the standby site needs.
 #[derive(Debug, Default)]
 pub struct Parts {
@@ -295,8 +302,8 @@ fn volume_of(claim: &Value, volume: &Value) -> Result<Volume> {
     let is_of_ceph = text(csi, "/driver").is_some_and(|driver| driver.contains("rbd"));
     let Some(image) = ceph_csi::image_of(volume).filter(|_| is_of_ceph) else {
         bail!(
-            "{} of {} has {}, and only RBD images of ceph-csi are mirrored. Move its data to one, or describe its storage by `hooks`, \
-             as config/example.yaml has it",
+            "{} of {} has {}, and init sets up only RBD images of ceph-csi. If that storage has a VolumeReplication, start from \
+             config/volume-replication.yaml; otherwise it needs `hooks`. See docs/storage.md, \"Other storage\"",
             name_of(volume),
             name_of(claim),
             text(csi, "/driver").map_or("no CSI driver".into(), |driver| format!("the driver {driver}"))

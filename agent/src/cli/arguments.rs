@@ -95,6 +95,14 @@ pub enum Command {
     /// finds, asks for the rest, and ends with a preflight. You can run it again: files that you have edited are kept.
     #[command(after_help = INIT)]
     Init(Box<Init>),
+    /// Remove what `init` and the daemon have made for a pair. Without --apply, only show that.
+    ///
+    /// It removes recovery points, accounts, rights, leases, the stored state, and the user and repository in Nexus. Nexus, its mirror and
+    /// other pairs keep working. Stop the daemon first. If the command is interrupted, repeat it.
+    #[command(
+        after_help = "Examples:\n  understudy uninstall --active gz=gz-admin.kubeconfig --standby sh=sh-admin.kubeconfig\n  understudy uninstall --active gz=gz-admin.kubeconfig --standby sh=sh-admin.kubeconfig --apply\n\nExit code 3 if it refuses, also in a dry run, and 5 if something is left afterwards."
+    )]
+    Uninstall(Box<Uninstall>),
     /// Export the objects of Nexus from the active site again, and show what has changed.
     ///
     /// A failover creates Nexus from these objects. With `restore: { capture: … }` the daemon exports them by itself, and this does it at

@@ -1,5 +1,6 @@
 //! `init`: sets up a pair and runs its preflight checks.
 
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
@@ -10,7 +11,7 @@ use understudy_setup::ask::Prompter;
 use understudy_setup::{Access, InitOptions, renew, set_up};
 use understudy_words::text::one_line;
 
-use super::arguments::{Init, PerSite};
+use super::arguments::{Init, Logins, PerSite};
 use super::effects::{effects, first_drill};
 use super::outcome::{Exit, Failure, Outcome, print_json, progress};
 use super::preflight::{check_pairs, follow_images};
@@ -85,52 +86,15 @@ fn announce(loaded: &Loaded, line: &dyn Fn(&str)) {
 
 /// What the arguments say, and what somebody answers where they are silent.
 fn options_of(init: Init, person: &Prompter) -> Result<InitOptions, Failure> {
-    let site = |given: Option<PerSite<PathBuf>>, flag: &str, question: &str| match given {
-        Some(given) => Ok(given),
-        None => match person.text(question)? {
-            Some(answer) => answer.parse().map_err(Failure::usage),
-            None => {
-                Err(Failure::usage(format!("{flag} SITE=KUBECONFIG is missing; `understudy init --help` has examples")))
-            }
-        },
-    };
-    let active = site(
-        init.active,
-        "--active",
-        "Where does Nexus run now? Name of the site and an administrator's kubeconfig, as gz=PATH",
-    )?;
-    let standby = site(init.standby, "--standby", "Which site is to stand by? In the same way, as sh=PATH")?;
-    if active.site == standby.site {
-        return Err(Failure::usage(format!("both sites are called {}: give them two names", active.site)));
-    }
-    let known = [&active.site, &standby.site];
-    let named = init.context.iter().map(|of| &of.site).chain(init.ceph.iter().map(|of| &of.site));
-    if let Some(other) = named.chain(init.address.iter().map(|of| &of.site)).find(|name| !known.contains(name)) {
-        return Err(Failure::usage(format!("{other} is none of the sites: write {} or {}", known[0], known[1])));
-    }
-    let access = |of: PerSite<PathBuf>| Access {
-        context: init.context.iter().find(|one| one.site == of.site).map(|one| one.value.clone()),
-        ceph: init.ceph.iter().find(|one| one.site == of.site).map(|one| match one.value.split_once(',') {
-            Some((conf, keyring)) => (conf.into(), Some(keyring.into())),
-            None => (one.value.clone().into(), None),
-        }),
-        address: init.address.iter().find(|one| one.site == of.site).map(|one| one.value),
-        name: of.site,
-        kubeconfig: of.value,
-    };
-    let login = init.admin.map(|admin| {
-        let text =
-            std::fs::read_to_string(&admin.value).with_context(|| format!("{} cannot be read", admin.value.display()));
-        text.map(|text| Login { user: admin.site, password: SecretString::from(text.trim_end()), secret: None })
-    });
+    let ([active, standby], login) = accesses(init.logins, &init.address, person)?;
     Ok(InitOptions {
         directory: init.directory.unwrap_or_else(|| "understudy".into()),
-        active: access(active),
-        standby: access(standby),
+        active,
+        standby,
         nexus: init.nexus,
         url: init.url,
         ca: init.ca,
-        login: login.transpose()?,
+        login,
         route: init.route,
         route_to: init.route_to,
         external_dns: init.external_dns,
@@ -141,4 +105,49 @@ fn options_of(init: Init, person: &Prompter) -> Result<InitOptions, Failure> {
         apply: init.apply,
         drill: (init.drill || init.no_drill).then_some(init.drill),
     })
+}
+
+/// How the administrator reaches the active site, the standby site and Nexus.
+pub(super) fn accesses(
+    logins: Logins,
+    addresses: &[PerSite<IpAddr>],
+    person: &Prompter,
+) -> Result<([Access; 2], Option<Login>), Failure> {
+    let site = |given: Option<PerSite<PathBuf>>, flag: &str, question: &str| match given {
+        Some(given) => Ok(given),
+        None => match person.text(question)? {
+            Some(answer) => answer.parse().map_err(Failure::usage),
+            None => Err(Failure::usage(format!("{flag} SITE=KUBECONFIG is missing; --help has examples"))),
+        },
+    };
+    let active = site(
+        logins.active,
+        "--active",
+        "Where does Nexus run now? Name of the site and an administrator's kubeconfig, as gz=PATH",
+    )?;
+    let standby = site(logins.standby, "--standby", "Which is the standby site? In the same way, as sh=PATH")?;
+    if active.site == standby.site {
+        return Err(Failure::usage(format!("both sites are called {}: give them two names", active.site)));
+    }
+    let known = [&active.site, &standby.site];
+    let named = logins.context.iter().map(|of| &of.site).chain(logins.ceph.iter().map(|of| &of.site));
+    if let Some(other) = named.chain(addresses.iter().map(|of| &of.site)).find(|name| !known.contains(name)) {
+        return Err(Failure::usage(format!("{other} is none of the sites: write {} or {}", known[0], known[1])));
+    }
+    let access = |of: PerSite<PathBuf>| Access {
+        context: logins.context.iter().find(|one| one.site == of.site).map(|one| one.value.clone()),
+        ceph: logins.ceph.iter().find(|one| one.site == of.site).map(|one| match one.value.split_once(',') {
+            Some((conf, keyring)) => (conf.into(), Some(keyring.into())),
+            None => (one.value.clone().into(), None),
+        }),
+        address: addresses.iter().find(|one| one.site == of.site).map(|one| one.value),
+        name: of.site,
+        kubeconfig: of.value,
+    };
+    let login = logins.admin.map(|admin| {
+        let text =
+            std::fs::read_to_string(&admin.value).with_context(|| format!("{} cannot be read", admin.value.display()));
+        text.map(|text| Login { user: admin.site, password: SecretString::from(text.trim_end()), secret: None })
+    });
+    Ok(([active, standby].map(access), login.transpose()?))
 }

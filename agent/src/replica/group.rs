@@ -30,7 +30,7 @@ use crate::store::journal::read_after;
 /// A lasting failure to store is reported again when its alert ends.
 const REPORT_EVERY: Duration = Duration::from_secs(3600);
 /// The names of a pair's Secrets begin with these.
-pub(super) const STATE: &str = "understudy.state.";
+pub const STATE: &str = "understudy.state.";
 pub(super) const FILES: &str = "understudy.files.";
 
 /// What the event loop must do, in this order.

@@ -7,7 +7,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
     ("After a failover", &["return", "stay", "reprotect", "report", "history"]),
     ("Going back to older data", &["points", "inspect", "restore", "use-point", "pin", "unpin"]),
     ("Planned work", &["drill", "switchover", "pause", "resume", "silence", "repair"]),
-    ("Setup", &["init", "check", "preflight", "notify", "run", "reload"]),
+    ("Setup", &["init", "check", "preflight", "notify", "run", "reload", "uninstall"]),
     ("Rarely needed", &["declare", "trust-copy", "unblock", "capture", "witness", "journal"]),
     ("Tools", &["test", "replay", "schema", "completions", "man"]),
 ];

@@ -1,4 +1,4 @@
-//! The arguments of `understudy init`.
+//! The arguments of `understudy init` and `uninstall`.
 
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -37,16 +37,11 @@ impl<T: FromStr<Err: std::fmt::Display>> FromStr for PerSite<T> {
 }
 
 #[derive(Debug, Args)]
-pub struct Init {
-    /// Where the files are written, a directory for each site [default: understudy; with --renew, the directory of --config].
-    pub directory: Option<PathBuf>,
-    /// Only renew the accounts and the Ceph monitors of the daemon that is installed on this machine. Its settings and its keys stay as they are.
-    #[arg(long, conflicts_with_all = ["nexus", "url", "ca", "route", "route_to", "external_dns", "dns_server", "tsig", "notify", "drill", "no_drill"])]
-    pub renew: bool,
+pub struct Logins {
     /// The name of the site where Nexus runs now, and an administrator's kubeconfig for it.
     #[arg(long, value_name = "SITE=KUBECONFIG")]
     pub active: Option<PerSite<PathBuf>>,
-    /// The same for the site that is to stand by.
+    /// The same for the standby site.
     #[arg(long, value_name = "SITE=KUBECONFIG")]
     pub standby: Option<PerSite<PathBuf>>,
     /// Another context of the kubeconfig than the current one.
@@ -55,6 +50,34 @@ pub struct Init {
     /// A ceph.conf with an administrator's keyring [default: what Rook has in the cluster].
     #[arg(long, value_name = "SITE=CEPH.CONF[,KEYRING]")]
     pub ceph: Vec<PerSite<String>>,
+    /// An administrator of Nexus, and a file with the password [default: the Secret whose login works].
+    #[arg(long, value_name = "USER=FILE")]
+    pub admin: Option<PerSite<PathBuf>>,
+}
+
+#[derive(Debug, Args)]
+pub struct Uninstall {
+    /// The pair [default: the only one].
+    pub pair: Option<String>,
+    #[command(flatten)]
+    pub logins: Logins,
+    /// Remove what the dry run shows.
+    #[arg(long)]
+    pub apply: bool,
+    /// Give up a pinned point, or something that has the only copy of some data. The dry run names each.
+    #[arg(long, value_name = "NAME")]
+    pub discard: Vec<String>,
+}
+
+#[derive(Debug, Args)]
+pub struct Init {
+    /// Where the files are written, a directory for each site [default: understudy; with --renew, the directory of --config].
+    pub directory: Option<PathBuf>,
+    /// Only renew the accounts and the Ceph monitors of the daemon that is installed on this machine. Its settings and its keys stay as they are.
+    #[arg(long, conflicts_with_all = ["nexus", "url", "ca", "route", "route_to", "external_dns", "dns_server", "tsig", "notify", "drill", "no_drill"])]
+    pub renew: bool,
+    #[command(flatten)]
+    pub logins: Logins,
     /// Where Nexus is reached at a site itself [default for the active one: where its URL leads].
     #[arg(long, value_name = "SITE=IP")]
     pub address: Vec<PerSite<IpAddr>>,
@@ -67,9 +90,6 @@ pub struct Init {
     /// The roots that Nexus' certificate is signed by, if the system does not know them.
     #[arg(long, value_name = "FILE")]
     pub ca: Option<PathBuf>,
-    /// An administrator of Nexus, and a file with the password [default: the Secret whose login works].
-    #[arg(long, value_name = "USER=FILE")]
-    pub admin: Option<PerSite<PathBuf>>,
     /// How the name is switched: dns-update, dns-endpoint, external-dns or later [default: ask; dns-update if nobody is asked].
     #[arg(long, value_name = "KIND")]
     pub route: Option<RouteKind>,

@@ -1,0 +1,103 @@
+//! Leads to a working mirror: shows which pieces each site has, writes the steps for the missing ones, and follows the first copy.
+//!
+//! It changes neither site, because other volumes share the pool. Start reading at [`guide`].
+
+mod first_copy;
+mod pieces;
+mod steps;
+
+use anyhow::{Context as _, Result};
+use understudy_clients::rbd::mirroring::default_interval;
+use understudy_config::Span;
+
+use self::first_copy::State;
+use self::pieces::Pieces;
+use self::steps::{Script, Wanted};
+use crate::InitOptions;
+use crate::folder::Folder;
+use crate::sites::Site;
+use crate::workload::{Parts, Volume};
+
+const SCRIPT: &str = "mirror.sh";
+
+/// Returns what is missing.
+///
+/// - `sites`: those that answer, the active one first.
+///
+/// # Errors
+/// If the files cannot be written.
+pub async fn guide(sites: &[&Site], options: &InitOptions, parts: &Parts, show: &dyn Fn(&str)) -> Result<Vec<String>> {
+    let &[active, standby] = sites else { return Ok(Vec::new()) };
+    let mut script = Script::new(std::path::absolute(options.directory.join("apply"))?);
+    let mut missing = Vec::new();
+    for volume in &parts.volumes {
+        match of_volume([active, standby], options, parts, volume, &mut script, show).await {
+            Ok(fault) => missing.extend(fault.map(|why| format!("a working mirror of {}: {why}", volume.spec()))),
+            // The preflight follows, with the daemon's own login.
+            Err(error) => show(&format!("mirror       not read: {error:#}")),
+        }
+    }
+    let path = script.directory.join(SCRIPT);
+    if script.steps.is_empty() {
+        // It would be outdated.
+        drop(std::fs::remove_file(path));
+        return Ok(missing);
+    }
+    let folder = Folder::make(script.directory.clone())?;
+    for (name, manifest) in &script.manifests {
+        folder.renew(name, &serde_saphyr::to_string(manifest)?)?;
+    }
+    folder.renew(SCRIPT, &script.text())?;
+    show("\nThe mirror needs these steps. init does not run them, because other volumes share the pool:");
+    script.steps.iter().zip(1..).for_each(|(step, n)| show(&format!("{n:>3}. {}", step.title)));
+    show("");
+    let path = steps::quoted(&path.display().to_string());
+    missing
+        .push(format!("the mirror: read the commands of those steps, run them with `bash {path}`, and run init again"));
+    Ok(missing)
+}
+
+/// Adds the steps for `volume` to `script`, or returns a fault that no step repairs.
+async fn of_volume(
+    sites @ [active, standby]: [&Site; 2],
+    options: &InitOptions,
+    parts: &Parts,
+    volume: &Volume,
+    script: &mut Script,
+    show: &dyn Fn(&str),
+) -> Result<Option<String>> {
+    let image = volume.spec();
+    let state = first_copy::read(sites, &image).await?;
+    if let State::NotMirrored | State::Idle(_) = state {
+        let is_claim = |one: &&serde_json::Value| {
+            one["kind"] == "PersistentVolumeClaim" && one["metadata"]["name"] == volume.claim
+        };
+        let claim = &parts.objects.iter().find(is_claim).context("the claim was not read")?["metadata"];
+        let namespace = claim["namespace"].as_str().unwrap_or_default();
+        let both = futures::try_join!(
+            Pieces::read(active, &options.active, namespace, volume),
+            Pieces::read(standby, &options.standby, namespace, volume)
+        )?;
+        let both = [&both.0, &both.1];
+        let is_mirrored = state != State::NotMirrored;
+        pieces::table(both, volume, is_mirrored).iter().for_each(|line| show(line));
+        if let Some(fault) = steps::other_peer(both) {
+            return Ok(Some(fault));
+        }
+        // After a failover `reprotect` mirrors the image, and first saves what only the old site has.
+        let is_left_to_reprotect = !is_mirrored && claim["annotations"]["understudy/run"].is_string();
+        let rpo_max = Span::parse(&options.rpo_max).context("--rpo-max is no duration")?;
+        let wanted = Wanted { volume, namespace, interval: default_interval(rpo_max.0) };
+        script.mirror_pool(both);
+        if !is_mirrored && !is_left_to_reprotect {
+            script.mirror_image(both, &wanted);
+        }
+        if !script.steps.is_empty() || is_left_to_reprotect {
+            return Ok(None);
+        }
+        if !is_mirrored {
+            return Ok(both[0].replication_fault());
+        }
+    }
+    first_copy::follow(sites, &image, state, show).await
+}

@@ -1,0 +1,120 @@
+//! `uninstall`: adds what only the daemon's state shows to the plan of [`Removal`], prints that, and carries it out.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use anyhow::{Context as _, anyhow};
+use understudy_config::{Config, Loaded, Pair};
+use understudy_core::{DurablePair, PairName, Record};
+use understudy_setup::ask::Prompter;
+use understudy_setup::uninstall::{Plan, Removal};
+use understudy_words::text::one_line;
+
+use super::arguments::Uninstall;
+use super::client::{self, Endpoint};
+use super::init::accesses;
+use super::outcome::{Exit, Failure, Outcome, print_json, progress};
+use super::preflight::{chosen, follow_images};
+use super::typed::only_pair;
+use crate::http::api::SOCKET;
+use crate::replica::{Checkpoint, STATE, secret_store};
+use crate::store::journal::{self, Routine};
+
+/// - `settings`: the file that was `loaded`.
+pub async fn uninstall(wanted: Uninstall, mut loaded: Loaded, settings: &Path, json: bool) -> Outcome {
+    let line = |text: &str| progress(json, &format!("{}\n", one_line(text)));
+    let refused = |why: String| Failure::new(Exit::Refused, anyhow!(why));
+    follow_images(&mut loaded)?;
+    let config = &loaded.config;
+    let only = || only_pair(config.pairs.iter().map(|pair| pair.name.as_str()));
+    let name = wanted.pair.map_or_else(only, Ok).map_err(Failure::usage)?;
+    let (_, pair) = chosen(config, Some(&name))?[0];
+    if pair.deploy.is_none() {
+        return Err(Failure::usage(format!(
+            "{name} deploys no Nexus, so init has made nothing for it: take it out of the settings"
+        )));
+    }
+    let (sites, login) = accesses(wanted.logins, &[], &Prompter::new(json))?;
+    if let Some(site) =
+        [&config.site].into_iter().chain(&config.other_site).find(|name| sites.iter().all(|site| site.name != **name))
+    {
+        return Err(Failure::usage(format!("the settings have the site {site}: name it with --active or --standby")));
+    }
+    eprintln!("{name}: reading both sites");
+    let directory = settings.parent().unwrap_or(Path::new(""));
+    let removal = Box::pin(Removal::open((config, pair, directory), &sites, login)).await?.map_err(refused)?;
+    let mut plan = Box::pin(removal.survey()).await?;
+    plan.obstacles.extend(of_daemon(config, pair, &removal).await?);
+    plan.needs_consent.retain(|name, _| !wanted.discard.contains(name));
+    show(&plan, &line);
+    if let Some(why) = plan.refusal() {
+        return Err(refused(why));
+    }
+    let mut left = plan.lines();
+    if wanted.apply && !left.is_empty() {
+        line("");
+        removal.apply(&plan, &line).await?;
+        left = Box::pin(removal.survey()).await?.lines();
+    }
+    line("");
+    line(&match (left.is_empty(), wanted.apply) {
+        (true, _) => format!(
+            "Nothing of {name} is left to remove. Take it out of the settings of both sites, or remove the package."
+        ),
+        (false, false) => "This was a dry run. To make these changes, add --apply.".into(),
+        (false, true) => format!("Repeat the command, because this is left: {}", left.join("; ")),
+    });
+    if json {
+        print_json(&serde_json::json!({ "pair": name, "plan": plan.lines(), "stays": plan.stays, "left": left }))?;
+    }
+    Ok(if wanted.apply && !left.is_empty() { Exit::NotWell } else { Exit::Done })
+}
+
+fn show(plan: &Plan, line: &dyn Fn(&str)) {
+    for (title, items) in [("The changes, in their order:", &plan.lines()), ("This stays:", &plan.stays)] {
+        if !items.is_empty() {
+            line(title);
+            items.iter().for_each(|item| line(&format!("  - {item}")));
+        }
+    }
+}
+
+/// A daemon that still has the pair, and a run that is open by the journal or by the state that either site stores.
+async fn of_daemon(config: &Config, pair: &Pair, removal: &Removal) -> anyhow::Result<BTreeSet<String>> {
+    let (name, directory) = (&pair.name, &config.state.file);
+    let mut states = vec![journaled(directory, &name.as_str().into())?];
+    for client in removal.clients() {
+        let Some(secrets) = secret_store(config, Some(&client)).await else { continue };
+        let Some(stored) = secrets.get(&format!("{STATE}{name}")).await? else { continue };
+        // That of an earlier installation has another key. The sites still show a clone or a promotion.
+        states.extend(secrets.open(&stored).and_then(|content| Checkpoint::parse(&content)).map(|found| found.state));
+    }
+    let runs = states.iter().filter_map(DurablePair::open_run);
+    let mut obstacles: BTreeSet<String> =
+        runs.map(|run| format!("run {} is open: let the daemon finish it, or abandon it", run.id)).collect();
+    let socket = directory.join(SOCKET);
+    if tokio::net::UnixStream::connect(&socket).await.is_ok() {
+        let status = client::status(&Endpoint::Socket(socket)).await.ok();
+        if status.is_none_or(|status| status.view.pairs.iter().any(|pair| pair.name == name.as_str())) {
+            obstacles
+                .insert(format!("the daemon on this machine has {name}: run `systemctl disable --now understudy`"));
+        }
+    }
+    Ok(obstacles)
+}
+
+fn journaled(directory: &Path, pair: &PairName) -> anyhow::Result<DurablePair> {
+    let mut state = DurablePair::default();
+    if directory.exists() {
+        let read = journal::read_some_from(directory, 0, &Routine::Nowhere, |entry| {
+            match &mut entry.record {
+                Record::Snapshot { pairs } => state = pairs.remove(pair).unwrap_or_default(),
+                record if record.pair() == Some(pair) => state.apply(record, entry.at),
+                _ => {}
+            }
+            false
+        });
+        read.context("it is unknown whether a run is open")?;
+    }
+    Ok(state)
+}
