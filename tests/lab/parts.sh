@@ -6,7 +6,7 @@
 #   parts.sh versions          one line for each part that is there
 #   parts.sh env               shell assignments that tell the tests where the parts are
 #
-# PART: ceph, routes, alerts, lab, disk, browser, systemd, debootstrap, kernel (Debian packages, need root) | node, csi (Debian packages and Go modules) |
+# PART: ceph, routes, alerts, lab, disk, browser, systemd, debootstrap, kernel (Debian packages, need root) | node, csi, rook (Debian packages and Go modules) |
 # kwok (Go module) | nexus (Maven) | k8s, helm, deny, nextest (conda-forge if micromamba is there, otherwise from source) |
 # traefik (conda-forge, by micromamba).
 # providers: the webhook server of external-dns (Go module), and moto with aws (PyPI).
@@ -23,6 +23,8 @@ declare -A DEBIAN_WITH_LINUX=([6.1]=bookworm [6.12]=trixie)
 KUBE_ROUTER=v2.1.0 OPERATOR_SDK=v1.42.0
 # What ACP ships since 4.1; the provisioner is the oldest that the checksum database vouches for.
 CSI_ADDONS=v0.12.0 PROVISIONER=v5.3.0 ROOK=v1.18.7
+# The operator that runs. Later versions cannot be built from their Go module: see installers/rook-parts.sh.
+ROOK_OPERATOR=v1.16.0
 NEXUS=3.71.0-06
 DENY=0.19.0
 HELM=4.2.0 TRAEFIK=3.7.1
@@ -32,7 +34,7 @@ EXTERNAL_DNS=v0.22.0 MOTO=5.2.7
 here=$(cd "$(dirname "$0")" && pwd)
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/understudy
 k8s_dir=$cache/k8s-$K8S csi_dir=$cache/csi-$CSI_ADDONS-$PROVISIONER nexus_dir=$cache/nexus-$NEXUS deny_dir=$cache/cargo-deny-$DENY
-node_dir=$cache/node-$KUBE_ROUTER-$OPERATOR_SDK kwok_dir=$cache/kwok-$KWOK
+node_dir=$cache/node-$KUBE_ROUTER-$OPERATOR_SDK kwok_dir=$cache/kwok-$KWOK rook_dir=$cache/rook-$ROOK_OPERATOR
 external_dns_dir=$cache/external-dns-$EXTERNAL_DNS moto_dir=$cache/moto-$MOTO
 ceph_dir=$cache/ceph-$CEPH kernel_dir=$cache/linux-$LINUX helm_dir=$cache/helm-$HELM traefik_dir=$cache/traefik-$TRAEFIK nextest_dir=$cache/cargo-nextest-$NEXTEST
 # Ceph's directory has a Python that cannot make a virtual environment.
@@ -81,6 +83,7 @@ why_not() {
       elif ! cat "$here"/installers/guest-{parts,init}.sh | cmp -s - "$kernel_dir/made-by.sh"; then echo "not unpacked in $kernel_dir"
       elif [ ! -w /dev/net/tun ]; then echo "the guest's network needs root and /dev/net/tun"; fi ;;
     k8s) [ "$(cat "$k8s_dir/versions.txt" 2>/dev/null)" = "kubernetes $K8S" ] || echo "not installed in $k8s_dir" ;;
+    rook) cmp -s "$here/installers/rook-image.sh" "$rook_dir/made-by.sh" || echo "not built in $rook_dir" ;;
     kwok) [ -x "$kwok_dir/kwok" ] || echo "not built in $kwok_dir" ;;
     node)
       if p=$(not_found "${node_programs[@]}"); then echo "no $p"
@@ -162,6 +165,9 @@ get() {
         kubernetes-{server,node,client}="${K8S#v}" etcd >"$cache/k8s.log" 2>&1
       then echo "kubernetes $K8S" >"$k8s_dir/versions.txt"
       else has_go && timeout 2700 "$here/installers/k8s-parts.sh" "$k8s_dir" "$K8S" >&2; fi ;;
+    rook)
+      has_go && timeout 2700 "$here/installers/rook-parts.sh" "$rook_dir" "$ROOK_OPERATOR" >&2 &&
+        timeout 1800 "$here/installers/rook-image.sh" "$rook_dir" >&2 ;;
     kwok) has_go && timeout 2700 "$here/installers/go-parts.sh" "$kwok_dir" "sigs.k8s.io/kwok@$KWOK" kwok kustomize/stage >&2 ;;
     node)
       if p=$(not_found "${node_programs[@]}"); then install "$part" "$p" "${node_packages[@]}" || return 1; fi
@@ -216,6 +222,7 @@ versions() {
   fi
   [ -n "$(why_not alerts)" ] || { prometheus --version 2>&1 | sed -n 1p; prometheus-alertmanager --version 2>&1 | sed -n 1p; }
   [ -n "$(why_not node)" ] || { containerd --version; echo "kube-router $KUBE_ROUTER, helm-operator $OPERATOR_SDK"; }
+  [ -n "$(why_not rook)" ] || echo "Rook $ROOK_OPERATOR"
   [ -n "$(why_not kwok)" ] || echo "kwok $KWOK"
   [ -n "$(why_not helm)" ] || echo "helm $HELM"
   [ -n "$(why_not browser)" ] || chromedriver --version
@@ -238,7 +245,7 @@ case $verb in
   versions) versions ;;
   env)
     printf 'export PATH=%q\n' "$ceph_dir/bin:$PATH"
-    echo "export UNDERSTUDY_EXTERNAL_DNS=$external_dns_dir UNDERSTUDY_MOTO=$moto_dir UNDERSTUDY_KERNEL=$kernel_dir"
+    echo "export UNDERSTUDY_EXTERNAL_DNS=$external_dns_dir UNDERSTUDY_MOTO=$moto_dir UNDERSTUDY_KERNEL=$kernel_dir UNDERSTUDY_ROOK=$rook_dir"
     echo "export UNDERSTUDY_LAB=$here KUBE_BIN=$k8s_dir/bin UNDERSTUDY_NODE=$node_dir UNDERSTUDY_KWOK=$kwok_dir UNDERSTUDY_CSI=$csi_dir UNDERSTUDY_NEXUS=$nexus_dir CARGO_DENY=$deny_dir/bin/cargo-deny CARGO_NEXTEST=$nextest_dir/bin/cargo-nextest TRAEFIK=$traefik_dir/bin/traefik HELM=$helm_dir/bin/helm CHROMEDRIVER=$(command -v chromedriver)" ;;
   *) sed -n '2,13s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
 esac

@@ -13,6 +13,7 @@
 # of k8s-lab.sh; UNDERSTUDY_CSI and KUBE_BIN, as parts.sh names them; CSI_EVERY (1h), how often a mirrored image has a snapshot;
 # LAB_OLD_KERNEL: not empty, if the driver is to see Linux 2.6;
 # CSI_DATA_POOL: the `dataPool` of the StorageClass, if any;
+# CSI_ROOK_POOL: the pool, if the real Rook runs Ceph. Then no VolumeReplicationClass is made;
 # CSI_PLACE: not empty, if it runs in a network of the site's own already; CSI_KUBELET: the directory of a running kubelet, in whose mount
 # namespace this must then run. The driver then mounts volumes for the node node-SITE, each by an rbd-fuse (SITE/run/rbd-fuse-*.pid).
 # SITE/etc holds config.json and cluster-mapping.json in ceph-csi's form; both may be edited while all runs.
@@ -24,6 +25,7 @@ CSI_LAB=${CSI_LAB:-/tmp/csi-lab} CEPH_LAB=${CEPH_LAB:-/tmp/ceph-lab} K8S_LAB=${K
 CSI_EVERY=${CSI_EVERY:-1h} CSI_PLACE=${CSI_PLACE:-} CSI_KUBELET=${CSI_KUBELET:-}
 ROOK=rook-ceph ADDONS=csi-addons-system DRIVER=rook-ceph.rbd.csi.ceph.com
 PARTS=(driver api sidecar manager provisioner) NODE_PARTS=(attacher resizer snapshotter snapshot-controller)
+PATH=$CSI_LAB/bin:$PATH
 die() { echo "csi-lab: $*" >&2; exit 1; }
 
 site() { # SITE: sets s d kc api port
@@ -124,10 +126,16 @@ files() {
   done; }
 
 objects() {
-  local key node_key
-  node_key=$(ceph -c "$CEPH_LAB/$s/ceph.conf" auth get-or-create-key client.csi-rbd-node mon 'profile rbd' mgr 'allow rw' osd 'profile rbd')
-  key=$(ceph -c "$CEPH_LAB/$s/ceph.conf" auth get-or-create-key client.csi-rbd-provisioner mon 'profile rbd, allow command "osd blocklist"' mgr 'allow rw' osd 'profile rbd')
-  k apply --server-side -f "$UNDERSTUDY_CSI/crd" -f - >/dev/null <<Y
+  local key node_key types=("$UNDERSTUDY_CSI"/crd/*.yaml)
+  if [ -n "${CSI_ROOK_POOL:-}" ]; then # Rook has made the users and its types
+    types=("$UNDERSTUDY_CSI"/crd/*_*.yaml)
+    node_key=$(k -n $ROOK get secret rook-csi-rbd-node -o jsonpath='{.data.userKey}' | base64 -d)
+    key=$(k -n $ROOK get secret rook-csi-rbd-provisioner -o jsonpath='{.data.userKey}' | base64 -d)
+  else
+    node_key=$(ceph -c "$CEPH_LAB/$s/ceph.conf" auth get-or-create-key client.csi-rbd-node mon 'profile rbd' mgr 'allow rw' osd 'profile rbd')
+    key=$(ceph -c "$CEPH_LAB/$s/ceph.conf" auth get-or-create-key client.csi-rbd-provisioner mon 'profile rbd, allow command "osd blocklist"' mgr 'allow rw' osd 'profile rbd')
+  fi
+  k apply --server-side "${types[@]/#/--filename=}" -f - >/dev/null <<Y
 {apiVersion: v1, kind: Namespace, metadata: {name: $ROOK}}
 ---
 {apiVersion: v1, kind: Namespace, metadata: {name: $ADDONS}}
@@ -154,7 +162,7 @@ reclaimPolicy: Retain
 allowVolumeExpansion: true
 parameters:
   clusterID: rook-ceph
-  pool: rbd
+  pool: ${CSI_ROOK_POOL:-rbd}
   ${CSI_DATA_POOL:+dataPool: $CSI_DATA_POOL}
   imageFormat: "2"
   imageFeatures: layering
@@ -176,7 +184,7 @@ spec:
     spec: {schedulerName: nobody, containers: [{name: csi-rbdplugin, image: not-run.invalid/csi}]}
 Y
   k wait --for=condition=Established crd/volumereplicationclasses.replication.storage.openshift.io crd/volumesnapshotclasses.snapshot.storage.k8s.io --timeout=60s >/dev/null
-  k apply --server-side -f - >/dev/null <<Y
+  [ -n "${CSI_ROOK_POOL:-}" ] || k apply --server-side -f - >/dev/null <<Y
 apiVersion: replication.storage.openshift.io/v1alpha1
 kind: VolumeReplicationClass
 metadata: {name: rbd-volumereplicationclass}
@@ -187,7 +195,8 @@ spec:
     schedulingInterval: $CSI_EVERY # by default none comes by itself while a test counts snapshots
     replication.storage.openshift.io/replication-secret-name: rook-csi-rbd-provisioner
     replication.storage.openshift.io/replication-secret-namespace: $ROOK
----
+Y
+  k apply --server-side -f - >/dev/null <<Y
 apiVersion: snapshot.storage.k8s.io/v1
 kind: VolumeSnapshotClass
 metadata: {name: csi-rbdplugin-snapclass}
@@ -228,5 +237,5 @@ freeze-one) site "$1"; for part in $(parts "$2"); do signal STOP "$part"; done ;
 thaw-one) site "$1"; for part in $(parts "$2"); do signal CONT "$part"; done ;;
 status) for one in a b; do s=$one d=$CSI_LAB/$one; for part in $(started); do
     if pid=$(pid_of "$part"); then ps -o pid=,stat=,rss=,comm= -g "$pid" | awk -v n="$s/$part" '{printf "%-14s pid %-7s %-5s %3d MiB %s\n", n, $1, $2, $3 / 1024, $4}'; fi; done; done ;;
-*) sed -n '2,19s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
+*) sed -n '2,20s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
 esac

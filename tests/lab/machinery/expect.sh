@@ -61,10 +61,10 @@ nothing_written() { ends_with 1 recorded '.record == "intent" or .record == "rol
 routes_to() { [ "$(at users getent ahostsv4 "$name" | awk 'NR == 1 { print $1 }')" = "${address[$1]}" ]; } # PLACE
 comes_from() { [ "$(download "$2")" = "downloaded $2 from ${address[$1]}: intact" ]; } # PLACE NAME
 primary_at() { # SITE
-  local info; info=$(rbd_at "$1" info "rbd/$image" --format json) || return $could_not_check
+  local info; info=$(rbd_at "$1" info "$pool/$image" --format json) || return $could_not_check
   jq -e .mirroring.primary <<<"$info"
 }
-has_image() { local all; all=$(rbd_at "$1" ls rbd) || return $could_not_check; grep -qxF "${2#rbd/}" <<<"$all"; } # SITE IMAGE
+has_image() { local all; all=$(rbd_at "$1" ls "$pool") || return $could_not_check; grep -qxF "${2#*/}" <<<"$all"; } # SITE IMAGE
 report_shows() { local report; report=$(understudy_ report) || [ $? = 5 ] || return $could_not_check; grep -Eq "$1" <<<"$report"; } # PATTERN
 
 restart_with() { # COMMAND...: the daemon is restarted with the settings that it prints

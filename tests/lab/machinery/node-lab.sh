@@ -11,7 +11,7 @@
 #
 # Call it in the site's own network namespace, which has no route to the outside: no image can be pulled. The node has its own mounts,
 # host name and cgroups. Pids are the machine's. Environment: KUBE_BIN and UNDERSTUDY_NODE, as parts.sh names them.
-# With LAB_OLD_KERNEL the kubelet reports Linux 2.6.
+# With LAB_OLD_KERNEL the kubelet reports Linux 2.6. If DIR/disk names a device, pods see no other disk.
 set -euo pipefail
 
 me=$(realpath "$0")
@@ -182,7 +182,9 @@ YAML
 
 start() { # PART
   case $1 in
-    containerd) spawn containerd containerd --config "$dir/containerd.toml" ;;
+    containerd)
+      local program=(containerd); [ ! -e "$dir/disk" ] || program=("${me%/*}/rook-containerd.sh" "$(cat "$dir/disk")")
+      spawn containerd "${program[@]}" --config "$dir/containerd.toml" ;;
     kubelet) spawn kubelet setarch "$(uname -m)" ${LAB_OLD_KERNEL:+--uname-2.6} kubelet --config="$dir/kubelet.yaml" --kubeconfig="$site/kubelet.kubeconfig" --node-ip="$address" ;;
     # The size of the table of connections counts for the whole machine: 0 leaves it alone.
     proxy) spawn proxy kube-proxy --kubeconfig="$site/proxy.kubeconfig" --cluster-cidr="$pods" --proxy-mode=iptables \

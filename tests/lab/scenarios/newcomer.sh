@@ -79,7 +79,7 @@ first_outage() { # FILES [COMMAND]: it runs before the approval
   expect "the volume at b has all $1 files" test "$(on_volume b "find $added -type f | wc -l")" = "$1"
   expect "the provisioner at b made it" is_provisioned b
   expect "it has the data pool of its class, if there is one" test \
-    "$(rbd_at b info "rbd/$(image_of b)" --format json | jq -r '.data_pool // ""')" = "${LAB_DATA_POOL:-}"
+    "$(rbd_at b info "$pool/$(image_of b)" --format json | jq -r '.data_pool // ""')" = "${LAB_DATA_POOL:-}"
   expect "the approval restarted no pod" test "$(pod_identity b)" = "$pod"
 }
 
