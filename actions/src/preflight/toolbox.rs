@@ -63,7 +63,7 @@ fn judge(answer: &Answer, input: &[u8]) -> CheckResult {
                 .into(),
         ),
         false if stderr.contains("forbidden") => CheckResult::error(format!(
-            "a right is missing: {cause}. It needs get on the deployment, get and list on pods, and create on pods/exec (docs/storage.md)"
+            "a right is missing, or a name in the prefix is wrong: {cause}. It needs get on the deployment, get and list on pods, and create on pods/exec (docs/storage.md)"
         )),
         false if stderr.contains("NotFound") => CheckResult::error(format!(
             "{cause}: correct the name and the namespace in the prefix, or install Rook's toolbox"

@@ -50,10 +50,14 @@ pub async fn guide(sites: &[&Site], options: &InitOptions, parts: &Parts, show: 
     folder.renew(SCRIPT, &script.text())?;
     show("\nThe mirror needs these steps. init does not run them, because other volumes share the pool:");
     script.steps.iter().zip(1..).for_each(|(step, n)| show(&format!("{n:>3}. {}", step.title)));
-    show("");
     let path = steps::quoted(&path.display().to_string());
-    missing
-        .push(format!("the mirror: read the commands of those steps, run them with `bash {path}`, and run init again"));
+    let next = format!("read the commands of those steps, run them with `bash {path}`, and run init again");
+    match script.is_needed {
+        true => missing.push(format!("the mirror: {next}")),
+        // The preflight says whether this pair can do without.
+        false => show(&format!("The mirror works in one direction only. For the other one, {next}")),
+    }
+    show("");
     Ok(missing)
 }
 
@@ -68,36 +72,37 @@ async fn of_volume(
 ) -> Result<Option<String>> {
     let image = volume.spec();
     let state = first_copy::read(sites, &image).await?;
-    if let State::NotMirrored | State::Idle(_) = state {
-        let is_claim = |one: &&serde_json::Value| {
-            one["kind"] == "PersistentVolumeClaim" && one["metadata"]["name"] == volume.claim
-        };
-        let claim = &parts.objects.iter().find(is_claim).context("the claim was not read")?["metadata"];
-        let namespace = claim["namespace"].as_str().unwrap_or_default();
-        let both = futures::try_join!(
-            Pieces::read(active, &options.active, namespace, volume),
-            Pieces::read(standby, &options.standby, namespace, volume)
-        )?;
-        let both = [&both.0, &both.1];
-        let is_mirrored = state != State::NotMirrored;
-        pieces::table(both, volume, is_mirrored).iter().for_each(|line| show(line));
-        if let Some(fault) = steps::other_peer(both) {
-            return Ok(Some(fault));
-        }
-        // After a failover `reprotect` mirrors the image, and first saves what only the old site has.
-        let is_left_to_reprotect = !is_mirrored && claim["annotations"]["understudy/run"].is_string();
-        let rpo_max = Span::parse(&options.rpo_max).context("--rpo-max is no duration")?;
-        let wanted = Wanted { volume, namespace, interval: default_interval(rpo_max.0) };
-        script.mirror_pool(both);
-        if !is_mirrored && !is_left_to_reprotect {
-            script.mirror_image(both, &wanted);
-        }
-        if !script.steps.is_empty() || is_left_to_reprotect {
-            return Ok(None);
-        }
-        if !is_mirrored {
-            return Ok(both[0].replication_fault());
-        }
+    if let State::Broken(_) | State::Copying(..) = state {
+        return first_copy::follow(sites, &image, state, show).await;
     }
-    first_copy::follow(sites, &image, state, show).await
+    let is_claim =
+        |one: &&serde_json::Value| one["kind"] == "PersistentVolumeClaim" && one["metadata"]["name"] == volume.claim;
+    let claim = &parts.objects.iter().find(is_claim).context("the claim was not read")?["metadata"];
+    let namespace = claim["namespace"].as_str().unwrap_or_default();
+    let both = futures::try_join!(
+        Pieces::read(active, &options.active, namespace, volume),
+        Pieces::read(standby, &options.standby, namespace, volume)
+    )?;
+    let both = [&both.0, &both.1];
+    let other_peer = steps::other_peer(both);
+    if other_peer.is_none() {
+        script.mirror_pool(both);
+    }
+    if state == State::Works {
+        return first_copy::follow(sites, &image, state, show).await;
+    }
+    let is_mirrored = state != State::NotMirrored;
+    pieces::table(both, volume, is_mirrored).iter().for_each(|line| show(line));
+    // After a failover `reprotect` mirrors the image, and first saves what only the old site has.
+    let is_left_to_reprotect = !is_mirrored && claim["annotations"]["understudy/run"].is_string();
+    if other_peer.is_none() && !is_mirrored && !is_left_to_reprotect {
+        let rpo_max = Span::parse(&options.rpo_max).context("--rpo-max is no duration")?;
+        script.mirror_image(both, &Wanted { volume, namespace, interval: default_interval(rpo_max.0) });
+    }
+    script.is_needed |= !script.steps.is_empty();
+    match () {
+        () if other_peer.is_some() || script.is_needed || is_left_to_reprotect => Ok(other_peer),
+        () if is_mirrored => first_copy::follow(sites, &image, state, show).await,
+        () => Ok(both[0].replication_fault()),
+    }
 }

@@ -23,7 +23,7 @@ use crate::account::{self, Login};
 use crate::ceph::CLIENT;
 use crate::folder::Folder;
 use crate::sites::Site;
-use crate::workload::{self, Parts, Volume, Workload};
+use crate::workload::{self, Volume, Workload};
 use crate::{Access, renew};
 
 /// Access to both sites of a pair, and to its Nexus.
@@ -61,9 +61,9 @@ impl Removal {
                 )));
             }
         };
-        let Parts { volumes, secrets, .. } = match pair.storage.rbd() {
-            Some(_) => workload.parts(&active.cluster).await?,
-            None => Parts::default(),
+        let volumes = match pair.storage.rbd() {
+            Some(_) => workload.parts(&active.cluster).await?.volumes,
+            None => Vec::new(),
         };
         futures::try_join!(active.find_ceph(volumes.first()), standby.find_ceph(volumes.first()))?;
         active.refuse_same_ceph(&standby).await?;
@@ -76,6 +76,7 @@ impl Removal {
                     active.name
                 )));
             }
+            let secrets = workload.secrets(&active.cluster).await?;
             let admin = account::find_login(place, login, &secrets, &Folder::make(directory.into())?).await?;
             nexus = Some((
                 place.clone(),

@@ -254,12 +254,21 @@ impl Workload {
                 parts.objects.extend(found.filter(|object| !token(object) && !is_in_each_namespace(object)));
             }
         }
-        parts.secrets = cluster.list(&format!("{core}/secrets")).await?;
-        for secret in &mut parts.secrets {
+        parts.secrets = self.secrets(cluster).await?;
+        Ok(parts)
+    }
+
+    /// Every Secret of its namespace.
+    ///
+    /// # Errors
+    /// If the API server does not answer.
+    pub async fn secrets(&self, cluster: &Cluster) -> Result<Vec<Value>> {
+        let mut all = cluster.list(&format!("/api/v1/namespaces/{}/secrets", self.namespace)).await?;
+        for secret in &mut all {
             // Objects of a list lack both.
             (secret["apiVersion"], secret["kind"]) = ("v1".into(), "Secret".into());
         }
-        Ok(parts)
+        Ok(all)
     }
 
     /// Its Services and Ingresses. The only Ingress of a namespace counts as its own.

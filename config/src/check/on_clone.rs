@@ -81,7 +81,7 @@ fn check_points(lint: &mut Lint<'_>, pair: &Pair, at: &Key, takeover: &Key) {
 /// - `cause`: the key that asks for a second Nexus; `way_out` says how to do without.
 fn check_volume(lint: &mut Lint<'_>, pair: &Pair, cause: &Key, way_out: &str) {
     match pair.storage.rbd().map(|rbd| rbd.images.len()) {
-        None => lint.error(cause, "only an image of Ceph can be cloned, and the storage has hooks", way_out),
+        None => lint.error(cause, "only an image of Ceph can be cloned, and the storage has no rbd", way_out),
         Some(images) if images > 1 && pair.takes_points() => {
             let message = format!(
                 "a recovery point holds one image, and the pair has {images}: they would have to be frozen together"

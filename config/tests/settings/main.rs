@@ -5,5 +5,6 @@ mod digest;
 mod example;
 mod short;
 mod switch;
+mod volume_replication;
 mod watchdog;
 mod world;

@@ -4,7 +4,7 @@
 
 rook() { # [PART...]
   local part
-  [ $# -gt 0 ] || set -- sites mirror toolbox moves uninstall addons replace
+  [ $# -gt 0 ] || set -- sites mirror toolbox takeover return uninstall addons replace
   export PATH=$KUBE_BIN:$PATH LAB_GRACE=${LAB_GRACE:-15}
   for part in "$@"; do
     [ "$part" = sites ] || on_rook || die "no Rook is up: lab rook sites"
@@ -43,6 +43,7 @@ block_of() { sed -n "/^## $2/,\$p" "$root/docs/$1" | awk -v start='```'"$3" '$0 
 
 rook_mirror() {
   local site token
+  add_files 100
   expect_status 5 "init finds no mirror" rook_init a b first
   expect "and shows what each site lacks" printed 'peer +missing +missing'
   expect "it has not changed the pool" test "$(rbd_at a mirror pool info "$pool" --format json | jq -r .mode)" = disabled
@@ -65,7 +66,7 @@ rook_toolbox() {
   expect "preflight names the missing right" preflight_fails_with "a right is missing"
   expect "the manual grants it" shell_at b bash -ec "$(block_of storage.md "$heading" sh)"
   sed 's/rook-ceph-tools/tools/' "$right" >"$file"
-  expect "preflight names a wrong Deployment" preflight_fails_with "correct the name"
+  expect "preflight names a wrong Deployment" preflight_fails_with 'deployments.apps \"tools\"'
   sed 's/ -i,//' "$right" >"$file"
   expect "and a missing -i" eval '{ understudy_ preflight || true; } | grep "get no input"'
   cp "$right" "$file"
@@ -74,10 +75,11 @@ rook_toolbox() {
   slowly 120 "and preflight finds nothing broken" understudy_ preflight
 }
 
-rook_moves() {
-  add_files 100
-  begin_writing
-  first_outage 100
+rook_takeover() { begin_writing; first_outage 100; end_writing; }
+
+rook_return() {
+  lap; writer=before-return numbers=$LAB/users/before-return
+  spawn users $writer "$here/machinery/numbers.py" write "$(url $writer)" "$numbers"
   announce "a is back"; old_site_is_back
   expect_status 3 "uninstall refuses while the clone serves" remove_pair --apply
   slowly 300 "Ceph at a answers" rbd_at a info "$pool/$image"

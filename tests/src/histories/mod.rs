@@ -29,8 +29,10 @@ use clap::Parser;
 use self::history::{History, all_acts};
 use self::play::Played;
 
-/// The commands that change nothing at the sites or in a running daemon, or only write files for its start.
-const NOT_PLAYED: [&str; 19] = [
+/// The commands that change nothing at the sites or in a running daemon, or only write files for its start. `uninstall` works
+/// only without a daemon.
+const NOT_PLAYED: [&str; 20] = [
+    "uninstall",
     "run",
     "witness",
     "init",

@@ -34,6 +34,8 @@ pub struct Script {
     pub directory: PathBuf,
     pub steps: Vec<Step>,
     pub manifests: BTreeMap<String, Value>,
+    /// Whether a volume is not copied without them.
+    pub is_needed: bool,
 }
 
 /// rbd-mirror receives a pool from one cluster only. Removing that peer would end the mirror of other images, so it is no step.
@@ -56,7 +58,7 @@ pub fn other_peer([active, standby]: [&Pieces; 2]) -> Option<String> {
 
 impl Script {
     pub fn new(directory: PathBuf) -> Self {
-        Self { directory, steps: Vec::new(), manifests: BTreeMap::new() }
+        Self { directory, steps: Vec::new(), manifests: BTreeMap::new(), is_needed: false }
     }
 
     /// As a file for bash.

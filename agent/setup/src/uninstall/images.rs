@@ -37,7 +37,7 @@ struct Found {
     /// Each with whether it has a snapshot.
     holders: Vec<(Holder, bool)>,
     /// Those that Nexus ran on, outside the trash.
-    clones: Vec<String>,
+    clones: BTreeSet<String>,
     /// What rbd-mirror reports for a copy, and whether a primary image has a schedule.
     state: String,
     has_schedule: bool,
@@ -54,8 +54,10 @@ pub async fn survey(sites: &[Site; 2], subject: &Subject, is_last: bool, plan: &
         }
     }
     for (n, image) in images.iter().enumerate() {
-        let (active, standby) =
-            futures::try_join!(read(sites[ACTIVE].ceph()?, image), read(sites[STANDBY].ceph()?, image))?;
+        let (active, standby) = futures::try_join!(
+            read(sites[ACTIVE].ceph()?, image, subject),
+            read(sites[STANDBY].ceph()?, image, subject)
+        )?;
         let both = [active, standby];
         of_holders(image, &both, plan);
         if n < subject.images.len() {
@@ -70,7 +72,7 @@ pub async fn survey(sites: &[Site; 2], subject: &Subject, is_last: bool, plan: &
     Ok(())
 }
 
-async fn read(ceph: &Ceph, image: &ImageName) -> Result<Found> {
+async fn read(ceph: &Ceph, image: &ImageName, subject: &Subject) -> Result<Found> {
     let (name, mut found) = (image.as_str(), Found::default());
     let listed = ceph.rbd_value(&["ls", pool_of(image)]).await?;
     for holder in items(&listed).filter_map(|one| Holder::named(one.as_str()?, image)) {
@@ -88,10 +90,20 @@ async fn read(ceph: &Ceph, image: &ImageName) -> Result<Found> {
             if child.starts_with("understudy-")
                 || metadata(ceph, &spec).await?.get(STATE).is_some_and(|mark| mark.ends_with(&spec))
             {
-                found.clones.push(spec);
+                found.clones.insert(spec);
             }
         }
     }
+    // The full copy of a drill and a flattened clone have no parent. Their names are `understudy-RUN-SITE`.
+    let is_of_run = |name: &&str| {
+        let rest = name.strip_prefix(&format!("understudy-{}-", subject.pair)).and_then(|rest| rest.split_once('-'));
+        rest.is_some_and(|(number, site)| {
+            number.parse::<u64>().is_ok() && !site.starts_with(|c: char| c.is_ascii_digit())
+        })
+    };
+    let by_name =
+        items(&listed).filter_map(Value::as_str).filter(is_of_run).map(|name| format!("{}/{name}", pool_of(image)));
+    found.clones.extend(by_name.filter(|name| !subject.images.contains(name) && !subject.old_images.contains(name)));
     let Some(info) = &found.info else { return Ok(found) };
     found.snapshots = ceph.snapshots(name).await?.into_iter().filter(is_ours).map(|one| one.name).collect();
     found.keys = metadata(ceph, name).await?;

@@ -17,14 +17,26 @@ use crate::site_accounts::PROJECT;
 /// The account of the other site's daemon, and its role.
 const FENCE: &str = "understudy-fence";
 
-/// Who else needs the shared accounts: by the settings, by the rights to fence a Nexus, and by the leases that are held.
+/// The role of a daemon at its own site.
+const OWN: &str = "understudy";
+
+/// Who else needs the shared accounts: by the settings, by the rights to fence or deploy a Nexus, and by the leases that are held.
 pub fn other_users(clusters: &[Inventory], subject: &Subject) -> BTreeSet<String> {
     let fenced = clusters.iter().flat_map(|cluster| other_resources(cluster, subject));
     let held = clusters.iter().flat_map(|cluster| &cluster.all).flat_map(Found::held_for);
     let pairs = held.chain(subject.other_pairs.iter().map(String::as_str)).filter(|pair| *pair != subject.pair);
+    // The active site of that pair may be a third cluster.
+    let mut places = clusters
+        .iter()
+        .flat_map(|cluster| &cluster.all)
+        .filter(|one| one.kind() == "Role" && one.name() == OWN)
+        .map(Found::namespace)
+        .collect::<BTreeSet<_>>();
+    places.remove(subject.namespace.as_str());
+    places.extend(fenced.map(|(namespace, _)| namespace));
     pairs
         .map(|pair| format!("pair {pair}"))
-        .chain(fenced.map(|(namespace, name)| format!("Nexus {namespace}/{name}")))
+        .chain(places.iter().map(|name| format!("a Nexus in namespace {name}")))
         .collect()
 }
 

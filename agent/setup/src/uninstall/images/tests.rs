@@ -33,7 +33,7 @@ fn the_only_copy_of_anything_and_a_pin_need_a_consent_by_name() {
 fn a_clone_a_second_primary_a_mixture_and_a_stopped_mirror_are_obstacles() {
     let obstacle = |change: fn(&mut [Found; 2])| planned(change).obstacles.concat();
 
-    assert!(obstacle(|[_, sh]| sh.clones.push("rbd/clone".into())).contains("rbd/clone at sh"));
+    assert!(obstacle(|[_, sh]| sh.clones = ["rbd/clone".into()].into()).contains("rbd/clone at sh"));
     assert!(obstacle(|[_, sh]| sh.info = info(true)).contains("primary at sh"));
     assert!(
         obstacle(|[gz, _]| gz.keys = [(STATE.into(), "overwriting:rbd/data".into())].into()).contains("overwritten")

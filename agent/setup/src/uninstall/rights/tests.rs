@@ -28,6 +28,14 @@ fn a_pair_in_another_namespace_keeps_all_that_it_would_have_alone() {
 }
 
 #[test]
+fn a_pair_whose_active_site_is_a_third_cluster_keeps_its_rights() {
+    let mut cluster = installed(&[("first", "nexus"), ("second", "nexus")]);
+    cluster.all.retain(|one| one.namespace() != "second" || !one.name().starts_with(FENCE));
+
+    assert!(left(&cluster).contains(&"ServiceAccount understudy/understudy".into()));
+}
+
+#[test]
 fn a_pair_in_the_same_namespace_keeps_the_roles_with_its_own_rules() {
     let plan = planned(&installed(&[("first", "nexus"), ("first", "other")]));
 
