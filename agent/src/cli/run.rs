@@ -34,10 +34,17 @@ pub enum RunAs {
     Witness,
 }
 
+/// That of a main thread. The deepest steps of an unoptimised build need more than the default of 2 MiB, and only used pages take memory.
+const STACK_BYTES: usize = 8 << 20;
+
 /// `run` and `witness`. `written` is checked only once logging works, so that warnings are seen.
 pub fn start(path: &Path, written: Loaded, watcher: Watcher, role: RunAs) -> Outcome {
     understudy_clients::rbd::connection::keep_connections();
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().context("failed to start")?;
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .thread_stack_size(STACK_BYTES)
+        .enable_all()
+        .build()
+        .context("failed to start")?;
     let outcome = runtime.block_on(async {
         let config = &written.config;
         let exporters = telemetry::start(&config.telemetry, &config.site).map_err(|e| Failure::new(Exit::Usage, e))?;
