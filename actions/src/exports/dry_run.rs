@@ -14,7 +14,7 @@ use crate::manifests::helm;
 use crate::manifests::manifest::Manifest;
 use crate::manifests::related::{self, Stage};
 use crate::manifests::workload_objects::WorkloadObjects;
-use crate::workload::deploy;
+use crate::workload::{changed, deploy};
 use crate::{ReadContext, StepError, clones};
 
 const OF_A_CLONE: &str = "it belongs to the clone of an earlier run";
@@ -104,6 +104,9 @@ async fn object(
             )),
             _ => CheckResult::ok(format!("{site} has a certificate of its own, which is kept")),
         });
+    }
+    if changed::is_left_over(ctx, item, &current).await? && at.try_apply(site, object).await.is_ok() {
+        return Ok(CheckResult::ok("exists already, and can be changed".into()));
     }
     Err(StepError::permanent(format!(
         "it exists at {site} already and differs: {}. Correct the bundle, or delete the object if it is a left-over",

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, timeout_at};
 
 use crate::context::state_file::{as_file_name, save};
+use crate::k8s::call::OURS;
 use crate::k8s::object::{Object, run_of};
 use crate::k8s::pods;
 use crate::manifests::bundle::Item;
@@ -98,6 +99,17 @@ pub(crate) async fn keep_secret(ctx: &Context, namespace: &str, secret: &Manifes
     let metadata = json!({ "name": name, "namespace": namespace, "annotations": { COPY_OF: original.to_string() } });
     let copy = json!({ "apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": secret.object["data"] });
     Object::core(ctx.standby()?, namespace, "Secret", &name).apply(ctx, &copy).await.map(|_| name)
+}
+
+/// Whether `current` is a Secret or ConfigMap that a run has left, such as a cancelled one, and that nothing else uses.
+///
+/// It may get newer values by an apply without force. The API server refuses that for a value that somebody else has set.
+pub(crate) async fn is_left_over(ctx: &ReadContext, item: &Item, current: &Value) -> Result<bool, StepError> {
+    let metadata = &current["metadata"];
+    let is_ours = metadata["annotations"][format!("{OURS}run")].is_string() && metadata["deletionTimestamp"].is_null();
+    Ok(is_ours
+        && matches!(item.kind.as_str(), "Secret" | "ConfigMap")
+        && used_by_others(ctx).await?.iter().all(|(kind, name)| *kind != item.kind || *name != item.name))
 }
 
 /// What the other pods and Ingresses in the namespace use, as kind and name.

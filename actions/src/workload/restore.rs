@@ -1,8 +1,8 @@
 //! Creates namespace, Secrets, volumes and claims at the standby site.
 //!
 //! In: the pair's bundle. Out: every object of it at the standby site, or a list of the existing objects that differ.
-//! Existing objects are compared and never overwritten: a volume with the same name may hold other data. All objects
-//! are tried, even if one differs. Start reading at [`put`].
+//! Existing objects are compared, and only values that a run has set are overwritten: a volume with the same name may hold other
+//! data. All objects are tried, even if one differs. Start reading at [`put`].
 
 use futures::future::BoxFuture;
 use futures::{StreamExt, stream};
@@ -13,6 +13,7 @@ use understudy_core::note::SNAPSHOT;
 use crate::k8s::object::Object;
 use crate::manifests::bundle::{Bundle, Claim, Item};
 use crate::manifests::compare::differences;
+use crate::workload::changed::is_left_over;
 use crate::{Context, StepDone, StepError};
 
 /// Objects written at the same time.
@@ -42,7 +43,7 @@ pub(crate) async fn put(ctx: &Context, bundle: &Bundle) -> Result<StepDone, Step
 enum Outcome {
     Created,
     Kept,
-    /// Kept and corrected: it is retained now, or a stale claim was removed.
+    /// Kept and corrected: it is retained now, a stale claim was removed, or it has the current values.
     Corrected,
     /// Another object of this name exists.
     Differs(String),
@@ -94,6 +95,12 @@ impl Restorer<'_> {
                 .warn(Some(&format!("{}-{}", item.kind, item.name)), warning)
                 .await
                 .map(|_| (outcome, current));
+        }
+        if outcome == Outcome::Kept && is_left_over(self.ctx, item, &current).await? {
+            match at.apply(self.ctx, &item.object).await {
+                Err(StepError::Permanent { .. }) => {}
+                applied => return Ok((Outcome::Corrected, applied?)),
+            }
         }
         let text = format!("{at} already exists and differs: {}", differences.join("; "));
         Ok((Outcome::Differs(text), current))
