@@ -7,8 +7,8 @@ use std::time::Duration;
 use super::context::PairContext;
 use super::watch::SeenHealth;
 use crate::model::{
-    Cause, Domain, HealthQuery, HealthReading, Identity, LoggedFault, PodFault, Problem, RECENT_MS, Reading, Site,
-    VOLUME_FULL_PERCENT, VOLUME_SHORT_PERCENT, VolumeState, Writes,
+    Cause, Domain, HealthQuery, HealthReading, Identity, LoggedFault, PodFault, Problem, RECENT_MS, Reading, Run, Site,
+    Step, VOLUME_FULL_PERCENT, VOLUME_SHORT_PERCENT, VolumeState, Writes,
 };
 
 /// Readings come at least once a minute, and may wait for several timeouts.
@@ -87,8 +87,14 @@ impl PairContext<'_> {
 
     /// Whether users reach a read-only Nexus at this site, and no run is about to change that. Often no probe writes here.
     fn refuses_writes_here(&self) -> bool {
+        let is_late = |run: &Run| {
+            let began = run.entry(Step::HandOver).and_then(|entry| entry.began);
+            began.is_some_and(|at| {
+                Duration::from_millis(self.now.wall_ms.abs_diff(at.wall_ms)) >= self.policy.blind_page
+            })
+        };
         self.serving_site() == Site::Local
-            && self.durable.open_run().is_none_or(|run| run.stuck().next().is_some())
+            && self.durable.open_run().is_none_or(|run| run.stuck().next().is_some() || is_late(run))
             && self
                 .sites()
                 .is_some_and(|sites| sites.local.nexus == Writes::Refused && sites.route.site() != Some(Site::Remote))

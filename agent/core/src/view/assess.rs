@@ -148,7 +148,9 @@ fn incidents(pair: &PairContext<'_>, observed: &Observed) -> Vec<Concern> {
     if let (Role::Moving { run }, None) = (&durable.role, &run) {
         reasons.push(Concern::RunAbandoned { run: run.clone() });
     }
-    let is_failing = pair.probes_of_users().any(|probe| probe.fault.is_some() && probe.worked.0 == 0);
+    // The probes of a site need not test writes.
+    let is_read_only = pair.sites().is_some_and(|sites| sites.at(pair.serving_site()).nexus == Writes::Refused);
+    let is_failing = is_read_only || pair.probes_of_users().any(|probe| probe.fault.is_some() && probe.worked.0 == 0);
     let is_interrupted = is_failing && run.as_ref().is_some_and(progresses) && !reasons.contains(&Concern::Outage);
     reasons.extend(run);
     reasons.extend(is_interrupted.then_some(Concern::Interrupted));
