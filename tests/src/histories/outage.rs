@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use tokio::time::sleep;
+use understudy_core::{LossBound, Request};
 
 use super::history::When;
 use super::machine::now;
@@ -28,11 +29,16 @@ impl Play<'_> {
             return Ok(());
         }
         self.until(When::Asked).await;
-        let request = self.operator.status().await.and_then(|(pair, _)| pair.request);
+        let asked = self.operator.status().await.and_then(|(pair, _)| pair.request.zip(pair.targets.rpo_max_ms));
+        // Less than two minutes below the limit, a request also asks to accept what a late answer would lose.
+        let is_within = |(request, limit_ms): &(Request, u64)| {
+            !request.needs_loss_consent
+                || matches!(request.bound, LossBound::AtMost(ms) if ms <= *limit_ms && limit_ms - ms < 120_000)
+        };
         ensure!(
-            request.as_ref().is_some_and(|request| !request.needs_loss_consent),
+            asked.as_ref().is_some_and(is_within),
             "false status: the pair was Protected, and the loss in the request is {:?}",
-            request.map(|request| request.bound)
+            asked.map(|(request, _)| request.bound)
         );
         Ok(())
     }

@@ -4,15 +4,16 @@
 
 use std::time::Duration;
 
-use anyhow::anyhow;
+use anyhow::{anyhow, ensure};
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 use understudy_agent::Watcher;
-use understudy_core::{Act, Next, ProtectionState, Record, VolumeState};
+use understudy_core::{Act, Next, ProtectionState, Record, Site, VolumeState};
 use understudy_fakes::side::Side;
 
 use super::machine::{Host, PEER_STATE, now};
 use super::play::{Play, is_idle, say};
+use super::sites::SECRET;
 
 impl Play<'_> {
     /// Does one thing at gz. Returns whether nothing is left to do there: its daemon calls the pair Protected, or nobody has asked for one.
@@ -23,6 +24,16 @@ impl Play<'_> {
         let Some(host) = started else { return if is_asked { self.start_peer().map(|()| false) } else { Ok(true) } };
         let Some(pair) = self.operator.status_at_gz(host).await else { return Ok(false) };
         say(&format!("status at gz: {}", json!(pair.protection)));
+        let stops_production = pair.protection.action.act() == Some(&Act::StopNexus { site: Site::Remote });
+        ensure!(!stops_production, "harmful advice: the daemon at gz says to stop the Nexus that serves users");
+        // The daemon does not overwrite a Secret that users have created.
+        if json!(pair.protection.reasons)
+            .to_string()
+            .contains(&format!("Secret {SECRET}: it exists at gz already and differs"))
+        {
+            say("=== at gz: the old Secret is deleted, as the finding says");
+            self.sites.world().a.kube.delete_all(|one| one["kind"] == "Secret" && one["metadata"]["name"] == SECRET);
+        }
         // The refusal of a plain `reprotect` names it.
         let set_aside = match pair.reading.as_ref().map(|reading| &reading.sites.local.volume) {
             Some(VolumeState::Other { image: Some(image) }) => format!("understudy reprotect --set-aside {image}"),

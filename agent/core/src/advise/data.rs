@@ -76,6 +76,14 @@ pub(super) fn overwritten(situation: &Situation<'_>) -> Advice {
                 format!("A restore has stopped Nexus, and has partly overwritten its image. `{command}` finishes it");
             Advice::run(restore, text).named("restore unfinished")
         }
+        (None, _) if let Some(held) = situation.data.held_point.as_ref() => {
+            let ((here, there), point, (loss, consent)) = (situation.names(), held.point, loss_of(held));
+            let text = format!(
+                "The image at {there} is partly overwritten, and the recovery point that would restore it was removed there. The next \
+                 command starts Nexus at {here} on {point}, which is held there. The possible loss is {loss}"
+            );
+            Advice::run(commands::force(situation, "the-image-is-overwritten", consent), text).named("overwritten")
+        }
         (None, _) => {
             let advice = "Nexus must not run on it: see docs/on-call.md, \"An image that is partly overwritten\"";
             let text = format!("Its image is partly overwritten. {advice}");
@@ -122,16 +130,13 @@ pub(super) fn deleted(situation: &Situation<'_>) -> Advice {
             format!("Wait: Nexus at {there} starts on another volume. The daemon then checks whether it has its data");
         return Advice::wait(Until::NexusStarts, text).named("restarting");
     }
-    let Some(HeldPoint { point, minutes }) = situation.data.held_point else {
+    let Some(held) = &situation.data.held_point else {
         let text = format!(
             "{here} has no recovery point on which Nexus can start. Look for the image at {there}, also in the trash, or restore a backup"
         );
         return Advice::by_hand(Act::RecoverVolume, text).named("deleted without a point");
     };
-    let (loss, consent) = match minutes {
-        Some((lost, accepted)) => (in_words(Duration::from_secs(lost * 60)), LossConsent::Minutes(accepted)),
-        None => ("unknown".into(), LossConsent::Unknown),
-    };
+    let (point, (loss, consent)) = (held.point, loss_of(held));
     let mut text = format!(
         "The next command starts Nexus at {here} on {point}, which is held there. Later uploads are lost; the possible loss is {loss}. \
          If {there} still has the image, also in its trash, you may bring that back instead"
@@ -144,6 +149,13 @@ pub(super) fn deleted(situation: &Situation<'_>) -> Advice {
         text = format!("{text}. The clone {} may have newer data: `{declare}` goes on with it", clone.image);
     }
     Advice::run(commands::force(situation, "the-volume-is-deleted", consent), text).named("deleted")
+}
+
+fn loss_of(held: &HeldPoint) -> (String, LossConsent) {
+    match held.minutes {
+        Some((lost, accepted)) => (in_words(Duration::from_secs(lost * 60)), LossConsent::Minutes(accepted)),
+        None => ("unknown".into(), LossConsent::Unknown),
+    }
 }
 
 pub(super) fn demoted(situation: &Situation<'_>) -> Advice {

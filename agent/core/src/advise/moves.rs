@@ -6,7 +6,7 @@
 use super::advice::Advice;
 use super::commands::{self, declare};
 use super::route::{point_back, switch, wait_for_role};
-use crate::model::{Act, Demotion, Left, Offer, Site, Situation, Until, VolumeState, Writes};
+use crate::model::{Act, Cause, Demotion, Left, Offer, Site, Situation, Until, VolumeState, Writes};
 
 /// The site that the move was to leave.
 #[derive(Clone, Copy)]
@@ -45,6 +45,15 @@ fn is_demoted(situation: &Situation<'_>) -> bool {
     }
 }
 
+/// Whether the other site serves from an image of its own. That is how the daemon at the old site sees a takeover on a clone.
+fn has_taken_over(situation: &Situation<'_>) -> bool {
+    let Situation { intent, remote, health, .. } = situation;
+    intent.active == Some(Site::Remote)
+        && matches!(remote.volume, VolumeState::Other { image: Some(_) })
+        && remote.nexus == Writes::Accepted
+        && health.cause != Some(Cause::OtherNexus)
+}
+
 /// Whether an operator must settle which site is active.
 pub(super) fn is_unsettled(situation: &Situation<'_>) -> bool {
     let works_here = situation.route.site == Some(Site::Local) && situation.local.serves == Some(true);
@@ -79,6 +88,7 @@ pub(super) fn settle(situation: &Situation<'_>) -> Advice {
             None => ask(situation),
         },
         (ServedClone, Stopped | Down | Demoted, None, true) => here(),
+        (PromotedImage, Demoted, Some(Remote) | None, _) if has_taken_over(situation) => follow_other_daemon(situation),
         (PromotedImage | Nothing, Demoted, _, _) if situation.remote.nexus == Writes::Accepted => {
             stop_old_site(situation)
         }
@@ -121,6 +131,14 @@ fn go_on_at(situation: &Situation<'_>, site: Site) -> Advice {
         (Site::Local, _) => (format!("Do not start Nexus at {}. {text}", situation.name(Site::Remote)), "declare here"),
     };
     Advice::run(declare(situation, site), text).named(state)
+}
+
+fn follow_other_daemon(situation: &Situation<'_>) -> Advice {
+    let there = situation.name(Site::Remote);
+    let text = format!(
+        "Nexus at {there} works on another image, such as a clone. Follow `understudy status` of the daemon there"
+    );
+    Advice::by_hand(Act::CheckOtherDaemon, text).named("taken over")
 }
 
 fn stop_old_site(situation: &Situation<'_>) -> Advice {

@@ -24,7 +24,7 @@ fn about(situation: &Situation<'_>, concern: &Concern) -> Option<Advice> {
         Concern::CleanupStuck { run: id, step } => run(commands::retry(id, *step, &[])),
         Concern::OnClone | Concern::Rerouted => go_back(situation, concern),
         Concern::NotReplicated => return replicate(situation),
-        Concern::CopyDiffers { .. } => run(commands::repair(situation)),
+        Concern::CopyDiffers { .. } => set_image_aside(situation).unwrap_or_else(|| run(commands::repair(situation))),
         Concern::VolumeFull => return causes::enlarge_in_time(situation),
         Concern::NotAutomatic { gate: Gate::Block, .. } => run(commands::unblock(situation)),
         Concern::NotAutomatic { gate: Gate::Witness, .. } => {

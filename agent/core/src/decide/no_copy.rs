@@ -10,7 +10,8 @@ const FULL_COPY_MINUTES: u64 = 12 * 60;
 impl PairContext<'_> {
     /// The recovery point that a failover would start on after the volume was deleted.
     pub(super) fn held_point(&self) -> Option<HeldPoint> {
-        let point = self.point_to_clone().filter(|_| self.is_copy_gone() && self.run_kind().is_takeover())?;
+        let is_only_here = |point: &_| self.is_copy_gone() || self.held_only().contains(point);
+        let point = self.point_to_clone().filter(|point| is_only_here(point) && self.run_kind().is_takeover())?;
         let offered = restore_minutes(self.durable.drill, point, self.now)
             + if self.rules.plan.clone.is_some() { 0 } else { FULL_COPY_MINUTES };
         let lost = match self.bound() {

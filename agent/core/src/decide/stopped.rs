@@ -67,6 +67,8 @@ impl PairContext<'_> {
                 local => *local == VolumeState::Absent,
             })?,
         };
+        // Somebody may have removed its snapshot there.
+        let point = std::iter::once(point).chain(self.durable.point).find(|point| !self.held_only().contains(point))?;
         Some(self.restore_offer(point, true))
     }
 

@@ -6,7 +6,7 @@ use understudy_fakes::side::Side;
 
 use super::{Sites, as_written};
 
-const SECRET: &str = "nexus-root-password";
+pub const SECRET: &str = "nexus-root-password";
 
 impl Sites {
     /// Returns whether `act` has changed anything at `side`.
