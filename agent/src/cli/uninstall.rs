@@ -44,6 +44,12 @@ pub async fn uninstall(wanted: Uninstall, mut loaded: Loaded, settings: &Path, j
     let directory = settings.parent().unwrap_or(Path::new(""));
     let removal = Box::pin(Removal::open((config, pair, directory), &sites, login)).await?.map_err(refused)?;
     let mut plan = Box::pin(removal.survey()).await?;
+    // A daemon that was stopped during a write has not released it.
+    if plan.is_leased && of_daemon(config, pair, &removal).await?.is_empty() {
+        eprintln!("{name}: waiting {} for its lease to expire", pair.limits.lease);
+        tokio::time::sleep(pair.limits.lease.0).await;
+        plan = Box::pin(removal.survey()).await?;
+    }
     plan.obstacles.extend(of_daemon(config, pair, &removal).await?);
     plan.needs_consent.retain(|name, _| !wanted.discard.contains(name));
     show(&plan, &line);

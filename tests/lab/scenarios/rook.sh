@@ -4,7 +4,7 @@
 
 rook() { # [PART...]
   local part
-  [ $# -gt 0 ] || set -- sites mirror toolbox takeover return uninstall addons replace
+  [ $# -gt 0 ] || set -- sites mirror toolbox takeover return stop uninstall addons replace
   export PATH=$KUBE_BIN:$PATH LAB_GRACE=${LAB_GRACE:-15}
   for part in "$@"; do
     [ "$part" = sites ] || on_rook || die "no Rook is up: lab rook sites"
@@ -89,14 +89,16 @@ rook_return() {
 }
 
 remove_pair() { as_admin a b uninstall --config "$LAB/first/sh/understudy.yaml" "$@"; } # ARGUMENTS...
-rook_uninstall() {
-  local consents pod; pod=$(pod_identity a)
+rook_stop() {
   slowly 300 "a point is pinned" understudy_ pin now --reason "before the removal"
   slowly 300 "the pin is stored" rbd_at a image-meta get "$pool/$image" understudy.pinned
   expect_status 3 "uninstall refuses beside the daemon" remove_pair --apply
   expect "and says so" printed "the daemon on this machine"
   slowly 600 "no run is open" seen '.run.phase.phase == "ended"'
   stop_daemon
+}
+rook_uninstall() {
+  local consents pod; pod=$(pod_identity a)
   expect_status 3 "it refuses without consents" remove_pair --apply
   expect "for the pin and for what the return has kept" eval "printed 'is pinned' && printed 'understudy-kept-.* only copy'"
   read -ra consents < <(sed -n 's/^To give that data up, add: //p' "$LAB/run/printed")
@@ -135,14 +137,15 @@ traces() {
 
 # With config/volume-replication.yaml. `init` only provides accounts and exports.
 rook_addons() {
-  local files=$LAB/addons/sh bound
+  local files=$LAB/addons/sh bound since
   expect "init works after the removal" rook_init a b addons
+  on_volume a 'sync -f .'; since=$(now_ms)
   rm "$files"/*.{conf,keyring}
   sed "s|10.1.0.20|${address[a]}|; s|10.2.0.20|${address[b]}|; s|10.0.0.53|${address[witness]}|; s|https://$name|http://$name:$port|
     s|class: replication|class: rbd-mirror-3m|; s|^notify:.*|$(grep '^notify:' "$files/understudy.yaml")|" "$root/config/volume-replication.yaml" >"$files/new"
   mv "$files/new" "$files/understudy.yaml"
   start_with addons/sh
-  slowly 400 "the possible loss is known" seen '.verdict == "Up" and .bound.at_most?'
+  slowly 600 "by the possible loss, the copy has the user that init has created" seen "(.bound.at_most? // infinite) < now * 1000 - $since"
   expect "preflight finds nothing broken" understudy_ preflight
   understudy_ status >&2
   bound=$(seen .bound.at_most)

@@ -117,6 +117,7 @@ impl Inventory {
 pub fn survey(site: usize, cluster: &Inventory, subject: &Subject, is_last: bool, plan: &mut Plan) {
     let (name, pair) = (plan.sites[site].clone(), subject.pair.as_str());
     if let Some(lease) = cluster.all.iter().find(|one| one.held_for().contains(&pair)) {
+        plan.is_leased = true;
         plan.obstacles.push(format!(
             "a daemon holds {} at {name}: stop each replica at both sites, or take {pair} out of their settings",
             name_of(&lease.object)

@@ -43,6 +43,8 @@ pub struct Plan {
     pub(super) changes: Vec<Change>,
     /// No consent overrides these.
     pub obstacles: Vec<String>,
+    /// Whether one of them is a lease, which may expire by itself.
+    pub is_leased: bool,
     /// What goes only with a consent that names it (X8), each with the reason.
     pub needs_consent: BTreeMap<String, String>,
     /// What is left in place, and why.
