@@ -51,7 +51,7 @@ impl Removal {
         let workload = match futures::try_join!(workload_at(&active, pair), workload_at(&standby, pair))? {
             (Some(workload), None) => workload,
             (Some(_), Some(_)) => {
-                return Ok(Err("both sites have Nexus, so each may have data that the other lacks: finish the move, as `understudy status` says".into()));
+                return Ok(Err("both sites have Nexus, so each may have data that the other lacks: start the daemon, and finish the move as `understudy status` says".into()));
             }
             (None, _) => {
                 return Ok(Err(format!(

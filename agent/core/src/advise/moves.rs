@@ -138,7 +138,7 @@ fn follow_other_daemon(situation: &Situation<'_>) -> Advice {
     let text = format!(
         "Nexus at {there} works on another image, such as a clone. Follow `understudy status` of the daemon there"
     );
-    Advice::by_hand(Act::CheckOtherDaemon, text).named("taken over")
+    Advice::by_hand(Act::CheckOtherDaemon, text).named("elsewhere")
 }
 
 fn stop_old_site(situation: &Situation<'_>) -> Advice {

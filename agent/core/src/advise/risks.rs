@@ -109,6 +109,9 @@ fn replicate(situation: &Situation<'_>) -> Option<Advice> {
     let (name, there) = (&situation.rules.name, situation.name(Site::Remote));
     let reprotect = format!("Make {there} the standby: run `understudy reprotect {name}` there");
     let text = match (situation.data.is_copy_gone, situation.remote.is_up) {
+        (_, is_up) if !situation.rules.plan.mirrored => is_up.then(|| {
+            format!("`reprotect` needs Ceph. Replicate the volume to {there} as its vendor says: see docs/storage.md, \"Other storage\"")
+        }),
         (true, _) => Some(format!(
             "{reprotect}. If {there} has lost its namespace or more, run `understudy init` again first: see docs/replace-a-site.md"
         )),

@@ -96,7 +96,7 @@ pub async fn follow(sites: [&Site; 2], image: &str, mut state: State, show: &dyn
             )));
         }
         if shown.is_empty() {
-            show("mirror       waiting for the copy, which goes on if you press Ctrl-C");
+            show("mirror       waiting for the copy; Ctrl-C ends only the wait");
         }
         if shown != line {
             show(&format!("mirror       {line}"));
@@ -121,7 +121,9 @@ async fn cause([active, standby]: [&Site; 2], image: &str) -> String {
     match () {
         () if !callouts.is_empty() => format!("rbd-mirror at {here} says: {}. {fix}", callouts.join("; ")),
         () if items(&status["daemons"]).next().is_none() => {
-            format!("No rbd-mirror at {here} serves pool {pool}. {fix}")
+            format!(
+                "No rbd-mirror at {here} serves pool {pool}. With Rook, check the replicas of the Deployment rook-ceph-rbd-mirror-a. {fix}"
+            )
         }
         () if matches!(async { active.ceph()?.has_schedule(image).await }.await, Ok(false)) => {
             format!("Nothing takes mirror snapshots: run `rbd mirror image snapshot {image}` at {there}")

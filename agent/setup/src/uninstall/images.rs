@@ -34,6 +34,8 @@ struct Found {
     snapshots: Vec<String>,
     keys: BTreeMap<String, String>,
     attributes: Vec<String>,
+    /// Those of our snapshots that somebody has protected, to clone them.
+    protected: Vec<String>,
     /// Each with whether it has a snapshot.
     holders: Vec<(Holder, bool)>,
     /// Those that Nexus ran on, outside the trash.
@@ -106,6 +108,9 @@ async fn read(ceph: &Ceph, image: &ImageName, subject: &Subject) -> Result<Found
     found.clones.extend(by_name.filter(|name| !subject.images.contains(name) && !subject.old_images.contains(name)));
     let Some(info) = &found.info else { return Ok(found) };
     found.snapshots = ceph.snapshots(name).await?.into_iter().filter(is_ours).map(|one| one.name).collect();
+    let snapshots = ceph.rbd_value(&["snap", "ls", name]).await?;
+    let protected = items(&snapshots).filter(|one| one["protected"] == "true").filter_map(|one| one["name"].as_str());
+    found.protected = protected.map(str::to_owned).filter(|one| found.snapshots.contains(one)).collect();
     found.keys = metadata(ceph, name).await?;
     let header = format!("rbd_header.{}", info.id);
     let attributes = ceph.output("rados", &on_object(image, &["listxattr", &header]), WITHIN).await?;
@@ -191,13 +196,16 @@ fn of_image(image: &ImageName, both @ [active, standby]: &[Found; 2], subject: &
         _ if mark.is_some() && active.info.as_ref().is_some_and(|info| info.is_clone) => {
             Some(format!("Nexus at {there} runs on a clone: run `understudy return` or `stay`"))
         }
-        (Some(false), _) => Some(format!("{image} is not primary at {there}: finish the move, as `understudy status` says")),
+        (Some(false), _) => Some(format!("{image} is not primary at {there}: start the daemon, and finish the move as `understudy status` says")),
         (_, Some(true)) => Some(format!("{image} is primary at {here}, and may have data of its own: run `understudy reprotect`")),
         (Some(true), _) if needs_cleaning && standby.state != "up+replaying" => Some(format!(
             "rbd-mirror at {here} does not follow {image}, and removing snapshots now would damage the copy: `understudy init` names the cause"
         )),
         _ => None,
     });
+    plan.obstacles.extend(active.protected.iter().map(|name| {
+        format!("{image}@{name} at {there} is protected: run `rbd flatten` on each image that `rbd children` lists, then `rbd snap unprotect`")
+    }));
     let pins = active.keys.get("understudy.pinned").map_or("", String::as_str);
     for name in &active.snapshots {
         let rest = name.trim_start_matches("understudy-");
@@ -224,7 +232,7 @@ fn of_image(image: &ImageName, both @ [active, standby]: &[Found; 2], subject: &
     if needs_cleaning {
         let (snapshots, keys) = (active.snapshots.clone(), Vec::from_iter(active.keys.keys().cloned()));
         let what = format!(
-            "remove {} snapshots and {} keys of metadata from {image}, and wait for its copy",
+            "remove our snapshots ({}) and keys of metadata ({}) from {image}, and wait for its copy",
             snapshots.len(),
             keys.len()
         );

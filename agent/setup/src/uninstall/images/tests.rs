@@ -11,7 +11,7 @@ fn ordinary_points_go_after_their_holders_and_the_mirror_gets_a_schedule() {
     assert_eq!(plan.refusal(), None);
     let lines = plan.lines();
     let starts =
-        ["at sh: remove rbd/understudy-held-data-5", "at gz: add a schedule of 3m", "at gz: remove 2 snapshots"];
+        ["at sh: remove rbd/understudy-held-data-5", "at gz: add a schedule of 3m", "at gz: remove our snapshots (2)"];
     assert!(lines.len() == 3 && lines.iter().zip(starts).all(|(line, start)| line.starts_with(start)), "{lines:?}");
 }
 
@@ -34,6 +34,7 @@ fn a_clone_a_second_primary_a_mixture_and_a_stopped_mirror_are_obstacles() {
     let obstacle = |change: fn(&mut [Found; 2])| planned(change).obstacles.concat();
 
     assert!(obstacle(|[_, sh]| sh.clones = ["rbd/clone".into()].into()).contains("rbd/clone at sh"));
+    assert!(obstacle(|[gz, _]| gz.protected = gz.snapshots.clone()).contains("@understudy-point-5 at gz is protected"));
     assert!(obstacle(|[_, sh]| sh.info = info(true)).contains("primary at sh"));
     assert!(
         obstacle(|[gz, _]| gz.keys = [(STATE.into(), "overwriting:rbd/data".into())].into()).contains("overwritten")
