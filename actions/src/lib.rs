@@ -42,7 +42,7 @@ pub use self::{
     manifests::{bundle, ceph_csi, helm, manifest, references, related, workload_objects},
     nexus::{expected, uploads},
     promotion::supervisor as promote_supervisor,
-    rbd::{compare, demote, history, images_in_use, pool_space, repair, transfer::revoke_writes},
+    rbd::{block_copy, compare, demote, history, images_in_use, pool_space, repair, transfer::revoke_writes},
     steps::fence::standing as standing_fence,
     steps::route::route_check,
     steps::{failback, restore, storage},

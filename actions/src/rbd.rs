@@ -4,6 +4,7 @@
 //! [`promote_supervisor`](crate::promote_supervisor). Start reading at [`change`].
 
 pub(crate) mod beside_writer;
+pub mod block_copy;
 pub(crate) mod blocklist;
 pub(crate) mod claims;
 pub(crate) mod clients;

@@ -2,6 +2,7 @@
 //!
 //! Start at [`rehearse`].
 
+mod block_copy;
 pub mod follow;
 pub mod fuzzing;
 #[cfg(feature = "simulated-time")]

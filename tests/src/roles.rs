@@ -1,5 +1,5 @@
-//! The other roles of the test programs: the daemon, the promote supervisor, and the fake rbd and ceph. So nothing has
-//! to be installed.
+//! The other roles of the test programs: the daemon, the promote supervisor, the fake rbd and ceph, and one copy of blocks.
+//! So nothing has to be installed.
 
 use std::os::unix::process::CommandExt as _;
 use std::process::{Command, ExitCode};
@@ -22,6 +22,7 @@ pub fn dispatch(words: &[String]) -> Option<ExitCode> {
             }
             None => main_with(&words[1..], Watcher::nobody()),
         },
+        "block-copy" => crate::block_copy::copy(&words[2..]),
         "promote-keeper" => main_with(words, Watcher::nobody()),
         _ => return None,
     })

@@ -1,14 +1,13 @@
-//! Overwrites an image, for a return or a restore: lists changes, copies them from a snapshot, and reads them back.
-//!
-//! Copy and comparison go by rising offsets, so one number says where to resume. Start reading at [`Transfer::copy`].
+//! What comes before and around the [copy](super::block_copy) of a return or a restore: the attempt, the list of changes, and the
+//! checks of the sites. Start reading at [`Attempt::begin`].
 
 use std::time::Duration;
 
 use tokio::time::sleep;
 use understudy_clients::rbd::RbdError;
-use understudy_clients::rbd::blocks::{Blocks, Changes, Detail};
+use understudy_clients::rbd::blocks::{Changes, Detail};
 use understudy_clients::rbd::objects::Image;
-use understudy_clients::rbd_diff::{Block, Diff, Extent, total, union};
+use understudy_clients::rbd_diff::{Diff, Extent};
 use understudy_core::ImageName;
 
 use crate::context::estimate::{Estimate, size};
@@ -17,38 +16,14 @@ use crate::rbd::claims::images_of;
 use crate::rbd::{change_again, clients};
 use crate::{Context, Gatekeeper, ReadContext, Site, StepError};
 
-/// One call of `rbd` writes about this many bytes. They are held in memory.
-const BATCH: u64 = 32 << 20;
-
-/// The position is saved at most this many times, which limits both the journal and the work that is repeated.
-const SAVES: u64 = 200;
-
 /// During long work a site is asked this often. It counts as unreachable after so many calls in a row without an answer.
 const ASKED_EVERY: Duration = Duration::from_secs(15);
 const MAX_UNANSWERED: u32 = 4;
 
-pub(crate) struct Transfer<'a> {
-    pub ctx: &'a Context,
-    /// The site of `source`.
-    pub from: &'a Site<'a>,
-    /// The site of `image`, which is overwritten.
-    pub to: &'a Site<'a>,
-    pub source: Image<'a>,
-    pub image: Image<'a>,
-    /// The snapshot of the source that is copied.
-    pub snapshot: &'a str,
-    /// An earlier snapshot of the source that the image equals. Without one, every byte of the ranges is copied.
-    pub equal: Option<&'a str>,
-    /// A snapshot of the image from before the copy.
-    pub before: &'a str,
-    pub ranges: &'a [Extent],
-    pub attempt: &'a Attempt,
-}
-
 /// One attempt to overwrite an image. Its writes land only until the next one begins, at any replica and in any run, or until [`revoke_writes`] (X11).
 pub(crate) struct Attempt {
     /// None where Python does not run beside `rbd`.
-    name: Option<String>,
+    pub name: Option<String>,
 }
 
 impl Attempt {
@@ -95,134 +70,6 @@ async fn without_python(ctx: &Context, site: &Site<'_>, error: &RbdError) -> Res
     );
     tracing::warn!(pair = ctx.pair.name, "{warning}: {error}");
     if ctx.input.resumed { ctx.warn(Some("python"), warning).await.map(drop) } else { Ok(()) }
-}
-
-/// A copy or a comparison that is under way.
-pub(crate) struct Cursor {
-    source: Blocks,
-    /// Only a comparison has one.
-    target: Option<(Blocks, Option<Block>)>,
-    /// All before this offset is done.
-    pub offset: u64,
-    /// In bytes.
-    pub done: u64,
-    all: u64,
-    what: String,
-    estimate: Estimate,
-}
-
-/// Why [`Transfer::copy`] or [`Transfer::compare`] has returned.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Reached {
-    /// An offset that is worth saving.
-    Checkpoint,
-    End,
-    /// A difference at this offset.
-    Difference(u64),
-}
-
-impl Transfer<'_> {
-    /// - `what`: the beginning of its progress message.
-    pub fn start(&self, what: String, offset: u64) -> Result<Cursor, StepError> {
-        let rest = union(self.ranges.to_vec(), offset, u64::MAX);
-        let all = total(self.ranges);
-        let done = all - total(&rest);
-        let source = self.from.rbd()?.read_ranges(self.source, Some(self.snapshot), self.equal, rest);
-        Ok(Cursor { source, target: None, offset, done, all, what, estimate: Estimate::since(done) })
-    }
-
-    pub async fn copy(&self, cursor: &mut Cursor) -> Result<Reached, StepError> {
-        let checkpoint = cursor.next_checkpoint();
-        while cursor.done < checkpoint {
-            let mut diff = Diff::default();
-            let mut bytes = 0;
-            while bytes < BATCH
-                && let Some(block) = cursor.next().await?
-            {
-                diff.push(&block);
-                bytes += block.extent().length;
-            }
-            if bytes > 0 {
-                self.write(diff).await?;
-            }
-            cursor.show(self.ctx);
-            if bytes < BATCH {
-                return Ok(Reached::End);
-            }
-        }
-        Ok(Reached::Checkpoint)
-    }
-
-    /// Each byte of the source must be among the changes of the image.
-    pub async fn compare(&self, cursor: &mut Cursor) -> Result<Reached, StepError> {
-        let checkpoint = cursor.next_checkpoint();
-        let (mut target, mut current) = match cursor.target.take() {
-            Some(target) => target,
-            None => {
-                let rest = union(self.ranges.to_vec(), cursor.offset, u64::MAX);
-                (self.to.rbd()?.read_ranges(self.image, None, Some(self.before), rest), None)
-            }
-        };
-        while cursor.done < checkpoint {
-            let Some(block) = cursor.next().await? else { return Ok(Reached::End) };
-            let mut offset = block.offset;
-            while offset < block.extent().end() {
-                while current.as_ref().is_none_or(|found: &Block| found.extent().end() <= offset) {
-                    let Some(next) = target.next().await? else { return Ok(Reached::Difference(offset)) };
-                    current = Some(next);
-                }
-                match current.as_ref().and_then(|found| equal_until(&block, found, offset)) {
-                    Some(end) => offset = end,
-                    None => return Ok(Reached::Difference(offset)),
-                }
-            }
-            cursor.show(self.ctx);
-        }
-        cursor.target = Some((target, current));
-        Ok(Reached::Checkpoint)
-    }
-
-    async fn write(&self, diff: Diff) -> Result<(), StepError> {
-        let Self { ctx, to, image, attempt, .. } = self;
-        let change = match &attempt.name {
-            Some(attempt) => to.rbd()?.write_in_attempt(*image, attempt, diff),
-            None => to.rbd()?.write(image.name, diff),
-        };
-        let name = change.name().to_owned();
-        let written = under_lease::run(&*ctx.gate, ctx.gate.permit().await?, change).await?;
-        let failed = |error| StepError::unknown(format!("failed to write to {}", to.name())).because(error);
-        RbdError::unless_successful(&name, written).map(drop).map_err(failed)
-    }
-}
-
-impl Cursor {
-    fn next_checkpoint(&self) -> u64 {
-        self.done + (self.all / SAVES).max(2 * BATCH)
-    }
-
-    /// The next bytes of the source after the offset.
-    async fn next(&mut self) -> Result<Option<Block>, StepError> {
-        while let Some(block) = self.source.next().await? {
-            let bytes = part(&block, self.offset, u64::MAX);
-            if !bytes.is_empty() {
-                let rest = Block { offset: block.offset.max(self.offset), bytes: bytes.to_vec() };
-                self.offset = rest.extent().end();
-                self.done += rest.extent().length;
-                return Ok(Some(rest));
-            }
-        }
-        Ok(None)
-    }
-
-    fn show(&self, ctx: &Context) {
-        let Self { what, done, all, estimate, .. } = self;
-        ctx.gate.progress(format!(
-            "{what} {} of {}{}",
-            size(*done),
-            size(*all.max(done)),
-            estimate.time_left(*done, *all)
-        ));
-    }
 }
 
 /// The changes of an image between the snapshots `since` and `at`: from the beginning without the first, until now without the second.
@@ -291,38 +138,4 @@ pub(crate) async fn reads_ranges(at: &Site<'_>, name: &ImageName) -> Result<bool
     let mut blocks = cli.read_ranges(image, None, None, vec![Extent { offset: 0, length: 512 }]);
     blocks.next().await?;
     Ok(!blocks.uses_rbd)
-}
-
-/// The bytes of `block` between two offsets of the image.
-fn part(block: &Block, from: u64, to: u64) -> &[u8] {
-    let index =
-        |offset: u64| usize::try_from(offset.saturating_sub(block.offset)).unwrap_or(usize::MAX).min(block.bytes.len());
-    &block.bytes[index(from)..index(to)]
-}
-
-/// Where the first of both blocks ends, if they are equal from `offset` until there.
-fn equal_until(expected: &Block, found: &Block, offset: u64) -> Option<u64> {
-    let end = expected.extent().end().min(found.extent().end());
-    (found.offset <= offset && part(expected, offset, end) == part(found, offset, end)).then_some(end)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn blocks_are_compared_where_they_overlap_and_a_gap_is_a_difference() {
-        let block = |offset, text: &str| Block { offset, bytes: text.into() };
-        for (found, from, until) in [
-            (block(10, "abcd"), 10, Some(14)),
-            (block(8, "..abcd.."), 10, Some(14)),
-            (block(10, "ab"), 10, Some(12)),
-            (block(12, "cd"), 12, Some(14)),
-            (block(10, "abXd"), 10, None),
-            (block(12, "cd"), 10, None),
-            (block(20, "abcd"), 10, None),
-        ] {
-            assert_eq!(equal_until(&block(10, "abcd"), &found, from), until, "{found:?}");
-        }
-    }
 }

@@ -12,6 +12,7 @@ pub mod mirroring;
 pub mod monitors;
 pub mod objects;
 pub mod trash;
+pub mod writer;
 
 use std::time::Duration;
 

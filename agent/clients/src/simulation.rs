@@ -8,6 +8,8 @@ use std::process::Output;
 use std::sync::OnceLock;
 use std::time::{Duration, SystemTime};
 
+use tokio::io::DuplexStream;
+
 /// What takes the place of this machine.
 pub trait Machine: Send + Sync {
     /// The time since its boot.
@@ -18,6 +20,14 @@ pub trait Machine: Send + Sync {
 
     /// Runs a program. Dropping the future kills it.
     fn run(&self, words: &[String], stdin: &[u8]) -> Pin<Box<dyn Future<Output = Output> + Send>>;
+
+    /// The same for a program that reads and prints while it runs.
+    fn run_with_pipes(
+        &self,
+        words: &[String],
+        stdin: DuplexStream,
+        stdout: DuplexStream,
+    ) -> Pin<Box<dyn Future<Output = Output> + Send>>;
 }
 
 static MACHINE: OnceLock<&'static dyn Machine> = OnceLock::new();

@@ -11,12 +11,14 @@ use std::process::{ExitStatus, Output};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, SystemTime};
 
+use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, DuplexStream};
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::task::{JoinHandle, yield_now};
 use tokio::time::{Instant, advance, sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 use understudy_agent::{Watcher, run_embedded};
+use understudy_clients::rbd_diff::{Diff, Reader};
 use understudy_clients::simulation::{self, Machine};
 use understudy_fakes::ceph::{Ceph, client};
 
@@ -84,6 +86,10 @@ pub fn time_at(wall: Duration) -> Duration {
     simulated().jumps.iter().fold(wall.saturating_sub(BEGINS_AT), without)
 }
 
+fn is_writer(words: &[String]) -> bool {
+    words.last().is_some_and(|request| request.contains(r#""op":"write""#))
+}
+
 struct ThisMachine;
 
 impl Machine for ThisMachine {
@@ -100,10 +106,37 @@ impl Machine for ThisMachine {
             + now()
     }
 
+    /// The fake gets each diff of a writer as a call of its own.
+    fn run_with_pipes(
+        &self,
+        words: &[String],
+        stdin: DuplexStream,
+        mut stdout: DuplexStream,
+    ) -> Pin<Box<dyn Future<Output = Output> + Send>> {
+        let (words, mut stdin) = (words.to_vec(), BufReader::new(stdin));
+        Box::pin(async move {
+            if !is_writer(&words) {
+                let ended = ThisMachine.run(&words, &[]).await;
+                drop(stdout.write_all(&ended.stdout).await);
+                return ended;
+            }
+            let mut ended = Output { status: ExitStatus::default(), stdout: Vec::new(), stderr: Vec::new() };
+            while ended.status.success() && stdin.fill_buf().await.is_ok_and(|rest| !rest.is_empty()) {
+                let (mut reader, mut diff) = (Reader::of_diff(), Diff::default());
+                while let Some(block) = reader.next(&mut stdin).await.expect("the daemon sends diffs") {
+                    diff.push(&block);
+                }
+                ended = ThisMachine.run(&words, &diff.finish()).await;
+                drop(stdout.write_all(&ended.stdout).await);
+            }
+            ended
+        })
+    }
+
     fn run(&self, words: &[String], stdin: &[u8]) -> Pin<Box<dyn Future<Output = Output> + Send>> {
         let (program, args) = words.split_first().expect("a call has a program");
         let tool = program.rsplit('/').next().unwrap_or_default().to_owned();
-        let is_python_write = args.last().is_some_and(|request| request.contains(r#""op":"write""#));
+        let is_python_write = is_writer(args);
         let verbs = ["create", "snapshot", "clone", "set", "rm", "mv", "rename", "flatten", "demote", "import-diff"];
         let changes = is_python_write || args.iter().any(|word| verbs.contains(&word.as_str()));
         let at = now();

@@ -13,14 +13,15 @@ use understudy_core::{Note, Step};
 use super::preserve;
 use super::sites::{Of, ReturnSites};
 use crate::context::{json_note, under_lease};
-use crate::rbd::transfer::{Attempt, Reached, Transfer};
+use crate::rbd::block_copy::{Reached, Transfer};
+use crate::rbd::transfer::Attempt;
 use crate::rbd::{change_again, marks, snapshots};
 use crate::{Context, StepError};
 
 /// The note of [`Passes`].
 const NOTE: Note<Passes> = json_note("passes");
 
-/// How much of both images a pass visits. Each reads back what it has written.
+/// How much of both images a pass visits. Each compares what it has written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Kind {
@@ -221,20 +222,21 @@ impl Passes {
         let before = pass.since.clone();
         let equal = self.equal.clone();
         let transfer = Transfer {
-            ctx,
-            from: &sites.here,
-            to: &sites.there,
+            gate: &*ctx.gate,
+            from: local,
+            to: remote,
+            site: sites.there.name(),
             source: Image { name: &sites.clone, info: &clone },
             image: Image { name: &sites.image, info: &image },
             snapshot: &snapshot,
             equal: equal.as_deref(),
             before: &before,
             ranges: &ranges,
-            attempt: &attempt,
+            attempt: attempt.name.as_deref(),
         };
         // Earlier releases took the snapshot at the old site as soon as the copy was complete.
         if pass.compared.is_none() && !at_image.contains(&pass.name) {
-            let mut cursor = transfer.start(format!("pass {}: copied", self.count + 1), pass.copied)?;
+            let mut cursor = transfer.start(format!("pass {}: copied", self.count + 1), pass.copied);
             while transfer.copy(&mut cursor).await? == Reached::Checkpoint {
                 pass.copied = cursor.offset;
                 self.save(ctx, &pass).await?;
@@ -244,7 +246,7 @@ impl Passes {
                 self.save(ctx, &pass).await?;
             }
         }
-        let mut cursor = transfer.start(format!("pass {}: compared", self.count + 1), pass.compared.unwrap_or(0))?;
+        let mut cursor = transfer.start(format!("pass {}: compared", self.count + 1), pass.compared.unwrap_or(0));
         loop {
             match transfer.compare(&mut cursor).await? {
                 Reached::Checkpoint => pass.compared = Some(cursor.offset),

@@ -14,8 +14,9 @@ use understudy_core::{ImageMark, KeptSnapshot, Note, RecoveryPoint, Step};
 
 use super::target::{STALL_LIMIT, Target};
 use crate::context::under_lease;
+use crate::rbd::block_copy::{Reached, Transfer};
 use crate::rbd::mirror::Mirror;
-use crate::rbd::transfer::{Attempt, Reached, Transfer, while_reachable};
+use crate::rbd::transfer::{Attempt, while_reachable};
 use crate::rbd::{clients, history, marks};
 use crate::{Context, StepDone, StepError};
 
@@ -147,18 +148,19 @@ async fn copy_and_compare(
     let Target { site, image, info, point, .. } = target;
     let image = Image { name: image, info };
     let transfer = Transfer {
-        ctx,
-        from: site,
-        to: site,
+        gate: &*ctx.gate,
+        from: site.rbd()?,
+        to: site.rbd()?,
+        site: site.name(),
         source: image,
         image,
         snapshot: point,
         equal: None,
         before: point,
         ranges,
-        attempt,
+        attempt: attempt.name.as_deref(),
     };
-    let mut cursor = transfer.start("copied".into(), copied)?;
+    let mut cursor = transfer.start("copied".into(), copied);
     loop {
         let reached = transfer.copy(&mut cursor).await?;
         ctx.note(COPIED, &cursor.offset).await?;
@@ -166,7 +168,7 @@ async fn copy_and_compare(
             break;
         }
     }
-    let mut cursor = transfer.start("compared".into(), 0)?;
+    let mut cursor = transfer.start("compared".into(), 0);
     loop {
         match transfer.compare(&mut cursor).await? {
             Reached::Checkpoint => {}

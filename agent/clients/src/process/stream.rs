@@ -1,7 +1,7 @@
 //! Reads the output of a program while it runs, for output that does not fit into memory. Start reading at [`Stream::start`].
 
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt, BufReader};
-use tokio::process::{Child, ChildStdin};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
+use tokio::process::Child;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
@@ -10,6 +10,9 @@ use crate::simulation::machine;
 
 /// At most this many bytes of standard error are read.
 const STDERR_BYTES: u64 = 64 * 1024;
+
+/// The input of a program, which ends when this is dropped.
+pub type Input = Box<dyn AsyncWrite + Send + Sync + Unpin>;
 
 /// A running program. It is killed when this is dropped.
 pub struct Stream {
@@ -51,12 +54,23 @@ impl Stream {
         }
     }
 
-    /// The pipe to its input, if the call has any. Nothing was written to it.
-    pub fn stdin(&mut self) -> Option<ChildStdin> {
-        match &mut self.program {
-            Program::Real(_, child) => child.stdin.take(),
-            Program::Simulated(_) => None,
+    /// The same for a program whose input is written while it runs. That of `call` is not sent.
+    ///
+    /// # Errors
+    /// [`CallError`] if it could not be started.
+    pub fn with_input(call: &Call) -> Result<(Self, Input), CallError> {
+        let name = call.name.clone();
+        if let Some(machine) = machine() {
+            let [(input, stdin), (stdout, output)] = [(); 2].map(|()| tokio::io::duplex(1 << 20));
+            let running = machine.run_with_pipes(&call.words, stdin, output);
+            let program = Program::Simulated(JoinSet::from_iter([async move { Answer::from(running.await) }]));
+            return Ok((Self { name, stdout: BufReader::new(Box::new(stdout)), program }, Box::new(input)));
         }
+        // Only a call with an input gets a pipe.
+        let mut stream = Self::start(&Call { stdin: vec![0], ..call.clone() })?;
+        let input = if let Program::Real(_, child) = &mut stream.program { child.stdin.take() } else { None };
+        let input = input.ok_or_else(|| CallError::Lost { name, source: std::io::Error::other("its pipe is gone") })?;
+        Ok((stream, Box::new(input)))
     }
 
     /// The exit status, to be read after the end of the output. `None` if the program is still running.

@@ -8,10 +8,11 @@ use tokio::time::timeout;
 use understudy_core::{ImageName, ObjectSet};
 
 use super::objects::{IMPORT_WITHIN, Image};
+use super::writer::failure;
 use super::{Cli, RbdError, answer};
 use crate::permit::Change;
-use crate::process::stream::Stream;
-use crate::process::{Call, CallError, Exit};
+use crate::process::stream::{Input, Stream};
+use crate::process::{Call, CallError};
 use crate::rbd_diff::{Block, Diff, Extent, Reader, total};
 use crate::rbd_output::parse;
 
@@ -35,7 +36,7 @@ const LITTLE: u64 = 512 << 20;
 const MAX_LIST: usize = 128 << 20;
 
 /// The ranges of one call: its request must fit into a command line, and into the URL of `kubectl exec`.
-const MAX_RANGES: usize = 500;
+pub const MAX_RANGES: usize = 500;
 
 /// How exactly changes are listed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -169,7 +170,7 @@ impl Cli<'_> {
             None => (cli.rbd_call(&["export", "--no-progress", &spec, "-"]), Reader::of_image(ranges)),
         };
         call.words.extend((is_little && since.is_some()).then(|| SCANNED_AT_ONCE.into()));
-        Blocks { calls, running: None, by_rbd: Some((call, reader)), uses_rbd: false }
+        Blocks { calls, running: None, input: None, by_rbd: Some((call, reader)), uses_rbd: false }
     }
 
     /// Writes `diff` into `image`. Safe to repeat.
@@ -189,6 +190,8 @@ pub struct Blocks {
     /// The calls of Python that have not begun.
     calls: VecDeque<Call>,
     running: Option<(Stream, Reader)>,
+    /// Python waits for its end.
+    input: Option<Input>,
     /// What replaces them all, until the first one has printed something.
     by_rbd: Option<(Call, Reader)>,
     /// Python has failed, so that `rbd` reads.
@@ -207,7 +210,7 @@ impl Blocks {
             }
             match (self.read().await, self.by_rbd.take()) {
                 (Ok(Some(block)), _) => return Ok(Some(block)),
-                (Ok(None), _) => self.running = None,
+                (Ok(None), _) => (self.input, self.running) = (None, None),
                 (Err(error), Some((call, reader))) if !error.is_silence() => {
                     self.uses_rbd = true;
                     self.calls.clear();
@@ -223,17 +226,15 @@ impl Blocks {
         if self.running.is_none()
             && let Some(call) = self.calls.pop_front()
         {
-            self.running = Some((Stream::start(&call)?, Reader::of_diff()));
+            let (stream, input) = Stream::with_input(&call)?;
+            (self.running, self.input) = (Some((stream, Reader::of_diff())), Some(input));
         }
         let Some((stream, reader)) = &mut self.running else { return Ok(None) };
         let read = timeout(SCAN_WITHIN, reader.next(&mut stream.stdout)).await;
         let name = stream.name.clone();
         match read {
             Ok(Ok(block)) => Ok(block),
-            Ok(Err(source)) => Err(match stream.ended().await {
-                Some(ended) if ended.exit != Exit::SUCCESS => RbdError::of(name, &ended),
-                _ => CallError::Lost { name, source }.into(),
-            }),
+            Ok(Err(source)) => Err(failure(stream, source).await),
             Err(_late) => Err(CallError::Silent { name, within: SCAN_WITHIN }.into()),
         }
     }

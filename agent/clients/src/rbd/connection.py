@@ -24,6 +24,7 @@ from objects import (
     connect,
     open_pool,
     ping,
+    range_sums,
     sums,
 )
 
@@ -206,9 +207,9 @@ def metadata(reading: Reading) -> str:
     return str(listed(get, c.c_char, reading.image(), c.c_size_t(4096))[0].value.decode())
 
 
-def checksums(reading: Reading) -> List[List[int]]:
+def checksums(reading: Reading) -> List[Any]:
     reading.header(reading.pool())
-    return sums(rados, reading.pool(reading.request["data_pool"]), reading.request)
+    return (range_sums if reading.request["op"] == "range_sums" else sums)(rados, reading.pool(reading.request["data_pool"]), reading.request)
 
 
 def clients(reading: Reading) -> Dict[str, Any]:
@@ -218,7 +219,7 @@ def clients(reading: Reading) -> Dict[str, Any]:
 
 READINGS: Dict[str, Callable[[Reading], Any]] = {
     "images": images, "info": info, "snapshots": snapshots, "status": status, "watchers": watchers, "metadata": metadata,
-    "sums": checksums, "block_sums": checksums, "ping": clients,
+    "sums": checksums, "block_sums": checksums, "range_sums": checksums, "ping": clients,
     "monitor": lambda reading: reading.ask_monitor(reading.request["command"]),
 }
 

@@ -159,8 +159,7 @@ impl Connection {
 
     /// Returns only why it has ended.
     async fn serve(&self, call: &Call, id: &str) -> Result<(), String> {
-        let mut program = Stream::start(call).map_err(|error| format!("has not started: {error}"))?;
-        let mut input = program.stdin().ok_or("has no input")?;
+        let (mut program, mut input) = Stream::with_input(call).map_err(|error| format!("has not started: {error}"))?;
         let (sender, mut questions) = mpsc::channel::<Question>(QUEUE);
         let waiting = Mutex::new(HashMap::new());
         let ask = async {

@@ -2,7 +2,7 @@
 
     python3 -c PROGRAM [OPTIONS OF rbd] REQUEST
 
-REQUEST and all answers but an export are JSON; objects.rs has their types. Like rbd, it exits with the number of the error.
+REQUEST and all answers but those of an export and a write are JSON; objects.rs has their types. Like rbd, it exits with the number of the error.
 It needs Python 3.6, librados and librbd, which the program `ceph` needs too.
 """
 # Python 3.6 needs the types of `typing`.
@@ -24,6 +24,8 @@ PIECE = 65536  # Small enough that Nexus seldom writes into it between our read 
 SECTOR = 512  # The client of Ceph 16 compares and writes no more at once.
 ABSENT_COST = 65536  # What a missing object counts as, for the rate limit.
 IN_FLIGHT = 10  # The objects that an export reads at once, as rbd does.
+WRITES = 64  # The writes under way, each of at most 1 MiB. That fills 10 Gbit/s at 50 ms.
+DIFF = b"rbd diff v1\n"
 SLICE = 4096  # The objects that a scan asks in one call of librbd, 128 at a time.
 BLOCKED_SECONDS = 365 * 86400  # A machine that is suspended may resume at any time.
 ATTEMPT, WRITER = b"understudy.attempt", b"understudy.writer"  # Attributes of the image's header object.
@@ -120,24 +122,41 @@ def xxhash64(block: bytes) -> int:
     return total ^ (total >> 32)
 
 
+def by_osd(rados: Any, io: c.c_void_p, name: bytes, offset: int, length: int, chunk: int) -> List[int]:
+    """The sum of each chunk of an object. A length of 0 is the whole object, and a chunk of 0 the whole length."""
+    count = length // chunk if chunk else 1
+    out = c.create_string_buffer(4 + 8 * count)
+    sizes = c.c_size_t(length), c.c_uint64(offset), c.c_size_t(chunk)
+    check(rados.rados_checksum(io, name, XXHASH64, bytes(8), c.c_size_t(8), *sizes, out, c.c_size_t(len(out))), "checksum an object")
+    return list(struct.unpack_from(f"<{count}Q", out, 4))
+
+
+def range_sums(rados: Any, io: c.c_void_p, request: Request) -> List[Optional[int]]:
+    """One sum for each range of bytes, which lies within one object. An object that does not exist has none."""
+    def of_range(one: List[int]) -> Optional[int]:
+        number, offset = divmod(one[0], request["object_bytes"])
+        try:
+            return by_osd(rados, io, f"{request['prefix']}.{number:016x}".encode(), offset, one[1] - one[0], 0)[0]
+        except CephError as error:
+            if error.code != errno.ENOENT:
+                raise
+            return None
+
+    with ThreadPoolExecutor(WRITES) as threads:
+        return list(threads.map(of_range, request["ranges"]))
+
+
 def sums(rados: Any, io: c.c_void_p, request: Request) -> List[List[int]]:
     """For each object one sum, or one for each block with 0 for zeros. An object that does not exist has none."""
     if request["snapshot"] is not None:
         rados.rados_ioctx_snap_set_read(io, c.c_uint64(request["snapshot"]))
     zeros = xxhash64(bytes(BLOCK))
 
-    def by_osd(name: bytes, length: int, chunk: int) -> List[int]:
-        count = length // chunk if chunk else 1
-        out = c.create_string_buffer(4 + 8 * count)
-        sizes = c.c_size_t(length), c.c_uint64(0), c.c_size_t(chunk)
-        check(rados.rados_checksum(io, name, XXHASH64, bytes(8), c.c_size_t(8), *sizes, out, c.c_size_t(len(out))), "checksum an object")
-        return list(struct.unpack_from(f"<{count}Q", out, 4))
-
     def of_blocks(name: bytes) -> List[int]:
         size = c.c_uint64()
         check(rados.rados_stat(io, name, c.byref(size), None), "read the size of an object")
         aligned = size.value - size.value % BLOCK
-        found = by_osd(name, aligned, BLOCK) if aligned else []
+        found = by_osd(rados, io, name, 0, aligned, BLOCK) if aligned else []
         if aligned < size.value:
             # The OSD does not fill a last block up with zeros.
             tail = c.create_string_buffer(BLOCK)
@@ -148,7 +167,7 @@ def sums(rados: Any, io: c.c_void_p, request: Request) -> List[List[int]]:
     def of_object(number: int) -> Tuple[List[int], int]:
         name = f"{request['prefix']}.{number:016x}".encode()
         try:
-            return of_blocks(name) if request["op"] == "block_sums" else by_osd(name, 0, 0), request["object_bytes"]
+            return of_blocks(name) if request["op"] == "block_sums" else by_osd(rados, io, name, 0, 0, 0), request["object_bytes"]
         except CephError as error:
             if error.code != errno.ENOENT:
                 raise
@@ -320,7 +339,7 @@ def export(io: c.c_void_p, request: Request) -> None:
         return b"".join(parts)
 
     out = sys.stdout.buffer
-    out.write(b"rbd diff v1\n")
+    out.write(DIFF)
     waiting: Deque[Any] = deque()
     with ThreadPoolExecutor(IN_FLIGHT) as threads:
         for first, end in request["ranges"]:
@@ -333,6 +352,8 @@ def export(io: c.c_void_p, request: Request) -> None:
     out.write(b"e")
     out.flush()
     rbd.rbd_close(image)
+    # `kubectl exec` loses the output that a slow reader has not taken when its program ends.
+    sys.stdin.read()
 
 
 def lock_owner(rados: Any, io: c.c_void_p, header: bytes) -> Optional[int]:
@@ -383,29 +404,51 @@ def begin(rados: Any, cluster: c.c_void_p, io: c.c_void_p, header: bytes, reques
     return address
 
 
+def pieces() -> Iterator[Optional[Tuple[int, bytes]]]:
+    """The offset and the bytes of each write in the diffs on the standard input, and None at the end of each diff."""
+    def read(length: int) -> bytes:
+        data = sys.stdin.buffer.read(length)
+        check(0 if len(data) == length else -errno.EPIPE, "read all of the input")
+        return data
+
+    for start in iter(lambda: sys.stdin.buffer.read(len(DIFF)), b""):
+        check(0 if start == DIFF else -errno.EINVAL, "read the input")
+        for tag in iter(lambda: read(1), b"e"):
+            check(0 if tag == b"w" else -errno.EINVAL, "read the input")
+            offset, length = struct.unpack("<QQ", read(16))
+            yield offset, read(length)
+        yield None
+
+
 def write(rados: Any, cluster: c.c_void_p, io: c.c_void_p, header: bytes, request: Request) -> None:
-    """Does what `rbd import-diff` would with the standard input, after it has left its address for the next `begin`."""
-    data, at, pieces = sys.stdin.buffer.read(), len(b"rbd diff v1\n"), []
-    while data[at:at + 1] == b"w" and len(data) > at + 17:
-        offset, length = struct.unpack_from("<QQ", data, at + 1)
-        pieces.append((offset, at + 17, length))
-        at += 17 + length
-    if data[at:] != b"e":
-        raise CephError(errno.EPIPE, "read all of the input")
+    """Does what `rbd import-diff` would with each diff on the standard input, and prints a dot for each one that is stored.
+    First it leaves its address for the next `begin`."""
     rbd, image, own, attempt = c.CDLL("librbd.so.1"), c.c_void_p(), c.c_char_p(), request["attempt"].encode()
     check(rados.rados_getaddrs(cluster, c.byref(own)), "read our address")
     set_writer(rados, io, header, attempt, own.value or b"")
     check(rbd.rbd_open_by_id(io, request["id"].encode(), c.byref(image), None), "open the image")
 
-    def of_piece(piece: Tuple[int, int, int]) -> None:
-        offset, start, length = piece
-        written = rbd.rbd_write(image, c.c_uint64(offset), c.c_size_t(length), data[start:start + length])
-        check(written if written < 0 or written == length else -errno.ERANGE, "write the image")
+    def of_piece(piece: Tuple[int, bytes]) -> None:
+        offset, data = piece
+        written = rbd.rbd_write(image, c.c_uint64(offset), c.c_size_t(len(data)), data)
+        check(written if written < 0 or written == len(data) else -errno.ERANGE, "write the image")
 
-    try:
-        with ThreadPoolExecutor(4 * IN_FLIGHT) as threads:
-            list(threads.map(of_piece, pieces))
+    def confirm(earlier: List[Any]) -> None:
+        for one in earlier:
+            one.result()
+        # The settings of an image can give it a cache.
         check(rbd.rbd_flush(image), "flush the image")
+        os.write(1, b".")
+
+    waiting: Deque[Any] = deque()
+    try:
+        with ThreadPoolExecutor(WRITES) as threads:
+            for piece in pieces():
+                waiting.append(threads.submit(of_piece, piece) if piece else threads.submit(confirm, list(waiting)))
+                if len(waiting) >= WRITES:
+                    waiting.popleft().result()
+            for one in waiting:
+                one.result()
     finally:
         rbd.rbd_close(image)
     set_writer(rados, io, header, attempt, b"")
@@ -438,6 +481,8 @@ def main() -> None:
             if has_cache_tier(rados, cluster, data_pool):
                 raise CephError(errno.ENOTSUP, "list a pool whose cache tier hides objects")
             json.dump(changes(rados, io, data, request), sys.stdout)
+        elif request["op"] == "range_sums":
+            json.dump(range_sums(rados, data, request), sys.stdout)
         else:
             json.dump(sums(rados, data, request), sys.stdout)
     finally:

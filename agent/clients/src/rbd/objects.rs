@@ -14,11 +14,11 @@ use understudy_core::ImageName;
 use super::{Cli, RbdError, answer, owned, pool_of, position_of_rbd};
 use crate::permit::Change;
 use crate::process::Call;
-use crate::rbd_diff::{Diff, Extent};
+use crate::rbd_diff::{Block, Extent};
 use crate::rbd_output::{Info, Watcher, parse};
 
 pub(super) const PROGRAM: &str = include_str!("objects.py");
-/// For one [`Diff`].
+/// For one diff.
 pub(super) const IMPORT_WITHIN: Duration = Duration::from_secs(600);
 /// For calls without a limit of their rate.
 const UNPACED: Pace = Pace { time: Duration::ZERO, bytes_per_second: 0 };
@@ -45,6 +45,27 @@ pub struct Pace {
 pub struct Image<'a> {
     pub name: &'a ImageName,
     pub info: &'a Info,
+}
+
+/// The checksum of a range within one object, as its OSD computes it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Sum {
+    pub range: Extent,
+    pub hash: u64,
+}
+
+impl Sum {
+    /// One for each object that `block` touches.
+    pub fn of(block: &Block, object_bytes: u64) -> impl Iterator<Item = Self> {
+        let (mut offset, mut rest) = (block.offset, &block.bytes[..]);
+        std::iter::from_fn(move || {
+            let in_object = usize::try_from(object_bytes - offset % object_bytes).unwrap_or(usize::MAX);
+            let bytes = rest.split_off(..in_object.min(rest.len())).filter(|bytes| !bytes.is_empty())?;
+            let range = Extent { offset, length: bytes.len() as u64 };
+            offset = range.end();
+            Some(Self { range, hash: xxhash_rust::xxh64::xxh64(bytes, 0) })
+        })
+    }
 }
 
 /// How far a call of [`Cli::rewrite`] has come.
@@ -147,11 +168,23 @@ impl Cli<'_> {
         answer(self.rados_call(image.name, &["getxattr", &header, "understudy.attempt"])).await.is_ok()
     }
 
-    /// Like [`Cli::write`], but only until another attempt begins.
-    pub fn write_in_attempt(&self, image: Image<'_>, attempt: &str, diff: Diff) -> Change {
+    /// Writes the diffs of its input, until another attempt begins.
+    pub(super) fn writer_call(&self, image: Image<'_>, attempt: &str) -> Call {
         let cli = self.patient();
-        let request = Request { attempt: Some(attempt), ..cli.request("write", image, &[], UNPACED) };
-        Change(Call { stdin: diff.finish(), within: IMPORT_WITHIN, ..cli.python_call(image, &request) })
+        cli.python_call(image, &Request { attempt: Some(attempt), ..cli.request("write", image, &[], UNPACED) })
+    }
+
+    /// The offset of the first of `sums` that differs from what the OSDs have now. The image must not be striped.
+    pub async fn first_difference(&self, image: Image<'_>, sums: &[Sum]) -> Result<Option<u64>, RbdError> {
+        if sums.is_empty() {
+            return Ok(None);
+        }
+        let (cli, ranges) =
+            (self.patient(), Vec::from_iter(sums.iter().map(|sum| (sum.range.offset, sum.range.end()))));
+        let found: Vec<Option<u64>> =
+            cli.read_by_python(image, &cli.request("range_sums", image, &ranges, UNPACED)).await?;
+        let mut found = found.into_iter();
+        Ok(sums.iter().find(|sum| found.next().flatten() != Some(sum.hash)).map(|sum| sum.range.offset))
     }
 
     /// Prints a diff with the bytes of `ranges`, or only those that have changed since the snapshot `since`.
@@ -242,6 +275,15 @@ pub(super) fn python(rbd: &[String], program: &str) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_block_has_a_sum_for_each_object() {
+        let block = Block { offset: 6, bytes: "abcdefg".into() };
+
+        let ranges = Vec::from_iter(Sum::of(&block, 4).map(|sum| (sum.range.offset, sum.range.length)));
+
+        assert_eq!(ranges, [(6, 2), (8, 4), (12, 1)]);
+    }
 
     #[test]
     fn python_runs_where_rbd_does_and_gets_its_options() {

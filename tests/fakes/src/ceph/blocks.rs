@@ -54,15 +54,27 @@ impl Session<'_> {
                 let extent = |block: &usize| json!({ "offset": block * BLOCK, "length": BLOCK, "exists": "true" });
                 print(json!(blocks.iter().map(extent).collect::<Vec<_>>()).to_string())
             }
-            _ => {
-                let record = |block: usize| {
-                    let [offset, length] = [block * BLOCK, BLOCK].map(|number| (number as u64).to_le_bytes());
-                    [b"w", &offset[..], &length, &bytes[block * BLOCK..][..BLOCK]].concat()
-                };
-                print([HEADER.to_vec(), blocks.into_iter().flat_map(record).collect(), b"e".into()].concat())
-            }
+            _ => as_diff(&bytes, blocks.into_iter()),
         })
     }
+}
+
+/// The export of the daemon's Python program: all blocks within `ranges`, or those that have changed `since` a snapshot.
+pub(super) fn export_ranges(image: &Image, since: Option<&str>, at: Option<&str>, ranges: &[(u64, u64)]) -> Answer {
+    let (bytes, changed) = changes(image, since, at).ok_or_else(missing)?;
+    let is_wanted = |block: &usize| {
+        ranges.iter().any(|(first, end)| (*first..*end).contains(&((block * BLOCK) as u64)))
+            && (since.is_none() || changed.contains(block))
+    };
+    Ok(as_diff(&bytes, (0..EXPORTED / BLOCK).filter(is_wanted)))
+}
+
+fn as_diff(bytes: &[u8], blocks: impl Iterator<Item = usize>) -> Output {
+    let record = |block: usize| {
+        let [offset, length] = [block * BLOCK, BLOCK].map(|number| (number as u64).to_le_bytes());
+        [b"w", &offset[..], &length, &bytes[block * BLOCK..][..BLOCK]].concat()
+    };
+    print([HEADER.to_vec(), blocks.flat_map(record).collect(), b"e".into()].concat())
 }
 
 fn missing() -> Output {

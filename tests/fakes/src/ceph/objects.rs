@@ -1,4 +1,4 @@
-//! The daemon's Python program, which checksums and rewrites objects.
+//! The daemon's Python program, which checksums, reads and writes objects.
 //!
 //! All data of a fake image lies in its first object. `tests/lab/scenarios/copy.sh` runs the real program on real Ceph. Start at
 //! [`Session::python`].
@@ -7,8 +7,9 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 use serde::Deserialize;
 use serde_json::json;
+use xxhash_rust::xxh64::xxh64;
 
-use super::blocks::encoded;
+use super::blocks::{encoded, export_ranges};
 use super::command::{Answer, Session, fail, print};
 use super::model::Image;
 
@@ -19,6 +20,8 @@ struct Request {
     snapshot: Option<u64>,
     ranges: Vec<(u64, u64)>,
     attempt: Option<String>,
+    at: Option<String>,
+    since: Option<String>,
 }
 
 impl Session<'_> {
@@ -26,7 +29,7 @@ impl Session<'_> {
         let request = self.line.words.last().and_then(|last| serde_json::from_str::<Request>(last).ok());
         let request = request.ok_or_else(|| fail(1, "the request is missing\n"))?;
         let writes = self.shared.lock().model.at(self.side).writes_by_python;
-        if request.op == "export" || request.op == "begin" && !writes {
+        if matches!(request.op.as_str(), "export" | "begin") && !writes {
             return Err(fail(1, "the fake exports and imports only by rbd, as a site without Python does\n"));
         }
         if matches!(request.op.as_str(), "rewrite" | "begin" | "write") {
@@ -52,7 +55,15 @@ impl Session<'_> {
             "write" => {
                 let name = name.clone();
                 drop(state);
-                return self.import(&name, input);
+                return self.import(&name, input).map(|_| print("."));
+            }
+            "export" => return export_ranges(image, request.since.as_deref(), request.at.as_deref(), &request.ranges),
+            "range_sums" => {
+                let bytes = image.volume.read(encoded);
+                let sum = |(first, end): &(u64, u64)| {
+                    Some(xxh64(bytes.get(usize::try_from(*first).ok()?..usize::try_from(*end).ok()?)?, 0))
+                };
+                return Ok(print(json!(Vec::from_iter(request.ranges.iter().map(sum))).to_string()));
             }
             _ => {}
         }

@@ -1,0 +1,71 @@
+# speed.sh - the copy of a return by itself, from b to a over a long link: its guards, and its time beside `rbd export-diff | rbd import-diff`.
+# Only Ceph runs, and nothing is mirrored. It needs the program `rehearse` beside `understudy`.
+# shellcheck shell=bash disable=SC2154,SC2034 # the variables are those of tests/lab/lab
+
+speed() { # [MIB]
+  local mib=${1:-5120} size
+  scenario=speed
+  export LAB_DELAY=${LAB_DELAY:-30} OSD_BYTES=$(((4096 + 2 * mib) << 20))
+  if [ ! -e "$LAB/speed" ]; then
+    needed=(ceph routes lab); up_places
+    begin ceph ceph_lab up; finish ceph
+    touch "$LAB/spent" "$LAB/speed"
+  fi
+  [ -n "${LAB_PROGRAMS:-}" ] || (cd "$root" && cargo build --quiet --locked --bin rehearse)
+  changed_image 512; copy_guards
+  echo '| MiB | round trip, ms | rbd, s | copy and comparison, s | of that the copy | ratio | most MiB of memory |'
+  for size in $((mib / 10)) "$mib"; do changed_image "$size"; time_copies "$size"; done
+}
+
+new_image() { # SITE MIB
+  if has_image "$1" speed; then rbd_at "$1" snap purge --no-progress rbd/speed; rbd_at "$1" rm --no-progress rbd/speed; fi
+  rbd_at "$1" create --image-feature layering --size "$2" rbd/speed
+  rbd_at "$1" snap create --no-progress rbd/speed@before
+}
+changed_image() { # MIB
+  new_image a "$1"; new_image b "$1"
+  python3 -c 'import os, struct, sys
+out = sys.stdout.buffer; out.write(b"rbd diff v1\n"); data = os.urandom(2 << 20)
+for n in range(int(sys.argv[1])): out.write(struct.pack("<cQQ", b"w", n << 20, 1 << 20) + data[n:n + (1 << 20)])
+out.write(b"e")' "$1" | rbd_at b import-diff --no-progress - rbd/speed
+  rbd_at b snap create --no-progress rbd/speed@after
+}
+block_copy() { at us "$programs/rehearse" block-copy "$LAB"/ceph/{b,a}/ceph.conf rbd/speed "$1"; } # OFFSET
+is_copied() { cmp <(rbd_at b export --no-progress rbd/speed@after -) <(rbd_at a export --no-progress rbd/speed -); }
+
+copy_guards() {
+  local log=$LAB/run/first-copy first frozen offset before
+  block_copy 0 >"$log" 2>&1 & first=$!
+  wait_until 120 grep -q '^stored [1-9]' "$log" || die "no checkpoint: $(cat "$log")"
+  mapfile -t frozen < <(processes us); signal_place STOP us
+  offset=$(sed -n 's/^stored //p' "$log" | tail -n 1)
+  expect "a second attempt resumes at $offset, beside a frozen writer" block_copy "$offset"
+  expect "both images are equal by export" is_copied
+  silent rbd_at a bench --io-type write --io-size 4K --io-total 16M --io-pattern rand rbd/speed
+  before=$(rbd_at a export --no-progress rbd/speed - | cksum)
+  kill -CONT "${frozen[@]}" 2>/dev/null || true
+  expect_status 1 "the first attempt fails when it goes on" wait $first
+  expect "and none of its writes has landed" test "$(rbd_at a export --no-progress rbd/speed - | cksum)" = "$before"
+  expect "the comparison finds what somebody else has written" eval "{ block_copy $((1 << 40)) 2>&1 || true; } | grep 'differs at'"
+}
+
+time_copies() { # MIB
+  local since by_rbd ours copy memory=0
+  since=$(now_ms)
+  at us bash -o pipefail -c "rbd -c $LAB/ceph/b/ceph.conf export-diff --no-progress --from-snap before rbd/speed@after - |
+    rbd -c $LAB/ceph/a/ceph.conf import-diff --no-progress - rbd/speed"
+  by_rbd=$(($(now_ms) - since))
+  new_image a "$1"
+  since=$(now_ms)
+  { block_copy 0; echo "ended $(now_ms)"; } >"$LAB/run/copy" & copy=$!
+  while kill -0 $copy 2>/dev/null; do
+    memory=$({ processes us | sed 's|.*|/proc/&/smaps_rollup|' | xargs -r cat 2>/dev/null || true; } |
+      awk -v most="$memory" '/^Pss:/ { kib += $2 } END { print (kib > most ? kib : most) }')
+    sleep 3
+  done
+  wait $copy
+  ours=$(($(sed -n 's/^ended //p' "$LAB/run/copy") - since))
+  expect "both images are equal by export" is_copied
+  echo "$1 $LAB_DELAY $by_rbd $ours $(sed -n 's/^copied in \(.*\) s/\1/p' "$LAB/run/copy") $memory" |
+    awk '{ printf "| %d | %d | %.1f | %.1f | %.1f | %.2f | %d |\n", $1, $2, $3 / 1000, $4 / 1000, $5, $4 / $3, $6 / 1024 }'
+}
