@@ -93,7 +93,7 @@ mod tests {
         let hook = serde_json::json!({ "command": { "command": ["age"] } });
         let pair = serde_json::json!({
             "name": "nexus", "probes": [], "site_down_when": { "at_least": 1, "of": [] }, "rpo_max": "1m",
-            "storage": { "hooks": { "status": hook, "promote": hook, "age": hook } },
+            "storage": { "hooks": { "status": hook, "promote": hook, "age": hook } }, "verify": {}, "route": [],
         });
         let pair = std::sync::Arc::new(serde_json::from_value(pair).unwrap());
         CopyAge::of(ReadContext::new(pair, understudy_core::SiteNames::default()), "sh").unwrap()
