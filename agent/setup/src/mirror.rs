@@ -72,7 +72,12 @@ async fn of_volume(
 ) -> Result<Option<String>> {
     let image = volume.spec();
     let state = first_copy::read(sites, &image).await?;
-    if let State::Broken(_) | State::Copying(..) = state {
+    // No piece is missing, and the remedy may need the daemon. So init goes on to the preflight.
+    if let State::Broken(why) = &state {
+        show(&format!("mirror       {image} is not copied: {why}"));
+        return Ok(None);
+    }
+    if let State::Copying(..) = state {
         return first_copy::follow(sites, &image, state, show).await;
     }
     let is_claim =
