@@ -154,22 +154,23 @@ impl Cluster {
     pub async fn custom_kinds(&self) -> Result<Vec<Kind>> {
         let is_built_in =
             |version: &str| !version.contains('.') || version.contains(".k8s.io/") && !version.starts_with("gateway.");
-        self.kinds(|version| !is_built_in(version)).await
+        Ok(self.kinds(|version| !is_built_in(version)).await?.0)
     }
 
-    /// The same for any `apiVersion` that `is_wanted`.
+    /// The same for any `apiVersion` that `is_wanted`, and those whose kinds could not be read.
     ///
     /// # Errors
     /// As [`Self::get`].
-    pub async fn kinds(&self, is_wanted: impl Fn(&str) -> bool) -> Result<Vec<Kind>> {
+    pub async fn kinds(&self, is_wanted: impl Fn(&str) -> bool) -> Result<(Vec<Kind>, Vec<String>)> {
         let groups = self.get("/apis").await?.unwrap_or_default();
         let versions = items(&groups["groups"]).filter_map(|group| group["preferredVersion"]["groupVersion"].as_str());
-        let mut kinds = Vec::new();
+        let (mut kinds, mut unread) = (Vec::new(), Vec::new());
         for version in versions.chain(["v1"]).filter(|version| is_wanted(version)) {
             let served = match version {
                 "v1" => self.get("/api/v1").await?,
                 _ => self.get(&format!("/apis/{version}")).await.unwrap_or_default(),
             };
+            unread.extend(served.is_none().then(|| version.to_owned()));
             let served = served.unwrap_or_default();
             // A subresource cannot be listed.
             let listed = items(&served["resources"]).filter(|one| items(&one["verbs"]).any(|verb| verb == "list"));
@@ -178,7 +179,7 @@ impl Cluster {
                 Some(Kind { version: version.into(), name, plural, has_namespace: one["namespaced"] == true })
             }));
         }
-        Ok(kinds)
+        Ok((kinds, unread))
     }
 
     /// Applies `object` with server-side apply. Fields that others have added are kept.

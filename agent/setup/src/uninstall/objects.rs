@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, bail};
 use futures::{StreamExt as _, TryStreamExt as _};
 use jiff::Timestamp;
 use serde_json::{Map, Value, json};
@@ -21,6 +21,9 @@ pub const HOME: &str = "understudy";
 /// A namespace takes longest.
 const GONE_WITHIN: Duration = Duration::from_secs(120);
 const LISTS_AT_ONCE: usize = 8;
+
+/// Without these it is unknown whether a daemon runs, and who else uses the accounts.
+const NEEDED: [&str; 3] = ["v1", rbac::VERSION, "coordination.k8s.io/v1"];
 
 /// An object with its path in the API.
 #[derive(Debug, Clone)]
@@ -92,7 +95,10 @@ pub struct Inventory {
 impl Inventory {
     pub async fn read(site: &Site, subject: &Subject) -> Result<Self> {
         let namespaces = BTreeSet::from([subject.namespace.as_str(), &subject.lease_namespace, HOME]);
-        let kinds = site.cluster.kinds(|_| true).await?;
+        let (kinds, unread) = site.cluster.kinds(|_| true).await?;
+        if let Some(version) = unread.iter().find(|version| NEEDED.contains(&version.as_str())) {
+            bail!("the API server of {} has not listed the kinds of {version}: repeat the command", site.name);
+        }
         let places = kinds.iter().flat_map(|kind| match kind.name.as_str() {
             "Event" => Vec::new(),
             name if kind.version == rbac::VERSION || ["Namespace", "PersistentVolume"].contains(&name) => {
@@ -101,7 +107,7 @@ impl Inventory {
             _ => namespaces.iter().filter(|_| kind.has_namespace).map(|name| (kind, Some(*name))).collect(),
         });
         let lists = futures::stream::iter(places).map(async |(kind, namespace)| {
-            let is_needed = ["v1", rbac::VERSION, "coordination.k8s.io/v1"].contains(&kind.version.as_str());
+            let is_needed = NEEDED.contains(&kind.version.as_str());
             match site.cluster.list(&kind.path(namespace)).await {
                 Ok(all) => Ok(Some(Vec::from_iter(all.into_iter().map(|object| Found::of(kind, object))))),
                 Err(error) if is_needed => Err(error),
@@ -109,7 +115,10 @@ impl Inventory {
             }
         });
         let lists: Vec<Option<Vec<Found>>> = lists.buffered(LISTS_AT_ONCE).try_collect().await?;
-        Ok(Self { is_partial: lists.iter().any(Option::is_none), all: lists.into_iter().flatten().flatten().collect() })
+        Ok(Self {
+            is_partial: !unread.is_empty() || lists.iter().any(Option::is_none),
+            all: lists.into_iter().flatten().flatten().collect(),
+        })
     }
 }
 
