@@ -68,12 +68,13 @@ pub(super) fn overwritten(situation: &Situation<'_>) -> Advice {
     match (situation.data.restore.clone(), situation.users) {
         (Some(restore), Users::Served(_)) => Advice::run(
             restore,
-            "The next command finishes the restore. It undoes what Nexus has taken on that image since",
+            "The next command restores the whole image to the point that it names. It undoes what Nexus has taken since",
         ),
         (Some(restore), Users::NotServed) => {
             let command = &restore.command;
-            let text =
-                format!("A restore has stopped Nexus, and has partly overwritten its image. `{command}` finishes it");
+            let text = format!(
+                "A restore has stopped Nexus, and has partly overwritten its image. `{command}` makes it whole again"
+            );
             Advice::run(restore, text).named("restore unfinished")
         }
         (None, _) if let Some(held) = situation.data.held_point.as_ref() => {

@@ -45,12 +45,11 @@ fn is_demoted(situation: &Situation<'_>) -> bool {
     }
 }
 
-/// Whether the other site serves from an image of its own. That is how the daemon at the old site sees a takeover on a clone.
+/// Whether the other site has an image of its own. That is how the daemon at the old site sees a takeover on a clone.
 fn has_taken_over(situation: &Situation<'_>) -> bool {
     let Situation { intent, remote, health, .. } = situation;
     intent.active == Some(Site::Remote)
         && matches!(remote.volume, VolumeState::Other { image: Some(_) })
-        && remote.nexus == Writes::Accepted
         && health.cause != Some(Cause::OtherNexus)
 }
 
@@ -88,7 +87,11 @@ pub(super) fn settle(situation: &Situation<'_>) -> Advice {
             None => ask(situation),
         },
         (ServedClone, Stopped | Down | Demoted, None, true) => here(),
-        (PromotedImage, Demoted, Some(Remote) | None, _) if has_taken_over(situation) => follow_other_daemon(situation),
+        (PromotedImage, Demoted, Some(Remote) | None, _) if has_taken_over(situation) => match situation.remote.nexus {
+            Writes::Accepted => follow_other_daemon(situation),
+            // It may be a clone with the newest uploads, or an empty volume.
+            _ => ask(situation),
+        },
         (PromotedImage | Nothing, Demoted, _, _) if situation.remote.nexus == Writes::Accepted => {
             stop_old_site(situation)
         }
