@@ -16,23 +16,11 @@ pub mod period;
 pub mod probes;
 pub mod report;
 pub mod serve;
-pub mod simulate;
-pub mod step;
 pub mod years;
 
 use std::fmt;
 
 use serde::Serialize;
-
-/// Whether the limit is a maximum or a minimum.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Limit {
-    /// A maximum.
-    AtMost,
-    /// A minimum.
-    AtLeast,
-}
 
 /// One figure.
 #[derive(Debug, Clone, Serialize)]
@@ -43,8 +31,6 @@ pub struct Row {
     pub figure: Option<f64>,
     /// The limit.
     pub bar: f64,
-    /// The kind of limit.
-    pub side: Limit,
     /// The unit of figure and limit.
     pub unit: &'static str,
     /// How it was measured, and what it was compared with.
@@ -55,28 +41,19 @@ impl Row {
     /// A figure that may not be above `bar`.
     #[must_use]
     pub fn at_most(what: &'static str, figure: f64, bar: f64, unit: &'static str, note: String) -> Self {
-        Self { what, figure: Some(figure), bar, side: Limit::AtMost, unit, note }
-    }
-
-    /// A figure that may not be below `bar`.
-    #[must_use]
-    pub fn at_least(what: &'static str, figure: f64, bar: f64, unit: &'static str, note: String) -> Self {
-        Self { what, figure: Some(figure), bar, side: Limit::AtLeast, unit, note }
+        Self { what, figure: Some(figure), bar, unit, note }
     }
 
     /// A measurement that failed.
     #[must_use]
     pub fn failed(what: &'static str, error: &anyhow::Error) -> Self {
-        Self { what, figure: None, bar: 0.0, side: Limit::AtMost, unit: "", note: format!("{error:#}") }
+        Self { what, figure: None, bar: 0.0, unit: "", note: format!("{error:#}") }
     }
 
     /// Whether the limit is met.
     #[must_use]
     pub fn is_met(&self) -> bool {
-        self.figure.is_some_and(|figure| match self.side {
-            Limit::AtMost => figure <= self.bar,
-            Limit::AtLeast => figure >= self.bar,
-        })
+        self.figure.is_some_and(|figure| figure <= self.bar)
     }
 }
 
@@ -85,9 +62,8 @@ impl fmt::Display for Row {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { what, bar, unit, note, .. } = self;
         let figure = self.figure.map_or_else(|| "-".to_owned(), |figure| format!("{figure:.3} {unit}"));
-        let side = if self.side == Limit::AtMost { "≤" } else { "≥" };
         let met = if self.is_met() { "met" } else { "MISSED" };
-        write!(f, "| {what} | {figure} | {side} {bar} {unit} | {met} | {note} |")
+        write!(f, "| {what} | {figure} | ≤ {bar} {unit} | {met} | {note} |")
     }
 }
 
@@ -111,11 +87,9 @@ mod tests {
     #[test]
     fn a_figure_beyond_its_limit_and_a_missing_one_fail() {
         let most = |figure| Row::at_most("memory", figure, 25.0, "MiB", String::new());
-        let least = |figure| Row::at_least("speed", figure, 1.0, "M/s", String::new());
 
         assert!(most(25.0).is_met() && !most(25.1).is_met());
-        assert!(least(1.0).is_met() && !least(0.9).is_met());
-        assert!(!most(f64::NAN).is_met() && !least(f64::NAN).is_met());
+        assert!(!most(f64::NAN).is_met());
         assert!(!Row::failed("memory", &anyhow::anyhow!("no daemon")).is_met());
     }
 

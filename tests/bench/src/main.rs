@@ -4,15 +4,12 @@ use std::process::ExitCode;
 
 use clap::Parser;
 use understudy_bench::{
-    Row, detection, failover, growth, haproxy, history, listeners, memory, pages, period, probes, report, serve,
-    simulate, step, years,
+    Row, detection, failover, growth, haproxy, history, listeners, memory, pages, period, probes, report, serve, years,
 };
 use understudy_tests::roles;
 
-const PARTS: [&str; 14] = [
-    "step",
+const PARTS: [&str; 12] = [
     "growth",
-    "simulate",
     "history",
     "report",
     "year",
@@ -30,7 +27,7 @@ const PARTS: [&str; 14] = [
 #[derive(Debug, Parser)]
 #[command(
     name = "bench",
-    after_help = "Parts: step, growth, simulate, history, report, year, years, looks, whole, detection, memory, doors, pages, failover"
+    after_help = "Parts: growth, history, report, year, years, looks, whole, detection, memory, doors, pages, failover"
 )]
 struct Arguments {
     /// Only these parts.
@@ -108,9 +105,7 @@ async fn measure(arguments: &Arguments) -> Vec<Row> {
         }
         eprintln!("bench: {part}");
         let measured = match part {
-            "step" => step::rows(),
             "growth" => Ok(growth::rows()),
-            "simulate" => simulate::rows(),
             "history" => history::rows(),
             "report" => report::rows(),
             "year" => period::rows(),

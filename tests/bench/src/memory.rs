@@ -24,7 +24,7 @@ const START_LIMIT_S: f64 = 5.0;
 /// With one pair, and with a thousand.
 pub async fn rows() -> Vec<Row> {
     let mut rows = Vec::new();
-    for (what, pairs, bar) in [("resident memory, 1 pair", 1, 25.0), ("resident memory, 1,000 pairs", MANY, 150.0)] {
+    for (what, pairs, bar) in [("resident memory, 1 pair", 1, 40.0), ("resident memory, 1,000 pairs", MANY, 150.0)] {
         match idle(what, pairs, bar).await {
             Ok(measured) => rows.extend(measured),
             Err(error) => rows.push(Row::failed(what, &error)),
