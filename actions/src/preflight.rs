@@ -81,6 +81,7 @@ pub async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let parts: Vec<(&str, BoxFuture<'_, Vec<CheckResult>>)> = vec![
         ("storage", Box::pin(images(ctx))),
         ("ceph", Box::pin(ceph::all(ctx))),
+        ("ceph access", Box::pin(ceph::access(ctx))),
         ("toolbox", Box::pin(toolbox::all(ctx))),
         ("mirror", Box::pin(mirror::all(ctx))),
         ("mirror pace", Box::pin(pace::all(ctx))),

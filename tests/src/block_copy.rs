@@ -11,6 +11,7 @@ use futures::future::BoxFuture;
 use tokio::time::Instant;
 use understudy_actions::block_copy::{Reached, Transfer};
 use understudy_actions::{Gatekeeper, Permit, StepError};
+use understudy_clients::rbd::access::Access;
 use understudy_clients::rbd::blocks::{Changes, Detail};
 use understudy_clients::rbd::objects::Image;
 use understudy_clients::rbd::{self, Cli};
@@ -46,8 +47,9 @@ async fn run(words: &[String]) -> anyhow::Result<()> {
     let ([from, to], name) = (programs.each_ref().map(|rbd| Cli::of_rbd(rbd, WITHIN)), &name.as_str().into());
     let (source, image) = tokio::try_join!(from.info(name), to.info(name))?;
     let [source, image] = [&source, &image].map(|info| Image { name, info });
-    let (gate, snapshot, before, attempt) = (&Permits, "after", "before", std::process::id().to_string());
-    let (ranges, _) = tokio::try_join!(
+    let (gate, snapshot, before) = (&Permits, "after", "before");
+    let mut writer = to.writer(image, &Access::Sessions);
+    let (ranges, ()) = tokio::try_join!(
         from.changed(Changes {
             image: source,
             at: Some(snapshot),
@@ -55,17 +57,28 @@ async fn run(words: &[String]) -> anyhow::Result<()> {
             detail: Detail::Bytes,
             progress: &drop
         }),
-        rbd::answer(to.begin_attempt(image, &attempt).permitted(gate.permit().await?)?)
+        writer.begin(gate.permit().await?)
     )?;
-    let (ranges, attempt, began) = (&ranges, Some(attempt.as_str()), Instant::now());
-    let transfer =
-        Transfer { gate, from, to, site: "the target", source, image, snapshot, equal: None, before, ranges, attempt };
-    let mut cursor = transfer.start(String::new(), offset.parse()?);
-    while transfer.copy(&mut cursor).await? == Reached::Checkpoint {
+    let (ranges, mut writer, began) = (&ranges, Some(writer), Instant::now());
+    let transfer = Transfer {
+        gate,
+        from,
+        to,
+        site: "the target",
+        source,
+        image,
+        snapshot,
+        equal: None,
+        before,
+        ranges,
+        has_checksums: true,
+    };
+    let mut cursor = transfer.start(String::new(), offset.parse()?).await?;
+    while transfer.copy(&mut cursor, &mut writer).await? == Reached::Checkpoint {
         println!("stored {}", cursor.offset);
     }
     println!("copied in {:.1} s", began.elapsed().as_secs_f64());
-    let mut cursor = transfer.start(String::new(), 0);
+    let mut cursor = transfer.start(String::new(), 0).await?;
     loop {
         match transfer.compare(&mut cursor).await? {
             Reached::Checkpoint => {}

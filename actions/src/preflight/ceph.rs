@@ -5,12 +5,15 @@
 
 use std::collections::BTreeSet;
 
+use understudy_clients::rbd::access::Access;
 use understudy_clients::rbd::monitors::{Drift, mon_host};
 use understudy_clients::rbd::{Cli, EACCES, ENOENT, RbdError, beside, pool_of};
 use understudy_config::{CheckResult, Rbd};
 use understudy_core::ImageName;
 
 use crate::ReadContext;
+use crate::rbd::claims::images_of;
+use crate::rbd::transfer;
 
 /// Older ones lack options that the daemon uses.
 const OLDEST_CLIENT: u32 = 16;
@@ -46,6 +49,29 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     }
     if let Some(image) = settings.images.first().filter(|_| ctx.pair.has_second_nexus()) {
         results.extend(leaked(&cli, &image.as_str().into(), ctx.standby_site()).await);
+    }
+    results
+}
+
+/// How each site is reached.
+pub(super) async fn access(ctx: &ReadContext) -> Vec<CheckResult> {
+    let (images, mut results) = (images_of(ctx), Vec::new());
+    for site in [ctx.local(), ctx.remote()] {
+        let (Ok(cli), Some(image), site) = (site.rbd(), images.first(), site.name()) else { continue };
+        let found = match transfer::access(cli, image).await {
+            Ok(Access::Sessions) => {
+                CheckResult::ok(format!("{site} is reached by Python beside `rbd`, over kept connections"))
+            }
+            Ok(Access::SingleCalls) => CheckResult::warning(format!(
+                "commands at {site} get no input, so each reading starts a process, and no return or restore can write there: give `kubectl exec` the option `-i`"
+            )),
+            Ok(Access::Programs(why)) => CheckResult::skipped(format!(
+                "{site} is reached only by Ceph's programs, so copies are slower, and a late write is not revoked: {why}"
+            )),
+            // Other checks report that.
+            Err(_) => continue,
+        };
+        results.push(found.named("ceph access"));
     }
     results
 }

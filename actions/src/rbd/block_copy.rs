@@ -11,6 +11,7 @@ use understudy_clients::rbd_diff::{Block, Diff, Extent, total, union};
 
 use crate::context::estimate::{Estimate, size};
 use crate::context::under_lease;
+use crate::rbd::transfer::not_written;
 use crate::{Gatekeeper, StepError};
 
 /// One permit covers about this many bytes. They are held in memory.
@@ -36,14 +37,14 @@ pub struct Transfer<'a> {
     /// A snapshot of the image from before the copy.
     pub before: &'a str,
     pub ranges: &'a [Extent],
-    /// The name of the attempt that has begun on the image. None where Python does not run beside `rbd`.
-    pub attempt: Option<&'a str>,
+    /// Whether the helper runs at the site of the image.
+    pub has_checksums: bool,
 }
 
 /// A copy or a comparison that is under way.
 pub struct Cursor {
     source: Blocks,
-    writer: Option<Writer>,
+    is_open: bool,
     /// Of a comparison: the image if it is read back, or else the sums of the source that are not compared yet.
     target: Option<(Blocks, Option<Block>)>,
     sums: Vec<Sum>,
@@ -70,15 +71,18 @@ pub enum Reached {
 
 impl Transfer<'_> {
     /// - `what`: the beginning of its progress message.
-    pub fn start(&self, what: String, offset: u64) -> Cursor {
+    ///
+    /// # Errors
+    /// [`StepError`] if the source does not answer.
+    pub async fn start(&self, what: String, offset: u64) -> Result<Cursor, StepError> {
         let rest = union(self.ranges.to_vec(), offset, u64::MAX);
         let all = total(self.ranges);
         let done = all - total(&rest);
-        let source = self.from.read_ranges(self.source, Some(self.snapshot), self.equal, rest);
+        let source = self.from.read_ranges(self.source, Some(self.snapshot), self.equal, rest).await?;
         let estimate = Estimate::since(done);
-        Cursor {
+        Ok(Cursor {
             source,
-            writer: None,
+            is_open: false,
             target: None,
             sums: Vec::new(),
             read_until: offset,
@@ -87,32 +91,35 @@ impl Transfer<'_> {
             all,
             what,
             estimate,
-        }
+        })
     }
 
     /// At a checkpoint, writes after its offset are still under way. At the end the image is closed.
     ///
+    /// - `writer`: that of the attempt. Without one, `rbd` writes.
+    ///
     /// # Errors
     /// [`StepError`] if a site fails, or the lease is lost.
-    pub async fn copy(&self, cursor: &mut Cursor) -> Result<Reached, StepError> {
-        let failed = |error: RbdError| StepError::unknown(format!("failed to write to {}", self.site)).because(error);
-        // It connects while the first bytes are read.
-        if let Some(attempt) = self.attempt.filter(|_| cursor.writer.is_none() && cursor.done < cursor.all) {
-            cursor.writer = Some(self.to.writer(self.image, attempt, self.gate.permit().await?).map_err(failed)?);
+    pub async fn copy(&self, cursor: &mut Cursor, writer: &mut Option<Writer<'_>>) -> Result<Reached, StepError> {
+        let failed = not_written(self.site);
+        // It opens the image while the first bytes are read.
+        if let Some(writer) = writer.as_mut().filter(|_| !cursor.is_open && cursor.done < cursor.all) {
+            writer.open(self.gate.permit().await?).await.map_err(failed)?;
+            cursor.is_open = true;
         }
         let checkpoint = cursor.next_checkpoint();
         while cursor.done < checkpoint {
             let Some(diff) = cursor.next_diff().await? else {
-                if let Some(writer) = cursor.writer.take() {
-                    writer.finish().await.map_err(failed)?;
+                if let Some(writer) = writer {
+                    writer.close().await.map_err(failed)?;
                 }
                 cursor.offset = cursor.read_until;
                 return Ok(Reached::End);
             };
             let permit = self.gate.permit().await?;
-            if let Some(writer) = &mut cursor.writer {
-                writer.send(diff, cursor.read_until, permit).await.map_err(failed)?;
-                cursor.offset = writer.stored_until.unwrap_or(cursor.offset);
+            if let Some(writer) = writer {
+                let stored_until = writer.send(diff, cursor.read_until, permit).await.map_err(failed)?;
+                cursor.offset = stored_until.unwrap_or(cursor.offset);
             } else {
                 let change = self.to.write(self.image.name, diff);
                 let name = change.name().to_owned();
@@ -131,7 +138,7 @@ impl Transfer<'_> {
     /// [`StepError`] if a site fails.
     pub async fn compare(&self, cursor: &mut Cursor) -> Result<Reached, StepError> {
         let info = self.image.info;
-        if self.attempt.is_none() || info.is_striped || info.object_bytes == 0 {
+        if !self.has_checksums || info.is_striped || info.object_bytes == 0 {
             return self.read_back(cursor).await;
         }
         let checkpoint = cursor.next_checkpoint();
@@ -157,7 +164,7 @@ impl Transfer<'_> {
             Some(target) => target,
             None => {
                 let rest = union(self.ranges.to_vec(), cursor.offset, u64::MAX);
-                (self.to.read_ranges(self.image, None, Some(self.before), rest), None)
+                (self.to.read_ranges(self.image, None, Some(self.before), rest).await?, None)
             }
         };
         while cursor.done < checkpoint {

@@ -85,7 +85,7 @@ pub(crate) async fn refuse_mapped(site: &Site<'_>, image: &ImageName) -> Result<
 
 async fn open(ctx: &Context, site: &Site<'_>) -> Result<Option<String>, StepError> {
     let images = &ctx.input.images;
-    let all = try_join_all(images.iter().map(|image| writers(site, image))).await?;
+    let all = try_join_all(images.iter().map(|image| writers(site, image, true))).await?;
     Ok(images.iter().zip(all).find_map(|(image, writers)| Some(is_open(site, image, writers.first()?))))
 }
 
@@ -111,14 +111,13 @@ fn last_resort(address: &str) -> String {
 }
 
 /// The clients of `image`, without rbd-mirror.
-async fn writers(site: &Site<'_>, image: &ImageName) -> Result<Vec<Watcher>, StepError> {
+async fn writers(site: &Site<'_>, image: &ImageName, must_be_closed: bool) -> Result<Vec<Watcher>, StepError> {
     let cli = site.rbd()?;
     // Without `rados`, the count below still finds rbd-mirror.
-    let (watchers, mirrors) = tokio::join!(cli.watchers(image), cli.mirror_clients(image));
-    let mirrors = mirrors.unwrap_or_default();
-    let (known, mut others): (Vec<_>, Vec<_>) = watchers?.into_iter().partition(|one| mirrors.contains(&one.client));
+    let all = cli.watchers_and_mirrors(image, must_be_closed).await?;
+    let mut others = Vec::from_iter(all.iter().filter(|(_, is_mirror)| !is_mirror).map(|(one, _)| one.clone()));
     // An rbd-mirror that is not the leader of its site is not listed. It has both the image and its copy open.
-    if known.is_empty() && others.iter().filter(|one| !one.is_kernel()).count() == 1 {
+    if others.len() == all.len() && others.iter().filter(|one| !one.is_kernel()).count() == 1 {
         let other_site = if site.is_local { site.ctx.remote() } else { site.ctx.local() };
         let at_copy = async { blocklist::opened(&other_site.rbd()?, std::slice::from_ref(image)).await };
         let at_copy = at_copy.await.unwrap_or_default();
@@ -228,7 +227,7 @@ pub(crate) async fn read(site: &Site<'_>, known: &[Mapping]) -> Result<ClientsRe
     let is_mounted = pod.is_some_and(has_mounted);
     let is_silent = mappings.is_empty()
         && is_mounted
-        && try_join_all(images.iter().map(|image| writers(site, image))).await?.iter().all(Vec::is_empty)
+        && try_join_all(images.iter().map(|image| writers(site, image, false))).await?.iter().all(Vec::is_empty)
         // A pod on another image has no reason to open ours.
         && !matches!(timeout(API_WITHIN, claims::volume_state(site)).await, Ok(Ok(VolumeState::Other { .. })));
     let mut released = Vec::new();

@@ -241,7 +241,7 @@ impl Sides<'_> {
         if objects.is_empty() {
             return Ok(Vec::new());
         }
-        let pace = Pace { time: CALL, bytes_per_second: self.bytes_per_second };
+        let pace = Pace { seconds: CALL.as_secs(), bytes_per_second: self.bytes_per_second };
         let Self { active, standby, snapshots, .. } = self;
         let (there, here) = tokio::try_join!(
             active.cli.checksums(active.image(), Some(snapshots.active.id), objects, unit, pace),

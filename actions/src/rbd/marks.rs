@@ -10,7 +10,7 @@ use understudy_core::{ImageMark, ImageName, RecoveryPoint};
 use crate::rbd::change_again;
 use crate::{Gatekeeper, StepError};
 
-const KEY: &str = "understudy.state";
+pub(crate) const KEY: &str = "understudy.state";
 const ORIGIN: &str = "understudy.origin";
 const NEWEST: &str = "understudy.nexus";
 

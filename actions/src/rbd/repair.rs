@@ -5,8 +5,7 @@
 
 use std::time::Duration;
 
-use understudy_clients::rbd::RbdError;
-use understudy_clients::rbd::objects::{Image, Pace, Rewritten};
+use understudy_clients::rbd::objects::{Image, Pace};
 use understudy_core::{Comparison, ImageName, Mapping};
 
 use crate::context::under_lease;
@@ -39,14 +38,13 @@ pub async fn run(
         let mut left: Vec<_> =
             known.differing.ranges().iter().map(|(first, end)| (bytes(*first), bytes(*end))).collect();
         left.retain(|(first, end)| first < end);
+        let image = Image { name, info: &info };
+        let mut writer = cli.writer(image, &cli.access(image).await?);
         while let Some(&(from, _)) = left.first() {
-            let pace = Pace { time: CALL, bytes_per_second: ctx.pair.compare.bytes_per_second() };
-            let call = cli.rewrite(Image { name, info: &info }, &left, pace);
-            let work = async { under_lease::run(gate, gate.permit().await?, call).await };
-            let answer =
-                RbdError::unless_successful("python3", beside_writer::run(&ctx.remote(), name, mappings, work).await?);
+            let pace = Pace { seconds: CALL.as_secs(), bytes_per_second: ctx.pair.compare.bytes_per_second() };
             let failed = |error| StepError::transient(format!("failed to write {name} again at {site}")).because(error);
-            let done = answer.and_then(|answer| Rewritten::of(&answer.stdout)).map_err(failed)?;
+            let work = async { writer.rewrite(left.clone(), pace, gate.permit().await?).await.map_err(failed) };
+            let done = beside_writer::run(&active, name, mappings, under_lease::hold(gate, "the repair", work)).await?;
             if done.until <= from {
                 return Err(StepError::transient(format!("the repair of {name} makes no progress")));
             }

@@ -1,12 +1,14 @@
 //! What comes before and around the [copy](super::block_copy) of a return or a restore: the attempt, the list of changes, and the
-//! checks of the sites. Start reading at [`Attempt::begin`].
+//! checks of the sites. Start reading at [`begin_attempt`].
 
 use std::time::Duration;
 
 use tokio::time::sleep;
-use understudy_clients::rbd::RbdError;
+use understudy_clients::rbd::access::Access;
 use understudy_clients::rbd::blocks::{Changes, Detail};
 use understudy_clients::rbd::objects::Image;
+use understudy_clients::rbd::writer::Writer;
+use understudy_clients::rbd::{Cli, RbdError};
 use understudy_clients::rbd_diff::{Diff, Extent};
 use understudy_core::ImageName;
 
@@ -20,33 +22,36 @@ use crate::{Context, Gatekeeper, ReadContext, Site, StepError};
 const ASKED_EVERY: Duration = Duration::from_secs(15);
 const MAX_UNANSWERED: u32 = 4;
 
-/// One attempt to overwrite an image. Its writes land only until the next one begins, at any replica and in any run, or until [`revoke_writes`] (X11).
-pub(crate) struct Attempt {
-    /// None where Python does not run beside `rbd`.
-    pub name: Option<String>,
+/// Ends all earlier attempts to overwrite an image, and waits until nothing else can write to it. The caller must hold the lease.
+///
+/// The writes of this attempt land only until the next one begins, at any replica and in any run, or until [`revoke_writes`] (X11).
+/// There is no writer where Python does not run beside `rbd`.
+pub(crate) async fn begin_attempt<'s>(
+    ctx: &Context,
+    site: &'s Site<'_>,
+    image: Image<'_>,
+) -> Result<Option<Writer<'s>>, StepError> {
+    let cli = site.rbd()?;
+    let begin = async {
+        let access = cli.access(image).await?;
+        // An earlier attempt must not stay valid.
+        if let Access::Programs(why) = &access
+            && !cli.has_attempt(image).await
+        {
+            return without_python(ctx, site, why).await.map(|()| None);
+        }
+        let mut writer = cli.writer(image, &access);
+        let failed =
+            |error| StepError::transient(format!("failed to end earlier writes to {}", image.name)).because(error);
+        writer.begin(ctx.gate.permit().await?).await.map_err(failed)?;
+        Ok(Some(writer))
+    };
+    Ok(tokio::try_join!(begin, clients::confirm_closed(ctx, site))?.0)
 }
 
-impl Attempt {
-    /// Ends all earlier attempts, and waits until nothing else can write to the image.
-    pub async fn begin(ctx: &Context, site: &Site<'_>, image: Image<'_>) -> Result<Self, StepError> {
-        let name = uuid::Uuid::new_v4().to_string();
-        let begin = async {
-            let change = site.rbd()?.begin_attempt(image, &name);
-            let ended = under_lease::run(&*ctx.gate, ctx.gate.permit().await?, change).await?;
-            match RbdError::unless_successful("python3", ended) {
-                Ok(_) => Ok(Some(name.clone())),
-                // A failure of a toolbox looks the same as a missing Python. It must not leave an earlier attempt valid.
-                Err(error) if !error.is_silence() && !site.rbd()?.has_attempt(image).await => {
-                    without_python(ctx, site, &error).await.map(|()| None)
-                }
-                Err(error) => {
-                    Err(StepError::transient(format!("failed to end earlier writes to {}", image.name)).because(error))
-                }
-            }
-        };
-        let (name, ()) = tokio::try_join!(begin, clients::confirm_closed(ctx, site))?;
-        Ok(Self { name })
-    }
+/// The error of a write to `site`, which may have landed.
+pub(crate) fn not_written(site: &str) -> impl Fn(RbdError) -> StepError + Copy {
+    move |error| StepError::unknown(format!("failed to write to {site}")).because(error)
 }
 
 /// Ends the last attempt on the image of the active site, when no other one follows: a write of it may still be on its way (X11).
@@ -57,13 +62,13 @@ pub async fn revoke_writes(ctx: &ReadContext, gate: &dyn Gatekeeper) -> Result<(
     let site = ctx.remote();
     let cli = site.rbd()?;
     for name in &images_of(ctx) {
-        let change = cli.begin_attempt(Image { name, info: &cli.info(name).await? }, &uuid::Uuid::new_v4().to_string());
-        RbdError::unless_successful("python3", under_lease::run(gate, gate.permit().await?, change).await?)?;
+        let mut writer = cli.writer(Image { name, info: &cli.info(name).await? }, &Access::SingleCalls);
+        under_lease::hold(gate, "revoking writes", async { Ok(writer.begin(gate.permit().await?).await?) }).await?;
     }
     Ok(())
 }
 
-async fn without_python(ctx: &Context, site: &Site<'_>, error: &RbdError) -> Result<(), StepError> {
+async fn without_python(ctx: &Context, site: &Site<'_>, error: &str) -> Result<(), StepError> {
     let warning = format!(
         "Python does not run beside `rbd` at {}, so a write of an interrupted attempt is only waited for, and not revoked",
         site.name()
@@ -131,11 +136,7 @@ pub(crate) async fn try_write(ctx: &Context, site: &Site<'_>, image: &ImageName)
     })
 }
 
-/// Whether parts of the image can be read at the site. Without Python beside `rbd`, each read visits all of it.
-pub(crate) async fn reads_ranges(at: &Site<'_>, name: &ImageName) -> Result<bool, StepError> {
-    let cli = at.rbd()?;
-    let image = Image { name, info: &cli.info(name).await? };
-    let mut blocks = cli.read_ranges(image, None, None, vec![Extent { offset: 0, length: 512 }]);
-    blocks.next().await?;
-    Ok(!blocks.uses_rbd)
+/// How Ceph at a site is reached. Without the helper, each read of an image visits all of it.
+pub(crate) async fn access(cli: Cli<'_>, name: &ImageName) -> Result<Access, RbdError> {
+    cli.access(Image { name, info: &cli.info(name).await? }).await
 }

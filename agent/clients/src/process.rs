@@ -139,6 +139,7 @@ impl CallError {
 /// [`CallError`] if it could not be run, timed out or printed too much. An exit code other than 0 is an answer, not an
 /// error.
 pub async fn run(call: Call) -> Result<Answer, CallError> {
+    let began = time::Instant::now();
     let answer = match machine() {
         Some(machine) => {
             time::timeout(call.within, machine.run(&call.words, &call.stdin)).await.map(|output| Ok(output.into()))
@@ -153,6 +154,7 @@ pub async fn run(call: Call) -> Result<Answer, CallError> {
             answer
         }
     };
+    tracing::trace!(took = ?began.elapsed(), "{}", call.name);
     answer.map_err(|_elapsed| CallError::Silent { name: call.name, within: call.within })?
 }
 

@@ -5,22 +5,28 @@
 //! all timeouts of `rbd`, and is killed if they do not work. A write is returned as a [`Change`], which needs a
 //! permit. Start reading at [`Cli`].
 
+pub mod access;
 pub mod blocks;
 pub mod connection;
+pub mod helper;
 pub mod holders;
 pub mod mirroring;
 pub mod monitors;
 pub mod objects;
+mod remembered;
+pub mod request;
 pub mod trash;
 pub mod writer;
 
 use std::time::Duration;
 
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::sync::watch;
 use understudy_config::Rbd;
 use understudy_core::ImageName;
 
+use self::remembered::locked;
+use self::request::{Op, Request, Target};
 use crate::permit::Change;
 use crate::process::{self, Answer, Call, CallError, Exit, last_words};
 use crate::rbd_output::{self as output, ImageStatus, Info, Pool, PoolStatus, Release, Snapshot, Unreadable, Watcher};
@@ -104,7 +110,7 @@ impl RbdError {
         if is_io_error || complaint.contains("error setting modifier") {
             return RbdError::BadKey { name };
         }
-        // `kubectl exec` puts the whole command into the URL, and `objects.py` is part of that.
+        // `kubectl exec` puts the whole command into the URL, and the helper is part of that.
         let last_words = match complaint.contains("URI Too Large") || complaint.contains("URI Too Long") {
             true => "a proxy refuses the long URL of `kubectl exec` (414): put the API server's own address into that kubeconfig".into(),
             false => last_words,
@@ -187,32 +193,33 @@ impl<'a> Cli<'a> {
 
     /// `rbd ls`: reads an object of the pool from its OSD.
     pub async fn list(&self, pool: &str) -> Result<Vec<String>, RbdError> {
-        Ok(output::images(&self.read_by(of_pool("images", pool), &["ls", pool]).await?.stdout)?)
+        Ok(output::images(
+            &self.read_by(Op::Images { as_new_client: false }.of_pool(pool), &["ls", pool]).await?.stdout,
+        )?)
     }
 
-    /// The same after a new login, which needs the monitors too.
+    /// The same after a login of the last seconds. It asks the monitors too.
     pub async fn list_as_new_client(&self, pool: &str) -> Result<Vec<String>, RbdError> {
-        let mut request = of_pool("images", pool);
-        request["as_new_client"] = true.into();
+        let request = Op::Images { as_new_client: true }.of_pool(pool);
         Ok(output::images(&self.read_by(request, &["ls", pool]).await?.stdout)?)
     }
 
     /// `rbd info`.
     pub async fn info(&self, image: &ImageName) -> Result<Info, RbdError> {
-        let info = output::info(&self.read_by(of_image("info", image), &["info", image.as_str()]).await?.stdout)?;
+        let info = output::info(&self.read_by(Op::Info.of(image), &["info", image.as_str()]).await?.stdout)?;
         self.connect(image, &info.id);
         Ok(info)
     }
 
     /// `rbd snap ls --all`.
     pub async fn snapshots(&self, image: &ImageName) -> Result<Vec<Snapshot>, RbdError> {
-        let answer = self.read_by(of_image("snapshots", image), &["snap", "ls", "--all", image.as_str()]).await?;
+        let answer = self.read_by(Op::Snapshots.of(image), &["snap", "ls", "--all", image.as_str()]).await?;
         Ok(output::snapshots(&answer.stdout)?)
     }
 
     /// `rbd mirror image status`, and whether the Ceph user may see the mirror daemons. A peer that has never reported may be left out.
     pub async fn status(&self, image: &ImageName) -> Result<(ImageStatus, bool), RbdError> {
-        let answer = self.read_by(of_image("status", image), &["mirror", "image", "status", image.as_str()]).await?;
+        let answer = self.read_by(Op::Status.of(image), &["mirror", "image", "status", image.as_str()]).await?;
         let sees_daemons = !String::from_utf8_lossy(&answer.stderr).contains("(13) Permission denied");
         Ok((output::image_status(&answer.stdout)?, sees_daemons))
     }
@@ -226,13 +233,40 @@ impl<'a> Cli<'a> {
 
     /// The clients that have the image open for writing: `rbd status`.
     pub async fn watchers(&self, image: &ImageName) -> Result<Vec<Watcher>, RbdError> {
-        Ok(output::watchers(&self.read_by(of_image("watchers", image), &["status", image.as_str()]).await?.stdout)?)
+        Ok(output::watchers(&self.read_by(Op::Watchers.of(image), &["status", image.as_str()]).await?.stdout)?)
     }
 
     /// The client numbers of the rbd-mirror daemons of both sites that follow the pool of `image`. Of several daemons of one site, only
     /// the leader does.
     pub async fn mirror_clients(&self, image: &ImageName) -> Result<Vec<u64>, RbdError> {
         Ok(output::watching_clients(&answer(self.rados_call(image, &["listwatchers", "rbd_mirroring"])).await?.stdout))
+    }
+
+    /// The watchers of `image`, each with whether [`Self::mirror_clients`] has it. Only `rados` can read that, so it is asked only if
+    /// they have changed.
+    ///
+    /// - `must_be_closed`: it is also asked if one of them was not listed, because an rbd-mirror may have become the leader since.
+    pub async fn watchers_and_mirrors(
+        &self,
+        image: &ImageName,
+        must_be_closed: bool,
+    ) -> Result<Vec<(Watcher, bool)>, RbdError> {
+        let (site, watchers) = (self.remembered(), self.watchers(image).await?);
+        let before = locked(&site.programs).get(image.as_str()).cloned().unwrap_or_default();
+        let known = |one: &Watcher| match one.is_kernel() {
+            true => Some((one.clone(), false)),
+            false => before.iter().find(|(old, is_mirror)| old == one && (*is_mirror || !must_be_closed)).cloned(),
+        };
+        if let Some(all) = watchers.iter().map(known).collect() {
+            return Ok(all);
+        }
+        let mirrors = self.mirror_clients(image).await;
+        let is_mirror = |one: &Watcher| mirrors.as_ref().is_ok_and(|mirrors| mirrors.contains(&one.client));
+        let all = Vec::from_iter(watchers.iter().map(|one| (one.clone(), is_mirror(one))));
+        if mirrors.is_ok() {
+            locked(&site.programs).insert(image.to_string(), all.clone());
+        }
+        Ok(all)
     }
 
     /// The intervals of the image's own schedule of mirror snapshots.
@@ -316,8 +350,7 @@ impl<'a> Cli<'a> {
 
     /// The value of `key` in the metadata of an image. `None` if it has no such key, or there is no such image.
     pub async fn metadata(&self, image: &ImageName, key: &str) -> Result<Option<String>, RbdError> {
-        let mut request = of_image("metadata", image);
-        request["key"] = key.into();
+        let request = Op::Metadata { key: key.into() }.of(image);
         match self.answer_by(request, self.rbd_call(&["image-meta", "get", image.as_str(), key])).await {
             Err(error) if error.code() == Some(ENOENT) => Ok(None),
             found => Ok(Some(String::from_utf8_lossy(&found?.stdout).trim().to_owned())),
@@ -461,7 +494,7 @@ impl<'a> Cli<'a> {
         answer(self.rbd_call(&[arguments, &["--format", "json"]].concat())).await
     }
 
-    async fn read_by(&self, request: Value, arguments: &[&str]) -> Result<Answer, RbdError> {
+    async fn read_by(&self, request: Request, arguments: &[&str]) -> Result<Answer, RbdError> {
         self.answer_by(request, self.rbd_call(&[arguments, &["--format", "json"]].concat())).await
     }
 
@@ -472,7 +505,7 @@ impl<'a> Cli<'a> {
             return answer(call).await;
         }
         let command = json!({ "prefix": command.join(" "), "detail": "detail" });
-        self.answer_by(json!({ "op": "monitor", "command": command }), call).await
+        self.answer_by(Op::Monitor { command }.of(Target::default()), call).await
     }
 
     fn rbd_call(&self, arguments: &[&str]) -> Call {
@@ -549,19 +582,6 @@ pub fn beside(rbd: &[String], other: &str) -> Option<Vec<String>> {
 fn position_of_rbd(words: &[String]) -> Option<usize> {
     let is_value = |n: usize| n > 0 && words[n - 1].starts_with('-') && words[n - 1] != "--";
     (0..words.len()).find(|n| words[*n].rsplit('/').next() == Some("rbd") && !is_value(*n))
-}
-
-/// The request `op` to the connection, for an image.
-fn of_image(op: &str, image: &ImageName) -> Value {
-    let mut request = of_pool(op, pool_of(image));
-    request["image"] = image.as_str().rsplit('/').next().into();
-    request
-}
-
-/// The request `op` to the connection, for `POOL` or `POOL/NAMESPACE`.
-fn of_pool(op: &str, pool: &str) -> Value {
-    let (pool, namespace) = pool.split_once('/').unwrap_or((pool, ""));
-    json!({ "op": op, "pool": pool, "namespace": namespace })
 }
 
 /// The image as options for the schedule commands.

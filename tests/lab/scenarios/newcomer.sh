@@ -84,7 +84,7 @@ first_outage() { # FILES [COMMAND]: it runs before the approval
 }
 
 first_return() { # FILES
-  expect "objects.py lists the changes of the clone as rbd does" lists_changes
+  expect "the helper lists the changes of the clone as rbd does" lists_changes
   announce "a is back"; lap
   old_site_is_back
   lap "until a is seen again"
@@ -98,9 +98,9 @@ lists_changes() {
   expected=$(rbd_at b diff --format json --rbd-concurrent-management-ops=128 --from-snap "$since" "$clone@listed" |
     jq -ec 'map({ offset, length }) | sort_by(.offset) | select(. != [])') || return
   for op in changes scan; do
-    [ "$(at b python3 "$root/agent/clients/src/rbd/objects.py" -c "$LAB/ceph/b/ceph.conf" "$(rbd_at b info "$clone" --format json |
+    [ "$(at b python3 -B "$root/agent/clients/src/rbd/helper/operations.py" </dev/null -c "$LAB/ceph/b/ceph.conf" "$(rbd_at b info "$clone" --format json |
       jq -c --arg op $op --arg since "$since" '{ $op, $since, at: "listed", pool: "rbd", namespace: "", data_pool, id, prefix: .block_name_prefix,
-        object_bytes: .object_size, ranges: [[0, 0]], seconds: 600, timeout: 60 }')" | jq -c '.extents? // .')" = "$expected" ] || return
+        object_bytes: .object_size, from: 0, seconds: 600, timeout: 60 }')" | jq -c '.extents? // .')" = "$expected" ] || return
   done
   rbd_at b snap rm "$clone@listed"
 }

@@ -11,16 +11,17 @@ use std::process::{ExitStatus, Output};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, SystemTime};
 
-use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, DuplexStream};
+use futures::FutureExt as _;
+use tokio::io::{AsyncWriteExt as _, DuplexStream};
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::task::{JoinHandle, yield_now};
 use tokio::time::{Instant, advance, sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 use understudy_agent::{Watcher, run_embedded};
-use understudy_clients::rbd_diff::{Diff, Reader};
+use understudy_clients::rbd::request::Op;
 use understudy_clients::simulation::{self, Machine};
-use understudy_fakes::ceph::{Ceph, client};
+use understudy_fakes::ceph::{Ceph, client, helper};
 
 /// A request and its answer take about this long.
 const TICK: Duration = Duration::from_millis(50);
@@ -86,10 +87,6 @@ pub fn time_at(wall: Duration) -> Duration {
     simulated().jumps.iter().fold(wall.saturating_sub(BEGINS_AT), without)
 }
 
-fn is_writer(words: &[String]) -> bool {
-    words.last().is_some_and(|request| request.contains(r#""op":"write""#))
-}
-
 struct ThisMachine;
 
 impl Machine for ThisMachine {
@@ -106,66 +103,68 @@ impl Machine for ThisMachine {
             + now()
     }
 
-    /// The fake gets each diff of a writer as a call of its own.
     fn run_with_pipes(
         &self,
         words: &[String],
         stdin: DuplexStream,
         mut stdout: DuplexStream,
     ) -> Pin<Box<dyn Future<Output = Output> + Send>> {
-        let (words, mut stdin) = (words.to_vec(), BufReader::new(stdin));
+        let words = words.to_vec();
         Box::pin(async move {
-            if !is_writer(&words) {
-                let ended = ThisMachine.run(&words, &[]).await;
-                drop(stdout.write_all(&ended.stdout).await);
-                return ended;
+            if words[0].ends_with("python3") {
+                return ended(
+                    helper::converse(&words, stdin, stdout, |words, input| start(&words, input))
+                        .await
+                        .unwrap_or_default(),
+                );
             }
-            let mut ended = Output { status: ExitStatus::default(), stdout: Vec::new(), stderr: Vec::new() };
-            while ended.status.success() && stdin.fill_buf().await.is_ok_and(|rest| !rest.is_empty()) {
-                let (mut reader, mut diff) = (Reader::of_diff(), Diff::default());
-                while let Some(block) = reader.next(&mut stdin).await.expect("the daemon sends diffs") {
-                    diff.push(&block);
-                }
-                ended = ThisMachine.run(&words, &diff.finish()).await;
-                drop(stdout.write_all(&ended.stdout).await);
-            }
-            ended
+            let output = start(&words, Vec::new()).await;
+            drop(stdout.write_all(&output.stdout).await);
+            ended(output)
         })
     }
 
     fn run(&self, words: &[String], stdin: &[u8]) -> Pin<Box<dyn Future<Output = Output> + Send>> {
-        let (program, args) = words.split_first().expect("a call has a program");
-        let tool = program.rsplit('/').next().unwrap_or_default().to_owned();
-        let is_python_write = is_writer(args);
-        let verbs = ["create", "snapshot", "clone", "set", "rm", "mv", "rename", "flatten", "demote", "import-diff"];
-        let changes = is_python_write || args.iter().any(|word| verbs.contains(&word.as_str()));
-        let at = now();
-        let mut simulated = simulated();
-        let fault = simulated
-            .call_fault
-            .take_if(|fault| if *fault == CallFault::SlowWrite { is_python_write } else { changes });
-        let (ceph, sites) = simulated.ceph.clone().expect("the sites are up before a daemon");
-        let call = client::Call { tool, args: args.to_vec(), ceph_args: String::new(), input: stdin.to_vec() };
-        let running = sites.spawn(async move {
-            match fault {
-                Some(CallFault::Slow) => sleep(SLOW).await,
-                Some(CallFault::SlowWrite) => sleep(SLOW_WRITE).await,
-                Some(CallFault::Lost) | None => {}
-            }
-            let client::Output { code, stdout, stderr } = ceph.run(call).await;
-            if fault == Some(CallFault::Lost) {
-                std::future::pending::<()>().await;
-            }
-            Output { status: ExitStatus::from_raw(i32::from(code) << 8), stdout, stderr }
-        });
-        let failed = "the fake Ceph has not panicked";
-        if fault == Some(CallFault::SlowWrite) {
-            simulated.write_lands_at = at + SLOW_WRITE;
-            return Box::pin(async { running.await.expect(failed) });
-        }
-        let running = AbortOnDropHandle::new(running);
-        Box::pin(async { running.await.expect(failed) })
+        Box::pin(start(words, stdin.to_vec()).map(ended))
     }
+}
+
+fn ended(client::Output { code, stdout, stderr }: client::Output) -> Output {
+    Output { status: ExitStatus::from_raw(i32::from(code) << 8), stdout, stderr }
+}
+
+/// One call of the fake Ceph, with the fault that is due.
+fn start(words: &[String], input: Vec<u8>) -> Pin<Box<dyn Future<Output = client::Output> + Send>> {
+    let (program, args) = words.split_first().expect("a call has a program");
+    let tool = program.rsplit('/').next().unwrap_or_default().to_owned();
+    let is_python_write = helper::request_in(args).is_some_and(|request| matches!(request.op, Op::Write));
+    let verbs = ["create", "snapshot", "clone", "set", "rm", "mv", "rename", "flatten", "demote", "import-diff"];
+    let changes = is_python_write || args.iter().any(|word| verbs.contains(&word.as_str()));
+    let at = now();
+    let mut simulated = simulated();
+    let fault =
+        simulated.call_fault.take_if(|fault| if *fault == CallFault::SlowWrite { is_python_write } else { changes });
+    let (ceph, sites) = simulated.ceph.clone().expect("the sites are up before a daemon");
+    let call = client::Call { tool, args: args.to_vec(), ceph_args: String::new(), input };
+    let running = sites.spawn(async move {
+        match fault {
+            Some(CallFault::Slow) => sleep(SLOW).await,
+            Some(CallFault::SlowWrite) => sleep(SLOW_WRITE).await,
+            Some(CallFault::Lost) | None => {}
+        }
+        let output = ceph.run(call).await;
+        if fault == Some(CallFault::Lost) {
+            std::future::pending::<()>().await;
+        }
+        output
+    });
+    let failed = "the fake Ceph has not panicked";
+    if fault == Some(CallFault::SlowWrite) {
+        simulated.write_lands_at = at + SLOW_WRITE;
+        return Box::pin(async { running.await.expect(failed) });
+    }
+    let running = AbortOnDropHandle::new(running);
+    Box::pin(async { running.await.expect(failed) })
 }
 
 /// A machine with a daemon, which is started again after a while when it has ended.

@@ -81,8 +81,11 @@ impl Sites {
         let testbed = Testbed::up(directory, &std::env::current_exe()?, &options).await?;
         let world = &testbed.world;
         simulated().ceph = Some((world.ceph.clone(), Handle::current()));
+        if !history.has("no-python") {
+            understudy_clients::rbd::connection::keep_connections();
+        }
         for side in Side::BOTH {
-            world.ceph.change(side, |cluster| cluster.writes_by_python = !history.has("no-python"));
+            world.ceph.change(side, |cluster| cluster.has_sessions = !history.has("no-python"));
             world.site(side).nexus.report_upgrades();
             if history.has("no-read-only-mode") {
                 world.site(side).nexus.set_version(Version::V3_91, Header::Dropped);

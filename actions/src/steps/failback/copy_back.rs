@@ -83,7 +83,7 @@ async fn converge(ctx: &Context, sites: &ReturnSites<'_>, passes: &mut Passes) -
                 // This only shortens the last pass, which has a sync of its own.
                 drop(recovery_point::sync_pod(&ctx.bundle()?, sites.here.name(), ctx.standby()?).await);
             }
-            let bytes = passes.run(ctx, sites, kind).await?;
+            let bytes = passes.run(ctx, sites, kind).await?.bytes;
             if passes.is_checked() {
                 mirror(ctx, sites, passes).await?;
             }

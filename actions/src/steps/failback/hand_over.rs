@@ -3,19 +3,20 @@
 
 use std::time::Duration;
 
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use understudy_clients::clock::wall_ms;
 use understudy_clients::rbd::blocks::SCAN_WITHIN;
 use understudy_core::note::{FROZEN, STOPPED};
 use understudy_core::{DB_FLUSH_MS, Note, RecoveryPoint, Site, Step};
 
-use super::pass::{Kind, Passes};
+use super::pass::{Kind, Passes, Written};
 use super::sites::{Of, ReturnSites};
 use super::{preserve, users};
 use crate::context::estimate::size;
 use crate::exports::follow_upgrade;
 use crate::nexus::App;
 use crate::rbd::clients;
+use crate::rbd::mirror::Mirror;
 use crate::workload::data_version;
 use crate::{Context, StepDone, StepError, recovery_point};
 
@@ -31,6 +32,9 @@ const CONFIRMED_AT: Note<i64> = Note::text("hand-over-confirmed");
 
 /// No Nexus starts, takes an upload and stops again in less time.
 const SHORTEST_RUN_MS: u64 = 45_000;
+
+/// Two readings within this time are both fresh.
+const AT_ONCE: Duration = Duration::from_secs(5);
 
 /// Runs the step.
 ///
@@ -49,18 +53,18 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let app = sites.here.app().await?;
     let frozen = stop_writes(ctx, &sites, &app).await?;
     let point = RecoveryPoint { taken_ms: wall_ms() };
-    let bytes = passes.run(ctx, &sites, Kind::Last).await?;
-    let room = sites.until_room(ctx).await?;
-    if let Some(reason) = &frozen
-        && !is_frozen_for(&app, Some(reason)).await?
-    {
-        return Err(StepError::transient(format!("the read-only mode was released at {}", sites.here.name())));
-    }
-    let (stopped, closed) = tokio::join!(sites.there.confirm_stopped(), clients::confirm_closed(ctx, &sites.there));
-    stopped.and(closed)?;
-    preserve::clear_mark(ctx, &sites).await?;
-    // The step `replicate` has it copied.
-    room.snapshot(&point.to_string()).await?;
+    let Written { bytes, writer } = passes.run(ctx, &sites, Kind::Last).await?;
+    let unchanged = || Box::pin(confirm_unchanged(ctx, &sites, &app, frozen.as_deref()));
+    let (mirror, began) = (Mirror::of(&sites.there, &sites.here, &sites.image, &*ctx.gate)?, Instant::now());
+    let room = match tokio::try_join!(mirror.room(), unchanged())? {
+        (Some(room), ()) if began.elapsed() < AT_ONCE => room,
+        _ => {
+            let room = sites.until_room(ctx).await?;
+            unchanged().await.map(|()| room)?
+        }
+    };
+    // The step `replicate` has the point copied.
+    preserve::clear_mark(ctx, &sites, writer, room, &point.to_string()).await?;
     ctx.note(POINT, &point).await?;
     Ok(StepDone::with_detail(format!(
         "{} at {} equals the clone; the last {} were copied and compared",
@@ -68,6 +72,20 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         sites.there.name(),
         size(bytes)
     )))
+}
+
+/// Refuses if Nexus may have written to either image since the last pass.
+async fn confirm_unchanged(
+    ctx: &Context,
+    sites: &ReturnSites<'_>,
+    app: &App<'_>,
+    frozen: Option<&str>,
+) -> Result<(), StepError> {
+    if frozen.is_some() && !is_frozen_for(app, frozen).await? {
+        return Err(StepError::transient(format!("the read-only mode was released at {}", sites.here.name())));
+    }
+    let (stopped, closed) = tokio::join!(sites.there.confirm_stopped(), clients::confirm_closed(ctx, &sites.there));
+    stopped.and(closed)
 }
 
 /// Refuses to switch the route if the clone may have taken uploads since its last copy: they would be left behind (X8).

@@ -6,6 +6,7 @@
 use serde::{Deserialize, Serialize};
 use understudy_clients::rbd::blocks::Detail;
 use understudy_clients::rbd::objects::Image;
+use understudy_clients::rbd::writer::Writer;
 use understudy_clients::rbd_diff::{Extent, union};
 use understudy_clients::rbd_output::Info;
 use understudy_core::{Note, Step};
@@ -14,7 +15,7 @@ use super::preserve;
 use super::sites::{Of, ReturnSites};
 use crate::context::{json_note, under_lease};
 use crate::rbd::block_copy::{Reached, Transfer};
-use crate::rbd::transfer::Attempt;
+use crate::rbd::transfer::begin_attempt;
 use crate::rbd::{change_again, marks, snapshots};
 use crate::{Context, StepError};
 
@@ -76,24 +77,36 @@ pub(super) struct Pass {
 }
 
 /// Both images at the start of a pass.
-struct Images {
+struct Images<'s> {
     /// The names of the snapshots at the old site.
     at_image: Vec<String>,
     clone: Info,
     image: Info,
-    attempt: Attempt,
+    writer: Option<Writer<'s>>,
 }
 
-impl Images {
+/// A pass that is complete.
+pub(super) struct Written<'s> {
+    pub bytes: u64,
+    /// That of its attempt, with the image closed.
+    pub writer: Option<Writer<'s>>,
+}
+
+enum Outcome {
+    Equal { bytes: u64 },
+    DiffersAt(u64),
+}
+
+impl<'s> Images<'s> {
     /// Refuses unless the old site's image may be written.
-    async fn read(ctx: &Context, sites: &ReturnSites<'_>) -> Result<Self, StepError> {
+    async fn read(ctx: &Context, sites: &'s ReturnSites<'_>) -> Result<Self, StepError> {
         let local = sites.here.rbd()?;
         let remote = sites.there.rbd()?;
         let begin = async {
             let ((), info) =
                 tokio::try_join!(sites.there.confirm_stopped(), async { Ok(remote.info(&sites.image).await?) })?;
-            let attempt = Attempt::begin(ctx, &sites.there, Image { name: &sites.image, info: &info }).await?;
-            Ok::<_, StepError>((info, attempt))
+            let writer = begin_attempt(ctx, &sites.there, Image { name: &sites.image, info: &info }).await?;
+            Ok::<_, StepError>((info, writer))
         };
         // Side by side: over a long link each call takes a second, and uploads may be refused meanwhile.
         let (begun, mark, at_image, clone) = tokio::join!(
@@ -102,9 +115,9 @@ impl Images {
             snapshots::names(&remote, &sites.image),
             local.info(&sites.clone)
         );
-        let (image, attempt) = begun?;
+        let (image, writer) = begun?;
         preserve::confirm_marked(ctx, sites, mark?).await?;
-        Ok(Self { at_image: at_image?, clone: clone?, image, attempt })
+        Ok(Self { at_image: at_image?, clone: clone?, image, writer })
     }
 }
 
@@ -124,11 +137,16 @@ impl Passes {
         self.unchecked.is_empty()
     }
 
-    /// Completes the open pass, or makes a new one of this `kind`. Returns how many bytes it has written.
+    /// Completes the open pass, or makes a new one of this `kind`.
     ///
     /// # Errors
     /// [`StepError::Permanent`] if the images differ afterwards. The next pass then starts from the beginning.
-    pub async fn run(&mut self, ctx: &Context, sites: &ReturnSites<'_>, kind: Kind) -> Result<u64, StepError> {
+    pub async fn run<'s>(
+        &mut self,
+        ctx: &Context,
+        sites: &'s ReturnSites<'_>,
+        kind: Kind,
+    ) -> Result<Written<'s>, StepError> {
         // Reading may take long between two writes, and must end when the run does.
         under_lease::hold(&*ctx.gate, "the copy", sites.while_reachable(self.complete(ctx, sites, kind))).await
     }
@@ -146,32 +164,69 @@ impl Passes {
         Ok(offset.map_or(Checked::Equal, Checked::DiffersAt))
     }
 
-    async fn complete(&mut self, ctx: &Context, sites: &ReturnSites<'_>, kind: Kind) -> Result<u64, StepError> {
-        let images = Images::read(ctx, sites).await?;
-        let pass = self.begin(ctx, kind).await?;
-        let result = self.copy_and_compare(ctx, sites, images, pass.clone()).await?;
-        match result {
-            Ok(bytes) => {
+    async fn complete<'s>(
+        &mut self,
+        ctx: &Context,
+        sites: &'s ReturnSites<'_>,
+        kind: Kind,
+    ) -> Result<Written<'s>, StepError> {
+        let (mut images, (pass, ranges)) = if kind == Kind::Last && self.equal.is_some() {
+            // Uploads are refused meanwhile. A failure of one must not kill a call of the other that has a lock.
+            let (images, scanned) =
+                tokio::join!(Box::pin(Images::read(ctx, sites)), Box::pin(self.scan(ctx, sites, kind, &[])));
+            (images?, scanned?)
+        } else {
+            let images = Box::pin(Images::read(ctx, sites)).await?;
+            let scanned = Box::pin(self.scan(ctx, sites, kind, &images.at_image)).await?;
+            (images, scanned)
+        };
+        let result = match self.copy_and_compare(ctx, sites, &mut images, (pass.clone(), ranges)).await? {
+            Outcome::Equal { bytes } => {
                 self.unchecked.extend(self.equal.replace(pass.name));
                 self.unchecked.retain(|_| pass.kind != Kind::Full);
                 self.count += 1;
                 self.bytes += bytes;
+                Ok(Written { bytes, writer: images.writer })
             }
-            Err(_) => {
+            Outcome::DiffersAt(offset) => {
                 self.equal = None;
                 self.unchecked.clear();
+                Err(StepError::permanent(format!(
+                    "{} at {} differs from what was written to it, at offset {offset}. Make sure that nothing there has it mounted; the next \
+                     attempt copies all changes again",
+                    sites.image,
+                    sites.there.name()
+                )))
             }
-        }
+        };
         self.open = None;
         ctx.note(NOTE, self).await?;
-        result.map_err(|offset| {
-            StepError::permanent(format!(
-                "{} at {} differs from what was written to it, at offset {offset}. Make sure that nothing there has it mounted; the next \
-                 attempt copies all changes again",
-                sites.image,
-                sites.there.name()
-            ))
-        })
+        result
+    }
+
+    /// Takes the snapshots that a pass begins with, and returns where it must write. Only the first pass needs the old site for that.
+    async fn scan(
+        &mut self,
+        ctx: &Context,
+        sites: &ReturnSites<'_>,
+        kind: Kind,
+        at_image: &[String],
+    ) -> Result<(Pass, Vec<Extent>), StepError> {
+        let local = sites.here.rbd()?;
+        let mut pass = self.begin(ctx, kind).await?;
+        if self.equal.is_none() && !at_image.contains(&pass.since) {
+            sites.until_room(ctx).await?.snapshot(&pass.since).await?;
+        }
+        // The offsets count only for the snapshot that they were reached with. After an older journal it may be gone.
+        if (pass.copied > 0 || pass.compared.is_some())
+            && !snapshots::names(&local, &sites.clone).await?.contains(&pass.name)
+        {
+            pass = Pass { copied: 0, compared: None, ..pass };
+            self.save(ctx, &pass).await?;
+        }
+        snapshots::ensure(&local, &sites.clone, &pass.name, &*ctx.gate).await?;
+        ctx.gate.progress(format!("pass {}: reading what has changed", self.count + 1));
+        self.ranges(sites, &pass).await.map(|ranges| (pass, ranges))
     }
 
     async fn begin(&mut self, ctx: &Context, kind: Kind) -> Result<Pass, StepError> {
@@ -191,29 +246,15 @@ impl Passes {
         Ok(())
     }
 
-    /// Returns the bytes of the pass. The inner error is an offset at which the images differ.
     async fn copy_and_compare(
         &mut self,
         ctx: &Context,
         sites: &ReturnSites<'_>,
-        Images { at_image, clone, image, attempt }: Images,
-        mut pass: Pass,
-    ) -> Result<Result<u64, u64>, StepError> {
+        Images { at_image, clone, image, writer }: &mut Images<'_>,
+        (mut pass, ranges): (Pass, Vec<Extent>),
+    ) -> Result<Outcome, StepError> {
         let local = sites.here.rbd()?;
         let remote = sites.there.rbd()?;
-        if self.equal.is_none() && !at_image.contains(&pass.since) {
-            sites.until_room(ctx).await?.snapshot(&pass.since).await?;
-        }
-        // The offsets count only for the snapshot that they were reached with. After an older journal it may be gone.
-        if (pass.copied > 0 || pass.compared.is_some())
-            && !snapshots::names(&local, &sites.clone).await?.contains(&pass.name)
-        {
-            pass = Pass { copied: 0, compared: None, ..pass };
-            self.save(ctx, &pass).await?;
-        }
-        snapshots::ensure(&local, &sites.clone, &pass.name, &*ctx.gate).await?;
-        ctx.gate.progress(format!("pass {}: reading what has changed", self.count + 1));
-        let ranges = self.ranges(sites, &pass).await?;
         // The claim was expanded here.
         if image.size < clone.size {
             change_again(remote.grow(&sites.image, clone.size), ctx.gate.permit().await?).await?;
@@ -226,18 +267,18 @@ impl Passes {
             from: local,
             to: remote,
             site: sites.there.name(),
-            source: Image { name: &sites.clone, info: &clone },
-            image: Image { name: &sites.image, info: &image },
+            source: Image { name: &sites.clone, info: clone },
+            image: Image { name: &sites.image, info: image },
             snapshot: &snapshot,
             equal: equal.as_deref(),
             before: &before,
             ranges: &ranges,
-            attempt: attempt.name.as_deref(),
+            has_checksums: writer.is_some(),
         };
         // Earlier releases took the snapshot at the old site as soon as the copy was complete.
         if pass.compared.is_none() && !at_image.contains(&pass.name) {
-            let mut cursor = transfer.start(format!("pass {}: copied", self.count + 1), pass.copied);
-            while transfer.copy(&mut cursor).await? == Reached::Checkpoint {
+            let mut cursor = transfer.start(format!("pass {}: copied", self.count + 1), pass.copied).await?;
+            while transfer.copy(&mut cursor, writer).await? == Reached::Checkpoint {
                 pass.copied = cursor.offset;
                 self.save(ctx, &pass).await?;
             }
@@ -246,17 +287,19 @@ impl Passes {
                 self.save(ctx, &pass).await?;
             }
         }
-        let mut cursor = transfer.start(format!("pass {}: compared", self.count + 1), pass.compared.unwrap_or(0));
+        let mut cursor =
+            transfer.start(format!("pass {}: compared", self.count + 1), pass.compared.unwrap_or(0)).await?;
         loop {
             match transfer.compare(&mut cursor).await? {
                 Reached::Checkpoint => pass.compared = Some(cursor.offset),
-                Reached::Difference(offset) => return Ok(Err(offset)),
+                Reached::Difference(offset) => return Ok(Outcome::DiffersAt(offset)),
                 Reached::End => break,
             }
             self.save(ctx, &pass).await?;
         }
+        let equal = Outcome::Equal { bytes: cursor.done };
         if pass.kind != Kind::Full {
-            return Ok(Ok(cursor.done));
+            return Ok(equal);
         }
         sites.until_room(ctx).await?.snapshot(&pass.name).await?;
         ctx.gate.progress(format!(
@@ -264,7 +307,7 @@ impl Passes {
             self.count + 1,
             sites.there.name()
         ));
-        Ok(self.unequal_change(sites, ranges, &pass.since, &pass.name).await?.map_or(Ok(cursor.done), Err))
+        Ok(self.unequal_change(sites, ranges, &pass.since, &pass.name).await?.map_or(equal, Outcome::DiffersAt))
     }
 
     /// Where the pass must write.

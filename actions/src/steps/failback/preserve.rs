@@ -2,12 +2,16 @@
 //! snapshot (X8).
 
 use understudy_clients::clock::wall_ms;
+use understudy_clients::rbd::writer::Writer;
 use understudy_core::{ImageMark, KeptSnapshot, Note, Step};
 
 use super::carry::UNWRITTEN;
 use super::sites::ReturnSites;
 use super::users;
+use crate::context::under_lease;
 use crate::rbd::marks;
+use crate::rbd::mirror::Room;
+use crate::rbd::transfer::not_written;
 use crate::{Context, StepDone, StepError};
 
 /// The note with the name of the snapshot.
@@ -81,8 +85,24 @@ pub(super) async fn confirm_marked(
     )))
 }
 
-/// Removes the mark from an image that equals the clone.
-pub(super) async fn clear_mark(ctx: &Context, sites: &ReturnSites<'_>) -> Result<(), StepError> {
+/// Removes the mark from an image that equals the clone, and then takes the snapshot `name`.
+pub(super) async fn clear_mark(
+    ctx: &Context,
+    sites: &ReturnSites<'_>,
+    writer: Option<Writer<'_>>,
+    room: Room<'_>,
+    name: &str,
+) -> Result<(), StepError> {
     ctx.note(UNMARKED, &true).await?;
-    marks::clear(&sites.there.rbd()?, &sites.image, &*ctx.gate).await
+    let Some(mut writer) = writer else {
+        marks::clear(&sites.there.rbd()?, &sites.image, &*ctx.gate).await?;
+        return room.snapshot(name).await;
+    };
+    let failed = not_written(sites.there.name());
+    let work = async {
+        writer.remove_metadata(marks::KEY, ctx.gate.permit().await?).await.map_err(failed)?;
+        writer.take_snapshot(name, ctx.gate.permit().await?).await.map_err(failed)?;
+        writer.close().await.map_err(failed)
+    };
+    under_lease::hold(&*ctx.gate, "the recovery point", sites.while_reachable(work)).await
 }

@@ -20,7 +20,7 @@ use crate::rbd::claims::{image_at, images_of};
 use crate::rbd::marks;
 use crate::rbd::pool_space::{Needs, SURVEYED};
 use crate::rbd::snapshots;
-use crate::rbd::transfer::{reads_ranges, try_write};
+use crate::rbd::transfer::{access, try_write};
 use crate::route::current;
 use crate::workload::choice::{Data, choose};
 use crate::workload::version::may_be_upgrade;
@@ -112,7 +112,7 @@ pub async fn preview(
             "3. {image} at {there} is overwritten from {clone}, while users work: {}; {room}.",
             amount(&difference)
         ),
-        "   The same amount is read back for the comparison, and copied once more by rbd-mirror.".into(),
+        "   That is compared, and copied once more by rbd-mirror.".into(),
         format!("4. While the last changes are copied and Nexus starts at {there}, {interruption}."),
         format!("5. The route is switched. The clone is deleted when {here} has a recovery point with all its data."),
     ];
@@ -142,7 +142,7 @@ async fn survey(ctx: &ReadContext, sites: &ReturnSites<'_>) -> Result<Survey, St
     let difference = sites.while_reachable(sites.difference(None, None)).await?;
     let mut interruption = interruption(ctx, last_pass(sites).await?).await?;
     for (site, image) in [(&sites.here, &sites.clone), (&sites.there, &sites.image)] {
-        if !reads_ranges(site, image).await? {
+        if !access(site.rbd()?, image).await?.has_helper() {
             let site = site.name();
             interruption =
                 format!("{interruption} (longer with a large image: Python does not run beside `rbd` at {site})");

@@ -8,6 +8,7 @@ use std::time::Duration;
 use tokio::time::sleep;
 use understudy_clients::clock::wall_ms;
 use understudy_clients::rbd::objects::Image;
+use understudy_clients::rbd::writer::Writer;
 use understudy_clients::rbd_diff::{Extent, total};
 use understudy_core::note::{ACCEPTED_MS, COPIED};
 use understudy_core::{ImageMark, KeptSnapshot, Note, RecoveryPoint, Step};
@@ -16,7 +17,7 @@ use super::target::{STALL_LIMIT, Target};
 use crate::context::under_lease;
 use crate::rbd::block_copy::{Reached, Transfer};
 use crate::rbd::mirror::Mirror;
-use crate::rbd::transfer::{Attempt, while_reachable};
+use crate::rbd::transfer::{begin_attempt, while_reachable};
 use crate::rbd::{clients, history, marks};
 use crate::{Context, StepDone, StepError};
 
@@ -68,7 +69,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 async fn overwrite(ctx: &Context, target: &Target<'_>, is_marked: bool) -> Result<Option<RecoveryPoint>, StepError> {
     let Target { site, image, info, point, .. } = target;
     confirm_stopped(target, is_marked).await?;
-    let attempt = Attempt::begin(ctx, site, Image { name: image, info }).await?;
+    let mut writer = begin_attempt(ctx, site, Image { name: image, info }).await?;
     if !is_marked && ctx.input.resumed && !is_accepted(ctx, point)? {
         return Err(StepError::permanent(
             "by now the restore would undo more than was accepted: abandon this run, and run `understudy restore` again",
@@ -84,11 +85,11 @@ async fn overwrite(ctx: &Context, target: &Target<'_>, is_marked: bool) -> Resul
     if !is_marked {
         marks::set(&site.rbd()?, image, ImageMark::Overwriting, &*ctx.gate).await?;
     }
-    let copy_from = |offset| while_stopped(target, true, copy_and_compare(ctx, target, &attempt, &ranges, offset));
-    let mut difference = copy_from(copied).await?;
+    let mut difference =
+        while_stopped(target, true, copy_and_compare(ctx, target, &mut writer, &ranges, copied)).await?;
     // Nexus may have changed what an earlier attempt had copied.
     if let Some(offset) = difference.filter(|offset| *offset < copied) {
-        difference = copy_from(offset).await?;
+        difference = while_stopped(target, true, copy_and_compare(ctx, target, &mut writer, &ranges, offset)).await?;
     }
     let Some(offset) = difference else { return clients::confirm_closed(ctx, site).await.map(|()| undo) };
     ctx.note(COPIED, &offset).await?;
@@ -141,7 +142,7 @@ async fn keep_intact(ctx: &Context, Target { site, image, .. }: &Target<'_>) -> 
 async fn copy_and_compare(
     ctx: &Context,
     target: &Target<'_>,
-    attempt: &Attempt,
+    writer: &mut Option<Writer<'_>>,
     ranges: &[Extent],
     copied: u64,
 ) -> Result<Option<u64>, StepError> {
@@ -158,17 +159,17 @@ async fn copy_and_compare(
         equal: None,
         before: point,
         ranges,
-        attempt: attempt.name.as_deref(),
+        has_checksums: writer.is_some(),
     };
-    let mut cursor = transfer.start("copied".into(), copied);
+    let mut cursor = transfer.start("copied".into(), copied).await?;
     loop {
-        let reached = transfer.copy(&mut cursor).await?;
+        let reached = transfer.copy(&mut cursor, writer).await?;
         ctx.note(COPIED, &cursor.offset).await?;
         if reached == Reached::End {
             break;
         }
     }
-    let mut cursor = transfer.start("compared".into(), 0);
+    let mut cursor = transfer.start("compared".into(), 0).await?;
     loop {
         match transfer.compare(&mut cursor).await? {
             Reached::Checkpoint => {}

@@ -14,7 +14,7 @@ use crate::k8s::pods;
 use crate::nexus::expected::Expected;
 use crate::rbd::claims::images_of;
 use crate::rbd::pool_space::{Needs, SURVEYED};
-use crate::rbd::transfer::{reads_ranges, try_write};
+use crate::rbd::transfer::{access, try_write};
 use crate::workload::choice::{Choice, Data, Recorded, choose};
 use crate::{Context, ReadContext, Site, StepDone, StepError};
 
@@ -140,7 +140,7 @@ async fn survey(
             size(target.size)
         ));
     }
-    if target.info.objects >= MANY_OBJECTS && !reads_ranges(site, image).await? {
+    if target.info.objects >= MANY_OBJECTS && !access(site.rbd()?, image).await?.has_helper() {
         return Err(StepError::permanent(format!(
             "Python does not run beside `rbd` at {}, so all {} of the image would be read twice while Nexus is down: see \
              docs/comparison.md, \"Requirements and limits\"",
@@ -161,7 +161,7 @@ async fn downtime(ctx: &ReadContext, scan_s: u64, bytes: u64) -> Result<(String,
     let pod = bundle.pods(&all).next();
     let grace = pod.and_then(|pod| pod.spec.as_ref()?.termination_grace_period_seconds).unwrap_or_default();
     let seconds = scan_s + grace.unsigned_abs();
-    let link = size(bytes.saturating_mul(4));
+    let link = size(bytes.saturating_mul(3));
     Ok(match pod.and_then(pods::seconds_to_start) {
         Some(start) => {
             let seconds = seconds + start.unsigned_abs();

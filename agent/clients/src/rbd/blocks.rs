@@ -4,11 +4,12 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use serde::Deserialize;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use understudy_core::{ImageName, ObjectSet};
 
-use super::objects::{IMPORT_WITHIN, Image};
-use super::writer::failure;
+use super::objects::Image;
+use super::request::Op;
+use super::writer::{IMPORT_WITHIN, failure};
 use super::{Cli, RbdError, answer};
 use crate::permit::Change;
 use crate::process::stream::{Input, Stream};
@@ -24,6 +25,8 @@ pub const SCAN_WITHIN: Duration = Duration::from_secs(3600);
 
 /// A scan in steps reports its progress this often.
 const SCAN_STEP: Duration = Duration::from_secs(15);
+/// A scan slows the listing of a clone down, so it begins this much later.
+const LISTING_ALONE: Duration = Duration::from_secs(2);
 /// Asking fewer objects takes less than a second: 20 GiB.
 pub const MANY_OBJECTS: u64 = 5120;
 /// How many objects a scan asks at once. With Ceph's default of 10, a terabyte takes 13 minutes at 30 ms.
@@ -33,7 +36,7 @@ pub(super) const SCANNED_AT_ONCE: &str = "--rbd-concurrent-management-ops=128";
 const LITTLE: u64 = 512 << 20;
 
 /// Enough to list every object of an 8 TiB image.
-const MAX_LIST: usize = 128 << 20;
+pub(super) const MAX_LIST: usize = 128 << 20;
 
 /// The ranges of one call: its request must fit into a command line, and into the URL of `kubectl exec`.
 pub const MAX_RANGES: usize = 500;
@@ -78,24 +81,23 @@ impl Cli<'_> {
     /// Asks the objects of an image what has changed. A large image is read in steps, so only a step has a time limit.
     pub async fn changed(&self, changes: Changes<'_>) -> Result<Vec<Extent>, RbdError> {
         let Changes { image, at, since, progress, .. } = changes;
-        if changes.is_quick() || image.info.is_striped {
+        if changes.is_quick() || image.info.is_striped || !self.access(image).await?.has_helper() {
             return self.changed_by_rbd(changes).await;
         }
         let mut all = Vec::new();
         let mut next = Some(0);
         while let Some(from) = next {
             progress(from);
-            let call = Call { max_bytes: MAX_LIST, ..self.patient().scan_step(image, at, since, from, SCAN_STEP) };
-            let scanned: Scanned = match answer(call).await {
-                Err(error) if from == 0 && !error.is_silence() => {
-                    tracing::warn!(
-                        "{} is scanned by `rbd`, without progress and for at most an hour: {error}",
-                        image.name
-                    );
-                    return self.changed_by_rbd(changes).await;
-                }
-                answered => parse("python3", &answered?.stdout)?,
+            let op = Op::Scan {
+                at: at.map(String::from),
+                since: since.map(String::from),
+                from,
+                seconds: SCAN_STEP.as_secs(),
             };
+            // A process of its own ends when the scan is no longer needed.
+            let call = self.patient().helper_call(&op.of(image));
+            let call = Call { within: call.within + SCAN_STEP, max_bytes: MAX_LIST, ..call };
+            let scanned: Scanned = parse("python3", &answer(call).await?.stdout)?;
             all.extend(scanned.extents);
             next = scanned.next;
         }
@@ -108,14 +110,20 @@ impl Cli<'_> {
     /// In a pool that is much larger than the clone it is not, so both run side by side, and the first result counts.
     pub async fn changed_in_clone(&self, changes: Changes<'_>) -> Result<Vec<Extent>, RbdError> {
         let Changes { image, at, since, .. } = changes;
-        let listed = async {
-            let call = self.patient().changes_call(image, at, since?);
-            let listed = answer(Call { within: SCAN_WITHIN, max_bytes: MAX_LIST, ..call }).await.ok()?;
-            parse("python3", &listed.stdout).ok()
-        };
+        let can_list = image.info.is_clone
+            && !image.info.is_striped
+            && !changes.is_quick()
+            && self.access(image).await?.has_helper();
+        let Some(since) = since.filter(|_| can_list) else { return self.changed(changes).await };
+        // A scan has ended by then, and nothing else stops the listing.
+        let op = Op::Changes { at: at.map(String::from), since: since.into(), seconds: image.info.objects / 1000 };
+        let (cli, scan) = (self.patient(), async {
+            sleep(LISTING_ALONE).await;
+            self.changed(changes).await
+        });
         tokio::select! {
-            Some(extents) = listed, if image.info.is_clone && !image.info.is_striped && !changes.is_quick() => Ok(extents),
-            scanned = self.changed(changes) => scanned,
+            Ok(extents) = cli.read_by_helper(op.of(image), SCAN_WITHIN) => Ok(extents),
+            scanned = scan => scanned,
         }
     }
 
@@ -136,10 +144,12 @@ impl Cli<'_> {
     /// The objects that were written or discarded between two snapshots.
     pub async fn changed_objects(&self, image: Image<'_>, from: &str, to: &str) -> Result<ObjectSet, RbdError> {
         let spec = format!("{}@{to}", image.name);
-        let extents: Vec<Extent> = match answer(self.scan_call(&spec, Some(from), Detail::Objects)).await {
-            Err(RbdError::Call(CallError::TooMuch { .. })) => return Ok((0..image.info.objects).into()),
-            listed => parse("rbd diff", &listed?.stdout)?,
-        };
+        let request = Op::ChangedObjects { at: Some(to.into()), since: Some(from.into()) }.of(image);
+        let extents: Vec<Extent> =
+            match self.answer_by(request, self.scan_call(&spec, Some(from), Detail::Objects)).await {
+                Err(RbdError::Call(CallError::TooMuch { .. })) => return Ok((0..image.info.objects).into()),
+                listed => parse("rbd diff", &listed?.stdout)?,
+            };
         let size = image.info.object_bytes.max(1);
         Ok(extents.iter().map(|one| (one.offset / size, one.end().div_ceil(size))).collect::<Vec<_>>().into())
     }
@@ -157,10 +167,23 @@ impl Cli<'_> {
     /// The bytes of the snapshot `at`, or else of the image, within `ranges`, which must come from [`union`](crate::rbd_diff::union).
     ///
     /// With `since`, bytes that have not changed since that snapshot may be left out, and changes outside of the ranges may be included.
-    /// Where Python cannot be run, `rbd` is used, which visits every object.
-    pub fn read_ranges(&self, image: Image<'_>, at: Option<&str>, since: Option<&str>, ranges: Vec<Extent>) -> Blocks {
+    /// Without the helper, `rbd` is used, which visits every object.
+    pub async fn read_ranges(
+        &self,
+        image: Image<'_>,
+        at: Option<&str>,
+        since: Option<&str>,
+        ranges: Vec<Extent>,
+    ) -> Result<Blocks, RbdError> {
         let cli = self.patient();
-        let calls = ranges.chunks(MAX_RANGES).map(|some| cli.export_call(image, at, since, some)).collect();
+        if ranges.is_empty() || self.access(image).await?.has_helper() {
+            let export = |some: &[Extent]| {
+                let ranges = some.iter().map(|range| (range.offset, range.end())).collect();
+                let op = Op::Export { at: at.map(String::from), since: since.map(String::from), ranges };
+                (cli.helper_call(&op.of(image)), Reader::of_diff())
+            };
+            return Ok(Blocks { calls: ranges.chunks(MAX_RANGES).map(export).collect(), running: None });
+        }
         let spec = at.map_or(image.name.to_string(), |name| format!("{}@{name}", image.name));
         let is_little = total(&ranges) <= LITTLE;
         let (mut call, reader) = match since {
@@ -170,7 +193,7 @@ impl Cli<'_> {
             None => (cli.rbd_call(&["export", "--no-progress", &spec, "-"]), Reader::of_image(ranges)),
         };
         call.words.extend((is_little && since.is_some()).then(|| SCANNED_AT_ONCE.into()));
-        Blocks { calls, running: None, input: None, by_rbd: Some((call, reader)), uses_rbd: false }
+        Ok(Blocks { calls: [(call, reader)].into(), running: None })
     }
 
     /// Writes `diff` into `image`. Safe to repeat.
@@ -187,15 +210,10 @@ impl Cli<'_> {
 
 /// The output of [`Cli::read_ranges`].
 pub struct Blocks {
-    /// The calls of Python that have not begun.
-    calls: VecDeque<Call>,
-    running: Option<(Stream, Reader)>,
-    /// Python waits for its end.
-    input: Option<Input>,
-    /// What replaces them all, until the first one has printed something.
-    by_rbd: Option<(Call, Reader)>,
-    /// Python has failed, so that `rbd` reads.
-    pub uses_rbd: bool,
+    /// The calls that have not begun.
+    calls: VecDeque<(Call, Reader)>,
+    /// The helper waits for the end of its input.
+    running: Option<((Stream, Input), Reader)>,
 }
 
 impl Blocks {
@@ -205,37 +223,23 @@ impl Blocks {
     /// [`RbdError`] if the program fails, hangs, or prints something else.
     pub async fn next(&mut self) -> Result<Option<Block>, RbdError> {
         loop {
-            if self.running.is_none() && self.calls.is_empty() {
-                return Ok(None);
-            }
-            match (self.read().await, self.by_rbd.take()) {
-                (Ok(Some(block)), _) => return Ok(Some(block)),
-                (Ok(None), _) => (self.input, self.running) = (None, None),
-                (Err(error), Some((call, reader))) if !error.is_silence() => {
-                    self.uses_rbd = true;
-                    self.calls.clear();
-                    self.running = Some((Stream::start(&call)?, reader));
-                }
-                (Err(error), _) => return Err(error),
+            self.start()?;
+            let Some(((stream, _), reader)) = &mut self.running else { return Ok(None) };
+            match timeout(SCAN_WITHIN, reader.next(&mut stream.stdout)).await {
+                Ok(Ok(Some(block))) => return Ok(Some(block)),
+                Ok(Ok(None)) => self.running = None,
+                Ok(Err(source)) => return Err(failure(stream, source).await),
+                Err(_late) => return Err(CallError::Silent { name: stream.name.clone(), within: SCAN_WITHIN }.into()),
             }
         }
     }
 
-    /// The next block of one call.
-    async fn read(&mut self) -> Result<Option<Block>, RbdError> {
+    fn start(&mut self) -> Result<(), CallError> {
         if self.running.is_none()
-            && let Some(call) = self.calls.pop_front()
+            && let Some((call, reader)) = self.calls.pop_front()
         {
-            let (stream, input) = Stream::with_input(&call)?;
-            (self.running, self.input) = (Some((stream, Reader::of_diff())), Some(input));
+            self.running = Some((Stream::with_input(&call)?, reader));
         }
-        let Some((stream, reader)) = &mut self.running else { return Ok(None) };
-        let read = timeout(SCAN_WITHIN, reader.next(&mut stream.stdout)).await;
-        let name = stream.name.clone();
-        match read {
-            Ok(Ok(block)) => Ok(block),
-            Ok(Err(source)) => Err(failure(stream, source).await),
-            Err(_late) => Err(CallError::Silent { name, within: SCAN_WITHIN }.into()),
-        }
+        Ok(())
     }
 }

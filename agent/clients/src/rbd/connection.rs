@@ -1,33 +1,28 @@
 //! One connection to each Ceph cluster, over which the daemon reads. Starting `rbd` costs many times the CPU and the round trips of the
 //! reading itself.
 //!
-//! `connection.py` runs in place of `rbd` in the same command line, and asks the OSDs for each reading. It is only a shortcut: if it is
+//! The reading session of the [helper](super::helper) asks the OSDs for each reading. It is only a shortcut: if it is
 //! not connected, fails or is slow, the program runs, and its errors are those that users see. Writes always start a program, which is
 //! killed when its permit ends. Start reading at `Cli::answer_by`.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout};
 use understudy_core::ImageName;
 
-use super::objects::{self, python};
-use super::{Cli, ENOENT, RbdError, answer, of_image};
+use super::remembered::locked;
+use super::request::{Op, Request};
+use super::{Cli, ENOENT, RbdError, answer};
 use crate::process::stream::Stream;
 use crate::process::{Answer, Call, Exit, last_words};
 use crate::rbd_output::info;
-
-/// Reads the modules from the first line of the input: `kubectl exec` would put them into its URL.
-const LOADER: &str = "import json, sys, types
-for name, text in json.loads(sys.stdin.readline()):
-    module = sys.modules[name] = types.ModuleType(name)
-    exec(text, module.__dict__)
-module.serve()";
 
 /// The shortest time between two starts for one cluster, and the longest for connecting.
 const RETRY: Duration = Duration::from_secs(60);
@@ -36,18 +31,17 @@ const LIFETIME: Duration = Duration::from_secs(3600);
 /// If the program stops reading its input, this many readings wait for it. Further ones start programs.
 const QUEUE: usize = 256;
 
-/// By the command line of `rbd`.
-static CONNECTIONS: OnceLock<Mutex<HashMap<Vec<String>, Arc<Connection>>>> = OnceLock::new();
+static ARE_KEPT: AtomicBool = AtomicBool::new(false);
 
 /// Lets this process keep connections. A command that ends soon would gain nothing.
 pub fn keep_connections() {
-    CONNECTIONS.get_or_init(Mutex::default);
+    ARE_KEPT.store(true, Ordering::Relaxed);
 }
 
-type Question = (Value, oneshot::Sender<Reply>);
+type Question = (Request, oneshot::Sender<Reply>);
 
 #[derive(Default)]
-struct Connection {
+pub(super) struct Connection {
     state: Mutex<State>,
     /// The last reading that it has failed, and how.
     distrusted: watch::Sender<String>,
@@ -74,16 +68,17 @@ struct Reply {
 
 impl Cli<'_> {
     /// The answer of `call`, which only reads, or the same by `request` over the connection. It takes no longer than `call` may.
-    pub(super) async fn answer_by(&self, request: Value, call: Call) -> Result<Answer, RbdError> {
+    pub(super) async fn answer_by(&self, request: Request, call: Call) -> Result<Answer, RbdError> {
         let Some((connection, questions)) = self.connection() else { return answer(call).await };
         let (began, within, name) = (Instant::now(), call.within, call.name.clone());
-        let may_lack = request["op"] == "metadata";
+        let may_lack = matches!(request.op, Op::Metadata { .. });
         let (reply, replied) = oneshot::channel();
         drop(questions.try_send((request, reply)));
         let (fail, failed) = oneshot::channel();
         let by_connection = async {
             match replied.await {
                 Ok(Reply { out: Some(out), .. }) => {
+                    tracing::trace!(took = ?began.elapsed(), "{name}, by the session");
                     return Ok(Answer { exit: Exit::SUCCESS, stdout: out.into_bytes(), stderr: Vec::new() });
                 }
                 Ok(Reply { error: Some(ENOENT), .. }) if may_lack => {
@@ -115,26 +110,28 @@ impl Cli<'_> {
     /// Starts the connection of this site, unless it runs. It is used only if it finds the same `id` for `image` as `rbd` has: `rbd` may be
     /// a script that chooses another cluster than Python does.
     pub(super) fn connect(&self, image: &ImageName, id: &str) {
-        let Some(all) = CONNECTIONS.get().filter(|_| !id.is_empty()) else { return };
-        let connection = locked(all).entry(self.rbd.to_vec()).or_default().clone();
-        if std::mem::replace(&mut locked(&connection.state).is_started, true) {
-            return;
+        let connection = self.remembered().connection.clone();
+        if ARE_KEPT.load(Ordering::Relaxed)
+            && !id.is_empty()
+            && !std::mem::replace(&mut locked(&connection.state).is_started, true)
+        {
+            tokio::spawn(connection.run(self.reader_call(&Op::Info.of(image)), id.to_owned()));
         }
-        let mut call = self.call("python3", &["with librados, for", image.as_str()], python(self.rbd, LOADER));
-        let modules = [["objects", objects::PROGRAM], ["connection", include_str!("connection.py")]];
-        call.stdin = format!("{}\n{}\n", json!(modules), of_image("info", image)).into_bytes();
-        tokio::spawn(connection.run(call, id.to_owned()));
     }
 
     /// The connection of this site, if it is ready.
     fn connection(&self) -> Option<(Arc<Connection>, mpsc::Sender<Question>)> {
-        let connection = locked(CONNECTIONS.get()?).get(self.rbd)?.clone();
+        let connection = self.remembered().connection.clone();
         let questions = locked(&connection.state).questions.clone()?;
         Some((connection, questions))
     }
 }
 
 impl Connection {
+    pub fn is_ready(&self) -> bool {
+        locked(&self.state).questions.is_some()
+    }
+
     async fn run(self: Arc<Self>, call: Call, id: String) {
         let (pause, mut distrusted) = (sleep(RETRY), self.distrusted.subscribe());
         let problem = tokio::select! {
@@ -165,7 +162,8 @@ impl Connection {
         let ask = async {
             input.write_all(&call.stdin).await.ok()?;
             for n in 1_u64.. {
-                let (mut request, reply) = questions.recv().await?;
+                let (request, reply) = questions.recv().await?;
+                let mut request = json!(request);
                 request["n"] = n.into();
                 locked(&waiting).insert(n, reply);
                 input.write_all(format!("{request}\n").as_bytes()).await.ok()?;
@@ -195,10 +193,6 @@ impl Connection {
         let words = last_words(&ended.stderr);
         Err(format!("has ended with {}: {}", ended.exit, words.rsplit("; ").next().unwrap_or_default()))
     }
-}
-
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ mod blocks;
 pub mod client;
 mod command;
 mod daemon;
+pub mod helper;
 mod line;
 pub mod model;
 mod node;
@@ -221,6 +222,21 @@ impl Ceph {
     /// Changes a cluster directly.
     pub fn change<T>(&self, side: Side, change: impl FnOnce(&mut Cluster) -> T) -> T {
         change(self.shared.lock().model.at_mut(side))
+    }
+
+    /// An older Nexus has opened the image. A prepared clone is thrown away then, so only its release is forbidden.
+    pub(crate) fn open_by_older(&self, side: Side, name: &str, what: String) {
+        let mut state = self.shared.lock();
+        let is_prepared = |image: &&mut Image| {
+            image
+                .metadata
+                .get("understudy.state")
+                .is_some_and(|mark| mark.starts_with("prepared:") && mark.ends_with(name))
+        };
+        match state.model.at_mut(side).images.get_mut(name).filter(is_prepared) {
+            Some(clone) => clone.opened_by_older = Some(what),
+            None => self.shared.ledger.record(crate::effects::Kind::Objection, side.name(), name, None, &what),
+        }
     }
 
     /// The `-c` of one site's cluster.
@@ -471,6 +487,6 @@ fn cluster(side: Side, directory: &Path) -> io::Result<Cluster> {
         blocked_ranges: BTreeMap::new(),
         schedules: Vec::new(),
         free_bytes: model::POOL_BYTES,
-        writes_by_python: false,
+        has_sessions: false,
     })
 }

@@ -127,6 +127,8 @@ pub struct Image {
     pub workloads: Vec<Watcher>,
     /// Since when their node has lost Ceph, and the number that the next snapshot had then.
     pub cut_off: Option<(Instant, u64)>,
+    /// Why this prepared clone must not be released.
+    pub opened_by_older: Option<String>,
     /// The only attempt whose writes may land.
     pub attempt: Option<String>,
     /// When the newest complete copy was finished.
@@ -164,6 +166,7 @@ impl Image {
             workloads: Vec::new(),
             cut_off: None,
             attempt: None,
+            opened_by_older: None,
             settled: None,
             remote_seen: None,
             resync: None,
@@ -484,7 +487,7 @@ pub struct Cluster {
     /// The bytes that are left of [`POOL_BYTES`].
     pub free_bytes: u64,
     /// Whether Python can also copy blocks. Without that the daemon uses `rbd`, as at a site without Python.
-    pub writes_by_python: bool,
+    pub has_sessions: bool,
 }
 
 impl Cluster {

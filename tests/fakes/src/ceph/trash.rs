@@ -29,7 +29,8 @@ impl Ceph {
 
 impl Session<'_> {
     pub(super) async fn metadata(&self, words: &[&str]) -> Answer {
-        let (name, metadata) = self.open(2, |_, image| image.metadata.clone()).await?;
+        let (name, (metadata, unfit)) =
+            self.open(2, |_, image| (image.metadata.clone(), image.opened_by_older.clone())).await?;
         let record = |key: &str, value: &str| {
             self.shared.ledger.record(Kind::Metadata, self.side.name(), &format!("{key} of {name}"), None, value);
         };
@@ -41,6 +42,9 @@ impl Session<'_> {
             ["set", _, key, value] => {
                 self.may_write()?;
                 self.change(&name, |image| image.metadata.insert((*key).into(), (*value).into()));
+                if let Some(why) = unfit.filter(|_| value.starts_with("released:")) {
+                    self.shared.ledger.record(Kind::Objection, self.side.name(), &name, None, &why);
+                }
                 if metadata.get(*key).is_none_or(|before| before != value) {
                     record(key, value);
                 }

@@ -17,7 +17,6 @@ use super::resource::Target;
 use super::store::{Key, Store, now};
 use super::{Kube, Server, provisioner};
 use crate::ceph::{Ceph, Signal};
-use crate::effects::Kind;
 use crate::nexus::Nexus;
 use crate::side::Side;
 use crate::volume::Volume;
@@ -498,7 +497,7 @@ impl NexusOperator {
         });
         if newest > release {
             let what = format!("Nexus 3.{release} opens the data of 3.{newest}");
-            self.server.ledger.record(Kind::Objection, self.side.name(), image, None, &what);
+            self.ceph.open_by_older(self.side, image, what);
         }
     }
 

@@ -161,9 +161,11 @@ def late_write(pair: Pair, _kind: str) -> None:
     (pair.folder / "late").mkdir()
     pair.write(
         "before-python3",
-        f"""case "$*" in *'"op":"write"'*) cd {pair.folder}/late; cat >input; rm ../before-python3; program=$2; shift 2
+        f"""case "$*" in *'"op":"begin"'*) cd {pair.folder}/late; rm ../before-python3; program=$2; shift 2
   frozen=$(printf %s "$program" | sed 's/^    def of_piece(piece.*/    open("frozen", "w"); os.kill(os.getpid(), 19)\\n&/')
-  setsid sh -c '"$@" <input; echo $? >begun.exit' - python3 -c "$frozen" "$@" >begun 2>&1 &
+  exec 3<&0; setsid sh -c 'tee input | "$@"; echo $? >begun.exit' - python3 -c "$frozen" "$@" <&3 2>begun &
+  # The attempt has begun by then.
+  program=$(printf %s "$program" | sed 's/chain(.first., /chain(/')
   setsid sh -c 'until [ -e go ]; do sleep 0.2; done; "$@" <input; echo $? >not-begun.exit' - python3 -c "$program" "$@" >not-begun 2>&1 &
   exec sleep 600;; esac\n""",
     )
@@ -178,10 +180,11 @@ def late_write(pair: Pair, _kind: str) -> None:
     pair.writer.stop()
     before = digest(ACTIVE, pair.name)
     (pair.folder / "late/go").touch()
-    subprocess.run(["pkill", "-CONT", "-f", '"op":"write"'], check=True)
+    subprocess.run(["pkill", "-CONT", "-f", '"op":"begin"'], check=True)
     until("both have ended", lambda: len(list(pair.folder.glob("late/*.exit"))) == 2)
     assert digest(ACTIVE, pair.name) == before, "a late write has landed"
     assert all(path.read_text().strip() != "0" for path in pair.folder.glob("late/*.exit"))
+    assert "replaced" in (pair.folder / "late/not-begun").read_text()
 
 
 def serve_from_clone(pair: Pair, pause: float) -> str:

@@ -61,7 +61,7 @@ async fn an_error_has_the_words_of_the_program_and_keeps_the_connection() {
 #[tokio::test]
 async fn a_connection_to_another_cluster_is_never_used() {
     let site = Site::started("other", "exit 1", "exit 99");
-    let connection = locked(CONNECTIONS.get().unwrap())[&site.rbd].clone();
+    let connection = site.cli(WITHIN).remembered().connection.clone();
 
     until(|| locked(&connection.state).problem.is_some()).await;
 
