@@ -198,7 +198,8 @@ pub(crate) async fn note(
 
 /// The same for the Nexus at `site` that is about to be stopped, and still writes to the image.
 pub(crate) async fn note_before_stop(ctx: &Context, site: &Site<'_>) -> Result<(), StepError> {
-    let noted = note(ctx, site, wall_ms(), running(site).await);
+    let Some(running) = running(site).await else { return Ok(()) };
+    let noted = note(ctx, site, wall_ms(), Some(running));
     match ctx.input.images.first().filter(|_| ctx.pair.takes_points()) {
         Some(image) => beside_writer::in_step(ctx, site, image, noted).await,
         None => noted.await,
