@@ -7,6 +7,7 @@
 //! not in the lease, so two holders never share one. Start reading at [`LeaseHolder::turn`].
 #![expect(clippy::disallowed_methods, reason = "permits come from the lease")]
 
+use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -14,9 +15,11 @@ use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
 use kube::Api;
 use kube::api::{ObjectMeta, PostParams};
+use serde_json::{Value, json};
 use tokio::time::{Instant, timeout};
 use understudy_clients::clock::{self, since_boot};
 
+use crate::context::state_file::{load, save};
 use crate::k8s::call::{get, send_once};
 use crate::{Permit, StepError};
 
@@ -28,6 +31,9 @@ const EPOCH: &str = "understudy/epoch";
 
 /// The annotation of a leader's lease that lists the holder's pairs, with commas between them.
 const PAIRS: &str = "understudy/pairs";
+
+/// The annotation with the versions of Nexus that have written the data, so that they outlive the state directory.
+const VERSIONS: &str = "understudy/versions";
 
 /// The name of a pair's lease.
 pub fn name(pair: &str) -> String {
@@ -80,6 +86,8 @@ pub struct LeaseHolder {
     boot: fn() -> Duration,
     /// The pairs that we name in the lease, and those that it named when it was last read.
     pairs: (Mutex<Option<String>>, Mutex<Option<String>>),
+    /// The file that [`VERSIONS`] is a copy of.
+    versions: Option<PathBuf>,
     state: Mutex<State>,
     /// Held from a read to the write that depends on it: steps that start at the same time must not overtake each
     /// other.
@@ -111,7 +119,22 @@ impl LeaseHolder {
         let leases = Mutex::new(Api::namespaced(client.clone(), namespace));
         let state = Mutex::default();
         let writing = tokio::sync::Mutex::default();
-        Self { leases, name, holder, lasts, boot: since_boot, pairs: Default::default(), state, writing }
+        Self {
+            leases,
+            name,
+            holder,
+            lasts,
+            boot: since_boot,
+            pairs: Default::default(),
+            versions: None,
+            state,
+            writing,
+        }
+    }
+
+    /// Keeps a copy of the list in `file`.
+    pub fn with_versions(self, file: PathBuf) -> Self {
+        Self { versions: Some(file), ..self }
     }
 
     /// Names these pairs in the lease while we hold it.
@@ -247,11 +270,15 @@ impl LeaseHolder {
         let transitions = spec.lease_transitions.unwrap_or(0);
         let pairs =
             self.pairs.0.lock().unwrap_or_else(PoisonError::into_inner).clone().map(|pairs| (PAIRS.to_owned(), pairs));
+        let versions =
+            self.versions.as_ref().and_then(|file| Some((VERSIONS.to_owned(), newest_versions(file, before)?)));
         Lease {
             metadata: ObjectMeta {
                 name: Some(self.name.clone()),
                 resource_version: before.and_then(|lease| lease.metadata.resource_version.clone()),
-                annotations: Some([(EPOCH.to_owned(), epoch.to_string())].into_iter().chain(pairs).collect()),
+                annotations: Some(
+                    [(EPOCH.to_owned(), epoch.to_string())].into_iter().chain(pairs).chain(versions).collect(),
+                ),
                 ..ObjectMeta::default()
             },
             spec: Some(LeaseSpec {
@@ -333,6 +360,21 @@ impl LeaseHolder {
             tracing::debug!(lease = %self.name, "the lease was not released; it ends by itself");
         }
     }
+}
+
+/// The list in `file`. If that is lost, or from a backup, it first gets the list of the lease.
+fn newest_versions(file: &Path, lease: Option<&Lease>) -> Option<String> {
+    let ours: Option<Vec<Value>> = load(file).ok();
+    let copy = lease
+        .and_then(|lease| serde_json::from_str::<Vec<Value>>(lease.metadata.annotations.as_ref()?.get(VERSIONS)?).ok());
+    let is_newer =
+        |copy: &Vec<Value>| ours.as_ref().is_none_or(|ours| !ours.is_empty() && copy != ours && copy.starts_with(ours));
+    let Some(copy) = copy.filter(is_newer).map(|copy| json!(copy).to_string()) else {
+        return ours.map(|ours| json!(ours).to_string());
+    };
+    // The next renewal tries again.
+    drop(save(file, &copy));
+    Some(copy)
 }
 
 async fn call<T>(call: impl Future<Output = kube::Result<T>>) -> Result<T, String> {

@@ -1,10 +1,10 @@
 //! Which version of Nexus has written an image, and since when (X9).
 //!
 //! The record is a list in the metadata of the image, so copies and clones inherit it. Its last entry is that of the current data. For a
-//! pair without recovery points the daemon writes nothing at the active site, so the list is a file in the state directory. Start reading
-//! at `Record` and `of_volume`.
+//! pair without recovery points the daemon writes nothing at the active site, so the list is a file in the state directory, which the
+//! lease keeps a copy of. Start reading at `Record` and `of_volume`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::Pod;
@@ -142,7 +142,12 @@ pub(crate) fn time_of(snapshot: &str) -> i64 {
 }
 
 fn file(ctx: &ReadContext) -> PathBuf {
-    ctx.state.join("pods").join(format!("{}.versions.json", as_file_name(&ctx.pair.name)))
+    file_of(&ctx.state, &ctx.pair.name)
+}
+
+/// The record of a pair without recovery points.
+pub fn file_of(state: &Path, pair: &str) -> PathBuf {
+    state.join("pods").join(format!("{}.versions.json", as_file_name(pair)))
 }
 
 /// The Nexus that was started at a site.

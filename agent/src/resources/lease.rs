@@ -38,12 +38,13 @@ pub enum Lease {
 impl Lease {
     /// The lease of `pair`; `holder` comes from [`holder`].
     #[must_use]
-    pub fn of(pair: &Pair, standby: Option<&kube::Client>, holder: &str) -> Self {
+    pub fn of(pair: &Pair, standby: Option<&kube::Client>, holder: &str, state: &Path) -> Self {
         let lasts = pair.limits.lease.0;
         let Some(client) = standby else { return Lease::Directory { lasts } };
         let namespace = &pair.limits.lease_namespace;
         let name = understudy_actions::lease::name(&pair.name);
-        let holder = LeaseHolder::new(client, namespace, name, holder.to_owned(), lasts);
+        let holder = LeaseHolder::new(client, namespace, name, holder.to_owned(), lasts)
+            .with_versions(understudy_actions::data_version::file_of(state, &pair.name));
         Lease::InCluster { holder: Arc::new(holder), margin: pair.limits.lease_margin.0 }
     }
 

@@ -150,6 +150,22 @@ async fn a_machine_that_was_suspended_does_not_write_on_an_old_lease() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_versions_of_the_data_outlive_the_state_directory() {
+    for (found, expected) in [(None, "[1,2]"), (Some("[1]"), "[1,2]"), (Some("[3]"), "[3]"), (Some("[]"), "[]")] {
+        let (site, folder) = (Site::new(), tempfile::tempdir().unwrap());
+        let [old, new] = ["old", "new"].map(|name| folder.path().join(name));
+        save(&old, "[1,2]").unwrap();
+        site.supervisor("one").with_versions(old).turn().await;
+        found.inspect(|text| save(&new, text).unwrap());
+
+        site.supervisor("one").with_versions(new.clone()).turn().await;
+
+        assert_eq!(std::fs::read_to_string(new).unwrap(), expected);
+        assert_eq!(site.lease()["metadata"]["annotations"][VERSIONS], expected);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_new_holder_gets_a_new_epoch() {
     let site = Site::new();
     let (one, two) = (site.supervisor("one"), site.supervisor("two"));

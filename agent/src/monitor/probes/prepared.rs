@@ -63,7 +63,7 @@ impl Prepared {
         for (pair, rules) in config.pairs.iter().zip(&policy.pairs) {
             let lease = match leases.kept.get(&pair.name) {
                 Some(lease) => lease.kept(pair),
-                None => Lease::of(pair, clients.standby.as_ref(), &leases.holder),
+                None => Lease::of(pair, clients.standby.as_ref(), &leases.holder, &state),
             };
             let (primary, standby) = (clients.primary.clone(), clients.standby.clone());
             let pair = Arc::new(pair.clone());
