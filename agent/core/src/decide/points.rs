@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use crate::detect::PairContext;
 use crate::model::{
-    Command, HOURLY_MS, HistoryInput, PIN_NOW_WITHIN, Record, RecoveryPoint, Routed, Run, Site, SitesReading, Step,
-    Verdict, millis, signed,
+    Command, HOURLY_MS, HistoryInput, PIN_NOW_WITHIN, Record, RecoveryPoint, Role, Routed, Run, Site, SitesReading,
+    Step, Verdict, millis, signed,
 };
 
 /// More than can be on their way to this site at once.
@@ -55,8 +55,8 @@ impl PairContext<'_> {
                 }));
         if !is_due
             || self.is_copy_gone()
-            || !(self.may_write() || self.serves_beside_abandoned_clone() && self.has_write_permission())
-            || !self.durable.open_run().is_none_or(leaves_image_alone)
+            || !(self.may_write() && self.durable.open_run().is_none_or(leaves_image_alone)
+                || self.serves_beside_clone() && self.has_write_permission())
             || !self.is_storage_up()
             || self.unprotected_volume().is_some()
             || self.durable.clients.absence.is_some()
@@ -79,14 +79,20 @@ impl PairContext<'_> {
         self.out.push(Command::TakePoint { pair: self.id, point, protected, history, epoch: self.durable.epoch });
     }
 
-    /// Whether users work at the other site after a move to a clone was abandoned. The next takeover needs their uploads.
-    fn serves_beside_abandoned_clone(&self) -> bool {
+    /// Whether users work at the other site after a move to a clone was abandoned, or while it is stuck. The next takeover needs
+    /// their uploads.
+    fn serves_beside_clone(&self) -> bool {
         let serves = |sites: &SitesReading| {
             sites.route == Routed::There
                 && sites.can_serve(Site::Remote) == Some(true)
                 && sites.local.volume.as_clone().is_some()
         };
-        self.is_move_abandoned() && self.sites().is_some_and(serves)
+        let is_stuck = |run: &Run| {
+            run.done_at(Step::Release).is_some() && run.stuck().next().is_some() && run.running().next().is_none()
+        };
+        matches!(self.durable.role, Role::Moving { .. })
+            && self.durable.open_run().is_none_or(is_stuck)
+            && self.sites().is_some_and(serves)
     }
 
     /// Remembers whether canaries were being written when `point` was requested.
