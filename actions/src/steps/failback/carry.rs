@@ -13,6 +13,7 @@ use crate::clones::origin::Origin;
 use crate::clones::{CloneRef, serving};
 use crate::nexus::late_uploads::Carry;
 use crate::rbd::{marks, snapshots};
+use crate::workload::data_version;
 use crate::workload::start::{Saved, Until};
 use crate::{Context, StepDone, StepError};
 
@@ -54,6 +55,8 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     }
     // Only the image shows whether something has started Nexus since it was stopped.
     if let Some(point) = sites.point.map(|point| point.to_string()).filter(|point| is_stopped && names.contains(point))
+        // Only a start shows whether its operator was upgraded too.
+        && sites.refuse_older_operator(data_version::of_volume(&sites.there).await?).await.is_ok()
         && sites.while_reachable(sites.changed(Of::Image, Some(&point), None)).await?.is_empty()
     {
         ctx.note(UNWRITTEN, &true).await?;

@@ -12,6 +12,7 @@ use crate::context::under_lease;
 use crate::rbd::marks;
 use crate::rbd::mirror::Room;
 use crate::rbd::transfer::not_written;
+use crate::workload::data_version;
 use crate::{Context, StepDone, StepError};
 
 /// The note with the name of the snapshot.
@@ -30,6 +31,8 @@ const UNMARKED: Note<bool> = Note::text("unmarked");
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     users::confirm_on_clone(ctx).await?;
     let sites = ReturnSites::of(ctx).await?;
+    // Once the image is overwritten, whatever starts Nexus there opens the newer data.
+    sites.refuse_older_operator(data_version::running(&sites.there).await.map(|old| old.writer)).await?;
     sites.there.stop_for_move(ctx).await?;
     let remote = sites.there.rbd()?;
     // Without the mark, Nexus may have run on the image since an earlier attempt.

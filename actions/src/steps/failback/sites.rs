@@ -12,6 +12,7 @@ use crate::clones::origin::Origin;
 use crate::rbd::mirror::{Mirror, Room};
 use crate::rbd::transfer::{Scan, while_reachable};
 use crate::rbd::{marks, snapshots};
+use crate::workload::data_version::{self, Writer};
 use crate::{Context, Move, Site, StepError};
 
 /// How long a return waits for a broken link or a stalled mirror while users are served.
@@ -119,6 +120,16 @@ impl<'a> ReturnSites<'a> {
     pub async fn with(ctx: &'a Context, clone: &CloneRef) -> Result<Self, StepError> {
         let progress = |text| ctx.gate.progress(text);
         Self::new(ctx.way_back(), clone, &ctx.input.images, CloneRef::noted_point(ctx)?, progress).await
+    }
+
+    /// Refuses if `old`, a Nexus of the old site, is older than the one here although their resources select the same version.
+    pub async fn refuse_older_operator(&self, old: Option<Writer>) -> Result<(), StepError> {
+        match data_version::running(&self.here).await.zip(old) {
+            Some((here, old)) if here.writer.is_chosen_by_operator() && here.writer.resource == old.resource => {
+                here.writer.refuse_older(&old.image, self.there.name())
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Awaits `work` while Ceph at the old site answers.
