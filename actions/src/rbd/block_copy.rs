@@ -44,7 +44,7 @@ pub struct Transfer<'a> {
 /// A copy or a comparison that is under way.
 pub struct Cursor {
     source: Blocks,
-    is_open: bool,
+    is_begun: bool,
     /// Of a comparison: the image if it is read back, or else the sums of the source that are not compared yet.
     target: Option<(Blocks, Option<Block>)>,
     sums: Vec<Sum>,
@@ -78,11 +78,15 @@ impl Transfer<'_> {
         let rest = union(self.ranges.to_vec(), offset, u64::MAX);
         let all = total(self.ranges);
         let done = all - total(&rest);
-        let source = self.from.read_ranges(self.source, Some(self.snapshot), self.equal, rest).await?;
+        let mut source = self.from.read_ranges(self.source, Some(self.snapshot), self.equal, rest).await?;
+        // A cursor for more may wait for so long that a load balancer cuts its `kubectl exec`.
+        if all <= BATCH {
+            source.start()?;
+        }
         let estimate = Estimate::since(done);
         Ok(Cursor {
             source,
-            is_open: false,
+            is_begun: false,
             target: None,
             sums: Vec::new(),
             read_until: offset,
@@ -103,9 +107,9 @@ impl Transfer<'_> {
     pub async fn copy(&self, cursor: &mut Cursor, writer: &mut Option<Writer<'_>>) -> Result<Reached, StepError> {
         let failed = not_written(self.site);
         // It opens the image while the first bytes are read.
-        if let Some(writer) = writer.as_mut().filter(|_| !cursor.is_open && cursor.done < cursor.all) {
+        if let Some(writer) = writer.as_mut().filter(|_| !cursor.is_begun && cursor.done < cursor.all) {
             writer.open(self.gate.permit().await?).await.map_err(failed)?;
-            cursor.is_open = true;
+            cursor.is_begun = true;
         }
         let checkpoint = cursor.next_checkpoint();
         while cursor.done < checkpoint {
@@ -137,6 +141,9 @@ impl Transfer<'_> {
     /// # Errors
     /// [`StepError`] if a site fails.
     pub async fn compare(&self, cursor: &mut Cursor) -> Result<Reached, StepError> {
+        if !std::mem::replace(&mut cursor.is_begun, true) {
+            cursor.estimate = Estimate::since(cursor.done);
+        }
         let info = self.image.info;
         if !self.has_checksums || info.is_striped || info.object_bytes == 0 {
             return self.read_back(cursor).await;

@@ -275,11 +275,14 @@ impl Passes {
             ranges: &ranges,
             has_checksums: writer.is_some(),
         };
+        // It connects during the copy.
+        let mut cursor =
+            transfer.start(format!("pass {}: compared", self.count + 1), pass.compared.unwrap_or(0)).await?;
         // Earlier releases took the snapshot at the old site as soon as the copy was complete.
         if pass.compared.is_none() && !at_image.contains(&pass.name) {
-            let mut cursor = transfer.start(format!("pass {}: copied", self.count + 1), pass.copied).await?;
-            while transfer.copy(&mut cursor, writer).await? == Reached::Checkpoint {
-                pass.copied = cursor.offset;
+            let mut copied = transfer.start(format!("pass {}: copied", self.count + 1), pass.copied).await?;
+            while transfer.copy(&mut copied, writer).await? == Reached::Checkpoint {
+                pass.copied = copied.offset;
                 self.save(ctx, &pass).await?;
             }
             if pass.copied > 0 {
@@ -287,8 +290,6 @@ impl Passes {
                 self.save(ctx, &pass).await?;
             }
         }
-        let mut cursor =
-            transfer.start(format!("pass {}: compared", self.count + 1), pass.compared.unwrap_or(0)).await?;
         loop {
             match transfer.compare(&mut cursor).await? {
                 Reached::Checkpoint => pass.compared = Some(cursor.offset),

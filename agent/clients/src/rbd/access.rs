@@ -38,10 +38,11 @@ impl Cli<'_> {
     /// [`RbdError`] if the cluster does not answer, or `rbd` fails too.
     pub async fn access(&self, image: Image<'_>) -> Result<Access, RbdError> {
         let site = self.remembered();
-        if site.connection.is_ready() {
-            return Ok(Access::Sessions);
-        }
-        if let Some((known, _)) = locked(&site.access).clone().filter(|(_, until)| Instant::now() < *until) {
+        // The reading session alone proves nothing: a proxy may pass its short command line, and refuse those of the others.
+        let holds = |(known, until): &(Access, Instant)| {
+            Instant::now() < *until || *known == Access::Sessions && site.connection.is_ready()
+        };
+        if let Some((known, _)) = locked(&site.access).clone().filter(holds) {
             return Ok(known);
         }
         let mut found = self.try_helper(image).await?;

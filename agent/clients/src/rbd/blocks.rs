@@ -234,7 +234,11 @@ impl Blocks {
         }
     }
 
-    fn start(&mut self) -> Result<(), CallError> {
+    /// Lets the program connect before its first block is needed.
+    ///
+    /// # Errors
+    /// [`RbdError`] if it does not start.
+    pub fn start(&mut self) -> Result<(), RbdError> {
         if self.running.is_none()
             && let Some((call, reader)) = self.calls.pop_front()
         {

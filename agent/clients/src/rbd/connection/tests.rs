@@ -59,6 +59,16 @@ async fn an_error_has_the_words_of_the_program_and_keeps_the_connection() {
 }
 
 #[tokio::test]
+async fn a_connection_does_not_prove_that_a_writer_can_start() {
+    let site =
+        Site::connected(r#"printf '{"n":%s,"out":"{\\"objects\\":1,\\"features\\":[]}"}\n' "$n""#, "exit 99").await;
+    let (cli, name) = (site.cli(WITHIN), &"rbd/data".into());
+    let image = crate::rbd::objects::Image { name, info: &cli.info(name).await.unwrap() };
+
+    assert!(!cli.access(image).await.unwrap().has_helper());
+}
+
+#[tokio::test]
 async fn a_connection_to_another_cluster_is_never_used() {
     let site = Site::started("other", "exit 1", "exit 99");
     let connection = site.cli(WITHIN).remembered().connection.clone();

@@ -24,7 +24,7 @@ def check(result: int, what: str) -> int:
     return result
 
 
-def connect(options: List[str], timeout: int) -> c.c_void_p:
+def connect(handle: c.c_void_p, options: List[str], timeout: int) -> None:
     """Logs in as rbd would. librados leaves the user, the cluster and the file to its caller."""
     name, cluster, conf, others = "client.admin", "ceph", None, ["rbd"]
     words = iter(shlex.split(os.environ.get("CEPH_ARGS", "")) + options)
@@ -42,7 +42,6 @@ def connect(options: List[str], timeout: int) -> c.c_void_p:
             conf = os.fsencode(value)
         else:
             name = "client." + value
-    handle = c.c_void_p()
     check(rados.rados_create2(c.byref(handle), cluster.encode(), name.encode(), c.c_uint64(0)), "start librados")
     read = rados.rados_conf_read_file(handle, conf)
     check(read if conf else 0, "read the configuration")
@@ -52,7 +51,6 @@ def connect(options: List[str], timeout: int) -> c.c_void_p:
     argv = (c.c_char_p * len(others))(*map(os.fsencode, others))
     check(rados.rados_conf_parse_argv(handle, len(others), argv), "read the options")
     check(rados.rados_connect(handle), "connect to the cluster")
-    return handle
 
 
 def taken(buffer: c.c_void_p, length: c.c_size_t) -> bytes:
@@ -67,7 +65,7 @@ class Cluster:
 
     def __init__(self, options: List[str], timeout: int) -> None:
         self.handle = c.c_void_p()
-        self.handle = connect(options, timeout)
+        connect(self.handle, options, timeout)
 
     def __del__(self) -> None:
         if self.handle:

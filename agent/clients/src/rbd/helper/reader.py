@@ -13,7 +13,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Dict, Optional
 
-from cluster import Cluster, Request, Scope
+from cluster import CephError, Cluster, Request, Scope
 from operations import READS, operation
 
 RENEW_SECONDS = 60  # A key that was revoked, or a file that leads elsewhere, shows after this time.
@@ -21,15 +21,13 @@ NEW_SECONDS = 4  # The probes of all pairs share a login for less than their def
 OPERATION_SECONDS = 30
 
 
-class Login:
-    """A connection that is replaced when it is older than `seconds`."""
-
-    def __init__(self, seconds: int) -> None:
-        self.lock, self.seconds, self.began = threading.Lock(), seconds, 0.0
+class NewLogin:
+    def __init__(self) -> None:
+        self.lock, self.began = threading.Lock(), 0.0
         self.current: Optional[Cluster] = None
 
     def cluster(self) -> Cluster:
-        oldest = time.monotonic() - self.seconds
+        oldest = time.monotonic() - NEW_SECONDS
         with self.lock:
             if self.current is None or self.began < oldest:
                 self.began, self.current = time.monotonic(), Cluster(sys.argv[1:], OPERATION_SECONDS)
@@ -37,15 +35,24 @@ class Login:
 
 
 def main() -> None:
-    """It ends with its input."""
-    kept, new, output = Login(RENEW_SECONDS), Login(NEW_SECONDS), threading.Lock()
+    """It ends with its input, or when it cannot log in again."""
+    kept, new, output = [Cluster(sys.argv[1:], OPERATION_SECONDS)], NewLogin(), threading.Lock()
+
+    def renew() -> None:
+        while True:
+            time.sleep(RENEW_SECONDS)
+            try:
+                kept[0] = Cluster(sys.argv[1:], OPERATION_SECONDS)
+            except CephError as error:
+                print(error, file=sys.stderr, flush=True)
+                os._exit(error.code)
 
     def answer(request: Request) -> None:
         try:
             function, kind = operation(request)
             if kind != READS:
                 raise PermissionError(request["op"])
-            with Scope((new if request.get("as_new_client") else kept).cluster(), request) as scope:
+            with Scope(new.cluster() if request.get("as_new_client") else kept[0], request) as scope:
                 found = function(scope)
             result: Dict[str, Any] = {"out": found if isinstance(found, str) else json.dumps(found)}
         except Exception as error:  # noqa: BLE001 The daemon then runs `rbd`, whose message it shows.
@@ -53,6 +60,7 @@ def main() -> None:
         with output:
             print(json.dumps(dict(result, n=request.get("n", 0))), flush=True)
 
+    threading.Thread(target=renew, daemon=True).start()
     threads = ThreadPoolExecutor(64)
     for line in sys.stdin:
         threads.submit(answer, json.loads(line))
