@@ -14,6 +14,7 @@ use crate::manifests::helm;
 use crate::manifests::manifest::Manifest;
 use crate::manifests::related::{self, Stage};
 use crate::manifests::workload_objects::WorkloadObjects;
+use crate::rbd::claims::images_of;
 use crate::workload::{changed, deploy};
 use crate::{ReadContext, StepError, clones};
 
@@ -87,6 +88,7 @@ async fn object(
     }
     // A cancelled promotion leaves its claim, and so does a failover by hand.
     if kind == "PersistentVolumeClaim" && ctx.uses_clone() {
+        refuse_primary(ctx).await?;
         return Err(StepError::permanent(format!(
             "it exists at {} already, so no clone can get its name. `understudy init --apply` removes one that the runbook has left. Otherwise make sure that it has no VolumeReplication and that its volume has the reclaim policy Retain, and delete the claim",
             ctx.standby_site()
@@ -114,6 +116,19 @@ async fn object(
     )))
 }
 
+/// While the other site serves from a clone, the objects here are no left-overs: its return needs them.
+async fn refuse_primary(ctx: &ReadContext) -> Result<(), StepError> {
+    let local = ctx.local();
+    let (Ok(cli), Some(image)) = (local.rbd(), images_of(ctx).pop()) else { return Ok(()) };
+    match cli.info(&image).await.ok().and_then(|info| info.mirroring) {
+        Some(mirroring) if mirroring.primary => Err(StepError::permanent(format!(
+            "it exists at {}, where the image is primary: keep it, and see `understudy status`",
+            local.name()
+        ))),
+        _ => Ok(()),
+    }
+}
+
 async fn has_clone(ctx: &ReadContext) -> bool {
     ctx.pair.takes_points() && serving::read(ctx).await.is_ok_and(|clone| clone.is_some())
 }
@@ -125,6 +140,7 @@ async fn deployed(ctx: &ReadContext, client: &kube::Client, resource: &WorkloadO
         return Ok(OF_A_CLONE.into());
     }
     if exists && ctx.uses_clone() {
+        refuse_primary(ctx).await?;
         let site = ctx.standby_site();
         return Err(StepError::permanent(format!("it exists at {site} already, and no run has made it: delete it")));
     }

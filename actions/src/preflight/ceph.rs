@@ -63,13 +63,12 @@ pub(super) async fn access(ctx: &ReadContext) -> Vec<CheckResult> {
                 CheckResult::ok(format!("{site} is reached by Python beside `rbd`, over kept connections"))
             }
             Ok(Access::SingleCalls) => CheckResult::warning(format!(
-                "commands at {site} get no input, so each reading starts a process, and no return or restore can write there: give `kubectl exec` the option `-i`"
+                "commands at {site} get no input, so each reading starts a process, and no blocks can be copied there: give `kubectl exec` the option `-i`"
             )),
             Ok(Access::Programs(why)) => CheckResult::skipped(format!(
                 "{site} is reached only by Ceph's programs, so copies are slower, and a late write is not revoked: {why}"
             )),
-            // Other checks report that.
-            Err(_) => continue,
+            Err(error) => CheckResult::skipped(format!("{site}: {error}")),
         };
         results.push(found.named("ceph access"));
     }

@@ -353,6 +353,8 @@ impl Judge {
         self.check_neighbour(sites, neighbour_serves)?;
         self.old_site.watch(sites, serving[Side::A.index()]);
         let is_served = serving[sites.routed().index()] && !sites.is_route_split();
+        let unfit = sites.world().ceph.unfit_to_serve(Side::B).filter(|_| serving[Side::B.index()]);
+        ensure!(unfit.is_none(), "forbidden: {}, and serves users", unfit.unwrap_or_default());
         let is_at_rest = is_served && sites.routed() == Side::A && self.run.is_none();
         self.watch_exports(is_watching && is_at_rest && sites.faults.borrow().is_empty());
         if sites.faults.borrow().iter().any(|end| !HARMLESS.contains(end))

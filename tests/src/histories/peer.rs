@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 use understudy_agent::Watcher;
 use understudy_core::{Act, Next, ProtectionState, Record, Site, VolumeState};
+use understudy_fakes::effects::Kind;
 use understudy_fakes::side::Side;
 
 use super::machine::{Host, PEER_STATE, now};
@@ -72,7 +73,19 @@ impl Play<'_> {
         all["state"]["file"] = json!(state);
         let settings = state.with_extension("yaml");
         std::fs::write(&settings, serde_json::to_string_pretty(&all)?)?;
-        let watcher = Watcher::new(|record| {
+        let (ceph, ledger, image) = (world.ceph.clone(), world.ledger.clone(), world.plan.image());
+        let watcher = Watcher::new(move |record| {
+            let deletes =
+                matches!(record, Record::Alerted { .. }) && json!(record).to_string().contains("and delete the claim");
+            if deletes && ceph.inspect(Side::A, &image, |image| image.primary()) == Some(true) {
+                ledger.record(
+                    Kind::Objection,
+                    Side::A.name(),
+                    &image,
+                    None,
+                    "advice to delete the claim of a primary image",
+                );
+            }
             if !matches!(record, Record::PolicyLoaded { .. }) {
                 say(&format!("  gz {}", json!(record)));
             }

@@ -48,7 +48,7 @@ pub(super) fn remedy(situation: &Situation<'_>) -> Option<Advice> {
             return None;
         }
         Cause::ReadOnlyMode => {
-            let text = "Unless a backup or a move by the other daemon is under way, end that mode as an administrator of Nexus: \
+            let text = "Unless a backup, a roll-back or a move by the other daemon is under way, end that mode as an administrator of Nexus: \
                         `POST /service/rest/v1/read-only/release`. After a restore, disable its clean-up tasks first. A failover would copy it";
             Advice::by_hand(Act::EndReadOnly { site }, text)
         }

@@ -88,7 +88,8 @@ pub(super) fn settle(situation: &Situation<'_>) -> Advice {
         },
         (ServedClone, Stopped | Down | Demoted, None, true) => here(),
         (PromotedImage, Demoted, Some(Remote) | None, _) if has_taken_over(situation) => match situation.remote.nexus {
-            Writes::Accepted => follow_other_daemon(situation),
+            Writes::Accepted | Writes::Refused => follow_other_daemon(situation),
+            _ if matches!(situation.local.volume, VolumeState::Overwritten { .. }) => follow_other_daemon(situation),
             // It may be a clone with the newest uploads, or an empty volume.
             _ => ask(situation),
         },
@@ -138,9 +139,8 @@ fn go_on_at(situation: &Situation<'_>, site: Site) -> Advice {
 
 fn follow_other_daemon(situation: &Situation<'_>) -> Advice {
     let there = situation.name(Site::Remote);
-    let text = format!(
-        "Nexus at {there} works on another image, such as a clone. Follow `understudy status` of the daemon there"
-    );
+    let text =
+        format!("Nexus at {there} uses another image, such as a clone. Follow `understudy status` of the daemon there");
     Advice::by_hand(Act::CheckOtherDaemon, text).named("elsewhere")
 }
 

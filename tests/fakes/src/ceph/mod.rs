@@ -239,6 +239,18 @@ impl Ceph {
         }
     }
 
+    /// Why a mounted image at `side` must not serve users.
+    pub fn unfit_to_serve(&self, side: Side) -> Option<String> {
+        let state = self.shared.lock();
+        state
+            .model
+            .at(side)
+            .images
+            .values()
+            .filter(|image| !image.workloads.is_empty())
+            .find_map(|image| image.opened_by_older.clone())
+    }
+
     /// The `-c` of one site's cluster.
     pub fn conf(&self, side: Side) -> PathBuf {
         self.shared.lock().model.at(side).conf.clone()

@@ -24,7 +24,9 @@ impl Retention {
     /// `pair` is Protected, and keeps older points.
     pub fn check(&self, pair: &PairView) -> anyhow::Result<()> {
         let listed: Vec<_> = pair.history.iter().flat_map(|history| &history.points).collect();
-        let mut kept = BTreeSet::new();
+        // The point of a clone that still has its claim never expires (X8).
+        let clone = pair.reading.as_ref().and_then(|reading| reading.sites.local.volume.served_clone());
+        let mut kept = BTreeSet::from_iter(clone.and_then(|clone| clone.point));
         for (name, span_ms, count) in [("hour", HOUR_MS, KEEP_HOURLY), ("day", 24 * HOUR_MS, KEEP_DAILY)] {
             let span_of = |point: &RecoveryPoint| point.taken_ms.div_euclid(span_ms);
             let spans: BTreeSet<i64> = self.arrived.iter().map(span_of).collect();
