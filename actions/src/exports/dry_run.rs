@@ -120,11 +120,12 @@ async fn object(
 async fn refuse_primary(ctx: &ReadContext) -> Result<(), StepError> {
     let local = ctx.local();
     let (Ok(cli), Some(image)) = (local.rbd(), images_of(ctx).pop()) else { return Ok(()) };
-    match cli.info(&image).await.ok().and_then(|info| info.mirroring) {
-        Some(mirroring) if mirroring.primary => Err(StepError::permanent(format!(
+    match cli.info(&image).await.map(|info| info.mirroring) {
+        Ok(Some(mirroring)) if mirroring.primary => Err(StepError::permanent(format!(
             "it exists at {}, where the image is primary: keep it, and see `understudy status`",
             local.name()
         ))),
+        Err(error) if error.is_silence() => Err(error.into()),
         _ => Ok(()),
     }
 }

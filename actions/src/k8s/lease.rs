@@ -7,7 +7,7 @@
 //! not in the lease, so two holders never share one. Start reading at [`LeaseHolder::turn`].
 #![expect(clippy::disallowed_methods, reason = "permits come from the lease")]
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -15,12 +15,11 @@ use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
 use kube::Api;
 use kube::api::{ObjectMeta, PostParams};
-use serde_json::{Value, json};
 use tokio::time::{Instant, timeout};
 use understudy_clients::clock::{self, since_boot};
 
-use crate::context::state_file::{load, save};
 use crate::k8s::call::{get, send_once};
+use crate::workload::data_version;
 use crate::{Permit, StepError};
 
 /// Limit of a call: far shorter than a lease.
@@ -270,8 +269,11 @@ impl LeaseHolder {
         let transitions = spec.lease_transitions.unwrap_or(0);
         let pairs =
             self.pairs.0.lock().unwrap_or_else(PoisonError::into_inner).clone().map(|pairs| (PAIRS.to_owned(), pairs));
-        let versions =
-            self.versions.as_ref().and_then(|file| Some((VERSIONS.to_owned(), newest_versions(file, before)?)));
+        let copy = before.and_then(|lease| lease.metadata.annotations.as_ref()?.get(VERSIONS));
+        let versions = self
+            .versions
+            .as_ref()
+            .and_then(|file| Some((VERSIONS.to_owned(), data_version::with_copy(file, copy.map(String::as_str))?)));
         Lease {
             metadata: ObjectMeta {
                 name: Some(self.name.clone()),
@@ -360,21 +362,6 @@ impl LeaseHolder {
             tracing::debug!(lease = %self.name, "the lease was not released; it ends by itself");
         }
     }
-}
-
-/// The list in `file`. If that is lost, or from a backup, it first gets the list of the lease.
-fn newest_versions(file: &Path, lease: Option<&Lease>) -> Option<String> {
-    let ours: Option<Vec<Value>> = load(file).ok();
-    let copy = lease
-        .and_then(|lease| serde_json::from_str::<Vec<Value>>(lease.metadata.annotations.as_ref()?.get(VERSIONS)?).ok());
-    let is_newer =
-        |copy: &Vec<Value>| ours.as_ref().is_none_or(|ours| !ours.is_empty() && copy != ours && copy.starts_with(ours));
-    let Some(copy) = copy.filter(is_newer).map(|copy| json!(copy).to_string()) else {
-        return ours.map(|ours| json!(ours).to_string());
-    };
-    // The next renewal tries again.
-    drop(save(file, &copy));
-    Some(copy)
 }
 
 async fn call<T>(call: impl Future<Output = kube::Result<T>>) -> Result<T, String> {

@@ -150,6 +150,24 @@ pub fn file_of(state: &Path, pair: &str) -> PathBuf {
     state.join("pods").join(format!("{}.versions.json", as_file_name(pair)))
 }
 
+/// The record in `file`. If that is lost, or from a backup, it is first replaced by the `copy` of the lease.
+pub(crate) fn with_copy(file: &Path, copy: Option<&str>) -> Option<String> {
+    let ours: Option<Record> = load(file).ok();
+    let release = |record: &Record| record.last().and_then(Writer::release);
+    let is_newer = |copy: &Record| {
+        ours.as_ref().is_none_or(|ours| {
+            !ours.0.starts_with(&copy.0)
+                && release(ours).zip(release(copy)).is_some_and(|(ours, copy)| ours.is_older_than(copy))
+        })
+    };
+    let Some(copy) = copy.filter(|copy| serde_json::from_str(copy).is_ok_and(|copy| is_newer(&copy))) else {
+        return ours.map(|ours| json!(ours).to_string());
+    };
+    // The next renewal tries again.
+    drop(save(file, copy));
+    Some(copy.into())
+}
+
 /// The Nexus that was started at a site.
 #[derive(Clone)]
 pub(crate) struct Running {

@@ -151,12 +151,18 @@ async fn a_machine_that_was_suspended_does_not_write_on_an_old_lease() {
 
 #[tokio::test(start_paused = true)]
 async fn the_versions_of_the_data_outlive_the_state_directory() {
-    for (found, expected) in [(None, "[1,2]"), (Some("[1]"), "[1,2]"), (Some("[3]"), "[3]"), (Some("[]"), "[]")] {
+    let list = |minors: &[u8]| {
+        let entry = |minor| json!([0, { "image": format!("nexus3:3.{minor}.0"), "resource": null }]);
+        json!(Vec::from_iter(minors.iter().map(entry))).to_string()
+    };
+    let table: [(Option<&[u8]>, &[u8]); 5] =
+        [(None, &[72]), (Some(&[71]), &[72]), (Some(&[73]), &[73]), (Some(&[72, 71]), &[72, 71]), (Some(&[]), &[])];
+    for (found, expected) in table.map(|(found, expected)| (found.map(list), list(expected))) {
         let (site, folder) = (Site::new(), tempfile::tempdir().unwrap());
         let [old, new] = ["old", "new"].map(|name| folder.path().join(name));
-        save(&old, "[1,2]").unwrap();
+        std::fs::write(&old, list(&[72])).unwrap();
         site.supervisor("one").with_versions(old).turn().await;
-        found.inspect(|text| save(&new, text).unwrap());
+        found.inspect(|text| std::fs::write(&new, text).unwrap());
 
         site.supervisor("one").with_versions(new.clone()).turn().await;
 

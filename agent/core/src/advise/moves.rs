@@ -79,6 +79,9 @@ pub(super) fn settle(situation: &Situation<'_>) -> Advice {
         (_, Serves, Some(Remote), _) | (_, Serves, None, false) => there(),
         // Recovery points go on beside a clone, so a new takeover gets the uploads of the old site, and names its loss.
         (ServedClone, Ruined, Some(Remote), _) if data.is_deleted && data.has_remote_uploads == Some(true) => there(),
+        (ServedClone, Ruined, Some(Remote), _) if data.has_newer_point && data.has_remote_uploads.is_none() => {
+            ask(situation)
+        }
         (ServedClone, Ruined, ..) | (ServedClone, _, Some(Local), false) => here(),
         (ServedClone, Down, Some(Remote), false) => there(),
         (ServedClone, Stopped | Down | Demoted, Some(Remote), _) => match data.has_remote_uploads {

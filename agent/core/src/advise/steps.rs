@@ -24,6 +24,14 @@ pub(crate) fn stuck(StuckStep { run: id, step, cause }: &StuckStep) -> Advice {
             let text = format!("The mirrored image is gone, so a retry cannot succeed. Run `{}`", offer.command);
             Advice::run(offer, text)
         }
+        StuckCause::NewerPoint => {
+            let offer = abandon(id, "a-newer-point-is-held");
+            let text = format!(
+                "Users were not routed to the clone, and a held point has later uploads. Run `{}`",
+                offer.command
+            );
+            Advice::run(offer, text)
+        }
         StuckCause::Doubts(doubts) => {
             let accept = retry(id, *step, doubts);
             let text = format!(

@@ -149,16 +149,12 @@ impl PairContext<'_> {
             None if promoted.is_some() && durable.open_run().is_none() => Left::PromotedImage,
             None => Left::Nothing,
         };
-        // Without the journal of that move, only a held point shows them.
-        let has_newer_point =
-            self.is_volume_deleted() && clone.and_then(|clone| clone.point).is_some_and(|of| Some(of) < durable.point);
         DataState {
             is_unread: sites.is_none() && self.awaits_reading(),
             left,
             promoted,
-            has_remote_uploads: is_abandoned
-                .then(|| durable.old_site.overlap_ms(self.now.wall_ms) > 0)
-                .or(has_newer_point.then_some(true)),
+            has_remote_uploads: is_abandoned.then(|| durable.old_site.overlap_ms(self.now.wall_ms) > 0),
+            has_newer_point: self.holds_point_after_clone(),
             is_copy_gone: self.is_copy_gone(),
             is_deleted: self.is_volume_deleted(),
             held_point: self.held_point(),

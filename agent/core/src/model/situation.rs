@@ -106,6 +106,8 @@ pub(crate) struct StuckStep {
 pub(crate) enum StuckCause {
     /// The run needs the mirrored image, which is gone.
     ImageGone,
+    /// Users have stayed at the other site until its volume was deleted, and a held point is newer than the clone.
+    NewerPoint,
     Doubts(Vec<Doubt>),
     /// A restore has these doubts, and one of them says that it may not bring the files back.
     OverdueTasks(Vec<Doubt>),
@@ -232,6 +234,8 @@ pub(crate) struct DataState<'a> {
     pub split: Option<&'a ImageName>,
     /// Whether the other site has taken uploads since the service left it; none if the journal has no such move.
     pub has_remote_uploads: Option<bool>,
+    /// Whether its volume is deleted, and a held point is newer than the clone.
+    pub has_newer_point: bool,
     /// Whether this site has no copy, because the other one has deleted its image or does not mirror it.
     pub is_copy_gone: bool,
     /// Whether the copy is gone, and nothing shows that the other site still has the volume.

@@ -54,7 +54,12 @@ impl Run {
             return false;
         }
         let planned = self.kind.is_switchover() || self.kind.swaps_roles() || self.was_begun(Step::HandOver);
-        step.is_preparation() || step == Step::ShutDown || planned && !self.is_past_no_return() && !self.undoes(step)
+        // A retry would find no pod to compare, because the fence stops it. The next return starts one.
+        let is_too_old = step == Step::Preserve && self.older_nexus().is_some();
+        step.is_preparation()
+            || is_too_old
+            || step == Step::ShutDown
+            || planned && !self.is_past_no_return() && !self.undoes(step)
     }
 
     /// Whether it is an inspection whose Nexus has started, so that ending it early is no failure.

@@ -23,12 +23,25 @@ impl PairContext<'_> {
             Some(DataFault::Damage) => {
                 StuckCause::Damage { has_other_way: may_cancel && run.kind.is_failover() && self.has_point_to_clone() }
             }
+            None if matches!(step, Step::Route(_))
+                && self.holds_point_after_clone()
+                && self.durable.old_site.overlap_ms(self.now.wall_ms) > 0
+                && self.sites().is_some_and(|sites| sites.route.site() == Some(Site::Remote)) =>
+            {
+                StuckCause::NewerPoint
+            }
             None if matches!(step, Step::Route(_)) => {
                 StuckCause::Route { to: self.site(run.plan().destination.unwrap_or(Site::Local)).to_owned() }
             }
             None => StuckCause::Failed { may_skip: run.may_be_skipped(step), may_cancel },
         };
         StuckStep { run: run.id.clone(), step, cause }
+    }
+
+    /// Whether the volume of the other site is deleted, and a point of it is newer than the clone here.
+    pub(crate) fn holds_point_after_clone(&self) -> bool {
+        let cloned = self.durable.volumes.local.as_clone().and_then(|clone| clone.point);
+        self.is_volume_deleted() && cloned.is_some() && cloned < self.durable.point
     }
 
     /// Why a retry of `step`, which makes this site take writes, would start nothing now.

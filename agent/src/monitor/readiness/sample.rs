@@ -26,7 +26,8 @@ pub async fn follow(pair: PairId, resources: PairResources, hold_down: Duration,
     let mut sampler = Sampler::open(&ctx);
     let mut was_refused = false;
     loop {
-        if inbox.stands_by(pair).await {
+        let stands_by = inbox.stands_by(pair).await;
+        if stands_by {
             let read = sampler.read(&ctx, wall_ms()).await;
             let is_known = std::mem::replace(&mut was_refused, matches!(read, Ok(Sampling::Refused)));
             match read {
@@ -40,6 +41,7 @@ pub async fn follow(pair: PairId, resources: PairResources, hold_down: Duration,
                 Err(error) => tracing::debug!(pair = ctx.pair.name, "{}", error.with_causes()),
             }
         }
-        tokio::time::sleep(hold_down.clamp(AT_LEAST, EVERY)).await;
+        // A reading that a run has delayed comes before the next drill: users may have deleted files meanwhile.
+        tokio::time::sleep(if stands_by { hold_down.clamp(AT_LEAST, EVERY) } else { AT_LEAST }).await;
     }
 }
