@@ -18,7 +18,7 @@ from daemon import GROUP, Daemon
 from sites import LAYERING, Writer, until
 
 SECONDS = 120
-WRITES = "rbd snap create", "rbd snap rm", "rbd mirror image", "rbd image-meta set", "rbd clone", "rbd rename", "rbd rm"
+WRITES = "rbd snap create", "rbd snap rm", "rbd mirror image snapshot", "rbd image-meta set", "rbd clone", "rbd rename", "rbd rm"
 WORK = Path(sys.argv[2])
 STARTS = WORK / "starts"
 
@@ -28,7 +28,7 @@ def count_starts() -> None:
     wrappers = WORK / "bin"
     wrappers.mkdir(parents=True)
     for name in "rbd", "rados", "ceph", "python3":
-        (wrappers / name).write_text(f'#!/bin/sh\necho {name} "$7" "${{8%%/*}}" >>{STARTS}\nexec {shutil.which(name)} "$@"\n')
+        (wrappers / name).write_text(f'#!/bin/sh\necho {name} "$7" "${{8%%/*}}" "${{9%%/*}}" >>{STARTS}\nexec {shutil.which(name)} "$@"\n')
         (wrappers / name).chmod(0o755)
     os.environ["DAEMON_PATH"] = f"{wrappers}:{os.environ['PATH']}"
 
