@@ -7,7 +7,6 @@
 //! not in the lease, so two holders never share one. Start reading at [`LeaseHolder::turn`].
 #![expect(clippy::disallowed_methods, reason = "permits come from the lease")]
 
-use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -19,7 +18,6 @@ use tokio::time::{Instant, timeout};
 use understudy_clients::clock::{self, since_boot};
 
 use crate::k8s::call::{get, send_once};
-use crate::workload::data_version;
 use crate::{Permit, StepError};
 
 /// Limit of a call: far shorter than a lease.
@@ -75,6 +73,9 @@ pub enum LeaseState {
     Unknown { why: String },
 }
 
+/// Makes the next value of the annotation `understudy/versions` from the last one.
+pub type Versions = Box<dyn Fn(Option<&str>) -> Option<String> + Send + Sync>;
+
 /// Acquires and renews the lease of one pair.
 pub struct LeaseHolder {
     /// The client changes after a reload.
@@ -85,8 +86,7 @@ pub struct LeaseHolder {
     boot: fn() -> Duration,
     /// The pairs that we name in the lease, and those that it named when it was last read.
     pairs: (Mutex<Option<String>>, Mutex<Option<String>>),
-    /// The file that [`VERSIONS`] is a copy of.
-    versions: Option<PathBuf>,
+    versions: Option<Versions>,
     state: Mutex<State>,
     /// Held from a read to the write that depends on it: steps that start at the same time must not overtake each
     /// other.
@@ -131,9 +131,9 @@ impl LeaseHolder {
         }
     }
 
-    /// Keeps a copy of the list in `file`.
-    pub fn with_versions(self, file: PathBuf) -> Self {
-        Self { versions: Some(file), ..self }
+    /// Keeps a copy of the versions.
+    pub fn with_versions(self, versions: Versions) -> Self {
+        Self { versions: Some(versions), ..self }
     }
 
     /// Names these pairs in the lease while we hold it.
@@ -270,10 +270,8 @@ impl LeaseHolder {
         let pairs =
             self.pairs.0.lock().unwrap_or_else(PoisonError::into_inner).clone().map(|pairs| (PAIRS.to_owned(), pairs));
         let copy = before.and_then(|lease| lease.metadata.annotations.as_ref()?.get(VERSIONS));
-        let versions = self
-            .versions
-            .as_ref()
-            .and_then(|file| Some((VERSIONS.to_owned(), data_version::with_copy(file, copy.map(String::as_str))?)));
+        let versions =
+            self.versions.as_ref().and_then(|next| Some((VERSIONS.to_owned(), next(copy.map(String::as_str))?)));
         Lease {
             metadata: ObjectMeta {
                 name: Some(self.name.clone()),

@@ -16,6 +16,7 @@ use understudy_core::{ImageName, OLDER_NEXUS, RecoveryPoint};
 
 use super::version::{self, Release};
 use crate::context::state_file::{as_file_name, load, save};
+use crate::k8s::lease::Versions;
 use crate::k8s::pod_template::PodTemplate;
 use crate::k8s::{pod_fault, pods};
 use crate::rbd::{beside_writer, change_again, claims};
@@ -146,12 +147,18 @@ fn file(ctx: &ReadContext) -> PathBuf {
 }
 
 /// The record of a pair without recovery points.
-pub fn file_of(state: &Path, pair: &str) -> PathBuf {
+fn file_of(state: &Path, pair: &str) -> PathBuf {
     state.join("pods").join(format!("{}.versions.json", as_file_name(pair)))
 }
 
+/// What the lease of `pair` keeps.
+pub fn for_lease(state: &Path, pair: &str) -> Versions {
+    let file = file_of(state, pair);
+    Box::new(move |copy| with_copy(&file, copy))
+}
+
 /// The record in `file`. If that is lost, or from a backup, it is first replaced by the `copy` of the lease.
-pub(crate) fn with_copy(file: &Path, copy: Option<&str>) -> Option<String> {
+fn with_copy(file: &Path, copy: Option<&str>) -> Option<String> {
     let ours: Option<Record> = load(file).ok();
     let release = |record: &Record| record.last().and_then(Writer::release);
     let is_newer = |copy: &Record| {

@@ -13,6 +13,7 @@ pub mod holders;
 pub mod mirroring;
 pub mod monitors;
 pub mod objects;
+mod readings;
 mod remembered;
 pub mod request;
 pub mod trash;
@@ -20,16 +21,13 @@ pub mod writer;
 
 use std::time::Duration;
 
-use serde_json::json;
 use tokio::sync::watch;
 use understudy_config::Rbd;
 use understudy_core::ImageName;
 
-use self::remembered::locked;
-use self::request::{Op, Request, Target};
 use crate::permit::Change;
 use crate::process::{self, Answer, Call, CallError, Exit, last_words};
-use crate::rbd_output::{self as output, ImageStatus, Info, Pool, PoolStatus, Release, Snapshot, Unreadable, Watcher};
+use crate::rbd_output::{self as output, Info, PoolStatus, Release, Unreadable};
 
 /// `ENOENT`: no such pool, image or schedule. The exit code of `rbd` is the number of the error.
 pub const ENOENT: i32 = 2;
@@ -191,39 +189,6 @@ impl<'a> Cli<'a> {
         Ok(output::release(&answer(self.ceph_call(&["version"])).await?.stdout)?)
     }
 
-    /// `rbd ls`: reads an object of the pool from its OSD.
-    pub async fn list(&self, pool: &str) -> Result<Vec<String>, RbdError> {
-        Ok(output::images(
-            &self.read_by(Op::Images { as_new_client: false }.of_pool(pool), &["ls", pool]).await?.stdout,
-        )?)
-    }
-
-    /// The same after a login of the last seconds. It asks the monitors too.
-    pub async fn list_as_new_client(&self, pool: &str) -> Result<Vec<String>, RbdError> {
-        let request = Op::Images { as_new_client: true }.of_pool(pool);
-        Ok(output::images(&self.read_by(request, &["ls", pool]).await?.stdout)?)
-    }
-
-    /// `rbd info`.
-    pub async fn info(&self, image: &ImageName) -> Result<Info, RbdError> {
-        let info = output::info(&self.read_by(Op::Info.of(image), &["info", image.as_str()]).await?.stdout)?;
-        self.connect(image, &info.id);
-        Ok(info)
-    }
-
-    /// `rbd snap ls --all`.
-    pub async fn snapshots(&self, image: &ImageName) -> Result<Vec<Snapshot>, RbdError> {
-        let answer = self.read_by(Op::Snapshots.of(image), &["snap", "ls", "--all", image.as_str()]).await?;
-        Ok(output::snapshots(&answer.stdout)?)
-    }
-
-    /// `rbd mirror image status`, and whether the Ceph user may see the mirror daemons. A peer that has never reported may be left out.
-    pub async fn status(&self, image: &ImageName) -> Result<(ImageStatus, bool), RbdError> {
-        let answer = self.read_by(Op::Status.of(image), &["mirror", "image", "status", image.as_str()]).await?;
-        let sees_daemons = !String::from_utf8_lossy(&answer.stderr).contains("(13) Permission denied");
-        Ok((output::image_status(&answer.stdout)?, sees_daemons))
-    }
-
     /// `rbd mirror pool status --verbose`.
     pub async fn pool_status(&self, pool: &str) -> Result<PoolStatus, RbdError> {
         // It opens every mirrored image of the pool. Each operation keeps its own limit.
@@ -231,42 +196,10 @@ impl<'a> Cli<'a> {
         Ok(output::pool_status(&answer(Call { within: self.patient().within, ..call }).await?.stdout)?)
     }
 
-    /// The clients that have the image open for writing: `rbd status`.
-    pub async fn watchers(&self, image: &ImageName) -> Result<Vec<Watcher>, RbdError> {
-        Ok(output::watchers(&self.read_by(Op::Watchers.of(image), &["status", image.as_str()]).await?.stdout)?)
-    }
-
     /// The client numbers of the rbd-mirror daemons of both sites that follow the pool of `image`. Of several daemons of one site, only
     /// the leader does.
     pub async fn mirror_clients(&self, image: &ImageName) -> Result<Vec<u64>, RbdError> {
         Ok(output::watching_clients(&answer(self.rados_call(image, &["listwatchers", "rbd_mirroring"])).await?.stdout))
-    }
-
-    /// The watchers of `image`, each with whether [`Self::mirror_clients`] has it. Only `rados` can read that, so it is asked only if
-    /// they have changed.
-    ///
-    /// - `must_be_closed`: it is also asked if one of them was not listed, because an rbd-mirror may have become the leader since.
-    pub async fn watchers_and_mirrors(
-        &self,
-        image: &ImageName,
-        must_be_closed: bool,
-    ) -> Result<Vec<(Watcher, bool)>, RbdError> {
-        let (site, watchers) = (self.remembered(), self.watchers(image).await?);
-        let before = locked(&site.programs).get(image.as_str()).cloned().unwrap_or_default();
-        let known = |one: &Watcher| match one.is_kernel() {
-            true => Some((one.clone(), false)),
-            false => before.iter().find(|(old, is_mirror)| old == one && (*is_mirror || !must_be_closed)).cloned(),
-        };
-        if let Some(all) = watchers.iter().map(known).collect() {
-            return Ok(all);
-        }
-        let mirrors = self.mirror_clients(image).await;
-        let is_mirror = |one: &Watcher| mirrors.as_ref().is_ok_and(|mirrors| mirrors.contains(&one.client));
-        let all = Vec::from_iter(watchers.iter().map(|one| (one.clone(), is_mirror(one))));
-        if mirrors.is_ok() {
-            locked(&site.programs).insert(image.to_string(), all.clone());
-        }
-        Ok(all)
     }
 
     /// The intervals of the image's own schedule of mirror snapshots.
@@ -278,20 +211,9 @@ impl<'a> Cli<'a> {
         }
     }
 
-    /// `ceph osd pool ls detail`.
-    pub async fn pools(&self) -> Result<Vec<Pool>, RbdError> {
-        Ok(output::pools(&self.in_detail(&["osd", "pool", "ls"]).await?.stdout)?)
-    }
-
     /// The space of the pool that holds the data of `image`.
     pub async fn space_of_data(&self, image: &ImageName) -> Result<output::Space, RbdError> {
         self.space(self.info(image).await?.data_pool.as_deref().unwrap_or(pool_of(image))).await
-    }
-
-    /// The space of a pool.
-    pub async fn space(&self, pool: &str) -> Result<output::Space, RbdError> {
-        let pool = pool.split('/').next().unwrap_or_default();
-        Ok(output::room(&self.in_detail(&["df"]).await?.stdout, pool)?)
     }
 
     /// The space that `image` and its snapshots use, in bytes: `rbd du`. Without `fast-diff` that visits every object.
@@ -346,15 +268,6 @@ impl<'a> Cli<'a> {
     /// Makes an image larger. It is an error if that would shrink it.
     pub fn grow(&self, image: &ImageName, bytes: u64) -> Change {
         Change(self.rbd_call(&["resize", "--no-progress", "--size", &format!("{bytes}B"), image.as_str()]))
-    }
-
-    /// The value of `key` in the metadata of an image. `None` if it has no such key, or there is no such image.
-    pub async fn metadata(&self, image: &ImageName, key: &str) -> Result<Option<String>, RbdError> {
-        let request = Op::Metadata { key: key.into() }.of(image);
-        match self.answer_by(request, self.rbd_call(&["image-meta", "get", image.as_str(), key])).await {
-            Err(error) if error.code() == Some(ENOENT) => Ok(None),
-            found => Ok(Some(String::from_utf8_lossy(&found?.stdout).trim().to_owned())),
-        }
     }
 
     /// Sets a key in the metadata of an image. Safe to repeat.
@@ -492,20 +405,6 @@ impl<'a> Cli<'a> {
 
     async fn read(&self, arguments: &[&str]) -> Result<Answer, RbdError> {
         answer(self.rbd_call(&[arguments, &["--format", "json"]].concat())).await
-    }
-
-    async fn read_by(&self, request: Request, arguments: &[&str]) -> Result<Answer, RbdError> {
-        self.answer_by(request, self.rbd_call(&[arguments, &["--format", "json"]].concat())).await
-    }
-
-    /// `ceph COMMAND detail`. A `ceph` with other options than `rbd` may have other rights.
-    async fn in_detail(&self, command: &[&str]) -> Result<Answer, RbdError> {
-        let call = self.ceph_call(&[command, &["detail", "--format", "json"]].concat());
-        if beside(self.rbd, "ceph").is_none_or(|ceph| ceph != self.ceph) {
-            return answer(call).await;
-        }
-        let command = json!({ "prefix": command.join(" "), "detail": "detail" });
-        self.answer_by(Op::Monitor { command }.of(Target::default()), call).await
     }
 
     fn rbd_call(&self, arguments: &[&str]) -> Call {

@@ -44,7 +44,7 @@ impl Lease {
         let namespace = &pair.limits.lease_namespace;
         let name = understudy_actions::lease::name(&pair.name);
         let holder = LeaseHolder::new(client, namespace, name, holder.to_owned(), lasts)
-            .with_versions(understudy_actions::data_version::file_of(state, &pair.name));
+            .with_versions(understudy_actions::data_version::for_lease(state, &pair.name));
         Lease::InCluster { holder: Arc::new(holder), margin: pair.limits.lease_margin.0 }
     }
 

@@ -159,12 +159,14 @@ async fn the_versions_of_the_data_outlive_the_state_directory() {
         [(None, &[72]), (Some(&[71]), &[72]), (Some(&[73]), &[73]), (Some(&[72, 71]), &[72, 71]), (Some(&[]), &[])];
     for (found, expected) in table.map(|(found, expected)| (found.map(list), list(expected))) {
         let (site, folder) = (Site::new(), tempfile::tempdir().unwrap());
-        let [old, new] = ["old", "new"].map(|name| folder.path().join(name));
+        let [old, new] = ["old", "new"].map(|name| folder.path().join(format!("pods/{name}.versions.json")));
+        let versions = |pair| crate::data_version::for_lease(folder.path(), pair);
+        std::fs::create_dir(folder.path().join("pods")).unwrap();
         std::fs::write(&old, list(&[72])).unwrap();
-        site.supervisor("one").with_versions(old).turn().await;
+        site.supervisor("one").with_versions(versions("old")).turn().await;
         found.inspect(|text| std::fs::write(&new, text).unwrap());
 
-        site.supervisor("one").with_versions(new.clone()).turn().await;
+        site.supervisor("one").with_versions(versions("new")).turn().await;
 
         assert_eq!(std::fs::read_to_string(new).unwrap(), expected);
         assert_eq!(site.lease()["metadata"]["annotations"][VERSIONS], expected);

@@ -1,18 +1,22 @@
 //! How the Ceph of a site can be reached. Whatever can do without the helper asks [`Cli::access`].
 
+use std::sync::Mutex;
 use std::time::Duration;
 
 use serde_json::json;
 use tokio::time::Instant;
 
 use super::objects::Image;
-use super::remembered::locked;
+use super::remembered::{Remembered, locked};
 use super::request::Op;
 use super::{Cli, RbdError, answer};
 use crate::process::Call;
 
 /// Then it is found out again: somebody may have installed Python, or changed the toolbox.
 const VALID_FOR: Duration = Duration::from_secs(300);
+
+/// With the time until which it counts.
+static FOUND: Remembered<Mutex<Option<(Access, Instant)>>> = Remembered::new();
 
 /// What runs where `rbd` does.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -37,12 +41,12 @@ impl Cli<'_> {
     /// # Errors
     /// [`RbdError`] if the cluster does not answer, or `rbd` fails too.
     pub async fn access(&self, image: Image<'_>) -> Result<Access, RbdError> {
-        let site = self.remembered();
+        let site = FOUND.of(self);
         // The reading session alone proves nothing: a proxy may pass its short command line, and refuse those of the others.
         let holds = |(known, until): &(Access, Instant)| {
-            Instant::now() < *until || *known == Access::Sessions && site.connection.is_ready()
+            Instant::now() < *until || *known == Access::Sessions && self.is_connected()
         };
-        if let Some((known, _)) = locked(&site.access).clone().filter(holds) {
+        if let Some((known, _)) = locked(&site).clone().filter(holds) {
             return Ok(known);
         }
         let mut found = self.try_helper(image).await?;
@@ -51,7 +55,7 @@ impl Cli<'_> {
             let info = &self.info(image.name).await?;
             found = self.try_helper(Image { info, ..image }).await?;
         }
-        *locked(&site.access) = Some((found.clone(), Instant::now() + VALID_FOR));
+        *locked(&site) = Some((found.clone(), Instant::now() + VALID_FOR));
         Ok(found)
     }
 

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use tokio::time::{sleep, timeout};
 use understudy_core::{ImageName, ObjectSet};
 
-use super::objects::Image;
+use super::objects::{Image, MAX_LIST};
 use super::request::Op;
 use super::writer::{IMPORT_WITHIN, failure};
 use super::{Cli, RbdError, answer};
@@ -34,9 +34,6 @@ pub(super) const SCANNED_AT_ONCE: &str = "--rbd-concurrent-management-ops=128";
 
 /// `rbd export-diff` may hold so many bytes in memory, if that lets it ask many objects at once.
 const LITTLE: u64 = 512 << 20;
-
-/// Enough to list every object of an 8 TiB image.
-pub(super) const MAX_LIST: usize = 128 << 20;
 
 /// The ranges of one call: its request must fit into a command line, and into the URL of `kubectl exec`.
 pub const MAX_RANGES: usize = 500;

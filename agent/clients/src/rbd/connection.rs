@@ -17,7 +17,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout};
 use understudy_core::ImageName;
 
-use super::remembered::locked;
+use super::remembered::{Remembered, locked};
 use super::request::{Op, Request};
 use super::{Cli, ENOENT, RbdError, answer};
 use crate::process::stream::Stream;
@@ -31,6 +31,7 @@ const LIFETIME: Duration = Duration::from_secs(3600);
 /// If the program stops reading its input, this many readings wait for it. Further ones start programs.
 const QUEUE: usize = 256;
 
+static CONNECTIONS: Remembered<Connection> = Remembered::new();
 static ARE_KEPT: AtomicBool = AtomicBool::new(false);
 
 /// Lets this process keep connections. A command that ends soon would gain nothing.
@@ -41,7 +42,7 @@ pub fn keep_connections() {
 type Question = (Request, oneshot::Sender<Reply>);
 
 #[derive(Default)]
-pub(super) struct Connection {
+struct Connection {
     state: Mutex<State>,
     /// The last reading that it has failed, and how.
     distrusted: watch::Sender<String>,
@@ -110,7 +111,7 @@ impl Cli<'_> {
     /// Starts the connection of this site, unless it runs. It is used only if it finds the same `id` for `image` as `rbd` has: `rbd` may be
     /// a script that chooses another cluster than Python does.
     pub(super) fn connect(&self, image: &ImageName, id: &str) {
-        let connection = self.remembered().connection.clone();
+        let connection = CONNECTIONS.of(self);
         if ARE_KEPT.load(Ordering::Relaxed)
             && !id.is_empty()
             && !std::mem::replace(&mut locked(&connection.state).is_started, true)
@@ -119,19 +120,19 @@ impl Cli<'_> {
         }
     }
 
+    pub(super) fn is_connected(&self) -> bool {
+        self.connection().is_some()
+    }
+
     /// The connection of this site, if it is ready.
     fn connection(&self) -> Option<(Arc<Connection>, mpsc::Sender<Question>)> {
-        let connection = self.remembered().connection.clone();
+        let connection = CONNECTIONS.of(self);
         let questions = locked(&connection.state).questions.clone()?;
         Some((connection, questions))
     }
 }
 
 impl Connection {
-    pub fn is_ready(&self) -> bool {
-        locked(&self.state).questions.is_some()
-    }
-
     async fn run(self: Arc<Self>, call: Call, id: String) {
         let (pause, mut distrusted) = (sleep(RETRY), self.distrusted.subscribe());
         let problem = tokio::select! {

@@ -3,40 +3,18 @@
 
 use std::time::Duration;
 
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
-use understudy_core::ImageName;
 
+pub use super::request::{Image, Pace, Unit};
 use super::request::{Op, Request};
 use super::{Cli, RbdError};
 use crate::process::Call;
 use crate::rbd_diff::{Block, Extent};
-use crate::rbd_output::{Info, Watcher, parse};
+use crate::rbd_output::{Watcher, parse};
 
-/// What the OSDs compute a checksum of.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Unit {
-    /// An object.
-    Object,
-    /// Each 4 KiB of an object. The sum of a block of zeros is 0.
-    Block,
-}
-
-/// The limits of one call. It does as much of its work as they allow, in order.
-#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-pub struct Pace {
-    /// No more work is begun after this time.
-    pub seconds: u64,
-    pub bytes_per_second: u64,
-}
-
-/// An image at one site.
-#[derive(Debug, Clone, Copy)]
-pub struct Image<'a> {
-    pub name: &'a ImageName,
-    pub info: &'a Info,
-}
+/// Enough to list every object of an 8 TiB image.
+pub(super) const MAX_LIST: usize = 128 << 20;
 
 /// The checksum of a range within one object, as its OSD computes it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -115,8 +93,7 @@ impl Cli<'_> {
         request: Request,
         work: Duration,
     ) -> Result<T, RbdError> {
-        let call =
-            Call { within: self.within + work, max_bytes: super::blocks::MAX_LIST, ..self.helper_call(&request) };
+        let call = Call { within: self.within + work, max_bytes: MAX_LIST, ..self.helper_call(&request) };
         Ok(parse("python3", &self.answer_by(request, call).await?.stdout)?)
     }
 }

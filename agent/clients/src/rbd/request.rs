@@ -5,7 +5,7 @@ use serde_json::Value;
 use understudy_core::ImageName;
 
 use super::mirroring::parts;
-use super::objects::{Image, Pace, Unit};
+use crate::rbd_output::Info;
 
 /// What to do, and with which pool or image.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -79,6 +79,31 @@ pub enum Op {
     CloseImage,
     /// Writes the bytes that the image has. It needs no attempt.
     Rewrite { ranges: Vec<(u64, u64)>, pace: Pace },
+}
+
+/// What the OSDs compute a checksum of.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Unit {
+    /// An object.
+    Object,
+    /// Each 4 KiB of an object. The sum of a block of zeros is 0.
+    Block,
+}
+
+/// The limits of one call. It does as much of its work as they allow, in order.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub struct Pace {
+    /// No more work is begun after this time.
+    pub seconds: u64,
+    pub bytes_per_second: u64,
+}
+
+/// An image at one site.
+#[derive(Debug, Clone, Copy)]
+pub struct Image<'a> {
+    pub name: &'a ImageName,
+    pub info: &'a Info,
 }
 
 impl Op {

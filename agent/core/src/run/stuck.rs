@@ -41,7 +41,10 @@ impl PairContext<'_> {
     /// Whether the volume of the other site is deleted, and a point of it is newer than the clone here.
     pub(crate) fn holds_point_after_clone(&self) -> bool {
         let cloned = self.durable.volumes.local.as_clone().and_then(|clone| clone.point);
-        self.is_volume_deleted() && cloned.is_some() && cloned < self.durable.point
+        self.is_copy_gone()
+            && self.sites().is_some_and(|sites| sites.can_serve(Site::Remote) != Some(true))
+            && cloned.is_some()
+            && cloned < self.durable.point
     }
 
     /// Why a retry of `step`, which makes this site take writes, would start nothing now.

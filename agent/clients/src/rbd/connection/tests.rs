@@ -71,7 +71,7 @@ async fn a_connection_does_not_prove_that_a_writer_can_start() {
 #[tokio::test]
 async fn a_connection_to_another_cluster_is_never_used() {
     let site = Site::started("other", "exit 1", "exit 99");
-    let connection = site.cli(WITHIN).remembered().connection.clone();
+    let connection = CONNECTIONS.of(&site.cli(WITHIN));
 
     until(|| locked(&connection.state).problem.is_some()).await;
 
