@@ -3,6 +3,7 @@
 //! An object that already exists is compared, as the step `restore` does. Start reading at [`all`].
 
 use serde_json::json;
+use understudy_clients::rbd::ENOENT;
 use understudy_config::CheckResult;
 
 use crate::clones::serving;
@@ -125,7 +126,7 @@ async fn refuse_primary(ctx: &ReadContext) -> Result<(), StepError> {
             "it exists at {}, where the image is primary: keep it, and see `understudy status`",
             local.name()
         ))),
-        Err(error) if error.is_silence() => Err(error.into()),
+        Err(error) if error.code() != Some(ENOENT) => Err(error.into()),
         _ => Ok(()),
     }
 }

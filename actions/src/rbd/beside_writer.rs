@@ -11,7 +11,7 @@ use understudy_clients::rbd::objects::{Image, Ping};
 use understudy_clients::rbd_output::Watcher;
 use understudy_core::{ImageName, Mapping};
 
-use crate::rbd::{claims, clients, transfer};
+use crate::rbd::{claims, clients};
 use crate::{Context, Site, StepError};
 
 /// A node has this long to answer, and is asked again after as long. Its watch outlives its link by 25 s or more, so a call that waits
@@ -38,7 +38,7 @@ pub(crate) async fn in_step<T>(
     work: impl Future<Output = Result<T, StepError>>,
 ) -> Result<T, StepError> {
     let (done, was_asked) = run_and_ask(site, image, &ctx.input.mappings, work).await?;
-    if !was_asked && transfer::access(site.rbd()?, image).await.is_ok_and(|access| !access.has_helper()) {
+    if !was_asked {
         let site = site.name();
         let warning = format!(
             "Python does not run beside `rbd` at {site}, so a node that has lost Ceph is noticed only after 30 s"

@@ -1,6 +1,6 @@
-//! Reads the output of a program while it runs, for output that does not fit into memory. Start reading at [`Stream::start`].
+//! Reads the output of a program while it runs, for output that does not fit into memory. Start reading at [`Stream::with_input`].
 
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, BufReader};
 use tokio::process::Child;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -28,33 +28,7 @@ enum Program {
 }
 
 impl Stream {
-    /// Starts `call`. Its limits do not apply: the reader sets its own.
-    ///
-    /// # Errors
-    /// [`CallError`] if it could not be started.
-    pub fn start(call: &Call) -> Result<Self, CallError> {
-        let name = call.name.clone();
-        if let Some(machine) = machine() {
-            let ((stdout, mut pipe), running) = (tokio::io::duplex(1 << 20), machine.run(&call.words, &call.stdin));
-            let task = JoinSet::from_iter([async move {
-                let answer = Answer::from(running.await);
-                // The reader may stop early.
-                drop(pipe.write_all(&answer.stdout).await);
-                answer
-            }]);
-            return Ok(Self { name, stdout: BufReader::new(Box::new(stdout)), program: Program::Simulated(task) });
-        }
-        let mut child = spawn(call)?;
-        let group = Group::led_by(&child);
-        match child.stdout.take() {
-            Some(stdout) => {
-                Ok(Self { name, stdout: BufReader::new(Box::new(stdout)), program: Program::Real(group, child) })
-            }
-            None => Err(CallError::Lost { name, source: std::io::Error::other("its pipe is gone") }),
-        }
-    }
-
-    /// The same for a program whose input is written while it runs. That of `call` is not sent.
+    /// Starts `call`, whose input is written while it runs. The input and the limits of `call` do not apply.
     ///
     /// # Errors
     /// [`CallError`] if it could not be started.
@@ -67,10 +41,13 @@ impl Stream {
             return Ok((Self { name, stdout: BufReader::new(Box::new(stdout)), program }, Box::new(input)));
         }
         // Only a call with an input gets a pipe.
-        let mut stream = Self::start(&Call { stdin: vec![0], ..call.clone() })?;
-        let input = if let Program::Real(_, child) = &mut stream.program { child.stdin.take() } else { None };
-        let input = input.ok_or_else(|| CallError::Lost { name, source: std::io::Error::other("its pipe is gone") })?;
-        Ok((stream, Box::new(input)))
+        let mut child = spawn(&Call { stdin: vec![0], ..call.clone() })?;
+        let group = Group::led_by(&child);
+        let Some((input, stdout)) = child.stdin.take().zip(child.stdout.take()) else {
+            return Err(CallError::Lost { name, source: std::io::Error::other("its pipe is gone") });
+        };
+        let program = Program::Real(group, child);
+        Ok((Self { name, stdout: BufReader::new(Box::new(stdout)), program }, Box::new(input)))
     }
 
     /// The exit status, to be read after the end of the output. `None` if the program is still running.

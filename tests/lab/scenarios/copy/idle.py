@@ -1,8 +1,8 @@
 """idle.py PROGRAM FOLDER [OTHER] - what idle pairs cost, with all programs that the daemon starts.
 
 The probes of Ceph, the recovery points and the comparison are set as by `init`. OTHER is another release of understudy, which is
-measured in turns with PROGRAM. It fails if one pair takes more than 3 % of a core, if ten take more than five times as much as one, or
-if a program is started for a reading.
+measured in turns with PROGRAM. It fails if one pair takes more than 3 % of a core or starts more than 15 programs a minute, if ten
+take more than five times as much as one, or if a program is started for a reading.
 """
 
 import os
@@ -54,7 +54,7 @@ class AsByInit(Daemon):
         return super().pair(name) | {"probes": probes, "takeover": "clone", "clone": {"keep_hourly": 24, "keep_daily": 7}}
 
 
-def measure(program: str, label: str, names: list[str]) -> tuple[float, bool]:
+def measure(program: str, label: str, names: list[str]) -> tuple[float, float, bool]:
     began = time.monotonic()
     daemon = AsByInit(program, WORK / f"{label}-{len(names)}", {name: {} for name in names})
     until("each copy is compared", lambda: [copy["state"] for copy in daemon.copies().values()] == ["equal"] * len(names), 600, 5)
@@ -76,7 +76,7 @@ def measure(program: str, label: str, names: list[str]) -> tuple[float, bool]:
         raise RuntimeError(f"the newest recovery points are {ages} s old")
     per_minute = starts.total() * 60 / SECONDS
     print(f"| {label} | {len(names)} | {percent:.1f} | {per_minute:.0f} | {most:.0f} |", shares, dict(starts), flush=True)
-    return percent, all(start.startswith(WRITES) for start in starts)
+    return percent, per_minute, all(start.startswith(WRITES) for start in starts)
 
 
 def main() -> None:
@@ -91,9 +91,9 @@ def main() -> None:
             rows[label, pairs] = measure(program, label, [writer.name for writer in writers])
             for writer in writers:
                 writer.stopped.set()
-    (one, ten), only_writes = zip(rows["this", 1], rows["this", 10], strict=True)
+    (one, ten), (per_minute, _), only_writes = zip(rows["this", 1], rows["this", 10], strict=True)
     print(f"ten pairs cost {ten / one:.1f} times as much as one", flush=True)
-    os._exit(int(one > 3 or ten > 5 * one or not all(only_writes)))
+    os._exit(int(one > 3 or per_minute > 15 or ten > 5 * one or not all(only_writes)))
 
 
 main()
