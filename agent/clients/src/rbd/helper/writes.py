@@ -117,7 +117,9 @@ def take_snapshot(scope: Scope) -> None:
 
 def rewrite(scope: Scope) -> Dict[str, int]:
     """Writes ranges of bytes again. The OSD compares and writes in one operation, so a write of another client is never undone."""
-    image, request, unit = scope.image(to_write=True), scope.request, [PIECE]
+    image, request = scope.image(to_write=True), scope.request
+    # librbd aborts if the position of a difference plus the length is more than an object.
+    unit = [min(PIECE, request["object_bytes"] // 2)]
 
     def write_again(offset: int, data: bytes) -> int:
         place = c.c_uint64(offset), c.c_size_t(len(data))
