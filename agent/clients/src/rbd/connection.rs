@@ -52,6 +52,8 @@ struct Connection {
 struct State {
     /// While it is connected.
     questions: Option<mpsc::Sender<Question>>,
+    /// How many answers it owes that have come too late for their callers. It gets no new readings meanwhile.
+    overdue: usize,
     /// While it runs or pauses.
     is_started: bool,
     /// Why it has not worked since it last did. That is logged once.
@@ -70,14 +72,15 @@ struct Reply {
 impl Cli<'_> {
     /// The answer of `call`, which only reads, or the same by `request` over the connection. It takes no longer than `call` may.
     pub(super) async fn answer_by(&self, request: Request, call: Call) -> Result<Answer, RbdError> {
-        let Some((connection, questions)) = self.connection() else { return answer(call).await };
+        let ready = self.connection().filter(|(connection, _)| locked(&connection.state).overdue == 0);
+        let Some((connection, questions)) = ready else { return answer(call).await };
         let (began, within, name) = (Instant::now(), call.within, call.name.clone());
         let may_lack = matches!(request.op, Op::Metadata { .. });
-        let (reply, replied) = oneshot::channel();
+        let (reply, mut replied) = oneshot::channel();
         drop(questions.try_send((request, reply)));
         let (fail, failed) = oneshot::channel();
         let by_connection = async {
-            match replied.await {
+            match (&mut replied).await {
                 Ok(Reply { out: Some(out), .. }) => {
                     tracing::trace!(took = ?began.elapsed(), "{name}, by the session");
                     return Ok(Answer { exit: Exit::SUCCESS, stdout: out.into_bytes(), stderr: Vec::new() });
@@ -95,17 +98,20 @@ impl Cli<'_> {
         };
         let by_program = async {
             let why = timeout(within / 3, failed).await.ok().and_then(|why| why.ok()?);
-            let answered = answer(Call { within: within.saturating_sub(began.elapsed()), ..call }).await;
-            // A missing image fails both ways.
-            if answered.as_ref().err().is_none_or(|error| error.code().is_none() || error.is_silence()) {
-                connection.distrusted.send_replace(format!("{name}: {}", why.as_deref().unwrap_or("no answer")));
-            }
-            answered
+            (answer(Call { within: within.saturating_sub(began.elapsed()), ..call }).await, why)
         };
-        tokio::select! {
-            answered = by_connection => answered,
+        let (answered, why) = tokio::select! {
+            answered = by_connection => return answered,
             answered = by_program => answered,
+        };
+        // A missing image fails both ways.
+        let fails_too = answered.as_ref().is_err_and(|error| error.code().is_some() && !error.is_silence());
+        if !replied.is_terminated() {
+            connection.await_overdue(name, replied);
+        } else if !fails_too {
+            connection.distrust(&name, why);
         }
+        answered
     }
 
     /// Starts the connection of this site, unless it runs. It is used only if it finds the same `id` for `image` as `rbd` has: `rbd` may be
@@ -133,6 +139,23 @@ impl Cli<'_> {
 }
 
 impl Connection {
+    fn distrust(&self, name: &str, why: Option<String>) {
+        self.distrusted.send_replace(format!("{name}: {}", why.as_deref().unwrap_or("no answer")));
+    }
+
+    /// Keeps a connection that is only slow: on a busy machine, a program for each reading would add to the load.
+    fn await_overdue(self: Arc<Self>, name: String, replied: oneshot::Receiver<Reply>) {
+        locked(&self.state).overdue += 1;
+        tokio::spawn(async move {
+            match timeout(RETRY, replied).await {
+                Ok(Ok(Reply { error: None | Some(ENOENT), .. }) | Err(_)) => {}
+                Ok(Ok(Reply { why, .. })) => self.distrust(&name, why),
+                Err(_) => self.distrust(&name, None),
+            }
+            locked(&self.state).overdue -= 1;
+        });
+    }
+
     async fn run(self: Arc<Self>, call: Call, id: String) {
         let (pause, mut distrusted) = (sleep(RETRY), self.distrusted.subscribe());
         let problem = tokio::select! {
@@ -177,7 +200,10 @@ impl Connection {
             if first.out.and_then(|out| info(out.as_bytes()).ok()).is_none_or(|info| info.id != id) {
                 return Some(format!("does not find the image that `rbd` shows {}", first.why.unwrap_or_default()));
             }
-            *locked(&self.state) = State { questions: Some(sender), is_started: true, problem: None };
+            {
+                let mut state = locked(&self.state);
+                (state.questions, state.problem) = (Some(sender), None);
+            }
             while let Ok(reply) = serde_json::from_str::<Reply>(&lines.next_line().await.ok()??) {
                 // Its caller may be gone.
                 drop(locked(&waiting).remove(&reply.n)?.send(reply));

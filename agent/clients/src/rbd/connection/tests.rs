@@ -27,7 +27,21 @@ async fn a_connection_that_hangs_is_not_taken_for_a_silent_cluster() {
     let site = Site::connected(":", r#"echo '["program"]'"#).await;
 
     assert_eq!(site.cli(Duration::from_secs(6)).list("rbd").await.unwrap(), ["program"]);
-    site.until_connected(false).await;
+    let next = timeout(WITHIN, site.cli(WITHIN * 60).list("rbd")).await;
+    assert_eq!(next.unwrap().unwrap(), ["program"]);
+}
+
+#[tokio::test]
+async fn a_slow_connection_is_used_again_once_it_has_answered() {
+    let reply = r#"until [ -e "${0%/*}/go" ]; do :; done; printf '{"n":%s,"out":"[\\"connection\\"]"}\n' "$n""#;
+    let site = Site::connected(reply, r#"echo '["program"]'"#).await;
+    let (connection, _) = site.cli(WITHIN).connection().unwrap();
+    assert_eq!(site.cli(Duration::from_secs(6)).list("rbd").await.unwrap(), ["program"]);
+
+    std::fs::write(site.folder.path().join("go"), "").unwrap();
+    until(|| locked(&connection.state).overdue == 0).await;
+
+    assert_eq!(site.cli(WITHIN).list("rbd").await.unwrap(), ["connection"]);
 }
 
 #[tokio::test]
@@ -81,7 +95,7 @@ async fn a_connection_to_another_cluster_is_never_used() {
 
 struct Site {
     rbd: Vec<String>,
-    _folder: tempfile::TempDir,
+    folder: tempfile::TempDir,
 }
 
 impl Site {
@@ -104,7 +118,7 @@ impl Site {
             let write = ["-c", r#"printf '#!/bin/sh\n%s\n' "$1" >"$0" && chmod 700 "$0""#, name, script];
             assert!(std::process::Command::new("sh").args(write).current_dir(&folder).status().unwrap().success());
         }
-        let site = Self { rbd: vec![folder.path().join("rbd").display().to_string()], _folder: folder };
+        let site = Self { rbd: vec![folder.path().join("rbd").display().to_string()], folder };
         site.cli(WITHIN).connect(&"rbd/data".into(), "10ab");
         site
     }
