@@ -33,8 +33,9 @@ const RETRIES: ExponentialBuilder =
 pub(super) const END: &str = "#end\n";
 
 /// The directories that have got a file in the last `$2` minutes. It does not enter those that hold only blobs: `chap-NN`, or in newer
-/// releases of Nexus one for each minute. Only root may read `lost+found`.
-pub(super) const DIRECTORIES: &str = r#"find "$1" -path "$1/lost+found" -prune -o -type d -path '*/content/*' \( -mmin "-$2" -print0 -o -type d \) \
+/// releases of Nexus one for each minute. Only root may read `lost+found`, and `tmp` has uploads in progress.
+pub(super) const DIRECTORIES: &str = r#"find "$1" -path "$1/lost+found" -prune -o -path '*/content/tmp' -prune -o \
+    -type d -path '*/content/*' \( -mmin "-$2" -print0 -o -type d \) \
     \( -path '*/content/vol-[0-9][0-9]/chap-[0-9][0-9]' -o -path '*/content/[0-9][0-9][0-9][0-9]/??/??/??/??' \) -prune && echo '#end'"#;
 
 /// The properties that were written in the last `$2` minutes, in the directories from `$3` on. `tmp$…` belongs to uploads in progress.

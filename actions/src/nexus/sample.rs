@@ -35,6 +35,7 @@ const RECENT_MS: i64 = 60_000;
 
 /// `$2`: seconds and sample size. `-size` makes `find` read each inode. The blob folders are read in random order, so that a walk
 /// that runs out of time covers others in each drill. Nexus is running, so files come and go.
+/// Its temporary files are of uploads that were under way, and may hold anything.
 const WALK: &str = r##"cd "$1" || exit
 seconds=${2% *} most=${2#* }
 for tool in find awk timeout; do command -v $tool >/dev/null || { echo "the image has no $tool" >&2; exit 1; }; done
@@ -48,7 +49,7 @@ folders=$(timeout "$seconds" find . -xdev -path '*/content/*' -prune -print 2>/d
   /find: / { if (!/No such file|Permission denied/ && errors++ == 0) print "#error " $0; next }
   /^#end$/ { whole = 1; next }
   { files++ }
-  /\/content\/.*\.properties$/ && !/\/tmp\$/ { n = ++blobs; if (n > most) n = int(rand() * blobs) + 1; if (n <= most) kept[n] = $0 }
+  /\/content\/.*\.properties$/ && !/\/tmp\$|\/content\/tmp\// { n = ++blobs; if (n > most) n = int(rand() * blobs) + 1; if (n <= most) kept[n] = $0 }
   END { print "#walked", files + 0, blobs + 0, errors + 0, whole + 0; for (n in kept) print kept[n] }' |
 while read -r line; do
   case $line in "#"*) echo "$line";; *) echo "#blob $line"; cat "$line" 2>/dev/null; echo;; esac

@@ -100,6 +100,9 @@ fn volume(blobs: usize) -> tempfile::TempDir {
         std::fs::write(folder.join(format!("tmp${n}.properties")), &properties).unwrap();
         std::fs::write(folder.join(format!("{n}.bytes")), "abc").unwrap();
     }
+    let unfinished = volume.path().join("blobs/my store/content/tmp");
+    std::fs::create_dir_all(&unfinished).unwrap();
+    std::fs::write(unfinished.join("1.2.properties"), [0; 8]).unwrap();
     volume
 }
 
