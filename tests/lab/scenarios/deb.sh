@@ -33,6 +33,10 @@ installs
 expect "after the installation" "$(asked)" $'daemon-reload\n--quiet is-active understudy'
 expect "the directory of the settings" "$(within stat -c %U:%G:%a /etc/understudy)" root:understudy:750
 within runuser -u understudy -- understudy --version
+# It needs /proc to find itself, and gets a network of its own.
+# shellcheck disable=SC2016 # for the inner shell
+unshare --net --pid --fork --mount-proc="$folder/proc" sh -c 'ip link set lo up && chroot "$0" runuser -u nobody -- rehearse' "$folder" </dev/null ||
+  die "the practice program fails"
 
 within install -d -o understudy -g understudy -m 750 /var/lib/understudy
 cat >"$folder/etc/understudy/understudy.yaml" <<'SETTINGS'
@@ -58,7 +62,8 @@ expect "an upgrade that does not accept the settings" "$(asked | tail -1)" "--qu
 grep 'old version continues' "$folder/log" || die "it does not say so"
 
 touch "$folder/var/lib/understudy/journal"
-within dpkg --purge understudy >/dev/null 2>&1 || die "it can not be purged"
+within dpkg --purge understudy >"$folder/log" 2>&1 || die "it can not be purged"
+grep 'hold secrets' "$folder/log" || die "it does not say what it keeps"
 expect "after the removal" "$(asked)" $'disable --now understudy\ndaemon-reload'
 [ ! -e "$folder/usr/bin/understudy" ] || die "the program is still there"
 [ -e "$folder/var/lib/understudy/journal" ] && [ -e "$folder/etc/understudy/understudy.yaml" ] || die "the state or the settings are gone"
