@@ -39,7 +39,7 @@ pub use period::{period, period_file};
 pub use point_actions::Form;
 pub use report::{report, report_file};
 pub use restore::DryRun;
-pub use runbook::runbook;
+pub use runbook::{manual, runbook};
 
 #[cfg(test)]
 mod tests;

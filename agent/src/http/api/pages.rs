@@ -6,7 +6,7 @@
 //! | `GET /pairs/PAIR` | one pair: approval request, run, sites, readiness, probes |
 //! | `GET /pairs/PAIR/history` | its runs and approval requests, the newest first |
 //! | `GET /reports/PERIOD` | the report of a month or a year |
-//! | `GET /runbook` | the runbook |
+//! | `GET /runbook`, `/runbook/PAGE` | the runbook, and the pages that it links to |
 //! | `GET /runs/RUN` | the report of a run, to be printed or kept |
 //!
 //! Whoever may read the API may read these; over plain TCP they say what to set. What
@@ -59,6 +59,7 @@ fn known() -> Router<Arc<State>> {
         .route("/pairs/{pair}/answer", post(forms::answer))
         .route("/pairs/{pair}/actions/{action}", get(commands::confirm).post(commands::carry_out))
         .route("/runbook", get(runbook))
+        .route("/runbook/{*page}", get(manual))
         .route("/reports/{period}", get(period))
         .route("/pairs/{pair}/history", get(past))
         .route("/runs/{run}", get(report))
@@ -122,6 +123,14 @@ async fn pair(
 
 async fn runbook(Visitor { browser, .. }: Visitor) -> Response {
     html(StatusCode::OK, page::runbook(&browser.reader))
+}
+
+async fn manual(Visitor { browser, .. }: Visitor, Path(name): Path<String>) -> Response {
+    let reader = &browser.reader;
+    match page::manual(&name, reader) {
+        Some(page) => html(StatusCode::OK, page),
+        None => html(StatusCode::NOT_FOUND, page::note(reader.language.nothing_here(), "", Some("/runbook"), reader)),
+    }
 }
 
 async fn period(
