@@ -17,6 +17,7 @@ pub mod settings;
 pub mod watcher;
 
 use std::collections::BTreeMap;
+use std::mem::replace;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -630,6 +631,7 @@ impl EventLoop {
             }
             Command::RunStep { pair, input } => {
                 if let Some(resources) = self.resources.get(pair.at()) {
+                    self.observer.name(&input.run, input.kind);
                     let span = self.observer.span(&input.run, input.step);
                     self.runner.start(pair, resources, *input, self.run_began(pair), span);
                 }
@@ -709,7 +711,8 @@ impl EventLoop {
         open_run::fits(self.state(), &self.loaded.config, &loaded.config)?;
         open_run::may_observe(self.state(), &self.policy, &policy)?;
         let before = Rules::of(&self.loaded, &self.policy);
-        self.resources = self.monitor.follow(prepared, Some(before), Rules::of(&loaded, &policy));
+        let resources = self.monitor.follow(prepared, Some(before), Rules::of(&loaded, &policy));
+        let resources = replace(&mut self.resources, resources);
         let watching = credentials::watch(loaded.clone(), self.monitor.renewal(), self.notices.local.clone(), versions);
         self.monitor.beside("credentials", watching);
         if let Some((replica, client)) =
@@ -736,8 +739,9 @@ impl EventLoop {
         self.runner.withdraw_promotes();
         self.runner.withdraw_background();
         self.notices.reload(&loaded, Sites::of(&policy));
-        self.policy = policy;
-        self.loaded = loaded;
+        let old = (resources, replace(&mut self.policy, policy), replace(&mut self.loaded, loaded));
+        // Freeing thousands of pairs would hold the loop up.
+        tokio::task::spawn_blocking(move || drop(old));
         self.follow_alerts();
         self.carry_out(now, commands);
         if leads {
