@@ -12,6 +12,7 @@ mod dry_run;
 mod effects;
 mod init;
 mod notify;
+mod objection;
 mod outcome;
 mod peer;
 mod period;
@@ -23,6 +24,7 @@ mod repair;
 mod replay;
 pub(crate) mod run;
 mod status;
+mod support;
 mod test;
 pub(crate) mod text;
 mod time;
@@ -52,6 +54,8 @@ use crate::daemon::check::check_as_daemon;
 use crate::daemon::watcher::Watcher;
 use crate::http::api::SOCKET;
 use crate::i18n::Language;
+
+const DEFAULT_STATE: &str = "/var/lib/understudy";
 
 /// The binary `understudy`.
 pub fn main() -> ExitCode {
@@ -166,6 +170,13 @@ fn dispatch(arguments: Arguments, watcher: Watcher) -> Outcome {
             print_verbatim(script.trim_end());
             Ok(Exit::Done)
         }
+        Command::SupportBundle { file, log } => {
+            refuse_server(global)?;
+            let state = directory(None, global).ok().or_else(|| state_despite_mistakes(&global.config));
+            let state = state.as_deref().unwrap_or(Path::new(DEFAULT_STATE));
+            let daemon = &Endpoint::Socket(global.socket.clone().unwrap_or_else(|| state.join(SOCKET)));
+            talk(support::write(support::Sources { settings: &global.config, state, daemon, log }, file, json))
+        }
         Command::Man { directory } => man_pages(&directory, json),
         Command::Status { pair, watch, exit_code, require_protected, verbose, lang } => {
             let language = Language::of(lang.as_deref(), None);
@@ -239,17 +250,20 @@ fn endpoint(global: &GlobalArgs) -> Result<Endpoint, Failure> {
 
 /// The socket of the daemon whose settings cannot be loaded now: a mistake in them must not keep anybody from approving.
 fn socket_despite_mistakes(settings: &Path) -> Option<PathBuf> {
-    let text = String::from_utf8_lossy(&std::fs::read(settings).ok()?).into_owned();
-    let state = match format!("\n{text}").split_once("\nstate:") {
-        Some((_, rest)) => {
-            let mut words = rest.split_once("file:")?.1.split(|c: char| c.is_whitespace() || "'\",}".contains(c));
-            settings.parent()?.join(words.find(|word| !word.is_empty())?)
-        }
-        None => settings.starts_with("/etc/understudy").then(|| PathBuf::from("/var/lib/understudy"))?,
-    };
-    let socket = Some(state.join(SOCKET)).filter(|socket| socket.exists())?;
+    let socket = Some(state_despite_mistakes(settings)?.join(SOCKET)).filter(|socket| socket.exists())?;
     eprintln!("understudy: warning: {} has a mistake, which `understudy check` shows", settings.display());
     Some(socket)
+}
+
+fn state_despite_mistakes(settings: &Path) -> Option<PathBuf> {
+    let text = String::from_utf8_lossy(&std::fs::read(settings).ok()?).into_owned();
+    match format!("\n{text}").split_once("\nstate:") {
+        Some((_, rest)) => {
+            let mut words = rest.split_once("file:")?.1.split(|c: char| c.is_whitespace() || "'\",}".contains(c));
+            Some(settings.parent()?.join(words.find(|word| !word.is_empty())?))
+        }
+        None => settings.starts_with("/etc/understudy").then(|| DEFAULT_STATE.into()),
+    }
 }
 
 /// The state directory: the one that the command names, or else the configured one.
@@ -259,10 +273,15 @@ fn directory(named: Option<PathBuf>, global: &GlobalArgs) -> Result<PathBuf, Fai
 
 /// The settings, for a command that works on this machine. With `--server` its result would pass for that of the remote daemon.
 fn local_settings(global: &GlobalArgs) -> Result<Loaded, Failure> {
+    refuse_server(global)?;
+    load(&global.config)
+}
+
+fn refuse_server(global: &GlobalArgs) -> Result<(), Failure> {
     if global.server.is_some() {
         return Err(Failure::usage("this command uses the daemon's files: run it on that machine, without --server"));
     }
-    load(&global.config)
+    Ok(())
 }
 
 /// `check --explain`.

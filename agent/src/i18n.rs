@@ -14,6 +14,8 @@ mod pictures;
 mod protection;
 mod reports;
 mod request;
+mod status;
+mod summary;
 mod texts;
 
 pub use alert::{alert_cause, alert_summary};

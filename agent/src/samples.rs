@@ -64,6 +64,7 @@ fn point() -> ImagePoint {
 
 pub fn request() -> Request {
     Request {
+        loss_if_down_ms: None,
         bound_on_clone: None,
         id: "nexus-1".into(),
         pair: pair(),

@@ -23,7 +23,7 @@ const CRATES: [&str; 10] = [
 /// The parts of the core, from below.
 const CORE_LAYERS: [&str; 9] = ["model", "advise", "detect", "run", "decide", "problems", "pair", "step", "view"];
 
-/// The top-level modules of the other layered crates, lowest first. `docs/internals/architecture.md` shows the same order.
+/// The top-level modules of the other layered crates, lowest first.
 const LAYERS: [(&str, &str); 4] = [
     ("agent", "i18n store replica resources process telemetry monitor notices daemon http cli boundary main"),
     (

@@ -233,6 +233,8 @@ async fn pin_the_newest_point(browser: &Browser, reason: &str) -> String {
     browser.reads("is kept until it is unpinned", NOW).await.unwrap();
     browser.fill("[name=reason]", reason).await.unwrap();
     browser.click("[name=confirm]").await.unwrap();
+    browser.reads("Your command was accepted", NOW).await.unwrap();
+    browser.click("main .card a").await.unwrap();
     browser.reads(reason, SOON).await.unwrap();
     point.as_str().unwrap().to_owned()
 }

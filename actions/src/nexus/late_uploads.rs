@@ -106,7 +106,8 @@ impl App<'_> {
         }
         if replaced > 0 {
             let path = path.with_file_name(REPLACED);
-            detail = format!("{detail}; older files that were replaced: {replaced}, listed in {}", path.display());
+            let warning = format!("older files that were replaced: {replaced}, listed in {}", path.display());
+            detail = format!("{detail}; {}", ctx.warn(Some("replaced"), warning).await?);
         }
         Ok(StepDone::with_detail(detail))
     }

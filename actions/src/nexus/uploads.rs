@@ -141,7 +141,8 @@ impl<'a> Uploads<'a> {
         let store = self.store.as_mut().map_err(|why| why.clone())?;
         let is_wanted =
             |blob: &Blob| self.formats.contains_key(&blob.repository) && self.wanted.created.contains(&blob.created);
-        let of_blob = |Blob { repository, path, sha1, size, .. }| Asset {
+        let of_blob = |Blob { repository, path, sha1, size, created, .. }| Asset {
+            blob_created: Some(created),
             repository,
             path,
             checksum: Checksum { sha1, sha256: None },

@@ -313,7 +313,10 @@ impl Checks<'_> {
         canary::refuse_old_data(&survivor, ctx)?;
         summary.items += usize::from(survivor.newest.is_some());
         summary.own += usize::from(survivor.newest.is_some());
-        summary.results.push(canary::describe(&survivor, ctx));
+        if let Some(warning) = canary::unexplained_gap(&survivor, ctx) {
+            ctx.warn(Some("canaries"), warning).await?;
+        }
+        summary.results.push(canary::describe(&survivor));
         Ok(())
     }
 
@@ -366,8 +369,8 @@ impl Checks<'_> {
         // An earlier attempt may have uploaded it. In doubt it is uploaded again, which is harmless.
         if !matches!(self.api.content(&nonce.path).await, Ok(content) if content == nonce.content) {
             if !self.upload(ctx, &nonce).await? {
+                summary.results.push(ctx.warn(Some("limit"), AT_LIMIT.into()).await?);
                 ctx.note(REFUSED, &AT_LIMIT.into()).await?;
-                summary.results.push(AT_LIMIT.into());
                 return Ok(Finding::Nothing);
             }
             let content = self.ask(|| self.api.content(&nonce.path).boxed()).await?;

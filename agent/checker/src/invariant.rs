@@ -1,4 +1,4 @@
-//! The invariants, each with a one-sentence statement. `docs/internals/safety.md` explains how each is enforced and tested.
+//! The invariants, each with a one-sentence statement. `docs/internals/enforcement.md` explains how each is enforced and tested.
 
 use std::collections::BTreeMap;
 use std::fmt;

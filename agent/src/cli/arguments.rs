@@ -15,12 +15,14 @@ pub use init::*;
 const EXIT_CODES: &str = "\
 Exit codes:
   0  done, or everything is healthy
-  1  failed: a run did not succeed, the journal breaks a rule, a scenario or replay differs, the daemon had to end
+  1  failed: a run did not succeed, the journal breaks a rule, a scenario or
+     replay differs, the daemon had to end
   2  a mistake in the command, the configuration or another file
   3  the daemon refused the command
   4  the daemon does not answer
-  5  not everything is healthy, or the run is not over (status --exit-code or --require-protected, report,
-     preflight, notify test, init, capture --dry-run)
+  5  not everything is healthy, or the run is not over (status --exit-code
+     or --require-protected, report, preflight, notify test, init,
+     capture --dry-run)
 
 First steps:
   understudy init --active gz=gz-admin.kubeconfig --standby sh=sh-admin.kubeconfig
@@ -285,6 +287,20 @@ pub enum Command {
     Completions {
         /// The shell.
         shell: Shell,
+    },
+    /// Write one file with what is needed to get help, without secrets.
+    ///
+    /// It has the settings, `check`, `status`, the last report, and the end of the journal and of the log. It also works while the daemon
+    /// is down. Names of hosts, people and artifacts stay in it: read it before you pass it on.
+    #[command(
+        after_help = "Examples:\n  understudy support-bundle\n  kubectl logs POD | kubectl exec -i POD -- understudy support-bundle --log /dev/stdin - >support.tar.gz"
+    )]
+    SupportBundle {
+        /// A new file, or - for the standard output [default: understudy-support-TIME.tar.gz].
+        file: Option<PathBuf>,
+        /// The log of the daemon [default: what journalctl has for the unit understudy].
+        #[arg(long, value_name = "FILE")]
+        log: Option<PathBuf>,
     },
     /// Write the man pages.
     #[command(after_help = "Example:\n  understudy man /usr/local/share/man/man1")]

@@ -8,7 +8,7 @@ use super::outcome::{Exit, Failure, Outcome, print_json, progress};
 use super::status::named_or_only;
 use super::text::request_page;
 use super::typed::{Pairs, to_command};
-use super::{arguments, client, points, repair, wait};
+use super::{arguments, client, objection, points, repair, wait};
 use crate::http::bodies::CommandBody;
 
 /// Sends the command, prints the answer, and follows the run if that was asked for.
@@ -16,6 +16,7 @@ pub async fn send(daemon: &Endpoint, mut typed: arguments::Change, json: bool) -
     let show = |text: &str| progress(json, text);
     let mut answers = Vec::new();
     let waits = typed.waits();
+    let may_ask = matches!(&typed, arguments::Change::Approve { accept, .. } | arguments::Change::Failover { accept, .. } if !accept.yes);
     if let Some((pair, point)) = typed.point_mut() {
         points::resolve(daemon, pair, point, json).await?;
     }
@@ -37,6 +38,9 @@ pub async fn send(daemon: &Endpoint, mut typed: arguments::Change, json: bool) -
     let Some(first) = pairs.first() else {
         return Err(Failure::new(Exit::Refused, anyhow::anyhow!("there is no pair for this command")));
     };
+    if may_ask && !json {
+        objection::ask(daemon, first).await?;
+    }
     if waits
         && matches!(command, OperatorCommand::Drill { .. })
         && let Some(run) = scheduled_drill(daemon, first).await

@@ -11,6 +11,7 @@ use super::outcome::{Exit, Failure, Outcome, print_json, progress};
 use super::status::{fetch, named_or_only};
 use super::text::reading_facts;
 use crate::http::bodies::CommandBody;
+use crate::i18n::Language::English;
 
 /// The arguments.
 pub struct Wanted {
@@ -54,7 +55,7 @@ fn seen(pair: &PairView) -> Page {
     let mut facts = vec![("journal".to_owned(), role(&pair.sites, &pair.role))];
     let open = pair.run.iter().filter(|run| !run.has_ended());
     facts.extend(open.map(|run| ("open run".to_owned(), run.id.to_string())));
-    facts.extend(reading_facts(pair));
+    facts.extend(reading_facts(pair, English));
     let mut page = Page::default();
     page.table("", &facts.into_iter().map(|(name, value)| vec![name, value]).collect::<Vec<_>>());
     page

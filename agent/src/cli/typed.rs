@@ -21,7 +21,7 @@ pub fn to_command(typed: Typed) -> Result<(Pairs, OperatorCommand), String> {
     let named_or_all = |pair: Option<String>| pair.map_or(Pairs::Concerned, |pair| Pairs::One(Some(pair)));
     let (pair, command) = match typed {
         Typed::Approve { request, accept, reason, .. } => {
-            let Accept { accept_unfenced, accept_loss: accept_loss_ms, accept_doubt: accept_doubts } = accept;
+            let Accept { accept_unfenced, accept_loss: accept_loss_ms, accept_doubt: accept_doubts, .. } = accept;
             let request = request.ok_or(UNNAMED)?;
             let pair = pair_of_request(&request)?;
             let request = request.into();
@@ -32,7 +32,7 @@ pub fn to_command(typed: Typed) -> Result<(Pairs, OperatorCommand), String> {
             (pair_of_request(&request)?, OperatorCommand::Deny { request: request.into(), reason, for_ms })
         }
         Typed::Failover { pair, force, reason, accept, .. } => {
-            let Accept { accept_unfenced, accept_loss: accept_loss_ms, accept_doubt: accept_doubts } = accept;
+            let Accept { accept_unfenced, accept_loss: accept_loss_ms, accept_doubt: accept_doubts, .. } = accept;
             (pair, OperatorCommand::Failover { force, reason, accept_unfenced, accept_loss_ms, accept_doubts })
         }
         Typed::Drill(planned) => (planned.pair, OperatorCommand::Drill { reason: planned.reason }),

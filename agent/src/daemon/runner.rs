@@ -21,6 +21,7 @@ use understudy_probes::clock;
 
 use crate::daemon::background::Background;
 use crate::daemon::long_steps::note_progress;
+use crate::monitor::lost;
 use crate::replica::Replica;
 use crate::resources::access::Access;
 use crate::resources::inbox::Inbox;
@@ -93,6 +94,7 @@ impl Runner {
         let key = (pair, order.step);
         if let Some(earlier) = self.tasks.remove(&key) {
             earlier.abort();
+            self.progress.set(key, None);
         }
         let order = Arc::new(order);
         let gate = StepGate {
@@ -135,6 +137,7 @@ impl Runner {
                     }
                     // The point that undoes a restore needs the objects as they are now.
                     if order.step == Step::ShutDown {
+                        lost::list_undone(&ctx).await;
                         exports::before_snapshot(&ctx).await;
                     }
                     // A switchover takes the data of this moment, and Nexus may have been upgraded since the last export.

@@ -17,6 +17,8 @@ messages! {
     use_point_effect(time): "A failover in this outage uses the recovery point of {time}, and loses what came after it. Nexus is prepared on it, and you are asked for approval again. If the failover was denied, both happen only after you lift the denial.", "本次故障的切换将使用 {time} 的恢复点，此后的数据会丢失。Nexus 将基于它重新准备，并再次请求审批。如果已拒绝切换，这两步要在撤销拒绝之后才会进行。";
     do_pin: "Pin", "固定";
     pin_effect(time): "The recovery point of {time} is kept until it is unpinned. Its space grows as the data changes. The pin shows once the next point is taken.", "{time} 的恢复点将一直保留到取消固定，占用的空间会随数据变更而增长。生成下一个恢复点后才会显示为已固定。";
+    pin_accepted: "Your command was accepted", "命令已被接受";
+    pin_accepted_how: "The list of recovery points shows the change once it is stored at the active site.", "变更保存到主用站点之后，恢复点列表才会显示。";
     do_unpin: "Unpin", "取消固定";
     unpin_effect(time): "The recovery point of {time} expires like any other. It may be removed at once.", "{time} 的恢复点将像其他恢复点一样过期，可能立即被删除。";
     do_inspect: "Inspect", "查看";
@@ -38,7 +40,7 @@ messages! {
     no_dry_run(pair, point): "It has no result yet. Reload this page, or run `understudy restore {pair} {point} --dry-run`.", "尚无结果。请刷新此页面，或运行 `understudy restore {pair} {point} --dry-run`。";
     do_restore: "Restore", "还原";
     restore_effect(time, from, to): "All changes in Nexus at {from} since {time} are undone: uploads, deletions, users, settings and upgrades. First Nexus is tried on that point at {to}. Then users have no Nexus while the changes are overwritten. A pinned point keeps the current state.", "{from} 的 Nexus 自 {time} 以来的全部变更都将被撤销：上传、删除、用户、设置和升级。先在 {to} 试运行该恢复点，随后覆盖变更，期间用户无法使用 Nexus。当前状态会保留为一个已固定的恢复点。";
-    type_lost: "The possible loss is above the limit. To accept losing the uploads of at most this long, type", "可能的数据丢失超过上限。如接受最多丢失以下时长的上传，请输入";
+    type_lost: "The possible loss is above the limit, and grows until the takeover. To accept losing the uploads of at most this long, type", "可能的数据丢失超过上限，并会增长到接管为止。如接受最多丢失以下时长的上传，请输入";
     type_undone: "Users keep working until Nexus stops, and those changes are undone too. To accept undoing at most this long, type", "Nexus 停止之前用户仍在使用，这些变更也会被撤销。如接受最多撤销以下时长的变更，请输入";
 
     do_lift_denial: "Lift the denial", "撤销拒绝";

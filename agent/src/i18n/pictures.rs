@@ -29,5 +29,7 @@ messages! {
     changed_after(size): "{size} changed after it", "此后变更了 {size}";
     down_for: "Down for", "已中断";
     loses_up_to: "Loses up to", "最多丢失";
+    loses_if_down(site): "Loss if {site} is down", "{site} 中断时的丢失量";
+    loses_if_cut(loss): "{loss} if it is cut off", "仅链路中断时 {loss}";
     no_data_moves: "nothing", "无";
 }

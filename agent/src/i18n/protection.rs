@@ -1,10 +1,10 @@
 //! The state of a pair, its reasons and its targets in words: the same in `status` and in the web UI.
 
 use understudy_core::{
-    Concern, Gate, PairView, ProtectionState, Purpose, Reading, Reason, RecoveryEstimate, Role, SignalView, Site, Step,
-    StepStatus, VolumeState,
+    ANY_LOSS, Concern, Gate, Next, OperatorCommand, PairView, ProtectionState, Purpose, Reading, Reason,
+    RecoveryEstimate, Role, SignalView, Site, Step, StepStatus, VolumeState,
 };
-use understudy_words::text::date_time;
+use understudy_words::text::{date_time, rounded_up};
 
 use super::language::{Language, messages};
 
@@ -65,6 +65,7 @@ messages! {
     no_recovery_point(site): "There is no recovery point at {site} yet.", "{site} 还没有恢复点。";
     points_fail: "Recovery points are not taken as configured.", "恢复点未能按配置生成。";
     not_drillable: "The takeover is not drilled (clone.drill_on_copy). Only the preflight checks vouch for it.", "接管未经演练（clone.drill_on_copy），仅由预检确认。";
+    consent_has_margin: "The command accepts more than the possible loss, which grows until the takeover.", "命令接受的丢失量大于当前的可能丢失量，因为后者会增长到接管为止。";
     next_step: "Next", "下一步";
     see_also: "Details", "详情";
     uptime: "Up in the last 30 days", "最近 30 天的可用率";
@@ -231,7 +232,14 @@ impl Language {
 
     /// What to wait for, or to do by hand.
     pub(crate) fn advice(self, pair: &PairView) -> Option<String> {
-        pair.protection.advice.as_ref().map(|advice| self.sentence(self.reported(advice)))
+        let advice = self.sentence(self.reported(pair.protection.advice.as_ref()?));
+        let order = match &pair.protection.action {
+            Next::Run { offer } | Next::Choose { or: offer, .. } => Some(&offer.order),
+            Next::Nothing | Next::ByHand { .. } | Next::Wait { .. } => None,
+        };
+        let has_margin =
+            matches!(order, Some(OperatorCommand::Failover { accept_loss_ms: Some(ms), .. }) if *ms != ANY_LOSS);
+        Some(if has_margin { format!("{advice} {}", self.consent_has_margin()) } else { advice })
     }
 
     /// A point in time with its age, which needs no time zone.
@@ -265,7 +273,7 @@ impl Language {
 
     /// A target or an estimate, in whole seconds and without a part that is zero.
     pub(crate) fn rounded(self, ms: u64) -> String {
-        let exact = self.length(ms.div_ceil(1000).saturating_mul(1000));
+        let exact = self.length(rounded_up(ms));
         match exact.split(' ').collect::<Vec<_>>()[..] {
             [number, "分", "00", _] => format!("{number} 分钟"),
             [number, unit, "00", _] => format!("{number} {unit}"),

@@ -20,6 +20,7 @@ messages! {
     data_is_unproven: "It is not proven: not all of it was compared.", "该数据未经证实：尚未全部比较。";
     possible_loss: "Possible loss", "可能的丢失量";
     loses_uploads(loss): "The uploads after that time: at most {loss} so far.", "此后的上传：目前最多 {loss}。";
+    loses_by_case(down, site, cut): "The uploads after that time: at most {down} if {site} is down, however long you wait; at most {cut} so far if only the link is cut.", "此后的上传：如果 {site} 确已中断，无论等待多久，最多 {down}；如果只是链路中断，目前最多 {cut}。";
     loss_unknown_because(why): "Unknown, because {why}.", "未知，原因：{why}。";
     loss_needs_consent(loss): "An approval accepts up to {loss}, its value when the request expires. That is over the limit.", "批准即接受最多 {loss}，即请求过期时的值。这超出了上限。";
     accepts_any_loss: "An approval accepts any loss.", "批准即接受任意的丢失量。";
@@ -108,7 +109,7 @@ impl Language {
         if !request.kind.only_routes() {
             let is_damaged = request.copy.as_ref().is_some_and(|copy| copy.state == CopyState::Differs);
             add(self.data(), self.data_of_request(request, when), is_damaged);
-            add(self.possible_loss(), self.loss_of_request(request), request.needs_loss_consent);
+            add(self.possible_loss(), self.loss_of_request(request, from), request.needs_loss_consent);
             let nexus = match (request.kind, request.ready_since_wall_ms) {
                 (_, Some(_)) => self.nexus_is_ready(to),
                 (RunKind::Takeover, None) => self.nexus_is_prepared(to),
@@ -149,12 +150,15 @@ impl Language {
         [time].into_iter().chain(proof.map(str::to_owned)).chain(promotion).collect::<Vec<_>>().join(" ")
     }
 
-    fn loss_of_request(self, request: &Request) -> String {
+    fn loss_of_request(self, request: &Request, site: &str) -> String {
         let LossBound::AtMost(ms) = request.bound else {
             let why = request.why_unknown.as_deref().map(|why| self.loss_unknown_because(self.reported(why)));
             return format!("{} {}", why.unwrap_or_else(|| self.loss_is_unknown().into()), self.accepts_any_loss());
         };
-        let now = self.loses_uploads(self.rounded(ms));
+        let now = match request.loss_if_down_ms {
+            Some(down_ms) => self.loses_by_case(self.rounded(down_ms), site, self.rounded(ms)),
+            None => self.loses_uploads(self.rounded(ms)),
+        };
         match request.consents().loss {
             Some(LossBound::AtMost(at_expiry)) => format!("{now} {}", self.loss_needs_consent(self.rounded(at_expiry))),
             Some(LossBound::Infinite) | None => now,

@@ -1,4 +1,4 @@
-//! Finds out which artifacts a failover has lost, and adds them to its report. It only reads from Nexus.
+//! Finds out which artifacts a failover has lost or a restore undoes, and adds them to its report. It only reads from Nexus.
 //!
 //! The work that is due follows from the files of the pair's last move, so that it continues after a restart. Start reading at
 //! [`watch`].
@@ -11,17 +11,18 @@ use anyhow::Context as _;
 use jiff::{SignedDuration, Timestamp};
 use serde::Deserialize;
 use tokio::task::spawn_blocking;
-use understudy_actions::ReadContext;
 use understudy_actions::uploads::{Uploads, Wanted, confirmed};
+use understudy_actions::{Context, ReadContext};
 use understudy_clients::nexus::assets::Asset;
 use understudy_clients::nexus::{FileInfo, NexusApi, NexusError};
 use understudy_config::Nexus;
-use understudy_core::{ImagePoint, PairId, PairName, RunId, RunKind, Site};
+use understudy_core::note::SNAPSHOT;
+use understudy_core::{ImagePoint, Notes, PairId, PairName, RecoveryPoint, RunId, RunKind, Site, Step};
 use understudy_probes::clock;
 
 use crate::resources::inbox::Inbox;
 use crate::resources::pair::PairResources;
-use crate::store::report::lost::{ArtifactList, LostArtifacts};
+use crate::store::report::lost::{ArtifactList, Basis, LostArtifacts};
 use crate::store::report::{self, file};
 
 /// Between two checks for work.
@@ -30,6 +31,8 @@ const PAUSE: Duration = Duration::from_secs(5);
 const MAX_PAUSE: Duration = Duration::from_secs(600);
 /// The download of one artifact.
 const DOWNLOAD_WITHIN: Duration = Duration::from_secs(3600);
+/// A restore waits so long for its list.
+const UNDONE_WITHIN: Duration = Duration::from_secs(20);
 /// The clocks of Nexus, Ceph and this machine may differ by this much. More only means more checks.
 const CLOCK_SLACK: SignedDuration = SignedDuration::from_secs(120);
 
@@ -120,13 +123,26 @@ async fn complete(ctx: &ReadContext, last: &Move, nexus: &Nexus) -> anyhow::Resu
             Err(error) => Err(error).context("failed to check the new site"),
         };
     }
-    if lost.only_at_old_site.is_none() {
+    if lost.only_at_old_site.as_ref().is_none_or(|list| list.basis == Basis::Writable) {
         let old =
             NexusApi::open(&nexus.primary, nexus.credentials.as_ref()).await?.with_downloads_within(DOWNLOAD_WITHIN);
-        let list =
-            only_at(ctx, (&old, &new), since, last.kind.is_failover()).await.context("failed to compare both sites")?;
-        lost.only_at_old_site = Some(list);
-        save(state, &last.run, &lost).await?;
+        let takes_writes = old.takes_writes().await?;
+        if !takes_writes || lost.only_at_old_site.is_none() {
+            let basis = match (old.node().await, new.node().await) {
+                (Ok(Some(old)), Ok(Some(new))) if old != new => Basis::Changed,
+                (Err(error), _) | (_, Err(error)) if !matches!(error, NexusError::Status { .. }) => {
+                    return Err(error.into());
+                }
+                _ if takes_writes => Basis::Writable,
+                _ => Basis::Fenced,
+            };
+            let list = only_at(ctx, (&old, &new), since, last.kind.is_failover())
+                .await
+                .context("failed to compare both sites")?;
+            lost.only_at_old_site = Some(ArtifactList { basis, ..list });
+            save(state, &last.run, &lost).await?;
+        }
+        anyhow::ensure!(!takes_writes, "the old site still takes uploads");
     }
     outcome
 }
@@ -142,11 +158,16 @@ async fn save(state: &Path, run: &RunId, lost: &LostArtifacts) -> anyhow::Result
     let count = |list: &Option<ArtifactList>| list.as_ref().map(|list| list.found);
     let (damaged, only_at_old_site) = (count(&lost.damaged), count(&lost.only_at_old_site));
     tracing::info!(%run, damaged, only_at_old_site, "the report now lists the lost artifacts");
-    let (state, run, lost) = (state.to_owned(), run.clone(), lost.clone());
+    let (state, run, mut lost) = (state.to_owned(), run.clone(), lost.clone());
     let write = move || {
         let mut report = report::read(&state, Some(&run))?.context("the journal does not have the run")?;
         anyhow::ensure!(report.ended_wall_ms.is_some(), "the run has not ended");
-        report.lost_artifacts = Some(lost.clone());
+        let earlier = report.lost_artifacts.take().and_then(|lost| lost.only_at_old_site);
+        if report.course.is_returning && earlier != lost.only_at_old_site {
+            lost.only_at_old_site =
+                earlier.or(lost.only_at_old_site).map(|list| ArtifactList { basis: Basis::Changed, ..list });
+        }
+        report.add_lost(lost.clone());
         file::save(&state, &report)?;
         // Last, because it marks the work as done.
         Ok(lost.save(&state, &run)?)
@@ -171,7 +192,7 @@ async fn damaged(ctx: &ReadContext, api: &NexusApi, wanted: Wanted) -> Result<Ar
             }
             match intact {
                 Some(true) => {}
-                Some(false) => list.add(&asset.repository, &asset.path),
+                Some(false) => list.add(asset),
                 None => list.unverified += 1,
             }
         }
@@ -213,11 +234,43 @@ async fn only_at(
                 false => new.known(&asset.name()).await?.is_some_and(is_same),
             };
             if !is_there {
-                list.add(&asset.repository, &asset.path);
+                list.add(asset);
+            } else if modified(new, &asset).await? > modified(old, &asset).await? {
+                list.add_uploaded_again(&asset);
             }
         }
     }
-    Ok(finished(list))
+    Ok(finished(ArtifactList { unnamed: uploads.unnamed(), ..list }))
+}
+
+async fn modified(api: &NexusApi, asset: &Asset) -> Result<Option<Timestamp>, NexusError> {
+    Ok(api.known(&asset.name()).await?.and_then(|known| known.last_modified))
+}
+
+/// Lists the uploads that a restore is about to undo. It goes on without the list if Nexus is down or slow.
+pub async fn list_undone(ctx: &Context) {
+    let listed = async {
+        let nexus = ctx.pair.nexus.as_ref().context("the pair has no Nexus")?;
+        let name = Notes::of(&ctx.input.notes).get(Step::Clone, &SNAPSHOT).ok().flatten().unwrap_or_default();
+        let since = RecoveryPoint::named(&name)
+            .map_or(Ok(Timestamp::MIN), |point| Timestamp::from_millisecond(point.taken_ms))?;
+        let api = NexusApi::open(&nexus.primary, nexus.credentials.as_ref()).await?;
+        let mut uploads = Uploads::at(ctx, Site::Remote, &api, Wanted::between(since, Timestamp::MAX)).await?;
+        let mut list = ArtifactList::default();
+        while let Some(batch) = uploads.next_batch().await? {
+            for asset in batch {
+                list.checked += 1;
+                confirmed(&api, asset).await?.into_iter().for_each(|asset| list.add(asset));
+            }
+        }
+        let lost = LostArtifacts { undone: Some(finished(list)), ..LostArtifacts::default() };
+        lost.save(&ctx.state, &ctx.input.run).map_err(anyhow::Error::from)
+    };
+    if let Err(error) =
+        tokio::time::timeout(UNDONE_WITHIN, Box::pin(listed)).await.map_err(anyhow::Error::from).flatten()
+    {
+        tracing::info!(run = %ctx.input.run, "the uploads that the restore undoes are not listed: {error:#}");
+    }
 }
 
 fn finished(mut list: ArtifactList) -> ArtifactList {

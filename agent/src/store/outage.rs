@@ -2,9 +2,9 @@
 //!
 //! Start reading at [`OutageSpan::see`].
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use understudy_core::{AlertKind, Ending, Now, Record, Step, StepResult, Verdict};
+use understudy_core::{AlertKind, Ending, Evidence, Now, Reading, Record, Step, StepResult, Verdict};
 use understudy_words::text::between;
 
 use crate::store::journal::Entry;
@@ -27,6 +27,10 @@ struct Current {
     /// The first approval request.
     asked_ms: Option<i64>,
     route_ttl_s: Option<u64>,
+    /// The first hold-down since the last sign of life.
+    held_ms: Option<i64>,
+    /// For each probe that has become Up, the first hold-down after that.
+    held_after_up_ms: BTreeMap<String, Option<i64>>,
 }
 
 #[derive(Debug, Clone)]
@@ -34,6 +38,7 @@ struct Takeover {
     /// None if the pair was healthy when the run began.
     outage_began: Option<Now>,
     run_began: Now,
+    down_since_ms: Option<i64>,
     asked_ms: Option<i64>,
     /// A prepared run has begun before its approval.
     started_ms: i64,
@@ -53,10 +58,31 @@ pub struct OutageTimes {
     pub served_ms: Option<i64>,
 }
 
+impl Current {
+    fn follow_hold(&mut self, record: &Record, at_ms: i64) {
+        match record {
+            Record::HoldDownBegan { .. } => self
+                .held_after_up_ms
+                .values_mut()
+                .chain([&mut self.held_ms])
+                .for_each(|held| *held = held.or(Some(at_ms))),
+            Record::SignOfLife { .. } => self.held_ms = None,
+            Record::Signal { probe, to: Reading::Up, .. } => drop(self.held_after_up_ms.insert(probe.clone(), None)),
+            _ => {}
+        }
+    }
+
+    fn down_since_ms(&self, evidence: &Evidence) -> Option<i64> {
+        let mut of_quorum = evidence.signals.iter().filter_map(|signal| self.held_after_up_ms.get(&signal.name));
+        of_quorum.try_fold(self.held_ms?, |latest, held| Some(latest.max((*held)?)))
+    }
+}
+
 impl OutageSpan {
     /// Takes the next record of the pair.
     pub fn see(&mut self, Entry { record, at, .. }: &Entry) {
         let current = &mut self.current;
+        current.follow_hold(record, at.wall_ms);
         let takeover = self.takeover.as_mut().filter(|run| !run.has_ended);
         match (record, takeover) {
             (Record::Verdict { to: Verdict::Up, .. }, _) if current.alerted.is_none() => *current = Current::default(),
@@ -92,6 +118,7 @@ impl OutageSpan {
                 self.takeover = run.kind.takes_over().then(|| Takeover {
                     outage_began: current.alerted.or(current.first_sign),
                     run_began: run.started,
+                    down_since_ms: current.down_since_ms(&run.evidence),
                     asked_ms: current.asked_ms,
                     started_ms: at.wall_ms,
                     route_ttl_s: current.route_ttl_s.unwrap_or(0),
@@ -137,7 +164,12 @@ impl OutageSpan {
         self.takeover.as_ref()?.outage_began
     }
 
-    /// From then until that run had switched every route, plus the route's TTL. None until then.
+    /// Since when its site had been down without a sign of life. A late probe or a restart begins only the hold-down again.
+    pub fn down_since_ms(&self) -> Option<i64> {
+        self.takeover.as_ref()?.down_since_ms
+    }
+
+    /// From the start of that outage until the run had switched every route, plus the route's TTL. None until then.
     pub fn recovery_ms(&self) -> Option<u64> {
         let run = self.takeover.as_ref()?;
         let until_served = between(run.outage_began.unwrap_or(run.run_began), run.served?);

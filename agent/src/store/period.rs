@@ -16,6 +16,7 @@ use jiff::{Timestamp, ToSpan as _};
 pub use self::content::{DAY_MS, Day, PairPeriod, PeriodReport, RunSummary, uptime};
 pub use self::ledger::{Ledger, Recent};
 use crate::store::journal::{JournalError, Routine, read_some_from};
+use crate::store::report::lost::LostArtifacts;
 
 /// A calendar month or year in UTC.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -73,5 +74,11 @@ pub fn read(
         ledger.see(entry);
         false
     })?;
-    Ok(ledger.report(&period.name, is_running))
+    let mut report = ledger.report(&period.name, is_running);
+    for run in report.pairs.iter_mut().flat_map(|pair| &mut pair.runs) {
+        if let Some((results, lost)) = run.targets.as_mut().zip(LostArtifacts::load(directory, &run.run)) {
+            results.add_lost(&lost);
+        }
+    }
+    Ok(report)
 }

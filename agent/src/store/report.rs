@@ -9,6 +9,7 @@ pub mod file;
 pub mod lost;
 mod old_site;
 mod results;
+mod summary;
 mod text;
 
 use std::path::Path;
@@ -18,7 +19,7 @@ use understudy_core::RunId;
 use crate::store::journal::{Entry, JournalError, Routine, read_some_from};
 use account::{Account, Search};
 pub use content::{Answered, Loss, Moment, OldSiteReport, Outcome, Report, Stages, StepReport};
-pub use results::{Results, approver};
+pub use results::{FoundLoss, Results, approver};
 
 /// The report of `run`; none if these entries do not hold its start.
 pub fn report(entries: &[Entry], run: &RunId) -> Option<Report> {
@@ -34,13 +35,16 @@ pub fn report(entries: &[Entry], run: &RunId) -> Option<Report> {
 /// # Errors
 /// If the journal cannot be read.
 pub fn read(directory: &Path, run: Option<&RunId>) -> Result<Option<Report>, JournalError> {
-    let mut report = account(directory, run)?.and_then(Account::report);
-    if let Some(Report { run, lost_artifacts: Some(lost), .. }) = &mut report
-        && let Some(stored) = lost::LostArtifacts::load(directory, run)
+    Ok(account(directory, run)?.and_then(|account| with_lists(directory, account)))
+}
+
+fn with_lists(directory: &Path, account: Account) -> Option<Report> {
+    let mut report = account.report()?;
+    if let Some(stored) = report.lost_artifacts.as_ref().and_then(|_| lost::LostArtifacts::load(directory, &report.run))
     {
-        *lost = stored;
+        report.add_lost(stored);
     }
-    Ok(report)
+    Some(report)
 }
 
 /// Reads the journal twice: which records belong to the report is known only once the run begins, and there may be a million

@@ -1,5 +1,6 @@
 //! The binary itself: its exit codes, its daemon, its socket, its signals.
 
+mod support;
 mod upkeep;
 
 use std::fs;

@@ -3,7 +3,7 @@
 use understudy_core::{FenceMethod, LossBound, Request, RequestKind, SiteNames};
 
 use crate::sites::{from, to};
-use crate::text::duration;
+use crate::text::{duration, rounded_up};
 
 /// What is asked.
 #[must_use]
@@ -39,7 +39,7 @@ pub fn if_unfenced(request: &Request) -> &'static str {
 #[must_use]
 pub fn loss(bound: LossBound, why_unknown: Option<&str>) -> String {
     match (bound, why_unknown) {
-        (LossBound::AtMost(ms), _) => format!("at most {}", duration(ms)),
+        (LossBound::AtMost(ms), _) => format!("at most {}", duration(rounded_up(ms))),
         (LossBound::Infinite, None) => "unknown".into(),
         (LossBound::Infinite, Some(why)) => format!("unknown, because {why}"),
     }

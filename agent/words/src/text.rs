@@ -8,6 +8,7 @@ use std::fmt::Write as _;
 use std::io::Write as _;
 
 use understudy_core::{COPY, ImagePoint, Now, Phase, Run};
+use unicode_width::UnicodeWidthStr as _;
 
 use crate::people::{for_people, zone};
 
@@ -62,6 +63,16 @@ pub fn duration(ms: u64) -> String {
     }
 }
 
+/// `ms`, rounded up to what [`duration`] shows, and to a second. A bound must not be rounded down.
+pub fn rounded_up(ms: u64) -> u64 {
+    let unit = match ms {
+        0..3_600_000 => 1000,
+        3_600_000..86_400_000 => 60_000,
+        _ => 3_600_000,
+    };
+    ms.div_ceil(unit).saturating_mul(unit)
+}
+
 /// The time from `from` to `to`, in milliseconds: by the clock that suspend and clock steps do not change, within one boot.
 pub fn between(from: Now, to: Now) -> u64 {
     if from.boot_id == to.boot_id {
@@ -95,12 +106,12 @@ impl Page {
         let rows: Vec<Vec<_>> =
             rows.iter().map(|row| row.iter().map(|cell| for_people(&one_line(cell))).collect()).collect();
         let columns = rows.iter().map(Vec::len).max().unwrap_or(0);
-        let width = |column: usize| rows.iter().filter_map(|row| row.get(column)).map(|c| c.chars().count()).max();
+        let width = |column: usize| rows.iter().filter_map(|row| row.get(column)).map(|c| c.width()).max();
         let widths: Vec<usize> = (0..columns).map(|column| width(column).unwrap_or(0)).collect();
         for row in &rows {
             let mut line = indent.to_owned();
             for (cell, width) in row.iter().zip(&widths) {
-                let _ = write!(line, "{cell:<width$}  ");
+                let _ = write!(line, "{}  ", padded(cell, *width));
             }
             self.0.push_str(line.trim_end());
             self.0.push('\n');
@@ -125,6 +136,11 @@ impl From<Page> for String {
     fn from(page: Page) -> String {
         page.0
     }
+}
+
+/// `text` with spaces up to `width` columns. A Chinese character takes two.
+pub fn padded(text: &str, width: usize) -> String {
+    text.to_owned() + &" ".repeat(width.saturating_sub(text.width()))
 }
 
 /// A bar of `width` characters, filled as far as `done` of `whole`.

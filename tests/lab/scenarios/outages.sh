@@ -195,7 +195,7 @@ old_site_returns() { # KIND TURN
   fi
   fact fences "$(jq -s . "$fences")"
   fact alerts "$(seen '[.alerts[]?.kind]')"
-  fact reported "$(understudy_ report --json | jq '[.. | .two_writers_ms? | numbers][0]')"
+  fact reported "$(understudy_ report --json | jq '[.. | .observed_ms? | numbers][0]')"
 }
 # Notes for how long after its first answer a accepted uploads. A request counts as answered from its start on.
 is_fenced_after() { # WAY COMMAND...

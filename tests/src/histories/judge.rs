@@ -5,6 +5,7 @@
 mod alerts;
 mod loss;
 mod neighbour;
+mod report;
 mod retention;
 mod secret;
 
@@ -52,6 +53,7 @@ pub struct Judge {
     pub uploads: Uploads,
     pub retention: retention::Retention,
     old_site: loss::OldSite,
+    failovers: report::Failovers,
     renewal: Option<secret::Renewal>,
     /// When something was last done to the sites, or a run that may stop Nexus has ended.
     pub disturbed_at: Duration,
@@ -234,6 +236,7 @@ impl Judge {
         if let Err(fault) = self.check_points(record, sites.world()) {
             self.broken.get_or_insert(fault);
         }
+        self.follow_failovers(record, sites);
         match record {
             Record::RunStarted { run, .. } => {
                 (self.run, self.run_began_at, self.has_switched) = (Some((**run).clone()), now(), false);
@@ -351,6 +354,7 @@ impl Judge {
         self.broken.take().map_or(Ok(()), Err)?;
         self.judge_effects(sites.world())?;
         self.check_neighbour(sites, neighbour_serves)?;
+        self.watch_failover(sites, serving);
         self.old_site.watch(sites, serving[Side::A.index()]);
         let is_served = serving[sites.routed().index()] && !sites.is_route_split();
         let unfit = sites.world().ceph.unfit_to_serve(Side::B).filter(|_| serving[Side::B.index()]);

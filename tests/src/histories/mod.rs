@@ -31,7 +31,7 @@ use self::play::Played;
 
 /// The commands that change nothing at the sites or in a running daemon, or only write files for its start. `uninstall` works
 /// only without a daemon.
-const NOT_PLAYED: [&str; 20] = [
+const NOT_PLAYED: [&str; 21] = [
     "uninstall",
     "run",
     "witness",
@@ -49,6 +49,7 @@ const NOT_PLAYED: [&str; 20] = [
     "why",
     "points",
     "history",
+    "support-bundle",
     "report",
     "journal",
     "help",

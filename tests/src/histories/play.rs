@@ -245,6 +245,8 @@ impl Play<'_> {
         }
         self.read_records();
         self.operator.hosts.borrow().iter().try_for_each(|host| check_journal(&host.state))?;
+        let reports = self.judge.borrow_mut().check_figures(&self.operator.hosts.borrow()[0].state)?;
+        (0..reports).for_each(|_| self.count("checked report"));
         self.judge.borrow().check_secret(self.sites)?;
         self.count(&format!("end {:?}", pair.protection.state));
         let is_protected = pair.protection.state == ProtectionState::Protected;

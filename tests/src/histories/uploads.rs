@@ -153,6 +153,23 @@ impl Uploads {
         self.consents.retain(|consent| consent.until.is_none());
     }
 
+    /// When each file was uploaded to gz before `until` that `served` lacks, in order. What an earlier run has lost does not count.
+    pub fn missing(&self, served: &Content, until: Duration) -> Vec<Duration> {
+        let from = self
+            .consents
+            .iter()
+            .filter_map(|consent| consent.until)
+            .filter(|end| *end < until)
+            .fold(self.home_at, Duration::max);
+        let is_missing = |(path, writes): &(&String, &Vec<Write>)| {
+            matches!(&writes[..], [only] if only.site == Side::A && (from..until).contains(&only.at))
+                && content_of(served, path).is_none()
+        };
+        let mut times = Vec::from_iter(self.files.iter().filter(is_missing).map(|(_, writes)| writes[0].at));
+        times.sort_unstable();
+        times
+    }
+
     /// The first file of which users get what they must not.
     pub fn wrong(&self, served: &Content) -> Option<String> {
         self.files.iter().find_map(|(path, writes)| {

@@ -1,4 +1,4 @@
-//! Finds the newest canary that was replicated completely, and measures the loss with it.
+//! Finds the newest canary that was replicated completely, and checks the age of the data with it.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use understudy_clients::nexus::NexusApi;
 use understudy_clients::nexus::assets::Asset;
 use understudy_config::{NexusAspect, Probe, ProbeKind};
 use understudy_core::note::WRITTEN_UNTIL;
-use understudy_core::{LossBound, Step, bound_after, millis, signed};
+use understudy_core::{Step, millis, signed};
 
 use crate::nexus::nonce::Nonce;
 use crate::{Context, StepError};
@@ -14,9 +14,6 @@ use crate::{Context, StepError};
 /// This many of the newest canaries are downloaded. Those of the last half minute are expected to be empty, and each
 /// further one is older by one period of the canary probe.
 const MAX_DOWNLOADS: usize = 40;
-
-/// The period to assume if the canary probe runs in another daemon.
-const USUAL_PERIOD: Duration = Duration::from_secs(30);
 
 /// For canaries that a snapshot has caught before their content was on the disk.
 const SLACK: Duration = Duration::from_secs(60);
@@ -58,9 +55,7 @@ pub(super) fn refuse_old_data(survivors: &ReplicatedCanaries, ctx: &Context) -> 
     let (Some(newest), Some(until_ms), Some(probe)) = (survivors.newest, written_until, probe(ctx)) else {
         return Ok(());
     };
-    // The probe counts as Up until it has failed `fall` times.
-    let longest_gap = (probe.period.0 + probe.timeout.0) * (probe.fall + 1) + SLACK;
-    if newest.as_millisecond() >= until_ms.saturating_sub(signed(millis(longest_gap))) {
+    if newest.as_millisecond() >= until_ms.saturating_sub(signed(millis(longest_gap(probe)))) {
         return Ok(());
     }
     Err(StepError::permanent(format!(
@@ -70,57 +65,31 @@ pub(super) fn refuse_old_data(survivors: &ReplicatedCanaries, ctx: &Context) -> 
     )))
 }
 
-/// The newest canary, compared with the reported loss.
-pub(super) fn describe(survivors: &ReplicatedCanaries, ctx: &Context) -> String {
-    let ReplicatedCanaries { newest, broken, listed } = survivors;
+/// A warning if a promoted copy lacks canaries that the named loss does not explain.
+pub(super) fn unexplained_gap(survivors: &ReplicatedCanaries, ctx: &Context) -> Option<String> {
+    let data_ms = ctx.input.points.iter().map(|point| point.source_time_ms).min().flatten()?;
+    let gap = Duration::from_millis(data_ms.saturating_sub(survivors.newest?.as_millisecond()).try_into().ok()?);
+    let seconds = gap.as_secs();
+    (ctx.input.kind.is_failover() && gap > longest_gap(probe(ctx)?) + ctx.pair.writeback_window.0).then(|| {
+        format!("the newest canary is {seconds} s older than the copy: either Nexus took no uploads in that time, or more is lost than was reported")
+    })
+}
+
+pub(super) fn describe(ReplicatedCanaries { newest, broken, listed }: &ReplicatedCanaries) -> String {
     let lost = if *broken > 0 { format!(", {broken} newer ones lost their content") } else { String::new() };
-    let Some(newest) = newest else {
-        return format!("no canary was replicated completely ({listed} listed)");
-    };
-    let (loss, newest) = (measured(*newest, ctx), newest.strftime("%Y-%m-%d %H:%M:%S UTC"));
-    match loss {
-        None if ctx.input.kind.swaps_roles() => format!("newest canary of {newest}{lost}"),
-        None => format!("newest canary of {newest}{lost}; the reported loss is {}", named(ctx)),
-        Some(loss) => {
-            let over = if loss.exceeds(bound_after(named(ctx), period(ctx))) {
-                "; THIS IS MORE THAN WAS REPORTED: either no canary could be written for that long, or the reported bound was wrong"
-            } else {
-                ""
-            };
-            format!(
-                "newest canary of {newest}{lost}; measured by it, at most {loss} were lost, {} were reported{over}",
-                named(ctx)
-            )
-        }
+    match newest.map(|newest| newest.strftime("%Y-%m-%d %H:%M:%S UTC")) {
+        Some(newest) => format!("newest canary of {newest}{lost}"),
+        None => format!("no canary was replicated completely ({listed} listed)"),
     }
 }
 
-fn named(ctx: &Context) -> LossBound {
-    ctx.input.bound.unwrap_or(LossBound::Infinite)
-}
-
-/// How often a canary is written.
-fn period(ctx: &Context) -> Duration {
-    probe(ctx).map_or(USUAL_PERIOD, |probe| probe.period.0)
+/// The probe counts as Up until it has failed `fall` times.
+fn longest_gap(probe: &Probe) -> Duration {
+    (probe.period.0 + probe.timeout.0) * (probe.fall + 1) + SLACK
 }
 
 fn probe(ctx: &Context) -> Option<&Probe> {
     ctx.pair.probes.iter().find(|probe| probe.kind == ProbeKind::Nexus(NexusAspect::Canary))
-}
-
-/// The loss according to the newest canary. The reported loss is `end − source time + write-back window + clock error`;
-/// the data really reaches to the canary instead of to `source time − write-back window`.
-///
-/// Both times are by the clock of the active site. There is one canary per period, so the result may be too large by
-/// one period.
-fn measured(newest: jiff::Timestamp, ctx: &Context) -> Option<LossBound> {
-    let LossBound::AtMost(named) = named(ctx) else { return None };
-    let points: Option<Vec<i64>> = ctx.input.points.iter().map(|point| point.source_time_ms).collect();
-    let oldest = points?.into_iter().min()?;
-    let behind = oldest - newest.as_millisecond();
-    let window = i64::try_from(ctx.pair.writeback_window.0.as_millis()).ok()?;
-    let loss = i64::try_from(named).ok()?.saturating_add(behind).saturating_sub(window);
-    Some(LossBound::AtMost(u64::try_from(loss).unwrap_or(0)))
 }
 
 #[cfg(test)]
@@ -133,44 +102,26 @@ mod tests {
     use crate::testing::{Gate, context, pair, yaml};
 
     #[test]
-    fn the_loss_that_a_canary_shows_is_reported_with_the_expected_one() {
-        // Snapshot at 100 s, end of the active site at 130 s: 30 s of age and 35 s of write-back are reported.
-        let words = |written: i64| message(written, LossBound::AtMost(65_000), Some(100_000));
+    fn a_promoted_copy_without_its_last_canaries_gets_a_warning() {
+        let warning = |written| {
+            let newest = jiff::Timestamp::from_millisecond(written).ok();
+            unexplained_gap(&ReplicatedCanaries { newest, broken: 0, listed: 1 }, &ctx())
+        };
 
-        assert_eq!(
-            words(70_000),
-            "newest canary of 1970-01-01 00:01:10 UTC; measured by it, at most 60.0 s were lost, 65.0 s were reported"
-        );
-        // Canaries are written every 30 s: one period more proves nothing yet.
-        assert!(words(35_000).ends_with("at most 95.0 s were lost, 65.0 s were reported"));
-        assert!(
-            words(34_000).contains("at most 96.0 s were lost, 65.0 s were reported; THIS IS MORE THAN WAS REPORTED")
-        );
-    }
-
-    #[test]
-    fn where_no_bound_was_known_nothing_is_measured() {
-        for (bound, source) in [(LossBound::Infinite, Some(100_000)), (LossBound::AtMost(65_000), None)] {
-            let words = message(70_000, bound, source);
-
-            assert!(words.starts_with("newest canary of 1970-01-01 00:01:10 UTC; the reported loss is"), "{words}");
-        }
+        assert_eq!(warning(685_000), None);
+        assert!(warning(684_000).unwrap().starts_with("the newest canary is 216 s older"));
     }
 
     #[test]
     fn that_none_came_over_is_said() {
-        let ctx = ctx(LossBound::AtMost(1), Some(1));
-
-        let words = describe(&ReplicatedCanaries { listed: 3, broken: 3, newest: None }, &ctx);
+        let words = describe(&ReplicatedCanaries { listed: 3, broken: 3, newest: None });
 
         assert_eq!(words, "no canary was replicated completely (3 listed)");
     }
 
     #[test]
     fn a_clone_without_the_canaries_from_before_its_point_fails_its_check() {
-        let mut ctx = ctx(LossBound::AtMost(1), Some(900_000));
-        Arc::make_mut(&mut ctx.pair).probes =
-            vec![yaml("{ name: disk, nexus: canary, period: 30s, timeout: 10s, fall: 2 }")];
+        let mut ctx = ctx();
         let input = Arc::make_mut(&mut ctx.input);
         input.step = Step::Check;
         input.notes.insert("check/written-until".into(), "900000".into());
@@ -182,21 +133,17 @@ mod tests {
         assert_eq!([passes(720_000), passes(719_999)], [true, false]);
     }
 
-    fn message(written: i64, bound: LossBound, source: Option<i64>) -> String {
-        let newest = Some(jiff::Timestamp::from_millisecond(written).unwrap());
-        describe(&ReplicatedCanaries { newest, broken: 0, listed: 1 }, &ctx(bound, source))
-    }
-
-    fn ctx(bound: LossBound, source_time_ms: Option<i64>) -> Context {
+    fn ctx() -> Context {
         let mut ctx = context(pair(""), Step::Verify, &Arc::<Gate>::default());
+        Arc::make_mut(&mut ctx.pair).probes =
+            vec![yaml("{ name: disk, nexus: canary, period: 30s, timeout: 10s, fall: 2 }")];
         let input = Arc::get_mut(&mut ctx.input).unwrap();
-        input.bound = Some(bound);
         input.points = vec![ImagePoint {
             image: "pool/image".into(),
             newest_complete: Some(1),
             mid_sync: false,
             snapshot: Some(1),
-            source_time_ms,
+            source_time_ms: Some(900_000),
         }];
         ctx
     }

@@ -43,6 +43,12 @@ pub async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         return Err(StepError::permanent("the settings have no route_check any more: put it back, or skip the step"));
     };
     let mut view = View::of(ctx, check).await?;
+    if nonce::was_refused(ctx) {
+        let site = view.destination;
+        let warning =
+            format!("Nexus took no artifact that shows which site answers: see for yourself that users reach {site}");
+        ctx.warn(Some("nonce"), warning).await?;
+    }
     let deadline = Instant::now() + check.within.0;
     let mut poller = Poller::until(deadline);
     loop {
@@ -241,12 +247,6 @@ impl<'a> View<'a> {
         }
         if let Some(sought) = &self.nonce {
             results.push(format!("the nonce came back through {}", sought.public.url));
-        }
-        if nonce::was_refused(self.ctx) {
-            let site = self.destination;
-            results.push(format!(
-                "Nexus took no artifact that shows which site answers: see for yourself that users reach {site}"
-            ));
         }
         for server in &self.resolvers {
             let state = if server.shows(&self.expected, false) {

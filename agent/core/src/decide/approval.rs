@@ -37,6 +37,7 @@ impl PairContext<'_> {
             expires_ms: (now + ttl).boot_ms,
             expires_wall_ms: (now + ttl).wall_ms,
             bound,
+            loss_if_down_ms: self.loss_if_down_ms().filter(|_| request_kind == RequestKind::Failover),
             bound_at_expiry,
             needs_loss_consent: bound_at_expiry.exceeds(self.loss_limit()),
             escalated: false,

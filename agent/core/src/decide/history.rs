@@ -121,9 +121,10 @@ impl PairContext<'_> {
         }
         if self.watch.verdict == Verdict::Up {
             let there = self.site(Site::Remote);
-            return Err(Refusal::new(format!(
-                "{there} is up: `understudy restore {pair} {point}` takes it back to that point"
-            )));
+            return Err(Refusal::new(match self.rules.plan.clone {
+                Some(_) => format!("{there} is up: `understudy restore {pair} {point}` takes it back to that point"),
+                None => format!("{there} is up: `understudy inspect {pair} {point}` opens that point"),
+            }));
         }
         let why = "an operator chose another recovery point";
         let uses_it = |run: &Run| run.named_point().or(run.cloned_point()) == Some(point);

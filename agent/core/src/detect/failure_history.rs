@@ -112,6 +112,9 @@ pub(crate) struct AlertInputs {
     /// When a hold-down was last running, in milliseconds of `Now::boot_ms`.
     #[serde(default)]
     pub held_ms: Option<u64>,
+    /// When the first hold-down since the last sign of life began.
+    #[serde(default)]
+    pub first_held_ms: Option<u64>,
     /// Whether a page or a request has reported this outage since the start.
     pub outage_reported: bool,
     /// When the alerts, the copy's age and the text of the outage were brought up to date, in milliseconds of `Now::boot_ms`.

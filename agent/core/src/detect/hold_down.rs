@@ -44,6 +44,8 @@ impl PairContext<'_> {
         if may_begin && self.durable.role.active_site() == Site::Remote {
             let next_round_ms = self.now.boot_ms + round_ms(self.rules);
             self.watch.hold = Some(Hold { since: self.now, rounds: 0, next_round_ms, alive: false });
+            let first_ms = self.watch.inputs.first_held_ms.filter(|at_ms| seen.life_ms < Some(*at_ms));
+            self.watch.inputs.first_held_ms = first_ms.or(Some(self.now.boot_ms));
             self.journal(Record::HoldDownBegan { pair: self.name() });
         }
     }

@@ -26,6 +26,14 @@ impl PairContext<'_> {
         }
     }
 
+    /// The bound at the start of the first hold-down. A site that is down has lost no more. None if a witness has settled that.
+    pub fn loss_if_down_ms(&self) -> Option<u64> {
+        let hold =
+            self.watch.hold.filter(|_| self.rules.plan.purpose.is_failover() && self.served_until().is_none())?;
+        let LossBound::AtMost(ms) = self.bound() else { return None };
+        ms.checked_sub(millis(self.now.since(self.watch.inputs.first_held_ms.unwrap_or(hold.since.boot_ms))))
+    }
+
     /// What a takeover on the chosen `point` would lose.
     pub fn bound_on(&self, point: RecoveryPoint) -> LossBound {
         let points: Vec<_> = self.rules.images.iter().map(|image| ImagePoint::cloned(image.clone(), point)).collect();

@@ -319,6 +319,7 @@ impl WatchState {
         if (&before.probes, &before.witnesses, &before.aims) != (&rules.probes, &rules.witnesses, &rules.aims) {
             self.seen = Observations::new(rules, now);
             self.inputs.probes.clear();
+            self.inputs.first_held_ms = None;
             self.warned.clear();
             self.hold = None;
         }

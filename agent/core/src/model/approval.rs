@@ -61,6 +61,9 @@ pub struct Request {
     pub expires_wall_ms: i64,
     /// The loss bound when it was made; in `status`, now.
     pub bound: LossBound,
+    /// The loss in milliseconds if the site is down, and not only cut off. It does not grow, and no gate uses it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub loss_if_down_ms: Option<u64>,
     /// The loss bound when it expires: what an approver accepts.
     pub bound_at_expiry: LossBound,
     /// Whether the bound is over the limit, so that the answer must accept it explicitly.

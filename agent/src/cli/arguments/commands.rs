@@ -67,8 +67,8 @@ pub enum Change {
     },
     /// Start Nexus at the standby site on a clone of the newest data, check it, and remove it.
     ///
-    /// Users and the active site are not affected. It shows that a failover would work, and how long it would take. The pair
-    /// needs `takeover: clone`.
+    /// Users and the active site are not affected. It shows that a failover would work, and how long it would take. A pair that
+    /// promotes needs `clone.drill_on_copy`.
     #[command(after_help = "Example:\n  understudy drill nexus-ddrs --wait")]
     Drill(Planned),
     /// Move the service back to the site that it was taken over from.
@@ -373,6 +373,9 @@ pub struct Accept {
     /// Accept a doubt of the check of Nexus. The request names each.
     #[arg(long, value_name = "NAME")]
     pub accept_doubt: Vec<String>,
+    /// Do not ask if the daemon advises against it. Without a terminal it never asks.
+    #[arg(long)]
+    pub yes: bool,
 }
 
 /// Whether the command waits for the run.

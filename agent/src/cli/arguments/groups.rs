@@ -9,7 +9,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
     ("Planned work", &["drill", "switchover", "pause", "resume", "silence", "repair"]),
     ("Setup", &["init", "check", "preflight", "notify", "run", "reload", "uninstall"]),
     ("Rarely needed", &["declare", "trust-copy", "unblock", "capture", "witness", "journal"]),
-    ("Tools", &["test", "replay", "schema", "completions", "man"]),
+    ("Tools", &["support-bundle", "test", "replay", "schema", "completions", "man"]),
 ];
 
 /// `command` with that list in place of clap's own.
@@ -19,7 +19,7 @@ pub fn grouped(command: clap::Command) -> clap::Command {
         let _ = writeln!(list, "{title}:");
         for subcommand in names.iter().filter_map(|name| command.find_subcommand(name)) {
             let about = subcommand.get_about().map(ToString::to_string).unwrap_or_default();
-            let _ = writeln!(list, "  {:<12} {about}", subcommand.get_name());
+            let _ = writeln!(list, "  {:<14} {about}", subcommand.get_name());
         }
         list.push('\n');
     }

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use understudy_core::{
-    Concern, MISROUTED, Next, Now, PairView, Problem, Purpose, Request, Role, Run, Step, StepStatus,
+    AlertSeverity, Concern, MISROUTED, Next, Now, PairView, Problem, Purpose, Request, Role, Run, Step, StepStatus,
 };
 use understudy_words::sites::role;
-use understudy_words::text::{Page, between, date_time, duration};
+use understudy_words::text::{Page, between, date_time, padded};
 
 use super::figures::{figures, phase_words};
 use crate::i18n::Language::{self, English};
@@ -26,18 +26,18 @@ pub(super) fn pair_page(
     lines.extend(reasons(pair, now, language));
     lines.extend(language.choice_words(pair, now.wall_ms).map(|text| format!("  {text}")));
     lines.extend(request_lines(pair, now, language));
-    lines.extend(holds(pair));
+    lines.extend(holds(pair, language));
     lines.extend(alerts(pair, now, complete, language));
     if !complete {
-        lines.extend(open_run(pair, now));
-        lines.extend(step_details(pair, progress));
-        lines.extend(summary(pair, now));
+        lines.extend(open_run(pair, now, language));
+        lines.extend(step_details(pair, progress, language));
+        lines.extend(summary(pair, now, language));
     }
     let next = next_lines(pair, language);
     let room = max_lines.map_or(usize::MAX, |max| max.saturating_sub(next.len()).max(3));
     if lines.len() > room {
         let left_out = lines.split_off(room - 1).len();
-        lines.push(format!("  ({left_out} more lines with --verbose)"));
+        lines.push(language.more_lines(left_out));
     }
     let mut page = Page::default();
     lines.iter().chain(&next).for_each(|line| page.line(line));
@@ -60,12 +60,10 @@ fn headline(pair: &PairView, language: Language) -> String {
         }
         Purpose::Route | Purpose::Failover => {
             let role = match &pair.role {
-                Role::Moving { run } if pair.run.as_ref().is_none_or(Run::has_ended) => {
-                    format!("run {run} was abandoned")
-                }
-                _ => role(&pair.sites, &pair.role),
+                Role::Moving { run } if pair.run.as_ref().is_none_or(Run::has_ended) => language.run_was_abandoned(run),
+                _ => language.reported(&role(&pair.sites, &pair.role)),
             };
-            format!("{}  {state}  {role}, mode {}", pair.name, pair.mode)
+            language.pair_headline(&pair.name, state, role, pair.mode)
         }
     }
 }
@@ -87,31 +85,31 @@ fn reasons(pair: &PairView, now: Now, language: Language) -> Vec<String> {
 fn request_lines(pair: &PairView, now: Now, language: Language) -> Vec<String> {
     let Some(request) = &pair.request else { return Vec::new() };
     let question = language.question(request, &pair.sites);
-    let left = English.rounded(request.expires_ms.saturating_sub(now.boot_ms));
-    let again = if request.escalated { " (asked again)" } else { "" };
-    let mut lines = vec![format!("  APPROVAL REQUEST {}: {question}{again} It expires in {left}.", request.id)];
+    let left = language.rounded(request.expires_ms.saturating_sub(now.boot_ms));
+    let again = if request.escalated { language.is_asked_again() } else { "" };
+    let mut lines = vec![language.request_headline(&request.id, question, again, left)];
     for line in language.request_lines(request, &pair.sites, &|ms| language.moment(ms, now.wall_ms)) {
         let label = if line.is_warning { line.label.to_uppercase() } else { line.label.to_owned() };
-        lines.push(format!("    {label:<13}  {}", line.text));
+        lines.push(format!("    {}  {}", padded(&label, 13), line.text));
     }
     lines
 }
 
 /// What an operator has switched off, or planned.
-fn holds(pair: &PairView) -> Vec<String> {
+fn holds(pair: &PairView, language: Language) -> Vec<String> {
     let name = &pair.name;
     let pause = pair.pause.iter().map(|pause| {
         let end = pause.until_wall_ms.map_or_else(|| format!("`understudy resume {name}`"), date_time);
-        format!("  PAUSED by {} ({}) until {end}", English.person(&pause.by), pause.reason)
+        language.paused_line(language.person(&pause.by), language.given_reason(&pause.reason), end)
     });
     let silence = pair.silence.iter().map(|silence| {
         let until = date_time(silence.until_wall_ms.unwrap_or_default());
-        let by = English.person(&silence.by);
-        format!("  SILENCED by {by} ({}) until {until}; `understudy silence {name} --end` ends it", silence.reason)
+        let by = language.person(&silence.by);
+        language.silenced_line(by, language.given_reason(&silence.reason), until, name)
     });
     let planned = pair.planned.iter().map(|plan| {
         let at = date_time(plan.at_wall_ms);
-        format!("  switchover planned for {at} by {}; `understudy switchover {name} --cancel` drops it", plan.by)
+        language.planned_line(at, language.person(&plan.by), name)
     });
     pause.chain(silence).chain(planned).collect()
 }
@@ -127,52 +125,58 @@ fn alerts(pair: &PairView, now: Now, complete: bool, language: Language) -> Vec<
     let here = format!("understudy status {}", pair.name);
     let alerts = pair.alerts.iter().filter(|alert| !is_described(alert));
     let line = |alert: &understudy_core::Alert| {
-        let age = duration(u64::try_from(now.wall_ms.saturating_sub(alert.since_wall_ms)).unwrap_or(0));
-        let silenced = if alert.silenced { ", silenced" } else { "" };
+        let age = language.length(u64::try_from(now.wall_ms.saturating_sub(alert.since_wall_ms)).unwrap_or(0));
+        let silenced = if alert.silenced { language.is_silenced() } else { "" };
         let text = match language {
             Language::Chinese => format!("{} `{}`", alert_cause(alert, language), alert.command),
             English if alert.command == here => alert.text(),
             English => alert.full_text(),
         };
-        format!("  ALERT {} ({}, {age} ago{silenced}): {text}", alert.kind, alert.severity)
+        let severity = if alert.severity == AlertSeverity::Critical { language.critical() } else { language.warning() };
+        language.alert_line(alert.kind, language.key_or(alert.severity, severity), age, silenced, text)
     };
     alerts.map(line).collect()
 }
 
-fn open_run(pair: &PairView, now: Now) -> Option<String> {
+fn open_run(pair: &PairView, now: Now, language: Language) -> Option<String> {
     let is_shown = |run: &&Run| !run.has_ended() && (pair.request.is_none() || !run.is_preparing());
     let run = pair.run.as_ref().filter(is_shown)?;
     let done = run.steps.iter().filter(|entry| entry.status.is_over()).count();
-    let running: Vec<&str> = run.running().map(|(step, ..)| step.spec().title).collect();
-    let now_at = if running.is_empty() { String::new() } else { format!("; now: {}", running.join(", ")) };
-    let time = duration(between(run.started, now));
+    let running: Vec<String> = run.running().map(|(step, ..)| language.reported(step.spec().title)).collect();
+    let now_at = if running.is_empty() { String::new() } else { language.now_at(running.join(", ")) };
+    let time = language.length(between(run.started, now));
     // Until it stops Nexus, nothing else shows a restore.
-    let kind = if run.kind.is_restore() { " (restore of production)" } else { "" };
-    let phase = phase_words(pair, run);
-    Some(format!("  run {}{kind}: {phase}, {done} of {} steps, {time}{now_at}", run.id, run.steps.len()))
+    let kind = if run.kind.is_restore() { language.of_production() } else { "" };
+    let phase = phase_words(pair, run, language);
+    Some(language.run_line(format!("{}{kind}", run.id), phase, done, run.steps.len(), time + &now_at))
 }
 
 /// What the running steps report, and why a step waits for another try.
-fn step_details(pair: &PairView, progress: Option<&BTreeMap<Step, String>>) -> Vec<String> {
+fn step_details(pair: &PairView, progress: Option<&BTreeMap<Step, String>>, language: Language) -> Vec<String> {
     let steps = pair.run.iter().filter(|run| !run.has_ended() && !run.is_preparing()).flat_map(|run| &run.steps);
     let detail = |entry: &understudy_core::StepEntry| match &entry.status {
-        StepStatus::Running { attempt: 1, .. } => Some(format!("    {}", progress?.get(&entry.step)?)),
-        StepStatus::Running { attempt, .. } => Some(format!("    try {attempt}: {}", progress?.get(&entry.step)?)),
-        StepStatus::Waiting { message, .. } => {
-            Some(format!("    {} has failed, and is tried again: {message}", entry.step))
+        StepStatus::Running { attempt: 1, .. } => {
+            Some(format!("    {}", language.reported(progress?.get(&entry.step)?)))
         }
+        StepStatus::Running { attempt, .. } => {
+            Some(language.try_line(attempt, language.reported(progress?.get(&entry.step)?)))
+        }
+        StepStatus::Waiting { message, .. } => Some(language.retry_line(entry.step, language.reported(message))),
         _ => None,
     };
     steps.filter_map(detail).collect()
 }
 
 /// The figures of a standby, while no request has them.
-fn summary(pair: &PairView, now: Now) -> Vec<String> {
+fn summary(pair: &PairView, now: Now, language: Language) -> Vec<String> {
     if pair.role != Role::AtRemote || pair.request.is_some() {
         return Vec::new();
     }
     let mut page = Page::default();
-    page.table("  ", &figures(pair, now).into_iter().map(|(name, value)| vec![name.into(), value]).collect::<Vec<_>>());
+    page.table(
+        "  ",
+        &figures(pair, now, language).into_iter().map(|(name, value)| vec![name.into(), value]).collect::<Vec<_>>(),
+    );
     page.lines().map(str::to_owned).collect()
 }
 
@@ -181,10 +185,10 @@ fn next_lines(pair: &PairView, language: Language) -> Vec<String> {
     let (advice, command) = (language.advice(pair), pair.protection.next.clone());
     let lines = match pair.protection.action {
         Next::ByHand { .. } | Next::Choose { .. } | Next::Wait { .. } if advice.is_some() => {
-            [("next: ", advice), ("see:  ", command)]
+            [(language.next_label(), advice), (language.see_label(), command)]
         }
-        _ => [("", advice), ("next: ", command)],
+        _ => [("", advice), (language.next_label(), command)],
     };
-    let deny = ("or:   ", pair.request.as_ref().map(Request::deny_command));
+    let deny = (language.or_label(), pair.request.as_ref().map(Request::deny_command));
     lines.into_iter().chain([deny]).filter_map(|(label, text)| Some(format!("  {label}{}", text?))).collect()
 }

@@ -1,62 +1,62 @@
 //! The newest reading of both sites as text.
 
 use understudy_core::{CloneUsage, ImageRole, PairView, Routed, Site, SiteReading, TargetReading, VolumeState, Writes};
-use understudy_words::text::duration;
+
+use crate::i18n::Language;
 
 /// A name and a text for each site, for the route, and for the age of the reading.
-pub fn reading_facts(pair: &PairView) -> Vec<(String, String)> {
+pub fn reading_facts(pair: &PairView, language: Language) -> Vec<(String, String)> {
     let Some(reading) = &pair.reading else { return Vec::new() };
     let name = |site| pair.sites.argument(site);
     let route = match reading.sites.route {
-        Routed::Here => format!("points to {}", name(Site::Local)),
-        Routed::There => format!("points to {}", name(Site::Remote)),
-        Routed::Unreadable => "cannot be read with these settings".into(),
+        Routed::Here => language.points_to(name(Site::Local)),
+        Routed::There => language.points_to(name(Site::Remote)),
+        Routed::Unreadable => language.route_is_unreadable().into(),
         Routed::Unknown if reading.sites.targets.iter().any(|target| target.site.is_some()) => {
             let each = reading.sites.targets.iter().map(|TargetReading { name: target, site, .. }| match site {
-                Some(site) => format!("{target} points to {}", name(*site)),
-                None => format!("{target} is unknown"),
+                Some(site) => format!("{target} {}", language.points_to(name(*site))),
+                None => language.target_is_unknown(target),
             });
             each.collect::<Vec<_>>().join("; ")
         }
-        Routed::Unknown => "unknown: it does not answer, or does not point to one site".into(),
+        Routed::Unknown => language.route_is_unknown().into(),
     };
-    let sites =
-        [Site::Remote, Site::Local].map(|site| (format!("at {}", name(site)), describe(reading.sites.at(site))));
-    let rest = [("route".to_owned(), route), ("sites read".to_owned(), format!("{} ago", duration(reading.age_ms)))];
+    let sites = [Site::Remote, Site::Local]
+        .map(|site| (language.site_row(name(site)), describe(reading.sites.at(site), language)));
+    let rest = [
+        (language.route_row().to_owned(), route),
+        (language.sites_read_row().to_owned(), language.time_ago(reading.age_ms)),
+    ];
     sites.into_iter().chain(rest).collect()
 }
 
-fn describe(site: &SiteReading) -> String {
+fn describe(site: &SiteReading, language: Language) -> String {
     let nexus = match site.nexus {
-        Writes::Accepted => "Nexus takes writes",
-        Writes::Refused => "Nexus is read-only",
-        Writes::NoAnswer => "Nexus does not answer",
-        Writes::Unknown => "Nexus does not say whether it takes writes",
+        Writes::Accepted => language.nexus_writes(),
+        Writes::Refused => language.nexus_read_only(),
+        Writes::NoAnswer => language.nexus_silent(),
+        Writes::Unknown => language.nexus_unclear(),
     };
     let volume = match &site.volume {
-        VolumeState::Unknown => "its claim could not be read".into(),
-        VolumeState::Absent => "there is no claim".into(),
-        VolumeState::Mirrored => "its claim leads to the mirrored image".into(),
-        VolumeState::Overwritten { image } => {
-            format!("its claim leads to {image}, which a return or a restore has partly overwritten")
-        }
+        VolumeState::Unknown => language.claim_unread().into(),
+        VolumeState::Absent => language.claim_absent().into(),
+        VolumeState::Mirrored => language.claim_mirrored().into(),
+        VolumeState::Overwritten { image } => language.claim_overwritten(image),
         VolumeState::Clone(clone) => {
             let usage = match clone.usage {
-                CloneUsage::Prepared => "has never served",
-                CloneUsage::Served => "has served",
-                CloneUsage::Unmarked => "may have served",
+                CloneUsage::Prepared => language.clone_unused(),
+                CloneUsage::Served => language.clone_served(),
+                CloneUsage::Unmarked => language.clone_unmarked(),
             };
-            format!("its claim leads to the clone {}, which {usage}", clone.image)
+            language.claim_of_clone(&clone.image, usage)
         }
-        VolumeState::Other { image: Some(image) } => {
-            format!("its claim leads to {image}, which is not the pair's image")
-        }
-        VolumeState::Other { image: None } => "it does not use the pair's image".into(),
+        VolumeState::Other { image: Some(image) } => language.claim_of_other(image),
+        VolumeState::Other { image: None } => language.other_volume().into(),
     };
     let roles = site.roles.iter().map(|(image, role)| match role {
-        ImageRole::Primary => format!("; {image} is primary"),
-        ImageRole::NonPrimary => format!("; {image} is not primary"),
-        ImageRole::NotMirrored => format!("; {image} is not mirrored"),
+        ImageRole::Primary => language.image_is_primary(image),
+        ImageRole::NonPrimary => language.image_not_primary(image),
+        ImageRole::NotMirrored => language.image_not_mirrored(image),
     });
     format!("{nexus}; {volume}{}", roles.collect::<String>())
 }

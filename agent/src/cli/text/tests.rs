@@ -25,6 +25,25 @@ fn a_status_shows_signals_hold_down_loss_witnesses_and_closed_gates() {
 }
 
 #[test]
+fn a_chinese_status_has_no_english_outside_of_commands_and_quotations() {
+    let changes: [fn(&mut PairView); 4] = [
+        |_| {},
+        |pair| *pair = crate::samples::with_history(),
+        |pair| pair.request = Some(request()),
+        |pair| pair.run = Some(crate::samples::run()),
+    ];
+    for (change, verbose) in changes.into_iter().flat_map(|change| [(change, false), (change, true)]) {
+        let text = status_text(&status(change), verbose, Language::Chinese);
+
+        let own: String = text.split(['“', '”']).step_by(2).collect();
+        let mut words =
+            own.lines().filter_map(|line| line.split("understudy ").next()).flat_map(|line| line.split(' '));
+        let english = ["is", "of", "at", "ago", "for", "the", "mode", "loss", "min", "next:", "run", "steps,"];
+        assert_eq!(words.find(|word| english.contains(word)), None, "{text}");
+    }
+}
+
+#[test]
 fn a_status_names_a_clock_that_is_off() {
     let text = |ms| status_text(&status(|pair| pair.clock_error_ms = Some(ms)), false, crate::i18n::Language::English);
 

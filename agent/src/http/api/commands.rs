@@ -5,7 +5,7 @@
 use axum::extract::Path;
 use axum::http::StatusCode;
 use axum::response::Response;
-use understudy_core::{PairName, PairView, View};
+use understudy_core::{OperatorCommand, PairName, PairView, View};
 
 use super::forms::{Fields, see};
 use super::slots::FullBody;
@@ -53,8 +53,16 @@ pub async fn carry_out(
         action.command(pair, &Form { reason, hours: hours.parse().ok(), loss, path, is_dry_run: dry_run == "yes" });
     let command =
         command.ok_or_else(|| refuse(StatusCode::BAD_REQUEST, language.missing(), language.action_needs_reason()))?;
+    // The page of the pair shows a pin only once it is stored.
+    let is_pin = matches!(command, OperatorCommand::Pin { .. } | OperatorCommand::PinNow { .. });
     let answer = state.command(caller, PairName::from(pair.name.as_str()), command).await;
     answer.map_err(|error| browser.error_page(error, &back))?;
+    if is_pin {
+        return Ok(html(
+            StatusCode::OK,
+            note(language.pin_accepted(), language.pin_accepted_how(), Some(&back), &browser.reader),
+        ));
+    }
     Ok(see(&browser.reader.link(&back)))
 }
 

@@ -256,7 +256,10 @@ async fn command(
     Authenticated(caller): Authenticated,
     FullBody(body): FullBody,
 ) -> Result<Json<AnswerBody>, ApiError> {
-    let unreadable = |why| ApiError::error(StatusCode::BAD_REQUEST, format!("failed to read the command: {why}"));
+    const EXAMPLE: &str = r#"{"pair":"nexus","order":{"order":"approve","request":"nexus-req1"}}"#;
+    let unreadable = |why| {
+        ApiError::error(StatusCode::BAD_REQUEST, format!("failed to read the command: {why}. An example is {EXAMPLE}"))
+    };
     let CommandBody { pair, command } = CommandBody::read(&body).map_err(unreadable)?;
     let answer = state.command(caller, pair, command).await?;
     Ok(Json(AnswerBody { answer }))

@@ -69,7 +69,15 @@ pub fn card(pair: &PairView, request: &Request, now: Now, action: &str, reader: 
             h2 { (one_line(&language.question(request, &pair.sites))) }
             dl.large {
                 @if let Some(ms) = since_ms { div.bad { dt { (language.down_for()) } dd { (language.rounded(now.wall_ms.abs_diff(ms))) } } }
-                div class=(if request.needs_loss_consent { "bad" } else { "warn" }) { dt { (language.loses_up_to()) } dd { (loss) } }
+                div class=(if request.needs_loss_consent { "bad" } else { "warn" }) {
+                    @if let Some(ms) = request.loss_if_down_ms {
+                        dt { (one_line(&language.loses_if_down(old_and_new_site(pair, language).0))) }
+                        dd { "≤ " (language.rounded(ms)) }
+                        dd.other { (language.loses_if_cut(&loss)) }
+                    } @else {
+                        dt { (language.loses_up_to()) } dd { (loss) }
+                    }
+                }
             }
             // What speaks against an approval is read before its button.
             (list(true))

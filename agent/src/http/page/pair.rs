@@ -54,7 +54,7 @@ pub fn pair(status: &Status, pair: &PairView, traces: &Traces, days: &Days, read
         ("actions", actions(pair, reader)),
         ("alerts", alerts(pair, language)),
         ("warnings", warnings(pair, language)),
-        ("probes", Some(probes(pair, traces, language))),
+        ("probes", Some(probes(pair, traces, now, language))),
         ("conditions", (moves && pair.role == Role::AtRemote).then(|| conditions(pair, language))),
         ("run", late),
         (

@@ -2,6 +2,7 @@
 
 use maud::{Markup, html};
 use understudy_core::{Authority, Ending, Purpose, RunKind};
+use understudy_words::people::{local_time, zone};
 use understudy_words::text::{date_time, one_line};
 
 use super::days::{bar, date};
@@ -97,7 +98,7 @@ fn summary(report: &PeriodReport, pair: &PairPeriod, language: Language) -> Mark
                     dt { (good) }
                     dd { (pair.headline_share().map_or("–".into(), percent)) }
                     @if pair.unobserved_ms > 0 && pair.purpose != Purpose::Watch {
-                        @let share = percent(pair.good_ms() * 10_000 / observed_ms.max(1));
+                        @let share = percent(pair.good_share());
                         dd.soft.small { (language.of_observed(share, language.length(observed_ms))) }
                     }
                 }
@@ -192,8 +193,8 @@ fn table(title: &str, columns: &[&str], rows: &[Markup], language: Language) -> 
 }
 
 fn when(wall_ms: i64) -> Markup {
-    let time = date_time(wall_ms);
-    html! { td { time { (date(wall_ms)) } " " time { (time.get(11..16).unwrap_or_default()) } } }
+    let local = local_time(wall_ms, &zone());
+    html! { td { @for part in local.split(' ') { time { (part) } " " } } }
 }
 
 fn outages(pair: &PairPeriod, language: Language) -> Markup {
@@ -222,7 +223,7 @@ fn moves(pair: &PairPeriod, language: Language) -> Markup {
                         (run.run) (language.semicolon()) (one_line(&language.authority_words(&run.authority)))
                         @if let Some(ms) = run.took_ms { (language.semicolon()) (language.run_took(language.length(ms))) }
                     }
-                    @for row in run.targets.iter().flat_map(|results| results.rows(language)) {
+                    @for row in run.targets.iter().flat_map(|results| results.rows(from, language)) {
                         div {
                             (row.name) (language.colon()) strong { (row.result) } (language.semicolon())
                             (language.target_column()) (language.colon()) (row.target) " " (super::report::verdict(row.met, language))

@@ -59,7 +59,7 @@ pub fn points(pair: &PairView, recent: &Recent, now: Now, reader: &Reader) -> Op
 fn axis(history: &HistoryView, recent: &Recent, now: Now, language: Language) -> Markup {
     let age = |at_ms: i64| u64::try_from(now.wall_ms.saturating_sub(at_ms)).unwrap_or(0);
     let span_ms = history.points.first().map_or(0, |oldest| age(oldest.point.taken_ms)).max(10_000) * 5 / 4;
-    let share = |age_ms: u64| 98.0 - 96.0 * logarithmic(age_ms, (span_ms / 2000).max(5000), span_ms);
+    let share = |age_ms: u64| 98.0 - 96.0 * logarithmic(age_ms, (span_ms / 200).max(10 * MINUTE_MS), span_ms);
     let x = |at_ms: i64| format!("{:.1}%", share(age(at_ms)));
     let drills = recent.runs.iter().filter(|run| run.kind == RunKind::Drill);
     let drills = drills.map(|run| (run, run.at_wall_ms.saturating_add_unsigned(run.took_ms.unwrap_or(0))));

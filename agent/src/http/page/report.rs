@@ -6,7 +6,7 @@ use understudy_words::text::{one_line, time_of_day};
 use super::frame::{Page, Reader, file};
 use super::state::Tone;
 use super::trend;
-use crate::i18n::{Language, diagnostic};
+use crate::i18n::{Language, diagnostic, with_code};
 use crate::store::report::{Outcome, Report, StepReport};
 
 /// The page.
@@ -30,6 +30,7 @@ fn title(report: &Report, language: Language) -> String {
 
 fn parts(report: &Report, language: Language, reader: Option<&Reader>) -> Vec<(String, Markup)> {
     let mut parts = vec![("head".to_owned(), head(report, language, reader))];
+    parts.extend(cautions(report, language).map(|part| ("cautions".to_owned(), part)));
     parts.extend(results(report, language).map(|part| ("results".to_owned(), part)));
     parts.extend(lost(report, language).map(|part| ("lost".to_owned(), part)));
     parts.extend([
@@ -65,8 +66,23 @@ pub(super) fn verdict(met: Option<bool>, language: Language) -> Markup {
     }
 }
 
+fn cautions(report: &Report, language: Language) -> Option<Markup> {
+    let cautions = report.cautions(language);
+    (!cautions.is_empty())
+        .then(|| html! { div.card { dl.decision.warning { @for one in &cautions { (fact(one, language)) } } } })
+}
+
+fn fact((name, value, quote): &(&str, String, &str), language: Language) -> Markup {
+    html! {
+        div {
+            dt { (name) }
+            dd { (one_line(value)) @if !value.is_empty() && !quote.is_empty() { (language.colon()) } (diagnostic(quote, language)) }
+        }
+    }
+}
+
 fn results(report: &Report, language: Language) -> Option<Markup> {
-    let rows = report.targets.as_ref()?.rows(language);
+    let rows = report.targets.as_ref()?.rows(report.old_site_name(language), language);
     Some(html! {
         div.card {
             h2 { (language.targets_and_results()) }
@@ -90,7 +106,7 @@ fn lost(report: &Report, language: Language) -> Option<Markup> {
             @for (title, list) in &lists {
                 div {
                     h3 { (one_line(title)) }
-                    p.soft.small { (list.map_or(language.list_pending().into(), |list| list.summary(language))) }
+                    p.soft.small { (report.list_words(*list, language)) }
                 }
                 @if let Some(list) = list.filter(|list| list.found > 0) {
                     table.events {
@@ -107,9 +123,6 @@ fn head(report: &Report, language: Language, reader: Option<&Reader>) -> Markup 
     let title = title(report, language);
     let pair = &report.pair;
     let run = &report.run;
-    let from = report.sites.remote.as_deref().unwrap_or(language.the_active_site());
-    let to = report.sites.local.as_deref().unwrap_or(language.the_standby_site());
-    let achieved = language.achieved(report.kind, from, to).filter(|_| report.outcome == Outcome::Succeeded);
     let word = match report.outcome {
         Outcome::UnderWay => "under way",
         Outcome::Stuck => "stuck",
@@ -121,11 +134,7 @@ fn head(report: &Report, language: Language, reader: Option<&Reader>) -> Markup 
         div.hero {
             @if let Some(reader) = reader { a.small.screen href=(reader.link(&format!("/pairs/{pair}"))) { "← " (pair) } }
             div.line { h1 { (title) } (result_badge(word, report.is_unfenced(), language)) }
-            p {
-                (one_line(&language.run_kind(report.kind, from, to)))
-                @if let Some(achieved) = achieved { (language.colon()) (one_line(&achieved)) }
-                @if let Some(why) = &report.why { (language.colon()) (diagnostic(why, language)) }
-            }
+            @for sentence in report.summary(language) { p { (with_code(&sentence)) } }
             p.soft.small.screen { (language.print()) }
             @if let Some(reader) = reader {
                 a.small.screen href=(reader.link(&format!("/runs/{run}/file"))) download={ (run) ".html" } { (language.save()) }
@@ -145,15 +154,7 @@ fn facts(report: &Report, language: Language) -> Markup {
                 @for (name, took) in times {
                     div { dt { (name) } dd.price { (language.length(took)) } }
                 }
-                @for (name, value, quote) in report.facts(language) {
-                    div {
-                        dt { (name) }
-                        dd {
-                            (one_line(&value)) @if !value.is_empty() && !quote.is_empty() { (language.colon()) }
-                            (diagnostic(quote, language))
-                        }
-                    }
-                }
+                @for one in report.facts(language) { (fact(&one, language)) }
             }
         }
     }

@@ -58,12 +58,19 @@ async fn the_report_gains_each_list_as_soon_as_its_site_can_be_read() {
     assert_eq!(lost().only_at_old_site, None);
     assert!(std::fs::read_to_string(&text).unwrap().contains("only gz has: Not known yet"));
 
+    serve(&mut nexus.primary, Some(&OLD_SITE[..2])).await;
+    complete(&ctx, &last, &nexus).await.unwrap_err();
+
+    let early = std::fs::read_to_string(&text).unwrap();
+    assert!(early.contains("still took uploads") && !early.contains("none found"), "{early}");
+
     serve(&mut nexus.primary, Some(OLD_SITE)).await;
     complete(&ctx, &last, &nexus).await.unwrap();
 
     assert_eq!(listed(lost().only_at_old_site).unwrap(), ["empty.jar", "late.jar", "replaced.jar"]);
     let text = std::fs::read_to_string(&text).unwrap();
     assert!(text.contains("3 of 4 recent artifacts") && text.contains("releases  late.jar"), "{text}");
+    assert!(text.contains("40 s; uploads that only gz had: 3  met"), "{text}");
 }
 
 /// Points `place` to a Nexus with these files, or to one that is down.
@@ -91,6 +98,8 @@ async fn answer(
                 .to_string()
                 .into_response()
         }
+        "/service/rest/v1/status/writable" if files == OLD_SITE => StatusCode::SERVICE_UNAVAILABLE.into_response(),
+        "/service/rest/v1/status/writable" => StatusCode::OK.into_response(),
         "/service/rest/v1/assets" => {
             assert_eq!(query["repository"], "releases");
             let n: usize = query.get("continuationToken").map_or(0, |token| token.parse().unwrap());

@@ -142,10 +142,14 @@ impl PairPeriod {
         self.good_ms() * 10_000 / self.total_ms().max(1)
     }
 
-    /// The [`uptime`] of a watched service, or else the [`good_share`](Self::good_share).
+    /// The [`uptime`] of a watched service, or else the share of the observed time in which it was protected.
     #[must_use]
     pub fn headline_share(&self) -> Option<u64> {
-        if self.purpose == Purpose::Watch { uptime(&self.days) } else { Some(self.good_share()) }
+        if self.purpose == Purpose::Watch {
+            uptime(&self.days)
+        } else {
+            (self.good_ms() * 10_000).checked_div(self.time_ms.values().sum())
+        }
     }
 
     /// The time in which it was protected or up.

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use understudy_core::{
-    AlertKind, FenceOutcome, JournalView, PairName, Phase, ProtectionState, Purpose, Record, SiteNames, millis,
+    AlertKind, FenceOutcome, JournalView, PairName, Phase, ProtectionState, Purpose, Record, SiteNames, Writes, millis,
 };
 use understudy_words::text::{between, ended_at};
 
@@ -51,6 +51,8 @@ struct Tally {
     span: OutageSpan,
     /// The record that started the open run.
     run: Option<u64>,
+    /// The same for the last run that has taken over.
+    last_move: Option<u64>,
     losses: Vec<(i64, Option<u64>)>,
     /// What was counted last of a watched service, oldest first. A later record may correct it.
     stretches: VecDeque<Stretch>,
@@ -230,8 +232,20 @@ impl Ledger {
         let at_wall_ms = entry.at.wall_ms;
         tally.span.see(entry);
         match &entry.record {
-            Record::RunStarted { .. } => tally.run = Some(seq),
+            Record::RunStarted { run, .. } => {
+                (tally.run, tally.last_move) = (Some(seq), run.is_moving().then_some(seq).or(tally.last_move))
+            }
             Record::RunEnded { .. } => self.close_run(name),
+            Record::OldSiteRead { writes: Writes::Accepted, .. } => {
+                let last = tally
+                    .runs
+                    .iter_mut()
+                    .rfind(|run| run.kind.takes_over())
+                    .filter(|run| Some(run.seq) == tally.last_move);
+                last.and_then(|run| run.targets.as_mut())
+                    .into_iter()
+                    .for_each(|results| results.old_site_wrote_wall_ms = Some(at_wall_ms));
+            }
             Record::Alerted { alert, .. } if alert.kind == AlertKind::Outage => {
                 let site = alert.site.clone();
                 let cause = alert.cause.clone();
@@ -278,7 +292,12 @@ impl Ledger {
             },
             unfenced: matches!(run.fence, Some(FenceOutcome::Unconfirmed { .. })),
             ready_after_ms: run.ready_after_ms(),
-            targets: Results::of(run, self.view.settings_of(name), &tally.span),
+            targets: Results::of(
+                run,
+                self.view.settings_of(name),
+                &tally.span,
+                self.view.stored(name).and_then(|stored| stored.clock_error_ms),
+            ),
         };
         for outage in tally.outage.iter_mut().chain(tally.outages.last_mut()) {
             outage.took_ms = tally.span.recovery_from(outage.at_wall_ms).or(outage.took_ms);

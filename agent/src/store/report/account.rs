@@ -6,16 +6,16 @@
 use std::collections::BTreeMap;
 
 use understudy_core::{
-    Authority, CopyStatus, Drill, DurablePair, Ending, Evidence, Mode, Now, PairName, PairPolicy, Phase, Record,
-    RequestId, Run, RunId, SiteNames, Step, StepEntry, StepStatus, Verdict,
+    Authority, CopyStatus, Drill, DurablePair, Ending, Evidence, LossBound, Mode, Now, PairName, PairPolicy, Phase,
+    Record, RequestId, Run, RunId, SiteNames, Step, StepEntry, StepStatus, Verdict,
 };
 use understudy_words::records::{sentence, step_word};
 use understudy_words::text::{between, ended_at};
 
-use super::content::{Answered, Loss, Moment, Outcome, Report, Stages, StepReport};
+use super::content::{Answered, Course, Loss, Moment, Outcome, Report, Stages, StepReport};
 use super::lost::LostArtifacts;
 use super::old_site::OldSiteAccount;
-use super::results::{Results, approver};
+use super::results::{Results, approver, loss_until};
 use crate::store::evidence::evidence_digest;
 use crate::store::expected::step_ms;
 use crate::store::journal::Entry;
@@ -126,6 +126,8 @@ pub struct Account {
     drill: Option<Drill>,
     /// What the last approval request before the run rested on.
     evidence: Option<Evidence>,
+    /// When the run got its authority, and what it could lose then.
+    decided: Option<(i64, LossBound)>,
     tries: BTreeMap<Step, u32>,
     answers: Vec<Answered>,
     timeline: Vec<Moment>,
@@ -153,6 +155,7 @@ impl Account {
             verdict: None,
             drill: None,
             evidence: None,
+            decided: None,
             tries: BTreeMap::new(),
             answers: vec![],
             timeline: vec![],
@@ -201,7 +204,11 @@ impl Account {
             Record::Requested { request } if self.run().is_none_or(Run::is_preparing) => {
                 self.evidence = Some(request.evidence.clone());
             }
-            Record::RunStarted { .. } => self.drill = self.pair.drill,
+            Record::RunStarted { run, .. } => {
+                let end_ms = run.served_until_wall_ms.unwrap_or(entry.at.wall_ms);
+                let loss = loss_until(run, &run.evidence.points, end_ms, self.pair.clock_error_ms);
+                (self.drill, self.decided) = (self.pair.drill, Some((entry.at.wall_ms, loss)));
+            }
             Record::Intent { run, step, .. } if *run == self.range.run => *self.tries.entry(*step).or_default() += 1,
             Record::RunEnded { run, .. } if *run == self.range.run => self.end = End::Ended,
             Record::Answered { request, by, answer, .. } => self.answers.push(Answered {
@@ -215,7 +222,7 @@ impl Account {
         let is_automatic = self.range.rules.as_ref().is_none_or(|rules| rules.mode != Mode::Confirm);
         let is_of_auto = matches!(entry.record, Record::Shadow { .. } | Record::Blocked { .. });
         if let Some(what) = sentence(&entry.record, &self.range.sites).filter(|_| is_automatic || !is_of_auto) {
-            let after_ms = between(began, entry.at);
+            let (after_ms, what) = (between(began, entry.at), without_measured_loss(&what));
             self.timeline.push(Moment { seq: entry.seq, at_wall_ms: entry.at.wall_ms, after_ms, what });
         }
     }
@@ -235,15 +242,39 @@ impl Account {
         let state = self.pair.run.take().filter(|run| run.id == self.range.run)?;
         let state = &state;
         let approved = self.evidence.as_ref().filter(|_| matches!(state.authority, Authority::Approved { .. }));
+        let (decided_wall_ms, at_decision) = self.decided.unwrap_or((state.started.wall_ms, LossBound::Infinite));
+        let mut targets = Results::of(state, self.range.rules.as_ref(), &self.outage, self.pair.clock_error_ms);
+        targets.iter_mut().for_each(|results| results.old_site_wrote_wall_ms = self.old_site.wrote_wall_ms);
         Some(Report {
+            course: Course {
+                outage_wall_ms: self
+                    .outage
+                    .answered()
+                    .filter(|_| !state.plan().planned && state.is_moving())
+                    .map(|at| at.wall_ms),
+                decided_wall_ms,
+                moves_data: self
+                    .range
+                    .rules
+                    .as_ref()
+                    .map_or(!state.kind.only_routes(), |rules| rules.plan.purpose.is_failover()),
+                is_past_no_return: state.is_past_no_return(),
+                is_recovery: state.is_recovery(),
+                is_returning: self.old_site.is_returning,
+                carried: self.old_site.carried.clone(),
+            },
             run: state.id.clone(),
             kind: state.kind,
             outcome: outcome_of(state),
             why: why_of(state),
-            warnings: state.warnings().map(str::to_owned).collect(),
+            warnings: state
+                .warnings()
+                .chain(state.steps.iter().find_map(warning_in_detail))
+                .map(str::to_owned)
+                .collect(),
             authority: state.authority.clone(),
             approver: approver(&state.authority),
-            targets: Results::of(state, self.range.rules.as_ref(), &self.outage),
+            targets,
             lost_artifacts: LostArtifacts::pending(state),
             started_wall_ms: state.started.wall_ms,
             ended_wall_ms: ended_at(state).map(|at| at.wall_ms),
@@ -255,7 +286,12 @@ impl Account {
                 let is_cloned = state.points.iter().all(|point| point.source_time_ms == proven);
                 CopyStatus { uses_proven: copy.uses_proven && is_cloned, ..copy }
             }),
-            loss: Loss { accepted: state.accepted, bound: state.bound, points: state.points.clone() },
+            loss: Loss {
+                accepted: state.accepted,
+                at_decision,
+                bound: self.bound(state),
+                points: state.points.clone(),
+            },
             fence: state.fence.clone(),
             old_site: self.old_site.report(),
             published_after_ms: state.noted(Step::Verify, &understudy_core::note::PUBLISHED_AFTER_MS),
@@ -266,6 +302,18 @@ impl Account {
             sites: self.range.sites,
             pair: self.range.pair,
         })
+    }
+
+    /// Users go on working after a restore has cloned its point, until it has stopped Nexus.
+    fn bound(&self, run: &Run) -> Option<LossBound> {
+        let bound = run.bound?;
+        match run.entry(Step::ShutDown).map(|entry| &entry.status) {
+            None => Some(bound),
+            Some(StepStatus::Done { at, .. }) => {
+                Some(loss_until(run, &run.points, at.wall_ms, self.pair.clock_error_ms))
+            }
+            Some(_) => None,
+        }
     }
 
     fn stages(&self, run: &Run) -> Stages {
@@ -289,7 +337,7 @@ impl Account {
         let (done, detail) = match &entry.status {
             StepStatus::Pending | StepStatus::Running { .. } => (None, String::new()),
             StepStatus::Waiting { message, .. } | StepStatus::Stuck { message, .. } => (None, message.clone()),
-            StepStatus::Done { at, detail } => (Some(*at), detail.clone()),
+            StepStatus::Done { at, detail } => (Some(*at), without_measured_loss(detail)),
             StepStatus::Skipped { by, reason } => (None, format!("by {by}: {reason}")),
         };
         StepReport {
@@ -302,6 +350,19 @@ impl Account {
             detail,
         }
     }
+}
+
+/// Releases before 0.4.0 stored a loss that they had derived from a canary. It was too small.
+fn without_measured_loss(text: &str) -> String {
+    let is_measured =
+        |part: &&str| part.starts_with("measured by it, ") || part.starts_with("THIS IS MORE THAN WAS REPORTED");
+    Vec::from_iter(text.split("; ").filter(|part| !is_measured(part))).join("; ")
+}
+
+/// Those releases had this warning among the details of a step.
+fn warning_in_detail(entry: &StepEntry) -> Option<&'static str> {
+    matches!(&entry.status, StepStatus::Done { detail, .. } if detail.contains("THIS IS MORE THAN WAS REPORTED"))
+        .then_some("the newest canary was older than the possible loss explains")
 }
 
 fn outcome_of(run: &Run) -> Outcome {

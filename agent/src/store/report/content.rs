@@ -67,9 +67,35 @@ pub struct Report {
     pub accepted_doubts: Vec<AcceptedDoubt>,
     /// Everything of the pair from the first sign to the end.
     pub timeline: Vec<Moment>,
+    /// What only the text and the page need.
+    #[serde(skip)]
+    pub(crate) course: Course,
+}
+
+/// What came before the run and after it.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct Course {
+    /// When the outage began that it answers.
+    pub outage_wall_ms: Option<i64>,
+    /// When it got its authority. A prepared run has begun earlier.
+    pub decided_wall_ms: i64,
+    pub moves_data: bool,
+    pub is_past_no_return: bool,
+    /// Whether it is an inspection that copies files back.
+    pub is_recovery: bool,
+    /// Whether a return has begun to change what only the old site had.
+    pub is_returning: bool,
+    /// What that return has reported of those uploads.
+    pub carried: Option<String>,
 }
 
 impl Report {
+    /// Adds the lists that were made outside of the journal, and the loss that they show.
+    pub(crate) fn add_lost(&mut self, lost: LostArtifacts) {
+        self.targets.iter_mut().for_each(|results| results.add_lost(&lost));
+        self.lost_artifacts = Some(lost);
+    }
+
     /// Whether it went on although the old site did not confirm its fence.
     pub fn is_unfenced(&self) -> bool {
         matches!(self.fence, Some(FenceOutcome::Unconfirmed { .. }))
@@ -81,8 +107,14 @@ impl Report {
 pub struct OldSiteReport {
     /// Its last answer.
     pub writes: Writes,
-    /// For how long at most both sites could take writes, in milliseconds, without the time in which it did not answer.
+    /// For how long at most both sites could take writes, in milliseconds. It includes the time in which the old site was not
+    /// fenced and did not answer.
     pub two_writers_ms: u64,
+    /// The part of that in which it was seen to take writes.
+    pub observed_ms: u64,
+    /// If it is not known to be fenced yet: the time until which `two_writers_ms` counts, in milliseconds since the Unix epoch.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub open_at_wall_ms: Option<i64>,
 }
 
 /// How a run stands.
@@ -138,6 +170,8 @@ pub struct StepReport {
 pub struct Loss {
     /// What was accepted at the start.
     pub accepted: LossBound,
+    /// What was possible at that moment.
+    pub at_decision: LossBound,
     /// As it was calculated last before the promotion.
     pub bound: Option<LossBound>,
     /// The snapshot of each image that the standby site goes on from.

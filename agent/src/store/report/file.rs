@@ -8,9 +8,9 @@ use anyhow::anyhow;
 use understudy_actions::state_file::replace;
 use understudy_core::{Ending, Finding, Now, PairName, Record, RunId, Step, StepResult, StepStatus};
 
-use super::account;
 use super::account::Account;
 use super::content::Report;
+use super::{account, with_lists};
 use crate::store::journal::{DIRECTORY_MODE, Entry};
 
 const FILE_MODE: u32 = 0o640;
@@ -26,7 +26,7 @@ pub fn write(state: &Path, pair: &PairName, run: &RunId, now: Now) -> anyhow::Re
     let Some(mut account) = account(state, Some(run)).map_err(unread)? else { return Ok(None) };
     // The report is the plan's last step: with it written the run has succeeded, and that is what it tells.
     ending(&account, pair, run, now).iter().for_each(|entry| account.see(entry));
-    account.report().map(|report| save(state, &report)).transpose()
+    with_lists(state, account).map(|report| save(state, &report)).transpose()
 }
 
 /// Writes `report` as text and as JSON, and returns the path of the text.

@@ -1,15 +1,19 @@
-//! The artifacts that a failover has lost. They are found after the run, and stored as `runs/RUN/lost.json`.
+//! The artifacts that a failover has lost or a restore has undone. They are stored as `runs/RUN/lost.json`.
 
+use std::fs::DirBuilder;
 use std::io;
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use understudy_actions::state_file::replace;
+use understudy_clients::nexus::assets::Asset;
 use understudy_core::{Run, RunId, RunKind, Step};
 use understudy_words::text::date_time;
 
 use crate::i18n::Language;
+use crate::store::journal::DIRECTORY_MODE;
 
 const FILE_MODE: u32 = 0o640;
 /// A list names at most this many artifacts, and counts the rest.
@@ -22,6 +26,9 @@ pub struct LostArtifacts {
     pub damaged: Option<ArtifactList>,
     /// Uploads that the old site has, and the new site lacks or has with other content.
     pub only_at_old_site: Option<ArtifactList>,
+    /// Of a restore: the uploads since its recovery point, listed just before Nexus was stopped.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub undone: Option<ArtifactList>,
 }
 
 /// The result of one check.
@@ -40,6 +47,30 @@ pub struct ArtifactList {
     pub found: u64,
     /// The first 10,000 of those.
     pub artifacts: Vec<Artifact>,
+    /// How many more the new site has only because users have uploaded them again.
+    #[serde(default)]
+    pub uploaded_again: u64,
+    /// When the first and the last of all these had been uploaded, in milliseconds since the Unix epoch.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub uploaded_wall_ms: Option<[i64; 2]>,
+    /// Of a comparison with the old site: whether it shows all that is lost.
+    #[serde(default)]
+    pub basis: Basis,
+}
+
+/// The state of the old site when it was compared.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum Basis {
+    /// An earlier release has made the list, or it is no such comparison.
+    #[default]
+    Unknown,
+    /// It took no more uploads.
+    Fenced,
+    /// It still took uploads. It is compared again once it is read-only.
+    Writable,
+    /// It had another Nexus, or a return had begun to copy its uploads.
+    Changed,
 }
 
 /// A file in Nexus.
@@ -52,10 +83,11 @@ pub struct Artifact {
 }
 
 impl LostArtifacts {
-    /// Empty lists, if `run` has moved a Nexus with a possible loss. Only the verification of a Nexus leaves a nonce.
+    /// Empty lists, if `run` has moved a Nexus with a possible loss, or has overwritten it. Only the verification of a Nexus leaves a nonce.
     pub(super) fn pending(run: &Run) -> Option<Self> {
         let may_lose = matches!(run.kind, RunKind::Failover | RunKind::Takeover);
-        (may_lose && run.is_done(Step::Report) && run.nonce.is_some()).then(Self::default)
+        (may_lose && run.is_done(Step::Report) && run.nonce.is_some() || run.was_begun(Step::Overwrite))
+            .then(Self::default)
     }
 
     /// What was stored for `run`. A file that cannot be read counts as missing, and is made again.
@@ -64,6 +96,7 @@ impl LostArtifacts {
     }
 
     pub(crate) fn save(&self, state: &Path, run: &RunId) -> io::Result<()> {
+        DirBuilder::new().recursive(true).mode(DIRECTORY_MODE).create(state.join("runs").join(run.as_str()))?;
         replace(&path(state, run), &serde_json::to_vec_pretty(self)?, FILE_MODE)
     }
 }
@@ -73,10 +106,23 @@ fn path(state: &Path, run: &RunId) -> PathBuf {
 }
 
 impl ArtifactList {
-    pub(crate) fn add(&mut self, repository: &str, path: &str) {
+    pub(crate) fn add(&mut self, asset: Asset) {
+        self.add_time(&asset);
         self.found += 1;
         if self.artifacts.len() < MAX_LISTED {
-            self.artifacts.push(Artifact { repository: repository.into(), path: path.into() });
+            self.artifacts.push(Artifact { repository: asset.repository, path: asset.path });
+        }
+    }
+
+    pub(crate) fn add_uploaded_again(&mut self, asset: &Asset) {
+        self.add_time(asset);
+        self.uploaded_again += 1;
+    }
+
+    fn add_time(&mut self, asset: &Asset) {
+        if let Some(ms) = asset.blob_created.or(asset.last_modified).map(jiff::Timestamp::as_millisecond) {
+            let [first_ms, last_ms] = self.uploaded_wall_ms.unwrap_or([ms; 2]);
+            self.uploaded_wall_ms = Some([first_ms.min(ms), last_ms.max(ms)]);
         }
     }
 
@@ -86,7 +132,13 @@ impl ArtifactList {
         let mut parts = vec![language.list_summary(self.found, self.checked, date_time(self.at_wall_ms))];
         parts.extend((self.unverified > 0).then(|| language.list_unverified(self.unverified)));
         parts.extend((self.unnamed > 0).then(|| language.list_unnamed(self.unnamed)));
+        parts.extend((self.uploaded_again > 0).then(|| language.list_uploaded_again(self.uploaded_again)));
         parts.extend((cut > 0).then(|| language.list_cut(cut)));
+        parts.extend(match self.basis {
+            Basis::Unknown | Basis::Fenced => None,
+            Basis::Writable => Some(language.list_may_grow().to_owned()),
+            Basis::Changed => Some(language.list_came_late().to_owned()),
+        });
         parts.join(language.semicolon())
     }
 }

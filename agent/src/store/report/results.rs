@@ -2,8 +2,12 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use understudy_core::{Authority, Drill, LossBound, PairPolicy, Run, RunKind, SCHEDULE, estimate_recovery, millis};
+use understudy_core::{
+    Authority, Drill, ImagePoint, LossBound, LossTerms, PairPolicy, Run, RunKind, SCHEDULE, Step, Verdict,
+    estimate_recovery, loss_bound, millis, note,
+};
 
+use super::lost::{Basis, LostArtifacts};
 use crate::i18n::Language;
 use crate::store::outage::OutageSpan;
 
@@ -18,8 +22,32 @@ pub struct Results {
     pub estimated: bool,
     /// `rpo_max`; none where no data moves.
     pub rpo_max_ms: Option<u64>,
-    /// The possible loss.
+    /// The possible loss until the takeover.
     pub loss: Option<LossBound>,
+    /// The smaller one if the old site was down, and not only cut off.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub loss_if_down_ms: Option<u64>,
+    /// The result, once the old site was read after its fence.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub found: Option<FoundLoss>,
+    /// Uploads of at least this long are lost, by a list that may be incomplete.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lost_at_least_ms: Option<u64>,
+    /// When the old site was last found to take writes after the takeover, in milliseconds since the Unix epoch.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub old_site_wrote_wall_ms: Option<i64>,
+    /// From when the data may lack uploads, and its time. None if the old site may have lost what came after it.
+    #[serde(skip)]
+    data_wall_ms: Option<[i64; 2]>,
+}
+
+/// What the old site has, and the new one lacks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct FoundLoss {
+    /// The number of uploads.
+    pub uploads: u64,
+    /// From the time of the data, or the first of them if that is earlier, to the last of them, in milliseconds.
+    pub span_ms: u64,
 }
 
 /// One target in words.
@@ -33,7 +61,12 @@ pub struct ResultRow {
 
 impl Results {
     /// None for a run that neither answers an outage nor rehearses one.
-    pub(in crate::store) fn of(run: &Run, rules: Option<&PairPolicy>, outage: &OutageSpan) -> Option<Self> {
+    pub(in crate::store) fn of(
+        run: &Run,
+        rules: Option<&PairPolicy>,
+        outage: &OutageSpan,
+        clock_error_ms: Option<u64>,
+    ) -> Option<Self> {
         let rules = rules.filter(|_| run.authority != Authority::Unapproved)?;
         let recovery_ms = match run.kind {
             RunKind::Drill => run.ready_after_ms().map(|ready_after_ms| {
@@ -44,17 +77,90 @@ impl Results {
             _ => return None,
         };
         let moves_data = rules.plan.purpose.is_failover();
+        let loss = run.bound.filter(|_| moves_data);
+        let is_site_down = run.evidence.verdict == Verdict::SiteDown && run.kind.takes_over();
+        let loss_if_down_ms = match (
+            loss,
+            loss_until(
+                run,
+                &run.points,
+                outage.down_since_ms().unwrap_or(run.evidence.down_since_wall_ms),
+                clock_error_ms,
+            ),
+        ) {
+            (Some(LossBound::AtMost(all)), LossBound::AtMost(ms))
+                if is_site_down && ms < all && run.served_until_wall_ms.is_none() =>
+            {
+                Some(ms)
+            }
+            _ => None,
+        };
+        let is_newest = run.named_point().or(run.noted(Step::Clone, &note::HELD_POINT)).is_none();
         Some(Self {
             rto_max_ms: rules.rto_max.map(millis),
             recovery_ms,
             estimated: run.kind == RunKind::Drill,
             rpo_max_ms: moves_data.then(|| millis(rules.rpo_max)),
-            loss: run.bound.filter(|_| moves_data),
+            loss,
+            loss_if_down_ms,
+            found: None,
+            lost_at_least_ms: None,
+            old_site_wrote_wall_ms: None,
+            data_wall_ms: run
+                .points
+                .iter()
+                .map(|point| point.source_time_ms)
+                .min()
+                .flatten()
+                .filter(|_| is_newest)
+                .map(|ms| [ms.saturating_sub_unsigned(run.writeback_ms), ms]),
         })
     }
 
+    /// Takes the result from `lost`, if that shows all that is lost.
+    pub(in crate::store) fn add_lost(&mut self, lost: &LostArtifacts) {
+        let Some((list, [complete_ms, data_ms])) = lost.only_at_old_site.as_ref().zip(self.data_wall_ms) else {
+            return;
+        };
+        // An older file was deleted at the new site.
+        let span_ms = list
+            .uploaded_wall_ms
+            .map(|[first_ms, last_ms]| last_ms.max(data_ms).abs_diff(first_ms.clamp(complete_ms, data_ms)));
+        let uploads = list.found + list.uploaded_again;
+        let is_complete = list.basis == Basis::Fenced
+            && list.unnamed == 0
+            && lost.damaged.as_ref().is_none_or(|damaged| damaged.found <= uploads)
+            && self.old_site_wrote_wall_ms < Some(list.at_wall_ms);
+        self.found = span_ms
+            .or((uploads == 0).then_some(0))
+            .filter(|_| is_complete)
+            .map(|span_ms| FoundLoss { uploads, span_ms });
+        self.lost_at_least_ms = span_ms.filter(|_| !is_complete);
+    }
+
+    /// The loss in words, and whether it is within `limit_ms`. That is open while it depends on whether the site was down.
+    fn loss_row(&self, limit_ms: u64, old: &str, language: Language) -> (String, Option<bool>) {
+        let is_within = self.loss.map(|loss| !loss.exceeds(LossBound::AtMost(limit_ms)));
+        // What the old site has taken after the takeover is in no bound.
+        let is_within = is_within.filter(|is| !is || self.old_site_wrote_wall_ms.is_none());
+        match (self.found, self.loss, self.loss_if_down_ms) {
+            (Some(FoundLoss { uploads: 0, .. }), ..) => (language.no_loss_found(old), Some(true)),
+            (Some(FoundLoss { uploads, span_ms }), ..) => {
+                (language.loss_found(language.rounded(span_ms), old, uploads), Some(span_ms <= limit_ms))
+            }
+            (None, ..) if let Some(ms) = self.lost_at_least_ms.filter(|ms| *ms > limit_ms) => {
+                (language.at_least(language.length(ms)), Some(false))
+            }
+            (None, Some(loss), Some(ms)) => (
+                language.loss_by_case(language.rounded(ms), old, language.loss(loss)),
+                is_within.filter(|is| *is || ms > limit_ms),
+            ),
+            (None, loss, _) => (loss.map_or("–".into(), |loss| language.loss(loss)), is_within),
+        }
+    }
+
     /// The time to recover, and the loss where data moves.
-    pub(crate) fn rows(&self, language: Language) -> Vec<ResultRow> {
+    pub(crate) fn rows(&self, old_site: &str, language: Language) -> Vec<ResultRow> {
         let target = |ms: Option<u64>| ms.map_or(language.no_target().into(), |ms| language.rounded(ms));
         let time = |ms| match self.estimated {
             true => language.expected_after_drill(language.rounded(ms)),
@@ -66,14 +172,18 @@ impl Results {
             result: self.recovery_ms.map_or("–".into(), time),
             met: self.recovery_ms.zip(self.rto_max_ms).map(|(result, target)| result <= target),
         };
-        let loss = self.rpo_max_ms.map(|limit| ResultRow {
-            name: language.data_loss(),
-            target: target(Some(limit)),
-            result: self.loss.map_or("–".into(), |loss| language.loss(loss)),
-            met: self.loss.map(|loss| !loss.exceeds(LossBound::AtMost(limit))),
+        let loss = self.rpo_max_ms.map(|limit| {
+            let (result, met) = self.loss_row(limit, old_site, language);
+            ResultRow { name: language.data_loss(), target: target(Some(limit)), result, met }
         });
         [recovery].into_iter().chain(loss).collect()
     }
+}
+
+/// The loss of `run` on `points`, if the other site has taken no upload after `end_wall_ms`.
+pub(super) fn loss_until(run: &Run, points: &[ImagePoint], end_wall_ms: i64, clock_error_ms: Option<u64>) -> LossBound {
+    let now_wall_ms = end_wall_ms.max(run.started.wall_ms);
+    loss_bound(points, LossTerms { end_wall_ms, now_wall_ms, clock_error_ms, writeback_ms: run.writeback_ms })
 }
 
 /// The person who approved or started a run.

@@ -243,3 +243,40 @@ fn the_time_to_recover_includes_a_run_that_was_cancelled_within_the_outage() {
 
     assert_eq!(report.targets.unwrap().recovery_ms, Some(20_700));
 }
+
+#[test]
+fn a_loss_that_depends_on_the_link_is_no_miss_and_the_old_site_settles_it() {
+    let mut report = report(&entries(failover()), &run_id()).unwrap();
+    report.targets.as_mut().unwrap().rpo_max_ms = Some(50_000);
+    let row = |report: &Report| report.to_text().lines().find(|line| line.contains("(RPO)")).unwrap().to_owned();
+    let lost = |basis| lost::LostArtifacts {
+        only_at_old_site: Some(lost::ArtifactList { basis, ..Default::default() }),
+        ..Default::default()
+    };
+
+    report.add_lost(lost(lost::Basis::Unknown));
+    assert!(
+        row(&report).ends_with("if gz was down; at most 54 s until the takeover if only the link was cut"),
+        "{}",
+        row(&report)
+    );
+
+    report.add_lost(lost(lost::Basis::Fenced));
+    assert!(row(&report).ends_with("none found at gz  met"), "{}", row(&report));
+
+    report.targets.as_mut().unwrap().old_site_wrote_wall_ms = Some(1);
+    report.add_lost(lost(lost::Basis::Fenced));
+    assert!(row(&report).ends_with("was cut"), "{}", row(&report));
+}
+
+#[test]
+fn the_report_of_a_stored_restore_has_three_sentences_and_its_true_loss() {
+    let stored = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/format-1/held-open"));
+
+    let text = read(stored, Some(&"nexus-4".into())).unwrap().unwrap().to_text();
+
+    let summary = "root started the restore of gz to a recovery point at 2026-12-31 12:48:04 UTC.\nIt ended after 7.0 s.\n\
+                   All changes in Nexus since 2026-12-31 12:47:48 UTC were undone.";
+    assert_eq!(text.split("\n\n").nth(1), Some(summary));
+    assert!(text.contains("possible loss  at most 23 s") && !text.contains("were lost"), "{text}");
+}

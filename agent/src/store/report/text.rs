@@ -1,10 +1,10 @@
 //! A report as text.
 
-use understudy_core::{Authority, FenceOutcome, Writes};
+use understudy_core::{Authority, FenceOutcome, LossBound, RunKind, Writes};
 use understudy_words::records::done_words;
 use understudy_words::text::{Page, date_time, duration, time_of_day};
 
-use super::content::{OldSiteReport, Outcome, Report, StepReport};
+use super::content::{Loss, OldSiteReport, Outcome, Report, StepReport};
 use super::lost::ArtifactList;
 use crate::i18n::Language::{self, English};
 use crate::i18n::is_before_proven;
@@ -17,14 +17,17 @@ impl Report {
     pub fn to_text(&self) -> String {
         let mut page = Page::default();
         page.line(format!("run {} of pair {}: {}", self.run, self.pair, self.outcome_words()));
-        let facts = self.facts(English).into_iter().map(|(name, value, quote)| {
+        page.line("");
+        self.summary(English).iter().for_each(|sentence| page.line(sentence));
+        page.line("");
+        let facts = self.cautions(English).into_iter().chain(self.facts(English)).map(|(name, value, quote)| {
             let separator = if value.is_empty() || quote.is_empty() { "" } else { ": " };
             vec![name.to_lowercase(), format!("{value}{separator}{quote}")]
         });
         page.table("  ", &facts.collect::<Vec<_>>());
         if let Some(results) = &self.targets {
             let mut rows = vec![["", "target", "result", ""].map(String::from).to_vec()];
-            rows.extend(results.rows(English).into_iter().map(|row| {
+            rows.extend(results.rows(self.old_site_name(English), English).into_iter().map(|row| {
                 let verdict = row.met.map_or("", |met| if met { "met" } else { "MISSED" });
                 vec![row.name.into(), row.target, row.result, verdict.into()]
             }));
@@ -33,7 +36,7 @@ impl Report {
         }
         for (title, list) in self.lost_lists(English) {
             page.line("");
-            page.line(format!("{title}: {}", list.map_or(English.list_pending().into(), |list| list.summary(English))));
+            page.line(format!("{title}: {}", self.list_words(list, English)));
             let artifacts = list.iter().flat_map(|list| &list.artifacts);
             page.table("  ", &artifacts.map(|one| vec![one.repository.clone(), one.path.clone()]).collect::<Vec<_>>());
         }
@@ -62,6 +65,7 @@ impl Report {
             Outcome::Succeeded if self.is_unfenced() => {
                 format!("succeeded WITHOUT A CONFIRMED FENCE, {}", done_words(self.kind, &self.sites))
             }
+            Outcome::Succeeded if self.course.is_recovery => "the recovery of files has ended".into(),
             Outcome::Succeeded => format!("succeeded, {}", done_words(self.kind, &self.sites)),
             Outcome::Stopped if self.kind.is_failover() => format!("STOPPED before the promotion: {why}"),
             Outcome::Stopped => format!("STOPPED: {why}"),
@@ -72,17 +76,26 @@ impl Report {
         }
     }
 
+    /// What a reader must not miss, from all steps.
+    pub(crate) fn cautions(&self, language: Language) -> Vec<Fact<'_>> {
+        let mut facts =
+            Vec::from_iter(self.warnings.iter().map(|warning| (language.warning(), String::new(), warning.as_str())));
+        let skipped = self.steps.iter().filter(|step| step.state == "skipped");
+        facts.extend(skipped.map(|step| (language.warning(), language.was_skipped(step.step), step.detail.as_str())));
+        facts.extend(self.accepted_doubts.iter().map(|one| {
+            (language.doubt(), language.doubt_accepted_by(language.person(&one.by)), one.doubt.text.as_str())
+        }));
+        facts.extend(self.old_site.filter(|old| old.two_writers_ms > 0).map(|old| self.two_writers(old, language)));
+        facts
+    }
+
     /// Who decided, on what evidence, and what may be lost.
     pub(crate) fn facts(&self, language: Language) -> Vec<Fact<'_>> {
         let mut facts = vec![
             (language.began(), date_time(self.started_wall_ms), ""),
             (language.authority(), language.authority_words(&self.authority), ""),
         ];
-        facts.extend(self.accepted_doubts.iter().map(|one| {
-            (language.doubt(), language.doubt_accepted_by(language.person(&one.by)), one.doubt.text.as_str())
-        }));
-        facts.extend(self.warnings.iter().map(|warning| (language.warning(), String::new(), warning.as_str())));
-        facts.extend(self.old_site.map(|old| (language.state_two_writers(), self.two_writers(old, language), "")));
+        facts.extend(self.old_site.filter(|old| old.two_writers_ms == 0).map(|old| self.two_writers(old, language)));
         let published = self.published_after_ms.map(|ms| language.part_of_verify(language.length(ms)));
         facts.extend(published.map(|time| (language.published_after(), time, "")));
         if self.kind.swaps_roles() {
@@ -103,11 +116,14 @@ impl Report {
         facts.extend((self.fence.is_some() || self.kind.takes_over()).then_some(fence));
         let is_failover =
             !is_isolated && !matches!(self.authority, Authority::Commanded { .. } | Authority::Unapproved);
-        facts.extend(is_failover.then(|| (language.loss_accepted(), language.accepted(self.loss.accepted), "")));
-        facts.extend(self.loss.bound.map(|bound| language.loss(bound)).map(|loss| {
-            let loss = if self.kind.is_failover() { language.by_last_check(loss) } else { loss };
-            (language.possible_loss(), loss, "")
-        }));
+        facts.extend(is_failover.then(|| (language.loss_accepted(), self.accepted(language), "")));
+        facts.extend(self.loss.bound.filter(|_| self.kind != RunKind::Inspect).map(|bound| language.loss(bound)).map(
+            |loss| {
+                let loss = if self.kind.is_failover() { language.by_last_check(loss) } else { loss };
+                (language.possible_loss(), loss, "")
+            },
+        ));
+        facts.extend(self.course.carried.as_deref().map(|what| (language.found_by_return(), String::new(), what)));
         facts.extend(self.loss.points.iter().map(|point| (language.data(), language.data_words(point), "")));
         let data_ms = self.loss.points.first().and_then(|point| point.source_time_ms);
         let copy = self.copy.iter().map(|copy| match is_before_proven(copy, self.kind, data_ms) {
@@ -123,26 +139,56 @@ impl Report {
         facts
     }
 
-    fn two_writers(&self, old: OldSiteReport, language: Language) -> String {
-        let time = match old.two_writers_ms {
+    fn accepted(&self, language: Language) -> String {
+        let Loss { accepted, at_decision, .. } = self.loss;
+        match accepted {
+            LossBound::AtMost(ms) if self.course.moves_data && accepted.exceeds(at_decision) => {
+                language.accepted_with_margin(language.loss(at_decision), language.rounded(ms))
+            }
+            _ => language.accepted(accepted),
+        }
+    }
+
+    fn two_writers(&self, old: OldSiteReport, language: Language) -> Fact<'_> {
+        let site = self.old_site_name(language);
+        let seen = match old.observed_ms {
             0 => language.overlap_not_seen().into(),
-            ms => language.overlap_at_most(language.length(ms)),
+            ms => language.overlap_seen(language.rounded(ms)),
         };
-        let site = self.sites.remote.as_deref().unwrap_or(language.the_old_site());
-        match old.writes {
+        let time = match (old.two_writers_ms, old.open_at_wall_ms) {
+            (0, _) => seen,
+            (ms, None) => language.overlap_at_most(language.rounded(ms), site, seen),
+            (ms, Some(at_ms)) => language.overlap_goes_on(language.rounded(ms), date_time(at_ms), site, seen),
+        };
+        let words = match old.writes {
+            Writes::Unknown if old.open_at_wall_ms.is_some() => time,
             Writes::Accepted => language.old_site_wrote(time, site),
             Writes::Refused => language.old_site_read_only(time, site),
             Writes::NoAnswer => language.old_site_silent(time, site),
             Writes::Unknown => language.old_site_unclear(time, site),
-        }
+        };
+        (language.state_two_writers(), words, "")
     }
 
     /// The lists of lost artifacts that this run has, each with its title. A list is none until it has been made.
     pub(crate) fn lost_lists(&self, language: Language) -> Vec<(String, Option<&ArtifactList>)> {
         let Some(lost) = &self.lost_artifacts else { return Vec::new() };
-        let old = self.sites.remote.as_deref().unwrap_or(language.the_old_site());
+        if self.kind.is_restore() {
+            return vec![(language.undone_title().into(), lost.undone.as_ref())];
+        }
+        let old = self.old_site_name(language);
         let damaged = self.kind.is_failover().then(|| (language.damaged_title().into(), lost.damaged.as_ref()));
         damaged.into_iter().chain([(language.only_old_title(old), lost.only_at_old_site.as_ref())]).collect()
+    }
+
+    /// The counts of one of those lists, or why there is none.
+    pub(crate) fn list_words(&self, list: Option<&ArtifactList>, language: Language) -> String {
+        let missing = if self.kind.is_restore() { language.undone_not_listed() } else { language.list_pending() };
+        list.map_or(missing.into(), |list| list.summary(language))
+    }
+
+    pub(crate) fn old_site_name(&self, language: Language) -> &str {
+        self.sites.remote.as_deref().unwrap_or(language.the_old_site())
     }
 
     fn durations(&self) -> Vec<Vec<String>> {

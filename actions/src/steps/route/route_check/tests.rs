@@ -47,10 +47,10 @@ async fn without_a_nonce_that_nexus_would_take_the_authority_alone_proves_the_ro
     let try_ =
         |server| Try { nonce: false, refused: true, ..Try::of(&nexus).authoritative(server).within(ONE_READING) };
 
-    let detail = try_(&right).run().await.0.unwrap().detail;
+    let (done, gate) = try_(&right).run().await;
     let error = try_(&wrong).run().await.0.unwrap_err();
 
-    assert!(detail.ends_with("see for yourself that users reach sh"), "{detail}");
+    assert!(done.is_ok() && gate.notes()[0].1.ends_with("see for yourself that users reach sh"));
     assert!(error.to_string().contains("answers with 10.1.0.20"), "{error}");
 }
 
