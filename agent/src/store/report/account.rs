@@ -15,7 +15,7 @@ use understudy_words::text::{between, ended_at};
 use super::content::{Answered, Course, Loss, Moment, Outcome, Report, Stages, StepReport};
 use super::lost::LostArtifacts;
 use super::old_site::OldSiteAccount;
-use super::results::{Results, approver, loss_until};
+use super::results::{Results, approver, loss_until, loss_until_takeover};
 use crate::store::evidence::evidence_digest;
 use crate::store::expected::step_ms;
 use crate::store::journal::Entry;
@@ -306,7 +306,7 @@ impl Account {
 
     /// Users go on working after a restore has cloned its point, until it has stopped Nexus.
     fn bound(&self, run: &Run) -> Option<LossBound> {
-        let bound = run.bound?;
+        let bound = loss_until_takeover(run)?;
         match run.entry(Step::ShutDown).map(|entry| &entry.status) {
             None => Some(bound),
             Some(StepStatus::Done { at, .. }) => {

@@ -1,9 +1,11 @@
 //! The targets of a pair beside what one run has achieved.
 
+use std::time::Duration;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use understudy_core::{
-    Authority, Drill, ImagePoint, LossBound, LossTerms, PairPolicy, Run, RunKind, SCHEDULE, Step, Verdict,
+    Authority, Drill, ImagePoint, LossBound, LossTerms, PairPolicy, Run, RunKind, SCHEDULE, Step, Verdict, bound_after,
     estimate_recovery, loss_bound, millis, note,
 };
 
@@ -77,22 +79,11 @@ impl Results {
             _ => return None,
         };
         let moves_data = rules.plan.purpose.is_failover();
-        let loss = run.bound.filter(|_| moves_data);
+        let loss = loss_until_takeover(run).filter(|_| moves_data);
         let is_site_down = run.evidence.verdict == Verdict::SiteDown && run.kind.takes_over();
-        let loss_if_down_ms = match (
-            loss,
-            loss_until(
-                run,
-                &run.points,
-                outage.down_since_ms().unwrap_or(run.evidence.down_since_wall_ms),
-                clock_error_ms,
-            ),
-        ) {
-            (Some(LossBound::AtMost(all)), LossBound::AtMost(ms))
-                if is_site_down && ms < all && run.served_until_wall_ms.is_none() =>
-            {
-                Some(ms)
-            }
+        let down_ms = run.served_until_wall_ms.or(outage.down_since_ms()).unwrap_or(run.evidence.down_since_wall_ms);
+        let loss_if_down_ms = match (loss, loss_until(run, &run.points, down_ms, clock_error_ms)) {
+            (Some(LossBound::AtMost(all)), LossBound::AtMost(ms)) if is_site_down && ms < all => Some(ms),
             _ => None,
         };
         let is_newest = run.named_point().or(run.noted(Step::Clone, &note::HELD_POINT)).is_none();
@@ -178,6 +169,15 @@ impl Results {
         });
         [recovery].into_iter().chain(loss).collect()
     }
+}
+
+/// For the gates a witness ends the loss. But a site that is cut off from both may still have served the users within it.
+pub(super) fn loss_until_takeover(run: &Run) -> Option<LossBound> {
+    let released = run.entry(Step::Promote).or(run.entry(Step::Release)).and_then(|entry| entry.began);
+    let witnessed = run.served_until_wall_ms.filter(|_| run.fence_confirmed().is_none());
+    let unseen_ms =
+        released.zip(witnessed).and_then(|(at, until_ms)| at.wall_ms.saturating_sub(until_ms).try_into().ok());
+    Some(bound_after(run.bound?, Duration::from_millis(unseen_ms.unwrap_or(0))))
 }
 
 /// The loss of `run` on `points`, if the other site has taken no upload after `end_wall_ms`.
