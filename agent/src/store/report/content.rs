@@ -112,9 +112,9 @@ pub struct OldSiteReport {
     pub two_writers_ms: u64,
     /// The part of that in which it was seen to take writes.
     pub observed_ms: u64,
-    /// If it is not known to be fenced yet: the time until which `two_writers_ms` counts, in milliseconds since the Unix epoch.
+    /// If it is not known to be fenced yet: when that time first began, in milliseconds since the Unix epoch. `two_writers_ms` then grows.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub open_at_wall_ms: Option<i64>,
+    pub open_since_wall_ms: Option<i64>,
 }
 
 /// How a run stands.

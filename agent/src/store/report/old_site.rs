@@ -23,7 +23,9 @@ pub struct OldSiteAccount {
     open_since: Option<Now>,
     /// Since when no reading has shown its fence to hold. If it then takes writes, it may have done so all the time.
     unread_since: Option<Now>,
+    /// The earlier such times: their sum, and the start of the first.
     closed_ms: u64,
+    first_closed_since: Option<Now>,
     /// When it was last found to take writes.
     pub wrote_wall_ms: Option<i64>,
     /// Whether a return has begun to change what only the old site had.
@@ -97,6 +99,7 @@ impl OldSiteAccount {
 
     fn close(&mut self, at: Now) {
         if let Some(since) = self.open_since.take() {
+            self.first_closed_since.get_or_insert(since);
             self.closed_ms += between(since, at);
             self.unread_since = Some(at);
         }
@@ -110,7 +113,7 @@ impl OldSiteAccount {
             writes: self.seen.writes,
             two_writers_ms,
             observed_ms: self.seen.overlap_ms(until.wall_ms).min(two_writers_ms),
-            open_at_wall_ms: self.open_since.map(|_| until.wall_ms),
+            open_since_wall_ms: self.open_since.map(|since| self.first_closed_since.unwrap_or(since).wall_ms),
         })
     }
 }
@@ -157,7 +160,7 @@ mod tests {
             account.see(&entry, &pair(), &run_id());
         }
         let report = account.report().unwrap();
-        (report.two_writers_ms / 1000, report.observed_ms / 1000, report.open_at_wall_ms.is_some())
+        (report.two_writers_ms / 1000, report.observed_ms / 1000, report.open_since_wall_ms.is_some())
     }
 
     fn read(writes: Writes, after_s: u64) -> Record {

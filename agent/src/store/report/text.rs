@@ -155,13 +155,13 @@ impl Report {
             0 => language.overlap_not_seen().into(),
             ms => language.overlap_seen(language.rounded(ms)),
         };
-        let time = match (old.two_writers_ms, old.open_at_wall_ms) {
+        let time = match (old.two_writers_ms, old.open_since_wall_ms) {
             (0, _) => seen,
             (ms, None) => language.overlap_at_most(language.rounded(ms), site, seen),
-            (ms, Some(at_ms)) => language.overlap_goes_on(language.rounded(ms), date_time(at_ms), site, seen),
+            (_, Some(since_ms)) => language.overlap_goes_on(date_time(since_ms), site, seen),
         };
         let words = match old.writes {
-            Writes::Unknown if old.open_at_wall_ms.is_some() => time,
+            Writes::Unknown if old.open_since_wall_ms.is_some() => time,
             Writes::Accepted => language.old_site_wrote(time, site),
             Writes::Refused => language.old_site_read_only(time, site),
             Writes::NoAnswer => language.old_site_silent(time, site),

@@ -102,7 +102,7 @@ impl Failover {
             );
             Ok(())
         };
-        if report.old_site.is_none_or(|old| old.open_at_wall_ms.is_none()) {
+        if report.old_site.is_none_or(|old| old.open_since_wall_ms.is_none()) {
             bounds("the time with two writers", report.old_site.map_or(0, |old| old.two_writers_ms), self.two_writers)?;
         }
         let missing = self.missing.as_deref().unwrap_or_default();
