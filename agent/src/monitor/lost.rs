@@ -235,7 +235,8 @@ async fn only_at(
             };
             if !is_there {
                 list.add(asset);
-            } else if modified(new, &asset).await? > modified(old, &asset).await? {
+            } else if modified(new, &asset).await?.zip(modified(old, &asset).await?).is_some_and(|(new, old)| new > old)
+            {
                 list.add_uploaded_again(&asset);
             }
         }
@@ -244,7 +245,11 @@ async fn only_at(
 }
 
 async fn modified(api: &NexusApi, asset: &Asset) -> Result<Option<Timestamp>, NexusError> {
-    Ok(api.known(&asset.name()).await?.and_then(|known| known.last_modified))
+    match api.known(&asset.name()).await {
+        // One damaged blob must not hold up the list.
+        Err(NexusError::Status { .. }) => Ok(None),
+        known => Ok(known?.and_then(|known| known.last_modified)),
+    }
 }
 
 /// Lists the uploads that a restore is about to undo. It goes on without the list if Nexus is down or slow.
