@@ -37,8 +37,7 @@ pub(crate) async fn follow(
     let cli = &ctx.local_rbd()?;
     let held = hold(ctx, image, holders, (kept, pinned), arrived, gate).await;
     // Also if none could be made: the pool may be full.
-    let is_any_kept = holders.iter().any(|holder| kept.contains(&holder.point));
-    let last = holders.last().copied().filter(|_| held.is_err() || !is_any_kept && !kept.is_empty());
+    let last = holders.last().copied().filter(|_| held.is_err() || !kept.is_empty());
     for holder in holders.clone().into_iter().filter(|one| !kept.contains(&one.point) && Some(*one) != last) {
         if release(cli, image, holder, gate).await? {
             holders.retain(|other| *other != holder);

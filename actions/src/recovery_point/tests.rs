@@ -254,6 +254,18 @@ async fn held_points_and_their_pins_outlive_all_that_the_image_had_and_an_operat
 }
 
 #[tokio::test]
+async fn the_newest_holder_stays_if_a_resync_takes_the_next_point_away_before_it_is_held() {
+    let mut sites = Sites::at_minutes(&[1, 2], &[]).await.keeping_hours(24);
+    sites.take().await.unwrap();
+    sites.standby.write("rbd/data/snaps", "[]");
+    sites.protected = vec![at(3)];
+
+    sites.take().await.unwrap();
+
+    assert_eq!(sites.held(), ["120000", "60000"]);
+}
+
+#[tokio::test]
 async fn if_no_holder_can_be_made_the_last_one_stays_and_points_go_on() {
     let sites = Sites::at_minutes(&[1, 2], &[]).await;
     std::fs::create_dir(sites.standby.path("rbd/understudy-held-data-60000")).unwrap();
