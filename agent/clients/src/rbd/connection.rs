@@ -2,8 +2,8 @@
 //! reading itself.
 //!
 //! The reading session of the [helper](super::helper) asks the OSDs for each reading. It is only a shortcut: if it is
-//! not connected, fails or is slow, the program runs, and its errors are those that users see. Writes always start a program, which is
-//! killed when its permit ends. Start reading at `Cli::answer_by`.
+//! not connected, fails or is slow, the program runs, and its errors are those that users see. Writes go through a program or the
+//! [writer](super::writer). Start reading at `Cli::answer_by`.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -106,7 +106,8 @@ impl Cli<'_> {
         };
         // A missing image fails both ways.
         let fails_too = answered.as_ref().is_err_and(|error| error.code().is_some() && !error.is_silence());
-        if !replied.is_terminated() {
+        // If the program was late too, it needs all the time of the next reading: a slow session must not make a cluster look silent.
+        if !replied.is_terminated() && (answered.is_ok() || fails_too) {
             connection.await_overdue(name, replied);
         } else if !fails_too {
             connection.distrust(&name, why);

@@ -56,10 +56,12 @@ async fn the_cause_of_a_dropped_connection_is_kept_for_the_log() {
 }
 
 #[tokio::test]
-async fn a_silent_cluster_is_silent_both_ways() {
+async fn a_silent_cluster_is_silent_both_ways_and_the_next_program_gets_all_its_time() {
     let site = Site::connected(":", "exec sleep 600").await;
 
     assert!(site.cli(Duration::from_millis(300)).list("rbd").await.unwrap_err().is_silence());
+    assert!(CONNECTIONS.of(&site.cli(WITHIN)).distrusted.borrow().ends_with("no answer"));
+    site.until_connected(false).await;
 }
 
 #[tokio::test]
