@@ -41,6 +41,7 @@ at_size() { # VOLUME FILES
   figure announced_s "$announced"
   returns_all "$2"
   figure nexus_start_s "$(durations | jq '.home / 1000 | round')"
+  figure hand_over_s "$(durations | jq '."hand-over" / 100 | round / 10')"
   figure carry_s "$(durations | jq '.carry / 1000 | round')"
   figure refused_s "$((refused_ms / 1000))"
   expect "the dry run was right within a factor of two" test $((refused_ms <= 2000 * announced && refused_ms >= 500 * announced)) = 1

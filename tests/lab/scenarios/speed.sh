@@ -3,7 +3,7 @@
 # shellcheck shell=bash disable=SC2154,SC2034 # the variables are those of tests/lab/lab
 
 speed() { # [MIB]
-  local mib=${1:-5120} size
+  local mib=${1:-5120} by_rbd ours memory small_ms small_kib
   scenario=speed
   export LAB_DELAY=${LAB_DELAY:-30} OSD_BYTES=$(((4096 + 2 * mib) << 20))
   if [ ! -e "$LAB/speed" ]; then
@@ -14,7 +14,15 @@ speed() { # [MIB]
   [ -n "${LAB_PROGRAMS:-}" ] || (cd "$root" && cargo build --quiet --locked --bin rehearse)
   changed_image 512; copy_guards
   echo '| MiB | round trip, ms | rbd, s | copy and comparison, s | of that the copy | ratio | most MiB of memory |'
-  for size in $((mib / 10)) "$mib"; do changed_image "$size"; time_copies "$size"; done
+  scattered_image; time_copies 512 "64 in 4,096 ranges"
+  changed_image $((mib / 10)); time_copies $((mib / 10))
+  small_ms=$ours small_kib=$memory
+  changed_image "$mib"; time_copies "$mib"
+  # With less data, the start of the programs dominates, and the buffers do not fill.
+  [ "$mib" -ge 5120 ] || { say "skipped: the limits, which need 5120 MiB"; return; }
+  expect "the copy and its comparison take at most 1.25 times as long as rbd" test $((4 * ours)) -le $((5 * by_rbd))
+  expect "ten times the data takes at most ten times as long" test "$ours" -le $((10 * small_ms))
+  expect "and at most a quarter more memory" test $((memory > 0 && 4 * memory <= 5 * small_kib)) = 1
 }
 
 new_image() { # SITE MIB
@@ -22,16 +30,29 @@ new_image() { # SITE MIB
   rbd_at "$1" create --image-feature layering --size "$2" rbd/speed
   rbd_at "$1" snap create --no-progress rbd/speed@before
 }
+write_at_b() { # MIB STEP LENGTH: the last bytes of each step become random
+  python3 -c 'import os, struct, sys
+mib, step, length = map(int, sys.argv[1:])
+out = sys.stdout.buffer; out.write(b"rbd diff v1\n"); data = os.urandom(2 << 20)
+for n in range((mib << 20) // step): out.write(struct.pack("<cQQ", b"w", (n + 1) * step - length, length) + data[n:n + length])
+out.write(b"e")' "$@" | rbd_at b import-diff --no-progress - rbd/speed
+}
 changed_image() { # MIB
   new_image a "$1"; new_image b "$1"
-  python3 -c 'import os, struct, sys
-out = sys.stdout.buffer; out.write(b"rbd diff v1\n"); data = os.urandom(2 << 20)
-for n in range(int(sys.argv[1])): out.write(struct.pack("<cQQ", b"w", n << 20, 1 << 20) + data[n:n + (1 << 20)])
-out.write(b"e")' "$1" | rbd_at b import-diff --no-progress - rbd/speed
+  write_at_b "$1" $((1 << 20)) $((1 << 20))
+  rbd_at b snap create --no-progress rbd/speed@after
+}
+# Ceph lists a new object as a whole, so each must exist before the snapshot. The changes overwrite what it has.
+scattered_image() {
+  new_image a 512; new_image b 512
+  rbd_at b snap purge --no-progress rbd/speed
+  write_at_b 512 $((4 << 20)) 4096
+  rbd_at b snap create --no-progress rbd/speed@before
+  write_at_b 512 $((128 << 10)) $((16 << 10))
   rbd_at b snap create --no-progress rbd/speed@after
 }
 block_copy() { at us "$programs/rehearse" block-copy "$LAB"/ceph/{b,a}/ceph.conf rbd/speed "$1"; } # OFFSET
-is_copied() { cmp <(rbd_at b export --no-progress rbd/speed@after -) <(rbd_at a export --no-progress rbd/speed -); }
+is_copied() { cmp <(rbd_at b export --no-progress rbd/speed@after - || echo failed at b) <(rbd_at a export --no-progress rbd/speed - || echo failed at a); }
 
 copy_guards() {
   local log=$LAB/run/first-copy first frozen offset before
@@ -49,8 +70,9 @@ copy_guards() {
   expect "the comparison finds what somebody else has written" eval "{ block_copy $((1 << 40)) 2>&1 || true; } | grep 'differs at'"
 }
 
-time_copies() { # MIB
-  local since by_rbd ours copy memory=0
+time_copies() { # MIB [LABEL]; sets by_rbd, ours and memory
+  local since copy
+  memory=0
   since=$(now_ms)
   at us bash -o pipefail -c "rbd -c $LAB/ceph/b/ceph.conf export-diff --no-progress --from-snap before rbd/speed@after - |
     rbd -c $LAB/ceph/a/ceph.conf import-diff --no-progress - rbd/speed"
@@ -59,13 +81,13 @@ time_copies() { # MIB
   since=$(now_ms)
   { block_copy 0; echo "ended $(now_ms)"; } >"$LAB/run/copy" & copy=$!
   while kill -0 $copy 2>/dev/null; do
-    memory=$({ processes us | sed 's|.*|/proc/&/smaps_rollup|' | xargs -r cat 2>/dev/null || true; } |
-      awk -v most="$memory" '/^Pss:/ { kib += $2 } END { print (kib > most ? kib : most) }')
+    memory=$({ processes us | sed 's|.*|/proc/&/status|' | xargs -r cat 2>/dev/null || true; } |
+      awk -v most="$memory" '/^VmHWM:/ { kib += $2 } END { print (kib > most ? kib : most) }')
     sleep 3
   done
   wait $copy
   ours=$(($(sed -n 's/^ended //p' "$LAB/run/copy") - since))
   expect "both images are equal by export" is_copied
   echo "$1 $LAB_DELAY $by_rbd $ours $(sed -n 's/^copied in \(.*\) s/\1/p' "$LAB/run/copy") $memory" |
-    awk '{ printf "| %d | %d | %.1f | %.1f | %.1f | %.2f | %d |\n", $1, $2, $3 / 1000, $4 / 1000, $5, $4 / $3, $6 / 1024 }'
+    awk -v label="${2:-$1}" '{ printf "| %s | %d | %.1f | %.1f | %.1f | %.2f | %d |\n", label, $2, $3 / 1000, $4 / 1000, $5, $4 / $3, $6 / 1024 }'
 }

@@ -4,11 +4,14 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use serde::Deserialize;
+use serde_json::json;
+use tokio::io::AsyncWriteExt;
 use tokio::time::{sleep, timeout};
 use understudy_core::{ImageName, ObjectSet};
 
+use super::access::Access;
 use super::objects::{Image, MAX_LIST};
-use super::request::Op;
+use super::request::{Op, Request};
 use super::writer::{IMPORT_WITHIN, failure};
 use super::{Cli, RbdError, answer};
 use crate::permit::Change;
@@ -37,6 +40,8 @@ const LITTLE: u64 = 512 << 20;
 
 /// The ranges of one call: its request must fit into a command line, and into the URL of `kubectl exec`.
 pub const MAX_RANGES: usize = 500;
+/// The ranges of a request in the input of the helper, which opens the image for each request.
+const RANGES_BY_INPUT: usize = 20_000;
 
 /// How exactly changes are listed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -173,13 +178,25 @@ impl Cli<'_> {
         ranges: Vec<Extent>,
     ) -> Result<Blocks, RbdError> {
         let cli = self.patient();
-        if ranges.is_empty() || self.access(image).await?.has_helper() {
+        if ranges.is_empty() {
+            return Ok(Blocks::default());
+        }
+        let access = self.access(image).await?;
+        if access.has_helper() {
             let export = |some: &[Extent]| {
                 let ranges = some.iter().map(|range| (range.offset, range.end())).collect();
-                let op = Op::Export { at: at.map(String::from), since: since.map(String::from), ranges };
-                (cli.helper_call(&op.of(image)), Reader::of_diff())
+                Op::Export { at: at.map(String::from), since: since.map(String::from), ranges }.of(image)
             };
-            return Ok(Blocks { calls: ranges.chunks(MAX_RANGES).map(export).collect(), running: None });
+            let by_calls = if access == Access::Sessions { ranges.len().min(MAX_RANGES) } else { ranges.len() };
+            let (by_calls, by_input) = ranges.split_at(by_calls);
+            return Ok(Blocks {
+                calls: by_calls
+                    .chunks(MAX_RANGES)
+                    .map(|some| (cli.helper_call(&export(some)), Reader::of_diff()))
+                    .collect(),
+                requests: by_input.chunks(RANGES_BY_INPUT).map(export).collect(),
+                running: None,
+            });
         }
         let spec = at.map_or(image.name.to_string(), |name| format!("{}@{name}", image.name));
         let is_little = total(&ranges) <= LITTLE;
@@ -190,7 +207,7 @@ impl Cli<'_> {
             None => (cli.rbd_call(&["export", "--no-progress", &spec, "-"]), Reader::of_image(ranges)),
         };
         call.words.extend((is_little && since.is_some()).then(|| SCANNED_AT_ONCE.into()));
-        Ok(Blocks { calls: [(call, reader)].into(), running: None })
+        Ok(Blocks { calls: [(call, reader)].into(), ..Blocks::default() })
     }
 
     /// Writes `diff` into `image`. Safe to repeat.
@@ -206,9 +223,12 @@ impl Cli<'_> {
 }
 
 /// The output of [`Cli::read_ranges`].
+#[derive(Default)]
 pub struct Blocks {
     /// The calls that have not begun.
     calls: VecDeque<(Call, Reader)>,
+    /// What the running helper is asked next.
+    requests: VecDeque<Request>,
     /// The helper waits for the end of its input.
     running: Option<((Stream, Input), Reader)>,
 }
@@ -221,8 +241,18 @@ impl Blocks {
     pub async fn next(&mut self) -> Result<Option<Block>, RbdError> {
         loop {
             self.start()?;
-            let Some(((stream, _), reader)) = &mut self.running else { return Ok(None) };
-            match timeout(SCAN_WITHIN, reader.next(&mut stream.stdout)).await {
+            let Some(((stream, input), reader)) = &mut self.running else { return Ok(None) };
+            let next = async {
+                loop {
+                    if let Some(block) = reader.next(&mut stream.stdout).await? {
+                        return Ok(Some(block));
+                    }
+                    let Some(request) = self.requests.pop_front() else { return Ok(None) };
+                    input.write_all(format!("{}\n", json!(request)).as_bytes()).await?;
+                    *reader = Reader::of_diff();
+                }
+            };
+            match timeout(SCAN_WITHIN, next).await {
                 Ok(Ok(Some(block))) => return Ok(Some(block)),
                 Ok(Ok(None)) => self.running = None,
                 Ok(Err(source)) => return Err(failure(stream, source).await),
@@ -242,5 +272,37 @@ impl Blocks {
             self.running = Some((Stream::with_input(&call)?, reader));
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn one_process_reads_any_number_of_ranges_if_it_has_an_input() {
+        let count = MAX_RANGES + RANGES_BY_INPUT + 1;
+
+        assert_eq!(exports(count, "").await, ["start", "request", "request"]);
+        assert_eq!(exports(2 * MAX_RANGES + 1, "exec </dev/null;").await, ["start"; 3]);
+    }
+
+    /// What the helper sees while so many ranges are read.
+    async fn exports(count: usize, prefix: &str) -> Vec<String> {
+        let folder = tempfile::tempdir().unwrap();
+        let script = format!(
+            r#"cd {}; {prefix} answer() {{ echo $1 >>seen; printf 'rbd diff v1\ne'; }}
+            case $3 in
+              *export*) answer start; while read -r _; do answer request; done ;;
+              *) echo null; if read -r _; then echo null; fi ;;
+            esac"#,
+            folder.path().display()
+        );
+        let rbd = ["/bin/sh", "-c", &script, "rbd"].map(String::from);
+        let info = &crate::rbd_output::info(br#"{"objects":1,"features":[]}"#).unwrap();
+        let ranges = (0..).map(|n| Extent { offset: 2 * n, length: 1 }).take(count).collect();
+        let (cli, image) = (Cli::of_rbd(&rbd, OPERATION_WITHIN), Image { name: &"rbd/data".into(), info });
+        assert!(cli.read_ranges(image, None, None, ranges).await.unwrap().next().await.unwrap().is_none());
+        std::fs::read_to_string(folder.path().join("seen")).unwrap().lines().map(String::from).collect()
     }
 }

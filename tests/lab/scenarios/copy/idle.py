@@ -74,6 +74,8 @@ def measure(program: str, label: str, names: list[str]) -> tuple[float, float, b
     daemon.stop(signal.SIGTERM)
     if max(ages) > 150:
         raise RuntimeError(f"the newest recovery points are {ages} s old")
+    if sum(times for start, times in starts.items() if start.startswith("rbd snap create")) < len(names):
+        raise RuntimeError("the starts of programs were not counted")
     per_minute = starts.total() * 60 / SECONDS
     print(f"| {label} | {len(names)} | {percent:.1f} | {per_minute:.0f} | {most:.0f} |", shares, dict(starts), flush=True)
     return percent, per_minute, all(start.startswith(WRITES) for start in starts)

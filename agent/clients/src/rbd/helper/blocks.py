@@ -9,9 +9,9 @@ import time
 from typing import Any, Dict, Iterable, Iterator, List, Optional, Tuple
 
 from cluster import CephError, Scope, check, rados, rbd
-from window import Window
+from window import WIDTH, Window
 
-IN_FLIGHT = 10  # The objects that an export reads at once, as rbd does.
+IN_FLIGHT = 10  # The objects that an export reads at once, as rbd does. Of smaller ranges it reads more.
 DIFF = b"rbd diff v1\n"
 SLICE = 4096  # The objects that a scan asks in one call of librbd, 128 at a time.
 GAP = 65536  # Each read takes a round trip, so changes that are this near are read together.
@@ -124,5 +124,9 @@ def export(scope: Scope) -> Iterator[bytes]:
     ranges = scope.request["ranges"]
     parts = ((max(at, first), min(at + size, end)) for first, end in ranges for at in range(first - first % size, end, size))
     yield DIFF
-    yield from scope.enter_context(Window(IN_FLIGHT)).results(records, parts)
+    window = scope.enter_context(Window())
+    for first, end in parts:
+        window.width = min(WIDTH, IN_FLIGHT * size // (end - first))
+        yield from window.add(records, (first, end))
+    yield from window.drain()
     yield b"e"
