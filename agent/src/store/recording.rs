@@ -6,18 +6,19 @@
 //! removed. They leave half of the free space to the journal, without which the daemon cannot start. If the disk is full, the
 //! daemon logs it and continues.
 
+use std::fmt;
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufWriter, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use data_encoding::HEXLOWER;
+use ring::digest::{Context, SHA256};
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 use understudy_core::{Event, Now, Policy, Record, State};
 
 use crate::store::journal::Entry;
-use crate::store::journal::line::brief;
+use crate::store::journal::line::{self, brief};
 
 const PREFIX: &str = "recording-";
 const SUFFIX: &str = ".jsonl";
@@ -29,9 +30,9 @@ const KEPT_BYTES: u64 = 1024 * 1024 * 1024;
 /// What is still in memory is written at least so often, in milliseconds.
 const WRITTEN_EVERY_MS: u64 = 1000;
 
-/// The first line of a segment.
+/// The first line of a segment. The writer borrows its large parts.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct Head {
+pub struct Head<P = Policy, S = State> {
     /// Version of the lines' form.
     pub v: u32,
     /// When the segment began.
@@ -39,9 +40,9 @@ pub struct Head {
     /// Number of the journal's last record then.
     pub journal_seq: u64,
     /// The rules.
-    pub policy: Policy,
+    pub policy: P,
     /// Everything that the core knew.
-    pub state: State,
+    pub state: S,
 }
 
 /// Any other line.
@@ -106,11 +107,10 @@ pub struct Recorder {
     resting_bytes: u64,
 }
 
-#[derive(Debug)]
 struct Segment {
     name: String,
     file: BufWriter<File>,
-    digest: Sha256,
+    digest: Context,
     bytes: u64,
     /// Length of the first line.
     head_bytes: u64,
@@ -172,8 +172,7 @@ impl Recorder {
             Some(segment) => segment,
             None => {
                 make_room(&self.directory, self.segment_bytes)?;
-                let policy = self.policy.clone();
-                let head = Head { v: VERSION, began: at, journal_seq, policy, state: state.clone() };
+                let head = Head { v: VERSION, began: at, journal_seq, policy: &self.policy, state };
                 // The number is spent even if that fails: its file may be there.
                 self.next += 1;
                 self.open.insert(Segment::begin(&self.directory, self.next - 1, &head)?)
@@ -189,7 +188,7 @@ impl Recorder {
         if let Err(error) = segment.write_out() {
             return self.rest(&error);
         }
-        Some(Record::Recording { segment: segment.name, sha256: hex(segment.digest) })
+        Some(Record::Recording { segment: segment.name, sha256: HEXLOWER.encode(segment.digest.finish().as_ref()) })
     }
 
     fn rest(&mut self, error: &io::Error) -> Option<Record> {
@@ -200,14 +199,20 @@ impl Recorder {
     }
 }
 
+impl fmt::Debug for Segment {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.name)
+    }
+}
+
 impl Segment {
-    fn begin(directory: &Path, number: u64, head: &Head) -> io::Result<Self> {
+    fn begin(directory: &Path, number: u64, head: &Head<&Policy, &State>) -> io::Result<Self> {
         let name = format!("{PREFIX}{number:06}{SUFFIX}");
         let file = OpenOptions::new().write(true).create_new(true).mode(FILE_MODE).open(directory.join(&name))?;
         let mut segment = Self {
             name,
             file: BufWriter::with_capacity(64 * 1024, file),
-            digest: Sha256::new(),
+            digest: Context::new(&SHA256),
             bytes: 0,
             head_bytes: 0,
             written_ms: head.began.boot_ms,
@@ -415,16 +420,12 @@ pub fn compare(directory: &Path, entries: &[Entry]) -> Result<usize, Altered> {
         let path = directory.join(segment);
         // An old one was removed or archived: that is no change.
         let Ok(content) = std::fs::read(&path) else { continue };
-        if number_of(&path).is_none() || hex(Sha256::new_with_prefix(&content)) != *sha256 {
+        if number_of(&path).is_none() || line::sha256(&content) != *sha256 {
             return Err(Altered { path, seq: entry.seq });
         }
         compared += 1;
     }
     Ok(compared)
-}
-
-fn hex(digest: Sha256) -> String {
-    HEXLOWER.encode(&digest.finalize())
 }
 
 #[cfg(test)]
@@ -461,7 +462,7 @@ mod tests {
         assert_eq!(read.head.state, state());
         let expected = [(at(1), reading(1)), (at(2), Event::Tick), (stepped, Event::Tick), (at(9), reading(9))];
         assert_eq!(read.events, expected);
-        let sha256 = hex(Sha256::new_with_prefix(std::fs::read(&path).unwrap()));
+        let sha256 = line::sha256(&std::fs::read(&path).unwrap());
         assert_eq!(told, Some(Record::Recording { segment: "recording-000001.jsonl".into(), sha256 }));
     }
 

@@ -6,8 +6,8 @@
 use std::borrow::Cow;
 
 use data_encoding::HEXLOWER;
+use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 use understudy_core::{Now, Record};
 
 /// Version of the line's form. A reader refuses any other.
@@ -206,6 +206,7 @@ pub(super) fn chained(end: &Link, unchained: &[u8]) -> Option<(Vec<u8>, Link)> {
     Some(seal(end, line.into_bytes()))
 }
 
-pub(super) fn sha256(bytes: &[u8]) -> String {
-    HEXLOWER.encode(&Sha256::digest(bytes))
+/// `ring` is faster than `sha2` on a processor without SHA instructions.
+pub(crate) fn sha256(bytes: &[u8]) -> String {
+    HEXLOWER.encode(digest(&SHA256, bytes).as_ref())
 }

@@ -16,6 +16,8 @@ use super::routine::is_routine;
 
 /// Version of the file's form. A reader refuses any other.
 const VERSION: u32 = 1;
+/// Larger than the window of gzip, which the decoder copies after each read.
+const BUFFER_BYTES: usize = 256 << 10;
 
 /// Where a packed segment lies in the chain.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -73,7 +75,7 @@ impl Unpacked {
         let gzip_at = digest.len() + text.len();
         let mut gzip = Cursor::new(file);
         gzip.set_position(gzip_at as u64);
-        let records = BufReader::new(GzDecoder::new(gzip));
+        let records = BufReader::with_capacity(BUFFER_BYTES, GzDecoder::new(gzip));
         Ok(Self { end: head.before.clone(), head, records, line: Cursor::default() })
     }
 

@@ -3,6 +3,9 @@
 //! A reader names its [`Routine`], and gets the other packed segments without those records. That saves hashing and parsing them.
 
 use std::ops::Range;
+use std::sync::LazyLock;
+
+use memchr::memmem::Finder;
 
 use super::line::Entry;
 
@@ -34,6 +37,8 @@ impl Routine {
 
 /// Whether `line` holds a routine record, or a replica's copy of one. In a text these quotes would be escaped.
 pub(super) fn is_routine(line: &str) -> bool {
-    let mut kinds = line.split(r#"{"record":""#).skip(1).filter_map(|rest| rest.split('"').next());
+    const KEY: &str = r#"{"record":""#;
+    static FINDER: LazyLock<Finder<'_>> = LazyLock::new(|| Finder::new(KEY));
+    let mut kinds = FINDER.find_iter(line.as_bytes()).filter_map(|at| line.get(at + KEY.len()..)?.split('"').next());
     kinds.find(|kind| *kind != "copied").is_some_and(|kind| KINDS.contains(&kind))
 }
