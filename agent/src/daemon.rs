@@ -412,6 +412,9 @@ impl EventLoop {
                 let ticket = self.ticket(Waiter::Ack(reply));
                 self.step(Event::StepNoted { pair, run, step, key, value, ticket });
             }
+            Incoming::OldSiteWrote { pair, reply } => {
+                give(reply, self.state().durable(pair).map_or(0, |durable| durable.old_site.writable_for_ms));
+            }
             Incoming::StandsBy { pair, reply } => give(reply, self.stands_by(pair)),
             Incoming::HealthQuery { pair, reply } => {
                 give(reply, self.state().health_query(&self.policy, pair, clock::now()))

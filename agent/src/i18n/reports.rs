@@ -93,6 +93,7 @@ messages! {
     list_may_grow: "that site still took uploads, so there may be more", "当时该站点仍在接受上传，因此可能还有更多";
     list_came_late: "a return had begun, or that site had another Nexus, so more may have been lost", "当时切回已开始，或该站点运行的是另一个 Nexus，因此可能丢失了更多";
     undone_title: "Uploads since the recovery point", "恢复点之后的上传";
+    undone_may_grow: "those between this check and the stop of Nexus were undone too, and the pinned point keeps all", "从本次检查到 Nexus 停止之间的上传也已撤销，固定的恢复点保留了全部上传";
     undone_not_listed: "They were not listed. “understudy inspect” opens the pinned point that keeps them.", "未能列出。可用 “understudy inspect” 打开保留这些上传的固定恢复点。";
     list_cut(count): "{count} more are not listed", "另有 {count} 项未列出";
     repository: "Repository", "仓库";
@@ -104,7 +105,7 @@ messages! {
     period_link: "Report of this month", "本月报告";
     time_protected: "Time protected", "受保护时间";
     of_observed(share, time): "of the {time} that were observed; {share} of the whole period", "按已监控的 {time}计算；占整个期间的 {share}";
-    states_of_outage: "An outage lasts from its first failed reading until users are served again. It is spread over the states At risk, Down and Moving.", "故障从第一次探测失败开始，到用户恢复访问为止。这段时间分别计入“有风险”“服务中断”和“切换中”。";
+    states_of_outage: "An outage lasts from its first failed reading until users are served again. It is spread over the states At risk, Down and Moving. Two writers counts only what was seen; the report of a failover has the possible time.", "故障从第一次探测失败开始，到用户恢复访问为止。这段时间分别计入“有风险”“服务中断”和“切换中”。“双写”只计入观察到的时间，可能的时长见故障切换报告。";
     time_up: "Time up", "正常时间";
     outages: "Outages", "故障";
     time_down: "Time in outages", "故障总时长";

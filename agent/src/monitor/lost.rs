@@ -57,6 +57,7 @@ struct Loss {
 pub async fn watch(pair: PairId, resources: PairResources, inbox: Inbox) {
     let Some(nexus) = resources.pair.nexus.as_ref().filter(|_| resources.pair.purpose().is_failover()) else { return };
     let (mut reports, mut pause, mut has_failed) = (Reports::default(), PAUSE, false);
+    let mut wrote_ms = 0;
     loop {
         tokio::time::sleep(pause).await;
         if inbox.stands_by(pair).await {
@@ -64,7 +65,12 @@ pub async fn watch(pair: PairId, resources: PairResources, inbox: Inbox) {
             continue;
         }
         let (state, name) = (resources.state.clone(), resources.pair.name.clone());
-        reports = spawn_blocking(move || reports.refreshed(&state, &name)).await.unwrap_or_default();
+        let before_ms = std::mem::replace(&mut wrote_ms, inbox.old_site_wrote_ms(pair).await);
+        let refresh = move || match wrote_ms > before_ms {
+            true => Reports::reopened(&state, &name),
+            false => reports.refreshed(&state, &name),
+        };
+        reports = spawn_blocking(refresh).await.unwrap_or_default();
         let Some(last) = reports.last.as_ref().filter(|last| last.lost_artifacts.is_some()) else { continue };
         let began = tokio::time::Instant::now();
         match Box::pin(complete(&resources.with_exports().await.context(), last, nexus)).await {
@@ -88,6 +94,20 @@ struct Reports {
 }
 
 impl Reports {
+    /// After the old site has taken writes: a list that is older than those is due again.
+    fn reopened(state: &Path, pair: &str) -> Self {
+        let reports = Self::default().refreshed(state, pair);
+        let reopen = |run| {
+            let Some(stored) = LostArtifacts::load(state, run) else { return anyhow::Ok(()) };
+            let current = report::read(state, Some(run))?.and_then(|report| report.lost_artifacts);
+            Ok(current.filter(|lost| *lost != stored).map_or(Ok(()), |lost| lost.save(state, run))?)
+        };
+        if let Some(Err(error)) = reports.last.as_ref().map(|last| reopen(&last.run)) {
+            tracing::warn!(pair, "the list of lost uploads is not made again: {error:#}");
+        }
+        reports
+    }
+
     fn refreshed(mut self, state: &Path, pair: &str) -> Self {
         let runs = std::fs::read_dir(state.join("runs")).into_iter().flatten().flatten();
         for path in runs.map(|run| run.path().join("report.json")) {

@@ -37,6 +37,13 @@ pub enum Incoming {
         /// Whether it is on disk and the step may go on.
         reply: oneshot::Sender<bool>,
     },
+    /// For how long the old site has taken writes since the last move, in milliseconds.
+    OldSiteWrote {
+        /// The pair.
+        pair: PairId,
+        /// The answer.
+        reply: oneshot::Sender<u64>,
+    },
     /// Whether the other site is the active one, and nothing is being moved or tried.
     StandsBy {
         /// The pair.
@@ -79,6 +86,7 @@ impl Incoming {
             Incoming::Note { .. }
             | Incoming::StandsBy { .. }
             | Incoming::Mappings { .. }
+            | Incoming::OldSiteWrote { .. }
             | Incoming::HealthQuery { .. }
             | Incoming::Process { .. }
             | Incoming::TaskFailed { .. } => None,
@@ -158,6 +166,11 @@ impl Inbox {
     /// Whether the other site is the active one, and nothing is being moved or tried; no if the loop has ended.
     pub async fn stands_by(&self, pair: PairId) -> bool {
         self.ask(|reply| Incoming::StandsBy { pair, reply }).await.unwrap_or(false)
+    }
+
+    /// It grows each time that the old site stops taking writes.
+    pub async fn old_site_wrote_ms(&self, pair: PairId) -> u64 {
+        self.ask(|reply| Incoming::OldSiteWrote { pair, reply }).await.unwrap_or(0)
     }
 
     /// The mappings of the images at the other site that the core remembers.

@@ -354,7 +354,7 @@ impl Judge {
         self.broken.take().map_or(Ok(()), Err)?;
         self.judge_effects(sites.world())?;
         self.check_neighbour(sites, neighbour_serves)?;
-        self.watch_failover(sites, serving);
+        self.watch_failover(sites, serving, is_watching);
         self.old_site.watch(sites, serving[Side::A.index()]);
         let is_served = serving[sites.routed().index()] && !sites.is_route_split();
         let unfit = sites.world().ceph.unfit_to_serve(Side::B).filter(|_| serving[Side::B.index()]);

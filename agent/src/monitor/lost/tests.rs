@@ -71,6 +71,18 @@ async fn the_report_gains_each_list_as_soon_as_its_site_can_be_read() {
     let text = std::fs::read_to_string(&text).unwrap();
     assert!(text.contains("3 of 4 recent artifacts") && text.contains("releases  late.jar"), "{text}");
     assert!(text.contains("40 s; uploads that only gz had: 3  met"), "{text}");
+
+    let at = clock::now();
+    let writes = understudy_core::Writes::Accepted;
+    journal
+        .append(at, &[understudy_core::Record::OldSiteRead { pair: pair(), writes, after_wall_ms: at.wall_ms }], false)
+        .unwrap();
+    assert_eq!(lost().only_at_old_site.unwrap().basis, Basis::Writable);
+
+    serve(&mut nexus.primary, Some(&OLD_SITE[..4])).await;
+    complete(&ctx, &Reports::reopened(state.path(), pair().as_str()).last.unwrap(), &nexus).await.unwrap();
+
+    assert_eq!(listed(lost().only_at_old_site).unwrap(), ["empty.jar", "replaced.jar"]);
 }
 
 /// Points `place` to a Nexus with these files, or to one that is down.
@@ -98,7 +110,9 @@ async fn answer(
                 .to_string()
                 .into_response()
         }
-        "/service/rest/v1/status/writable" if files == OLD_SITE => StatusCode::SERVICE_UNAVAILABLE.into_response(),
+        "/service/rest/v1/status/writable" if files.len() > 2 && OLD_SITE.starts_with(files) => {
+            StatusCode::SERVICE_UNAVAILABLE.into_response()
+        }
         "/service/rest/v1/status/writable" => StatusCode::OK.into_response(),
         "/service/rest/v1/assets" => {
             assert_eq!(query["repository"], "releases");

@@ -7,7 +7,7 @@ use understudy_core::{
     RunKind, SiteNames, Step, Writes,
 };
 
-use super::lost::LostArtifacts;
+use super::lost::{Basis, LostArtifacts};
 use super::results::Results;
 
 /// The report of one run.
@@ -91,7 +91,14 @@ pub(crate) struct Course {
 
 impl Report {
     /// Adds the lists that were made outside of the journal, and the loss that they show.
-    pub(crate) fn add_lost(&mut self, lost: LostArtifacts) {
+    pub(crate) fn add_lost(&mut self, mut lost: LostArtifacts) {
+        let wrote_ms = self.targets.as_ref().and_then(|results| results.old_site_wrote_wall_ms);
+        if let Some(list) = &mut lost.only_at_old_site
+            && list.basis == Basis::Fenced
+            && wrote_ms >= Some(list.at_wall_ms)
+        {
+            list.basis = Basis::Writable;
+        }
         self.targets.iter_mut().for_each(|results| results.add_lost(&lost));
         self.lost_artifacts = Some(lost);
     }

@@ -134,13 +134,14 @@ impl Results {
         let is_within = self.loss.map(|loss| !loss.exceeds(LossBound::AtMost(limit_ms)));
         // What the old site has taken after the takeover is in no bound.
         let is_within = is_within.filter(|is| !is || self.old_site_wrote_wall_ms.is_none());
+        let is_beyond_bound = |ms| self.loss.is_some_and(|loss| LossBound::AtMost(ms).exceeds(loss));
         match (self.found, self.loss, self.loss_if_down_ms) {
             (Some(FoundLoss { uploads: 0, .. }), ..) => (language.no_loss_found(old), Some(true)),
             (Some(FoundLoss { uploads, span_ms }), ..) => {
                 (language.loss_found(language.rounded(span_ms), old, uploads), Some(span_ms <= limit_ms))
             }
-            (None, ..) if let Some(ms) = self.lost_at_least_ms.filter(|ms| *ms > limit_ms) => {
-                (language.at_least(language.length(ms)), Some(false))
+            (None, ..) if let Some(ms) = self.lost_at_least_ms.filter(|ms| *ms > limit_ms || is_beyond_bound(*ms)) => {
+                (language.at_least(language.length(ms)), (ms > limit_ms).then_some(false))
             }
             (None, Some(loss), Some(ms)) => (
                 language.loss_by_case(language.rounded(ms), old, language.loss(loss)),

@@ -116,7 +116,9 @@ impl Report {
         facts.extend((self.fence.is_some() || self.kind.takes_over()).then_some(fence));
         let is_failover =
             !is_isolated && !matches!(self.authority, Authority::Commanded { .. } | Authority::Unapproved);
-        facts.extend(is_failover.then(|| (language.loss_accepted(), self.accepted(language), "")));
+        facts.extend(
+            (is_failover && self.course.moves_data).then(|| (language.loss_accepted(), self.accepted(language), "")),
+        );
         facts.extend(self.loss.bound.filter(|_| self.kind != RunKind::Inspect).map(|bound| language.loss(bound)).map(
             |loss| {
                 let loss = if self.kind.is_failover() { language.by_last_check(loss) } else { loss };
@@ -142,7 +144,7 @@ impl Report {
     fn accepted(&self, language: Language) -> String {
         let Loss { accepted, at_decision, .. } = self.loss;
         match accepted {
-            LossBound::AtMost(ms) if self.course.moves_data && accepted.exceeds(at_decision) => {
+            LossBound::AtMost(ms) if accepted.exceeds(at_decision) => {
                 language.accepted_with_margin(language.loss(at_decision), language.rounded(ms))
             }
             _ => language.accepted(accepted),
@@ -153,6 +155,7 @@ impl Report {
         let site = self.old_site_name(language);
         let seen = match old.observed_ms {
             0 => language.overlap_not_seen().into(),
+            ms if old.writes == Writes::Accepted => language.overlap_seen(language.at_least(language.rounded(ms))),
             ms => language.overlap_seen(language.rounded(ms)),
         };
         let time = match (old.two_writers_ms, old.open_since_wall_ms) {
@@ -183,8 +186,12 @@ impl Report {
 
     /// The counts of one of those lists, or why there is none.
     pub(crate) fn list_words(&self, list: Option<&ArtifactList>, language: Language) -> String {
-        let missing = if self.kind.is_restore() { language.undone_not_listed() } else { language.list_pending() };
-        list.map_or(missing.into(), |list| list.summary(language))
+        match (list.map(|list| list.summary(language)), self.kind.is_restore()) {
+            (Some(counts), true) => [&counts, language.semicolon(), language.undone_may_grow()].concat(),
+            (Some(counts), false) => counts,
+            (None, true) => language.undone_not_listed().into(),
+            (None, false) => language.list_pending().into(),
+        }
     }
 
     pub(crate) fn old_site_name(&self, language: Language) -> &str {
