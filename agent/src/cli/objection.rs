@@ -3,7 +3,7 @@
 use std::io::IsTerminal as _;
 
 use anyhow::anyhow;
-use understudy_core::{Next, OperatorCommand, PairName, PairView};
+use understudy_core::{Concern, Next, OperatorCommand, PairName, PairView};
 use understudy_setup::ask::Prompter;
 use understudy_words::text::print_line;
 
@@ -26,7 +26,6 @@ pub async fn ask(daemon: &Endpoint, pair: &PairName) -> Result<(), Failure> {
 }
 
 fn objection(pair: &PairView) -> Option<String> {
-    let obstacle = pair.request.iter().flat_map(|request| &request.obstacles).next();
     let is_other_remedy = match &pair.protection.action {
         Next::ByHand { then, .. } => {
             then.as_ref().is_none_or(|offer| !matches!(offer.order, OperatorCommand::Failover { .. }))
@@ -34,6 +33,11 @@ fn objection(pair: &PairView) -> Option<String> {
         Next::Nothing | Next::Run { .. } | Next::Choose { .. } | Next::Wait { .. } => false,
     };
     let is_down = pair.protection.outage.is_some() || pair.request.is_some();
+    // In an outage only the request leaves out what is broken because of it.
+    let of_request = pair.request.iter().flat_map(|request| &request.obstacles);
+    let obstacle = of_request.chain(pair.broken.first().filter(|_| !is_down)).map(String::as_str).next();
+    let obstacle =
+        obstacle.or(pair.protection.reasons.contains(&Concern::StandbyDown).then_some("the standby site is down"));
     let advice = pair.protection.advice.as_ref().filter(|_| is_other_remedy && is_down);
     advice.map(|advice| format!("The daemon advises: {advice}")).or(obstacle.map(|why| format!("It would fail: {why}")))
 }
@@ -49,6 +53,9 @@ mod tests {
     fn only_an_obstacle_or_another_remedy_is_an_objection() {
         let mut pair = PairView { request: Some(request()), ..view().pairs.remove(0) };
         assert_eq!(objection(&pair), None);
+
+        pair.protection.reasons.push(Concern::StandbyDown);
+        assert_eq!(objection(&pair).unwrap(), "It would fail: the standby site is down");
 
         pair.request = Some(Request { obstacles: vec!["sh is down".into()], ..request() });
         assert_eq!(objection(&pair).unwrap(), "It would fail: sh is down");

@@ -25,7 +25,7 @@ pub(super) async fn answer(ctx: &Context, http: &HttpProbe, deadline: Instant) -
         let problem = match get(http, &endpoint, password.as_ref()).await {
             Ok(answer) => match refusal(http, &answer) {
                 None => break,
-                Some(problem) => format!("{} at {}: {problem}", what(), endpoint.target()),
+                Some(problem) => format!("failed to get {} at {}: {problem}", http.url.path(), endpoint.target()),
             },
             Err(why) => why,
         };

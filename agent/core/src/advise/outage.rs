@@ -22,6 +22,10 @@ pub(super) fn remedy(situation: &Situation<'_>) -> Advice {
         (Site::Remote, Activity::Running, false) if intent.is_returning && is_stopped_by_run(situation) => {
             Advice::wait(Until::RunEnds, "A run is moving the service").named("moving")
         }
+        (Site::Remote, Activity::Moving, false) if let Some(fault) = &situation.failover.standby_fault => {
+            let text = format!("The run cannot switch the route, because {fault}. Repair either site");
+            Advice::wait(Until::RunEnds, text).named("moving")
+        }
         (Site::Remote, Activity::Moving, false) => {
             Advice::wait(Until::RunEnds, "A run is moving the service").named("moving")
         }
