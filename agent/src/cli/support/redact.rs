@@ -19,7 +19,7 @@ const COMMANDS: [&str; 6] = ["command", "rbd", "ceph", "demote", "stop", "start"
 /// The settings and options that name a file with keys.
 const KEY_FILES: [&str; 4] = ["kubeconfig", "keyring", "key", "config"];
 /// In such a file, the words that a key follows.
-const BEFORE_KEYS: [&str; 5] = ["token", "key", "secret", "password", "client-key-data"];
+const BEFORE_KEYS: [&str; 7] = ["token", "key", "secret", "password", "client-key-data", "Bearer", "Basic"];
 /// Shorter texts are in every file by chance.
 const MIN_SECRET: usize = 4;
 /// A shorter word of a hidden place is not taken for a token.
@@ -41,6 +41,7 @@ impl Redactor {
             text.split(|c: char| c.is_whitespace() || "'\",{}[]".contains(c)).filter(|word| !word.is_empty()),
         );
         words.windows(2).for_each(|two| self.learn_reference(two[0], two[1], folder));
+        words.iter().filter(|word| word.contains("://")).for_each(|url| self.settings("", &mut json!(url)));
         if let Ok(mut written) = serde_saphyr::from_str(&text) {
             self.settings("", &mut written);
         }
@@ -103,7 +104,10 @@ impl Redactor {
         match value {
             Value::Array(items) => items.iter_mut().for_each(|item| self.hide(item)),
             Value::Object(fields) => fields.values_mut().for_each(|value| self.hide(value)),
-            Value::String(text) => self.learn_tokens(&std::mem::replace(text, HIDDEN.into())),
+            Value::String(text) => {
+                self.learn(text.strip_prefix("Bearer ").unwrap_or_default());
+                self.learn_tokens(&std::mem::replace(text, HIDDEN.into()));
+            }
             Value::Number(_) => *value = HIDDEN.into(),
             Value::Null | Value::Bool(_) => {}
         }

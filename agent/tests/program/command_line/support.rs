@@ -34,7 +34,7 @@ fn a_bundle_has_no_secret_whether_the_daemon_runs_is_down_or_has_wrong_settings(
         fs::write(&file, content).unwrap();
         fs::set_permissions(file, fs::Permissions::from_mode(0o600)).unwrap();
     }
-    let mut daemon = place.start_with(|command| _ = command.env("OTHER_TOKEN", "planted-variable"));
+    let mut daemon = place.start_with(|command| _ = command.env("OTHER_TOKEN", "Bearer planted-variable"));
     assert_eq!(code(&place.understudy(&["pause", "--reason", REPEATED])), DONE);
 
     let running = bundle(&place);
@@ -62,7 +62,7 @@ fn a_bundle_replaces_no_file() {
 
 fn bundle(place: &Place) -> BTreeMap<String, String> {
     let mut command = place.command(&["support-bundle", "-", "--log", path(&place.dir.path().join("log"))]);
-    let output = command.env("OTHER_TOKEN", "planted-variable").output().unwrap();
+    let output = command.env("OTHER_TOKEN", "Bearer planted-variable").output().unwrap();
     assert_eq!(code(&output), DONE, "{}", errors(&output));
     let mut archive = tar::Archive::new(flate2::read::GzDecoder::new(&output.stdout[..]));
     let files = archive.entries().unwrap().map(Result::unwrap);
