@@ -76,7 +76,16 @@ def has_arrived(name: str, snapshot: int) -> bool:
 
 def mirror_snapshot(name: str) -> int:
     # By the program: Ceph's Python bindings crash on several mirror snapshots at a time.
-    return int(lab("rbd", "a", "mirror", "image", "snapshot", name).split()[-1])
+    words = "rbd", "a", "mirror", "image", "snapshot", name
+    try:
+        answer = lab(*words)
+    except RuntimeError as error:
+        # That happens rarely with Ceph 18.2.7. Any new snapshot will do.
+        if "Segmentation fault" not in str(error):
+            raise
+        print(f"rbd has crashed while it took a mirror snapshot of {name}, and is run again")
+        answer = lab(*words)
+    return int(answer.split()[-1])
 
 
 def export(io: rados.Ioctx, name: str, snapshot: str | None) -> bytes:
