@@ -160,7 +160,7 @@ pairs:                                 # the protected pairs; one daemon can hav
                                        # of the active site write later than Linux' default: docs/manual-setup.md
     skew_max: 60s                      # the snapshots of several images may lie this far apart (default)
     approval_ttl: 15m                  # an approval request can be answered for this long (default; with `sites` at most what rpo_max leaves)
-    recovery_block: 12h                # after a failover no automatic one for this long, and then only after `unblock` (default)
+    recovery_block: 12h                # only shown in the status: after a failover no automatic one until `unblock` (default)
 
     storage:                           # the volumes: rbd, volume_replication, or hooks for any other block storage
       rbd:

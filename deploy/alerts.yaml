@@ -97,7 +97,7 @@ groups:
         for: 1h
         labels: { severity: critical }
         annotations:
-          summary: "The failover of {{ $labels.pair }} is not complete. See `understudy status`. If it was abandoned, only `failover --force` continues."
+          summary: "The failover of {{ $labels.pair }} is not complete. `understudy status` names the next step."
           runbook_url: "file:///usr/share/doc/understudy/on-call.md#stuck"
       - alert: UnderstudyQuestionWaits
         expr: max without (instance, pod) (understudy_request_open{job="understudy"} == 1)

@@ -93,7 +93,7 @@ settings! {
         /// An approval request can be answered for this long.
         #[serde(default = "defaults::approval")]
         pub approval_ttl: Span,
-        /// After a failover no automatic one for this long, and then only after `unblock`.
+        /// Only sets `blocked_until_wall_ms` in the status. After a failover there is no automatic one until `unblock`, whatever this says.
         #[serde(default = "defaults::secs::<{ 12 * 3600 }>")]
         pub recovery_block: Span,
         /// Limits of the plan's steps.

@@ -552,7 +552,7 @@ pub struct StepInput {
     pub nonce: Option<String>,
     /// The notes of earlier attempts and steps, by `STEP/KEY`.
     pub notes: BTreeMap<String, String>,
-    /// The loss bound that was named, for the report and the age of the surviving canary.
+    /// The loss bound that was named. The simulation checks it against what a promotion loses.
     pub bound: Option<LossBound>,
     /// A deadline, in milliseconds of `Now::boot_ms`. A promotion starts nothing after it, but waits for what is
     /// running. A route target or a release writes nothing after it.

@@ -71,7 +71,7 @@ struct Written {
     name: String,
     /// The addresses of the standby site, or one host name for a CNAME; never empty.
     to: Vec<RecordValue>,
-    /// The same for the active site. Any other value stops the step.
+    /// The addresses or the host name of the active site. Any other value stops the step.
     from: Vec<RecordValue>,
     /// Time to live of the new record; if left out that of the old one, but at most 60s.
     #[serde(default)]
