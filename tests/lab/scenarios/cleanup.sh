@@ -47,8 +47,8 @@ plain_traefik() { # SITE
     --entrypoints.http.address=:80 --global.checknewversion=false
 }
 
-as_admin() { at users curl -fsS --fail-early -m 60 -u admin:admin123 "$@"; } # ARGUMENTS...
-post_json() { as_admin -H 'content-type: application/json' -d "$2" "http://a:$port/service/$1"; } # PATH BODY
+admin_curl() { at users curl -fsS --fail-early -m 60 -u admin:admin123 "$@"; } # ARGUMENTS...
+post_json() { admin_curl -H 'content-type: application/json' -d "$2" "http://a:$port/service/$1"; } # PATH BODY
 make_repository() { # KIND [POLICY]: it is named after its kind, raw or maven
   post_json "rest/v1/repositories/$1/hosted" "$(jq -n --arg name "$1" '{ $name, online: true, cleanup: { policyNames: $ARGS.positional },
     storage: { blobStoreName: "default", strictContentTypeValidation: false, writePolicy: "ALLOW_ONCE" } }
@@ -71,7 +71,7 @@ cleanup_delete() {
   (cd "$builds/files" && find . -type f -printf '%P\n') >"$builds/all"
   grep '/1\.[0-9]*/' "$builds/all" >"$builds/old"
   while read -r file; do printf 'upload-file %s\nurl %s\n' "$builds/files/$file" "http://a:$port/repository/$file"; done <"$builds/all" >"$builds/curl"
-  expect "users upload $(grep -c . "$builds/all") files" as_admin -K "$builds/curl"
+  expect "users upload $(grep -c . "$builds/all") files" admin_curl -K "$builds/curl"
   date -ud '+100 seconds' '+%-S %-M %-H * * ?' >"$builds/cron"
   expect "the daily task is due soon" task_call update "$(cleanup_task "[. + { timeZoneOffset: \"+00:00\", cronExpression: \"$(<"$builds/cron")\" }]")"
   expect "the present is pinned" understudy_ pin now --reason "before the clean-up"
@@ -107,7 +107,7 @@ deploys() { # ARTIFACT VERSION
 }
 # Only a success clears the local repository, so a 404 is remembered.
 resolves() { maven "$maven_get:get" -Dartifact="lab:library:$1" && rm -r "$builds/local/lab/library"; } # VERSION
-listed_versions() { as_admin "http://a:$port/repository/maven/lab/library/maven-metadata.xml" | grep -oP '<(version|release)>\K[^<]*' | paste -sd' '; }
+listed_versions() { admin_curl "http://a:$port/repository/maven/lab/library/maven-metadata.xml" | grep -oP '<(version|release)>\K[^<]*' | paste -sd' '; }
 
 cleanup_recover() {
   local repository pod; pod=$(pod_identity a)

@@ -56,10 +56,12 @@ scenario_blind() {
 
 # Nexus at a is down and is not restarted, but the site is up: no failover starts.
 scenario_service() {
+  # In the first minute of a ready pod, the daemon advises waiting for its start.
+  soon 90 "the pod at a has been ready for a minute" has_settled a
   announce "the kubelet at a hangs, and Nexus is killed"
   send_signal STOP a/kubelet; send_signal KILL a/nexus
   soon 40 "the verdict is ServiceDown" recorded "$(verdict_is ServiceDown)"
-  soon 10 "an alert names the forced failover" pager_received understudy.page.v1 "move the service with \`understudy failover $pair --force"
+  soon 10 "an alert names the forced failover" pager_received understudy.page.v1 "Repair it there, or run \`understudy failover $pair --force"
   expect "and what that costs" pager_received understudy.page.v1 "uploads that were not copied yet are lost then"
   never 25 "SiteDown, a request or a run while the site is up" "$outage_records"
   expect_refusal "a failover that is not forced is refused" failover "$pair" --reason "it is down"
@@ -67,6 +69,9 @@ scenario_service() {
   soon 150 "the pair is healthy" is_healthy
   expect "users download from a" comes_from a first/1
   expect "nothing was written" nothing_written
+}
+has_settled() { # SITE
+  nexus_pod "$1" -o json | jq -e 'any(.status.conditions[]; .type == "Ready" and .status == "True" and now - (.lastTransitionTime | fromdate) > 60)'
 }
 
 # The file system at a is full, then read-only after a fault. The status page of Nexus shows neither, and Nexus needs a restart.
