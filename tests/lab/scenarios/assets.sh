@@ -45,7 +45,7 @@ with_assets() { # COUNT
   from_record=$(newest) since=$SECONDS; expect "the service returns" returns
   figure return_s $((SECONDS - since))
   figure carry_s "$(durations | jq '.carry / 1000 | round')"
-  expect "a has the late upload" as_admin -o /dev/null "http://a:$port/repository/maven/$late"
+  expect "a has the late upload" admin_curl -o /dev/null "http://a:$port/repository/maven/$late"
   journal_verifies
   jq -nc --arg at "$(date -u +%FT%TZ)" --arg commit "$(commit)" --argjson assets "$1" "${figures[@]}" '$ARGS.named' |
     tee -a "$root/tests/bench/results/assets.jsonl"
@@ -54,7 +54,7 @@ with_assets() { # COUNT
 # Prints its path.
 upload_jar() {
   local version; version=$(now_ms)
-  as_admin -T "$LAB/users/first/1" "http://a:$port/repository/maven/lab/new/$version/new-$version.jar" && echo "lab/new/$version/new-$version.jar"
+  admin_curl -T "$LAB/users/first/1" "http://a:$port/repository/maven/lab/new/$version/new-$version.jar" && echo "lab/new/$version/new-$version.jar"
 }
 
 # Into a copy of the database, which then replaces that of the stopped process.
@@ -69,7 +69,7 @@ insert_assets() { # COUNT
     set cache_size 16384; analyze; shutdown compact"
   on_volume a 'cat >db/new; chown 200:200 db/new; mv db/new db/nexus.mv.db; sync -f .' <"$LAB/nexus.mv.db"
   send_signal KILL a/nexus
-  slowly 600 "Nexus serves the last of them" as_admin -o /dev/null "http://a:$port/repository/maven/lab/many/$((10000000 + $1))/many-$((10000000 + $1)).jar"
+  slowly 600 "Nexus serves the last of them" admin_curl -o /dev/null "http://a:$port/repository/maven/lab/many/$((10000000 + $1))/many-$((10000000 + $1)).jar"
 }
 
 # Hundredths of a second of processor time.
