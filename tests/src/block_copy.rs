@@ -73,12 +73,13 @@ async fn run(words: &[String]) -> anyhow::Result<()> {
         ranges,
         has_checksums: true,
     };
-    let mut cursor = transfer.start(String::new(), offset.parse()?).await?;
-    while transfer.copy(&mut cursor, &mut writer).await? == Reached::Checkpoint {
-        println!("stored {}", cursor.offset);
+    let mut copy = transfer.start(String::new(), offset.parse()?).await?;
+    while transfer.copy(&mut copy, &mut writer).await? == Reached::Checkpoint {
+        println!("stored {}", copy.offset);
     }
     println!("copied in {:.1} s", began.elapsed().as_secs_f64());
     let mut cursor = transfer.start(String::new(), 0).await?;
+    cursor.use_sums_of(copy);
     loop {
         match transfer.compare(&mut cursor).await? {
             Reached::Checkpoint => {}

@@ -20,6 +20,9 @@ const BATCH: u64 = 32 << 20;
 /// The position is saved at most this many times, which limits both the journal and the work that is repeated.
 const SAVES: u64 = 200;
 
+/// A copy keeps at most so many checksums for its comparison: 24 MiB.
+const MAX_SUMS: usize = 1 << 20;
+
 /// One copy.
 pub struct Transfer<'a> {
     pub gate: &'a dyn Gatekeeper,
@@ -45,6 +48,10 @@ pub struct Transfer<'a> {
 pub struct Cursor {
     source: Blocks,
     is_begun: bool,
+    /// Of a copy: the sums of all that it has read, unless it has resumed or they are too many.
+    copied: Option<Vec<Sum>>,
+    /// Of a comparison: those sums, in place of the source.
+    known: std::vec::IntoIter<Sum>,
     /// Of a comparison: the image if it is read back, or else the sums of the source that are not compared yet.
     target: Option<(Blocks, Option<Block>)>,
     sums: Vec<Sum>,
@@ -80,13 +87,15 @@ impl Transfer<'_> {
         let done = all - total(&rest);
         let mut source = self.from.read_ranges(self.source, Some(self.snapshot), self.equal, rest).await?;
         // A cursor for more may wait for so long that a load balancer cuts its `kubectl exec`.
-        if all <= BATCH {
+        if all <= BATCH && !self.compares_sums() {
             source.start()?;
         }
         let estimate = Estimate::since(done);
         Ok(Cursor {
             source,
             is_begun: false,
+            copied: (offset == 0 && self.compares_sums()).then(Vec::new),
+            known: Vec::new().into_iter(),
             target: None,
             sums: Vec::new(),
             read_until: offset,
@@ -106,6 +115,7 @@ impl Transfer<'_> {
     /// [`StepError`] if a site fails, or the lease is lost.
     pub async fn copy(&self, cursor: &mut Cursor, writer: &mut Option<Writer<'_>>) -> Result<Reached, StepError> {
         let failed = not_written(self.site);
+        cursor.source.start()?;
         // It opens the image while the first bytes are read.
         if let Some(writer) = writer.as_mut().filter(|_| !cursor.is_begun && cursor.done < cursor.all) {
             writer.open(self.gate.permit().await?).await.map_err(failed)?;
@@ -113,7 +123,7 @@ impl Transfer<'_> {
         }
         let checkpoint = cursor.next_checkpoint();
         while cursor.done < checkpoint {
-            let Some(diff) = cursor.next_diff().await? else {
+            let Some(diff) = cursor.next_diff(self.image.info.object_bytes).await? else {
                 if let Some(writer) = writer {
                     writer.close().await.map_err(failed)?;
                 }
@@ -136,7 +146,12 @@ impl Transfer<'_> {
         Ok(Reached::Checkpoint)
     }
 
-    /// Reads the source again. Of the image only checksums cross the link, where its OSDs can be asked for them.
+    fn compares_sums(&self) -> bool {
+        self.has_checksums && !self.image.info.is_striped && self.image.info.object_bytes > 0
+    }
+
+    /// Of the image only checksums cross the link, where its OSDs can be asked for them. The source is read again, unless the cursor
+    /// has [the sums of the copy](Cursor::use_sums_of).
     ///
     /// # Errors
     /// [`StepError`] if a site fails.
@@ -145,7 +160,7 @@ impl Transfer<'_> {
             cursor.estimate = Estimate::since(cursor.done);
         }
         let info = self.image.info;
-        if !self.has_checksums || info.is_striped || info.object_bytes == 0 {
+        if !self.compares_sums() {
             return self.read_back(cursor).await;
         }
         let checkpoint = cursor.next_checkpoint();
@@ -196,6 +211,13 @@ impl Transfer<'_> {
 }
 
 impl Cursor {
+    /// Lets a comparison that has not begun use the checksums of a copy that has reached its end, if that has all of them.
+    pub fn use_sums_of(&mut self, copy: Self) {
+        if let Some(sums) = copy.copied {
+            (self.source, self.known) = (Blocks::default(), sums.into_iter());
+        }
+    }
+
     fn next_checkpoint(&self) -> u64 {
         self.done + (self.all / SAVES).max(2 * BATCH)
     }
@@ -215,18 +237,27 @@ impl Cursor {
         Ok(None)
     }
 
-    async fn next_diff(&mut self) -> Result<Option<Diff>, RbdError> {
+    async fn next_diff(&mut self, object_bytes: u64) -> Result<Option<Diff>, RbdError> {
         let (mut diff, before) = (Diff::default(), self.done);
         while self.done < before + BATCH
             && let Some(block) = self.next().await?
         {
             diff.push(&block);
+            self.copied.take_if(|sums| sums.len() >= MAX_SUMS);
+            if let Some(sums) = &mut self.copied {
+                sums.extend(Sum::of(&block, object_bytes));
+            }
         }
         Ok((self.done > before).then_some(diff))
     }
 
     async fn next_sums(&mut self, gate: &dyn Gatekeeper, object_bytes: u64) -> Result<Vec<Sum>, RbdError> {
-        let mut sums = Vec::new();
+        let mut sums: Vec<_> = self.known.by_ref().take(MAX_RANGES).collect();
+        if let Some(last) = sums.last() {
+            self.show(gate);
+            self.read_until = last.range.end();
+            self.done += sums.iter().map(|sum| sum.range.length).sum::<u64>();
+        }
         while sums.len() < MAX_RANGES
             && let Some(block) = self.next().await?
         {

@@ -275,7 +275,7 @@ impl Passes {
             ranges: &ranges,
             has_checksums: writer.is_some(),
         };
-        // It connects during the copy.
+        // Where the image is read back, it connects during the copy.
         let mut cursor =
             transfer.start(format!("pass {}: compared", self.count + 1), pass.compared.unwrap_or(0)).await?;
         // Earlier releases took the snapshot at the old site as soon as the copy was complete.
@@ -285,6 +285,7 @@ impl Passes {
                 pass.copied = copied.offset;
                 self.save(ctx, &pass).await?;
             }
+            cursor.use_sums_of(copied);
             if pass.copied > 0 {
                 pass.compared = Some(0);
                 self.save(ctx, &pass).await?;

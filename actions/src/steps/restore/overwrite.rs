@@ -137,7 +137,7 @@ async fn keep_intact(ctx: &Context, Target { site, image, .. }: &Target<'_>) -> 
     Ok(undo)
 }
 
-/// The copy resumes at `copied`. The comparison always reads all changes, because Nexus may have run between two attempts.
+/// The copy resumes at `copied`. The comparison always covers all changes, because Nexus may have run between two attempts.
 /// Returns an offset at which the image differs.
 async fn copy_and_compare(
     ctx: &Context,
@@ -161,15 +161,16 @@ async fn copy_and_compare(
         ranges,
         has_checksums: writer.is_some(),
     };
-    let mut cursor = transfer.start("copied".into(), copied).await?;
+    let mut copy = transfer.start("copied".into(), copied).await?;
     loop {
-        let reached = transfer.copy(&mut cursor, writer).await?;
-        ctx.note(COPIED, &cursor.offset).await?;
+        let reached = transfer.copy(&mut copy, writer).await?;
+        ctx.note(COPIED, &copy.offset).await?;
         if reached == Reached::End {
             break;
         }
     }
     let mut cursor = transfer.start("compared".into(), 0).await?;
+    cursor.use_sums_of(copy);
     loop {
         match transfer.compare(&mut cursor).await? {
             Reached::Checkpoint => {}
