@@ -27,7 +27,7 @@ use crate::store::report::{self, file};
 
 /// Between two checks for work.
 const PAUSE: Duration = Duration::from_secs(5);
-/// After a failure the pause is ten times as long as the attempt, up to this.
+/// After a list has failed, the pause is ten times as long as the attempt, up to this.
 const MAX_PAUSE: Duration = Duration::from_secs(600);
 /// The download of one artifact.
 const DOWNLOAD_WITHIN: Duration = Duration::from_secs(3600);
@@ -53,6 +53,11 @@ struct Loss {
     points: Vec<ImagePoint>,
 }
 
+/// Asking again costs little, and the final list must be made before a return changes the old site.
+#[derive(Debug, thiserror::Error)]
+#[error("waiting until the old site answers and is read-only")]
+struct OldSiteNotReady;
+
 /// Completes the report of each failover of the pair.
 pub async fn watch(pair: PairId, resources: PairResources, inbox: Inbox) {
     let Some(nexus) = resources.pair.nexus.as_ref().filter(|_| resources.pair.purpose().is_failover()) else { return };
@@ -64,25 +69,32 @@ pub async fn watch(pair: PairId, resources: PairResources, inbox: Inbox) {
             pause = PAUSE;
             continue;
         }
-        let (state, name) = (resources.state.clone(), resources.pair.name.clone());
-        let before_ms = std::mem::replace(&mut wrote_ms, inbox.old_site_wrote_ms(pair).await);
-        let refresh = move || match wrote_ms > before_ms {
-            true => Reports::reopened(&state, &name),
-            false => reports.refreshed(&state, &name),
-        };
-        reports = spawn_blocking(refresh).await.unwrap_or_default();
-        let Some(last) = reports.last.as_ref().filter(|last| last.lost_artifacts.is_some()) else { continue };
         let began = tokio::time::Instant::now();
-        match Box::pin(complete(&resources.with_exports().await.context(), last, nexus)).await {
-            Ok(()) => (reports.last, pause, has_failed) = (None, PAUSE, false),
-            Err(error) => {
-                if !std::mem::replace(&mut has_failed, true) {
-                    tracing::info!(run = %last.run, "the lost artifacts cannot be listed yet: {error:#}");
-                }
-                pause = (began.elapsed() * 10).clamp(PAUSE, MAX_PAUSE);
+        let attempt = async {
+            let (state, name) = (resources.state.clone(), resources.pair.name.clone());
+            let (known, writable_ms) = (std::mem::take(&mut reports), inbox.old_site_wrote_ms(pair).await);
+            let refresh = move || match writable_ms > wrote_ms {
+                true => Reports::reopened(&state, &name),
+                false => Ok(known.refreshed(&state, &name)),
+            };
+            (reports, wrote_ms) = (spawn_blocking(refresh).await??, writable_ms);
+            if let Some(last) = reports.last.as_ref().filter(|last| last.lost_artifacts.is_some()) {
+                Box::pin(complete(&resources.with_exports().await.context(), last, nexus)).await?;
+                reports.last = None;
             }
+            anyhow::Ok(())
+        };
+        let error = attempt.await.err();
+        if let Some(error) = error.as_ref().filter(|_| !has_failed) {
+            tracing::info!(pair = resources.pair.name, "the lost artifacts cannot be listed yet: {error:#}");
         }
+        has_failed = error.is_some();
+        pause = error.map_or(PAUSE, |error| pause_after(&error, began.elapsed()));
     }
+}
+
+fn pause_after(error: &anyhow::Error, took: Duration) -> Duration {
+    if error.is::<OldSiteNotReady>() { PAUSE } else { (took * 10).clamp(PAUSE, MAX_PAUSE) }
 }
 
 /// The reports in the state directory.
@@ -95,17 +107,16 @@ struct Reports {
 
 impl Reports {
     /// After the old site has taken writes: a list that is older than those is due again.
-    fn reopened(state: &Path, pair: &str) -> Self {
+    fn reopened(state: &Path, pair: &str) -> anyhow::Result<Self> {
         let reports = Self::default().refreshed(state, pair);
-        let reopen = |run| {
-            let Some(stored) = LostArtifacts::load(state, run) else { return anyhow::Ok(()) };
-            let current = report::read(state, Some(run))?.and_then(|report| report.lost_artifacts);
-            Ok(current.filter(|lost| *lost != stored).map_or(Ok(()), |lost| lost.save(state, run))?)
-        };
-        if let Some(Err(error)) = reports.last.as_ref().map(|last| reopen(&last.run)) {
-            tracing::warn!(pair, "the list of lost uploads is not made again: {error:#}");
+        if let Some(Move { run, .. }) = &reports.last
+            && let Some(stored) = LostArtifacts::load(state, run)
+            && let Some(current) = report::read(state, Some(run))?.and_then(|report| report.lost_artifacts)
+            && current != stored
+        {
+            current.save(state, run)?;
         }
-        reports
+        Ok(reports)
     }
 
     fn refreshed(mut self, state: &Path, pair: &str) -> Self {
@@ -146,7 +157,10 @@ async fn complete(ctx: &ReadContext, last: &Move, nexus: &Nexus) -> anyhow::Resu
     if lost.only_at_old_site.as_ref().is_none_or(|list| list.basis == Basis::Writable) {
         let old =
             NexusApi::open(&nexus.primary, nexus.credentials.as_ref()).await?.with_downloads_within(DOWNLOAD_WITHIN);
-        let takes_writes = old.takes_writes().await?;
+        let takes_writes = match old.takes_writes().await {
+            Ok(takes_writes) => takes_writes,
+            Err(error) => return outcome.and(Err(error).context(OldSiteNotReady)),
+        };
         if !takes_writes || lost.only_at_old_site.is_none() {
             let basis = match (old.node().await, new.node().await) {
                 (Ok(Some(old)), Ok(Some(new))) if old != new => Basis::Changed,
@@ -162,7 +176,9 @@ async fn complete(ctx: &ReadContext, last: &Move, nexus: &Nexus) -> anyhow::Resu
             lost.only_at_old_site = Some(ArtifactList { basis, ..list });
             save(state, &last.run, &lost).await?;
         }
-        anyhow::ensure!(!takes_writes, "the old site still takes uploads");
+        if takes_writes {
+            return outcome.and(Err(OldSiteNotReady.into()));
+        }
     }
     outcome
 }
@@ -255,8 +271,10 @@ async fn only_at(
             };
             if !is_there {
                 list.add(asset);
-            } else if modified(new, &asset).await?.zip(modified(old, &asset).await?).is_some_and(|(new, old)| new > old)
-            {
+                continue;
+            }
+            let at_old = modified(old, &asset).await?.or(asset.blob_created);
+            if modified(new, &asset).await?.zip(at_old).is_some_and(|(new, old)| new > old) {
                 list.add_uploaded_again(&asset);
             }
         }

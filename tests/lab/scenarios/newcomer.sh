@@ -88,6 +88,8 @@ first_return() { # FILES
   announce "a is back"; lap
   old_site_is_back
   lap "until a is seen again"
+  soon 240 "the report has the final loss" report_shows 'gz was read afterwards'
+  lap "until the loss is final"
   returns_all "$1"
 }
 # A return falls back to slower ways in silence, so its success does not show that these work.

@@ -49,17 +49,19 @@ async fn the_report_gains_each_list_as_soon_as_its_site_can_be_read() {
     };
     let lost = || report::read(state.path(), Some(&run_id())).unwrap().unwrap().lost_artifacts.unwrap();
     nexus.credentials = None;
-    serve(&mut nexus.standby, Some(NEW_SITE)).await;
+    serve(&mut nexus.standby, None).await;
     serve(&mut nexus.primary, None).await;
+    assert_eq!(pause_after(&complete(&ctx, &last, &nexus).await.unwrap_err(), MAX_PAUSE), MAX_PAUSE);
 
-    complete(&ctx, &last, &nexus).await.unwrap_err();
+    serve(&mut nexus.standby, Some(NEW_SITE)).await;
+    assert_eq!(pause_after(&complete(&ctx, &last, &nexus).await.unwrap_err(), MAX_PAUSE), PAUSE);
 
     assert_eq!(listed(lost().damaged).unwrap(), ["empty.jar", "zeros.jar"]);
     assert_eq!(lost().only_at_old_site, None);
     assert!(std::fs::read_to_string(&text).unwrap().contains("only gz has: Not known yet"));
 
     serve(&mut nexus.primary, Some(&OLD_SITE[..2])).await;
-    complete(&ctx, &last, &nexus).await.unwrap_err();
+    assert_eq!(pause_after(&complete(&ctx, &last, &nexus).await.unwrap_err(), MAX_PAUSE), PAUSE);
 
     let early = std::fs::read_to_string(&text).unwrap();
     assert!(early.contains("still took uploads") && !early.contains("none found"), "{early}");
@@ -80,7 +82,7 @@ async fn the_report_gains_each_list_as_soon_as_its_site_can_be_read() {
     assert_eq!(lost().only_at_old_site.unwrap().basis, Basis::Writable);
 
     serve(&mut nexus.primary, Some(&OLD_SITE[..4])).await;
-    complete(&ctx, &Reports::reopened(state.path(), pair().as_str()).last.unwrap(), &nexus).await.unwrap();
+    complete(&ctx, &Reports::reopened(state.path(), pair().as_str()).unwrap().last.unwrap(), &nexus).await.unwrap();
 
     assert_eq!(listed(lost().only_at_old_site).unwrap(), ["empty.jar", "replaced.jar"]);
 }
