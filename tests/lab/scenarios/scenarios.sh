@@ -62,7 +62,7 @@ scenario_service() {
   send_signal STOP a/kubelet; send_signal KILL a/nexus
   soon 40 "the verdict is ServiceDown" recorded "$(verdict_is ServiceDown)"
   soon 10 "an alert names the forced failover" pager_received understudy.page.v1 "Repair it there, or run \`understudy failover $pair --force"
-  expect "and what that costs" pager_received understudy.page.v1 "uploads that were not copied yet are lost then"
+  expect "and what that costs" pager_received understudy.page.v1 "Uploads that were not copied yet are lost then"
   never 25 "SiteDown, a request or a run while the site is up" "$outage_records"
   expect_refusal "a failover that is not forced is refused" failover "$pair" --reason "it is down"
   send_signal CONT a/kubelet

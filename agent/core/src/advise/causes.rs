@@ -131,7 +131,7 @@ fn or_fail_over(situation: &Situation<'_>, act: Act, text: String) -> Advice {
     }
     let force = force_in_outage(situation);
     let text = format!("{text}. If that takes too long, fail over: `{}`", force.command);
-    Advice::choose(act, force, text)
+    Advice::choose(act, force, commands::with_loss(situation, text))
 }
 
 /// The copy still exists. `data.rs` has the row for a deleted one.

@@ -55,6 +55,14 @@ pub(super) fn force_unfenced(situation: &Situation<'_>) -> Offer {
     Offer { command: format!("{command} --accept-unfenced {reason}"), order }
 }
 
+/// For a `text` that ends by offering a forced failover, which has no approval request to show its loss.
+pub(super) fn with_loss(situation: &Situation<'_>, text: String) -> String {
+    match situation.rules.plan.purpose.is_failover() {
+        true => format!("{text}. Uploads that were not copied yet are lost then"),
+        false => text,
+    }
+}
+
 pub(super) fn use_point(situation: &Situation<'_>, point: RecoveryPoint) -> Offer {
     let order = OperatorCommand::UsePoint { reason: NO_REASON.into(), point };
     offer(&format!("use-point {} {point}", situation.rules.name), order)

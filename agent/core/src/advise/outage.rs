@@ -2,7 +2,7 @@
 
 use super::advice::Advice;
 use super::causes;
-use super::commands::{self, force_in_outage, resume, status};
+use super::commands::{self, force_in_outage, resume, status, with_loss};
 use super::route::{point_back, switch, wait_for_role};
 use crate::model::{
     Act, Activity, Cause, Demotion, Denial, Gate, GateState, Mode, PodFault, Proof, Reason, Site, Situation, Until,
@@ -23,7 +23,8 @@ pub(super) fn remedy(situation: &Situation<'_>) -> Advice {
             Advice::wait(Until::RunEnds, "A run is moving the service").named("moving")
         }
         (Site::Remote, Activity::Moving, false) if let Some(fault) = &situation.failover.standby_fault => {
-            let text = format!("The run cannot switch the route, because {fault}. Repair either site");
+            let (here, _) = situation.names();
+            let text = format!("The run cannot switch the route, because {fault}. Repair the service at {here}");
             Advice::wait(Until::RunEnds, text).named("moving")
         }
         (Site::Remote, Activity::Moving, false) => {
@@ -129,7 +130,7 @@ fn at_other_site(situation: &Situation<'_>) -> Advice {
                 "{cause}, so Nexus cannot work there. Unless that is repaired soon, the next command stops it and fails over to {here}. \
                  It does not wait until the volume is released"
             );
-            Advice::run(commands::force_unfenced(situation), text).named("storage lost")
+            Advice::run(commands::force_unfenced(situation), with_loss(situation, text)).named("storage lost")
         }
         _ if let Some(advice) = causes::remedy(situation) => advice,
         (Proof::ServiceDown, None, _) if situation.rules.plan.purpose.is_failover() => {
@@ -139,7 +140,9 @@ fn at_other_site(situation: &Situation<'_>) -> Advice {
                  data or the settings of Nexus. Repair it there, or run `{}`",
                 force.command
             );
-            Advice::choose(repair, force, text).see(commands::read(situation, "why")).named("site up")
+            Advice::choose(repair, force, with_loss(situation, text))
+                .see(commands::read(situation, "why"))
+                .named("site up")
         }
         (Proof::ServiceDown | Proof::StorageDown, None, _) => {
             let force = force_in_outage(situation);
@@ -147,7 +150,9 @@ fn at_other_site(situation: &Situation<'_>) -> Advice {
                 "The site itself is up, so no failover is requested. Repair it there, or run `{}`",
                 force.command
             );
-            Advice::choose(repair, force, text).see(commands::read(situation, "why")).named("site up")
+            Advice::choose(repair, force, with_loss(situation, text))
+                .see(commands::read(situation, "why"))
+                .named("site up")
         }
         (Proof::SiteDown { .. } | Proof::LoginRefused | Proof::Unproven(_), None, Some(denial)) => {
             denied(situation, denial)
@@ -165,7 +170,9 @@ fn at_other_site(situation: &Situation<'_>) -> Advice {
                  run `{}`",
                 force.command
             );
-            Advice::choose(Act::CheckNetwork, force, text).see(commands::read(situation, "why")).named("unproven")
+            Advice::choose(Act::CheckNetwork, force, with_loss(situation, text))
+                .see(commands::read(situation, "why"))
+                .named("unproven")
         }
     }
 }
