@@ -17,7 +17,7 @@ use crate::k8s::pods;
 use crate::{Context, Failed, Site, StepError};
 
 /// What [`App::protection`] says of a Nexus that refuses uploads.
-pub(crate) const READ_ONLY: &str = "read-only";
+pub(crate) const READ_ONLY: &str = "Nexus is read-only";
 
 /// The timeout for reading the state.
 const WITHIN: Duration = Duration::from_secs(3);

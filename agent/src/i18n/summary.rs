@@ -36,7 +36,7 @@ messages! {
     new_copy_at(to, from): "{to} has a new copy of the data of {from}", "{to} 已有 {from} 数据的新副本";
     data_is_unchanged: "Users have the same data as before", "用户的数据与之前相同";
     nothing_is_missing(from, to): "{from} was read afterwards, and had no upload that {to} lacked", "事后已读取 {from}，其中没有 {to} 缺少的上传";
-    uploads_are_missing(from, to, count): "{from} was read afterwards, and {to} lacked {count} of its uploads, including recent ones that users had deleted: see the list below", "事后已读取 {from}，{to} 缺少其中的 {count} 个上传（包括用户已删除的近期文件），见下方列表";
+    uploads_are_missing(from, to, count): "{from} was read afterwards, and {to} lacked {count} of its uploads: see the list below, where a recent file also counts if users had deleted it at {to}", "事后已读取 {from}，{to} 缺少其中的 {count} 个上传，见下方列表（如果用户在 {to} 删除过近期文件，也会计入）";
     lacks_by_case(to, down, from, cut): "At the takeover {to} lacked at most {down} of uploads if {from} was down, and at most {cut} if only the link was cut", "接管时，如果 {from} 确已中断，{to} 最多缺少 {down}的上传；如果只是链路中断，则最多缺少 {cut}";
     lacks_at_most(to, time): "At the takeover {to} lacked at most {time} of uploads", "接管时，{to} 最多缺少 {time}的上传";
 }

@@ -94,6 +94,8 @@ fn summary(report: &PeriodReport, pair: &PairPeriod, language: Language) -> Mark
         div.card {
             h2.pair { (pair.pair) }
             dl.figures {
+                div { dt { (language.outages()) } dd { (pair.outages.len()) } }
+                div { dt { (language.time_down()) } dd { (language.length(down_ms)) } }
                 div {
                     dt { (good) }
                     dd { (pair.headline_share().map_or("–".into(), percent)) }
@@ -102,8 +104,6 @@ fn summary(report: &PeriodReport, pair: &PairPeriod, language: Language) -> Mark
                         dd.soft.small { (language.of_observed(share, language.length(observed_ms))) }
                     }
                 }
-                div { dt { (language.outages()) } dd { (pair.outages.len()) } }
-                div { dt { (language.time_down()) } dd { (language.length(down_ms)) } }
                 @if pair.purpose.is_failover() {
                     div { dt { (language.drills_passed()) } dd { (language.part_of(passed, drills().count())) } }
                 }
