@@ -106,8 +106,10 @@ impl Bundle {
     fn add_settings(&mut self, path: &Path) -> Result<()> {
         self.redactor.learn_from_file(path);
         // Its message may quote a line with a secret.
-        let loaded = Config::load(path)
-            .map_err(|_| anyhow!("{} cannot be loaded: `understudy check` says why", path.display()))?;
+        let loaded = Config::load(path).map_err(|_| {
+            self.redactor.learn_from_invalid_file(path);
+            anyhow!("{} cannot be loaded, so a secret in it may not be hidden if a hook has printed it: `understudy check` says why", path.display())
+        })?;
         let mut settings = json!(loaded.config);
         self.redactor.settings("", &mut settings);
         let findings = Vec::from_iter(check_as_daemon(path, &loaded).iter().map(ToString::to_string));

@@ -41,6 +41,8 @@ impl Redactor {
             text.split(|c: char| c.is_whitespace() || "'\",{}[]".contains(c)).filter(|word| !word.is_empty()),
         );
         words.windows(2).for_each(|two| self.learn_reference(two[0], two[1], folder));
+        let options = words.iter().filter_map(|word| word.split_once('='));
+        options.for_each(|(option, argument)| self.learn_reference(option, argument, folder));
         words.iter().filter(|word| word.contains("://")).for_each(|url| self.settings("", &mut json!(url)));
         if let Ok(mut written) = serde_saphyr::from_str(&text) {
             self.settings("", &mut written);
@@ -51,6 +53,21 @@ impl Redactor {
             name.to_str().is_some_and(|name| name.starts_with("OTEL_") && name.ends_with("HEADERS"))
         });
         of_collector.for_each(|(_, value)| self.learn_tokens(&value.to_string_lossy()));
+    }
+
+    /// For settings that do not load: nothing says which words are secrets, so each one that may be counts.
+    pub fn learn_from_invalid_file(&mut self, path: &Path) {
+        let (text, folder) = (read(path), path.parent().unwrap_or(Path::new("")));
+        let words = text.replace(['[', ']'], " ");
+        self.learn_tokens(&words);
+        self.learn_keys(&words);
+        // It follows `secret:` in a reference.
+        self.secrets.remove("file");
+        // A path may have spaces.
+        for value in text.split(['\'', '"', ',', '}', '\n']).filter_map(|part| Some(&part[part.rfind("file:")?..])) {
+            self.learn_reference("", value.trim_end(), folder);
+        }
+        self.unread.clear();
     }
 
     /// Hides what may be a secret in the setting `key`, and remembers it.
@@ -133,8 +150,9 @@ impl Redactor {
         let words = content.split(|c: char| c.is_whitespace() || "'\",:;={}".contains(c));
         let words = Vec::from_iter(words.filter(|word| word.len() > 1));
         // In a TSIG file, its name follows `key`.
-        let is_key =
-            |two: &&[&str]| BEFORE_KEYS.contains(&two[0]) && (two[0] != "key" || !words.contains(&"algorithm"));
+        let is_key = |two: &&[&str]| {
+            BEFORE_KEYS.contains(&two[0].trim_start_matches('-')) && (two[0] != "key" || !words.contains(&"algorithm"))
+        };
         words.windows(2).filter(is_key).for_each(|two| self.learn(two[1]));
         if content.contains("PRIVATE KEY") {
             content.lines().for_each(|line| self.learn(line));

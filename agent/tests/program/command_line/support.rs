@@ -10,12 +10,12 @@ notify:
   - webhook:
       url: "http://127.0.0.5:9/hook/Planted7-path?key=Planted7-query"
       headers: { X-Team: "of Planted7-header" }
-      secret_headers: { Authorization: "file:token", X-Other: "env:OTHER_TOKEN" }
+      secret_headers: { Authorization: "file:my token", X-Other: "env:OTHER_TOKEN" }
       body: { routing: [Planted7-body] }
   - command: [/bin/true, --password, planted-argument, --keyring, FOLDER/keyring, "--kubeconfig=FOLDER/kubeconfig"]
 "#;
 const FILES: [(&str, &str); 4] = [
-    ("token", "planted \"file\"\n"),
+    ("my token", "planted \"file\"\n"),
     ("keyring", "[client.a]\n key = planted-keyring==\n"),
     ("kubeconfig", "users:\n- user:\n    token: planted-kubeconfig\n"),
     ("state/nexus/nexus.passwords", "planted-state"),
@@ -41,12 +41,14 @@ fn a_bundle_has_no_secret_whether_the_daemon_runs_is_down_or_has_wrong_settings(
     daemon.terminate();
     daemon.ended();
     let down = bundle(&place);
-    fs::write(&place.config, settings + "password: planted-mistake\n").unwrap();
+    fs::write(&place.config, settings.clone() + "password: planted-mistake\n").unwrap();
     let wrong = bundle(&place);
+    fs::write(&place.config, settings + "no-yaml: [\n").unwrap();
+    let unparsed = bundle(&place);
 
     assert!(running["status.txt"].contains("ticket 4711") && down["README.txt"].contains("incomplete: status"));
     assert!(down["settings.json"].contains("http://127.0.0.5:9/") && wrong["README.txt"].contains("understudy check"));
-    for files in [running, down, wrong] {
+    for files in [running, down, wrong, unparsed] {
         assert!(files["journal.jsonl"].contains("ticket 4711") && files["log.txt"].contains("ticket 4711"));
         files.iter().for_each(|(name, text)| assert!(!text.contains("lanted"), "{name}: {text}"));
     }
