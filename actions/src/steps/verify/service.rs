@@ -29,6 +29,11 @@ pub(super) async fn answer(ctx: &Context, http: &HttpProbe, deadline: Instant) -
             },
             Err(why) => why,
         };
+        // Both sites may have the same URL.
+        let problem = match http.connect_to.map(|to| to.socket(http.url.port_or_known_default().unwrap_or_default())) {
+            Some(address) => format!("{problem} (connecting to {address})"),
+            None => problem,
+        };
         ctx.gate.progress(problem.clone());
         if !poller.next().await {
             return Err(StepError::transient(problem));

@@ -186,7 +186,7 @@ pub(super) fn demoted(situation: &Situation<'_>) -> Advice {
                  there, or run `{}`",
                 force.command
             );
-            Advice::choose(promote, force, text)
+            Advice::choose(promote, force, commands::with_loss(situation, text))
         }
     };
     advice.see(commands::read(situation, "why")).named("promoted")

@@ -4,6 +4,7 @@ use super::advice::Advice;
 use super::causes;
 use super::commands::{self, force_in_outage, resume, status, with_loss};
 use super::route::{point_back, switch, wait_for_role};
+use super::steps::halted_move;
 use crate::model::{
     Act, Activity, Cause, Demotion, Denial, Gate, GateState, Mode, PodFault, Proof, Reason, Site, Situation, Until,
     VolumeState, Writes, millis,
@@ -22,11 +23,7 @@ pub(super) fn remedy(situation: &Situation<'_>) -> Advice {
         (Site::Remote, Activity::Running, false) if intent.is_returning && is_stopped_by_run(situation) => {
             Advice::wait(Until::RunEnds, "A run is moving the service").named("moving")
         }
-        (Site::Remote, Activity::Moving, false) if let Some(fault) = &situation.failover.standby_fault => {
-            let (here, _) = situation.names();
-            let text = format!("The run cannot switch the route, because {fault}. Repair the service at {here}");
-            Advice::wait(Until::RunEnds, text).named("moving")
-        }
+        (Site::Remote, Activity::Moving, false) if let Some(advice) = halted_move(situation) => advice.named("moving"),
         (Site::Remote, Activity::Moving, false) => {
             Advice::wait(Until::RunEnds, "A run is moving the service").named("moving")
         }

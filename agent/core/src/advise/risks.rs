@@ -3,6 +3,7 @@
 use super::advice::Advice;
 use super::causes;
 use super::commands::{self, read, reprotect, resume, status};
+use super::steps::halted_move;
 use crate::model::{
     Act, Activity, Concern, Gate, OPERATOR_STARTS, ProtectionState, Site, Situation, Until, VolumeState,
 };
@@ -20,6 +21,7 @@ fn about(situation: &Situation<'_>, concern: &Concern) -> Option<Advice> {
         Concern::Running { .. } if situation.intent.is_paused => {
             Advice::run(resume(situation), "The run waits until the pause ends")
         }
+        Concern::Running { .. } if let Some(advice) = halted_move(situation) => advice,
         Concern::Running { .. } => Advice::wait(Until::RunEnds, "Wait: the run continues by itself"),
         Concern::CleanupStuck { run: id, step } => run(commands::retry(id, *step, &[])),
         Concern::OnClone | Concern::Rerouted => go_back(situation, concern),

@@ -2,7 +2,7 @@
 
 use super::advice::Advice;
 use super::commands::{self, abandon, retry};
-use crate::model::{Act, Offer, RunId, Site, Situation, Step, StuckCause, StuckStep};
+use crate::model::{Act, Activity, Offer, RunId, Site, Situation, Step, StuckCause, StuckStep, Until};
 
 pub(super) fn approval(situation: &Situation<'_>, approval: &Offer) -> Advice {
     match &situation.failover.standby_fault {
@@ -12,6 +12,20 @@ pub(super) fn approval(situation: &Situation<'_>, approval: &Offer) -> Advice {
         }
         None => Advice::run(approval.clone(), ""),
     }
+}
+
+/// For a move that is open and not stuck, but does not get nearer to the other site.
+pub(super) fn halted_move(situation: &Situation<'_>) -> Option<Advice> {
+    let (intent, here) = (&situation.intent, situation.name(Site::Local));
+    let text = match &situation.failover.standby_fault {
+        _ if !matches!(intent.activity, Activity::Moving) => return None,
+        _ if intent.is_cancelled => {
+            "Wait: the run was cancelled. It ends its current step, and undoes its changes".into()
+        }
+        Some(fault) => format!("The run cannot switch the route, because {fault}. Repair the service at {here}"),
+        None => return None,
+    };
+    Some(Advice::wait(Until::RunEnds, text))
 }
 
 /// How to get past a stuck step. The text names each command, because a page has nothing else.

@@ -67,6 +67,7 @@ impl PairContext<'_> {
             is_paused: durable.pause.is_some(),
             activity: self.activity(),
             is_stuck: durable.open_run().is_some_and(|run| run.stuck().next().is_some()),
+            is_cancelled: durable.open_run().is_some_and(|run| matches!(run.phase, Phase::RollingBack { .. })),
             can_restart: self.can_restart(),
             is_returning: durable.role == Role::AtLocal && durable.run.as_ref().is_some_and(has_begun_return),
         }

@@ -144,6 +144,8 @@ pub(crate) struct Intent {
     pub activity: Activity,
     /// Whether a step of the open run waits for an operator.
     pub is_stuck: bool,
+    /// Whether the open run was cancelled, and is being undone.
+    pub is_cancelled: bool,
     /// Whether a run has left Nexus at the other site stopped or read-only, and the daemon could undo that.
     pub can_restart: bool,
     /// Whether a return has begun to change the sites, and the service is still here.

@@ -124,6 +124,27 @@ fn a_standby_that_would_not_serve_is_an_alert_and_is_named_in_the_request() {
 }
 
 #[test]
+fn a_forced_switch_says_that_it_waits_for_its_standby_and_then_that_it_was_cancelled() {
+    for is_down in [false, true] {
+        let mut world = World::healthy(routed());
+        world.standby = Reading::Down(Reason::ServerError);
+        if is_down {
+            world.sees = DEAD;
+        }
+        world.run(20);
+        let advice = |world: &World| world.view().protection.advice.unwrap_or_default();
+
+        world.force(None).expect("the operator decides");
+        world.run(1);
+        assert!(advice(&world).starts_with("The run cannot switch the route"), "{}", advice(&world));
+
+        world.play_until(Some(Step::Verify));
+        world.command(OperatorCommand::Abandon { run: world.run_state().id, reason: "no standby".into() }).unwrap();
+        assert!(advice(&world).starts_with("Wait: the run was cancelled"), "{}", advice(&world));
+    }
+}
+
+#[test]
 fn a_silence_holds_an_outage_back_until_it_ends_and_survives_a_restart() {
     let mut world = World::healthy(watched());
     world.command(OperatorCommand::Silence { for_ms: 100_000, reason: "upgrade".into() }).expect("it has a length");
