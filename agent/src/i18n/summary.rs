@@ -16,7 +16,7 @@ messages! {
     it_is_stuck(step, why): "It is stuck at “{step}”, and an operator must act: {why}", "它卡在“{step}”，需要运维人员处理：{why}";
     it_is_being_cancelled(why): "It is being cancelled: {why}", "它正在被取消：{why}";
     it_is_under_way: "It is still under way", "它仍在进行中";
-    it_was_cancelled(time, why): "It was cancelled after {time}: {why}", "它在 {time}后被取消：{why}";
+    it_was_cancelled(time, why): "It was cancelled, and ended after {time}: {why}", "它被取消，并在 {time}后结束：{why}";
     it_was_abandoned(time, why): "It was abandoned after {time} by {why}", "它在 {time}后被放弃：{why}";
     served_again(site, time): "The outage lasted {time}, until {site} had taken over", "故障持续了 {time}，直到 {site} 完成接管";
     it_achieved(time, what): "It took {time}, and {what}", "用时 {time}，{what}";
@@ -37,6 +37,7 @@ messages! {
     data_is_unchanged: "Users have the same data as before", "用户的数据与之前相同";
     nothing_is_missing(from, to): "{from} was read afterwards, and had no upload that {to} lacked", "事后已读取 {from}，其中没有 {to} 缺少的上传";
     uploads_are_missing(from, to, count): "{from} was read afterwards, and {to} lacked {count} of its uploads: see the list below, where a recent file also counts if users had deleted it at {to}", "事后已读取 {from}，{to} 缺少其中的 {count} 个上传，见下方列表（如果用户在 {to} 删除过近期文件，也会计入）";
+    at_takeover(loss): "{loss} at the takeover", "接管时{loss}";
     lacks_by_case(to, down, from, cut): "At the takeover {to} lacked at most {down} of uploads if {from} was down, and at most {cut} if only the link was cut", "接管时，如果 {from} 确已中断，{to} 最多缺少 {down}的上传；如果只是链路中断，则最多缺少 {cut}";
     lacks_at_most(to, time): "At the takeover {to} lacked at most {time} of uploads", "接管时，{to} 最多缺少 {time}的上传";
 }

@@ -182,7 +182,7 @@ async fn the_clone_must_be_read_only_where_it_can_be_and_is_released_either_way(
             writable.failure() == Failure::Permanent && writable.with_causes().contains("takes writes"),
             "{writable}"
         );
-        assert!(with.check().await.unwrap().ends_with("; read-only"));
+        assert!(with.check().await.unwrap().ends_with("; Nexus is read-only"));
         assert!(without.check().await.unwrap().contains("only its isolation"));
         for site in [with, without] {
             let ctx = site.context(RunKind::Takeover, Step::Release);

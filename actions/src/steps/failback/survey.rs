@@ -141,12 +141,16 @@ async fn survey(ctx: &ReadContext, sites: &ReturnSites<'_>) -> Result<Survey, St
     sites.there.may_stop().await?;
     let difference = sites.while_reachable(sites.difference(None, None)).await?;
     let mut interruption = interruption(ctx, last_pass(sites).await?).await?;
+    let mut slow = Vec::new();
     for (site, image) in [(&sites.here, &sites.clone), (&sites.there, &sites.image)] {
         if !access(site.rbd()?, image).await?.has_helper() {
-            let site = site.name();
-            interruption =
-                format!("{interruption} (longer with a large image: Python does not run beside `rbd` at {site})");
+            slow.push(site.name());
         }
+    }
+    if !slow.is_empty() {
+        let site = slow.join(", ");
+        interruption =
+            format!("{interruption} (longer with a large image: Python does not run beside `rbd` at {site})");
     }
     Ok(Survey { difference, interruption })
 }

@@ -121,7 +121,11 @@ impl Report {
         );
         facts.extend(self.loss.bound.filter(|_| self.kind != RunKind::Inspect).map(|bound| language.loss(bound)).map(
             |loss| {
-                let loss = if self.kind.is_failover() { language.by_last_check(loss) } else { loss };
+                let loss = match self.kind {
+                    kind if kind.is_failover() => language.by_last_check(loss),
+                    RunKind::Takeover if self.outcome == Outcome::Succeeded => language.at_takeover(loss),
+                    _ => loss,
+                };
                 (language.possible_loss(), loss, "")
             },
         ));
