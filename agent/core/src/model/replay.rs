@@ -490,6 +490,11 @@ impl DurablePair {
         }
         // If the service runs on a clone, the notes of the run that made it say what to undo or keep.
         if let Some(run) = self.run.as_ref().filter(|_| kind.continues_on_clone()) {
+            // An old journal may lack that run, and end with one that has tried another recovery point (X9).
+            let is_of_other_run = self.volumes.local.served_clone().is_some_and(|clone| clone.run != run.id);
+            if is_of_other_run && (run.kind.is_isolated() || run.kind.is_restore()) {
+                return BTreeMap::new();
+            }
             let frozen = note::FROZEN.key_of(Step::HandOver);
             let notes = run.notes.iter().filter(|(key, _)| is_of(key, &[Step::Clone, Step::Fence]) || **key == frozen);
             let stopped = run.notes.get_key_value(&note::STOPPED.key_of(Step::HandOver));
