@@ -125,7 +125,7 @@ pub enum Event {
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         risks: Vec<String>,
     },
-    /// A pod of Nexus has started at the other site.
+    /// A pod of Nexus is ready at the other site.
     ImageRead {
         /// The pair.
         pair: PairId,

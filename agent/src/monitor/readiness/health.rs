@@ -49,6 +49,9 @@ pub async fn watch(pair: PairId, resources: PairResources, hold_down: Duration, 
                 if last_image.replace(image.clone()).is_some_and(|before| before != image) {
                     changed.notify_one();
                 }
+            }
+            // Each time, because an election replaces the state, and the core takes the first image that it gets for no change.
+            if let Some(image) = last_image.clone().filter(|_| query.site == Site::Remote && followed == instance) {
                 inbox.event(Event::ImageRead { pair, image }).await;
             }
             due = Instant::now() + SELDOM.min(hold_down);
