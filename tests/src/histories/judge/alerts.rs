@@ -31,12 +31,8 @@ impl Judge {
             "two writers: the alerts are {open:?}"
         );
         // Without a link the daemon cannot see what gz does. It can say that gz is lost, or that the move away from it is stuck.
-        // When the link is back, the outage may end before gz was read. A daemon that has lost the move then still names the clone.
-        let is_named = !truth.two_in_view.is_zero() && has(&[Problem::StrayClone]);
         ensure!(
-            truth.two_writers < NOTICED_WITHIN
-                || is_named
-                || has(&[OldSiteWrites, StandbyWrites, NoStandby, Outage, StuckRun]),
+            truth.two_writers < NOTICED_WITHIN || has(&[OldSiteWrites, StandbyWrites, NoStandby, Outage, StuckRun]),
             "two writers: gz is cut off, and the alerts are {open:?}"
         );
         // A move changes the role, and the alert may close until the new site was read.
