@@ -33,7 +33,7 @@ const MAX_PAUSE: Duration = Duration::from_secs(600);
 const DOWNLOAD_WITHIN: Duration = Duration::from_secs(3600);
 /// A restore waits so long for its list.
 const UNDONE_WITHIN: Duration = Duration::from_secs(20);
-/// The clocks of Nexus, Ceph and this machine may differ by this much. More only means more checks.
+/// The clocks of Nexus, Ceph and this machine may differ by this much more than was measured. More only means more checks.
 const CLOCK_SLACK: SignedDuration = SignedDuration::from_secs(120);
 
 /// What is needed of a stored report.
@@ -51,6 +51,7 @@ struct Move {
 #[derive(Debug, Clone, Deserialize)]
 struct Loss {
     points: Vec<ImagePoint>,
+    clock_error_ms: Option<u64>,
 }
 
 /// Asking again costs little, and the final list must be made before a return changes the old site.
@@ -61,7 +62,7 @@ struct OldSiteNotReady;
 /// Completes the report of each failover of the pair.
 pub async fn watch(pair: PairId, resources: PairResources, inbox: Inbox) {
     let Some(nexus) = resources.pair.nexus.as_ref().filter(|_| resources.pair.purpose().is_failover()) else { return };
-    let (mut reports, mut pause, mut has_failed) = (Reports::default(), PAUSE, false);
+    let (mut reports, mut pause, mut logged) = (Reports::default(), PAUSE, None);
     let mut wrote_ms = 0;
     loop {
         tokio::time::sleep(pause).await;
@@ -85,10 +86,12 @@ pub async fn watch(pair: PairId, resources: PairResources, inbox: Inbox) {
             anyhow::Ok(())
         };
         let error = attempt.await.err();
-        if let Some(error) = error.as_ref().filter(|_| !has_failed) {
+        // Its causes may differ with each attempt.
+        let what_failed = error.as_ref().map(ToString::to_string);
+        if let Some(error) = error.as_ref().filter(|_| what_failed != logged) {
             tracing::info!(pair = resources.pair.name, "the lost artifacts cannot be listed yet: {error:#}");
         }
-        has_failed = error.is_some();
+        logged = what_failed;
         pause = error.map_or(PAUSE, |error| pause_after(&error, began.elapsed()));
     }
 }
@@ -141,11 +144,14 @@ impl Reports {
 async fn complete(ctx: &ReadContext, last: &Move, nexus: &Nexus) -> anyhow::Result<()> {
     let state = &ctx.state;
     let mut lost = LostArtifacts::load(state, &last.run).unwrap_or_default();
-    let since = first_doubtful(&last.loss.points, ctx.pair.writeback_window.0);
+    let clock_error = Duration::from_millis(last.loss.clock_error_ms.unwrap_or(0));
+    let since = first_doubtful(&last.loss.points, ctx.pair.writeback_window.0 + clock_error);
     let new = NexusApi::open(&nexus.standby, nexus.credentials.as_ref()).await?.with_downloads_within(DOWNLOAD_WITHIN);
     let mut outcome = Ok(());
     if lost.damaged.is_none() && last.kind.is_failover() {
-        let until = Timestamp::from_millisecond(last.started_wall_ms)?.saturating_add(CLOCK_SLACK)?;
+        let until = Timestamp::from_millisecond(last.started_wall_ms)?
+            .saturating_add(CLOCK_SLACK)?
+            .saturating_add(clock_error)?;
         outcome = match damaged(ctx, &new, Wanted::between(since, until)).await {
             Ok(list) => {
                 lost.damaged = Some(list);
@@ -184,9 +190,9 @@ async fn complete(ctx: &ReadContext, last: &Move, nexus: &Nexus) -> anyhow::Resu
 }
 
 /// Uploads from this time on may be missing or incomplete in the copy. If its age is unknown, any upload may be.
-fn first_doubtful(points: &[ImagePoint], writeback: Duration) -> Timestamp {
+fn first_doubtful(points: &[ImagePoint], margin: Duration) -> Timestamp {
     let oldest = points.iter().map(|point| point.source_time_ms).min().flatten();
-    let since = |ms| Timestamp::from_millisecond(ms)?.saturating_sub(writeback)?.saturating_sub(CLOCK_SLACK);
+    let since = |ms| Timestamp::from_millisecond(ms)?.saturating_sub(margin)?.saturating_sub(CLOCK_SLACK);
     oldest.and_then(|ms| since(ms).ok()).unwrap_or(Timestamp::MIN)
 }
 

@@ -174,8 +174,9 @@ fn steps(report: &Report, language: Language) -> Markup {
 }
 
 fn row(step: &StepReport, whole: u64, language: Language) -> Markup {
-    let began = step.began_after_ms.map_or("–".into(), |ms| format!("+{}", language.length(ms)));
+    let began = step.began().map_or("–".into(), |(sign, ms)| format!("{sign}{}", language.length(ms)));
     let took = step.took_ms.map_or_else(|| language.step_state(step.state).to_owned(), |ms| language.length(ms));
+    let within_run = step.took_ms.and_then(|ms| ms.checked_sub(step.began_before_ms));
     html! {
         tr {
             th scope="row" { (language.step_name(step.step)) " " span.soft.small { (step.step) } }
@@ -188,7 +189,7 @@ fn row(step: &StepReport, whole: u64, language: Language) -> Markup {
         // A row of its own: beside the times there is no room on a phone.
         tr.more {
             td colspan="3" {
-                @if let (Some(began), Some(took)) = (step.began_after_ms, step.took_ms) { (bar(began, took, whole)) }
+                @if let (Some(began), Some(took)) = (step.began_after_ms, within_run) { (bar(began, took, whole)) }
                 @if let Some(ms) = step.expected_ms { div.soft.small { (language.expected(language.length(ms))) } }
                 @if !step.detail.is_empty() { div.soft.small { (diagnostic(&step.detail, language)) } }
             }

@@ -162,6 +162,9 @@ pub struct StepReport {
     pub state: &'static str,
     /// From the start of the run to its first try, in milliseconds.
     pub began_after_ms: Option<u64>,
+    /// How long before the start of the run it was prepared.
+    #[serde(skip)]
+    pub began_before_ms: u64,
     /// From its first try to done, in milliseconds.
     pub took_ms: Option<u64>,
     /// How long it was expected to take; none = that depends on the amount of data.
@@ -170,6 +173,13 @@ pub struct StepReport {
     pub tries: u32,
     /// What it found, or why it is not done.
     pub detail: String,
+}
+
+impl StepReport {
+    /// Its distance from the start of the run: a sign, and milliseconds.
+    pub(crate) fn began(&self) -> Option<(char, u64)> {
+        self.began_after_ms.map(|ms| if self.began_before_ms > 0 { ('-', self.began_before_ms) } else { ('+', ms) })
+    }
 }
 
 /// What may be lost.
@@ -183,6 +193,8 @@ pub struct Loss {
     pub bound: Option<LossBound>,
     /// The snapshot of each image that the standby site goes on from.
     pub points: Vec<ImagePoint>,
+    /// By how much their times may differ from the clock of the old site, in milliseconds; null if that was never measured.
+    pub clock_error_ms: Option<u64>,
 }
 
 /// An answer to an approval request.

@@ -41,6 +41,8 @@ pub struct Results {
     /// From when the data may lack uploads, and its time. None if the old site may have lost what came after it.
     #[serde(skip)]
     data_wall_ms: Option<[i64; 2]>,
+    #[serde(skip)]
+    clock_error_ms: Option<u64>,
 }
 
 /// What the old site has, and the new one lacks.
@@ -105,18 +107,20 @@ impl Results {
                 .flatten()
                 .filter(|_| is_newest)
                 .map(|ms| [ms.saturating_sub_unsigned(run.writeback_ms), ms]),
+            clock_error_ms,
         })
     }
 
-    /// Takes the result from `lost`, if that shows all that is lost.
+    /// Takes the result from `lost`, if that shows all that is lost. Its times are by the clock of the old site.
     pub(in crate::store) fn add_lost(&mut self, lost: &LostArtifacts) {
         let Some((list, [complete_ms, data_ms])) = lost.only_at_old_site.as_ref().zip(self.data_wall_ms) else {
             return;
         };
+        let earliest = |ms: i64| ms.saturating_sub_unsigned(self.clock_error_ms.unwrap_or(0));
         // An older file was deleted at the new site.
-        let span_ms = list
-            .uploaded_wall_ms
-            .map(|[first_ms, last_ms]| last_ms.max(data_ms).abs_diff(first_ms.clamp(complete_ms, data_ms)));
+        let span_ms = list.uploaded_wall_ms.map(|[first_ms, last_ms]| {
+            last_ms.max(earliest(data_ms)).abs_diff(first_ms.clamp(earliest(complete_ms), data_ms))
+        });
         let uploads = list.found + list.uploaded_again;
         let is_complete = list.basis == Basis::Fenced
             && list.unnamed == 0

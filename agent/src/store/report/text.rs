@@ -230,7 +230,7 @@ impl Report {
 }
 
 fn step_row(step: &StepReport) -> Vec<String> {
-    let began = step.began_after_ms.map_or("-".into(), |ms| format!("+{}", duration(ms)));
+    let began = step.began().map_or("-".into(), |(sign, ms)| format!("{sign}{}", duration(ms)));
     let took = step.took_ms.map_or_else(|| step.state.to_owned(), duration);
     vec![step.step.to_string(), began, took, step.tries.to_string(), step.detail.clone()]
 }
