@@ -43,9 +43,9 @@ pub fn sentence(record: &Record, sites: &SiteNames) -> Option<String> {
         Record::Escalated { request, .. } => {
             format!("approval request {request} is still unanswered and was sent again")
         }
-        Record::Answered { request, by, answer: Answer::Approved { .. }, .. } => format!("{by} approved {request}"),
+        Record::Answered { request, by, answer: Answer::Approved { .. }, .. } => format!("{by} has approved {request}"),
         Record::Answered { request, by, answer: Answer::Denied { reason, .. }, .. } => {
-            format!("{by} denied {request}: {reason}")
+            format!("{by} has denied {request}: {reason}")
         }
         Record::Voided { request, why, .. } => format!("approval request {request} was withdrawn: {why}"),
         Record::Refused { by, command, why, .. } => format!("{command} by {by} was refused: {why}"),
