@@ -21,6 +21,7 @@ pub(super) fn review(pair: &mut PairContext<'_>) {
         pair.watch.inputs.held_ms = Some(pair.now.boot_ms);
     }
     let presence = match (by_route(pair), by_probes(pair)) {
+        (Presence::Absent, Presence::Absent) if may_hide_two_writers(pair) => Presence::Undecided,
         (Presence::Absent, presence) | (Presence::Undecided, presence @ Presence::Present(_)) | (presence, _) => {
             presence
         }
@@ -37,6 +38,13 @@ pub(super) fn review(pair: &mut PairContext<'_>) {
     }
     pair.watch.inputs.outage_reviewed_ms = pair.now.boot_ms;
     conclude(pair, Problem::Outage.name(), presence, false);
+}
+
+/// Nexus may still run on a clone that no run accounts for. So the alert stays until the one about two writers can follow it.
+fn may_hide_two_writers(pair: &PairContext<'_>) -> bool {
+    pair.durable.alert(Problem::Outage).is_some()
+        && pair.durable.stray_clone().is_some()
+        && !pair.has_read_writers_since_return()
 }
 
 /// Users are routed to a site that cannot serve them, although the active site could.
