@@ -491,8 +491,11 @@ impl DurablePair {
         // If the service runs on a clone, the notes of the run that made it say what to undo or keep.
         if let Some(run) = self.run.as_ref().filter(|_| kind.continues_on_clone()) {
             // An old journal may lack that run, and end with one that has tried another recovery point (X9).
-            let is_of_other_run = self.volumes.local.served_clone().is_some_and(|clone| clone.run != run.id);
-            if is_of_other_run && (run.kind.is_isolated() || run.kind.is_restore()) {
+            let is_of_other_run = |clone: &FoundClone| match run.notes.get(&note::MADE_BY.key_of(Step::Clone)) {
+                Some(maker) => maker != clone.run.as_str(),
+                None => clone.run != run.id && (run.kind.is_isolated() || run.kind.is_restore()),
+            };
+            if self.volumes.local.served_clone().is_some_and(is_of_other_run) {
                 return BTreeMap::new();
             }
             let frozen = note::FROZEN.key_of(Step::HandOver);
