@@ -172,7 +172,7 @@ fn search(histories: Vec<(String, History)>, arguments: &Arguments) -> anyhow::R
                 println!("# {name}: {fault}\n{history}");
             }
             let mut results = results.lock().expect("no panic while held");
-            results.push(played);
+            results.push((name, played));
             if results.len() % (count / 20).max(10) == 0 {
                 eprintln!("played {} of {count} in {} s", results.len(), began.elapsed().as_secs());
             }
@@ -184,13 +184,17 @@ fn search(histories: Vec<(String, History)>, arguments: &Arguments) -> anyhow::R
         let workers: Vec<_> = (0..jobs).map(|_| scope.spawn(work)).collect();
         workers.into_iter().try_for_each(|worker| worker.join().expect("a worker does not panic"))
     })?;
-    let results = results.into_inner()?;
+    let (names, results): (Vec<_>, Vec<_>) = results.into_inner()?.into_iter().unzip();
     let mut counts: BTreeMap<&str, u64> = all_acts().into_iter().map(|act| (act, 0)).collect();
     counts.remove(history::LOST_FOR_GOOD);
     results.iter().flat_map(|played| &played.counts).for_each(|(what, n)| *counts.entry(what).or_default() += n);
     let expected = counts.remove(EXPECTED).unwrap_or_default();
     counts.iter().for_each(|(what, n)| println!("{n:7} {what}"));
-    let failed = results.iter().filter(|played| played.fault.is_some()).count();
+    // Once more, because a log may be cut to its end.
+    let faults: Vec<_> =
+        names.iter().zip(&results).filter_map(|(name, played)| Some((name, played.fault.as_ref()?))).collect();
+    faults.iter().for_each(|(name, fault)| println!("failed: {name}: {fault}"));
+    let failed = faults.len();
     let minutes = results.iter().map(|played| played.simulated_s).sum::<u64>() / 60;
     let seconds = began.elapsed().as_secs();
     println!("{count} histories of {minutes} simulated minutes in {seconds} s: {expected} {EXPECTED}, {failed} failed");
