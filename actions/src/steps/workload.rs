@@ -2,7 +2,7 @@
 
 use crate::rbd::held;
 use crate::workload::deploy::{self, Ready};
-use crate::workload::{bound, restore};
+use crate::workload::{bound, data_version, restore};
 use crate::{Context, StepDone, StepError};
 
 /// Step `restore`.
@@ -35,6 +35,9 @@ pub(crate) async fn deploy(ctx: &Context) -> Result<StepDone, StepError> {
     held::release_or_warn(ctx, &ctx.local(), true).await?;
     if ctx.pair.deploy.is_none() {
         return Ok(StepDone::with_detail("the pair has no deploy.manifest: nothing to deploy"));
+    }
+    if ctx.input.kind.is_failover() {
+        Box::pin(data_version::note_after_promotion(ctx)).await?;
     }
     ctx.local().remove_placeholder(ctx, false).await;
     let bundle = ctx.pair.restore.as_ref().map(|_| ctx.bundle()).transpose()?;

@@ -1,8 +1,8 @@
 //! Which version of Nexus has written an image, and since when (X9).
 //!
-//! The record is a list in the metadata of the image, so copies and clones inherit it. Its last entry is that of the current data. For a
-//! pair without recovery points the daemon writes nothing at the active site, so the list is a file in the state directory, which the
-//! lease keeps a copy of. Start reading at `Record` and `of_volume`.
+//! The record is a list in the metadata of the image, so copies and clones inherit it. Its last entry is that of the current data. The
+//! daemon writes it with recovery points. A promotion takes newer data than those, and some pairs have none, so there is a second list in
+//! the state directory, which the lease keeps a copy of. Start reading at `Record` and `of_volume`.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -146,7 +146,7 @@ fn file(ctx: &ReadContext) -> PathBuf {
     file_of(&ctx.state, &ctx.pair.name)
 }
 
-/// The record of a pair without recovery points.
+/// What the daemon has seen at the active site. A pair without recovery points has no other record.
 fn file_of(state: &Path, pair: &str) -> PathBuf {
     state.join("pods").join(format!("{}.versions.json", as_file_name(pair)))
 }
@@ -236,14 +236,20 @@ pub(crate) async fn note_before_stop(ctx: &Context, site: &Site<'_>) -> Result<(
     }
 }
 
-/// Returns the container image of Nexus at the active site, and whether it is ready. Keeps the record of a pair without recovery points.
+/// Records on a promoted image an upgrade that came after the last recovery point, such as one during a pause.
+pub(crate) async fn note_after_promotion(ctx: &Context) -> Result<(), StepError> {
+    let seen: Record = load(&file(ctx)).unwrap_or_default();
+    // As one that is not ready, it counts only if it is newer.
+    let running = seen.last().cloned().map(|writer| Running { writer, is_ready: false, pinned: None });
+    note(ctx, &ctx.local(), wall_ms(), running).await
+}
+
+/// Returns the container image of Nexus at the active site, and whether it is ready. Keeps the list in the state directory.
 pub async fn follow_pod(ctx: &ReadContext) -> Option<(String, bool)> {
     let running = running(&ctx.remote()).await?;
-    if !ctx.pair.takes_points() {
-        let mut record: Record = load(&file(ctx)).unwrap_or_default();
-        record.follow(0, Some(running.clone()));
-        save(&file(ctx), &json!(record).to_string()).ok()?;
-    }
+    let mut record: Record = load(&file(ctx)).unwrap_or_default();
+    record.follow(0, Some(running.clone()));
+    save(&file(ctx), &json!(record).to_string()).ok()?;
     Some((running.pinned.unwrap_or(running.writer.image), running.is_ready))
 }
 

@@ -134,7 +134,6 @@ impl PairContext<'_> {
     pub(crate) fn take_image(&mut self, image: String) {
         if self.durable.drills.image.as_ref() != Some(&image) {
             self.journal(Record::ImageSeen { pair: self.name(), image });
-            self.record_version_soon();
         }
     }
 

@@ -79,16 +79,6 @@ impl PairContext<'_> {
         self.out.push(Command::TakePoint { pair: self.id, point, protected, history, epoch: self.durable.epoch });
     }
 
-    /// Each request records the version of Nexus on the image. A pair that promotes makes only one an hour, and its copy has the data
-    /// of an upgrade long before the next one (X9).
-    pub(crate) fn record_version_soon(&mut self) {
-        let points = &mut self.watch.points;
-        if self.rules.plan.holds_hourly {
-            points.held = None;
-            points.requested_ms = points.requested_ms.filter(|_| points.under_way);
-        }
-    }
-
     /// Whether users work at the other site after a move to a clone was abandoned, or while it is stuck. The next takeover needs
     /// their uploads.
     fn serves_beside_clone(&self) -> bool {
