@@ -42,6 +42,7 @@ messages! {
     overlap_at_most(time, site, seen): "possible for at most {time}, while {site} was not known to be fenced; {seen}", "在未确认 {site} 已隔离期间，最多可能持续 {time}；{seen}";
     overlap_goes_on(since, site, seen): "possible from {since} until {site} is fenced; {seen}", "可能从 {since} 持续到 {site} 被隔离为止；{seen}";
     no_loss_found(site): "none found at {site}", "在 {site} 未发现丢失";
+    with_clock_error(time, error): "{time} ± {error}, because the clocks differed", "{time} ± {error}（时钟存在偏差）";
     loss_found(time, site, count): "{time}; uploads that only {site} had: {count}", "{time}；仅存在于 {site} 的上传：{count} 个";
     loss_by_case(down, site, cut): "at most {down} if {site} was down; {cut} until the takeover if only the link was cut", "如果 {site} 确已中断，最多 {down}；如果只是链路中断，到接管为止{cut}";
     accepted_with_margin(seen, limit): "{seen} at the decision; it was allowed to grow to {limit} until the takeover", "决定时{seen}；允许其在接管前增长到 {limit}";

@@ -19,6 +19,7 @@ use understudy_core::RunId;
 use crate::store::journal::{Entry, JournalError, Routine, read_some_from};
 use account::{Account, Search};
 pub use content::{Answered, Loss, Moment, OldSiteReport, Outcome, Report, Stages, StepReport};
+pub(crate) use results::CLOCK_NOISE_MS;
 pub use results::{FoundLoss, Results, approver};
 
 /// The report of `run`; none if these entries do not hold its start.

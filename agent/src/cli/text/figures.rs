@@ -6,12 +6,10 @@ use understudy_words::sites::short;
 use understudy_words::text::{bar, date_time};
 
 use crate::i18n::Language;
+use crate::store::report::CLOCK_NOISE_MS;
 
 /// Width of a progress bar.
 pub(super) const BAR: usize = 20;
-
-/// A slow answer alone makes the clock error up to this large.
-const CLOCK_NOISE_MS: u64 = 10_000;
 
 /// What a failover would lose and how long it would take, and what proves that it works.
 pub(super) fn figures(pair: &PairView, now: Now, language: Language) -> Vec<(&'static str, String)> {

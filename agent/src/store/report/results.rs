@@ -13,6 +13,9 @@ use super::lost::{Basis, LostArtifacts};
 use crate::i18n::Language;
 use crate::store::outage::OutageSpan;
 
+/// A slow answer alone makes the clock error up to this large.
+pub(crate) const CLOCK_NOISE_MS: u64 = 10_000;
+
 /// Targets and results. Times are in milliseconds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Results {
@@ -42,7 +45,7 @@ pub struct Results {
     #[serde(skip)]
     data_wall_ms: Option<[i64; 2]>,
     #[serde(skip)]
-    clock_error_ms: Option<u64>,
+    pub(super) clock_error_ms: Option<u64>,
 }
 
 /// What the old site has, and the new one lacks.
@@ -130,7 +133,12 @@ impl Results {
             .or((uploads == 0).then_some(0))
             .filter(|_| is_complete)
             .map(|span_ms| FoundLoss { uploads, span_ms });
-        self.lost_at_least_ms = span_ms.filter(|_| !is_complete);
+        self.lost_at_least_ms = span_ms.filter(|_| !is_complete).map(|ms| ms.saturating_sub(self.uncertainty_ms()));
+    }
+
+    /// A span begins by our clock and ends by that of the old site. Which of them is ahead is not recorded.
+    fn uncertainty_ms(&self) -> u64 {
+        self.clock_error_ms.filter(|ms| *ms > CLOCK_NOISE_MS).unwrap_or(0)
     }
 
     /// The loss in words, and whether it is within `limit_ms`. That is open while it depends on whether the site was down.
@@ -142,7 +150,12 @@ impl Results {
         match (self.found, self.loss, self.loss_if_down_ms) {
             (Some(FoundLoss { uploads: 0, .. }), ..) => (language.no_loss_found(old), Some(true)),
             (Some(FoundLoss { uploads, span_ms }), ..) => {
-                (language.loss_found(language.rounded(span_ms), old, uploads), Some(span_ms <= limit_ms))
+                let time = match self.uncertainty_ms() {
+                    0 => language.rounded(span_ms),
+                    ms => language.with_clock_error(language.rounded(span_ms), language.rounded(ms)),
+                };
+                let is_certain = span_ms.abs_diff(limit_ms) >= self.uncertainty_ms();
+                (language.loss_found(time, old, uploads), is_certain.then_some(span_ms <= limit_ms))
             }
             (None, ..) if let Some(ms) = self.lost_at_least_ms.filter(|ms| *ms > limit_ms || is_beyond_bound(*ms)) => {
                 (language.at_least(language.length(ms)), (ms > limit_ms).then_some(false))

@@ -270,6 +270,20 @@ fn a_loss_that_depends_on_the_link_is_no_miss_and_the_old_site_settles_it() {
 }
 
 #[test]
+fn a_final_loss_within_the_clock_error_of_its_target_is_neither_met_nor_missed() {
+    let mut results = report(&entries(failover()), &run_id()).unwrap().targets.unwrap();
+    (results.found, results.clock_error_ms) = (Some(FoundLoss { uploads: 1, span_ms: 50_000 }), Some(20_000));
+
+    let rows = [20_000, 40_000, 60_000, 80_000].map(|limit_ms| {
+        results.rpo_max_ms = Some(limit_ms);
+        results.rows("gz", crate::i18n::Language::English).remove(1)
+    });
+
+    assert!(rows[0].result.starts_with("50 s ± 20 s"), "{}", rows[0].result);
+    assert_eq!(rows.map(|row| row.met), [Some(false), None, None, Some(true)]);
+}
+
+#[test]
 fn the_report_of_a_stored_restore_has_three_sentences_and_its_true_loss() {
     let stored = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/format-1/held-open"));
 
