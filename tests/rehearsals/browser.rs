@@ -224,6 +224,22 @@ async fn every_screen_of_a_restore_by_clicks_and_of_a_deleted_volume() {
     assert!(faults.is_empty(), "{}", faults.into_iter().collect::<Vec<_>>().join("\n"));
 }
 
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a browser: tests/lab/parts.sh get browser"]
+async fn the_screen_of_a_full_volume_has_the_cause_and_the_remedy() {
+    let outage = Outage::with_an_operator().await;
+    let pair = format!("{}pairs/nexus-ddrs", outage.address());
+    let browser = &outage.visitor(DESKTOP, "en-GB", APPROVER).await;
+    browser.reads("No drill has proven the takeover yet", SOON).await.unwrap();
+    browser.go(&pair).await.unwrap();
+
+    outage.rehearsal.testbed.world.a.nexus.volume().write(|content| content.is_nearly_full = true);
+
+    browser.reads("A failover would copy the full volume", RUN).await.unwrap();
+    let faults = check(browser, "full-volume", &pair).await;
+    assert!(faults.is_empty(), "{}", faults.into_iter().collect::<Vec<_>>().join("\n"));
+}
+
 /// On the page of a pair. Returns its time.
 async fn pin_the_newest_point(browser: &Browser, reason: &str) -> String {
     browser.until("return !!document.querySelector('[data-action^=pin-]')", SOON).await.unwrap();
