@@ -216,8 +216,8 @@ site_up() {
 }
 
 site_start() { local s=$1 n; start_one "$s" mon; start_one "$s" mgr
-  # a killed OSD is still "up" in the map; say it is down, or its boot waits
-  wait_for 30 "mon.$s" c "$s" --connect-timeout 5 osd down 0
+  # A killed OSD is still "up" in the map, and its boot would wait. A running one exits when it is marked down for the sixth time.
+  alive "$s" osd || wait_for 30 "mon.$s" c "$s" --connect-timeout 5 osd down 0
   start_one "$s" osd
   if [ -f "$LAB/$s/paired" ]; then start_one "$s" rbd-mirror; fi; }
 
