@@ -193,7 +193,7 @@ pub struct Loss {
     pub bound: Option<LossBound>,
     /// The snapshot of each image that the standby site goes on from.
     pub points: Vec<ImagePoint>,
-    /// By how much their times may differ from the clock of the old site, in milliseconds; null if that was never measured.
+    /// By how much the times of the snapshots may differ from the clock of the old site, in milliseconds; null if that was never measured.
     pub clock_error_ms: Option<u64>,
 }
 
