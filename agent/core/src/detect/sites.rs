@@ -113,6 +113,12 @@ impl PairContext<'_> {
             && !(1..TWO_WRITERS_AFTER).contains(&readings.with_two_writers)
     }
 
+    /// Whether a Nexus may take writes at this site while the other one is active.
+    pub fn standby_may_take_writes(&self) -> bool {
+        let last = self.watch.sites.newest.as_ref().and_then(|(_, sites)| sites.takes_writes(Site::Local));
+        self.durable.stray_clone().is_some() || self.durable.role == Role::AtRemote && last == Some(true)
+    }
+
     /// Takes it as read that both sites take writes, until the next reading.
     pub fn know_two_writers(&mut self) {
         self.watch.sites.with_two_writers = TWO_WRITERS_AFTER;

@@ -40,10 +40,10 @@ pub(super) fn review(pair: &mut PairContext<'_>) {
     conclude(pair, Problem::Outage.name(), presence, false);
 }
 
-/// Nexus may still run on a clone that no run accounts for. So the alert stays until the one about two writers can follow it.
+/// While the other site is cut off, this alert stands for the one about two writers. So it stays until that one can follow it.
 fn may_hide_two_writers(pair: &PairContext<'_>) -> bool {
     pair.durable.alert(Problem::Outage).is_some()
-        && pair.durable.stray_clone().is_some()
+        && pair.standby_may_take_writes()
         && !pair.has_read_writers_since_return()
 }
 
