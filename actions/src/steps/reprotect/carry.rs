@@ -72,7 +72,12 @@ pub(super) async fn diverged_at(ctx: &Context, here: &ImageName) -> Result<Resul
         let active = ctx.remote();
         let names = snapshots::names(&active.rbd()?, &there).await?;
         shared.extend(points.iter().filter(|point| names.contains(&point.to_string())));
-        origin = marks::origin(&active.rbd()?, &there).await?.filter(|origin| points.contains(origin));
+        let theirs = marks::origin(&active.rbd()?, &there).await?;
+        origin = match points.is_empty() {
+            // After `stay`, the service has gone back to the image that ours was cloned from.
+            true => marks::origin(&standby(ctx)?, here).await?.filter(|ours| Some(*ours) != theirs),
+            false => theirs.filter(|origin| points.contains(origin)),
+        };
     }
     let keep = usize::try_from(ctx.pair.clone.keep).unwrap_or(usize::MAX).max(3);
     let oldest = match origin.or_else(|| oldest_recent(&shared, keep)) {
