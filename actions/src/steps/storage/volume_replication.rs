@@ -13,7 +13,7 @@
 //! as hanging. csi-addons retries at intervals that grow to 17 minutes; when an operator has fixed the cause and
 //! requests a retry, a meaningless change of the spec triggers it at once.
 //!
-//! In: the claims and their objects. Out: every image primary, according to both `rbd` and csi-addons: if both sites
+//! In: the claims and their objects. Out: every image primary, according to `rbd` and, unless it is silent, csi-addons: if both sites
 //! are primary, both objects look healthy. Without `rbd` in the settings, only csi-addons is asked. Start reading at [`run`].
 
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -60,7 +60,7 @@ const LANDS: Duration = Duration::from_secs(10);
 struct Timeouts {
     /// For a change of an object's status. ceph-csi kills a hanging promotion after 120 s.
     last_change: Duration,
-    /// For a failure to clear: a restarted sidecar is reached again after 15 s, and csi-addons tries a dozen times in
+    /// For a failure or a silence to end: a restarted sidecar is reached again after 15 s, and csi-addons tries a dozen times in
     /// 30 s.
     failure: Duration,
     /// For `rbd` to agree after csi-addons has reported the volume as primary.
@@ -466,7 +466,7 @@ impl<'a> Promoter<'a> {
         }
     }
 
-    /// Waits until csi-addons and `rbd` both report primary, or csi-addons reports a failure.
+    /// Waits until csi-addons and `rbd` both report primary, or csi-addons reports a failure. If it stays silent, `rbd` is enough.
     async fn follow(&self, volume: &Volume<'_>) -> Result<String, StepError> {
         let watched = Watched::one(self.objects.clone(), format!("VolumeReplication {}", volume.object), volume.object);
         let mut wait = Wait { began: Instant::now(), last_change: Instant::now(), version: String::new(), since: None };
@@ -541,7 +541,16 @@ impl<'a> Promoter<'a> {
                 }
             }
             ReportedState::Silent | ReportedState::Other(_) => {
-                wait.since = None;
+                // After a promotion csi-addons asks for the status of the other site, and reports nothing while Ceph has none (L1).
+                if wait.lasts(ReportedState::Silent) >= self.timeouts.failure && !object.is_auto_resync() {
+                    wait.since = None;
+                    if object.asks_for_primary() && matches!(self.state(volume).await, Ok(Some(ImageState::Primary))) {
+                        return Ok(Some(format!(
+                            "{} is primary by rbd, and VolumeReplication {name} does not report it yet",
+                            volume.image
+                        )));
+                    }
+                }
                 let seconds = wait.began.elapsed().as_secs();
                 self.ctx.gate.progress(format!("csi-addons promotes {} for {seconds} s", volume.image));
             }

@@ -80,6 +80,16 @@ async fn without_rbd_the_report_of_csi_addons_is_enough() {
 }
 
 #[tokio::test]
+async fn a_promotion_that_csi_addons_does_not_report_is_read_from_rbd() {
+    let bench = Bench::with(|_, dir| promote_image(dir));
+
+    let done = bench.run().await.unwrap();
+
+    assert_eq!(done.detail, "rbd/data is primary by rbd, and VolumeReplication data does not report it yet");
+    assert_eq!(bench.asked.writes().len(), 1);
+}
+
+#[tokio::test]
 async fn twice_is_the_same_as_once() {
     let bench = Bench::new();
     bench.run().await.unwrap();
@@ -620,11 +630,15 @@ fn say(shelf: &Shelf, status: &Value) {
     shelf.put(OBJECT, object);
 }
 
-/// The image is promoted, and csi-addons reports it.
-fn promote(shelf: &Shelf, dir: &str) {
+fn promote_image(dir: &str) {
     for file in ["info", "snaps"] {
         std::fs::copy(format!("{dir}/promoted.{file}"), format!("{dir}/{IMAGE}/{file}")).unwrap();
     }
+}
+
+/// The image is promoted, and csi-addons reports it.
+fn promote(shelf: &Shelf, dir: &str) {
+    promote_image(dir);
     let generation = Replication(shelf.at(OBJECT).unwrap()).generation();
     say(shelf, &promoted(generation));
 }
