@@ -48,7 +48,8 @@ async fn the_mirror_status_of_rook_and_csi_addons_at_the_active_site_is_reported
         probe.measure().await.observation.detail.as_deref(),
         Some("no such CephBlockPool, or no Rook; no CephRBDMirror; data Primary")
     );
-    let health = play_rook(&volume).await;
+    // Ceph warns for a while after an earlier test has restarted the site.
+    let [health, daemons, images] = play_rook(&volume).await;
     until("A has heard of the copy", PATIENCE, async || {
         let status = ceph_says(&volume, &["mirror", "image", "status", &volume.image()]);
         status["peer_sites"][0]["description"].as_str()?.contains("local_snapshot_timestamp").then_some(())
@@ -66,7 +67,7 @@ async fn the_mirror_status_of_rook_and_csi_addons_at_the_active_site_is_reported
         Some(said)
     })
     .await;
-    assert!(said.starts_with(&format!("mirror {health}: daemons OK, images {health} (")), "{said}");
+    assert!(said.starts_with(&format!("mirror {health}: daemons {daemons}, images {images} (")), "{said}");
     assert!(said.contains("; CephRBDMirror a Ready; data Primary, synced 20"), "{said}");
     end_rook(&volume).await;
     volume.end(trial).await;
@@ -79,8 +80,8 @@ fn ceph_says(volume: &Volume<'_>, asked: &[&str]) -> Value {
     serde_json::from_slice(&printed.stdout).unwrap()
 }
 
-/// Writes into its objects at site A what Rook's operator writes each minute, and returns the mirror's health.
-async fn play_rook(volume: &Volume<'_>) -> String {
+/// Writes into its objects at site A what Rook's operator writes each minute, and returns the health of the mirror, its daemons and its images.
+async fn play_rook(volume: &Volume<'_>) -> [String; 3] {
     let status = ceph_says(volume, &["mirror", "pool", "status", "rbd"]);
     let checked = Timestamp::now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string();
     let pool = json!({
@@ -89,7 +90,7 @@ async fn play_rook(volume: &Volume<'_>) -> String {
     let spec = json!({ "replicated": { "size": 1 }, "mirroring": { "enabled": true, "mode": "image" } });
     write(volume, POOL, &spec, &pool).await;
     write(volume, DAEMON, &json!({ "count": 1 }), &json!({ "phase": "Ready" })).await;
-    status["summary"]["health"].as_str().unwrap().to_owned()
+    ["health", "daemon_health", "image_health"].map(|key| status["summary"][key].as_str().unwrap().to_owned())
 }
 
 async fn write(volume: &Volume<'_>, object: Object, spec: &Value, status: &Value) {
