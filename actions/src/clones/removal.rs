@@ -19,14 +19,14 @@ use crate::context::poller::Poller;
 use crate::k8s::call::is_forbidden;
 use crate::k8s::object::{Object, run_of};
 use crate::k8s::watch::Watched;
-use crate::manifests::bundle::{Bundle, Item};
+use crate::manifests::bundle::{Bundle, Claim, Item};
 use crate::rbd::images::exists;
 use crate::rbd::marks;
 use crate::rbd::trash::{self, KEPT_DAYS, Keep};
 use crate::route::current;
 use crate::workload::uninstall::Removed;
 use crate::workload::{changed, stop};
-use crate::{Context, StepError};
+use crate::{Context, ReadContext, StepError};
 
 /// The pod is stopped within seconds, and its volume is released half a minute after that at the latest.
 pub(crate) const WITHIN: Duration = Duration::from_secs(150);
@@ -90,17 +90,8 @@ pub(crate) async fn of_cancelled_promotion(ctx: &Context, bundle: &Bundle, image
     let at = |item: &Item| Object::core(client, &bundle.namespace, &item.kind, &item.name);
     let mut poller = Poller::within(WITHIN);
     for claim in &bundle.claims {
-        let Some(found) = at(&claim.claim).get().await? else { continue };
-        let is_restored = found.data["spec"]["volumeName"] == claim.volume.name.as_str();
-        let Some(run) = run_of(&found).filter(|_| is_restored).map(|run| CloneRef::named(ctx, run)) else { continue };
-        let volume = Object::volume(client, &claim.volume.name);
-        let is_copy = !exists(&cli(ctx)?, image).await?
-            || cli(ctx)?.info(image).await?.mirroring.is_some_and(|mirroring| !mirroring.primary);
-        let is_retained =
-            volume.get().await?.is_none_or(|one| one.data["spec"]["persistentVolumeReclaimPolicy"] == "Retain");
-        if !is_copy || !is_retained || serving::has_nexus(ctx).await? {
-            continue;
-        }
+        let Some(run) = left_by_promotion(ctx, bundle, claim, image).await? else { continue };
+        let (run, volume) = (CloneRef::named(ctx, &run), Object::volume(client, &claim.volume.name));
         ctx.gate.progress(format!("removing what run {} has left", run.run));
         for item in unshared(ctx, bundle).await? {
             delete_and_wait(ctx, &at(item), &run, &mut poller).await?;
@@ -111,6 +102,24 @@ pub(crate) async fn of_cancelled_promotion(ctx: &Context, bundle: &Bundle, image
         delete_and_wait(ctx, &volume, &run, &mut poller).await?;
     }
     Ok(())
+}
+
+/// The run that has restored `claim`, if [`of_cancelled_promotion`] would remove it. A return by promotion leaves such a claim too.
+pub(crate) async fn left_by_promotion(
+    ctx: &ReadContext,
+    bundle: &Bundle,
+    Claim { claim, volume, .. }: &Claim,
+    image: &ImageName,
+) -> Result<Option<String>, StepError> {
+    let client = ctx.standby()?;
+    let found = Object::core(client, &bundle.namespace, &claim.kind, &claim.name).get().await?;
+    let restored = found.filter(|found| found.data["spec"]["volumeName"] == volume.name.as_str());
+    let Some(run) = restored.as_ref().and_then(run_of) else { return Ok(None) };
+    let is_copy = !exists(&cli(ctx)?, image).await?
+        || cli(ctx)?.info(image).await?.mirroring.is_some_and(|mirroring| !mirroring.primary);
+    let volume = Object::volume(client, &volume.name).get().await?;
+    let is_retained = volume.is_none_or(|one| one.data["spec"]["persistentVolumeReclaimPolicy"] == "Retain");
+    Ok((is_copy && is_retained && !serving::has_nexus(ctx).await?).then(|| run.to_owned()))
 }
 
 /// Reads the clone that the journal takes for a preparation, and refuses one that may have served.

@@ -6,7 +6,7 @@ use serde_json::json;
 use understudy_clients::rbd::ENOENT;
 use understudy_config::CheckResult;
 
-use crate::clones::serving;
+use crate::clones::{removal, serving};
 use crate::context::check::at_standby;
 use crate::k8s::object::{Object, run_of};
 use crate::manifests::bundle::{Bundle, Item};
@@ -87,8 +87,11 @@ async fn object(
     if kind == "PersistentVolumeClaim" && has_clone(ctx).await {
         return Ok(CheckResult::ok(OF_A_CLONE.into()));
     }
-    // A cancelled promotion leaves its claim, and so does a failover by hand.
+    // A promotion leaves its claim, and so does a failover by hand.
     if kind == "PersistentVolumeClaim" && ctx.uses_clone() {
+        if is_removed_by_clone(ctx).await? {
+            return Ok(CheckResult::ok("an earlier run has left it, and the next clone removes it".into()));
+        }
         refuse_primary(ctx).await?;
         return Err(StepError::permanent(format!(
             "it exists at {} already, so no clone can get its name. `understudy init --apply` removes one that the runbook has left. Otherwise make sure that it has no VolumeReplication and that its volume has the reclaim policy Retain, and delete the claim",
@@ -129,6 +132,12 @@ async fn refuse_primary(ctx: &ReadContext) -> Result<(), StepError> {
         Err(error) if error.code() != Some(ENOENT) => Err(error.into()),
         _ => Ok(()),
     }
+}
+
+async fn is_removed_by_clone(ctx: &ReadContext) -> Result<bool, StepError> {
+    let bundle = ctx.bundle()?;
+    let Some((claim, image)) = bundle.claims.first().zip(images_of(ctx).pop()) else { return Ok(false) };
+    Ok(removal::left_by_promotion(ctx, &bundle, claim, &image).await?.is_some())
 }
 
 async fn has_clone(ctx: &ReadContext) -> bool {
