@@ -74,9 +74,11 @@ cleanup_delete() {
   expect "users upload $(grep -c . "$builds/all") files" admin_curl -K "$builds/curl"
   date -ud '+100 seconds' '+%-S %-M %-H * * ?' >"$builds/cron"
   expect "the daily task is due soon" task_call update "$(cleanup_task "[. + { timeZoneOffset: \"+00:00\", cronExpression: \"$(<"$builds/cron")\" }]")"
+  # It has run at the start, if the data of the lab is from an earlier day.
+  cleanup_task '[.lastRun]' >"$builds/last-run"
   expect "the present is pinned" understudy_ pin now --reason "before the clean-up"
   seen '.history.points[] | select(.pinned) | "understudy-point-\(.point)"' | jq -r . >"$builds/point"
-  slowly 400 "the task has run" cleanup_task '.lastRunResult | startswith("Ok")'
+  slowly 400 "the task has run" cleanup_task "[.lastRun] != $(<"$builds/last-run") and (.lastRunResult | startswith(\"Ok\"))"
   expect "all 1,000 files answer 404" test "$(fetch_old | grep -cx 404)" = 1000
 }
 write_files() {
@@ -148,7 +150,8 @@ cleanup_restore() {
   expect "the name has answered 503" grep -x 503 "$builds/answers"
   expect_not "the placeholder is left" grep understudy-stopped <(objects_and_images a)
   expect "the report says how to resume the task" report_shows 'Cleanup service" is disabled, '
-  expect "it is disabled, has not run, and has its schedule" cleanup_task ".enabled == false and .lastRun == null and .cronExpression == \"$(<"$builds/cron")\""
+  expect "it is disabled, has not run again, and has its schedule" cleanup_task \
+    ".enabled == false and [.lastRun] == $(<"$builds/last-run") and .cronExpression == \"$(<"$builds/cron")\""
   expect "all 1,000 files are there" has_old
 }
 
