@@ -13,7 +13,7 @@ const WRITE_BACK: SignedDuration = SignedDuration::from_secs(35);
 pub(crate) struct Divergence {
     /// The time in its name, by the daemon's clock of then.
     pub named: Timestamp,
-    /// When Ceph at the old site has taken it, if it is still there.
+    /// When Ceph at the old site has taken it, or has cloned it, if that still shows.
     pub taken: Option<Timestamp>,
 }
 

@@ -1,5 +1,6 @@
 //! Step `carry` of a reprotect: copies the uploads that only this site has to the active one. Start reading at [`run`].
 
+use jiff::tz::Offset;
 use understudy_core::note::FROZEN;
 use understudy_core::{ImageName, KeepOlder, RecoveryPoint, Step};
 
@@ -89,7 +90,12 @@ pub(super) async fn diverged_at(ctx: &Context, here: &ImageName) -> Result<Resul
             points.iter().copied().filter(|point| !pinned.contains(point)).min()
         }
     };
-    let oldest = oldest.and_then(|point| snapshots::divergence_at(point.taken_ms, &snapshots));
+    let mut oldest = oldest.and_then(|point| snapshots::divergence_at(point.taken_ms, &snapshots));
+    if let Some(diverged) = oldest.as_mut().filter(|_| points.is_empty()) {
+        // The uploads of a former clone are younger than its image, whatever the daemon's clock has shown.
+        let created = standby(ctx)?.info(here).await?.created;
+        diverged.taken = created.and_then(|created| Offset::UTC.to_timestamp(created).ok());
+    }
     Ok(oldest.ok_or_else(|| format!("{here} has no recovery point, so it is unknown which of its files are new")))
 }
 
