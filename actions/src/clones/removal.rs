@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use k8s_openapi::api::storage::v1::VolumeAttachment;
-use kube::Api;
+use kube::{Api, ResourceExt};
 use serde_json::json;
 use understudy_clients::rbd::pool_of;
 use understudy_core::note::MADE_BY;
@@ -18,6 +18,7 @@ use super::{CloneRef, cli, isolation, provision, serving};
 use crate::context::poller::Poller;
 use crate::k8s::call::is_forbidden;
 use crate::k8s::object::{Object, run_of};
+use crate::k8s::replication::OWNER;
 use crate::k8s::watch::Watched;
 use crate::manifests::bundle::{Bundle, Claim, Item};
 use crate::rbd::images::exists;
@@ -48,6 +49,11 @@ pub(crate) enum Fate {
     Kept(&'static str),
 }
 
+impl Fate {
+    /// Users have left it without a return.
+    pub(super) const HAS_UPLOADS: Self = Self::Kept("it may hold uploads that the other site lacks");
+}
+
 /// Removes what an earlier run has left, if the core has named one. Only its objects are in the way, so an image that
 /// cannot be deleted stays.
 ///
@@ -69,7 +75,7 @@ pub(crate) async fn leftover(ctx: &Context) -> Result<(), StepError> {
     ctx.may_wait("leftover", WITHIN).await?;
     ctx.gate.progress(format!("removing what run {} has left", clone.run));
     let (clone, fate) = if notes.keeps_image() || CloneRef::noted_by(notes, Step::Survey)?.is_some() {
-        (as_retired(ctx, clone).await?, Fate::Kept("it may hold uploads that the other site lacks"))
+        (as_retired(ctx, clone).await?, Fate::HAS_UPLOADS)
     } else {
         as_preparation(ctx, clone).await?
     };
@@ -113,7 +119,9 @@ pub(crate) async fn left_by_promotion(
 ) -> Result<Option<String>, StepError> {
     let client = ctx.standby()?;
     let found = Object::core(client, &bundle.namespace, &claim.kind, &claim.name).get().await?;
-    let restored = found.filter(|found| found.data["spec"]["volumeName"] == volume.name.as_str());
+    // A VolumeReplication would keep the claim in deletion, and a promotion could not use it either.
+    let free = found.filter(|found| !found.annotations().contains_key(OWNER));
+    let restored = free.filter(|found| found.data["spec"]["volumeName"] == volume.name.as_str());
     let Some(run) = restored.as_ref().and_then(run_of) else { return Ok(None) };
     let is_copy = !exists(&cli(ctx)?, image).await?
         || cli(ctx)?.info(image).await?.mirroring.is_some_and(|mirroring| !mirroring.primary);

@@ -535,6 +535,24 @@ async fn what_an_earlier_run_has_left_goes_unless_its_image_is_needed() {
 }
 
 #[tokio::test]
+async fn the_claim_of_a_promotion_is_removed_unless_it_has_a_volume_replication() {
+    for is_reserved in [false, true] {
+        let site = Site::new();
+        let ctx = site.context(Step::Restore);
+        crate::steps::workload::restore(&ctx).await.unwrap();
+        let mut claim = site.shelf.at(CLAIM).unwrap();
+        if is_reserved {
+            claim["metadata"]["annotations"][crate::k8s::replication::OWNER] = json!("data");
+        }
+        site.shelf.put(CLAIM, claim);
+
+        removal::of_cancelled_promotion(&ctx, &ctx.bundle().unwrap(), &"rbd/data".into()).await.unwrap();
+
+        assert_eq!(site.shelf.at(CLAIM).is_some(), is_reserved);
+    }
+}
+
+#[tokio::test]
 async fn a_clone_that_has_served_is_neither_removed_nor_isolated_again() {
     for is_released in [false, true] {
         let site = Site::new();

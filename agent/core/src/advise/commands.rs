@@ -18,7 +18,10 @@ pub(super) fn unblock(situation: &Situation<'_>) -> Offer {
 }
 
 pub(super) fn declare(situation: &Situation<'_>, site: Site) -> Offer {
-    let (pair, site) = (&situation.rules.name, situation.rules.sites.argument(site));
+    declare_named(situation.rules.name.as_str(), situation.rules.sites.argument(site))
+}
+
+pub(super) fn declare_named(pair: &str, site: &str) -> Offer {
     let order = OperatorCommand::Declare { site: site.into(), reason: NO_REASON.into() };
     offer(&format!("declare {pair} {site} --yes"), order)
 }

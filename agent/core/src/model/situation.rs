@@ -108,6 +108,11 @@ pub(crate) enum StuckCause {
     ImageGone,
     /// Users have stayed at the other site until its volume was deleted, and a held point is newer than the clone.
     NewerPoint,
+    /// Users are routed to an earlier Nexus at this site, whose claim is in the way of a failover.
+    UsersOnOldNexus {
+        pair: String,
+        site: String,
+    },
     Doubts(Vec<Doubt>),
     /// A restore has these doubts, and one of them says that it may not bring the files back.
     OverdueTasks(Vec<Doubt>),
