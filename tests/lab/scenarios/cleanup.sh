@@ -39,7 +39,9 @@ up_with_builds() {
     <mirrors><mirror><id>nexus</id><mirrorOf>*</mirrorOf><url>http://$name/repository/maven</url></mirror></mirrors>
     <servers><server><id>nexus</id><username>admin</username><password>admin123</password></server></servers></settings>" >"$builds/settings.xml"
   plain_traefik a; plain_traefik b
-  run_init --no-drill
+  soon 60 "users come through Traefik" admin_curl "http://$name/service/rest/v1/status"
+  # The daemon must verify the way of the builds: Traefik takes a new Ingress seconds after the node's port answers.
+  run_init --no-drill --url "http://$name"
 }
 # Without that option it answers 404 for a Service without pods.
 plain_traefik() { # SITE
