@@ -12,7 +12,6 @@ pub(crate) mod private;
 pub(crate) mod provision;
 pub(crate) mod removal;
 pub(crate) mod serving;
-pub(crate) mod stayed;
 
 use understudy_clients::rbd::{Cli, pool_of};
 use understudy_core::note::MADE_BY;

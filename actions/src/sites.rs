@@ -33,12 +33,18 @@ pub async fn read(ctx: &ReadContext, known: &[Mapping]) -> (SitesReading, Option
         roles(&local, &images),
         roles(&remote, &images),
     );
+    let mut stayed = None;
     // After a `stay` Nexus uses an image that the settings do not name. A site that is down is not waited for twice.
     if let VolumeState::Other { image: Some(image) } = &local_volume {
-        let image = std::slice::from_ref(image);
-        local_roles.extend(roles(&local, image).await);
+        let one = std::slice::from_ref(image);
+        local_roles.extend(roles(&local, one).await);
+        if local_roles.get(image) == Some(&ImageRole::NotMirrored)
+            && let Ok(Ok(Some(clone))) = timeout(WITHIN, serving::at_claim(ctx)).await
+        {
+            stayed = Some(clone.run.as_str().into());
+        }
         if remote_volume != VolumeState::Unknown {
-            remote_roles.extend(roles(&remote, image).await);
+            remote_roles.extend(roles(&remote, one).await);
         }
     }
     let sites = SitesReading {
@@ -48,6 +54,7 @@ pub async fn read(ctx: &ReadContext, known: &[Mapping]) -> (SitesReading, Option
         is_route_unanimous: route.leads.is_some(),
         targets: route.targets,
         clients: clients.ok().and_then(Result::ok),
+        stayed,
     };
     (sites, route.ttl)
 }

@@ -17,7 +17,7 @@ use futures::future::BoxFuture;
 use understudy_core::{RunKind, Step, StepResult};
 
 use self::route::route_check;
-use crate::clones::{POINT, removal, serving, stayed};
+use crate::clones::{POINT, removal, serving};
 use crate::nexus::{empty_properties, last_write};
 use crate::rbd::pool_space::watch_surveyed;
 use crate::workload::deploy;
@@ -42,10 +42,7 @@ fn dispatch(ctx: &Context) -> BoxFuture<'_, Result<StepDone, StepError>> {
         Step::Fence => Box::pin(fence::run(ctx)),
         Step::Restore => Box::pin(async {
             removal::leftover(ctx).await?;
-            match stayed::remove_if_accepted(ctx).await? {
-                Some(doubt) => Ok(StepDone { doubts: vec![doubt], ..StepDone::default() }),
-                None => workload::restore(ctx).await,
-            }
+            workload::restore(ctx).await
         }),
         Step::Bound => Box::pin(workload::bound(ctx)),
         Step::ConsistencyPoint => Box::pin(storage::consistency_point(ctx)),

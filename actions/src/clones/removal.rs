@@ -49,11 +49,6 @@ pub(crate) enum Fate {
     Kept(&'static str),
 }
 
-impl Fate {
-    /// Users have left it without a return.
-    pub(super) const HAS_UPLOADS: Self = Self::Kept("it may hold uploads that the other site lacks");
-}
-
 /// Removes what an earlier run has left, if the core has named one. Only its objects are in the way, so an image that
 /// cannot be deleted stays.
 ///
@@ -75,7 +70,7 @@ pub(crate) async fn leftover(ctx: &Context) -> Result<(), StepError> {
     ctx.may_wait("leftover", WITHIN).await?;
     ctx.gate.progress(format!("removing what run {} has left", clone.run));
     let (clone, fate) = if notes.keeps_image() || CloneRef::noted_by(notes, Step::Survey)?.is_some() {
-        (as_retired(ctx, clone).await?, Fate::HAS_UPLOADS)
+        (as_retired(ctx, clone).await?, Fate::Kept("it may hold uploads that the other site lacks"))
     } else {
         as_preparation(ctx, clone).await?
     };
@@ -119,14 +114,18 @@ pub(crate) async fn left_by_promotion(
 ) -> Result<Option<String>, StepError> {
     let client = ctx.standby()?;
     let found = Object::core(client, &bundle.namespace, &claim.kind, &claim.name).get().await?;
-    // A VolumeReplication would keep the claim in deletion, and a promotion could not use it either.
-    let free = found.filter(|found| !found.annotations().contains_key(OWNER));
-    let restored = free.filter(|found| found.data["spec"]["volumeName"] == volume.name.as_str());
-    let Some(run) = restored.as_ref().and_then(run_of) else { return Ok(None) };
+    let existing = Object::volume(client, &volume.name).get().await?;
+    let restored = match &found {
+        // A VolumeReplication would keep the claim in deletion, and a promotion could not use it either.
+        Some(found) if found.annotations().contains_key(OWNER) => None,
+        Some(found) => Some(found).filter(|found| found.data["spec"]["volumeName"] == volume.name.as_str()),
+        // The run has got no further than the volume, to which the claim of a clone would bind.
+        None => existing.as_ref().filter(|one| one.data["spec"]["claimRef"]["uid"].is_null()),
+    };
+    let Some(run) = restored.and_then(run_of) else { return Ok(None) };
     let is_copy = !exists(&cli(ctx)?, image).await?
         || cli(ctx)?.info(image).await?.mirroring.is_some_and(|mirroring| !mirroring.primary);
-    let volume = Object::volume(client, &volume.name).get().await?;
-    let is_retained = volume.is_none_or(|one| one.data["spec"]["persistentVolumeReclaimPolicy"] == "Retain");
+    let is_retained = existing.as_ref().is_none_or(|one| one.data["spec"]["persistentVolumeReclaimPolicy"] == "Retain");
     Ok((is_copy && is_retained && !serving::has_nexus(ctx).await?).then(|| run.to_owned()))
 }
 

@@ -53,7 +53,7 @@ impl Writer {
     pub(crate) fn refuse_older(&self, image: &str, site: &str) -> Result<(), StepError> {
         match Release::of_image(image).zip(self.release()) {
             Some((found, needed)) if found.is_older_than(needed) => Err(StepError::permanent(format!(
-                "Nexus {found} at {site} {OLDER_NEXUS}, which {needed} has written: upgrade it there, or the operator that chooses its version"
+                "Nexus {found} at {site} {OLDER_NEXUS}, which {needed} may have written: upgrade it there, or the operator that chooses its version"
             ))),
             _ => Ok(()),
         }

@@ -74,7 +74,7 @@ messages! {
     end_silence_effect: "Alerts that were held back are sent now.", "被暂缓的告警将立即发送。";
     do_retry: "Retry the step", "重试该步骤";
     do_accept_doubts: "Accept the doubts", "接受疑点";
-    accept_doubts_effect(doubts): "The run goes on in your name, although: {doubts}", "运行将以您的名义继续，尽管：{doubts}";
+    accept_doubts_effect(doubts): "The run goes on with Nexus as it is, in your name, although: {doubts}", "运行将以您的名义按现状继续使用 Nexus，尽管：{doubts}";
     retry_effect(step): "The step “{step}” is tried again, and the run continues if it succeeds. Fix the cause first.", "重新执行步骤“{step}”，成功后运行继续。请先排除原因。";
     do_skip: "Skip the step", "跳过该步骤";
     skip_effect(step): "The run continues without the step “{step}”. Skip it only if you have done its work by hand, or do not need it.", "运行将跳过步骤“{step}”继续。仅在已手动完成或不需要该步骤时跳过。";

@@ -152,10 +152,6 @@ impl Judge {
             {
                 return self.uploads.give_up_site(Side::B, self.diverged_at.unwrap_or_default());
             }
-            // The doubt says that users lack the uploads of the earlier Nexus at sh.
-            OperatorCommand::Retry { accept_doubts, .. } if accept_doubts.iter().any(|name| name == "old-nexus") => {
-                return self.uploads.give_up_site(Side::B, self.diverged_at.unwrap_or_default());
-            }
             OperatorCommand::Skip { step: Step::Route(_) | Step::RouteCheck | Step::Report, .. } => return,
             // Each gives up a guard, and says so.
             OperatorCommand::Skip { .. } | OperatorCommand::TrustCopy { .. } => (false, Duration::ZERO, Some(now())),

@@ -18,10 +18,7 @@ pub(super) fn unblock(situation: &Situation<'_>) -> Offer {
 }
 
 pub(super) fn declare(situation: &Situation<'_>, site: Site) -> Offer {
-    declare_named(situation.rules.name.as_str(), situation.rules.sites.argument(site))
-}
-
-pub(super) fn declare_named(pair: &str, site: &str) -> Offer {
+    let (pair, site) = (&situation.rules.name, situation.rules.sites.argument(site));
     let order = OperatorCommand::Declare { site: site.into(), reason: NO_REASON.into() };
     offer(&format!("declare {pair} {site} --yes"), order)
 }

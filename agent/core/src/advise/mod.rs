@@ -18,7 +18,7 @@ pub(crate) use self::advice::Advice;
 use self::data::Data;
 pub(crate) use self::data::IF_DEMOTED;
 pub(crate) use self::steps::{after_stuck_promotion, not_retried, stuck};
-use crate::model::{Act, Left, Next, OperatorCommand, Question, Situation, Until, Users};
+use crate::model::{Act, Activity, Left, Next, OperatorCommand, Question, Site, Situation, Until, Users};
 
 /// The advice. Its command has not been tried yet.
 pub(crate) fn next(situation: &Situation<'_>) -> Advice {
@@ -40,7 +40,39 @@ pub(crate) fn next(situation: &Situation<'_>) -> Advice {
         (None, None, None, Data::InPlace, Users::NotServed) => outage::remedy(situation),
         (None, None, None, Data::InPlace, Users::Served(concerns)) => risks::first(situation, concerns),
     };
-    after_upgrade(situation, after_fence_obstacle(situation, advice))
+    after_upgrade(situation, after_fence_obstacle(situation, after_stayed_clone(situation, advice)))
+}
+
+/// Each failover fails on the claim of a clone that has stayed, and `reprotect` needs the other site.
+fn after_stayed_clone(situation: &Situation<'_>, advice: Advice) -> Advice {
+    use OperatorCommand::{Approve, Failover, Retry, UsePoint};
+    let fails_over = advice.next.offer().is_some_and(|offer| {
+        matches!(offer.order, Approve { .. } | Failover { .. } | UsePoint { .. })
+            || matches!(offer.order, Retry { .. }) && situation.intent.activity == Activity::Moving
+    });
+    let Some(site) = situation.data.beside_stayed_clone.filter(|_| fails_over) else { return advice };
+    let ((here, there), offer) = (situation.names(), commands::declare(situation, site));
+    let command = &offer.command;
+    let text = match site {
+        Site::Local => format!(
+            "Users already work on the earlier Nexus at {here}, which lacks the later uploads to {there}. `{command}` keeps them there. \
+             For a failover, point the route back first"
+        ),
+        Site::Remote => format!(
+            "The earlier Nexus at {here} is in the way of a failover. After `{command}` the daemon may delete it and its claim. Users \
+             then lack the uploads that only {here} had; those stay on its image"
+        ),
+    };
+    match advice.next.act() {
+        Some(act) => Advice::choose(act.clone(), offer, format!("{}. {text}", advice.text)),
+        // Only an operator knows whose data counts.
+        None if site == Site::Remote && situation.local.serves == Some(true) => {
+            let or = format!("Or switch the route to that Nexus, which lacks the later uploads to {there}");
+            Advice::choose(route::switch(situation, Site::Local), offer, format!("{text}. {or}"))
+        }
+        None => Advice::run(offer, text),
+    }
+    .named("stayed")
 }
 
 /// A command that starts the same Nexus again would fail again.

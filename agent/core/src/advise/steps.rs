@@ -2,7 +2,7 @@
 
 use super::advice::Advice;
 use super::commands::{self, abandon, retry};
-use crate::model::{Act, Activity, Doubt, Offer, RunId, Site, Situation, Step, StuckCause, StuckStep, Until};
+use crate::model::{Act, Activity, Offer, RunId, Site, Situation, Step, StuckCause, StuckStep, Until};
 
 pub(super) fn approval(situation: &Situation<'_>, approval: &Offer) -> Advice {
     match &situation.failover.standby_fault {
@@ -45,23 +45,6 @@ pub(crate) fn stuck(StuckStep { run: id, step, cause }: &StuckStep) -> Advice {
                 offer.command
             );
             Advice::run(offer, text)
-        }
-        StuckCause::UsersOnOldNexus { pair, site } => {
-            let offer = commands::declare_named(pair, site);
-            let text = format!(
-                "Users already work on the earlier Nexus at {site}, which lacks the later uploads to the other site. `{}` keeps them \
-                 there, and ends the run. To go on with the mirrored copy instead, point the route back first",
-                offer.command
-            );
-            Advice::run(offer, text)
-        }
-        StuckCause::Doubts(doubts) if doubts.iter().any(|one| one.name == Doubt::OLD_NEXUS) => {
-            let accept = retry(id, *step, doubts);
-            let text = format!(
-                "`{}` deletes that Nexus and its claim, and goes on with the mirrored copy. The image and its uploads are kept",
-                accept.command
-            );
-            Advice::run(accept, text)
         }
         StuckCause::Doubts(doubts) => {
             let accept = retry(id, *step, doubts);

@@ -48,7 +48,8 @@ pub(super) fn declare(
         return Ok(format!("{active} stays the active site: the open run starts Nexus there again"));
     }
     let mut left_to_do = left_to_do(pair, site);
-    let unused_clone = clone_here(pair).filter(|_| site == Site::Remote);
+    let unused_clone =
+        pair.stayed_clone_in_outage().cloned().or_else(|| clone_here(pair)).filter(|_| site == Site::Remote);
     let role = if site == Site::Local { Role::AtLocal } else { Role::AtRemote };
     if !is_return_undone {
         pair.overrule_run(memory, &consent.by, why.clone());

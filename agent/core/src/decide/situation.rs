@@ -150,7 +150,14 @@ impl PairContext<'_> {
             None if promoted.is_some() && durable.open_run().is_none() => Left::PromotedImage,
             None => Left::Nothing,
         };
+        let has_users =
+            self.watch.sites.newest.as_ref().is_some_and(|(_, last)| {
+                last.route.site() == Some(Site::Local) && last.local.nexus != Writes::NoAnswer
+            });
         DataState {
+            beside_stayed_clone: self
+                .stayed_clone_in_outage()
+                .map(|_| if has_users { Site::Local } else { Site::Remote }),
             is_unread: sites.is_none() && self.awaits_reading(),
             left,
             promoted,

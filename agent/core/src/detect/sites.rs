@@ -5,7 +5,8 @@ use std::time::Duration;
 use super::context::PairContext;
 use super::quorum::DomainState;
 use crate::model::{
-    Domain, ImageName, ImageRole, Reading, Role, Site, SiteReading, SitesReading, TargetReading, VolumeState,
+    Domain, ImageName, ImageRole, Reading, Role, RunId, Site, SiteReading, SitesReading, Step, TargetReading, Verdict,
+    VolumeState, note,
 };
 
 /// Readings come every 20 s, and may wait for several timeouts.
@@ -117,6 +118,22 @@ impl PairContext<'_> {
     pub fn standby_may_take_writes(&self) -> bool {
         let last = self.watch.sites.newest.as_ref().and_then(|(_, sites)| sites.takes_writes(Site::Local));
         self.durable.stray_clone().is_some() || self.durable.role == Role::AtRemote && last == Some(true)
+    }
+
+    /// The run whose clone has stayed at this site, if users have left it since and no run will remove its claim. A takeover needs the
+    /// name of that claim. The reading may be from before the last run, which then has probably failed for this.
+    pub fn stayed_clone(&self) -> Option<&RunId> {
+        let (_, sites) = self.watch.sites.newest.as_ref().filter(|_| self.durable.role != Role::AtLocal)?;
+        let run = sites.stayed.as_ref()?;
+        let key = note::MADE_BY.key_of(Step::Clone);
+        let of_last_run =
+            self.durable.run.as_ref().and_then(|last| last.notes.get(&format!("{}{key}", note::LEFTOVER)));
+        self.durable.leftover.get(&key).or(of_last_run).is_none_or(|left| left != run.as_str()).then_some(run)
+    }
+
+    /// The same in an outage. Otherwise `reprotect` removes the claim, after it has copied the uploads.
+    pub fn stayed_clone_in_outage(&self) -> Option<&RunId> {
+        self.stayed_clone().filter(|_| self.watch.verdict != Verdict::Up || self.outage_cause().is_some())
     }
 
     /// Takes it as read that both sites take writes, until the next reading.

@@ -25,8 +25,6 @@ pub struct Doubt {
 impl Doubt {
     /// The name of the doubt that an overdue task deletes files again.
     pub const TASKS: &str = "tasks";
-    /// The name of the doubt that a failover must delete an earlier Nexus at this site.
-    pub const OLD_NEXUS: &str = "old-nexus";
 
     /// The texts of `doubts`, on one line.
     pub fn describe(doubts: &[Self]) -> String {

@@ -171,7 +171,8 @@ impl DurablePair {
                 // After this change, neither the health of the active site nor any copy of it is known.
                 (self.seen_alive, self.point) = (false, None);
                 self.declared = false;
-                if *role == Role::AtLocal && self.volumes.local.served_clone().is_some() {
+                let has_stayed = matches!(self.volumes.local, VolumeState::Other { .. });
+                if *role == Role::AtLocal && (has_stayed || self.volumes.local.served_clone().is_some()) {
                     self.leftover.clear();
                 }
             }

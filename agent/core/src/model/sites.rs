@@ -30,6 +30,9 @@ pub struct SitesReading {
     /// The clients of the images at the other site, if its Ceph has answered.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clients: Option<ClientsReading>,
+    /// The run that has made the claim at the daemon's site, if that leads to a former clone which is not mirrored.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stayed: Option<RunId>,
 }
 
 impl SitesReading {

@@ -108,11 +108,6 @@ pub(crate) enum StuckCause {
     ImageGone,
     /// Users have stayed at the other site until its volume was deleted, and a held point is newer than the clone.
     NewerPoint,
-    /// Users are routed to an earlier Nexus at this site, whose claim is in the way of a failover.
-    UsersOnOldNexus {
-        pair: String,
-        site: String,
-    },
     Doubts(Vec<Doubt>),
     /// A restore has these doubts, and one of them says that it may not bring the files back.
     OverdueTasks(Vec<Doubt>),
@@ -235,6 +230,8 @@ pub(crate) struct DataState<'a> {
     pub is_unread: bool,
     /// What this site has of a move that no run continues.
     pub left: Left,
+    /// If the claim of a clone that has stayed is in the way of a failover: the site that users were last seen to use.
+    pub beside_stayed_clone: Option<Site>,
     /// An image that is primary at this site.
     pub promoted: Option<&'a ImageName>,
     /// An image at this site that is demoted, and cannot follow the other one.

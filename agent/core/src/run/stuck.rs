@@ -1,7 +1,7 @@
 //! Why a step is stuck, by the type of its cause. `advise/steps.rs` says what to do about it (L6).
 
 use crate::detect::PairContext;
-use crate::model::{DataFault, Doubt, Phase, Run, Site, Step, StuckCause, StuckStep, VolumeState};
+use crate::model::{DataFault, Doubt, Phase, Run, Site, Step, StuckCause, StuckStep};
 
 impl PairContext<'_> {
     /// Describes `step`, which is stuck in `run`.
@@ -14,10 +14,6 @@ impl PairContext<'_> {
                 StuckCause::NotRetried { why, reads_result: run.overdue_promote().is_some() }
             }
             _ if needs_image && run.phase == Phase::Forward && self.is_copy_gone() => StuckCause::ImageGone,
-            _ if step == Step::Restore && run.kind.is_failover() && self.serves_on_another_image() => {
-                let site = self.rules.sites.argument(Site::Local).into();
-                StuckCause::UsersOnOldNexus { pair: self.rules.name.as_str().into(), site }
-            }
             Some(DataFault::Doubt)
                 if run.kind.is_restore() && run.doubts.iter().any(|one| one.name == Doubt::TASKS) =>
             {
@@ -40,15 +36,6 @@ impl PairContext<'_> {
             None => StuckCause::Failed { may_skip: run.may_be_skipped(step), may_cancel },
         };
         StuckStep { run: run.id.clone(), step, cause }
-    }
-
-    /// Whether users work at this site, neither on the images of the pair nor on a clone.
-    fn serves_on_another_image(&self) -> bool {
-        self.sites().is_some_and(|sites| {
-            matches!(sites.local.volume, VolumeState::Other { image: Some(_) })
-                && sites.route.site() == Some(Site::Local)
-                && sites.can_serve(Site::Local) == Some(true)
-        })
     }
 
     /// Whether the volume of the other site is deleted, and a point of it is newer than the clone here.

@@ -46,9 +46,10 @@ impl Observed {
             findings
                 .push(format!("an image at {} is not primary, so nothing is copied from it", pair.site(Site::Remote)));
         }
-        if let (VolumeState::Other { image: Some(image) }, None) =
-            (&pair.durable.volumes.local, pair.durable.open_run())
-        {
+        // The end of a run makes the volume unknown, until the next reading.
+        let last = pair.stayed_clone().and(pair.watch.sites.newest.as_ref());
+        let volume = last.map_or(&pair.durable.volumes.local, |(_, sites)| &sites.local.volume);
+        if let (VolumeState::Other { image: Some(image) }, None) = (volume, pair.durable.open_run()) {
             findings.push(format!(
                 "the claim of Nexus exists at {here} already, and leads to {image}. If nothing uses it, delete it and its NetworkPolicy"
             ));

@@ -294,6 +294,7 @@ impl Sites {
             is_route_unanimous: self.routed().site().is_some(),
             targets: self.route.into_iter().enumerate().map(target).collect(),
             clients: None,
+            stayed: None,
         };
         let writers = Writers { remote: sites.remote.nexus, local: sites.local.nexus, route: sites.route };
         for _ in 0..seconds {
