@@ -220,7 +220,7 @@ pub(crate) fn only(resource: &Value) -> Value {
 }
 
 /// Gives `resource` the version of `newest`, from [`only`], if that is newer. Returns what that changes.
-pub(super) fn raise(ctx: &ReadContext, resource: &mut Value, newest: &Value) -> Option<String> {
+pub(crate) fn raise(ctx: &ReadContext, resource: &mut Value, newest: &Value) -> Option<String> {
     if newest["kind"] != resource["kind"] || numbers(newest) <= numbers(resource) {
         return None;
     }

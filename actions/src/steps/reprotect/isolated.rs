@@ -20,7 +20,7 @@ use crate::manifests::references::isolated_labels;
 use crate::nexus::{App, log};
 use crate::rbd::{claims, clients, marks};
 use crate::workload::state::Workload;
-use crate::workload::stop;
+use crate::workload::{stop, version};
 use crate::{Context, StepError};
 
 /// Returns it once it answers.
@@ -42,7 +42,10 @@ pub(super) async fn start<'c>(ctx: &'c Context, bundle: &Bundle, image: &ImageNa
     until_unmapped(ctx, image).await?;
     ctx.note(WAITS, &site.start_limit().as_secs()).await?;
     isolate(ctx, bundle, &workload).await?;
-    workload.deploy(ctx, &unpublished(&workload.resource.object, &ctx.pair.clone.private)).await?;
+    let mut resource = workload.resource.object.clone();
+    // Only the fence has recorded an upgrade that came after the last recovery point.
+    version::raise(ctx, &mut resource, &marks::newest_nexus(&cli, image).await?);
+    workload.deploy(ctx, &unpublished(&resource, &ctx.pair.clone.private)).await?;
     until_ready(ctx, bundle, &workload).await?;
     let app = site.isolated_app(bundle).await?;
     app.until_it_answers(ctx).await?.map_err(|error| StepError::permanent(error.to_string()))?;
