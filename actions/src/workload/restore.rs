@@ -150,7 +150,8 @@ fn account(outcomes: Vec<Result<Outcome, StepError>>) -> Result<StepDone, StepEr
         }
     }
     if !differ.is_empty() {
-        let what = format!("{}; nothing was changed: correct the bundle or the object, then retry", differ.join("; "));
+        let what =
+            format!("{}; nothing was overwritten: correct the bundle or the object, then retry", differ.join("; "));
         return Err(StepError::permanent(what));
     }
     // Errors that no retry can fix come first, then unknown outcomes.

@@ -63,6 +63,11 @@ fn after_stayed_clone(situation: &Situation<'_>, advice: Advice) -> Advice {
              then lack the uploads that only {here} had; those stay on its image"
         ),
     };
+    // The removal refuses while users may reach that Nexus.
+    let text = match site == Site::Remote && situation.route.site != Some(Site::Remote) {
+        true => format!("{text}. The route is not known to point to {there}, so delete that Nexus before the command"),
+        false => text,
+    };
     match advice.next.act() {
         Some(act) => Advice::choose(act.clone(), offer, format!("{}. {text}", advice.text)),
         // Only an operator knows whose data counts.

@@ -6,7 +6,7 @@ use super::advice::after_restore;
 use crate::detect::PairContext;
 use crate::model::{
     Consent, DataEffect, Now, Phase, Record, Refusal, Role, Run, RunId, RunKind, Site, Step, StepStatus, VolumeState,
-    Writers, Writes,
+    Writers, Writes, note,
 };
 use crate::run::RunState;
 
@@ -48,8 +48,7 @@ pub(super) fn declare(
         return Ok(format!("{active} stays the active site: the open run starts Nexus there again"));
     }
     let mut left_to_do = left_to_do(pair, site);
-    let unused_clone =
-        pair.stayed_clone_in_outage().cloned().or_else(|| clone_here(pair)).filter(|_| site == Site::Remote);
+    let unused_clone = stayed_here(pair).or_else(|| clone_here(pair)).filter(|_| site == Site::Remote);
     let role = if site == Site::Local { Role::AtLocal } else { Role::AtRemote };
     if !is_return_undone {
         pair.overrule_run(memory, &consent.by, why.clone());
@@ -77,6 +76,7 @@ pub(super) fn declare(
     if keeps_clone {
         left_to_do
             .push(format!("The next drill or failover deletes Nexus and its claim at {other}, and keeps the image"));
+        left_to_do.push(format!("In an outage that may begin at once. Uploads that only {other} has are not copied"));
     }
     left_to_do.insert(0, format!("{active} is the active site. This command has changed nothing at either site"));
     Ok(left_to_do.join(". "))
@@ -120,6 +120,14 @@ fn left_to_do(pair: &PairContext<'_>, site: Site) -> Vec<String> {
         left.push(format!("Nexus at {other} takes writes: make it read-only, or stop it"));
     }
     left
+}
+
+/// The run whose clone has stayed at this site, if this command gives its claim up, or an earlier one has and it is not removed yet.
+fn stayed_here(pair: &PairContext<'_>) -> Option<RunId> {
+    let stayed = pair.watch.sites.newest.as_ref()?.1.stayed.as_ref()?;
+    let left = pair.durable.leftover.get(&note::MADE_BY.key_of(Step::Clone));
+    let is_given_up = left.is_some_and(|run| run == stayed.as_str());
+    (is_given_up || pair.stayed_clone_in_outage().is_some()).then(|| stayed.clone())
 }
 
 /// The run that has made the clone at this site, if there may be one.
