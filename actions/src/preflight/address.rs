@@ -1,13 +1,14 @@
 //! Checks that a machine has the address that traffic will be routed to, and that it will use the scheme of the
 //! standby's URL.
 //!
-//! No request is sent. Even a refused connection shows that the machine exists, and the response to a TLS ClientHello
-//! shows the protocol. Start reading at [`all`].
+//! Even a refused connection shows that the machine exists, and the response to a TLS ClientHello shows whether it serves
+//! https. Start reading at [`all`].
 
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use understudy_clients::http::shown;
@@ -23,11 +24,15 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let (standby, port) = (&nexus.standby, port_of(&nexus.standby));
     let host = standby.url.host_str().unwrap_or_default().trim_matches(['[', ']']);
     let to = standby.connect_to.map_or_else(|| host.to_owned(), |to| to.ip.to_string());
-    let connected = timeout(WITHIN, TcpStream::connect((to, port))).await;
+    let connected = timeout(WITHIN, TcpStream::connect((to.as_str(), port))).await;
     let mut connected = connected.unwrap_or_else(|_late| Err(ErrorKind::TimedOut.into()));
     let scheme = match &mut connected {
         Ok(stream) => {
-            timeout(WITHIN, is_spoken_by(stream, host)).await.ok().flatten().map(|tls| heard(ctx, standby, tls))
+            let tls = timeout(WITHIN, is_spoken_by(stream, host)).await.ok().flatten();
+            let has_both = tls == Some(true)
+                && standby.url.scheme() == "http"
+                && matches!(timeout(WITHIN, takes_plain_request(&to, port)).await, Ok(Ok(true)));
+            tls.map(|tls| heard(ctx, standby, tls && !has_both))
         }
         Err(_) => expected(ctx, nexus),
     };
@@ -35,6 +40,15 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
         standby.connect_to.map(|to| result_of(SocketAddr::new(to.ip, port), ctx.standby_site(), connected.map(drop)));
     let named = [("address", address), ("scheme", scheme)];
     named.into_iter().filter_map(|(name, found)| Some(found?.named(name))).collect()
+}
+
+/// Traefik serves both schemes on one port. A server that needs TLS answers 400, or no HTTP at all.
+async fn takes_plain_request(to: &str, port: u16) -> io::Result<bool> {
+    let mut stream = TcpStream::connect((to, port)).await?;
+    stream.write_all(b"HEAD / HTTP/1.1\r\nHost: understudy.invalid\r\nConnection: close\r\n\r\n").await?;
+    let mut status = [0; "HTTP/1.1 400".len()];
+    stream.read_exact(&mut status).await?;
+    Ok(status.starts_with(b"HTTP/") && !status.ends_with(b"400"))
 }
 
 fn result_of(address: SocketAddr, site: &str, connected: io::Result<()>) -> CheckResult {
@@ -95,7 +109,6 @@ fn port_of(place: &Place) -> u16 {
 mod tests {
     use std::sync::Arc;
 
-    use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use understudy_core::SiteNames;
 
     use understudy_config::Severity;
@@ -122,8 +135,10 @@ mod tests {
         for (scheme, address, expected) in [
             ("http", serve(axum::Router::new()).await, "ok"),
             ("https", serve(axum::Router::new()).await, "broken"),
-            ("https", tls_server().await, "ok"),
-            ("http", tls_server().await, "broken"),
+            ("https", tls_server("").await, "ok"),
+            ("http", tls_server("").await, "broken"),
+            ("http", tls_server("HTTP/1.1 400 Bad Request\r\n\r\n").await, "broken"),
+            ("http", tls_server("HTTP/1.1 404 Not Found\r\n\r\n").await, "ok"),
         ] {
             assert_eq!(of_scheme(&tried([scheme, scheme], address, "").await), expected, "{scheme}");
         }
@@ -143,14 +158,18 @@ mod tests {
         }
     }
 
-    /// Refuses a handshake by an alert, as an ingress controller may for a name that it does not know yet.
-    async fn tls_server() -> SocketAddr {
+    /// Refuses a handshake by an alert, as an ingress controller may for a name that it does not know yet. The second connection
+    /// gets `plain`.
+    async fn tls_server(plain: &'static str) -> SocketAddr {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         tokio::spawn(async move {
             let (mut stream, _) = listener.accept().await.unwrap();
             stream.write_all(&[0x15, 3, 3, 0, 2, 2, 40]).await.unwrap();
-            let _ = stream.read_to_end(&mut Vec::new()).await;
+            let (mut second, _) = listener.accept().await.unwrap();
+            second.write_all(plain.as_bytes()).await.unwrap();
+            second.shutdown().await.unwrap();
+            let _ = second.read_to_end(&mut Vec::new()).await;
         });
         address
     }
