@@ -422,7 +422,8 @@ impl Play<'_> {
             self.judge.borrow_mut().has_lost_state = true;
             sleep(SECOND).await;
             if state.exists() {
-                std::fs::remove_dir_all(&state)?;
+                // A promote outlives the daemon, and may add a file while the folder is deleted.
+                std::fs::rename(&state, state.with_extension(format!("lost-{}", now().as_millis())))?;
             }
             if act == "restore old state" && leader == 0 {
                 copy_state(&state.with_file_name("old-state"), &state)?;
