@@ -160,7 +160,8 @@ cleanup_restore() {
 cleanup_moves() {
   soon 180 "a point is later than the restore" seen ".point > $(now_ms)"
   builds_survive outage_is_approved
-  old_site_is_back; plain_traefik a
+  restart a >/dev/null; plain_traefik a
+  soon 300 "a is seen again" old_site_is_up
   builds_survive expect "the service returns" returns
   expect "all 1,000 files are still there" has_old
   journal_verifies
