@@ -46,7 +46,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
 async fn takes_plain_request(to: &str, port: u16) -> io::Result<bool> {
     let mut stream = TcpStream::connect((to, port)).await?;
     stream.write_all(b"HEAD / HTTP/1.1\r\nHost: understudy.invalid\r\nConnection: close\r\n\r\n").await?;
-    let mut status = [0; "HTTP/1.1 400".len()];
+    let mut status = [0; b"HTTP/1.1 400".len()];
     stream.read_exact(&mut status).await?;
     Ok(status.starts_with(b"HTTP/") && !status.ends_with(b"400"))
 }

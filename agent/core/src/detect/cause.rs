@@ -7,8 +7,8 @@ use std::time::Duration;
 use super::context::PairContext;
 use super::watch::SeenHealth;
 use crate::model::{
-    Cause, Domain, HealthQuery, HealthReading, Identity, LoggedFault, PodFault, Problem, RECENT_MS, Reading, Run, Site,
-    Step, VOLUME_FULL_PERCENT, VOLUME_SHORT_PERCENT, VolumeState, Writes,
+    Cause, Domain, HealthQuery, HealthReading, Identity, LoggedFault, PodFault, Problem, RECENT_MS, Reading, Run,
+    RunId, Site, Step, VOLUME_FULL_PERCENT, VOLUME_SHORT_PERCENT, Verdict, VolumeState, Writes,
 };
 
 /// Readings come at least once a minute, and may wait for several timeouts.
@@ -187,5 +187,10 @@ impl PairContext<'_> {
     fn service_readings(&self) -> impl Iterator<Item = Reading> {
         let voters = self.watch.seen.voters(self.rules, self.serving_site());
         voters.filter(|(probe, _)| probe.domain == Domain::Service).map(|(_, signal)| signal.last)
+    }
+
+    /// [`Self::stayed_clone`] in an outage. Otherwise `reprotect` removes its claim, after it has copied the uploads.
+    pub fn stayed_clone_in_outage(&self) -> Option<&RunId> {
+        self.stayed_clone().filter(|_| self.watch.verdict != Verdict::Up || self.outage_cause().is_some())
     }
 }

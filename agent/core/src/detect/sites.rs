@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::context::PairContext;
 use super::quorum::DomainState;
 use crate::model::{
-    Domain, ImageName, ImageRole, Reading, Role, RunId, Site, SiteReading, SitesReading, Step, TargetReading, Verdict,
+    Domain, ImageName, ImageRole, Reading, Role, RunId, Site, SiteReading, SitesReading, Step, TargetReading,
     VolumeState, note,
 };
 
@@ -129,11 +129,6 @@ impl PairContext<'_> {
         let of_last_run =
             self.durable.run.as_ref().and_then(|last| last.notes.get(&format!("{}{key}", note::LEFTOVER)));
         self.durable.leftover.get(&key).or(of_last_run).is_none_or(|left| left != run.as_str()).then_some(run)
-    }
-
-    /// The same in an outage. Otherwise `reprotect` removes the claim, after it has copied the uploads.
-    pub fn stayed_clone_in_outage(&self) -> Option<&RunId> {
-        self.stayed_clone().filter(|_| self.watch.verdict != Verdict::Up || self.outage_cause().is_some())
     }
 
     /// Takes it as read that both sites take writes, until the next reading.
