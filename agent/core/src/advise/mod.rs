@@ -64,7 +64,7 @@ fn after_stayed_clone(situation: &Situation<'_>, advice: Advice) -> Advice {
         ),
     };
     // The removal refuses while users may reach that Nexus.
-    let text = match site == Site::Remote && situation.route.site != Some(Site::Remote) {
+    let text = match site == Site::Remote && situation.route.site != Some(Site::Remote) && !situation.data.is_unread {
         true => format!("{text}. The route is not known to point to {there}, so delete that Nexus before the command"),
         false => text,
     };

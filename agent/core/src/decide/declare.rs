@@ -76,7 +76,9 @@ pub(super) fn declare(
     if keeps_clone {
         left_to_do
             .push(format!("The next drill or failover deletes Nexus and its claim at {other}, and keeps the image"));
-        left_to_do.push(format!("In an outage that may begin at once. Uploads that only {other} has are not copied"));
+        left_to_do.push(format!(
+            "During an outage the deletion may begin at once. Uploads that only {other} has are not copied"
+        ));
     }
     left_to_do.insert(0, format!("{active} is the active site. This command has changed nothing at either site"));
     Ok(left_to_do.join(". "))

@@ -191,6 +191,14 @@ impl PairContext<'_> {
 
     /// [`Self::stayed_clone`] in an outage. Otherwise `reprotect` removes its claim, after it has copied the uploads.
     pub fn stayed_clone_in_outage(&self) -> Option<&RunId> {
-        self.stayed_clone().filter(|_| self.watch.verdict != Verdict::Up || self.outage_cause().is_some())
+        let is_moving = self.durable.open_run().is_some_and(Run::is_moving);
+        let mut voters = self.watch.seen.voters(self.rules, Site::Remote);
+        let is_nexus_down = voters.any(|(probe, signal)| probe.domain == Domain::Service && signal.state.is_down());
+        self.stayed_clone().filter(|_| match self.watch.verdict {
+            Verdict::ServiceDown | Verdict::StorageDown | Verdict::SiteDown => true,
+            Verdict::Suspect => is_moving || is_nexus_down || self.outage_cause().is_some(),
+            Verdict::Up => self.outage_cause().is_some(),
+            Verdict::Blind => is_moving,
+        })
     }
 }

@@ -20,6 +20,8 @@ enum Here {
     /// A return by promote has demoted the image.
     Demoted,
     OtherVolume,
+    /// The claim of a clone that `stay` has made independent.
+    Stayed,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -154,6 +156,51 @@ fn a_demoted_image_is_read_and_nobody_is_asked_to_look_it_up() {
     assert_eq!(protection.action.act(), Some(&Act::PromoteImage { site: Site::Remote }));
 }
 
+#[test]
+fn declare_gives_up_the_claim_of_a_stayed_clone_only_in_an_outage() {
+    let works = There::Primary(Writes::Accepted);
+    for (there, self_check, seconds, gives_up) in [
+        (works, Reading::Up, SETTLED, false),
+        (works, DOWN, SETTLED, false),
+        (There::Down, DOWN, SETTLED, false),
+        (There::Down, Reading::Up, 1, false),
+        (There::Down, Reading::Up, SETTLED, true),
+    ] {
+        let mut world = standby(cloning());
+        world.fit = self_check;
+        Sites { here: Here::Stayed, there, route: ROUTES[0] }.show(&mut world, seconds);
+
+        let answer = world.command(declare("remote")).expect("it is accepted");
+
+        assert_eq!(answer.contains("deletes Nexus and its claim"), gives_up, "{there:?}, {self_check:?}, {seconds} s");
+    }
+}
+
+#[test]
+fn the_claim_of_a_stayed_clone_is_a_risk() {
+    for (here, is_risk) in [(Here::Copy, false), (Here::Stayed, true)] {
+        let mut world = standby(cloning());
+
+        Sites { here, there: There::Primary(Writes::Accepted), route: ROUTES[0] }.show(&mut world, 1);
+
+        let reasons = format!("{:?}", world.view().protection.reasons);
+        assert_eq!(reasons.contains("the claim of Nexus exists"), is_risk, "{reasons}");
+    }
+}
+
+#[test]
+fn an_operator_deletes_the_nexus_of_a_stayed_clone_only_if_the_route_is_unknown() {
+    for (route, deletes) in [(ROUTES[0], false), (ROUTES[3], true)] {
+        let mut world = standby(cloning());
+
+        Sites { here: Here::Stayed, there: There::Down, route }.show(&mut world, 20);
+
+        let protection = world.view().protection;
+        assert_eq!(protection.order, Some(declare("remote")), "{protection:?}");
+        assert_eq!(protection.advice.expect("there is one").contains("delete that Nexus before"), deletes);
+    }
+}
+
 fn check_all(start: &World) {
     let all = HERE.into_iter().flat_map(|here| {
         THERE.into_iter().flat_map(move |there| ROUTES.into_iter().map(move |route| Sites { here, there, route }))
@@ -245,7 +292,7 @@ impl Sites {
             (Site::Local, Here::ServedClone(nexus), _) => (clone(CloneUsage::Served), nexus, copy),
             (Site::Local, Here::Promoted(nexus), _) => (VolumeState::Mirrored, nexus, Some(ImageRole::Primary)),
             (Site::Local, Here::Demoted, _) => (VolumeState::Mirrored, Writes::NoAnswer, copy),
-            (Site::Local, Here::OtherVolume, _) => (other(), Writes::NoAnswer, copy),
+            (Site::Local, Here::OtherVolume | Here::Stayed, _) => (other(), Writes::NoAnswer, copy),
             (Site::Remote, _, There::Down | There::CephDown) => (VolumeState::Unknown, Writes::NoAnswer, None),
             (Site::Remote, _, There::Primary(nexus)) => (VolumeState::Mirrored, nexus, Some(ImageRole::Primary)),
             (Site::Remote, _, There::Demoted(nexus)) => (VolumeState::Mirrored, nexus, Some(ImageRole::NonPrimary)),
@@ -294,7 +341,7 @@ impl Sites {
             is_route_unanimous: self.routed().site().is_some(),
             targets: self.route.into_iter().enumerate().map(target).collect(),
             clients: None,
-            stayed: None,
+            stayed: (self.here == Here::Stayed).then(|| "nexus-99".into()),
         };
         let writers = Writers { remote: sites.remote.nexus, local: sites.local.nexus, route: sites.route };
         for _ in 0..seconds {
