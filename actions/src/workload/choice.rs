@@ -96,7 +96,7 @@ pub(crate) fn choose(site: &Site<'_>, found: Value, data: Data<'_>) -> Result<Ch
                 format!("Nexus at {name} starts in the version of {image}, which has written the recovery point");
             (version::set_release(&ctx.pair, &mut resource, (image, source), true).then_some(change), None)
         }
-        Data::UpTo(newest) => (version::raise(ctx, &mut resource, newest), None),
+        Data::UpTo(newest) => (version::raise(name, &mut resource, newest), None),
         Data::OfStandby(running) => version::follow(ctx, &deployed, running, (&mut resource, &patched.object)),
     };
     let changes_version = change.is_some();

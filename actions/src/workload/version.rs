@@ -220,7 +220,7 @@ pub(crate) fn only(resource: &Value) -> Value {
 }
 
 /// Gives `resource` the version of `newest`, from [`only`], if that is newer. Returns what that changes.
-pub(crate) fn raise(ctx: &ReadContext, resource: &mut Value, newest: &Value) -> Option<String> {
+pub(crate) fn raise(site: &str, resource: &mut Value, newest: &Value) -> Option<String> {
     if newest["kind"] != resource["kind"] || numbers(newest) <= numbers(resource) {
         return None;
     }
@@ -228,11 +228,7 @@ pub(crate) fn raise(ctx: &ReadContext, resource: &mut Value, newest: &Value) -> 
         true => set_image(resource, image(newest)),
         false => json_patch::merge(&mut resource["spec"], &newest["spec"]),
     }
-    Some(format!(
-        "Nexus at {} starts in the newest version that has run on its image: {}",
-        ctx.active_site(),
-        newest["spec"]
-    ))
+    Some(format!("Nexus at {site} starts in the newest version that has run on its image: {}", newest["spec"]))
 }
 
 /// A field in which the resources of the two sites differ.

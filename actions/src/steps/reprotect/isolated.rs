@@ -44,7 +44,9 @@ pub(super) async fn start<'c>(ctx: &'c Context, bundle: &Bundle, image: &ImageNa
     isolate(ctx, bundle, &workload).await?;
     let mut resource = workload.resource.object.clone();
     // Only the fence has recorded an upgrade that came after the last recovery point.
-    version::raise(ctx, &mut resource, &marks::newest_nexus(&cli, image).await?);
+    if let Some(change) = version::raise(site.name(), &mut resource, &marks::newest_nexus(&cli, image).await?) {
+        ctx.warn(Some("version"), change).await?;
+    }
     workload.deploy(ctx, &unpublished(&resource, &ctx.pair.clone.private)).await?;
     until_ready(ctx, bundle, &workload).await?;
     let app = site.isolated_app(bundle).await?;
