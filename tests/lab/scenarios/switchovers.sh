@@ -59,7 +59,8 @@ moves_through_crashes() { # ORDER STEP...
 rolls_back() {
   local since good=$LAB/us/good.yaml
   cp "$LAB/us/understudy.yaml" "$good"
-  restart_with sed 's/repositories: .releases,/& none-such,/; s/within: 1m/within: 10s/' "$good"
+  # A missing repository would not do: verify expects none that the active site lacks too.
+  restart_with sed "/^    verify:/s|within: 1m|within: 10s, http: { url: 'http://${address[b]}:$port/repository/releases/none-such' }|" "$good"
   from_record=$(newest)
   expect "a switchover is requested that cannot be verified" understudy_ switchover $pair
   soon 300 "it is rolled back" recorded '.record == "run_stopping" and (.why | startswith("verify failed"))'
