@@ -226,7 +226,7 @@ run_succeeds() { # STEP...: those that the report must show
   for step in "$@"; do grep -qF "  $step started" "$report" || failed "$report does not show the start of $step"; done
   say "  ok: the report at $leader shows all steps"
   journals_verify
-  soon 30 "the pager is notified of the end" pager_received understudy.run-ended.v1 succeeded
+  soon 30 "the pager is notified of the end" pager_received understudy.run-ended.v1 '"succeeded": true'
   local repeated; repeated=$(repeated_notices)
   expect "it has received no notice twice: $repeated" test -z "$repeated"
 }
