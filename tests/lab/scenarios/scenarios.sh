@@ -378,6 +378,10 @@ scenario_forced() {
   soon 300 "the run is cancelled" has_stopped
   expect_not "it tried to promote" recorded '.record == "intent" and .step == "promote"'
   expect "the route still points to a" routes_to a
+  soon 120 "the daemon starts Nexus at a again" recorded '.record == "run_started" and .run.kind == "restart"'
+  soon 180 "that run succeeds" ended_well
+  # Its new pod would keep the volume, and take longer to stop than the fence waits.
+  expect "an operator deletes that Nexus" kubectl_at a -n "$namespace" delete nexus "$pair" --timeout=120s
   announce "the kubelet works again"; send_signal CONT a/kubelet
   soon 200 "the volume at a is detached" is_detached a
   from_record=$(newest)
