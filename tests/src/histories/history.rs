@@ -251,6 +251,10 @@ impl History {
             if dice.rng.chance(40) {
                 let (when, act) = (When::AfterSeconds(dice.rng.pick(&[1, 3, 8, 20])), dice.anything());
                 dice.add(when, act);
+            } else if COMMANDS.contains(&act) && dice.rng.chance(50) {
+                // An operator who sees no effect repeats the command.
+                let when = When::AfterSeconds(dice.rng.pick(&[1, 4, 7, 10, 13]));
+                dice.add(when, act);
             }
             dice.add(When::Idle, "users delete a file");
         }

@@ -2,6 +2,8 @@
 //!
 //! Start reading at [`declare`].
 
+use std::collections::BTreeMap;
+
 use super::advice::after_restore;
 use crate::detect::PairContext;
 use crate::model::{
@@ -48,7 +50,7 @@ pub(super) fn declare(
         return Ok(format!("{active} stays the active site: the open run starts Nexus there again"));
     }
     let mut left_to_do = left_to_do(pair, site);
-    let unused_clone = stayed_here(pair).or_else(|| clone_here(pair)).filter(|_| site == Site::Remote);
+    let unused_clone = clone_here(pair).filter(|_| site == Site::Remote);
     let role = if site == Site::Local { Role::AtLocal } else { Role::AtRemote };
     if !is_return_undone {
         pair.overrule_run(memory, &consent.by, why.clone());
@@ -124,21 +126,32 @@ fn left_to_do(pair: &PairContext<'_>, site: Site) -> Vec<String> {
     left
 }
 
-/// The run whose clone has stayed at this site, if this command gives its claim up, or an earlier one has and it is not removed yet.
-fn stayed_here(pair: &PairContext<'_>) -> Option<RunId> {
-    let stayed = pair.watch.sites.newest.as_ref()?.1.stayed.as_ref()?;
-    let left = pair.durable.leftover.get(&note::MADE_BY.key_of(Step::Clone));
-    let is_given_up = left.is_some_and(|run| run == stayed.as_str());
-    (is_given_up || pair.stayed_clone_in_outage().is_some()).then(|| stayed.clone())
+/// The run that has made the clone at this site, if there may be one. A run removes what is left before it makes its own, and the
+/// last reading may be older than that.
+fn clone_here(pair: &PairContext<'_>) -> Option<RunId> {
+    let durable = &*pair.durable;
+    // The end of a run makes the volume unknown, until the next reading.
+    let is_unread = pair.is_move_abandoned() && durable.volumes.local == VolumeState::Unknown;
+    let begun = durable.run.as_ref().filter(|run| (!run.has_ended() || is_unread) && run.was_begun(Step::Clone));
+    let maker = begun.filter(|run| run.has_own_clone());
+    let removed = maker.and_then(|run| named_by(&run.notes, note::LEFTOVER));
+    let left = named_by(&durable.leftover, "");
+    let is_reading_newest = pair.sites_since_last_run().is_some() || maker.is_none() && left.is_none();
+    let stayed = pair.stayed_clone_in_outage().filter(|_| is_reading_newest);
+    let found = stayed.or(durable.volumes.local.as_clone().map(|clone| &clone.run));
+    let given_up = pair.watch.sites.newest.as_ref().and_then(|(_, sites)| sites.stayed.as_ref());
+    found
+        .filter(|run| Some(*run) != removed.as_ref())
+        .or(maker.map(|run| &run.id))
+        .or(left.as_ref().filter(|run| begun.is_some() || given_up == Some(run)))
+        .or(begun.map(|run| &run.id))
+        .cloned()
 }
 
-/// The run that has made the clone at this site, if there may be one.
-fn clone_here(pair: &PairContext<'_>) -> Option<RunId> {
-    let found = pair.durable.volumes.local.as_clone().map(|clone| clone.run.clone());
-    // The end of a run makes the volume unknown, until the next reading.
-    let is_unread = pair.is_move_abandoned() && pair.durable.volumes.local == VolumeState::Unknown;
-    let run = pair.durable.run.as_ref().filter(|run| (!run.has_ended() || is_unread) && run.was_begun(Step::Clone));
-    found.or_else(|| run.map(|run| run.id.clone()))
+/// The run that has made the clone that `notes` name behind `prefix`.
+fn named_by(notes: &BTreeMap<String, String>, prefix: &str) -> Option<RunId> {
+    let named = |step| notes.get(&format!("{prefix}{}", note::MADE_BY.key_of(step)));
+    named(Step::Survey).or_else(|| named(Step::Clone)).map(|run| run.as_str().into())
 }
 
 /// Whether `run` is a move by promote that has begun to stop Nexus at `site`, and nobody has undone that by hand. Without the step

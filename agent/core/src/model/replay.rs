@@ -422,7 +422,7 @@ impl DurablePair {
 
     /// Remembers the clone of a run that ends before it was removed. One that an operator has decided to keep is not touched again.
     fn keep_leftover(&mut self) {
-        let Some(run) = self.run.as_ref().filter(|_| self.leftover.is_empty()) else { return };
+        let Some(run) = self.run.as_ref().filter(|run| self.leftover.is_empty() || run.has_own_clone()) else { return };
         let is_left = match run.entry(Step::Discard).map(|entry| &entry.status) {
             None | Some(StepStatus::Done { .. }) => false,
             Some(StepStatus::Skipped { by, .. }) => by == BY_OUTAGE,

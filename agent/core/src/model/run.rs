@@ -128,6 +128,11 @@ impl Run {
         Some(if self.kind.is_return() || step == Step::StartUp { Site::Remote } else { Site::Local })
     }
 
+    /// Whether it has begun to make a clone. What earlier runs had left is removed by then.
+    pub(crate) fn has_own_clone(&self) -> bool {
+        self.notes.get(&note::MADE_BY.key_of(Step::Clone)).is_some_and(|maker| maker == self.id.as_str())
+    }
+
     /// Which recovery point it clones, if not the newest.
     pub fn preference(&self) -> Option<Preference> {
         self.noted(Step::Clone, &note::PREFERRED)
