@@ -32,7 +32,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
             let has_both = tls == Some(true)
                 && standby.url.scheme() == "http"
                 && matches!(timeout(WITHIN, takes_plain_request(&to, port)).await, Ok(Ok(true)));
-            tls.map(|tls| heard(ctx, standby, tls && !has_both))
+            tls.map(|tls| if has_both { heard_both(ctx, nexus) } else { heard(ctx, standby, tls) })
         }
         Err(_) => expected(ctx, nexus),
     };
@@ -42,7 +42,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     named.into_iter().filter_map(|(name, found)| Some(found?.named(name))).collect()
 }
 
-/// Traefik serves both schemes on one port. A server that needs TLS answers 400, or no HTTP at all.
+/// Traefik answers both schemes on each port. Other servers that need TLS answer 400, or no HTTP at all.
 async fn takes_plain_request(to: &str, port: u16) -> io::Result<bool> {
     let mut stream = TcpStream::connect((to, port)).await?;
     stream.write_all(b"HEAD / HTTP/1.1\r\nHost: understudy.invalid\r\nConnection: close\r\n\r\n").await?;
@@ -73,6 +73,18 @@ fn heard(ctx: &ReadContext, standby: &Place, speaks_tls: bool) -> CheckResult {
     }
     CheckResult::error(format!(
         "the URL of Nexus at {site} is {url}, but port {port} there serves {spoken}: correct the scheme or the port of nexus.standby"
+    ))
+}
+
+/// Without Nexus, Traefik answers http with 404 both on its port for http and on that for https.
+fn heard_both(ctx: &ReadContext, Nexus { primary, standby, .. }: &Nexus) -> CheckResult {
+    let (site, url, port) = (ctx.standby_site(), shown(&standby.url), port_of(standby));
+    if primary.url.scheme() == "http" && port == port_of(primary) || port == 80 {
+        return heard(ctx, standby, false);
+    }
+    CheckResult::warning(format!(
+        "the URL of Nexus at {site} is {url}, and port {port} there answers both http and https. If it routes only https, correct the \
+         scheme or the port of nexus.standby"
     ))
 }
 
@@ -142,6 +154,13 @@ mod tests {
         ] {
             assert_eq!(of_scheme(&tried([scheme, scheme], address, "").await), expected, "{scheme}");
         }
+    }
+
+    #[tokio::test]
+    async fn http_on_a_port_that_answers_both_is_doubted_unless_the_active_site_uses_it() {
+        let address = tls_server("HTTP/1.1 404 Not Found\r\n\r\n").await;
+
+        assert_eq!(of_scheme(&tried(["https", "http"], address, "").await), "warning");
     }
 
     #[tokio::test]
