@@ -18,7 +18,7 @@ pub(crate) use self::advice::Advice;
 use self::data::Data;
 pub(crate) use self::data::IF_DEMOTED;
 pub(crate) use self::steps::{after_stuck_promotion, not_retried, stuck};
-use crate::model::{Act, Activity, Left, Next, OperatorCommand, Question, Site, Situation, Until, Users};
+use crate::model::{Act, Activity, Left, Next, OperatorCommand, Question, Routed, Site, Situation, Until, Users};
 
 /// The advice. Its command has not been tried yet.
 pub(crate) fn next(situation: &Situation<'_>) -> Advice {
@@ -64,8 +64,16 @@ fn after_stayed_clone(situation: &Situation<'_>, advice: Advice) -> Advice {
         ),
     };
     // The removal refuses while users may reach that Nexus.
-    let text = match site == Site::Remote && situation.route.site != Some(Site::Remote) && !situation.data.is_unread {
-        true => format!("{text}. The route is not known to point to {there}, so delete that Nexus before the command"),
+    let routed = match situation.route.site {
+        Some(Site::Local) => Routed::Here,
+        Some(Site::Remote) => Routed::There,
+        None => Routed::Unknown,
+    };
+    let is_refused = !situation.data.is_unread && !routed.has_left_the_clone(Some(situation.local.nexus));
+    let text = match site == Site::Remote && is_refused {
+        true => format!(
+            "{text}. The route is not known to point to {there}, so users may be on that Nexus. To go on without it, delete it before the command"
+        ),
         false => text,
     };
     match advice.next.act() {

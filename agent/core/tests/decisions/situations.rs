@@ -21,7 +21,7 @@ enum Here {
     Demoted,
     OtherVolume,
     /// The claim of a clone that `stay` has made independent.
-    Stayed,
+    Stayed(Writes),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -168,7 +168,7 @@ fn declare_gives_up_the_claim_of_a_stayed_clone_only_in_an_outage() {
     ] {
         let mut world = standby(cloning());
         world.fit = self_check;
-        Sites { here: Here::Stayed, there, route: ROUTES[0] }.show(&mut world, seconds);
+        Sites { here: Here::Stayed(Writes::NoAnswer), there, route: ROUTES[0] }.show(&mut world, seconds);
 
         let answer = world.command(declare("remote")).expect("it is accepted");
 
@@ -178,7 +178,7 @@ fn declare_gives_up_the_claim_of_a_stayed_clone_only_in_an_outage() {
 
 #[test]
 fn the_claim_of_a_stayed_clone_is_a_risk() {
-    for (here, is_risk) in [(Here::Copy, false), (Here::Stayed, true)] {
+    for (here, is_risk) in [(Here::Copy, false), (Here::Stayed(Writes::NoAnswer), true)] {
         let mut world = standby(cloning());
 
         Sites { here, there: There::Primary(Writes::Accepted), route: ROUTES[0] }.show(&mut world, 1);
@@ -189,15 +189,24 @@ fn the_claim_of_a_stayed_clone_is_a_risk() {
 }
 
 #[test]
-fn an_operator_deletes_the_nexus_of_a_stayed_clone_only_if_the_route_is_unknown() {
-    for (route, deletes) in [(ROUTES[0], false), (ROUTES[3], true)] {
+fn an_operator_deletes_the_nexus_of_a_stayed_clone_only_if_the_daemon_would_refuse() {
+    for (nexus, route, deletes) in [
+        (Writes::Accepted, ROUTES[0], false),
+        (Writes::NoAnswer, ROUTES[3], false),
+        (Writes::Refused, ROUTES[3], false),
+        (Writes::Accepted, ROUTES[3], true),
+    ] {
         let mut world = standby(cloning());
 
-        Sites { here: Here::Stayed, there: There::Down, route }.show(&mut world, 20);
+        Sites { here: Here::Stayed(nexus), there: There::Down, route }.show(&mut world, 20);
 
         let protection = world.view().protection;
-        assert_eq!(protection.order, Some(declare("remote")), "{protection:?}");
-        assert_eq!(protection.advice.expect("there is one").contains("delete that Nexus before"), deletes);
+        assert_eq!(protection.action.offer().map(|offer| &offer.order), Some(&declare("remote")), "{protection:?}");
+        assert_eq!(
+            protection.advice.expect("there is one").contains("delete it before"),
+            deletes,
+            "{nexus:?}, {route:?}"
+        );
     }
 }
 
@@ -292,7 +301,8 @@ impl Sites {
             (Site::Local, Here::ServedClone(nexus), _) => (clone(CloneUsage::Served), nexus, copy),
             (Site::Local, Here::Promoted(nexus), _) => (VolumeState::Mirrored, nexus, Some(ImageRole::Primary)),
             (Site::Local, Here::Demoted, _) => (VolumeState::Mirrored, Writes::NoAnswer, copy),
-            (Site::Local, Here::OtherVolume | Here::Stayed, _) => (other(), Writes::NoAnswer, copy),
+            (Site::Local, Here::OtherVolume, _) => (other(), Writes::NoAnswer, copy),
+            (Site::Local, Here::Stayed(nexus), _) => (other(), nexus, copy),
             (Site::Remote, _, There::Down | There::CephDown) => (VolumeState::Unknown, Writes::NoAnswer, None),
             (Site::Remote, _, There::Primary(nexus)) => (VolumeState::Mirrored, nexus, Some(ImageRole::Primary)),
             (Site::Remote, _, There::Demoted(nexus)) => (VolumeState::Mirrored, nexus, Some(ImageRole::NonPrimary)),
@@ -341,7 +351,7 @@ impl Sites {
             is_route_unanimous: self.routed().site().is_some(),
             targets: self.route.into_iter().enumerate().map(target).collect(),
             clients: None,
-            stayed: (self.here == Here::Stayed).then(|| "nexus-99".into()),
+            stayed: matches!(self.here, Here::Stayed(_)).then(|| "nexus-99".into()),
         };
         let writers = Writers { remote: sites.remote.nexus, local: sites.local.nexus, route: sites.route };
         for _ in 0..seconds {
