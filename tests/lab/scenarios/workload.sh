@@ -68,10 +68,20 @@ there_and_back_and_for_good() {
   expect "a dry run of the return succeeds" understudy_ return "$pair" --dry-run
   if by_helm; then before_return=$(<"$LAB/run/silent"); expect "it names the upgrade" grep -F "was upgraded at sh" <<<"$before_return"; fi
   returns_all 100
+  if by_helm && [ -z "${LAB_VALUES:-}" ]; then has_kept_the_secret; fi
   soon 60 "it has left nothing at b" has_nothing_new b
   is_upgraded a 3
   expect "the objects are exported" understudy_ capture
   moves_for_good
+}
+
+# The upgrade at b has changed it.
+has_kept_the_secret() {
+  local copy
+  copy=$pair.before-$(seen .run.id | jq -r .)
+  expect "b keeps a copy of the changed Secret" test \
+    "$(kubectl_at b -n "$namespace" get secret "$copy" -o json | jq -r '.data[] | @base64d')" = "{ }"
+  expect "an operator deletes it" kubectl_at b -n "$namespace" delete secret "$copy"
 }
 
 moves_for_good() {
