@@ -46,7 +46,7 @@ pub async fn send(daemon: &Endpoint, mut typed: arguments::Change, json: bool) -
         && let Some(run) = scheduled_drill(daemon, first).await
     {
         show(&format!("drill {run} has begun by itself: following it\n"));
-        return finish(daemon, answers, Some(first), json).await;
+        return finish(daemon, answers, Some((first, Some(run))), json).await;
     }
     if matches!(command, OperatorCommand::Switchover { promote: false, .. }) && moves_on_a_clone(daemon, first).await {
         show(&format!(
@@ -68,7 +68,9 @@ pub async fn send(daemon: &Endpoint, mut typed: arguments::Change, json: bool) -
         repair::until_equal(daemon, first, json).await?;
         return finish(daemon, answers, None, json).await;
     }
+    let mut named_run = None;
     match command {
+        OperatorCommand::Retry { run, .. } | OperatorCommand::Skip { run, .. } => named_run = Some(run),
         OperatorCommand::Pin { point, pinned, .. } => {
             points::until_pinned(daemon, first.as_str(), point, pinned, json).await?;
         }
@@ -87,13 +89,18 @@ pub async fn send(daemon: &Endpoint, mut typed: arguments::Change, json: bool) -
         }
         _ => {}
     }
-    finish(daemon, answers, waits.then_some(first), json).await
+    finish(daemon, answers, waits.then_some((first, named_run)), json).await
 }
 
-/// Follows the run of `pair`, if one is given, and prints the JSON.
-async fn finish(daemon: &Endpoint, answers: Vec<serde_json::Value>, pair: Option<&PairName>, json: bool) -> Outcome {
-    let followed = match pair {
-        Some(pair) => Some(wait::until_run_ends(daemon, pair, json).await?),
+/// Follows the run of a pair, if one is awaited, and prints the JSON.
+async fn finish(
+    daemon: &Endpoint,
+    answers: Vec<serde_json::Value>,
+    awaited: Option<(&PairName, Option<RunId>)>,
+    json: bool,
+) -> Outcome {
+    let followed = match awaited {
+        Some((pair, run)) => Some(wait::until_run_ends(daemon, pair, run, json).await?),
         None => None,
     };
     let (exit, run) = followed.unzip();

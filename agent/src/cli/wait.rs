@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use anyhow::anyhow;
 use tokio::time::Instant;
 use understudy_core::{
-    Ending, FenceOutcome, Now, PairName, PairView, Phase, RequestId, Run, SiteNames, Step, StepStatus,
+    Ending, FenceOutcome, Now, PairName, PairView, Phase, RequestId, Run, RunId, SiteNames, Step, StepStatus,
 };
 use understudy_words::records::ending_words;
 use understudy_words::text::{Page, duration};
@@ -24,16 +25,24 @@ const COUNTED_EVERY: Duration = Duration::from_secs(5);
 const BACK_WITHIN: Duration = Duration::from_secs(300);
 
 /// Prints what changes in the pair's run until it is over or needs an operator, or until the Nexus of an inspection is ready.
-pub async fn until_run_ends(daemon: &Endpoint, pair: &PairName, json: bool) -> Result<(Exit, Run), Failure> {
+///
+/// - `id`: of the run, if the command has named it. Otherwise it is the first one seen.
+pub async fn until_run_ends(
+    daemon: &Endpoint,
+    pair: &PairName,
+    mut id: Option<RunId>,
+    json: bool,
+) -> Result<(Exit, Run), Failure> {
     let show = |text: &str| progress(json, text);
     let mut shown = Printed::default();
     loop {
-        match client::status(daemon).await {
+        match status_with_run(daemon, pair, id.as_ref()).await {
             Ok(Status { view, progress, .. }) => {
                 let seen = view.pairs.iter().find(|p| p.name == pair.as_str());
                 let Some((seen, run)) = seen.and_then(|pair| Some((pair, pair.run.as_ref()?))) else {
-                    return Err(Failure::new(Exit::Failed, anyhow::anyhow!("pair {pair} has no run to wait for")));
+                    return Err(Failure::new(Exit::Failed, anyhow!("pair {pair} has no run to wait for")));
                 };
+                id = Some(run.id.clone());
                 shown.silent_since = None;
                 let progress = progress.get(pair);
                 if shown.is_due(run, progress) {
@@ -56,6 +65,25 @@ pub async fn until_run_ends(daemon: &Endpoint, pair: &PairName, json: bool) -> R
         }
         tokio::time::sleep(LOOK).await;
     }
+}
+
+/// The status, with the run `id` in place of a later one. The next run can begin in the instant in which one ends.
+async fn status_with_run(daemon: &Endpoint, pair: &PairName, id: Option<&RunId>) -> Result<Status, Failure> {
+    let mut status = client::status(daemon).await?;
+    let newest = status.view.pairs.iter_mut().find(|one| one.name == pair.as_str()).and_then(|one| one.run.as_mut());
+    let Some((run, id)) = newest.zip(id).filter(|(run, id)| run.id != **id) else { return Ok(status) };
+    let found = match client::get(daemon, &format!("/v1/runs/{id}")).await {
+        // An older daemon lacks the route, and the journal of a new leader may lack the run.
+        Err(Failure { exit: Exit::Usage, .. }) => None,
+        body => Some(client::parse::<Run>(&body?)?),
+    };
+    *run = found.filter(Run::has_ended).ok_or_else(|| {
+        let why =
+            anyhow!("run {} has followed run {id}, whose result is unknown: see `understudy history {pair}`", run.id);
+        Failure::new(Exit::Failed, why)
+    })?;
+    status.progress.remove(pair);
+    Ok(status)
 }
 
 /// What was printed already.
@@ -240,43 +268,84 @@ mod tests {
         assert!(next.contains("APPROVAL REQUEST nexus-2"), "{}", &*next);
     }
 
-    #[tokio::test(start_paused = true)]
+    #[tokio::test]
     async fn a_daemon_that_is_restarted_ends_no_wait() {
+        let followed =
+            follow(None, &[("/v1/status", String::new()), status(ended("nexus-1", Ending::Succeeded))]).await;
+
+        assert_eq!(followed.unwrap().0, Exit::Done);
+    }
+
+    #[tokio::test]
+    async fn the_result_is_never_that_of_the_next_run() {
+        let cancelled = Ending::Stopped { why: "an outage is suspected".into() };
+        for (ours, next, exit) in
+            [(cancelled.clone(), Ending::Succeeded, Exit::Failed), (Ending::Succeeded, cancelled, Exit::Done)]
+        {
+            let ours = ended("nexus-1", ours);
+            let answers = [
+                status(crate::samples::run()),
+                status(ended("nexus-3", next)),
+                ("/v1/runs/nexus-1", answer(200, &ours)),
+            ];
+
+            assert_eq!(follow(None, &answers).await.unwrap(), (exit, ours.clone()));
+            assert_eq!(follow(Some(ours.id.clone()), &answers[1..]).await.unwrap(), (exit, ours));
+        }
+    }
+
+    #[tokio::test]
+    async fn a_result_that_the_daemon_lacks_is_no_success() {
+        for lacking in [answer(404, &()), answer(200, &crate::samples::run())] {
+            let answers = [status(ended("nexus-3", Ending::Succeeded)), ("/v1/runs/nexus-1", lacking)];
+
+            let Failure { exit, error } = follow(Some("nexus-1".into()), &answers).await.unwrap_err();
+
+            assert!(exit == Exit::Failed && error.to_string().contains("result is unknown"), "{error}");
+        }
+    }
+
+    /// - `answers`: of the daemon, each with the path that must be asked for.
+    async fn follow(id: Option<RunId>, answers: &[(&str, String)]) -> Result<(Exit, Run), Failure> {
         let dir = tempfile::tempdir().unwrap();
         let (socket, pair) = (dir.path().join("s"), PairName::from("nexus"));
         let listener = UnixListener::bind(&socket).unwrap();
-        let mut durable = DurablePair::default();
-        failover().iter().for_each(|(at, record)| durable.apply(record, *at));
-        let mut view = view();
-        view.pairs[0].run = durable.run;
-        let status = Status {
-            site: "b".into(),
-            version: "1".into(),
-            view,
-            progress: BTreeMap::new(),
-            undelivered: BTreeMap::new(),
-            exports: BTreeMap::new(),
-            replica: None,
-        };
-        let body = serde_json::to_string(&status).unwrap();
         let daemon = async {
-            drop(listener.accept().await.unwrap());
-            let (mut stream, _) = listener.accept().await.unwrap();
-            let _asked = stream.read(&mut [0; 1024]).await.unwrap();
-            let answer = format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{body}", body.len());
-            stream.write_all(answer.as_bytes()).await.unwrap();
+            for (path, answer) in answers {
+                let (mut stream, _) = listener.accept().await.unwrap();
+                let mut asked = [0; 1024];
+                let length = stream.read(&mut asked).await.unwrap();
+                assert!(asked[..length].starts_with(format!("GET {path} ").as_bytes()), "{path}");
+                stream.write_all(answer.as_bytes()).await.unwrap();
+            }
+            drop(listener.accept().await);
         };
-
         let endpoint = Endpoint::Socket(socket);
-        let (exit, ()) = tokio::join!(until_run_ends(&endpoint, &pair, false), daemon);
+        tokio::select! {
+            followed = until_run_ends(&endpoint, &pair, id, false) => followed,
+            () = daemon => panic!("it goes on asking"),
+        }
+    }
 
-        assert_eq!(exit.unwrap().0, Exit::Done);
+    fn ended(id: &str, ending: Ending) -> Run {
+        Run { id: id.into(), phase: Phase::Ended { ending, at: at(1) }, ..crate::samples::run() }
+    }
+
+    fn status(run: Run) -> (&'static str, String) {
+        let mut view = view();
+        view.pairs[0].run = Some(run);
+        ("/v1/status", answer(200, &serde_json::json!({ "site": "b", "version": "1", "view": view, "progress": {} })))
+    }
+
+    fn answer(status: u16, body: &impl serde::Serialize) -> String {
+        let body = serde_json::to_string(body).unwrap();
+        format!("HTTP/1.1 {status} X\r\ncontent-length: {}\r\n\r\n{body}", body.len())
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_daemon_that_does_not_answer_is_told_once_and_not_waited_for_without_end() {
         let mut shown = Printed::default();
-        let mut fails = |exit| shown.silence(Failure::new(exit, anyhow::anyhow!("no daemon answers")));
+        let mut fails = |exit| shown.silence(Failure::new(exit, anyhow!("no daemon answers")));
 
         assert!(fails(Exit::Unreachable).unwrap().ends_with("once it is started again: no daemon answers\n"));
         assert_eq!(&*fails(Exit::Unreachable).unwrap(), "");

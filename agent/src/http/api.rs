@@ -11,6 +11,7 @@
 //! | `GET /v1/status` | everybody | viewer | - | [`Status`](crate::http::bodies::Status) |
 //! | `GET /v1/pairs/PAIR/why` | everybody | viewer | - | [`PairView`](understudy_core::PairView) |
 //! | `GET /v1/runs?pair=P` | everybody | viewer | - | [`history`](crate::store::history) |
+//! | `GET /v1/runs/RUN` | everybody | viewer | - | [`Run`](understudy_core::Run) |
 //! | `GET /v1/runs/RUN/report` | everybody | viewer | - | [`Report`](crate::store::report::Report) |
 //! | `GET /v1/report?period=P` | everybody | viewer | - | [`PeriodReport`](crate::store::period::PeriodReport) |
 //! | `GET /v1/openapi.json` | everybody | viewer | - | the description of `/v1` |

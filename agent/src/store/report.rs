@@ -14,7 +14,7 @@ mod text;
 
 use std::path::Path;
 
-use understudy_core::RunId;
+use understudy_core::{Run, RunId};
 
 use crate::store::journal::{Entry, JournalError, Routine, read_some_from};
 use account::{Account, Search};
@@ -37,6 +37,14 @@ pub fn report(entries: &[Entry], run: &RunId) -> Option<Report> {
 /// If the journal cannot be read.
 pub fn read(directory: &Path, run: Option<&RunId>) -> Result<Option<Report>, JournalError> {
     Ok(account(directory, run)?.and_then(|account| with_lists(directory, account)))
+}
+
+/// The last state of `run` in that journal.
+///
+/// # Errors
+/// If the journal cannot be read.
+pub fn read_run(directory: &Path, run: &RunId) -> Result<Option<Run>, JournalError> {
+    Ok(account(directory, Some(run))?.and_then(|account| account.run().cloned()))
 }
 
 fn with_lists(directory: &Path, account: Account) -> Option<Report> {

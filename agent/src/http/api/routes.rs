@@ -12,7 +12,7 @@ use axum::{Json, Router};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use understudy_config::ApiRole;
-use understudy_core::PairView;
+use understudy_core::{PairView, Run};
 
 use super::auth::{Caller, Peer};
 use super::openapi::{Access, JsonObject, NoQuery, Operation, document};
@@ -23,7 +23,7 @@ use crate::http::bodies::{AnswerBody, CommandBody, Status};
 use crate::store::history::{self, HistoryItem};
 use crate::store::journal::{Entry, read_after};
 use crate::store::period::PeriodReport;
-use crate::store::report::Report;
+use crate::store::report::{Report, read_run};
 
 /// Where commands are given.
 pub const COMMANDS: &str = "/v1/orders";
@@ -54,6 +54,12 @@ fn operations() -> Vec<Operation> {
             "history",
             "Outages, runs and approval requests, oldest first.",
             get(runs),
+        ),
+        Operation::get::<NoQuery, Run>(
+            "/v1/runs/{run}",
+            "run",
+            "The state of a run, also after a later one has begun.",
+            get(run),
         ),
         Operation::get::<ReportQuery, Report>(
             "/v1/runs/{run}/report",
@@ -190,6 +196,15 @@ async fn runs(state: SharedState, _: Authenticated, Query(query): Query<RunsQuer
     Ok(query.format.of(state.history(query.pair).await?, |items| history::to_text(items)))
 }
 
+async fn run(state: SharedState, _: Authenticated, Path(run): Path<String>) -> Result<Json<Run>, ApiError> {
+    let missing = no_run(&run);
+    state.read(move |dir| read_run(&dir, &run.into())).await?.map(Json).ok_or(missing)
+}
+
+fn no_run(run: &str) -> ApiError {
+    ApiError::error(StatusCode::NOT_FOUND, format!("the journal has no run {run:?}: GET /v1/runs lists all of them"))
+}
+
 #[derive(Deserialize, JsonSchema)]
 struct ReportQuery {
     #[serde(default)]
@@ -202,8 +217,8 @@ async fn report_of(
     Path(run): Path<String>,
     Query(query): Query<ReportQuery>,
 ) -> Result<Response, ApiError> {
-    let missing = format!("the journal has no run {run:?}: GET /v1/runs lists all of them");
-    let report = state.report(run).await?.ok_or_else(|| ApiError::error(StatusCode::NOT_FOUND, missing))?;
+    let missing = no_run(&run);
+    let report = state.report(run).await?.ok_or(missing)?;
     Ok(query.format.of(report, Report::to_text))
 }
 

@@ -24,8 +24,14 @@ mod approvals;
 mod crowd;
 mod pages;
 
-const PATHS: [&str; 5] =
-    ["/v1/status", "/v1/pairs/nexus/why", "/v1/runs", "/v1/runs/nexus-1/report", "/v1/journal?after=0"];
+const PATHS: [&str; 6] = [
+    "/v1/status",
+    "/v1/pairs/nexus/why",
+    "/v1/runs",
+    "/v1/runs/nexus-1",
+    "/v1/runs/nexus-1/report",
+    "/v1/journal?after=0",
+];
 
 const APPROVE: &str = r#"{"pair":"nexus","order":{"order":"approve","request":"nexus-1"}}"#;
 
@@ -99,6 +105,7 @@ async fn what_does_not_exist_is_named() {
     assert_eq!(status, 404);
     assert!(body.contains("choose one of nexus"), "{body}");
     assert_eq!(daemon.get("/v1/runs/other-9/report").await.0, 404);
+    assert_eq!(daemon.get("/v1/runs/other-9").await.0, 404);
     assert_eq!(daemon.get("/v2").await.0, 404);
     assert_eq!(daemon.get("/v1/orders").await.0, 405);
 }
