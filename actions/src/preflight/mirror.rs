@@ -2,6 +2,9 @@
 //!
 //! Start reading at [`all`].
 
+use std::time::Duration;
+
+use jiff::civil::DateTime;
 use jiff::tz::Offset;
 use understudy_clients::clock;
 use understudy_clients::rbd::mirroring::{Peer, default_interval, parts};
@@ -14,6 +17,9 @@ use crate::{ReadContext, Site, StepError};
 
 pub(super) const DIRECTION: &str = "mirror direction";
 pub(super) const SCHEDULE: &str = "mirror schedule";
+
+/// rbd-mirror looks for new images every 30 s, and writes their status as often. A small copy is complete before that.
+const REPORTED_WITHIN: Duration = Duration::from_secs(90);
 
 pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let mut results = Vec::new();
@@ -33,8 +39,11 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
         let (active, standby) = if is_active_here { (ctx.local(), ctx.remote()) } else { (ctx.remote(), ctx.local()) };
         // Clones need no mirror for their return, and their recovery points bring their own mirror snapshots.
         let promotes = !ctx.uses_clone();
-        let (forth, back) =
-            tokio::join!(receives(&standby, &active, image, true), receives(&active, &standby, image, promotes));
+        let is_new = !is_active_here && is_within(info.created, REPORTED_WITHIN);
+        let (forth, back) = tokio::join!(
+            receives(&standby, &active, image, true, is_new),
+            receives(&active, &standby, image, promotes, is_new)
+        );
         let or_skipped =
             |found: Result<_, StepError>| found.unwrap_or_else(|error| CheckResult::skipped(error.with_causes()));
         results.extend([forth, back].map(|found| or_skipped(found).named(DIRECTION)));
@@ -51,6 +60,7 @@ async fn receives(
     other: &Site<'_>,
     image: &ImageName,
     is_needed: bool,
+    is_new: bool,
 ) -> Result<CheckResult, StepError> {
     let (cli, name) = (site.rbd()?, site.name());
     let (peers, (status, _)) = tokio::try_join!(cli.peers(image), cli.status(image))?;
@@ -61,8 +71,13 @@ async fn receives(
         peers.retain(|peer| peer.direction != "tx-only" || peer.site_name == source);
     }
     let is_down = !status.state.starts_with("up+");
-    let fault = fault_of_peers(&peers, parts(image)[0])
-        .or(is_down.then(|| "no rbd-mirror runs there for it: start one".into()));
+    let fault = fault_of_peers(&peers, parts(image)[0]);
+    if fault.is_none() && is_new && status.state == "down+unknown" {
+        return Ok(CheckResult::skipped(format!(
+            "the copy of {image} is new, and Ceph at {name} has no status of it yet"
+        )));
+    }
+    let fault = fault.or(is_down.then(|| "no rbd-mirror runs there for it: start one".into()));
     let Some(fault) = fault else {
         return Ok(CheckResult::ok(format!("{name} has a peer to receive {image} from, and its rbd-mirror runs")));
     };
@@ -94,16 +109,17 @@ async fn scheduled(site: &Site<'_>, image: &ImageName) -> Result<CheckResult, St
          --pool {pool}{namespace} --image {own} {}` there",
         default_interval(rpo_max.0)
     );
-    let is_recent = |snapshot: &&Snapshot| {
-        let taken = snapshot.created.and_then(|created| Offset::UTC.to_timestamp(created).ok());
-        taken.is_some_and(|taken| clock::timestamp().duration_since(taken).unsigned_abs() < rpo_max.0)
-    };
     let is_own = |snapshot: &&Snapshot| snapshot.mirror.as_ref().is_some_and(|mirror| !mirror.is_copy());
     // Something else, such as cron, may take them.
-    Ok(match cli.snapshots(image).await?.iter().filter(is_own).any(|one| is_recent(&one)) {
+    Ok(match cli.snapshots(image).await?.iter().filter(is_own).any(|one| is_within(one.created, rpo_max.0)) {
         true => CheckResult::warning(format!("{why}, unless something else takes them")),
         false => CheckResult::error(why),
     })
+}
+
+fn is_within(created: Option<DateTime>, age: Duration) -> bool {
+    let created = created.and_then(|created| Offset::UTC.to_timestamp(created).ok());
+    created.is_some_and(|created| clock::timestamp().duration_since(created).unsigned_abs() < age)
 }
 
 #[cfg(test)]
@@ -114,15 +130,17 @@ mod tests {
     use understudy_core::SiteNames;
 
     use super::*;
-    use crate::testing_rbd::Site;
+    use crate::testing_rbd::{Site, info};
 
     #[tokio::test]
     async fn a_mirror_that_works_one_way_or_has_no_schedule_is_broken() {
-        for (direction, state, interval, broken) in [
-            ("rx-tx", "up+stopped", "1m", None),
-            ("tx-only", "up+stopped", "1m", Some(DIRECTION)),
-            ("rx-tx", "down+unknown", "1m", Some(DIRECTION)),
-            ("rx-tx", "up+stopped", "9d", Some(SCHEDULE)),
+        for (direction, state, interval, age_s, expected) in [
+            ("rx-tx", "up+stopped", "1m", 600, None),
+            ("tx-only", "up+stopped", "1m", 600, Some((DIRECTION, Severity::Error))),
+            ("rx-tx", "down+unknown", "1m", 600, Some((DIRECTION, Severity::Error))),
+            ("rx-tx", "down+unknown", "1m", 0, Some((DIRECTION, Severity::Skipped))),
+            ("tx-only", "down+unknown", "1m", 0, Some((DIRECTION, Severity::Error))),
+            ("rx-tx", "up+stopped", "9d", 600, Some((SCHEDULE, Severity::Error))),
         ] {
             let site = Site::with(&["rbd/data"]);
             let answer = |call, json: serde_json::Value| site.break_call(call, &format!("echo '{json}'; exit 0"));
@@ -131,6 +149,10 @@ mod tests {
                 serde_json::json!({ "mode": "image", "peers": [{ "uuid": "u", "direction": direction }] }),
             );
             answer("mirror image status", serde_json::json!({ "state": state, "description": "" }));
+            let mut info: serde_json::Value = serde_json::from_str(&info(false, false)).unwrap();
+            let created = clock::timestamp() - Duration::from_secs(age_s);
+            info["create_timestamp"] = created.strftime("%a %b %e %H:%M:%S %Y").to_string().into();
+            site.write("rbd/data/info", &info.to_string());
             let level = serde_json::json!([{ "pool": "-", "namespace": "-", "image": "-", "items": [{ "interval": interval }] }]);
             answer("mirror snapshot schedule ls", level);
             let (settings, mut pair) = (site.settings(""), crate::testing::pair(""));
@@ -140,8 +162,8 @@ mod tests {
 
             let found = results.iter().find(|one| one.severity != Severity::Ok);
             assert_eq!(
-                (results.len(), found.map(|one| (one.key.as_str(), one.is_error()))),
-                (3, broken.map(|key| (key, true))),
+                (results.len(), found.map(|one| (one.key.as_str(), one.severity))),
+                (3, expected),
                 "{results:?}"
             );
         }
