@@ -112,7 +112,8 @@ impl PairContext<'_> {
         let is_overtaken = |run: &Run| {
             points.requested_ms.is_some_and(|at| run.started.boot_id == self.now.boot_id && at < run.started.boot_ms)
         };
-        if problem.is_some() && self.durable.run.as_ref().is_some_and(is_overtaken) {
+        let is_of_former_image = points.under_way && points.requested_ms.is_none();
+        if problem.is_some() && (is_of_former_image || self.durable.run.as_ref().is_some_and(is_overtaken)) {
             points.under_way = false;
             return;
         }

@@ -323,6 +323,9 @@ impl WatchState {
             self.warned.clear();
             self.hold = None;
         }
+        if before.images != rules.images {
+            (self.points.requested_ms, self.points.problem, self.points.failing_since) = (None, None, None);
+        }
         if rules.hold_down < before.hold_down || before.at_least != rules.at_least || before.of != rules.of {
             self.hold = None;
         }

@@ -51,6 +51,26 @@ fn recovery_points_neither_overlap_nor_come_early() {
 }
 
 #[test]
+fn a_failed_point_of_the_former_image_does_not_count_for_a_new_one() {
+    for ends_before_reload in [true, false] {
+        let mut world = World::with_a_point(cloning());
+        let fail = |world: &mut World| world.event(Event::PointTaken { pair: PAIR, problem: Some("no image".into()) });
+        let mut policy = cloning();
+        policy.pairs[0].images = vec!["rbd/new".into()];
+
+        if ends_before_reload {
+            fail(&mut world);
+        }
+        world.reload(policy);
+        if !ends_before_reload {
+            fail(&mut world);
+        }
+
+        assert_eq!(world.view().point_problem, None, "{ends_before_reload}");
+    }
+}
+
+#[test]
 fn only_our_own_snapshots_are_recovery_points() {
     let point = RecoveryPoint { taken_ms: 17 };
 
