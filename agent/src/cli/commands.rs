@@ -68,7 +68,7 @@ pub async fn send(daemon: &Endpoint, mut typed: arguments::Change, json: bool) -
         repair::until_equal(daemon, first, json).await?;
         return finish(daemon, answers, None, json).await;
     }
-    let mut named_run = None;
+    let mut named_run = answers[0]["answer"].as_str().and_then(wait::run_begun_by);
     match command {
         OperatorCommand::Retry { run, .. } | OperatorCommand::Skip { run, .. } => named_run = Some(run),
         OperatorCommand::Pin { point, pinned, .. } => {

@@ -24,9 +24,12 @@ const COUNTED_EVERY: Duration = Duration::from_secs(5);
 /// A daemon that is restarted answers again long before this.
 const BACK_WITHIN: Duration = Duration::from_secs(300);
 
+/// A follower forwards a command, and shows its run only once it has read the leader's state again.
+const SHOWN_WITHIN: Duration = Duration::from_secs(60);
+
 /// Prints what changes in the pair's run until it is over or needs an operator, or until the Nexus of an inspection is ready.
 ///
-/// - `id`: of the run, if the command has named it. Otherwise it is the first one seen.
+/// - `id`: of the run, if the command or its answer has named it. Otherwise it is the first one seen.
 pub async fn until_run_ends(
     daemon: &Endpoint,
     pair: &PairName,
@@ -67,9 +70,19 @@ pub async fn until_run_ends(
     }
 }
 
+/// The run that the answer to a command announces.
+pub fn run_begun_by(answer: &str) -> Option<RunId> {
+    let (before, name) = answer.split_once(" begins")?.0.rsplit_once(' ')?;
+    matches!(before, "run" | "approved: run").then(|| name.into())
+}
+
 /// The status, with the run `id` in place of a later one. The next run can begin in the instant in which one ends.
 async fn status_with_run(daemon: &Endpoint, pair: &PairName, id: Option<&RunId>) -> Result<Status, Failure> {
-    let mut status = client::status(daemon).await?;
+    let (mut status, asked) = (client::status(daemon).await?, Instant::now());
+    while id.is_some_and(|id| is_from_before(&status, pair, id)) && asked.elapsed() < SHOWN_WITHIN {
+        tokio::time::sleep(LOOK).await;
+        status = client::status(daemon).await?;
+    }
     let newest = status.view.pairs.iter_mut().find(|one| one.name == pair.as_str()).and_then(|one| one.run.as_mut());
     let Some((run, id)) = newest.zip(id).filter(|(run, id)| run.id != **id) else { return Ok(status) };
     let found = match client::get(daemon, &format!("/v1/runs/{id}")).await {
@@ -78,12 +91,21 @@ async fn status_with_run(daemon: &Endpoint, pair: &PairName, id: Option<&RunId>)
         body => Some(client::parse::<Run>(&body?)?),
     };
     *run = found.filter(Run::has_ended).ok_or_else(|| {
-        let why =
-            anyhow!("run {} has followed run {id}, whose result is unknown: see `understudy history {pair}`", run.id);
+        let why = anyhow!(
+            "the daemon shows run {} in place of {id}, whose result is unknown: see `understudy history {pair}`",
+            run.id
+        );
         Failure::new(Exit::Failed, why)
     })?;
     status.progress.remove(pair);
     Ok(status)
+}
+
+/// The names of runs end in a number that rises.
+fn is_from_before(status: &Status, pair: &PairName, id: &RunId) -> bool {
+    let number = |id: &RunId| id.as_str().rsplit('-').next()?.parse::<u64>().ok();
+    let newest = status.view.pairs.iter().find(|one| one.name == pair.as_str()).and_then(|one| one.run.as_ref());
+    newest.and_then(|run| number(&run.id)) < number(id)
 }
 
 /// What was printed already.
@@ -303,6 +325,21 @@ mod tests {
 
             assert!(exit == Exit::Failed && error.to_string().contains("result is unknown"), "{error}");
         }
+    }
+
+    #[tokio::test]
+    async fn the_result_is_not_that_of_the_run_before_which_a_follower_still_shows() {
+        let ours = ended("nexus-11", Ending::Stopped { why: "gz is up".into() });
+        let answers = [status(ended("nexus-9", Ending::Succeeded)), status(ours.clone())];
+
+        assert_eq!(follow(Some(ours.id.clone()), &answers).await.unwrap(), (Exit::Failed, ours));
+    }
+
+    #[test]
+    fn the_answer_names_the_run_to_follow() {
+        let answers = ["run nexus-3 begins", "approved: run dry-run-5 begins", "paused: no new step begins", "resumed"];
+
+        assert_eq!(answers.map(run_begun_by), [Some("nexus-3".into()), Some("dry-run-5".into()), None, None]);
     }
 
     /// - `answers`: of the daemon, each with the path that must be asked for.
