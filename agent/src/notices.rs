@@ -25,7 +25,7 @@ use understudy_probes::clock;
 use understudy_words::sites::Sites;
 use understudy_words::text::duration;
 
-use self::event::{Event, body_of};
+use self::event::{Event, body_of, key_of};
 
 pub use self::local::LocalAlerts;
 use self::local::{DAEMON, is_local};
@@ -237,6 +237,10 @@ impl Notices {
         let mut event = self.event(name, scope, body);
         if let Notice::RunStarted { about, .. } | Notice::RunEnded { about, .. } = &notice {
             event.run = Some(Box::new((about.clone(), sites.clone())));
+        }
+        // A leader that is cut off can end a run without storing that. The next leader then ends it again.
+        if let Notice::RunEnded { run, how, about, .. } = &notice {
+            event.key = key_of(&json!([self.shared.site, scope, run, about.started_wall_ms, how]));
         }
         if let Notice::Request { request, .. } = notice {
             self.shared.links.iter().for_each(|links| event.body["link"] = json!(links.approval(&request)));

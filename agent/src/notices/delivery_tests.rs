@@ -286,13 +286,10 @@ async fn text_from_outside_cannot_begin_a_line_of_a_message_for_people() {
 async fn people_read_what_a_run_has_done_who_has_started_it_and_with_which_data() {
     let mut chat = Listener::start(&[]).await;
     let daemon = Daemon::with(&[json!([{ "slack": chat.slack(), "time_zone": "+08:00" }])]);
-    let authority = Authority::Commanded { by: "uid 0".into(), reason: "a bad clean-up".into() };
-    let about = RunFacts { kind: RunKind::Restore, authority, data_wall_ms: Some(at(0).wall_ms), keeps_data: false };
     let notices = daemon.start(&[]);
 
-    for (how, succeeded) in [("succeeded", true), ("cancelled", false)] {
-        let ended = Notice::RunEnded { run: "nexus-1".into(), how: how.into(), succeeded, about: about.clone() };
-        notices.send(at(0), Some(&pair()), ended);
+    for how in ["succeeded", "cancelled"] {
+        notices.send(at(0), Some(&pair()), restore_ended(how, 0));
     }
 
     let text = chat.next().await.to_string();
@@ -301,4 +298,28 @@ async fn people_read_what_a_run_has_done_who_has_started_it_and_with_which_data(
     }
     let text = chat.next().await.to_string();
     assert!(text.contains("cancelled") && !text.contains("data of"), "{text}");
+}
+
+#[tokio::test]
+async fn two_leaders_report_the_end_of_a_run_with_one_id() {
+    let mut hook = Listener::start(&[]).await;
+    let mut id_at_new_daemon = async |now, ended| {
+        let daemon = Daemon::with(&[json!([hook.webhook()])]);
+        let notices = daemon.start(&[]);
+        notices.send(now, Some(&pair()), ended);
+        hook.next().await["id"].take()
+    };
+
+    let first = id_at_new_daemon(at(0), restore_ended("succeeded", 0)).await;
+
+    assert_eq!(first, id_at_new_daemon(at(12_000), restore_ended("succeeded", 0)).await);
+    assert_ne!(first, id_at_new_daemon(at(0), restore_ended("cancelled", 0)).await);
+    assert_ne!(first, id_at_new_daemon(at(0), restore_ended("succeeded", 1)).await, "another run with that name");
+}
+
+fn restore_ended(how: &str, started_wall_ms: i64) -> Notice {
+    let authority = Authority::Commanded { by: "uid 0".into(), reason: "a bad clean-up".into() };
+    let data_wall_ms = Some(at(0).wall_ms);
+    let about = RunFacts { kind: RunKind::Restore, authority, data_wall_ms, keeps_data: false, started_wall_ms };
+    Notice::RunEnded { run: "nexus-1".into(), how: how.into(), succeeded: how == "succeeded", about }
 }

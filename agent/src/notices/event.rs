@@ -1,7 +1,9 @@
 //! Events as webhooks get them: their names, severities and fields. Start reading at [`body_of`].
 
+use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use sha2::{Digest, Sha256};
 use understudy_actions::describe_fence;
 use understudy_config::{EventName, Pair};
 use understudy_core::{AlertSeverity, Notice, Now, Request, RunFacts, SiteNames};
@@ -51,6 +53,11 @@ impl Event {
 /// The id of a new message.
 pub fn new_key() -> String {
     format!("evt_{}", uuid::Uuid::now_v7())
+}
+
+/// The id of a message that more than one replica may send.
+pub fn key_of(identity: &Value) -> String {
+    format!("evt_{}", HEXLOWER.encode(&Sha256::digest(identity.to_string())[..16]))
 }
 
 /// The name of the event for `notice`, and its fields.

@@ -1,9 +1,7 @@
 //! Renders a notification in the language and time zone of its receiver. Start reading at [`Wording::message`].
 
-use data_encoding::HEXLOWER;
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
-use sha2::{Digest, Sha256};
 use understudy_actions::TemplateVars;
 use understudy_actions::notify::{self, AlertState, Message};
 use understudy_config::{EventName, NoticeLanguage, Receiver};
@@ -11,7 +9,7 @@ use understudy_core::{Alert, AlertKind, AlertSeverity, Delivery, Payload, Reques
 use understudy_words::people::for_people_in;
 use understudy_words::text::{date_time, one_line};
 
-use super::event::{Event, new_key};
+use super::event::{Event, key_of, new_key};
 use super::filter::Audience;
 use super::shared::Shared;
 use crate::i18n::{Language, alert_cause};
@@ -125,8 +123,7 @@ impl<'a> Wording<'a> {
             (None, _, AlertSeverity::Critical) => (EventName::Page, language.notice_critical()),
             (None, _, AlertSeverity::Warning | AlertSeverity::Info) => (EventName::Page, language.notice_warning()),
         };
-        let identity = json!([self.shared.site, scope, alert, ended_wall_ms.is_some()]).to_string();
-        let key = format!("evt_{}", HEXLOWER.encode(&Sha256::digest(identity)[..16]));
+        let key = key_of(&json!([self.shared.site, scope, alert, ended_wall_ms.is_some()]));
         let data = self.request_of(scope, alert).map_or_else(
             || json!({ "site": self.shared.site, "pair": scope, "kind": alert.kind.as_page(), "message": text }),
             |event| event.body,

@@ -79,6 +79,9 @@ pub struct RunFacts {
     /// Whether it is a planned move that takes the current data along.
     #[serde(default)]
     pub keeps_data: bool,
+    /// When it started. A daemon with an empty state gives the names of runs again.
+    #[serde(default)]
+    pub started_wall_ms: i64,
 }
 
 impl Run {
@@ -88,7 +91,8 @@ impl Run {
         let data_wall_ms = self.named_point().map(|point| point.taken_ms).or(used.filter(|_| loses_data));
         let moves_data = [Step::CopyBack, Step::Clone, Step::Promote].iter().any(|step| self.entry(*step).is_some());
         let keeps_data = moves_data && self.plan().planned && !self.kind.is_restore();
-        RunFacts { kind: self.kind, authority: self.authority.clone(), data_wall_ms, keeps_data }
+        let started_wall_ms = self.started.wall_ms;
+        RunFacts { kind: self.kind, authority: self.authority.clone(), data_wall_ms, keeps_data, started_wall_ms }
     }
 }
 
