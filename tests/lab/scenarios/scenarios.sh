@@ -183,7 +183,8 @@ scenario_frozen() {
 scenario_rights() {
   announce "the daemon's user at b has the profile rbd and nothing else"
   user_may "profile rbd"
-  soon 40 "status says which right is missing" status_shows "give it mon 'profile rbd, allow r'"
+  # A client keeps the rights of its login, and the daemon logs in again each minute.
+  soon 90 "status says which right is missing" status_shows "give it mon 'profile rbd, allow r'"
   cut_cable a
   soon 80 "the pager is notified" pager_received understudy.request.v1 "$pair"
   approved

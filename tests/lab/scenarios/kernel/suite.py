@@ -241,7 +241,7 @@ def held(pair: Pair, _kind: str) -> None:
     lab("rbd", "a", "mirror", "image", "disable", pair.name)
     until("the daemon has no copy", lambda: pair.has_reason("copy_missing"), pause=1)
     assert json.loads(lab("rbd", "b", "info", holder, "--format", "json"))["parent"]["trash"]
-    assert point in [one["point"] for one in pair.status()["history"]["points"] if one["held_only"]]
+    assert point in [one["point"] for one in pair.status()["history"]["points"] if one.get("held_only")]
     lab("rbd", "b", "snap", "create", f"{holder}@point")
     lab("rbd", "b", "clone", "--rbd-default-clone-format", "2", "--image-feature=layering", f"{holder}@point", clone)
     assert GUEST.run(f"mount -t ext4 {GUEST.map(clone, 'b')} /volume && cat /volume/file && umount /volume") == "kept"
