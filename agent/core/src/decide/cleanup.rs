@@ -51,11 +51,10 @@ impl PairContext<'_> {
                         "{message}. The image of its clone is kept until you delete it, and may have uploads that a failover lacks"
                     );
                 }
-                self.journal(Record::RunEnded {
-                    pair,
-                    run: id,
-                    ending: Ending::Abandoned { by: BY_OUTAGE.into(), reason: why },
-                });
+                let (by, reason) = (BY_OUTAGE.to_owned(), why);
+                let how = format!("abandoned by {by}: {reason}");
+                self.journal(Record::RunEnded { pair, run: id, ending: Ending::Abandoned { by, reason } });
+                self.notify_end(how, false);
                 self.page(PageKind::Warning, message);
             }
             Phase::Forward | Phase::Ended { .. } => {}

@@ -173,7 +173,20 @@ impl World {
         let state = self.state.take().expect("the state is put back after each step");
         let (state, commands) = step(&self.policy, state, event, self.now);
         self.state = Some(state);
+        self.assert_ends_are_reported(&commands);
         self.keep(commands);
+    }
+
+    /// Whoever was notified of the start of a run is notified of its end.
+    fn assert_ends_are_reported(&self, commands: &[Command]) {
+        for command in commands {
+            let Command::Journal(Record::RunEnded { run: id, .. }) = command else { continue };
+            let is_start =
+                |c: &Command| matches!(c, Command::Notify { notice: Notice::RunStarted { run, .. }, .. } if run == id);
+            let is_end =
+                |c: &Command| matches!(c, Command::Notify { notice: Notice::RunEnded { run, .. }, .. } if run == id);
+            assert!(!self.sent.iter().any(is_start) || commands.iter().any(is_end), "the end of {id} is not reported");
+        }
     }
 
     fn keep(&mut self, commands: Vec<Command>) {
