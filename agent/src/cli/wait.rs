@@ -39,11 +39,12 @@ pub async fn until_run_ends(
     let show = |text: &str| progress(json, text);
     let mut shown = Printed::default();
     loop {
-        match status_with_run(daemon, pair, id.as_ref()).await {
+        match status_with_run(daemon, pair, id.as_ref(), show).await {
             Ok(Status { view, progress, .. }) => {
                 let seen = view.pairs.iter().find(|p| p.name == pair.as_str());
                 let Some((seen, run)) = seen.and_then(|pair| Some((pair, pair.run.as_ref()?))) else {
-                    return Err(Failure::new(Exit::Failed, anyhow!("pair {pair} has no run to wait for")));
+                    let why = anyhow!("this daemon shows no run of pair {pair}: see `understudy status {pair}`");
+                    return Err(Failure::new(Exit::Failed, why));
                 };
                 id = Some(run.id.clone());
                 shown.silent_since = None;
@@ -77,8 +78,16 @@ pub fn run_begun_by(answer: &str) -> Option<RunId> {
 }
 
 /// The status, with the run `id` in place of a later one. The next run can begin in the instant in which one ends.
-async fn status_with_run(daemon: &Endpoint, pair: &PairName, id: Option<&RunId>) -> Result<Status, Failure> {
+async fn status_with_run(
+    daemon: &Endpoint,
+    pair: &PairName,
+    id: Option<&RunId>,
+    show: impl Fn(&str),
+) -> Result<Status, Failure> {
     let (mut status, asked) = (client::status(daemon).await?, Instant::now());
+    if let Some(id) = id.filter(|id| is_from_before(&status, pair, id)) {
+        show(&format!("waiting until this daemon shows run {id}\n"));
+    }
     while id.is_some_and(|id| is_from_before(&status, pair, id)) && asked.elapsed() < SHOWN_WITHIN {
         tokio::time::sleep(LOOK).await;
         status = client::status(daemon).await?;
