@@ -140,7 +140,7 @@ delete_state() { # PLACE
 # Causes a fault of the leader, and waits until the other replica holds the Lease.
 replace_leader() { # killed|frozen|cut STEP
   local holder since took open
-  holder=$(lease_holder) since=$(now_ms)
+  holder=$(lease_holder) since=$(now_ms) last_fault=$1
   # The daemon first: finding all processes of a place takes longer than some steps.
   case $1 in
     killed) kill -KILL "$(live_pid "$LAB/run/$leader/understudy-newcomer.pid")"; send_signal KILL "$leader" ;;
@@ -159,7 +159,7 @@ replace_leader() { # killed|frozen|cut STEP
     '{ $fault, $part, $open, $took, $at, $commit, $load }' >>"$leader_rows"
   slowest_ms=$((took > slowest_ms ? took : slowest_ms))
 }
-slowest_ms=0
+slowest_ms=0 last_fault=none
 # The former leader comes back.
 rejoin() { # killed|frozen|cut
   local former; former=$(other_than "$leader")
@@ -230,7 +230,12 @@ run_succeeds() { # STEP...: those that the report must show
   local repeated; repeated=$(repeated_notices)
   expect "it has received no notice twice: $repeated" test -z "$repeated"
 }
-repeated_notices() { tail -n "+$((from_page + 1))" "$LAB/run/users/pager.log" | cut -d' ' -f2- | grep -v '^understudy.verdict' | sort | uniq -d; }
+# A leader that is cut off in the last step may report the end of the run. Its successor then repeats that, with the same id.
+repeated_notices() {
+  tail -n "+$((from_page + 1))" "$LAB/run/users/pager.log" |
+    awk -v fault="$last_fault" '!(fault == "cut" && $3 == "understudy.run-ended.v1" && ++seen[$2] == 2)' |
+    cut -d' ' -f3- | grep -v '^understudy.verdict' | sort | uniq -d
+}
 journals_verify() {
   journal_verifies
   if live_pid "$LAB/run/$(other_than "$leader")/understudy-newcomer.pid" >/dev/null; then at_follower journal_verifies; fi
