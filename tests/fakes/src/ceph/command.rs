@@ -155,26 +155,30 @@ impl Session<'_> {
 
     /// Returns the answer, unless the cluster went down during the command.
     async fn deliver(&self, answer: Answer) -> Output {
-        if self.away() {
-            match self.line.seconds("rados-osd-op-timeout") {
-                Some(limit) => tokio::time::sleep(limit).await,
-                None => std::future::pending().await,
-            }
+        if self.times_out(|| self.away()).await {
             return fail(110, "rbd: error opening image: (110) Connection timed out\n");
         }
         answer.unwrap_or_else(|output| output)
     }
 
-    /// Fails as an operation on a dead OSD does: after its own limit, or never.
+    /// Fails as an operation on a dead OSD does.
     async fn osd(&self, what: &str) -> Result<(), Output> {
-        if self.shared.lock().model.at(self.side).osd_up {
-            return Ok(());
+        if self.times_out(|| !self.shared.lock().model.at(self.side).osd_up).await {
+            return Err(fail(110, &format!("rbd: {what}: (110) Connection timed out\n")));
         }
-        let Some(limit) = self.line.seconds("rados-osd-op-timeout") else {
-            return std::future::pending().await;
-        };
-        tokio::time::sleep(limit).await;
-        Err(fail(110, &format!("rbd: {what}: (110) Connection timed out\n")))
+        Ok(())
+    }
+
+    /// An operation without a time limit waits until Ceph is back, and then goes on.
+    async fn times_out(&self, is_down: impl Fn() -> bool) -> bool {
+        while is_down() {
+            if let Some(limit) = self.line.seconds("rados-osd-op-timeout") {
+                tokio::time::sleep(limit).await;
+                return true;
+            }
+            tokio::time::sleep(self.shared.timing.tick).await;
+        }
+        false
     }
 
     fn pool(&self, pool: &str) -> Result<(), Output> {
