@@ -228,7 +228,7 @@ fn verdict(run: &Run, sites: &SiteNames) -> Option<(Exit, Page)> {
             }
         }
         Phase::Forward | Phase::RollingBack { .. } => {
-            let stuck = run.stuck().find(|step| !run.is_cancelled_by(*step))?;
+            let stuck = run.step_for_operator()?;
             if run.running().next().is_some() {
                 return None;
             }

@@ -101,7 +101,10 @@ pub(super) async fn until_complete(ctx: &Context, from: &Site<'_>, to: &Site<'_>
 pub(super) async fn until_followed(ctx: &Context, site: &Site<'_>, follower: &Site<'_>) -> Result<(), StepError> {
     for image in &ctx.input.images {
         let hangs = |_| {
-            StepError::permanent(format!("the promote of {image} at {} still runs, and is not killed", site.name()))
+            StepError::permanent(format!(
+                "the promote of {image} at {} still runs, and is not killed. Retry once Ceph answers there",
+                site.name()
+            ))
         };
         timeout(ctx.limits().promote_overdue.0, promote_of(ctx, site, image)?.wait_for_attempts())
             .await

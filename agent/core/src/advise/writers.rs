@@ -59,7 +59,7 @@ fn without_fence(situation: &Situation<'_>) -> Advice {
     let (back, go_on_there) = (point_back(situation, Site::Local), declare(situation, Site::Remote));
     let is_routed_there = situation.route.leads_to(Site::Remote);
     let Situation { intent, route, .. } = situation;
-    let is_about_to_serve = intent.activity == Activity::Moving && !intent.is_stuck;
+    let is_about_to_serve = intent.activity == Activity::Moving && !intent.is_stuck && !intent.is_cancelled;
     let has_only_nexus = situation.local.serves == Some(false) && !route.leads_to(Site::Local);
     let stays_there = match intent.active {
         None => has_only_nexus || route.site == Some(Site::Remote),

@@ -59,14 +59,18 @@ impl PairContext<'_> {
 
     fn intent(&self) -> Intent {
         let durable = &*self.durable;
-        let has_begun_return = |run: &Run| run.kind == RunKind::Return && run.is_done(Step::Survey);
+        let has_begun_return = |run: &Run| match run.kind {
+            RunKind::Return => run.is_done(Step::Survey),
+            RunKind::ReturnByPromote => run.was_begun(Step::Stop) && !run.has_ended(),
+            _ => false,
+        };
         Intent {
             active: (!self.is_move_abandoned()).then(|| durable.role.active_site()),
             serving: self.serving_site(),
             is_declared: durable.declared,
             is_paused: durable.pause.is_some(),
             activity: self.activity(),
-            is_stuck: durable.open_run().is_some_and(|run| run.stuck().next().is_some()),
+            is_stuck: durable.open_run().and_then(Run::step_for_operator).is_some(),
             is_cancelled: durable.open_run().is_some_and(|run| matches!(run.phase, Phase::RollingBack { .. })),
             can_restart: self.can_restart(),
             is_returning: durable.role == Role::AtLocal && durable.run.as_ref().is_some_and(has_begun_return),

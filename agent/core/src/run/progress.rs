@@ -1,6 +1,6 @@
 //! The progress of a run through its plan: which steps may start, and which must be undone.
 
-use crate::model::note::{COPIED_BACK, INCOMPLETE, RECOVER};
+use crate::model::note::{COPIED_BACK, INCOMPLETE, MADE_BY, RECOVER};
 use crate::model::{DataFault, Notes, Row, Run, RunKind, Step, StepStatus};
 
 impl Run {
@@ -56,10 +56,18 @@ impl Run {
         let planned = self.kind.is_switchover() || self.kind.swaps_roles() || self.was_begun(Step::HandOver);
         // A retry would find no pod to compare, because the fence stops it. The next return starts one.
         let is_too_old = step == Step::Preserve && self.older_nexus().is_some();
+        // It has copied nothing, and an open run would hide the remedy for a service that is elsewhere or down.
+        let has_no_clone = step == Step::Flatten && !Notes::of(&self.notes).has(step, &MADE_BY);
         step.is_preparation()
             || is_too_old
+            || has_no_clone
             || step == Step::ShutDown
             || planned && !self.is_past_no_return() && !self.undoes(step)
+    }
+
+    /// The first stuck step that does not cancel the run, and so waits for an operator.
+    pub fn step_for_operator(&self) -> Option<Step> {
+        self.stuck().find(|step| !self.is_cancelled_by(*step))
     }
 
     /// Whether it is an inspection whose Nexus has started, so that ending it early is no failure.

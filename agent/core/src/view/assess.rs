@@ -129,12 +129,11 @@ fn incidents(pair: &PairContext<'_>, observed: &Observed) -> Vec<Concern> {
         restore.is_some_and(|run| is_stopping(run) && (is_certain(run) || observed.verdict != Verdict::Up));
     // Until it stops Nexus, a restore changes nothing for users or for a failover.
     let is_trying = restore.is_some_and(|run| !run.was_begun(Step::ShutDown) && run.stuck().next().is_none());
-    let run = durable.open_run().filter(|run| !run.is_preparing() && !is_trying).map(|run| {
-        match run.stuck().find(|step| !run.is_cancelled_by(*step)) {
+    let run =
+        durable.open_run().filter(|run| !run.is_preparing() && !is_trying).map(|run| match run.step_for_operator() {
             Some(step) => Concern::StepStuck { run: run.id.clone(), kind: run.kind, step },
             None => Concern::Running { run: run.id.clone(), kind: run.kind },
-        }
-    });
+        });
     // What a planned move causes is an outage only once it has an alert.
     let progresses = |run: &Concern| matches!(run, Concern::Running { .. }) && run.state() == ProtectionState::Moving;
     let is_planned = run.as_ref().is_some_and(progresses)
@@ -240,7 +239,7 @@ fn risks(pair: &PairContext<'_>, observed: Observed) -> Vec<Concern> {
 
 fn stuck_cleanup(pair: &PairContext<'_>) -> Option<Concern> {
     let run = pair.durable.open_run().filter(|run| run.is_preparing())?;
-    let step = run.stuck().find(|step| !run.is_cancelled_by(*step))?;
+    let step = run.step_for_operator()?;
     Some(Concern::CleanupStuck { run: run.id.clone(), step })
 }
 

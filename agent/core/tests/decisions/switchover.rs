@@ -64,6 +64,26 @@ fn after_a_return_nexus_counts_as_down_only_when_it_is_read_so_again() {
 }
 
 #[test]
+fn nobody_is_asked_to_start_the_nexus_that_a_return_has_stopped() {
+    let mut world = commanded(RunKind::ReturnByPromote);
+    world.play_until(Some(Step::CleanPromote));
+    (world.sees.web, world.standby) = (DOWN, DOWN);
+    world.run(20);
+    let moving = world.view().protection;
+
+    world.fail(Step::CleanPromote, Failure::Permanent);
+    world.play_until(Some(Step::RollBack));
+    world.run(1);
+
+    for protection in [moving, world.view().protection] {
+        assert_eq!(
+            (protection.state, protection.action),
+            (ProtectionState::Down, Next::Wait { until: Until::RunEnds })
+        );
+    }
+}
+
+#[test]
 fn a_failure_rolls_back_until_the_route_switch_and_waits_for_an_operator_afterwards() {
     for (kind, step, [before, _]) in every_step() {
         let mut world = commanded(kind);

@@ -291,7 +291,7 @@ fn is_inspecting(pair: &PairView) -> bool {
 
 fn stuck(pair: &PairView) -> Option<(&Run, Step)> {
     let run = open_run(pair)?;
-    Some((run, run.stuck().find(|step| !run.is_cancelled_by(*step))?))
+    Some((run, run.step_for_operator()?))
 }
 
 /// The doubts that the stuck step has.
