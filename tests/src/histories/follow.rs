@@ -5,9 +5,7 @@ use std::time::Duration;
 use anyhow::{Context as _, anyhow, ensure};
 use tokio::time::sleep;
 use understudy_agent::parse_commands;
-use understudy_core::{
-    Act, Concern, Gate, Next, Offer, OperatorCommand, PairView, Problem, ProtectionState, Site, Step,
-};
+use understudy_core::{Act, Concern, Gate, Next, Offer, OperatorCommand, PairView, Problem, ProtectionState, Site};
 use understudy_fakes::side::Side;
 
 use super::machine::{now, simulated};
@@ -36,16 +34,8 @@ impl Play<'_> {
         }
     }
 
-    /// No command gives up the site that has the newest uploads and the only Nexus that works, or copies the fault. Nobody is asked to
-    /// start the Nexus that a move has stopped.
-    async fn check_advice(&self, pair: &PairView) -> anyhow::Result<()> {
-        let action = &pair.protection.action;
-        let is_stopped = pair
-            .run
-            .as_ref()
-            .is_some_and(|run| run.kind.is_return() && run.is_done(Step::Stop) && run.running().next().is_some());
-        let is_to_start = action.act() == Some(&Act::RepairService { site: Site::Local });
-        ensure!(!is_stopped || !is_to_start, "harmful advice: to start the Nexus that a return has stopped");
+    /// No command gives up the site that has the newest uploads and the only Nexus that works, or copies the fault.
+    async fn check_advice(&self, action: &Next) -> anyhow::Result<()> {
         let is_forced = action.offer().is_some_and(|offer| matches!(offer.order, OperatorCommand::Failover { .. }));
         let is_copied = self.sites.is_nearly_full() && self.sites.faults.borrow().is_empty();
         ensure!(!is_forced || !is_copied, "harmful advice: a failover would copy the full volume");
@@ -175,7 +165,7 @@ impl Play<'_> {
                 return Ok(pair);
             }
             if !is_served || !is_done {
-                self.check_advice(&pair).await?;
+                self.check_advice(&protection.action).await?;
                 self.do_next(&pair, host, last.as_ref()).await;
             }
             last = Some(pair);

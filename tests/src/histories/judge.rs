@@ -78,6 +78,7 @@ pub struct Judge {
     searched_at: Option<Duration>,
     /// Whether the open run has begun to overwrite the image.
     has_overwritten: bool,
+    is_stopped_by_return: bool,
     /// Whether it has made gz the active site.
     has_switched: bool,
     /// How often the password was changed.
@@ -231,9 +232,25 @@ impl Judge {
         Ok(())
     }
 
+    /// No alert asks an operator to start the Nexus that an open return has stopped.
+    fn check_advice(&mut self, record: &Record) -> anyhow::Result<()> {
+        match record {
+            Record::Intent { step: Step::HandOver | Step::Stop, .. } => {
+                self.is_stopped_by_return = self.run.as_ref().is_some_and(|run| run.kind.is_return());
+            }
+            Record::RunEnded { .. } => self.is_stopped_by_return = false,
+            Record::Alerted { alert, .. } if self.is_stopped_by_return && !self.has_lost_state => {
+                let text = alert.full_text();
+                ensure!(!text.contains("who has deleted Nexus at sh"), "harmful advice: {text}");
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
     /// Follows the runs.
     pub fn read(&mut self, record: &Record, sites: &Sites, hosts: &RefCell<Vec<Host>>) {
-        if let Err(fault) = self.check_points(record, sites.world()) {
+        if let Err(fault) = self.check_points(record, sites.world()).and_then(|()| self.check_advice(record)) {
             self.broken.get_or_insert(fault);
         }
         self.follow_failovers(record, sites);

@@ -132,7 +132,7 @@ async fn clone(ctx: &Context) -> Result<CloneRef, StepError> {
         && let Some(image) = &noted.image
         && serving::is_clone(&cli(ctx)?, image).await.is_ok_and(|is_clone| !is_clone)
     {
-        return Ok(noted);
+        return noted.note(ctx).await.map(|()| noted);
     }
     let found = serving::find(ctx).await?;
     found.note(ctx).await.map(|()| found)

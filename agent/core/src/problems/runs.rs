@@ -15,15 +15,20 @@ pub(super) fn approval(pair: &PairContext<'_>) -> Presence {
 
 pub(super) fn stuck(pair: &PairContext<'_>) -> Presence {
     let (Some(run), inputs) = (&pair.durable.run, &pair.watch.inputs) else { return Presence::Absent };
-    let stuck = run.steps.iter().find_map(|entry| match &entry.status {
+    let step = run.step_for_operator().or_else(|| run.stuck().next());
+    let stuck = step.and_then(|step| run.entry(step)).and_then(|entry| match &entry.status {
         StepStatus::Stuck { attempt, message, .. } => Some((entry.step, attempt, message)),
         _ => None,
     });
+    let has_begun_undo = run.steps.iter().any(|entry| run.undoes(entry.step) && entry.began.is_some());
+    let is_open = pair.durable.alert(Problem::StuckRun).is_some();
     let (state, cause) = match (stuck, inputs.is_wait_reported, &pair.durable.role) {
         (.., Role::Moving { run: id }) if run.has_ended() => {
             (format!("{id} abandoned"), format!("Run {id} was abandoned after its point of no return"))
         }
         _ if run.has_ended() => return Presence::Absent,
+        // A retry of the rollback must not bring back the alert about the step that has caused it.
+        (Some((step, ..)), ..) if run.is_cancelled_by(step) && has_begun_undo && is_open => return Presence::Undecided,
         (Some((step, attempt, message)), ..) => (
             format!("{} {step} {attempt}", run.id),
             format!("Run {}: an operator must act on {step}: {message}", run.id),

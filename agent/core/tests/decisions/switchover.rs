@@ -68,7 +68,7 @@ fn nobody_is_asked_to_start_the_nexus_that_a_return_has_stopped() {
     let mut world = commanded(RunKind::ReturnByPromote);
     world.play_until(Some(Step::CleanPromote));
     (world.sees.web, world.standby) = (DOWN, DOWN);
-    world.run(20);
+    world.run(90);
     let moving = world.view().protection;
 
     world.fail(Step::CleanPromote, Failure::Permanent);
@@ -81,6 +81,29 @@ fn nobody_is_asked_to_start_the_nexus_that_a_return_has_stopped() {
             (ProtectionState::Down, Next::Wait { until: Until::RunEnds })
         );
     }
+}
+
+#[test]
+fn both_alerts_name_the_rollback_of_a_return_once_it_is_stuck() {
+    let mut world = commanded(RunKind::ReturnByPromote);
+    world.play_until(Some(Step::CleanPromote));
+    (world.sees.web, world.standby) = (DOWN, DOWN);
+    world.fail(Step::CleanPromote, Failure::Permanent);
+    world.play_until(Some(Step::RollBack));
+    world.run(20);
+
+    world.fail(Step::RollBack, Failure::Permanent);
+    world.run(70);
+
+    for problem in [Problem::Outage, Problem::StuckRun] {
+        let text = world.view().alerts.iter().find(|alert| alert.problem() == problem).unwrap().full_text();
+        assert!(text.contains("roll-back"), "{text}");
+    }
+    let stuck = |world: &World| world.view().alerts.into_iter().find(|alert| alert.problem() == Problem::StuckRun);
+    let (before, Next::Run { offer }) = (stuck(&world), world.view().protection.action) else { panic!("no retry") };
+    world.command(offer.order).expect("it is offered");
+    world.run(2);
+    assert_eq!(stuck(&world), before, "the retry has sent the alert again");
 }
 
 #[test]
