@@ -43,10 +43,13 @@ try_each() { # core|shell ORDER TABLE: of the mutants in ORDER those of core and
   export CARGO_TARGET_DIR=$cache/mutants/$1-target
   tree=$cache/mutants/$1-tree; mkdir -p "$tree"
   fresh_copy "$tree" 8>&-
+  # To optimise the core for each mutant takes longer than the few cases that are then played.
+  local options=(--locked)
+  [ "$1" != core ] || options+=(--config=profile.dev.package.understudy-{core,checker}.opt-level=0)
   # What never changes is built before the first mutant, whose time is limited. Package by package, as judge does it: together they
   # would get other features of their dependencies.
   sed -n 's/^# test: \([^ ]*\) [^ ]*/--package=\1/p' "${order[@]}" | sort -u |
-    (cd "$tree" && xargs -L 1 cargo test --locked --no-run) 8>&- >"$log/packages" 2>&1 || tail -3 "$log/packages"
+    (cd "$tree" && xargs -L 1 cargo test "${options[@]}" --no-run) 8>&- >"$log/packages" 2>&1 || tail -3 "$log/packages"
   grep -q '^# simulated: ' "${order[@]}" && simulation build 8>&- >"$log/simulation" 2>&1
   for patch in "${order[@]}"; do
     began=$SECONDS seed=- invariant=-
@@ -80,21 +83,27 @@ judge() { # PATCH -> verdict, seed, invariant
   if ! GIT_CEILING_DIRECTORIES=$cache/mutants git -C "$tree" apply -C1 "$root/$patch" 2>"$out"; then
     verdict="DOES NOT APPLY"; note_failure "mutant $name does not apply: $(head -1 "$out")"; return; fi
   # shellcheck disable=SC2086
-  (cd "$tree" && timeout 900 cargo test --locked -p "$package" $where -- --include-ignored --exact "$test") >"$out" 2>&1
+  (cd "$tree" && timeout 900 cargo test "${options[@]}" -p "$package" $where -- --include-ignored --exact "$test") >"$out" 2>&1
   if grep -qaF "test $test ... FAILED" "$out"; then verdict=caught; note_success "mutant $name"
   elif grep -qaF "test $test ... ok" "$out"; then verdict=SURVIVED; note_failure "mutant $name survived $test"
   else verdict="NO VERDICT"; tail -15 "$out"; note_failure "mutant $name: $test did not run (does it compile? is it the whole name?)"; fi
   [ -z "${wanted:-}" ] || simulate_mutant "$name" "$wanted" "${stories:-3000}" "${how:-narrow}"
 }
 simulation() { # CARGO-ARGUMENTS...
-  (cd "$tree" && timeout 900 cargo "$1" --locked --package understudy-model --bin simulate "${@:2}"); }
-# Plays stories in the mutant's world. They stop after the first few that are violated.
+  (cd "$tree" && timeout 900 cargo "$1" "${options[@]}" --package understudy-model --bin simulate "${@:2}"); }
+# Plays stories in the mutant's world. Most mutants show in the first few, so the batches begin small.
 simulate_mutant() { # NAME INVARIANT STORIES narrow|wide -> seed, invariant
-  local name=$1 wanted=$2 stories=$3 out=$log/simulated first narrow=--narrow
+  local name=$1 wanted=$2 stories=$3 out=$log/simulated first='' narrow=--narrow played=0 batch
   [ "$4" = narrow ] || narrow=''
-  # shellcheck disable=SC2086
-  simulation run -- --whole $narrow --seed $first_seed --stories "$stories" >"$out" 2>&1
-  first=$(grep -aE "^seed [0-9]+: ([a-z]+ )?$wanted\b" "$out" | head -1)
+  while [ -z "$first" ] && [ "$played" -lt "$stories" ]; do
+    batch=$((played / 2 + 32))
+    batch=$((batch < stories - played ? batch : stories - played))
+    # shellcheck disable=SC2086
+    simulation run -- --whole $narrow --seed $((first_seed + played)) --stories "$batch" >"$out" 2>&1
+    grep -qa "stories now" "$out" || break
+    first=$(grep -aE "^seed [0-9]+: ([a-z]+ )?$wanted\b" "$out" | head -1)
+    played=$((played + batch))
+  done
   if [ -n "$first" ]; then
     read -r _ seed invariant <<<"${first%%: *}: ${first#*: }"; seed=${seed%:}
     invariant=$(sed -E 's/^(checker [^:]*|world [^:]*: [^:]*|panic|[A-Z][0-9]+).*/\1/' <<<"$invariant")
