@@ -184,8 +184,7 @@ pub(crate) async fn confirm_writable(ctx: &ReadContext) -> Result<(), StepError>
     let here = ctx.standby_site();
     if !ctx.local().app().await?.is_writable().await {
         return Err(StepError::permanent(format!(
-            "Nexus on the clone at {here} takes no writes, so the service may have returned already. If it has not, start that Nexus or end \
-             its read-only mode"
+            "Nexus on the clone at {here} takes no writes, so the service may have returned already. `understudy status` shows what to do"
         )));
     }
     Ok(())

@@ -2,6 +2,7 @@
 //!
 //! From the daemon it takes only what an operator has: its answers to commands, `status`, and the journal and files of its runs.
 
+mod advice;
 mod alerts;
 mod loss;
 mod neighbour;
@@ -78,7 +79,7 @@ pub struct Judge {
     searched_at: Option<Duration>,
     /// Whether the open run has begun to overwrite the image.
     has_overwritten: bool,
-    is_stopped_by_return: bool,
+    stop: advice::Stop,
     /// Whether it has made gz the active site.
     has_switched: bool,
     /// How often the password was changed.
@@ -232,25 +233,15 @@ impl Judge {
         Ok(())
     }
 
-    /// No alert asks an operator to start the Nexus that an open return has stopped.
-    fn check_advice(&mut self, record: &Record) -> anyhow::Result<()> {
-        match record {
-            Record::Intent { step: Step::HandOver | Step::Stop, .. } => {
-                self.is_stopped_by_return = self.run.as_ref().is_some_and(|run| run.kind.is_return());
-            }
-            Record::RunEnded { .. } => self.is_stopped_by_return = false,
-            Record::Alerted { alert, .. } if self.is_stopped_by_return && !self.has_lost_state => {
-                let text = alert.full_text();
-                ensure!(!text.contains("who has deleted Nexus at sh"), "harmful advice: {text}");
-            }
-            _ => {}
-        }
-        Ok(())
+    pub fn lose_state(&mut self) {
+        (self.has_lost_state, self.stop) = (true, advice::Stop::default());
     }
 
     /// Follows the runs.
     pub fn read(&mut self, record: &Record, sites: &Sites, hosts: &RefCell<Vec<Host>>) {
-        if let Err(fault) = self.check_points(record, sites.world()).and_then(|()| self.check_advice(record)) {
+        if let Err(fault) =
+            self.check_points(record, sites.world()).and_then(|()| self.stop.check(record, self.run.as_ref()))
+        {
             self.broken.get_or_insert(fault);
         }
         self.follow_failovers(record, sites);
@@ -403,6 +394,7 @@ impl Judge {
         let is_password_new = self.new_passwords == 1 && now() - self.password_at < NOTICED_WITHIN / 3;
         self.has_unseen_password |= is_password_new && (!is_linked || sites.lacks("power on"));
         self.cut_off_at = self.cut_off_at.or((!is_linked).then(now));
+        self.stop.watch(is_watching && is_linked && serving == [true, false]);
         let two_writers = self.held("two writers", is_watching && serving == [true; 2]);
         let two_in_view = self.held("two writers in view", is_watching && is_linked && serving == [true; 2]);
         let is_beside_clone = sites.routed() == Side::A && two_in_view >= NOTICED_WITHIN && !simulated().has_promoted;

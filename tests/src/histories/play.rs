@@ -419,7 +419,7 @@ impl Play<'_> {
         };
         self.judge.borrow_mut().had_wrong_clock |= act.starts_with("clock");
         if act.ends_with("state") {
-            self.judge.borrow_mut().has_lost_state = true;
+            self.judge.borrow_mut().lose_state();
             sleep(SECOND).await;
             if state.exists() {
                 // A promote outlives the daemon, and may add a file while the folder is deleted.

@@ -313,6 +313,23 @@ async fn the_copy_pauses_while_a_pod_waits_for_the_volume() {
 }
 
 #[tokio::test]
+async fn a_clone_that_is_flat_already_is_noted_so_that_a_failure_does_not_cancel_the_run() {
+    let site = Site::with_provisioner();
+    clone::run(&site.context(Step::Clone)).await.unwrap();
+    site.shelf.take(POLICY);
+    site.ceph.write("empty.info", EMPTY);
+    site.ceph.break_call("flatten", r#"cp "$dir/empty.info" "$dir/$2/info"; exit"#);
+    flatten::run(&site.context(Step::Flatten)).await.unwrap();
+    // Only the journal names the clone now.
+    site.shelf.take(CLAIM);
+    let before = site.ceph.gate.notes().len();
+
+    flatten::run(&site.context(Step::Flatten)).await.unwrap();
+
+    assert!(site.ceph.gate.notes()[before..].iter().any(|(key, _)| key == understudy_core::note::MADE_BY.key()));
+}
+
+#[tokio::test]
 async fn a_clone_keeps_its_snapshots_and_its_parent_while_the_pool_lacks_room() {
     let site = Site::with_provisioner();
     clone::run(&site.context(Step::Clone)).await.unwrap();

@@ -31,6 +31,7 @@ pub(crate) fn next(situation: &Situation<'_>) -> Advice {
         }
         (None, Some(Question::Approval(approval)), ..) => steps::approval(situation, approval),
         (None, Some(Question::Stuck(step)), ..) => stuck(step),
+        (None, None, .., Users::NotServed) if let Some(advice) = steps::stuck_return(situation) => advice,
         (None, None, Some(routed_to), ..) => route::switch_back(situation, routed_to),
         (None, None, None, Data::Moved, _) => moves::settle(situation),
         (None, None, None, Data::Overwritten, _) => data::overwritten(situation),

@@ -5,9 +5,10 @@ use super::causes;
 use super::commands::{self, force_in_outage, resume, status, with_loss};
 use super::route::{point_back, switch, wait_for_role};
 use super::steps::halted_move;
+use super::writers::without_fence;
 use crate::model::{
-    Act, Activity, Cause, Demotion, Denial, Gate, GateState, Mode, PodFault, Proof, Reason, Site, Situation, Until,
-    VolumeState, Writes, millis,
+    Act, Activity, Cause, Demotion, Denial, Gate, GateState, Intent, Mode, PodFault, Proof, Reason, Site, Situation,
+    Until, VolumeState, Writes, millis,
 };
 
 pub(super) fn remedy(situation: &Situation<'_>) -> Advice {
@@ -57,9 +58,12 @@ pub(super) fn remedy(situation: &Situation<'_>) -> Advice {
 
 /// Whether a move is under way, and Nexus shows nothing that a move does not cause.
 fn is_stopped_by_run(Situation { intent, health, .. }: &Situation<'_>) -> bool {
-    intent.is_running()
-        && (intent.activity == Activity::Moving || intent.is_returning)
+    is_move_under_way(intent)
         && matches!(health.cause, None | Some(Cause::ReadOnlyMode | Cause::NoPod | Cause::Pod(PodFault::Restarting)))
+}
+
+fn is_move_under_way(intent: &Intent) -> bool {
+    intent.is_running() && (intent.activity == Activity::Moving || intent.is_returning)
 }
 
 fn after_pause(situation: &Situation<'_>, text: &str) -> Advice {
@@ -69,15 +73,18 @@ fn after_pause(situation: &Situation<'_>, text: &str) -> Advice {
 /// This daemon has no site to fail over to.
 fn at_this_site(situation: &Situation<'_>) -> Advice {
     let Situation { local, remote, intent, .. } = situation;
-    let has_left = *local.volume == VolumeState::Mirrored
-        && local.demotion == Demotion::Read
-        && (local.serves, remote.serves) == (Some(false), Some(true));
+    let works_only_there = (local.serves, remote.serves) == (Some(false), Some(true));
+    let has_left = works_only_there && *local.volume == VolumeState::Mirrored && local.demotion == Demotion::Read;
     let advice = match local.volume.as_clone() {
         _ if let Some(wait) = wait_for_role(situation, Site::Remote) => return wait,
-        _ if has_left && (intent.activity == Activity::Idle || intent.is_stuck) => {
+        _ if has_left && !is_move_under_way(intent) => {
             let there = situation.name(Site::Remote);
             let text = format!("The image is demoted here, and Nexus works at {there}: switch the route to it by hand");
             return Advice::by_hand(switch(situation, Site::Remote), text).named("unrouted");
+        }
+        // The return was abandoned. The alert about two writers has the same remedy.
+        _ if works_only_there && remote.nexus == Writes::Accepted && intent.is_returning => {
+            return without_fence(situation);
         }
         Some(clone) if clone.is_isolated && intent.activity == Activity::Idle => {
             let text = "A NetworkPolicy of an unfinished run isolates Nexus: publish it as in docs/on-call.md, \"Fail over without the \

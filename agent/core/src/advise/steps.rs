@@ -28,6 +28,13 @@ pub(super) fn halted_move(situation: &Situation<'_>) -> Option<Advice> {
     Some(Advice::wait(Until::RunEnds, text))
 }
 
+/// A return that has stopped uploads must go on, or be undone. To start that Nexus by hand could make a second writer (S6).
+pub(super) fn stuck_return(situation: &Situation<'_>) -> Option<Advice> {
+    let at = situation.intent.stuck_return.as_ref()?;
+    let (advice, step) = (stuck(at), at.step);
+    Some(Advice { text: format!("The return is stuck at {step}. {}", advice.text), state: step.to_string(), ..advice })
+}
+
 /// How to get past a stuck step. The text names each command, because a page has nothing else.
 pub(crate) fn stuck(StuckStep { run: id, step, cause }: &StuckStep) -> Advice {
     let again = retry(id, *step, &[]);

@@ -4,6 +4,7 @@ use super::advice::Advice;
 use super::causes;
 use super::commands::{self, declare};
 use super::route::{point_back, switch, wait_for_role};
+use super::steps::stuck_return;
 use crate::model::{Act, Activity, Demotion, FenceState, SecondWriter, Site, Situation, Until, VolumeState};
 
 pub(super) fn end(situation: &Situation<'_>, writer: &SecondWriter) -> Advice {
@@ -54,7 +55,7 @@ fn old_site(situation: &Situation<'_>, fence: &FenceState) -> Advice {
 }
 
 /// What an operator does in place of the standing fence.
-fn without_fence(situation: &Situation<'_>) -> Advice {
+pub(super) fn without_fence(situation: &Situation<'_>) -> Advice {
     let (here, remote) = situation.names();
     let (back, go_on_there) = (point_back(situation, Site::Local), declare(situation, Site::Remote));
     let is_routed_there = situation.route.leads_to(Site::Remote);
@@ -82,7 +83,11 @@ fn without_fence(situation: &Situation<'_>) -> Advice {
             let text = format!("{back}. If users are meant to work at {remote}, run `{}`", go_on_there.command);
             Advice::choose(switch(situation, Site::Local), go_on_there, text).named(", routed there")
         }
-        (None, false, Some(false)) if situation.intent.is_returning => {
+        (None, false, Some(false)) if let Some(advice) = stuck_return(situation) => advice.named(", stuck"),
+        (None, false, Some(false)) if intent.is_returning && intent.is_running() && !intent.is_paused => {
+            Advice::wait(Until::RunEnds, "A run is moving the service").named(", moving")
+        }
+        (None, false, Some(false)) if intent.is_returning => {
             let text = format!("A return has stopped uploads at {here}. The next command finishes it");
             Advice::run(commands::go_back(situation), text).named(", returning")
         }

@@ -4,7 +4,7 @@ use crate::advise::{self, Advice};
 use crate::detect::PairContext;
 use crate::model::{
     Activity, DataState, Demotion, Domain, HealthState, ImageName, ImageRole, Intent, Left, OperatorCommand, Phase,
-    Reading, Refusal, Role, RouteState, Run, RunKind, Site, SiteState, SitesReading, Situation, Step, Users,
+    Reading, Refusal, Role, RouteState, Run, RunKind, Site, SiteState, SitesReading, Situation, Step, StuckStep, Users,
     VolumeState, Writes,
 };
 use crate::run::RunState;
@@ -60,7 +60,7 @@ impl PairContext<'_> {
     fn intent(&self) -> Intent {
         let durable = &*self.durable;
         let has_begun_return = |run: &Run| match run.kind {
-            RunKind::Return => run.is_done(Step::Survey),
+            RunKind::Return => run.is_done(Step::Survey) || !run.has_ended() && run.follows_hand_over(),
             RunKind::ReturnByPromote => run.was_begun(Step::Stop) && !run.has_ended(),
             _ => false,
         };
@@ -74,7 +74,14 @@ impl PairContext<'_> {
             is_cancelled: durable.open_run().is_some_and(|run| matches!(run.phase, Phase::RollingBack { .. })),
             can_restart: self.can_restart(),
             is_returning: durable.role == Role::AtLocal && durable.run.as_ref().is_some_and(has_begun_return),
+            stuck_return: self.stuck_return(),
         }
+    }
+
+    fn stuck_return(&self) -> Option<StuckStep> {
+        let run = self.durable.open_run().filter(|run| run.kind.is_return() && self.serving_site() == Site::Local)?;
+        let has_stopped_uploads = run.was_begun(Step::HandOver) || run.was_begun(Step::Stop);
+        run.step_for_operator().filter(|_| has_stopped_uploads).map(|step| self.stuck_step(run, step))
     }
 
     fn activity(&self) -> Activity {

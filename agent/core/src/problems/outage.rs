@@ -7,11 +7,10 @@ use std::time::Duration;
 
 use super::presence::{Description, Presence, has_lasted};
 use super::report::{conclude, page_kind};
-use crate::advise::Advice;
 use crate::detect::PairContext;
 use crate::model::{
-    Alert, INTERMITTENT, MISROUTED, Next, Notice, PageKind, Problem, Question, Role, Run, RunKind, Site, Situation,
-    Step, Until, Users, Verdict, in_words,
+    Alert, INTERMITTENT, MISROUTED, Next, Notice, PageKind, Problem, Role, Run, RunKind, Site, Step, Until, Users,
+    Verdict, in_words,
 };
 
 /// The slowest probe of Nexus needs about this long to notice that it works again.
@@ -67,20 +66,7 @@ fn by_route(pair: &PairContext<'_>) -> Presence {
         (false, false) => format!("The route points to {there}, which is down"),
         (_, true) => format!("A part of the route points to {there}, which is not the active site: {wrong}"),
     };
-    Description::new(routed_to, cause, "status").following(pair, remedy(pair)).into()
-}
-
-/// A return that has stopped uploads must go on, or be undone. To start that Nexus by hand could make a second writer (S6).
-fn remedy(pair: &PairContext<'_>) -> Advice {
-    let has_stopped_uploads = |run: &&Run| {
-        run.kind.is_return()
-            && (run.was_begun(Step::HandOver) || run.was_begun(Step::Stop))
-            && !run.is_over(Step::Route(0))
-    };
-    let (run, situation) = (pair.durable.open_run().filter(has_stopped_uploads), pair.situation(Users::NotServed));
-    let Some((run, step)) = run.zip(run.and_then(Run::step_for_operator)) else { return pair.advise(&situation) };
-    let advice = pair.advise(&Situation { question: Some(Question::Stuck(pair.stuck_step(run, step))), ..situation });
-    Advice { text: format!("The return is stuck at {step}. {}", advice.text), state: step.to_string(), ..advice }
+    Description::new(routed_to, cause, "status").following(pair, pair.advise(&pair.situation(Users::NotServed))).into()
 }
 
 fn by_probes(pair: &PairContext<'_>) -> Presence {
@@ -116,7 +102,7 @@ fn by_probes(pair: &PairContext<'_>) -> Presence {
         return Presence::Undecided;
     }
     let facts = pair.read_outage();
-    let advice = remedy(pair);
+    let advice = pair.advise(&pair.situation(Users::NotServed));
     // After a restart the open alert keeps its remedy until the sites were read.
     if advice.next == (Next::Wait { until: Until::SitesRead }) && pair.durable.alert(Problem::Outage).is_some() {
         return Presence::Undecided;

@@ -93,6 +93,8 @@ intents! {
     every_advice_holds_while_a_route_is_stuck: stuck(cloning(), Step::Route(0));
     every_advice_holds_after_an_abandoned_takeover: abandoned(stuck(cloning(), Step::Route(0)));
     every_advice_holds_after_an_abandoned_promotion: abandoned(stuck(policy(), Step::Deploy));
+    every_advice_holds_while_a_return_is_stuck: stuck_return();
+    every_advice_holds_after_an_abandoned_return: abandoned(stuck_return());
     every_advice_holds_after_a_takeover: moved(cloning());
     every_advice_holds_after_a_promotion: moved(policy());
 }
@@ -143,6 +145,19 @@ fn a_target_that_points_to_the_old_site_is_an_outage_and_is_named() {
     assert_eq!(protection.action.act(), Some(&Act::SwitchRoute { to: Site::Local, targets: vec![1] }));
     let alert = world.durable().alert(Problem::Outage).expect("it is open");
     assert!(alert.cause.ends_with("name-1") && Some(&alert.advice) == protection.advice.as_ref(), "{alert:?}");
+}
+
+#[test]
+fn the_outage_alert_of_an_unfinished_return_says_how_to_finish_it() {
+    let (here, there) = (Here::ServedClone(Writes::NoAnswer), There::Primary(Writes::Accepted));
+    for (mut world, remedy) in
+        [(stuck_return(), "stuck at route-0"), (abandoned(stuck_return()), "The next command finishes it")]
+    {
+        Sites { here, there, route: ROUTES[1] }.show(&mut world, 70);
+
+        let alert = world.durable().alert(Problem::Outage).expect("it is open");
+        assert!(alert.advice.contains(remedy), "{alert:?}");
+    }
 }
 
 #[test]
@@ -414,6 +429,13 @@ fn returning() -> World {
     Sites { here, there, route: ROUTES[1] }.show(&mut world, SETTLED);
     let mut world = after(world, OperatorCommand::Return { reason: "home".into(), copy_uploads: false });
     world.play_until(Some(Step::CopyBack));
+    world
+}
+
+fn stuck_return() -> World {
+    let mut world = returning();
+    world.play_until(Some(Step::Route(0)));
+    world.fail(Step::Route(0), Failure::Permanent);
     world
 }
 
