@@ -43,9 +43,8 @@ try_each() { # core|shell ORDER TABLE: of the mutants in ORDER those of core and
   export CARGO_TARGET_DIR=$cache/mutants/$1-target
   tree=$cache/mutants/$1-tree; mkdir -p "$tree"
   fresh_copy "$tree" 8>&-
-  # To optimise the core for each mutant takes longer than the few cases that are then played.
-  local options=(--locked)
-  [ "$1" != core ] || options+=(--config=profile.dev.package.understudy-{core,checker}.opt-level=0)
+  # To optimise the core for each mutant and package takes longer than the few cases that are then played.
+  local options=(--locked --config=profile.dev.package.understudy-{core,checker}.opt-level=0)
   # What never changes is built before the first mutant, whose time is limited. Package by package, as judge does it: together they
   # would get other features of their dependencies.
   sed -n 's/^# test: \([^ ]*\) [^ ]*/--package=\1/p' "${order[@]}" | sort -u |
