@@ -39,6 +39,10 @@ impl Advice {
         Self { next: Next::Wait { until }, ..Self::none(text) }
     }
 
+    pub(super) fn wait_for_sites() -> Self {
+        Self::wait(Until::SitesRead, "Wait: the daemon reads both sites")
+    }
+
     pub(super) fn see(self, command: String) -> Self {
         Self { see: Some(command), ..self }
     }

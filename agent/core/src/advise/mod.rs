@@ -30,7 +30,7 @@ pub(crate) fn next(situation: &Situation<'_>) -> Advice {
             moves::settle(situation)
         }
         (None, Some(Question::Approval(approval)), ..) => steps::approval(situation, approval),
-        (None, Some(Question::Stuck(step)), ..) => stuck(step),
+        (None, Some(Question::Stuck(step)), ..) => steps::stuck_in(situation, step),
         (None, None, .., Users::NotServed) if let Some(advice) = steps::stuck_return(situation) => advice,
         (None, None, Some(routed_to), ..) => route::switch_back(situation, routed_to),
         (None, None, None, Data::Moved, _) => moves::settle(situation),

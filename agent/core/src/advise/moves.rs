@@ -6,7 +6,7 @@
 use super::advice::Advice;
 use super::commands::{self, declare};
 use super::route::{point_back, switch, wait_for_role};
-use crate::model::{Act, Cause, Demotion, Left, Offer, Site, Situation, Until, VolumeState, Writes};
+use crate::model::{Act, Cause, Demotion, Left, Offer, Site, Situation, VolumeState, Writes};
 
 /// The site that the move was to leave.
 #[derive(Clone, Copy)]
@@ -72,7 +72,7 @@ pub(super) fn settle(situation: &Situation<'_>) -> Advice {
     let serves_here = situation.local.serves == Some(true);
     let (here, there) = (|| go_on_at(situation, Local), || go_on_at(situation, Remote));
     match (data.left, OldSite::of(situation), route, serves_here) {
-        _ if data.is_unread => Advice::wait(Until::SitesRead, "Wait: the daemon reads both sites").named("unread"),
+        _ if data.is_unread => Advice::wait_for_sites().named("unread"),
         (UnusedClone, ..) => there(),
         (_, _, Some(Local), true) => wait_for_role(situation, Local).unwrap_or_else(here),
         (PromotedImage, Demoted, _, true) => here(),

@@ -57,9 +57,12 @@ pub(super) fn remedy(situation: &Situation<'_>) -> Advice {
 }
 
 /// Whether a move is under way, and Nexus shows nothing that a move does not cause.
-fn is_stopped_by_run(Situation { intent, health, .. }: &Situation<'_>) -> bool {
-    is_move_under_way(intent)
-        && matches!(health.cause, None | Some(Cause::ReadOnlyMode | Cause::NoPod | Cause::Pod(PodFault::Restarting)))
+fn is_stopped_by_run(situation: &Situation<'_>) -> bool {
+    is_move_under_way(&situation.intent) && has_no_other_fault(situation)
+}
+
+fn has_no_other_fault(Situation { health, .. }: &Situation<'_>) -> bool {
+    matches!(health.cause, None | Some(Cause::ReadOnlyMode | Cause::NoPod | Cause::Pod(PodFault::Restarting)))
 }
 
 fn is_move_under_way(intent: &Intent) -> bool {
@@ -75,6 +78,7 @@ fn at_this_site(situation: &Situation<'_>) -> Advice {
     let Situation { local, remote, intent, .. } = situation;
     let works_only_there = (local.serves, remote.serves) == (Some(false), Some(true));
     let has_left = works_only_there && *local.volume == VolumeState::Mirrored && local.demotion == Demotion::Read;
+    let is_left_by_return = intent.is_returning && has_no_other_fault(situation);
     let advice = match local.volume.as_clone() {
         _ if let Some(wait) = wait_for_role(situation, Site::Remote) => return wait,
         _ if has_left && !is_move_under_way(intent) => {
@@ -82,16 +86,18 @@ fn at_this_site(situation: &Situation<'_>) -> Advice {
             let text = format!("The image is demoted here, and Nexus works at {there}: switch the route to it by hand");
             return Advice::by_hand(switch(situation, Site::Remote), text).named("unrouted");
         }
-        // The return was abandoned. The alert about two writers has the same remedy.
-        _ if works_only_there && remote.nexus == Writes::Accepted && intent.is_returning => {
-            return without_fence(situation);
+        _ if is_left_by_return && situation.data.is_unread => return Advice::wait_for_sites().named("unread"),
+        // The alert about two writers has the same remedy.
+        _ if is_left_by_return && works_only_there && remote.nexus == Writes::Accepted => {
+            let advice = without_fence(situation);
+            return Advice { state: format!("two writers{}", advice.state), ..advice };
         }
         Some(clone) if clone.is_isolated && intent.activity == Activity::Idle => {
             let text = "A NetworkPolicy of an unfinished run isolates Nexus: publish it as in docs/on-call.md, \"Fail over without the \
                         daemon\"";
             Advice::by_hand(Act::PublishClone, text).named("isolated")
         }
-        _ if let Some(advice) = causes::remedy(situation) => return advice,
+        _ if let Some(advice) = causes::remedy(situation) => return after_unfinished_return(situation, advice),
         _ if matches!(situation.failover.evidence, Proof::LoginRefused) => correct_password(),
         Some(_) | None => {
             let text = "There is no site to fail over to: repair it there";
@@ -99,6 +105,20 @@ fn at_this_site(situation: &Situation<'_>) -> Advice {
         }
     };
     advice.see(status(situation))
+}
+
+/// The other site cannot be read or fenced, and a return may have started its Nexus.
+fn after_unfinished_return(situation: &Situation<'_>, advice: Advice) -> Advice {
+    let is_stopped = matches!(situation.health.cause, Some(Cause::NoPod | Cause::ReadOnlyMode));
+    if !is_stopped || !situation.intent.is_returning || situation.remote.is_up {
+        return advice;
+    }
+    let there = situation.name(Site::Remote);
+    let text = format!(
+        "An unfinished return may have caused this, and Nexus at {there} may take uploads: keep users away from it. {}",
+        advice.text
+    );
+    Advice { text, ..advice }
 }
 
 fn at_other_site(situation: &Situation<'_>) -> Advice {

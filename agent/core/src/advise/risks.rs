@@ -84,14 +84,17 @@ fn start_nexus(situation: &Situation<'_>) -> Option<Advice> {
         .then(|| causes::start_here(situation))
 }
 
+pub(super) fn stay(situation: &Situation<'_>, why: &str) -> Advice {
+    let here = situation.name(Site::Local);
+    let text = format!("The service cannot return, because {why}. The next command keeps it at {here}");
+    Advice::run(commands::stay(situation), text)
+}
+
 fn go_back(situation: &Situation<'_>, concern: &Concern) -> Advice {
-    let (here, there) = situation.names();
+    let there = situation.name(Site::Remote);
     let why_not = situation.data.why_no_return.as_ref().filter(|_| *concern == Concern::OnClone);
     start_nexus(situation).unwrap_or_else(|| match (why_not, situation.remote.is_up) {
-        (Some(why), _) => Advice::run(
-            commands::stay(situation),
-            format!("The service cannot return, because {why}. The next command keeps it at {here}"),
-        ),
+        (Some(why), _) => stay(situation, why),
         // Nexus could not start there, so a return would find none of its last uploads.
         (None, true) if situation.data.is_node_silent => {
             let text = format!(

@@ -60,7 +60,7 @@ impl PairContext<'_> {
     fn intent(&self) -> Intent {
         let durable = &*self.durable;
         let has_begun_return = |run: &Run| match run.kind {
-            RunKind::Return => run.is_done(Step::Survey) || !run.has_ended() && run.follows_hand_over(),
+            RunKind::Return => run.is_done(Step::Survey) || run.follows_hand_over(),
             RunKind::ReturnByPromote => run.was_begun(Step::Stop) && !run.has_ended(),
             _ => false,
         };
@@ -80,7 +80,9 @@ impl PairContext<'_> {
 
     fn stuck_return(&self) -> Option<StuckStep> {
         let run = self.durable.open_run().filter(|run| run.kind.is_return() && self.serving_site() == Site::Local)?;
-        let has_stopped_uploads = run.was_begun(Step::HandOver) || run.was_begun(Step::Stop);
+        let has_stopped_uploads = run.was_begun(Step::HandOver)
+            || run.was_begun(Step::Stop)
+            || run.follows_hand_over() && !run.is_over(Step::Carry);
         run.step_for_operator().filter(|_| has_stopped_uploads).map(|step| self.stuck_step(run, step))
     }
 

@@ -94,7 +94,7 @@ intents! {
     every_advice_holds_after_an_abandoned_takeover: abandoned(stuck(cloning(), Step::Route(0)));
     every_advice_holds_after_an_abandoned_promotion: abandoned(stuck(policy(), Step::Deploy));
     every_advice_holds_while_a_return_is_stuck: stuck_return();
-    every_advice_holds_after_an_abandoned_return: abandoned(stuck_return());
+    every_advice_holds_after_an_abandoned_return: abandoned(switching_back());
     every_advice_holds_after_a_takeover: moved(cloning());
     every_advice_holds_after_a_promotion: moved(policy());
 }
@@ -151,12 +151,24 @@ fn a_target_that_points_to_the_old_site_is_an_outage_and_is_named() {
 fn the_outage_alert_of_an_unfinished_return_says_how_to_finish_it() {
     let (here, there) = (Here::ServedClone(Writes::NoAnswer), There::Primary(Writes::Accepted));
     for (mut world, remedy) in
-        [(stuck_return(), "stuck at route-0"), (abandoned(stuck_return()), "The next command finishes it")]
+        [(stuck_return(), "stuck at route-0"), (abandoned(switching_back()), "The next command finishes it")]
     {
         Sites { here, there, route: ROUTES[1] }.show(&mut world, 70);
 
         let alert = world.durable().alert(Problem::Outage).expect("it is open");
         assert!(alert.advice.contains(remedy), "{alert:?}");
+    }
+}
+
+#[test]
+fn a_stuck_return_sends_no_user_to_a_site_that_is_down() {
+    let mut world = stuck_return();
+
+    Sites { here: Here::ServedClone(Writes::NoAnswer), there: There::Down, route: ROUTES[1] }.show(&mut world, 70);
+
+    let alert = world.durable().alert(Problem::Outage).expect("it is open");
+    for advice in [&alert.advice, &world.view().protection.advice.expect("there is one")] {
+        assert!(advice.contains("Do not route users") && !advice.contains("skip"), "{advice}");
     }
 }
 
@@ -432,9 +444,14 @@ fn returning() -> World {
     world
 }
 
-fn stuck_return() -> World {
+fn switching_back() -> World {
     let mut world = returning();
     world.play_until(Some(Step::Route(0)));
+    world
+}
+
+fn stuck_return() -> World {
+    let mut world = switching_back();
     world.fail(Step::Route(0), Failure::Permanent);
     world
 }
