@@ -9,6 +9,7 @@ mod commands;
 mod data;
 mod moves;
 mod outage;
+mod returns;
 mod risks;
 mod route;
 mod steps;
@@ -30,8 +31,8 @@ pub(crate) fn next(situation: &Situation<'_>) -> Advice {
             moves::settle(situation)
         }
         (None, Some(Question::Approval(approval)), ..) => steps::approval(situation, approval),
-        (None, Some(Question::Stuck(step)), ..) => steps::stuck_in(situation, step),
-        (None, None, .., Users::NotServed) if let Some(advice) = steps::stuck_return(situation) => advice,
+        (None, Some(Question::Stuck(step)), ..) => returns::past_step(situation, step),
+        (None, None, .., Users::NotServed) if let Some(advice) = returns::while_stuck(situation) => advice,
         (None, None, Some(routed_to), ..) => route::switch_back(situation, routed_to),
         (None, None, None, Data::Moved, _) => moves::settle(situation),
         (None, None, None, Data::Overwritten, _) => data::overwritten(situation),

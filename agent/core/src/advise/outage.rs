@@ -3,6 +3,7 @@
 use super::advice::Advice;
 use super::causes;
 use super::commands::{self, force_in_outage, resume, status, with_loss};
+use super::returns;
 use super::route::{point_back, switch, wait_for_role};
 use super::steps::halted_move;
 use super::writers::without_fence;
@@ -77,16 +78,27 @@ fn after_pause(situation: &Situation<'_>, text: &str) -> Advice {
 fn at_this_site(situation: &Situation<'_>) -> Advice {
     let Situation { local, remote, intent, .. } = situation;
     let works_only_there = (local.serves, remote.serves) == (Some(false), Some(true));
-    let has_left = works_only_there && *local.volume == VolumeState::Mirrored && local.demotion == Demotion::Read;
+    let has_left =
+        *local.volume == VolumeState::Mirrored && local.demotion == Demotion::Read && !is_move_under_way(intent);
     let is_left_by_return = intent.is_returning && has_no_other_fault(situation);
     let advice = match local.volume.as_clone() {
         _ if let Some(wait) = wait_for_role(situation, Site::Remote) => return wait,
-        _ if has_left && !is_move_under_way(intent) => {
+        _ if has_left && works_only_there => {
             let there = situation.name(Site::Remote);
             let text = format!("The image is demoted here, and Nexus works at {there}: switch the route to it by hand");
             return Advice::by_hand(switch(situation, Site::Remote), text).named("unrouted");
         }
-        _ if is_left_by_return && situation.data.is_unread => return Advice::wait_for_sites().named("unread"),
+        _ if has_left && situation.health.cause == Some(Cause::NoPod) => {
+            let (here, there) = situation.names();
+            let text = format!(
+                "Do not start Nexus at {here}: its image is demoted. If Nexus can work at {there}, route users to it. Promote the image \
+                 at {here} only if {there} is lost, or has no primary image and no move under way"
+            );
+            Advice::by_hand(Act::RepairService { site: Site::Remote }, text).named("demoted")
+        }
+        _ if (is_left_by_return || situation.health.cause == Some(Cause::NoPod)) && situation.data.is_unread => {
+            return Advice::wait_for_sites().named("unread");
+        }
         // The alert about two writers has the same remedy.
         _ if is_left_by_return && works_only_there && remote.nexus == Writes::Accepted => {
             let advice = without_fence(situation);
@@ -97,7 +109,7 @@ fn at_this_site(situation: &Situation<'_>) -> Advice {
                         daemon\"";
             Advice::by_hand(Act::PublishClone, text).named("isolated")
         }
-        _ if let Some(advice) = causes::remedy(situation) => return after_unfinished_return(situation, advice),
+        _ if let Some(advice) = causes::remedy(situation) => return returns::before_start(situation, advice),
         _ if matches!(situation.failover.evidence, Proof::LoginRefused) => correct_password(),
         Some(_) | None => {
             let text = "There is no site to fail over to: repair it there";
@@ -105,20 +117,6 @@ fn at_this_site(situation: &Situation<'_>) -> Advice {
         }
     };
     advice.see(status(situation))
-}
-
-/// The other site cannot be read or fenced, and a return may have started its Nexus.
-fn after_unfinished_return(situation: &Situation<'_>, advice: Advice) -> Advice {
-    let is_stopped = matches!(situation.health.cause, Some(Cause::NoPod | Cause::ReadOnlyMode));
-    if !is_stopped || !situation.intent.is_returning || situation.remote.is_up {
-        return advice;
-    }
-    let there = situation.name(Site::Remote);
-    let text = format!(
-        "An unfinished return may have caused this, and Nexus at {there} may take uploads: keep users away from it. {}",
-        advice.text
-    );
-    Advice { text, ..advice }
 }
 
 fn at_other_site(situation: &Situation<'_>) -> Advice {

@@ -28,33 +28,6 @@ pub(super) fn halted_move(situation: &Situation<'_>) -> Option<Advice> {
     Some(Advice::wait(Until::RunEnds, text))
 }
 
-/// A return that has stopped uploads must go on, or be undone. To start that Nexus by hand could make a second writer (S6).
-pub(super) fn stuck_return(situation: &Situation<'_>) -> Option<Advice> {
-    let at = situation.intent.stuck_return.as_ref()?;
-    let (advice, step) = (stuck_in(situation, at), at.step);
-    Some(Advice {
-        text: format!("The return is stuck at {step}. {}", advice.text),
-        state: format!("{step}{}", advice.state),
-        ..advice
-    })
-}
-
-/// Like [`stuck`], but no return sends users to a site that is down.
-pub(super) fn stuck_in(situation: &Situation<'_>, at: &StuckStep) -> Advice {
-    let advice = stuck(at);
-    match &at.cause {
-        StuckCause::Route { to: site } if situation.intent.stuck_return.is_some() && !situation.remote.is_up => {
-            let id = &at.run;
-            let text = format!(
-                "Do not route users to {site} while it does not answer. Retry once it does, or run `understudy abandon {id} --reason \
-                 stuck`"
-            );
-            Advice { text, ..advice }.named(", down")
-        }
-        _ => advice,
-    }
-}
-
 /// How to get past a stuck step. The text names each command, because a page has nothing else.
 pub(crate) fn stuck(StuckStep { run: id, step, cause }: &StuckStep) -> Advice {
     let again = retry(id, *step, &[]);

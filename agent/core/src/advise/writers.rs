@@ -3,9 +3,8 @@
 use super::advice::Advice;
 use super::causes;
 use super::commands::{self, declare};
-use super::risks::stay;
+use super::returns;
 use super::route::{point_back, switch, wait_for_role};
-use super::steps::stuck_return;
 use crate::model::{Act, Activity, Demotion, FenceState, SecondWriter, Site, Situation, Until, VolumeState};
 
 pub(super) fn end(situation: &Situation<'_>, writer: &SecondWriter) -> Advice {
@@ -84,7 +83,7 @@ pub(super) fn without_fence(situation: &Situation<'_>) -> Advice {
             let text = format!("{back}. If users are meant to work at {remote}, run `{}`", go_on_there.command);
             Advice::choose(switch(situation, Site::Local), go_on_there, text).named(", routed there")
         }
-        (None, false, Some(false)) if let Some(advice) = finish_return(situation) => advice,
+        (None, false, Some(false)) if let Some(advice) = returns::finish(situation) => advice,
         (None, false, Some(false)) => causes::start_here(situation).named(", stopped here"),
         // The probes do not show yet whether that return has stopped Nexus here.
         (None, false, _) if intent.is_returning && intent.activity == Activity::Idle && situation.data.is_unread => {
@@ -99,30 +98,6 @@ pub(super) fn without_fence(situation: &Situation<'_>) -> Advice {
         }
         (Some(_), false, _) | (None, false, Some(true) | None) => stop_old_site(situation),
     }
-}
-
-/// For a Nexus here that a return has left without uploads. None if no command would start it.
-fn finish_return(situation: &Situation<'_>) -> Option<Advice> {
-    let (intent, (here, there)) = (&situation.intent, situation.names());
-    let volume = situation.local.volume;
-    let is_clone_gone = *volume != VolumeState::Unknown && volume.served_clone().is_none();
-    Some(match &situation.data.why_no_return {
-        _ if !intent.is_returning => return None,
-        _ if intent.is_stuck => stuck_return(situation)?.named(", stuck"),
-        _ if intent.is_running() && intent.is_paused => {
-            Advice::run(commands::resume(situation), "The run waits until the pause ends").named(", paused")
-        }
-        _ if intent.is_running() => Advice::wait(Until::RunEnds, "A run is moving the service").named(", moving"),
-        _ if is_clone_gone => return None,
-        Some(why) => stay(situation, why).named(", stay"),
-        None => {
-            let text = format!(
-                "A return has stopped uploads at {here}. The next command finishes it. If that keeps failing, stop Nexus at {there}, \
-                 and let the one at {here} take uploads again"
-            );
-            Advice::run(commands::go_back(situation), text).named(", returning")
-        }
-    })
 }
 
 fn stop_old_site(situation: &Situation<'_>) -> Advice {

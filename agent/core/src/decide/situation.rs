@@ -62,6 +62,7 @@ impl PairContext<'_> {
         let has_begun_return = |run: &Run| match run.kind {
             RunKind::Return => run.is_done(Step::Survey) || run.follows_hand_over(),
             RunKind::ReturnByPromote => run.was_begun(Step::Stop) && !run.has_ended(),
+            RunKind::Stay => run.follows_hand_over() && run.has_ended() && !run.is_done(Step::Flatten),
             _ => false,
         };
         Intent {
@@ -74,6 +75,7 @@ impl PairContext<'_> {
             is_cancelled: durable.open_run().is_some_and(|run| matches!(run.phase, Phase::RollingBack { .. })),
             can_restart: self.can_restart(),
             is_returning: durable.role == Role::AtLocal && durable.run.as_ref().is_some_and(has_begun_return),
+            is_left_stopped: durable.run.as_ref().and_then(Run::stopped_nexus).is_some(),
             stuck_return: self.stuck_return(),
         }
     }

@@ -501,12 +501,8 @@ impl DurablePair {
             }
             let frozen = note::FROZEN.key_of(Step::HandOver);
             let notes = run.notes.iter().filter(|(key, _)| is_of(key, &[Step::Clone, Step::Fence]) || **key == frozen);
-            let own = note::STOPPED.key_of(Step::HandOver);
-            let inherited = format!("{LEFTOVER}{own}");
-            // Nexus stays stopped over any number of runs, until one of these steps starts it.
-            let is_started = run.is_done(Step::Carry) || run.is_done(Step::Flatten);
-            let stopped = run.notes.get(&own).or(run.notes.get(&inherited).filter(|_| !is_started));
-            return notes.map(owned).chain(stopped.map(|value| (inherited, value.clone()))).collect();
+            let key = format!("{LEFTOVER}{}", note::STOPPED.key_of(Step::HandOver));
+            return notes.map(owned).chain(run.stopped_nexus().map(|value| (key, value))).collect();
         }
         let notes = self.fence_notes.iter().chain(&self.quiesce_notes);
         notes.map(owned).chain(left).collect()

@@ -178,6 +178,14 @@ impl Run {
         self.entry(step).is_some_and(|entry| entry.began.is_some())
     }
 
+    /// The Nexus that this return or an earlier one may have left stopped. The next `carry` or `flatten` starts it.
+    pub(crate) fn stopped_nexus(&self) -> Option<String> {
+        let key = note::STOPPED.key_of(Step::HandOver);
+        let is_started = self.is_done(Step::Carry) || self.is_done(Step::Flatten);
+        let inherited = self.notes.get(&format!("{}{key}", note::LEFTOVER)).filter(|_| !is_started);
+        self.notes.get(&key).or(inherited).cloned()
+    }
+
     /// Whether an attempt of `step` is pending and due.
     pub fn is_due(&self, step: Step, now: Now) -> bool {
         match self.entry(step).map(|entry| &entry.status) {

@@ -1,0 +1,88 @@
+//! The advice beside a return that has stopped uploads here, and has not moved the service. To start that Nexus by hand could make a
+//! second writer (S6).
+
+use super::advice::Advice;
+use super::commands;
+use super::risks::stay;
+use super::steps::stuck;
+use crate::model::{Act, Activity, Cause, Site, Situation, StuckCause, StuckStep, Until, VolumeState};
+
+/// A return that has stopped uploads must go on, or be undone.
+pub(super) fn while_stuck(situation: &Situation<'_>) -> Option<Advice> {
+    let at = situation.intent.stuck_return.as_ref()?;
+    let (advice, step) = (past_step(situation, at), at.step);
+    Some(Advice {
+        text: format!("The return is stuck at {step}. {}", advice.text),
+        state: format!("{step}{}", advice.state),
+        ..advice
+    })
+}
+
+/// Like [`stuck`], with the way out of a return to a site that does not answer.
+pub(super) fn past_step(situation: &Situation<'_>, at: &StuckStep) -> Advice {
+    let (advice, site, id) = (stuck(at), situation.name(Site::Remote), &at.run);
+    let is_promoted_there = *situation.local.volume == VolumeState::Mirrored;
+    let text = match at.cause {
+        _ if situation.intent.stuck_return.is_none() || situation.remote.is_up => return advice,
+        // To abandon the run would not give the image back.
+        StuckCause::Route { .. } if is_promoted_there => {
+            format!("{site} does not answer, so check first that users can reach its Nexus. {}", advice.text)
+        }
+        StuckCause::Route { .. } | StuckCause::Failed { may_cancel: true, .. } => format!(
+            "Do not route users to {site} while it does not answer. Retry once it does, or run `understudy abandon {id} --reason stuck`"
+        ),
+        _ => return advice,
+    };
+    Advice { text, ..advice }.named(", down")
+}
+
+/// For a Nexus here that a return has left without uploads. None if no command would start it.
+pub(super) fn finish(situation: &Situation<'_>) -> Option<Advice> {
+    let (intent, (here, there)) = (&situation.intent, situation.names());
+    let volume = situation.local.volume;
+    let is_clone_gone = *volume != VolumeState::Unknown && volume.served_clone().is_none();
+    Some(match &situation.data.why_no_return {
+        _ if !intent.is_returning => return None,
+        _ if intent.is_stuck => while_stuck(situation)?.named(", stuck"),
+        _ if intent.is_running() && intent.is_paused => {
+            Advice::run(commands::resume(situation), "The run waits until the pause ends").named(", paused")
+        }
+        _ if intent.is_running() => Advice::wait(Until::RunEnds, "A run is moving the service").named(", moving"),
+        _ if is_clone_gone => return None,
+        Some(why) => stay(situation, why).named(", stay"),
+        None => {
+            let text = format!(
+                "A return has stopped uploads at {here}. The next command finishes it. If that keeps failing, stop Nexus at {there}, \
+                 and let the one at {here} take uploads again"
+            );
+            Advice::run(commands::go_back(situation), text).named(", returning")
+        }
+    })
+}
+
+/// Corrects the usual `advice` for a stopped or read-only Nexus, while the other site is not seen to take uploads.
+pub(super) fn before_start(situation: &Situation<'_>, advice: Advice) -> Advice {
+    let Situation { intent, health, remote, .. } = situation;
+    if !intent.is_returning || !matches!(health.cause, Some(Cause::NoPod | Cause::ReadOnlyMode)) {
+        return advice;
+    }
+    let has_command = intent.is_left_stopped && intent.activity == Activity::Idle && health.cause == Some(Cause::NoPod);
+    if remote.is_up {
+        return finish(situation).filter(|_| has_command).map_or(advice, |finish| finish.named("returning"));
+    }
+    let (here, there) = situation.names();
+    let advice = match has_command {
+        true => {
+            let offer = commands::stay(situation);
+            let text =
+                format!("If {there} is not back soon, `{}` starts Nexus at {here}, and keeps it there", offer.command);
+            Advice::choose(Act::RepairService { site: Site::Remote }, offer, text).named("returning, down")
+        }
+        false => advice,
+    };
+    let text = format!(
+        "An unfinished return may have caused this, and Nexus at {there} may take uploads: keep users away from it. {}",
+        advice.text
+    );
+    Advice { text, ..advice }
+}
