@@ -178,6 +178,12 @@ impl Run {
         self.entry(step).is_some_and(|entry| entry.began.is_some())
     }
 
+    /// Whether an earlier return may have left Nexus at this site read-only or stopped. Valid until this run's own `hand-over`.
+    pub(crate) fn follows_hand_over(&self) -> bool {
+        let notes = Notes::of(&self.notes);
+        notes.has(Step::HandOver, &note::FROZEN) || notes.leftover().has(Step::HandOver, &note::STOPPED)
+    }
+
     /// The Nexus that this return or an earlier one may have left stopped. The next `carry` or `flatten` starts it.
     pub(crate) fn stopped_nexus(&self) -> Option<String> {
         let key = note::STOPPED.key_of(Step::HandOver);

@@ -1,6 +1,6 @@
 //! The progress of a run through its plan: which steps may start, and which must be undone.
 
-use crate::model::note::{COPIED_BACK, FROZEN, INCOMPLETE, MADE_BY, RECOVER, STOPPED};
+use crate::model::note::{COPIED_BACK, INCOMPLETE, MADE_BY, RECOVER};
 use crate::model::{DataFault, Notes, Row, Run, RunKind, Step, StepStatus};
 
 impl Run {
@@ -68,12 +68,6 @@ impl Run {
     /// The first stuck step that does not cancel the run, and so waits for an operator.
     pub fn step_for_operator(&self) -> Option<Step> {
         self.stuck().find(|step| !self.is_cancelled_by(*step))
-    }
-
-    /// Whether an earlier return may have left Nexus at this site read-only or stopped. Valid until this run's own `hand-over`.
-    pub(crate) fn follows_hand_over(&self) -> bool {
-        let notes = Notes::of(&self.notes);
-        notes.has(Step::HandOver, &FROZEN) || notes.leftover().has(Step::HandOver, &STOPPED)
     }
 
     /// Whether it is an inspection whose Nexus has started, so that ending it early is no failure.

@@ -173,6 +173,35 @@ fn a_stuck_return_sends_no_user_to_a_site_that_is_down() {
 }
 
 #[test]
+fn a_nexus_that_a_return_has_stopped_is_started_by_stay_if_the_other_site_is_down() {
+    let mut world = returning();
+    world.play_until(Some(Step::HandOver));
+    world.note(Step::HandOver, "stopped", "nexus");
+    world.play_until(Some(Step::Route(0)));
+
+    let advice = advice_without_pod(abandoned(world), Here::ServedClone(Writes::NoAnswer));
+
+    assert!(advice.contains("`understudy stay") && advice.contains("keep users away"), "{advice}");
+}
+
+#[test]
+fn nobody_is_asked_to_start_nexus_on_a_demoted_image() {
+    let advice = advice_without_pod(moved(policy()), Here::Demoted);
+
+    assert!(advice.starts_with("Do not start Nexus"), "{advice}");
+}
+
+/// The advice of the outage alert while users are routed here, Nexus has no pod, and the other site is down.
+fn advice_without_pod(mut world: World, here: Here) -> String {
+    for _ in 0..70 {
+        Sites { here, there: There::Down, route: ROUTES[1] }.show(&mut world, 1);
+        let reading = Box::new(HealthReading { lacks_pod: true, ..HealthReading::default() });
+        world.event(Event::HealthRead { pair: PAIR, site: Site::Local, started_ms: world.now.boot_ms, reading });
+    }
+    world.durable().alert(Problem::Outage).expect("it is open").advice.clone()
+}
+
+#[test]
 fn a_demoted_image_is_read_and_nobody_is_asked_to_look_it_up() {
     let mut world = standby(policy());
 
