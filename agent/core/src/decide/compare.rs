@@ -21,6 +21,11 @@ impl PairContext<'_> {
     /// Called on every tick. A comparison only reads, so it needs no lease and continues during a pause.
     pub(crate) fn compare_copy(&mut self) {
         let Some(policy) = self.rules.plan.compare else { return };
+        // A round that has failed in an outage says nothing about the time after it.
+        if self.durable.role != Role::AtRemote {
+            self.watch.comparing.failing = None;
+        }
+        self.watch.comparing.has_ended &= self.durable.role == Role::AtRemote && self.watch.hold.is_none();
         let point = self.durable.point.filter(|_| self.rules.plan.clone.is_some());
         let state = &self.watch.comparing;
         let has_new_point = point.is_some() && point != state.requested;

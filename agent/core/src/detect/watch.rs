@@ -127,7 +127,7 @@ pub(crate) struct Comparing {
     pub requested: Option<RecoveryPoint>,
     /// When the next one is due without a new recovery point, in milliseconds of `Now::boot_ms`.
     pub due_ms: u64,
-    /// At least one has ended.
+    /// At least one has ended since the last outage or move.
     pub has_ended: bool,
     /// Since when each one has failed, and why the last one did.
     pub failing: Option<(Now, String)>,

@@ -208,6 +208,22 @@ fn a_comparison_that_keeps_failing_is_an_alert_and_ends_protected() {
 }
 
 #[test]
+fn a_round_that_failed_in_an_outage_is_no_alert_afterwards() {
+    let mut world = proven();
+    let healthy = world.sees;
+    let results = vec![("rbd/data".into(), RoundResult::Failed("no answer".into()))];
+    world.event(Event::CopyCompared { pair: PAIR, results });
+    outage(&mut world);
+    world.run(world.policy.blind_page.as_secs());
+
+    world.sees = healthy;
+    world.run(60);
+
+    assert!(world.request().is_none(), "the outage is over");
+    assert!(!is_open(&world, Problem::FailingComparison));
+}
+
+#[test]
 fn an_interrupted_copy_is_trusted_only_after_all_of_it_was_compared_anew() {
     let mut world = interrupted_with(comparing(policy()));
     // This round was ordered before the interruption.
