@@ -54,7 +54,7 @@ impl Carry {
         match self {
             Self::Copy => format!(
                 "Uploads that only {from} has are copied to {to}, and replace older files of the same name. Those that cannot be \
-                 copied are listed"
+                 copied are listed. Neither happens if Nexus at {from} does not answer or must stay stopped"
             ),
             Self::List => format!(
                 "The failover has used an older recovery point, so uploads that only {from} has are listed, and not copied. With \
