@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use understudy_clients::rbd::blocks::Detail;
 use understudy_clients::rbd::percent_done;
 use understudy_clients::rbd_diff::total;
-use understudy_core::note::FROZEN;
+use understudy_core::note::{FROZEN, RESUMED, STOPPED};
 use understudy_core::{ImageName, Step};
 
 use crate::clones::{CloneRef, cli, serving};
@@ -45,6 +45,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     // An abandoned return has left Nexus read-only.
     if ctx.has_noted(Step::HandOver, FROZEN) {
         ctx.local().app().await?.release(ctx).await?;
+    }
+    if ctx.has_noted(Step::HandOver, FROZEN) || ctx.notes().leftover().has(Step::HandOver, &STOPPED) {
+        ctx.note(RESUMED, &true).await?;
     }
     // A refusal must leave the snapshots, or a return would have to copy all data.
     let needs = room_for(ctx, image).await?;

@@ -5,14 +5,14 @@ use super::advice::Advice;
 use super::commands;
 use super::risks::stay;
 use super::steps::stuck;
-use crate::model::{Act, Activity, Cause, Site, Situation, StuckCause, StuckStep, Until, VolumeState};
+use crate::model::{Act, Activity, Cause, Site, Situation, Step, StuckCause, StuckStep, Until, VolumeState};
 
 /// A return that has stopped uploads must go on, or be undone.
 pub(super) fn while_stuck(situation: &Situation<'_>) -> Option<Advice> {
     let at = situation.intent.stuck_return.as_ref()?;
     let (advice, step) = (past_step(situation, at), at.step);
     Some(Advice {
-        text: format!("The return is stuck at {step}. {}", advice.text),
+        text: format!("The run is stuck at {step}. {}", advice.text),
         state: format!("{step}{}", advice.state),
         ..advice
     })
@@ -24,6 +24,8 @@ pub(super) fn past_step(situation: &Situation<'_>, at: &StuckStep) -> Advice {
     let is_promoted_there = *situation.local.volume == VolumeState::Mirrored;
     let text = match at.cause {
         _ if situation.intent.stuck_return.is_none() || situation.remote.is_up => return advice,
+        // A `stay` does not need the other site.
+        _ if at.step == Step::Flatten => return advice,
         // To abandon the run would not give the image back.
         StuckCause::Route { .. } if is_promoted_there => {
             format!("{site} does not answer, so check first that users can reach its Nexus. {}", advice.text)

@@ -62,7 +62,7 @@ impl PairContext<'_> {
         let has_begun_return = |run: &Run| match run.kind {
             RunKind::Return => run.is_done(Step::Survey) || run.follows_hand_over(),
             RunKind::ReturnByPromote => run.was_begun(Step::Stop) && !run.has_ended(),
-            RunKind::Stay => run.follows_hand_over() && run.has_ended() && !run.is_done(Step::Flatten),
+            RunKind::Stay => run.follows_hand_over() && !run.has_resumed_uploads(),
             _ => false,
         };
         Intent {
@@ -81,10 +81,11 @@ impl PairContext<'_> {
     }
 
     fn stuck_return(&self) -> Option<StuckStep> {
-        let run = self.durable.open_run().filter(|run| run.kind.is_return() && self.serving_site() == Site::Local)?;
+        let is_of_return = |run: &Run| run.kind.is_return() || run.kind == RunKind::Stay && !run.has_resumed_uploads();
+        let run = self.durable.open_run().filter(|run| is_of_return(run) && self.serving_site() == Site::Local)?;
         let has_stopped_uploads = run.was_begun(Step::HandOver)
             || run.was_begun(Step::Stop)
-            || run.follows_hand_over() && !run.is_over(Step::Carry);
+            || run.follows_hand_over() && (run.kind == RunKind::Stay || !run.is_over(Step::Carry));
         run.step_for_operator().filter(|_| has_stopped_uploads).map(|step| self.stuck_step(run, step))
     }
 

@@ -66,6 +66,8 @@ pub const PUBLISHED_AFTER_MS: Note<u64> = Note::text("published-after-ms");
 pub const FROZEN: Note<String> = Note::text("frozen");
 /// Of `hand-over`: the step has stopped this Nexus, which has no read-only mode.
 pub const STOPPED: Note<String> = Note::text("stopped");
+/// Of `flatten`: Nexus takes uploads again, after a return had stopped them.
+pub const RESUMED: Note<bool> = Note::text("resumed");
 /// Of `fence` and `shut-down`: the resource of Nexus was deleted, and a copy kept.
 pub const DELETED: Note<String> = Note::text("deleted");
 /// Of `fence`: the run whose fence began while Nexus failed and had lost its storage. The fence itself removes the evidence of that.

@@ -184,10 +184,15 @@ impl Run {
         notes.has(Step::HandOver, &note::FROZEN) || notes.leftover().has(Step::HandOver, &note::STOPPED)
     }
 
+    /// Whether this `stay` has undone what a return did to Nexus. Its copy may go on for hours after that.
+    pub(crate) fn has_resumed_uploads(&self) -> bool {
+        self.is_done(Step::Flatten) || Notes::of(&self.notes).has(Step::Flatten, &note::RESUMED)
+    }
+
     /// The Nexus that this return or an earlier one may have left stopped. The next `carry` or `flatten` starts it.
     pub(crate) fn stopped_nexus(&self) -> Option<String> {
         let key = note::STOPPED.key_of(Step::HandOver);
-        let is_started = self.is_done(Step::Carry) || self.is_done(Step::Flatten);
+        let is_started = self.is_done(Step::Carry) || self.has_resumed_uploads();
         let inherited = self.notes.get(&format!("{}{key}", note::LEFTOVER)).filter(|_| !is_started);
         self.notes.get(&key).or(inherited).cloned()
     }

@@ -152,7 +152,7 @@ pub(crate) struct Intent {
     pub is_returning: bool,
     /// Whether a return may have left Nexus here stopped, so that the next one or a `stay` starts it.
     pub is_left_stopped: bool,
-    /// The step at which a return waits for an operator, after it has stopped uploads and while the service is still here.
+    /// The step at which a return or a `stay` waits for an operator, after a return has stopped uploads and while the service is still here.
     pub stuck_return: Option<StuckStep>,
 }
 

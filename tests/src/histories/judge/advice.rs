@@ -25,8 +25,8 @@ impl Stop {
                 *self = Self { is_open: by.is_some(), by, has_moved: false };
             }
             Record::RunEnded { run, .. } if self.by.as_ref() == Some(run) => self.is_open = false,
-            // A `stay` starts it anyway.
-            Record::Intent { step: Step::Flatten, .. } => *self = Self::default(),
+            // A `stay` has started it.
+            Record::Noted { step: Step::Flatten, key, .. } if key.ends_with("resumed") => *self = Self::default(),
             Record::Alerted { alert, .. } if self.is_open || self.has_moved => {
                 ensure!(!asks_to_start(alert), "harmful advice: {}", alert.full_text());
             }
