@@ -35,21 +35,38 @@ pub(crate) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
         results.extend(of_bundle(ctx, client, bundle).await);
     }
     if let Ok(resource) = deploy::load(ctx, bundle.as_ref()) {
+        // A failover creates the namespace of the bundle. A missing right or operator shows without it too.
+        let result = |name: String, tried: Result<String, StepError>| match (&tried, &bundle) {
+            (Err(error), Some(Bundle { namespace, .. })) if lacks_namespace(error, namespace) => {
+                without_namespace(ctx, namespace).named(name)
+            }
+            _ => at_standby(name, tried),
+        };
         let tried = deployed(ctx, client, &resource).await;
-        results.push(at_standby(format!("{} {}", resource.kind, resource.name), tried));
+        results.push(result(format!("{} {}", resource.kind, resource.name), tried));
         for one in
             [Stage::BeforePod, Stage::Publish, Stage::Record].into_iter().flat_map(|stage| resource.of_stage(stage))
         {
             let tried = of_related(ctx, &related::at(client, &resource.namespace, one), one).await;
-            results.push(at_standby(format!("{} {}", one.kind, one.name), tried));
+            results.push(result(format!("{} {}", one.kind, one.name), tried));
         }
     }
     results
 }
 
+fn lacks_namespace(error: &StepError, namespace: &str) -> bool {
+    error.with_causes().contains(&format!("namespaces \"{namespace}\" not found"))
+}
+
+fn without_namespace(ctx: &ReadContext, namespace: &str) -> CheckResult {
+    let site = ctx.standby_site();
+    CheckResult::skipped(format!(
+        "namespace {namespace} does not exist at {site} yet: create it, and this is tried, too"
+    ))
+}
+
 async fn of_bundle(ctx: &ReadContext, client: &kube::Client, bundle: &Bundle) -> Vec<CheckResult> {
     let namespace = &bundle.namespace;
-    let site = ctx.standby_site();
     let exists = match Object::core(client, namespace, "Namespace", namespace).get().await {
         Ok(found) => found.is_some(),
         Err(error) => return vec![at_standby(format!("Namespace {namespace}"), Err(error))],
@@ -64,8 +81,7 @@ async fn of_bundle(ctx: &ReadContext, client: &kube::Client, bundle: &Bundle) ->
                 .unwrap_or_else(|error| CheckResult::error(error.with_causes()))
                 .named(name)
         } else {
-            let why = format!("namespace {namespace} does not exist at {site} yet: create it, and this is tried, too");
-            CheckResult::skipped(why).named(name)
+            without_namespace(ctx, namespace).named(name)
         });
     }
     results

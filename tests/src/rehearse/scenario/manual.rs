@@ -66,6 +66,13 @@ pub async fn follow_next(directory: PathBuf, console: Console) -> anyhow::Result
         }
         let status = status_with(&mut practice, &[&format!("next: understudy {offered}")]).await?;
         let next = next_of(&status).context("no command is offered")?;
+        if offered == "drill" {
+            let preflight = practice.act("understudy preflight").await?;
+            ensure!(
+                preflight.contains("Namespace") && !preflight.contains("BROKEN"),
+                "a new pair is not ready:\n{preflight}"
+            );
+        }
         if offered == "retry" {
             practice.act("route on").await?;
         }
