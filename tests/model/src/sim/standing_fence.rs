@@ -35,12 +35,18 @@ impl Sim<'_> {
         };
         let local = if self.world.nexus_b_serves() { Writes::Accepted } else { Writes::NoAnswer };
         let route = match [RouteTarget::ToA, RouteTarget::ToB].map(|site| self.world.route.contains(&site)) {
+            _ if self.is_route_unreadable() => Routed::Unknown,
             [false, true] => Routed::Here,
             [true, false] => Routed::There,
             _ => Routed::Unknown,
         };
         let (started_ms, writers) = (self.now().boot_ms, Writers { remote, local, route });
         self.report_after(if answers { 2 } else { TIMEOUT }, Event::WritersRead { pair: PAIR, started_ms, writers });
+    }
+
+    /// In every other minute of one case in eight. It draws no number, so the other faults of a seed stay the same.
+    fn is_route_unreadable(&self) -> bool {
+        !self.case.narrow && self.case.seed.is_multiple_of(8) && (self.world.t / 60_000).is_multiple_of(2)
     }
 
     /// The core orders the fence. The call takes no time here: the steps show what late and lost calls do.
@@ -82,6 +88,7 @@ impl Sim<'_> {
         let lease_lasts = self.now().boot_ms + millis(rules.plan.lease_margin);
         let may_fence = self.durable().is_some_and(|pair| pair.role == Role::AtLocal && pair.pause.is_none())
             && self.daemon.lease_holder.until_boot_ms.is_some_and(|until| until > lease_lasts)
+            && !self.is_route_unreadable()
             && !in_the_way.iter().any(|kind| self.world.faults.on(*kind));
         let has_two_writers =
             self.world.a_takes_writes() && self.world.nexus_b_serves() && self.world.route == [RouteTarget::ToB; 2];
