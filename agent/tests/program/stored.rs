@@ -11,6 +11,9 @@
 //! - commit 72dce45a: `held-open`, a restore, a deleted volume, and a takeover on a held point whose route is stuck; its first five
 //!   segments are packed. `images.json` has the images of both sites with their metadata. The tests of those, of the sample and of the
 //!   passwords are beside the code that reads them
+//! - commit 4645e184: `cause-open`, an upgrade of Nexus, and then an outage whose cause is known; `return-stuck`, the same daemon after a
+//!   takeover, in a return that is stuck at its route. `versions.json` is the record of versions in the metadata of that image, and its
+//!   test is beside the code that reads it
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -24,7 +27,7 @@ use understudy_agent::replay::replay;
 use understudy_checker::{Checker, JournalEntry};
 use understudy_config::fuzzing::example;
 use understudy_core::{
-    DurablePair, Ending, Now, PairId, Phase, Record, Role, RunKind, State, Step, StepStatus, resume,
+    DurablePair, Ending, Now, PairId, Phase, Problem, Record, Role, RunKind, State, Step, StepStatus, resume,
 };
 
 #[test]
@@ -39,6 +42,8 @@ fn a_journal_of_the_first_release_is_whole_and_keeps_every_rule() {
         ("restore-open", 30),
         ("point-chosen", 50),
         ("held-open", 260),
+        ("cause-open", 30),
+        ("return-stuck", 150),
     ] {
         let entries = read_all(&stored(name)).unwrap();
 
@@ -53,7 +58,16 @@ fn a_journal_of_the_first_release_is_whole_and_keeps_every_rule() {
 
 #[test]
 fn a_journal_keeps_every_rule_wherever_its_older_part_was_archived() {
-    for name in ["ended", "clone-ended", "return-open", "replica-open", "restore-open", "point-chosen", "held-open"] {
+    for name in [
+        "ended",
+        "clone-ended",
+        "return-open",
+        "replica-open",
+        "restore-open",
+        "point-chosen",
+        "held-open",
+        "return-stuck",
+    ] {
         let entries = read_all(&stored(name)).unwrap();
         let mut pairs = std::collections::BTreeMap::<_, DurablePair>::new();
         for (index, last) in entries.iter().enumerate() {
@@ -89,6 +103,8 @@ fn a_recording_of_the_first_release_leads_to_the_same_decisions() {
         "restore-open",
         "point-chosen",
         "held-open",
+        "cause-open",
+        "return-stuck",
     ] {
         let replayed = replay(&stored(name), None).unwrap();
 
@@ -155,6 +171,23 @@ fn a_takeover_on_a_held_point_is_still_stuck_at_its_route() {
 
     let run = state.durable(PairId(0)).unwrap().open_run().unwrap();
     assert_eq!(run.kind, RunKind::Takeover);
+    assert!(matches!(run.entry(Step::Route(0)).unwrap().status, StepStatus::Stuck { .. }), "{run:?}");
+}
+
+#[test]
+fn an_outage_still_has_its_cause() {
+    let state = opened("cause-open");
+
+    let alert = state.durable(PairId(0)).unwrap().alert(Problem::Outage).unwrap();
+    assert!(alert.cause.contains("is in read-only mode") && alert.faults.len() == 2, "{alert:?}");
+}
+
+#[test]
+fn a_return_is_still_stuck_at_its_route() {
+    let state = opened("return-stuck");
+
+    let run = state.durable(PairId(0)).unwrap().open_run().unwrap();
+    assert!(run.kind.is_return() && run.is_done(Step::HandOver), "{run:?}");
     assert!(matches!(run.entry(Step::Route(0)).unwrap().status, StepStatus::Stuck { .. }), "{run:?}");
 }
 
