@@ -40,7 +40,7 @@ pub use self::{
     exports::capture,
     k8s::{external_dns, lease},
     manifests::{bundle, ceph_csi, helm, manifest, references, related, workload_objects},
-    nexus::{expected, uploads},
+    nexus::{account, canary_files, expected, uploads},
     promotion::supervisor as promote_supervisor,
     rbd::{block_copy, compare, demote, history, images_in_use, pool_space, repair, transfer::revoke_writes},
     steps::fence::standing as standing_fence,

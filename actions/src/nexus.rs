@@ -1,6 +1,8 @@
 //! All that is special about Nexus. Steps reach it through [`App`]; each file here adds the methods of one subject.
 
+pub mod account;
 pub(crate) mod blobs;
+pub mod canary_files;
 mod copier;
 pub(crate) mod divergence;
 pub(crate) mod empty_properties;
@@ -19,6 +21,7 @@ pub(crate) mod read_only;
 pub(crate) mod recovery;
 mod sample;
 pub(crate) mod second_instance;
+pub(crate) mod store_access;
 pub(crate) mod tasks;
 pub mod uploads;
 pub(crate) mod verify;

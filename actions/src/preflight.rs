@@ -4,6 +4,7 @@
 //! dry runs, or deletions of something that does not exist. Start reading at [`all`].
 
 mod address;
+mod canaries;
 mod ceph;
 mod clocks;
 mod clone;
@@ -63,14 +64,14 @@ pub fn is_only_a_risk(result: &CheckResult) -> bool {
     [EXPORTS, mirror::DIRECTION, mirror::SCHEDULE, nexus::SAMPLE, version::NAME].contains(&result.key.as_str())
 }
 
-/// Runs all checks of the pair concurrently. For a pair that is only monitored, only the receivers are checked.
+/// Runs all checks of the pair concurrently. For a pair that is only monitored, only the receivers and the canaries are checked.
 pub async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     match ctx.pair.purpose() {
-        Purpose::Watch => return receivers::all(ctx).await,
+        Purpose::Watch => return [canaries::all(ctx).await, receivers::all(ctx).await].concat(),
         Purpose::Route => {
             let (routes, gitops, address, lease, receivers) =
                 tokio::join!(routes::all(ctx), gitops::all(ctx), address::all(ctx), of_lease(ctx), receivers::all(ctx));
-            return [routes, gitops, address, lease, receivers].concat();
+            return [routes, gitops, address, lease, canaries::all(ctx).await, receivers].concat();
         }
         Purpose::Failover => {}
     }
@@ -104,6 +105,7 @@ pub async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
         ("clocks", Box::pin(clocks::all(ctx))),
         ("lease", Box::pin(of_lease(ctx))),
         ("nexus", Box::pin(nexus::all(ctx))),
+        ("old canaries", Box::pin(canaries::all(ctx))),
         ("route", Box::pin(routes::all(ctx))),
         ("GitOps", Box::pin(gitops::all(ctx))),
         ("address", Box::pin(address::all(ctx))),

@@ -6,11 +6,13 @@ use std::time::Duration;
 use futures::future::join_all;
 use tokio::time::timeout;
 use understudy_core::{
-    HealthQuery, HealthReading, ImageMark, ImageName, ImageRole, Mapping, SiteReading, SitesReading, VolumeState,
+    CanarySpace, HealthQuery, HealthReading, ImageMark, ImageName, ImageRole, Mapping, SiteReading, SitesReading,
+    VolumeState,
 };
 
 use super::route::current;
 use crate::clones::{cli, serving};
+use crate::nexus::{canary_files, health, store_access};
 use crate::rbd::{claims, clients, marks};
 use crate::{Move, ReadContext, Site, StepError};
 
@@ -66,8 +68,17 @@ pub async fn health(ctx: &ReadContext, query: HealthQuery) -> HealthReading {
         let site = may_fence.then(|| ctx.remote())?;
         timeout(WITHIN, site.why_claims_would_go()).await.ok()?.ok()?
     };
-    let (reading, fence_obstacle) = tokio::join!(crate::nexus::health::read(ctx, query), obstacle);
-    HealthReading { fence_obstacle, ..reading }
+    let site = ctx.at(query.site);
+    let (reading, fence_obstacle, unwritable) =
+        tokio::join!(health::read(ctx, query), obstacle, timeout(WITHIN / 2, store_access::unwritable(&site)));
+    HealthReading { fence_obstacle, unwritable_store: unwritable.ok().flatten(), ..reading }
+}
+
+/// How much of the volume at `site` the canaries take. It reads a few hundred files, or more on a very large volume.
+pub async fn canary_space(ctx: &ReadContext, site: understudy_core::Site) -> Option<CanarySpace> {
+    let site = ctx.at(site);
+    let (volume, repository) = (canary_files::Volume::at(&site)?, &ctx.nexus().ok()?.canary_repository);
+    timeout(WITHIN, volume.measure(repository)).await.ok()?.ok()
 }
 
 /// The role of each of `images` at `site`. One that is missing, or whose Ceph does not answer, is left out.

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use serde_json::Value;
+use understudy_clients::nexus::canaries::{BLOB_STORE, CanaryStorage};
 use understudy_clients::nexus::{NexusApi, NexusError, ReadOnly, Writable};
 use understudy_config::Config;
 use understudy_core::{Reading, Reason, Site};
@@ -220,4 +221,23 @@ async fn readings(config: &Config) -> Vec<Reading> {
         all.push(probe.measure().await.observation.reading);
     }
     all
+}
+
+#[tokio::test]
+async fn the_client_finds_out_what_frees_the_canaries() {
+    let nexus = started(Version::V3_76, Header::Shown).await;
+    let (_directory, config) = settings(&nexus);
+    let api = api(&config).await;
+    let storage = async || api.canary_storage("dr-canary").await.unwrap();
+    let own = || BLOB_STORE.to_owned();
+
+    assert_eq!(storage().await, CanaryStorage::Freed { store: own() });
+    nexus.remove_compaction_task();
+    assert_eq!(storage().await, CanaryStorage::NotFreed { store: own() });
+    nexus.keep_canaries_in_default_store();
+    assert_eq!(storage().await, CanaryStorage::NotFreed { store: "default".into() });
+    nexus.set_read_only_mode();
+    assert_eq!(storage().await, CanaryStorage::SchedulesHidden);
+    nexus.remove_canary_repository();
+    assert_eq!(storage().await, CanaryStorage::NoRepository);
 }

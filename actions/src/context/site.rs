@@ -42,6 +42,11 @@ impl ReadContext {
         }
     }
 
+    /// Either of the two.
+    pub(crate) fn at(&self, site: understudy_core::Site) -> Site<'_> {
+        if site == understudy_core::Site::Local { self.local() } else { self.remote() }
+    }
+
     /// The Ceph of this site.
     pub(crate) fn local_rbd(&self) -> Result<Cli<'_>, StepError> {
         self.pair.storage.rbd().map(Site::local_rbd).ok_or_else(|| StepError::permanent("the pair has no RBD images"))

@@ -11,6 +11,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 use understudy_clients::clock;
+use understudy_clients::nexus::canaries::{BLOB_STORE, is_own_path};
 
 use crate::Site;
 use crate::k8s::pod_shell::Shell;
@@ -46,6 +47,9 @@ for directory; do
         \( -size +0 -o -exec echo '#empty' \; \) -exec cat {} + || exit
 done; echo '#end'"#;
 
+/// The directories of the blob stores that [`DIRECTORIES`] enters.
+const STORES: &str = r#"find "$1" -path "$1/lost+found" -prune -o -type d -name content -print0 -prune && echo '#end'"#;
+
 /// All inodes of the volume, and the free ones.
 const INODES: &str = r#"stat -f -c '%c %d' "$1""#;
 
@@ -53,7 +57,7 @@ const INODES: &str = r#"stat -f -c '%c %d' "$1""#;
 const MINUTES_AT_ONCE: usize = 60;
 
 /// Forty years. BusyBox counts the seconds in 32 bits.
-const MAX_MINUTES: u64 = 21_000_000;
+pub(super) const MAX_MINUTES: u64 = 21_000_000;
 
 const UNEXPECTED: &str = "its blob store is not as expected";
 
@@ -66,7 +70,6 @@ pub(super) struct Searched {
     /// The last directory that is done, in the order of their names.
     until: String,
     with_new_files: BTreeSet<String>,
-    pub has_canary: bool,
 }
 
 impl Searched {
@@ -96,6 +99,8 @@ pub(super) struct BlobStore<'a> {
     /// Older properties files are not read. It is a time of our clock.
     since: Timestamp,
     directories: Vec<String>,
+    /// The directory of each blob store that the search covers.
+    pub stores: Vec<String>,
     done: usize,
     pub searched: Searched,
     /// How many properties files were empty. A snapshot without a sync leaves such files.
@@ -105,23 +110,27 @@ pub(super) struct BlobStore<'a> {
 impl<'a> BlobStore<'a> {
     pub(super) async fn open(site: &Site<'a>, since: Timestamp, searched: Searched) -> Result<Self, String> {
         site.ctx.bundle().and(site.kube()).map_err(|error| error.to_string())?;
-        let mut store = Self { site: site.clone(), since, directories: Vec::new(), done: 0, searched, empty: 0 };
+        let mut store = Self {
+            site: site.clone(),
+            since,
+            directories: Vec::new(),
+            stores: Vec::new(),
+            done: 0,
+            searched,
+            empty: 0,
+        };
         let listed = (|| store.run(DIRECTORIES, &[])).retry(FIRST_RETRIES).await?;
         let rest = store.searched.rest(listed.strip_suffix(END).ok_or(UNEXPECTED)?.split_terminator('\0'));
-        store.directories = rest.into_iter().map(str::to_owned).collect();
+        store.directories = rest.into_iter().filter(|one| !is_in_own_store(one)).map(str::to_owned).collect();
+        let listed = (|| store.run(STORES, &[])).retry(FIRST_RETRIES).await?;
+        let contents = listed.strip_suffix(END).ok_or(UNEXPECTED)?.split_terminator('\0');
+        store.stores = contents.filter_map(|content| content.strip_suffix("/content")).map(str::to_owned).collect();
         Ok(store)
     }
 
     /// How many directories are done, and how many there are.
     pub(super) fn progress(&self) -> (u64, u64) {
         (self.done as u64, self.directories.len() as u64)
-    }
-
-    /// The directory that is searched.
-    pub(super) async fn root(&self) -> Option<String> {
-        let bundle = self.site.ctx.bundle().ok()?;
-        let all = pods::list(self.site.kube().ok()?, &bundle.namespace).await.ok()?;
-        Some(Shell::of(&all, bundle.claim_names())?.path.to_owned())
     }
 
     /// The number of files and directories on the volume.
@@ -142,9 +151,7 @@ impl<'a> BlobStore<'a> {
         let text = (|| self.run(PROPERTIES, some)).retry(RETRIES).await?;
         let mut found = text.strip_suffix(END).and_then(parse).ok_or(UNEXPECTED)?;
         self.empty += text.lines().filter(|line| *line == "#empty").count() as u64;
-        let is_ours = |blob: &Blob| is_canary(&self.site, &blob.repository, &blob.path);
-        self.searched.has_canary |= found.iter().any(is_ours);
-        found.retain(|blob| is_wanted(blob) && !is_ours(blob));
+        found.retain(|blob| is_wanted(blob) && !is_canary(&self.site, &blob.repository, &blob.path));
         if !found.is_empty() && self.searched.fits_a_note() {
             self.searched.with_new_files.extend(some.iter().cloned());
         }
@@ -170,9 +177,14 @@ impl<'a> BlobStore<'a> {
     }
 }
 
+/// Whether `directory` belongs to the canaries' own blob store.
+pub(super) fn is_in_own_store(directory: &impl AsRef<str>) -> bool {
+    directory.as_ref().contains(&format!("/blobs/{BLOB_STORE}/content"))
+}
+
 /// Whether a file is one of the daemon's own.
 pub(super) fn is_canary(site: &Site<'_>, repository: &str, path: &str) -> bool {
-    path.starts_with("understudy/") && site.ctx.nexus().is_ok_and(|nexus| nexus.canary_repository == repository)
+    is_own_path(path) && site.ctx.nexus().is_ok_and(|nexus| nexus.canary_repository == repository)
 }
 
 /// Parses concatenated Java properties files, each of which starts with a comment, and leaves deleted blobs out. `None` if the format is
@@ -283,7 +295,7 @@ mod tests {
 
     #[test]
     fn a_search_resumes_with_the_directories_that_had_new_files_and_those_after_the_last() {
-        let searched = Searched { until: "c".into(), with_new_files: ["a".into()].into(), has_canary: true };
+        let searched = Searched { until: "c".into(), with_new_files: ["a".into()].into() };
 
         assert_eq!(searched.rest(["e", "c", "b", "a", "d"].into_iter()), ["a", "d", "e"]);
         assert_eq!(Searched::default().rest(["b", "a"].into_iter()), ["a", "b"]);

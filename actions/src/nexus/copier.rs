@@ -176,7 +176,6 @@ impl<'a> Copier<'a> {
         &self,
         mut written: BTreeSet<String>,
         began: Timestamp,
-        is_on_volume: bool,
     ) -> Result<BTreeSet<String>, StepError> {
         let App { site, api, .. } = &self.to;
         let mut has_warned = false;
@@ -185,7 +184,7 @@ impl<'a> Copier<'a> {
                 break;
             }
             let since = since_then(api, began.saturating_sub(DEPLOY_WITHIN).unwrap_or(began)).await?;
-            let wanted = Wanted { is_serving: true, is_on_volume, ..since };
+            let wanted = Wanted { is_serving: true, ..since };
             let mut uploads =
                 Uploads::open(site, api, wanted, Searched::default()).await.map_err(failed("list repositories"))?;
             let mut changed = BTreeSet::new();

@@ -55,8 +55,11 @@ impl Known {
         settings: &Nexus,
         sample: &[&str],
     ) -> Result<Identity, NexusError> {
-        if has_any(api, sample).await? == Some(true) {
-            return Ok(Identity::Same);
+        match has_any(api, sample).await? {
+            Some(true) => return Ok(Identity::Same),
+            // An administrator may have removed our repository together with our user.
+            None if !sample.is_empty() => return Ok(Identity::Hidden),
+            Some(false) | None => {}
         }
         let canaries = &settings.canary_repository;
         let listed = unless_refused(api.repositories().await)?;

@@ -156,7 +156,7 @@ async fn copy_all(copier: &Copier<'_>, diverged: Timestamp, mode: Carry) -> Resu
             false => sum.leave(&path, MAY_LACK_VERSIONS)?,
         }
     }
-    for path in copier.keep_deploys(written, began, uploads.searched().is_ok()).await? {
+    for path in copier.keep_deploys(written, began).await? {
         sum.leave(&path, MAY_LACK_VERSIONS)?;
     }
     Ok(sum)

@@ -128,7 +128,6 @@ struct Recovery<'a> {
 struct Missing {
     files: u64,
     bytes: u64,
-    is_on_volume: bool,
 }
 
 impl Recovery<'_> {
@@ -149,7 +148,7 @@ impl Recovery<'_> {
         let differing = sum.left;
         if !is_dry_run {
             self.copy(&missing, &mut sum).await?;
-            self.correct_metadata(&missing, &mut sum).await?;
+            self.correct_metadata(&mut sum).await?;
         }
         let Totals { copied, there, left, list, .. } = sum;
         if !is_dry_run && left > differing {
@@ -234,7 +233,7 @@ impl Recovery<'_> {
                 }
             }
         }
-        Ok(Missing { is_on_volume: uploads.searched().is_ok(), ..missing })
+        Ok(missing)
     }
 
     /// The file if production lacks it; otherwise why it is not copied.
@@ -326,7 +325,7 @@ impl Recovery<'_> {
         Ok(())
     }
 
-    async fn correct_metadata(&self, missing: &Missing, sum: &mut Totals) -> Result<(), StepError> {
+    async fn correct_metadata(&self, sum: &mut Totals) -> Result<(), StepError> {
         let Copier { ctx, from, to } = &self.copier;
         let (began, mut written, mut done) = (clock::timestamp(), BTreeSet::new(), 0);
         // A snapshot gets into its list once it has its own metadata.
@@ -345,7 +344,7 @@ impl Recovery<'_> {
                 ctx.gate.progress(format!("{done} metadata files of Maven are checked"));
             }
         }
-        let unsure = self.copier.keep_deploys(written, began, missing.is_on_volume).await?;
+        let unsure = self.copier.keep_deploys(written, began).await?;
         unsure.iter().try_for_each(|path| sum.leave(path, MAY_LACK_VERSIONS))
     }
 

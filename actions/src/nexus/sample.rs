@@ -34,14 +34,15 @@ const GRACE: Duration = Duration::from_secs(60);
 const RECENT_MS: i64 = 60_000;
 
 /// `$2`: seconds and sample size. `-size` makes `find` read each inode. The blob folders are read in random order, so that a walk
-/// that runs out of time covers others in each drill. Nexus is running, so files come and go.
-/// Its temporary files are of uploads that were under way, and may hold anything.
+/// that runs out of time covers others in each drill. They are `vol-NN`, or from Nexus 3.83 on one for each day. Nexus is running, so
+/// files come and go. Its temporary files are of uploads that were under way, and may hold anything. Canaries are not sampled.
 const WALK: &str = r##"cd "$1" || exit
 seconds=${2% *} most=${2#* }
 for tool in find awk timeout; do command -v $tool >/dev/null || { echo "the image has no $tool" >&2; exit 1; }; done
 export LC_ALL=C; set -f; IFS='
 '
-folders=$(timeout "$seconds" find . -xdev -path '*/content/*' -prune -print 2>/dev/null |
+folders=$(timeout "$seconds" find . -xdev -path '*/content/[0-9][0-9][0-9][0-9]/??/??' -prune -print -o \
+  -path '*/content/*' ! -path '*/content/[0-9][0-9][0-9][0-9]' ! -path '*/content/[0-9][0-9][0-9][0-9]/??' -prune -print 2>/dev/null |
   awk 'BEGIN { srand() } { print rand(), $0 }' | sort | cut -d' ' -f2-)
 { timeout "$seconds" find . $folders -xdev -path '*/content' -prune -o \( -size +0 -o -name '*.properties' \) -print
   [ $? -gt 1 ] || echo '#end'; } 2>&1 | awk -v most="$most" '
@@ -49,7 +50,7 @@ folders=$(timeout "$seconds" find . -xdev -path '*/content/*' -prune -print 2>/d
   /find: / { if (!/No such file|Permission denied/ && errors++ == 0) print "#error " $0; next }
   /^#end$/ { whole = 1; next }
   { files++ }
-  /\/content\/.*\.properties$/ && !/\/tmp\$|\/content\/tmp\// { n = ++blobs; if (n > most) n = int(rand() * blobs) + 1; if (n <= most) kept[n] = $0 }
+  /\/content\/.*\.properties$/ && !/\/tmp\$|\/content\/tmp\/|\/blobs\/understudy-canaries\// { n = ++blobs; if (n > most) n = int(rand() * blobs) + 1; if (n <= most) kept[n] = $0 }
   END { print "#walked", files + 0, blobs + 0, errors + 0, whole + 0; for (n in kept) print kept[n] }' |
 while read -r line; do
   case $line in "#"*) echo "$line";; *) echo "#blob $line"; cat "$line" 2>/dev/null; echo;; esac

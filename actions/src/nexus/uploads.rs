@@ -34,14 +34,12 @@ pub struct Wanted {
     pub repository: Option<String>,
     /// Whether users work on this Nexus.
     pub is_serving: bool,
-    /// Whether the blobs are known to be on the volume. Otherwise a canary among them must show that.
-    pub is_on_volume: bool,
 }
 
 impl Wanted {
     /// All between two times, where the clocks may be taken as equal.
     pub fn between(since: Timestamp, until: Timestamp) -> Self {
-        Self { since, created: since..=until, repository: None, is_serving: false, is_on_volume: false }
+        Self { since, created: since..=until, repository: None, is_serving: false }
     }
 }
 
@@ -79,7 +77,7 @@ impl<'a> Uploads<'a> {
         api: &'a NexusApi,
         wanted: Wanted,
     ) -> Result<Self, NexusError> {
-        let site = if site == understudy_core::Site::Local { ctx.local() } else { ctx.remote() };
+        let site = ctx.at(site);
         Self::open(&site, api, wanted, Searched::default()).await
     }
 
@@ -149,24 +147,13 @@ impl<'a> Uploads<'a> {
             file_size: size,
             ..Asset::default()
         };
-        match store.next(is_wanted).await? {
-            // The canary probe uploads all the time.
-            None if !store.searched.has_canary && !self.wanted.is_on_volume => {
-                Err("its blob store is not on the volume of Nexus".into())
-            }
-            found => Ok(found.map(|blobs| blobs.into_iter().map(of_blob).collect())),
-        }
+        Ok(store.next(is_wanted).await?.map(|blobs| blobs.into_iter().map(of_blob).collect()))
     }
 
-    /// After the search, Nexus lists the repositories of other blob stores itself.
+    /// After the search, Nexus lists the repositories of the blob stores that it has not covered.
     async fn next_page_outside(&mut self) -> Result<Option<Vec<Asset>>, NexusError> {
         let Ok(store) = &self.store else { return Ok(None) };
-        // Without a pod, only a relative path is known to be on the volume.
-        let outside = match self.api.repositories_outside(store.root().await.as_deref().unwrap_or(".")).await {
-            // `preflight` reports that the blob stores are unknown.
-            Err(error) if error.is_refused_login() => return Ok(None),
-            outside => outside?,
-        };
+        let outside = self.api.repositories_outside(&store.stores).await?;
         self.list.repositories.retain(|name| outside.contains(name));
         if !self.list.repositories.is_empty() {
             self.store =

@@ -3,8 +3,8 @@
 use understudy_config::CheckResult;
 use understudy_core::{HealthQuery, Site, VOLUME_SHORT_PERCENT};
 
-use crate::ReadContext;
 use crate::nexus::health;
+use crate::{ReadContext, sites};
 
 pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let site = ctx.active_site();
@@ -12,7 +12,10 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let Some(claim) = health::read(ctx, query).await.claim else { return Vec::new() };
     let found = match claim.free {
         Some(free) if free.percent() >= VOLUME_SHORT_PERCENT => CheckResult::ok(free.describe(site)),
-        Some(free) => CheckResult::warning(format!("{}. {}", free.describe(site), claim.how_to_enlarge(site))),
+        Some(free) => {
+            let remedy = claim.how_to_make_room(site, sites::canary_space(ctx, Site::Remote).await);
+            CheckResult::warning(format!("{}. {remedy}", free.describe(site)))
+        }
         None => CheckResult::skipped(format!(
             "a full volume would get no warning: `stat -f` must work in the pod of Nexus at {site}, with the right pods/exec"
         )),

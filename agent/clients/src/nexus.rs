@@ -7,6 +7,7 @@
 //! memory. Start reading at [`NexusApi`].
 
 pub mod assets;
+pub mod canaries;
 mod checks;
 pub mod copy;
 pub mod fuzzing;
@@ -40,12 +41,16 @@ use crate::text::brief;
 
 pub use self::checks::{NamedChecks, SystemCheck};
 pub use self::refusal::{AT_LIMIT, NO_EULA, causes_of_refused_upload, is_at_limit, lacks_eula};
+pub use self::stores::is_store_at;
 
 /// Limit of a small request. Healthy answers take up to 40 ms; with a hung disk there is none.
 const CALL_WITHIN: Duration = Duration::from_secs(10);
 
 /// Enough for a list of some thousand repositories or assets, each of less than 2 KiB.
-const MAX_LIST: usize = 8 * 1024 * 1024;
+pub const MAX_LIST: usize = 8 * 1024 * 1024;
+
+/// For a file that is read into memory. A `maven-metadata.xml` of this size has 200,000 versions.
+const MAX_CONTENT: usize = 8 * 1024 * 1024;
 
 /// This many bytes of a download are kept, in case it is an error message.
 const MAX_REFUSAL: usize = 4096;
@@ -253,6 +258,13 @@ pub struct BlobStore {
     /// `File`, `Group`, `S3` and others.
     #[serde(rename = "type")]
     pub sort: String,
+}
+
+impl BlobStore {
+    /// Whether it is in a cloud service.
+    pub fn is_remote(&self) -> bool {
+        !matches!(self.sort.as_str(), "File" | "Group")
+    }
 }
 
 /// Metadata of the file at a path.
@@ -467,7 +479,7 @@ impl NexusApi {
     /// The content of the small file `REPOSITORY/PATH`.
     pub async fn content(&self, artifact: &str) -> Result<Bytes, NexusError> {
         let request = self.of_artifact(Method::GET, artifact);
-        let answer = self.endpoint.call(request, MAX_ANSWER).await.map_err(|error| broken(error, artifact))?;
+        let answer = self.endpoint.call(request, MAX_CONTENT).await.map_err(|error| broken(error, artifact))?;
         Ok(self.checked(artifact, answer).await?.body)
     }
 

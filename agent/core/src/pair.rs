@@ -102,6 +102,7 @@ impl Pair<'_> {
             Event::HistoryRead { reading, .. } => context.read_history(reading),
             Event::PoolRead { pool, .. } => context.read_pool(pool),
             Event::HealthRead { site, started_ms, reading, .. } => context.read_health(site, started_ms, *reading),
+            Event::AccountRead { site, fault, .. } => context.read_account(site, fault),
             Event::PointsMeasured { from, to, bytes, .. } => context.points_measured(from, to, bytes),
             Event::CopyCompared { results, .. } => context.copy_compared(results),
             Event::CopyRepaired { written_bytes, problem, .. } => context.copy_repaired(written_bytes, problem),

@@ -1,16 +1,16 @@
-//! Creates the daemon's user in Nexus, and the repository for its canaries.
+//! Creates the daemon's user in Nexus, and calls Nexus as an administrator.
 //!
 //! The administrator's login is given or found in the cluster, and is never stored. Start reading at `find_login`.
 
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, bail, ensure};
 use http::{Method, StatusCode};
 use secrecy::{ExposeSecret as _, SecretString};
 use serde_json::{Value, json};
 use understudy_clients::clock::wall_ms;
-use understudy_clients::http::{Endpoint, MAX_ANSWER, Reach};
-use understudy_clients::nexus::NODE;
+use understudy_clients::http::{Answer, Endpoint, MAX_ANSWER, Reach};
+use understudy_clients::nexus::{MAX_LIST, NODE, WRITABLE};
 use understudy_config::Place;
 
 use crate::folder::Folder;
@@ -126,28 +126,12 @@ fn now_s() -> u64 {
     wall_ms().unsigned_abs() / 1000
 }
 
-/// The blob store for canaries: `default`, or else one of files, which is mirrored with the volume.
-fn blob_store(stores: &Value) -> &str {
-    let all = stores.as_array().into_iter().flatten();
-    let best = all.min_by_key(|store| (store["name"] != "default", store["type"] != "File"));
-    best.and_then(|store| store["name"].as_str()).unwrap_or("default")
-}
-
-/// Creates the repository, and the user with `password`. An existing user is not changed, because a daemon may be using
+/// Creates the user with `password`. An existing user is not changed, because a daemon may be using
 /// its password.
 ///
 /// # Errors
 /// If Nexus refuses, or has the user already.
 pub async fn make(place: &Place, admin: &Login, password: &SecretString) -> Result<()> {
-    let known = call(place, admin, Method::GET, &format!("service/rest/v1/repositories/{CANARIES}"), None).await?.0;
-    if known == StatusCode::NOT_FOUND {
-        let stores = call(place, admin, Method::GET, "service/rest/v1/blobstores", None).await?.1;
-        let repository = json!({
-            "name": CANARIES, "online": true, "raw": { "contentDisposition": "ATTACHMENT" },
-            "storage": { "blobStoreName": blob_store(&stores), "strictContentTypeValidation": false, "writePolicy": "ALLOW" },
-        });
-        post_command(place, admin, "service/rest/v1/repositories/raw/hosted", repository).await?;
-    }
     if has_user(place, admin).await? {
         bail!(
             "Nexus has a user {USER} with another password, or has locked it for 15 minutes after wrong ones: copy the daemon's \
@@ -159,29 +143,33 @@ pub async fn make(place: &Place, admin: &Login, password: &SecretString) -> Resu
         // Only an administrator can set and release the read-only mode, which fences the old site.
         "status": "active", "roles": ["nx-admin"], "password": password.expose_secret(),
     });
-    post_command(place, admin, "service/rest/v1/security/users", user).await
+    Session { place, login: admin }.change(Method::POST, "security/users", Some(user)).await
 }
 
-/// Makes Nexus accept `password` for the daemon's user, which is created if it was deleted.
+/// Makes Nexus accept `password` for the daemon's user, which is created if it was deleted, and enabled if it was disabled.
 ///
 /// # Errors
 /// If Nexus refuses.
 pub async fn restore(place: &Place, admin: &Login, password: &SecretString) -> Result<()> {
-    if !has_user(place, admin).await? {
-        return make(place, admin, password).await;
+    let nexus = Session { place, login: admin };
+    let Some(mut user) = find_user(place, admin).await? else { return make(place, admin, password).await };
+    if user["status"].as_str().is_some_and(|status| status != "active") {
+        user["status"] = json!("active");
+        nexus.change(Method::PUT, &format!("security/users/{USER}"), Some(user)).await?;
     }
-    let path = format!("service/rest/v1/security/users/{USER}/change-password");
-    let (status, answer) = call(place, admin, Method::PUT, &path, Some(password.expose_secret().into())).await?;
-    if !status.is_success() {
-        bail!("Nexus refuses {path} with {status}: {answer}");
-    }
-    Ok(())
+    nexus
+        .change(Method::PUT, &format!("security/users/{USER}/change-password"), Some(password.expose_secret().into()))
+        .await
 }
 
 async fn has_user(place: &Place, admin: &Login) -> Result<bool> {
+    Ok(find_user(place, admin).await?.is_some())
+}
+
+async fn find_user(place: &Place, admin: &Login) -> Result<Option<Value>> {
     let users =
         call(place, admin, Method::GET, &format!("service/rest/v1/security/users?userId={USER}"), None).await?.1;
-    Ok(users.as_array().is_some_and(|users| users.iter().any(|user| user["userId"] == USER)))
+    Ok(users.as_array().and_then(|users| users.iter().find(|user| user["userId"] == USER)).cloned())
 }
 
 /// Whether Nexus accepts this password for the daemon's user. Nexus also locks a name that it does not know. So `admin` looks for the
@@ -205,21 +193,95 @@ pub(crate) async fn takes(
     Ok(may_try && guess(place, &login, folder, USER).await?)
 }
 
-async fn post_command(place: &Place, admin: &Login, path: &str, body: Value) -> Result<()> {
-    let (status, message) = call(place, admin, Method::POST, path, Some(body)).await?;
-    if !status.is_success() {
-        bail!("Nexus refuses {path} with {status}: {message}");
-    }
-    Ok(())
+/// Forgets that Nexus has refused the password of the daemon's user, which it accepts again.
+pub(crate) fn forget_refusals(folder: &Folder) -> Result<()> {
+    let known = std::fs::read_to_string(folder.path.join(REFUSED)).unwrap_or_default();
+    let others = known.lines().filter(|line| line.split_once(' ').is_none_or(|(_, source)| source != USER));
+    folder.renew(REFUSED, &others.flat_map(|line| [line, "\n"]).collect::<String>())
 }
 
-pub(crate) async fn call(
+/// Whether Nexus accepts `login`, and shows it what only an administrator may read.
+pub(crate) async fn is_administrator(place: &Place, login: &Login) -> Result<bool> {
+    Ok(call(place, login, Method::GET, NODE, None).await?.0.is_success())
+}
+
+/// Why Nexus takes no writes, if so.
+pub(crate) async fn why_down(place: &Place) -> Option<String> {
+    let asked = async {
+        let endpoint = Endpoint::open(Reach::from(place), WITHIN)?;
+        let status = endpoint.call(endpoint.request_below(Method::GET, WRITABLE, &[]), MAX_ANSWER).await?.status;
+        ensure!(status.is_success(), "status/writable answers {status}");
+        Ok(())
+    };
+    asked.await.err().map(|error| format!("{error:#}"))
+}
+
+/// A Nexus, and the login for it.
+#[derive(Clone, Copy)]
+pub(crate) struct Session<'a> {
+    pub place: &'a Place,
+    pub login: &'a Login,
+}
+
+impl Session<'_> {
+    pub async fn call(&self, method: Method, path: &str, body: Option<Value>) -> Result<(StatusCode, Value)> {
+        call(self.place, self.login, method, path, body).await
+    }
+
+    /// The same for a path of the REST API.
+    pub async fn rest(&self, method: Method, path: &str, body: Option<Value>) -> Result<(StatusCode, Value)> {
+        self.call(method, &format!("service/rest/v1/{path}"), body).await
+    }
+
+    /// A list or an object of the REST API.
+    pub async fn read(&self, path: &str) -> Result<Value> {
+        let (status, answer) = self.rest(Method::GET, path, None).await?;
+        ensure!(status.is_success() && !answer.is_string(), "Nexus refuses {path} with {status}: {answer}");
+        Ok(answer)
+    }
+
+    /// Changes something by the REST API. Deleting what is missing is no error.
+    pub async fn change(&self, method: Method, path: &str, body: Option<Value>) -> Result<()> {
+        let is_deletion = method == Method::DELETE;
+        let (status, answer) = self.rest(method, path, body).await?;
+        let is_done = status.is_success() || is_deletion && status == StatusCode::NOT_FOUND;
+        ensure!(is_done, "Nexus refuses {path} with {status}: {answer}");
+        Ok(())
+    }
+
+    /// Calls a method of `coreui_Task`. Only this endpoint of the web UI can create and remove a task in every release.
+    pub async fn tasks(&self, method: &str, data: Value) -> Result<Value> {
+        let call = json!({ "action": "coreui_Task", "method": method, "data": data, "type": "rpc", "tid": 1 });
+        let (status, mut answer) = self.call(Method::POST, "service/extdirect", Some(call)).await?;
+        ensure!(
+            answer["result"]["success"] == true,
+            "Nexus refuses to {method} a task by service/extdirect with {status}: {}",
+            answer["result"]["message"].as_str().unwrap_or("its web UI may be disabled, or blocked by a proxy")
+        );
+        Ok(answer["result"]["data"].take())
+    }
+
+    /// The text of the small file `REPOSITORY/PATH`, if Nexus serves it.
+    pub async fn download(&self, artifact: &str) -> Option<String> {
+        let answer = send(self.place, self.login, Method::GET, &format!("repository/{artifact}"), None).await.ok()?;
+        String::from_utf8(answer.body.to_vec()).ok().filter(|_| answer.status.is_success())
+    }
+}
+
+async fn call(
     place: &Place,
     login: &Login,
     method: Method,
     path: &str,
     body: Option<Value>,
 ) -> Result<(StatusCode, Value)> {
+    let answer = send(place, login, method, path, body).await?;
+    let text = || String::from_utf8_lossy(&answer.body).chars().take(200).collect::<String>();
+    Ok((answer.status, serde_json::from_slice(&answer.body).unwrap_or_else(|_| text().into())))
+}
+
+/// A body that is a string is sent as text.
+async fn send(place: &Place, login: &Login, method: Method, path: &str, body: Option<Value>) -> Result<Answer> {
     let (path, query) = path.split_once('?').unwrap_or((path, ""));
     let query: Vec<(&str, &str)> = query.split('&').filter_map(|pair| pair.split_once('=')).collect();
     let endpoint = Endpoint::open(Reach::from(place), WITHIN).context("Nexus cannot be called")?;
@@ -230,10 +292,7 @@ pub(crate) async fn call(
         None => {}
     }
     let request = request.basic_auth(&login.user, Some(login.password.expose_secret()));
-    let answer = endpoint.call(request, MAX_ANSWER).await?;
-    let text = || String::from_utf8_lossy(&answer.body).chars().take(200).collect::<String>();
-    let message = serde_json::from_slice(&answer.body).unwrap_or_else(|_| text().into());
-    Ok((answer.status, message))
+    Ok(endpoint.call(request, MAX_LIST).await?)
 }
 
 #[cfg(test)]
@@ -292,15 +351,6 @@ mod tests {
 
         assert_eq!(logins.load(Ordering::Relaxed), 1, "that of the administrator");
         assert!(locked.to_string().contains("15 minutes"), "{locked}");
-    }
-
-    #[test]
-    fn canaries_go_to_a_blob_store_that_exists() {
-        let store = |name: &str, kind: &str| json!({ "name": name, "type": kind });
-
-        assert_eq!(blob_store(&json!([store("a", "File"), store("default", "File")])), "default");
-        assert_eq!(blob_store(&json!([store("a", "S3"), store("b", "File")])), "b");
-        assert_eq!(blob_store(&json!("forbidden")), "default");
     }
 
     fn secret(name: &str) -> Value {

@@ -6,6 +6,7 @@
 
 pub mod account;
 pub mod ask;
+mod canaries;
 mod ceph;
 mod cluster;
 mod direct;
@@ -145,6 +146,8 @@ pub struct Output {
     pub settings: PathBuf,
     /// What the user still has to do, one sentence for each item.
     pub missing: Vec<String>,
+    /// Whether Nexus serves users at the site of the daemon, so that there is no failover to check.
+    pub serves_here: bool,
 }
 
 /// Reads both sites, creates accounts and permissions if requested, and writes the files. Progress goes to `say`, line
@@ -232,8 +235,14 @@ pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, show: &dyn Fn(
     let admin = account::find_login(&place, wanted.login.take(), &parts.secrets, &folders[0]).await?;
     // A restored Nexus needs this Secret for its password, even if no object refers to it.
     admin.iter().filter_map(|admin| admin.secret.as_deref()).for_each(|name| parts.keep_secret(name));
-    nexus_password(&folders, &format!("secrets/nexus{suffix}"), &place, admin, wanted.apply, &mut missing, show)
-        .await?;
+    let login =
+        nexus_password(&folders, &format!("secrets/nexus{suffix}"), &place, admin, wanted.apply, &mut missing, show)
+            .await?;
+    if let Some(login) = login.filter(|_| wanted.apply) {
+        let volume = canaries::volume(&active, &workload, &parts);
+        let nexus = account::Session { place: &place, login: &login };
+        canaries::Canaries { nexus, repository: account::CANARIES, volume, show }.set_up(&folders[0]).await?;
+    }
     exports_key(&folders)?;
     let mut settings = wanted.settings(resource, place.url.clone(), &route);
     settings.images = parts.volumes.iter().map(workload::Volume::spec).collect();
@@ -271,7 +280,7 @@ pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, show: &dyn Fn(
     missing.extend(mirror::guide(&sites, &wanted, &parts, show).await?);
     missing.sort();
     missing.dedup();
-    Ok(Output { settings: folders[1].path.join(SETTINGS), missing })
+    Ok(Output { settings: folders[1].path.join(SETTINGS), missing, serves_here: false })
 }
 
 async fn choose_takeover(workload: &Workload, parts: &Parts, standby: Option<&Site>, show: &dyn Fn(&str)) -> Takeover {
@@ -495,6 +504,8 @@ fn leave_endpoint(route: &Route, wanted: &InitOptions) -> Result<()> {
 }
 
 /// The password of the daemon's user in Nexus: the existing one if Nexus accepts it, or else a new one.
+///
+/// Returns a login with the rights of an administrator, if there is one.
 async fn nexus_password(
     folders: &[Folder; 2],
     file: &str,
@@ -503,22 +514,23 @@ async fn nexus_password(
     apply: bool,
     missing: &mut Vec<String>,
     show: &dyn Fn(&str),
-) -> Result<()> {
+) -> Result<Option<Login>> {
     let known = folders.iter().find_map(|folder| std::fs::read_to_string(folder.path.join(file)).ok());
     let known = known.map(SecretString::from);
     if let Some(known) = &known
         && account::takes(place, known, admin.as_ref(), &folders[0]).await?
     {
-        return folders.iter().try_for_each(|folder| folder.renew(file, known.expose_secret()));
+        folders.iter().try_for_each(|folder| folder.renew(file, known.expose_secret()))?;
+        return Ok(admin.or(Some(Login { user: account::USER.into(), password: known.clone(), secret: None })));
     }
     let password = known.unwrap_or_else(new_secret);
     // Save it before sending it: if the response is lost, the next run finds that Nexus accepts it.
     folders.iter().try_for_each(|folder| folder.renew(file, password.expose_secret()))?;
-    match admin.filter(|_| apply) {
+    match admin.as_ref().filter(|_| apply) {
         Some(admin) => {
-            account::make(place, &admin, &password).await?;
-            let from = admin.secret.map_or(String::new(), |name| format!(", whose password the Secret {name} has"));
-            show(&format!("made         user {} and repository dr-canary in Nexus, as {}{from}", account::USER, admin.user));
+            account::make(place, admin, &password).await?;
+            let from = admin.secret.as_ref().map_or(String::new(), |name| format!(", whose password the Secret {name} has"));
+            show(&format!("made         user {} in Nexus, as {}{from}", account::USER, admin.user));
         }
         None => missing.push(format!(
             "the user {} in Nexus, with the role nx-admin and the password in {file}: use --apply with --admin USER=PASSWORD-FILE. \
@@ -526,7 +538,7 @@ async fn nexus_password(
             account::USER
         )),
     }
-    Ok(())
+    Ok(admin)
 }
 
 /// The key that encrypts exported objects. An existing key is kept, or the stored exports would become unreadable.

@@ -55,7 +55,7 @@ pub async fn set_up(
         write(folder, &Settings { here: access.name.clone(), ..settings.clone() }, &wanted, route.key.as_ref(), show)?;
     }
     leave_endpoint(&route, &wanted)?;
-    Ok(Output { settings: folders[1].path.join("understudy.yaml"), missing })
+    Ok(Output { settings: folders[1].path.join("understudy.yaml"), missing, serves_here: false })
 }
 
 #[cfg(test)]

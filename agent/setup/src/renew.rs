@@ -1,17 +1,21 @@
 //! `init --renew`: makes the accounts of an installed daemon work again, in its own directory.
 //!
-//! It replaces only the tokens in the kubeconfigs, the keyrings, and the addresses of Ceph's monitors. Every other address, the settings,
-//! the exported objects and the files in `secrets/` stay as they are. Start reading at [`renew`].
+//! In that directory it replaces only the tokens in the kubeconfigs, the keyrings, and the addresses of Ceph's monitors. Every other
+//! address, the settings, the exported objects and the files in `secrets/` stay as they are. In the Nexus that serves users it restores
+//! the daemon's user, repository, blob store and task. Start reading at [`renew`].
 
 use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::Value;
 use understudy_clients::rbd::monitors::mon_host;
-use understudy_config::{Cluster, Config, RouteTarget};
+use understudy_config::{Cluster, Config, Nexus, Pair, Place, RouteTarget, SecretRef};
 
+use crate::account::{Login, Session};
+use crate::canaries::{self, Canaries};
 use crate::ceph::fsid;
 use crate::folder::Folder;
 use crate::site_accounts::Accounts;
 use crate::sites::Site;
+use crate::workload::Workload;
 use crate::{InitOptions, Output, account, workload};
 
 const AUTHORITY: &str = "certificate-authority-data";
@@ -50,48 +54,111 @@ pub async fn renew(wanted: InitOptions, show: &dyn Fn(&str)) -> Result<Output> {
     let namespaces: Vec<String> = failing_over.filter_map(|pair| pair.namespace.clone()).collect();
     let (mut active, mut standby) = futures::try_join!(Site::open(&wanted.active), Site::open(&wanted.standby))?;
     active.refuse_same(&standby).await?;
-    let mut missing = Vec::new();
+    let (mut missing, mut serves_here) = (Vec::new(), false);
     for pair in config.pairs.iter().filter(|pair| pair.purpose().is_failover()) {
-        let title = format!("{}/{}", pair.namespace.as_deref().unwrap_or_default(), pair.name);
-        let mut all = workload::all(&active.cluster, Some(&title)).await?;
-        let is_named = |one: &workload::Workload| Some(&one.namespace) == pair.namespace.as_ref();
-        let position =
-            all.iter().position(|one| is_named(one) && one.name == pair.name).or(all.iter().position(is_named));
-        let workload = all.swap_remove(position.with_context(|| {
-            format!("{} has no Nexus of {}: name the site where it runs with --active", active.name, pair.name)
-        })?);
-        let volumes = workload.parts(&active.cluster).await.map(|parts| parts.volumes).unwrap_or_default();
+        // After a failover Nexus may exist at both sites, or only at the one that is named as the standby.
+        let found = futures::try_join!(find_workload(&active, pair), find_workload(&standby, pair))?;
+        let (site, workload) = match &found {
+            (Some(workload), _) => (&active, workload),
+            (None, Some(workload)) => (&standby, workload),
+            (None, None) => {
+                bail!("neither {} nor {} has the Nexus of {}: start it first", names[0], names[1], pair.name)
+            }
+        };
+        let volumes = workload.parts(&site.cluster).await.map(|parts| parts.volumes).unwrap_or_default();
         futures::try_join!(active.find_ceph(volumes.first()), standby.find_ceph(volumes.first()))?;
-        let mut accounts = Accounts::of(&[&active, &standby], &workload)?;
+        let mut accounts = Accounts::of(&[&active, &standby], workload)?;
         accounts.allow_route(&standby.name, &pair.route.iter().filter_map(dns_endpoint).collect());
-        accounts.join(&workload, &namespaces).await?;
+        accounts.join(workload, &namespaces).await?;
         accounts.make(show).await?;
         for site in [&active, &standby] {
             renew_token(site, &accounts.kubeconfig(site, &config.site).await?, &folder).await?;
             missing.extend(renew_ceph(site, &folder, show).await?);
         }
-        let Some((nexus, login)) = pair.nexus.as_ref().and_then(|nexus| Some((nexus, nexus.credentials.as_ref()?)))
-        else {
-            continue;
-        };
-        let password = login.password.read()?;
-        let place = if active.name == config.site { &nexus.standby } else { &nexus.primary };
-        if login.user != account::USER || account::takes(place, &password, None, &folder).await? {
-            continue;
-        }
-        let secrets = workload.parts(&active.cluster).await?.secrets;
-        match account::find_login(place, wanted.login.clone(), &secrets, &folder).await? {
-            Some(admin) => {
-                account::restore(place, &admin, &password).await?;
-                show(&format!("made         user {} in Nexus, with the password that the daemon has", account::USER));
+        let Some(nexus) = pair.nexus.as_ref().filter(|nexus| nexus.credentials.is_some()) else { continue };
+        let mut obstacles = Vec::new();
+        for (site, workload) in [(&active, &found.0), (&standby, &found.1)] {
+            let Some(workload) = workload else { continue };
+            let is_here = site.name == config.site;
+            let place = if is_here { &nexus.standby } else { &nexus.primary };
+            // The Nexus that serves users is the one that takes writes, whichever site `--active` names.
+            if let Some(why) = account::why_down(place).await {
+                obstacles.push(format!("at {}, {why}", site.name));
+                continue;
             }
-            None => missing
-                .push("an administrator of Nexus, to restore the daemon's user: use --admin USER=PASSWORD-FILE".into()),
+            serves_here |= is_here;
+            show(&format!("Nexus        takes writes at {}", site.name));
+            let in_nexus = InNexus { site, workload, place, nexus, folder: &folder, show };
+            missing.extend(in_nexus.renew(wanted.login.clone()).await?);
+        }
+        if obstacles.len() == found.0.iter().chain(&found.1).count() {
+            missing.push(format!(
+                "a Nexus that takes writes, to check the daemon's user, repository and task in it: {}",
+                obstacles.join("; ")
+            ));
         }
     }
     missing.sort();
     missing.dedup();
-    Ok(Output { settings, missing })
+    Ok(Output { settings, missing, serves_here })
+}
+
+/// The Nexus of `pair` at `site`, if it exists there.
+async fn find_workload(site: &Site, pair: &Pair) -> Result<Option<Workload>> {
+    let title = format!("{}/{}", pair.namespace.as_deref().unwrap_or_default(), pair.name);
+    let mut all = workload::all(&site.cluster, Some(&title)).await?;
+    all.retain(|one| Some(&one.namespace) == pair.namespace.as_ref());
+    Ok(all.into_iter().min_by_key(|one| one.name != pair.name))
+}
+
+/// What the daemon has in the Nexus at one site.
+struct InNexus<'a> {
+    site: &'a Site,
+    workload: &'a Workload,
+    place: &'a Place,
+    nexus: &'a Nexus,
+    folder: &'a Folder,
+    show: &'a dyn Fn(&str),
+}
+
+impl InNexus<'_> {
+    /// Restores the user, the repository, the blob store and the task. Returns what is missing for that.
+    ///
+    /// - `given`: the login of `--admin`.
+    async fn renew(&self, given: Option<Login>) -> Result<Option<String>> {
+        let Self { site, workload, place, nexus, folder, show } = *self;
+        let Some(credentials) = &nexus.credentials else { return Ok(None) };
+        let own = Login { user: credentials.user.clone(), password: credentials.password.read()?, secret: None };
+        let is_made_by_init = own.user == account::USER;
+        let is_refused = is_made_by_init && !account::takes(place, &own.password, None, folder).await?;
+        let parts = workload.parts(&site.cluster).await?;
+        let is_own_enough = given.is_none() && !is_refused && account::is_administrator(place, &own).await?;
+        let admin = match is_own_enough {
+            true => Some(own.clone()),
+            false => account::find_login(place, given, &parts.secrets, folder).await?,
+        };
+        let Some(admin) = admin else {
+            let what = if is_refused { "restore the daemon's user" } else { "check the daemon's repository and task" };
+            return Ok(Some(format!("an administrator of Nexus, to {what}: use --admin USER=PASSWORD-FILE")));
+        };
+        if is_refused {
+            account::restore(place, &admin, &own.password).await?;
+            account::forget_refusals(folder)?;
+            show(&format!("made         user {} in Nexus, with the password that the daemon has", account::USER));
+            end_pause_of_logins(&credentials.password, show);
+        }
+        let (repository, volume) = (&nexus.canary_repository, canaries::volume(site, workload, &parts));
+        Canaries { nexus: Session { place, login: &admin }, repository, volume, show }.set_up(folder).await?;
+        Ok(None)
+    }
+}
+
+/// A daemon whose login was refused tries again only after half an hour, or when the file of its password has changed.
+fn end_pause_of_logins(password: &SecretRef, show: &dyn Fn(&str)) {
+    if let SecretRef::File(path) = password {
+        drop(std::fs::File::open(path).and_then(|file| file.set_modified(std::time::SystemTime::now())));
+    }
+    show("             a daemon on another machine or in a pod logs in again after `understudy reload`");
 }
 
 pub(crate) fn dns_endpoint(target: &RouteTarget) -> Option<&str> {

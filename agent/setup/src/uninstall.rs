@@ -13,13 +13,14 @@ mod snapshots;
 use std::path::Path;
 
 use anyhow::{Context as _, Result, bail};
+use understudy_actions::canary_files;
 use understudy_clients::rbd::mirroring::default_interval;
 use understudy_config::{Config, Pair, Place};
 
 use self::objects::Inventory;
 pub use self::plan::Plan;
 use self::plan::{Action, Change, Subject};
-use crate::account::{self, Login};
+use crate::account::{self, Login, Session};
 use crate::ceph::CLIENT;
 use crate::folder::Folder;
 use crate::sites::Site;
@@ -70,7 +71,7 @@ impl Removal {
         let mut nexus = None;
         if let Some(settings) = &pair.nexus {
             let place = if active.name == config.site { &settings.standby } else { &settings.primary };
-            if let Some(why) = nexus::why_down(place).await {
+            if let Some(why) = account::why_down(place).await {
                 return Ok(Err(format!(
                     "Nexus at {} does not work, so the recovery points may be needed: {why}",
                     active.name
@@ -105,6 +106,20 @@ impl Removal {
         Ok(Ok(Self { sites: [active, standby], subject, nexus }))
     }
 
+    fn session(&self) -> Result<Session<'_>> {
+        self.nexus.as_ref().map(|(place, login)| Session { place, login }).context("the pair has no Nexus")
+    }
+
+    fn volume(&self) -> Option<canary_files::Volume> {
+        let Subject { namespace, claims, .. } = &self.subject;
+        let client = self.sites[0].cluster.client();
+        (!claims.is_empty()).then(|| canary_files::Volume {
+            client,
+            namespace: namespace.clone(),
+            claims: claims.clone(),
+        })
+    }
+
     /// The API servers of both sites.
     pub fn clients(&self) -> [kube::Client; 2] {
         self.sites.each_ref().map(|site| site.cluster.client())
@@ -121,8 +136,8 @@ impl Removal {
         let clusters = [clusters.0, clusters.1];
         let others = rights::other_users(&clusters, subject);
         images::survey(sites, subject, others.is_empty(), &mut plan).await?;
-        if let Some((place, admin)) = &self.nexus {
-            nexus::survey(place, admin, &mut plan).await?;
+        if let Ok(session) = self.session() {
+            nexus::survey(session, &mut plan).await?;
         }
         for (n, (site, cluster)) in sites.iter().zip(&clusters).enumerate() {
             objects::survey(n, cluster, subject, others.is_empty(), &mut plan);
@@ -163,10 +178,10 @@ impl Removal {
                 let [source, copy] = [self.sites[0].ceph()?, self.sites[1].ceph()?];
                 snapshots::Mirror { source, copy, image, show }.clean(snapshots, keys).await
             }
-            Action::DeleteInNexus(path) => {
-                let (place, admin) = self.nexus.as_ref().context("the pair has no Nexus")?;
-                nexus::delete(place, admin, path).await
-            }
+            Action::DeleteInNexus(path) => self.session()?.change(http::Method::DELETE, path, None).await,
+            Action::DeleteTask(id) => nexus::delete_task(self.session()?, id).await,
+            Action::FreeCanaries => nexus::free_canaries(self.session()?, self.volume(), show).await,
+            Action::DeleteBlobStore => nexus::delete_store(self.session()?, self.volume(), show).await,
             Action::Delete { path, object } => objects::delete(site, path, object).await,
             Action::Merge { path, change } => site.cluster.merge(path, change).await.map(drop),
             Action::Apply(object) => site.cluster.apply(object).await,

@@ -53,6 +53,12 @@ pub async fn init(mut wanted: Init, config: &Path, json: bool) -> Outcome {
         return finish(Exit::NotWell, Vec::new());
     }
     let mut loaded = loaded.map_err(|error| Failure::new(Exit::Usage, error))?;
+    if made.serves_here {
+        line(
+            "\nNexus runs at the site of this daemon, so there is no failover to check. `understudy status` shows what to do next.",
+        );
+        return finish(Exit::Done, Vec::new());
+    }
     if is_renewal {
         follow_images(&mut loaded)?;
     }

@@ -31,6 +31,9 @@ messages! {
     alert_no_standby(site): "the service at {site} has no standby", "{site} 的服务没有可用的备用站点";
     alert_pool_space(site): "the pool at {site} may be short of room", "{site} 的存储池可能空间不足";
     alert_volume_space(site): "the volume of Nexus at {site} is nearly full", "{site} 的 Nexus 卷即将写满";
+    alert_canaries(site): "old canaries fill the volume of Nexus at {site}", "旧的测试文件正在占满 {site} 的 Nexus 卷";
+    alert_login(site): "Nexus at {site} refuses the daemon's user", "{site} 的 Nexus 拒绝守护进程的用户登录";
+    alert_repository(site): "Nexus at {site} lacks the repository for the canaries", "{site} 的 Nexus 缺少存放测试文件的仓库";
     alert_route(site): "the route does not point to the active site {site}", "路由没有指向主用站点 {site}";
     alert_probe(probe): "probe {probe} has found a problem that will cause an outage", "探测 {probe} 发现了即将导致故障的问题";
     alert_cancelled: "a run was cancelled", "一次运行已被取消";
@@ -83,6 +86,9 @@ fn headline(alert: &Alert, language: Language) -> String {
         Problem::NoStandby => language.alert_no_standby(site),
         Problem::PoolSpace => language.alert_pool_space(site),
         Problem::VolumeSpace => language.alert_volume_space(site),
+        Problem::GrowingCanaries => language.alert_canaries(site),
+        Problem::RefusedLogin => language.alert_login(site),
+        Problem::MissingRepository => language.alert_repository(site),
         Problem::RouteMismatch => language.alert_route(site),
         Problem::ProbeWarning => language.alert_probe(&alert.subject),
         Problem::CancelledRun => language.alert_cancelled().into(),

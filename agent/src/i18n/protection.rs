@@ -31,6 +31,8 @@ messages! {
     users_not_served(site): "Users are not served at {site}.", "{site} 无法为用户提供服务。";
     is_interrupted: "Meanwhile users cannot upload, or are not served at all.", "在此期间，用户无法上传，或完全无法使用服务。";
     volume_full(site): "The volume of Nexus at {site} has almost no space or inodes left.", "{site} 的 Nexus 卷的空间或 inode 即将耗尽。";
+    login_refused(site, user): "Nexus at {site} refuses the daemon's user {user}: somebody has removed or disabled that user, or changed its password.", "{site} 的 Nexus 拒绝守护进程的用户 {user} 登录：该用户已被删除或禁用，或其密码已被更改。";
+    repository_missing(site, repository): "The repository {repository}, to which the daemon uploads its canaries, is missing in Nexus at {site}.", "{site} 的 Nexus 中缺少仓库 {repository}，守护进程要向其上传测试文件。";
     last_errors: "Last errors of Nexus", "Nexus 最近的错误";
     approval_pending: "An approval request waits for an answer.", "有一项审批请求等待答复。";
     cleanup_is_stuck(site, why): "The Nexus that was prepared at {site} is not needed, and cannot be removed: {why}", "在 {site} 预先准备的 Nexus 已不再需要，但无法删除：{why}";
@@ -180,6 +182,10 @@ impl Language {
             Concern::Outage => self.users_not_served(site_name(pair, active, self)),
             Concern::Interrupted => self.is_interrupted().into(),
             Concern::VolumeFull => self.volume_full(site_name(pair, active, self)),
+            Concern::LoginRefused { user } => self.login_refused(site_name(pair, active, self), user),
+            Concern::RepositoryMissing { repository } => {
+                self.repository_missing(site_name(pair, active, self), repository)
+            }
             Concern::ProbesNotUp => self.failing_probes(pair),
             Concern::OldSiteNotFenced => self.old_site_not_fenced(remote),
             Concern::ApprovalPending { .. } => self.approval_pending().into(),

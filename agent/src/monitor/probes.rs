@@ -164,18 +164,25 @@ impl Monitor {
                 false => self.add_lease(id, &of_pair),
             }
             of_pair.lease.set_client(standby.as_ref(), &of_pair.pair);
+            let first = READINESS_APART * (id.0 - id.0 % READINESS_TOGETHER);
+            let hold_down = now.policy.pairs[n].hold_down;
+            if of_pair.pair.nexus.is_some() {
+                self.after(
+                    first,
+                    "account",
+                    readiness::account::watch(id, of_pair.clone(), hold_down, self.of_settings()),
+                );
+            }
             if of_pair.pair.purpose() == Purpose::Watch {
                 // Nothing has to be ready.
                 resources.push(of_pair);
                 continue;
             }
             let look = readiness::watch(id, of_pair.clone(), self.of_settings());
-            let first = READINESS_APART * (id.0 - id.0 % READINESS_TOGETHER);
             self.after(first, "readiness", look);
             let reading = readiness::sites::watch(id, &now.policy.pairs[n], of_pair.clone(), self.of_settings());
             self.after(first, "sites", reading);
             let changed = Arc::<tokio::sync::Notify>::default();
-            let hold_down = now.policy.pairs[n].hold_down;
             let sampling =
                 readiness::sample::follow(id, of_pair.clone(), hold_down, self.of_settings(), changed.clone());
             self.after(first, "sample", sampling);

@@ -1,5 +1,6 @@
 //! Checks continuously whether the standby site can take over, so that a problem is known before an outage.
 
+pub mod account;
 pub mod exports;
 pub mod files;
 pub mod health;

@@ -13,6 +13,7 @@ use data_encoding::HEXLOWER;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 use understudy_clients::clock;
+use understudy_clients::nexus::canaries;
 use uuid::Uuid;
 
 /// The password of a Nexus that was started with `nexus.security.randompassword=false`.
@@ -74,6 +75,23 @@ pub struct Cleanup {
     pub last_run_s: Option<i64>,
 }
 
+/// What `understudy init` creates in Nexus, besides the repository for the canaries.
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct DaemonObjects {
+    /// The blob store of the repository for the canaries.
+    pub canary_store: String,
+    /// Whether the task that compacts the canaries' own blob store exists.
+    pub has_task: bool,
+    /// The password that Nexus accepted before the daemon's user was removed.
+    pub removed_password: Option<String>,
+}
+
+impl Default for DaemonObjects {
+    fn default() -> Self {
+        Self { canary_store: canaries::BLOB_STORE.into(), has_task: true, removed_password: None }
+    }
+}
+
 /// Everything a data directory holds.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Content {
@@ -87,6 +105,7 @@ pub struct Content {
     /// The daily clean-up, if the repository `raw` has a policy.
     pub cleanup: Option<Cleanup>,
     pub admin_password: String,
+    pub daemon_objects: DaemonObjects,
     /// A counter that tests raise to distinguish states of the data.
     pub generation: u64,
     /// The newest Nexus that has opened it: 76 for 3.76.
@@ -105,6 +124,7 @@ impl Default for Content {
             frozen_marker: false,
             cleanup: None,
             admin_password: ADMIN_PASSWORD.to_owned(),
+            daemon_objects: DaemonObjects::default(),
             generation: 0,
             release: 0,
             is_nearly_full: false,

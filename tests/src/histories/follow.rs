@@ -105,6 +105,11 @@ impl Play<'_> {
             Act::OpenGate { gate: Gate::Witness } => sites.start_witness(),
             Act::RepairNode => sites.end_hang(),
             Act::PromoteImage { .. } => has_lost_state && sites.promote_at_gz().await,
+            Act::RenewAccount { site } => {
+                sites.world().site(side(site)).nexus.restore_daemon_objects();
+                sites.set_password(side(site));
+                self.enter("understudy reload", pair, host).await
+            }
             Act::CorrectPassword => self.enter("understudy reload", pair, host).await,
             Act::FindActiveSite => {
                 let site = if self.judge.borrow().uploads.last_site() == Side::A { "gz" } else { "sh" };

@@ -1,7 +1,7 @@
 //! The blob stores of Nexus, and which repositories use them.
 
 use std::collections::BTreeSet;
-use std::path::{Component, Path};
+use std::path::Path;
 
 use serde::Deserialize;
 use serde_json::Value;
@@ -24,13 +24,28 @@ impl NexusApi {
         Ok(self.list::<FileStore>(&format!("blob store {name}"), &path, &[]).await?.path)
     }
 
-    /// The repositories that may have blobs outside the data directory `data`.
-    pub async fn repositories_outside(&self, data: &str) -> Result<BTreeSet<String>, NexusError> {
+    /// The paths of the blob stores of the type `File` to which users can upload.
+    pub async fn paths_for_uploads(&self) -> Result<Vec<String>, NexusError> {
+        let all: Vec<Value> = self.list("repositories", "service/rest/v1/repositorySettings", &[]).await?;
+        let takes_uploads =
+            |one: &&Value| one["type"] == "hosted" && one["online"] == true && one["storage"]["writePolicy"] != "DENY";
+        let mut paths = Vec::new();
+        for BlobStore { name, sort } in self.blob_stores().await? {
+            if sort == "File" && all.iter().filter(takes_uploads).any(|one| one["storage"]["blobStoreName"] == name) {
+                paths.push(self.path_of_blob_store(&name).await?);
+            }
+        }
+        Ok(paths)
+    }
+
+    /// The repositories that may have blobs outside the blob stores in these `directories`.
+    pub async fn repositories_outside(&self, directories: &[String]) -> Result<BTreeSet<String>, NexusError> {
         let (mut outside, mut groups) = (Vec::new(), Vec::new());
         for BlobStore { name, sort } in self.blob_stores().await? {
-            match sort.as_str() {
-                "Group" => groups.push(name),
-                "File" if is_below(&self.path_of_blob_store(&name).await?, data) => {}
+            let path = if sort == "File" { Some(self.path_of_blob_store(&name).await?) } else { None };
+            match path {
+                None if sort == "Group" => groups.push(name),
+                Some(path) if directories.iter().any(|directory| is_store_at(&path, directory)) => {}
                 _ => outside.push(name),
             }
         }
@@ -45,9 +60,10 @@ impl NexusApi {
     }
 }
 
-fn is_below(store: &str, data: &str) -> bool {
-    let path = Path::new(data).join(store);
-    path.starts_with(data) && path.components().all(|part| part != Component::ParentDir)
+/// Whether the blob store for which Nexus reports `path` is in `directory`.
+pub fn is_store_at(path: &str, directory: &str) -> bool {
+    let (path, directory) = (Path::new(path), Path::new(directory));
+    if path.is_absolute() { directory == path } else { directory.ends_with(Path::new("blobs").join(path)) }
 }
 
 #[cfg(test)]
@@ -55,10 +71,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_store_is_on_the_volume_by_its_path() {
-        let found = ["default", "/nexus-data/more", "/nexus-data-2", "../../second"]
-            .map(|store| is_below(store, "/nexus-data"));
+    fn a_store_is_known_by_its_absolute_path_or_by_that_below_blobs() {
+        let is_here = |path| is_store_at(path, "/nexus-data/blobs/default");
 
-        assert_eq!(found, [true, true, false, false]);
+        assert_eq!(["default", "./default/", "/nexus-data/blobs/default"].map(is_here), [true; 3]);
+        assert_eq!(["fault", "more/default", "/blobs/default", "../../default"].map(is_here), [false; 4]);
     }
 }

@@ -43,6 +43,8 @@ pub struct Task {
     status: Option<String>,
     #[serde(skip_serializing)]
     last_run: Option<jiff::Timestamp>,
+    #[serde(skip_serializing)]
+    next_run: Option<jiff::Timestamp>,
     alert_email: Option<String>,
     notification_condition: Option<String>,
     #[serde(default)]
@@ -59,11 +61,20 @@ pub struct Schedule {
     start_date: Option<String>,
     recurring_days: Option<Vec<u32>>,
     cron_expression: Option<String>,
+    /// The zone in which the cron expression is read, such as `+08:00`. Nexus takes it with each change, and never reports it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    time_zone_offset: Option<String>,
 }
 
 impl Default for Schedule {
     fn default() -> Self {
-        Self { schedule: "manual".into(), start_date: None, recurring_days: None, cron_expression: None }
+        Self {
+            schedule: "manual".into(),
+            start_date: None,
+            recurring_days: None,
+            cron_expression: None,
+            time_zone_offset: None,
+        }
     }
 }
 
@@ -72,6 +83,18 @@ impl Schedule {
     #[must_use]
     pub fn is_recurring(&self) -> bool {
         matches!(self.schedule.as_str(), "hourly" | "daily" | "weekly" | "monthly" | "advanced")
+    }
+
+    /// The zone in which the cron expression gives `next_run`. `None` unless the expression names one time of day.
+    fn zone_for(&self, next_run: jiff::Timestamp) -> Option<String> {
+        const DAY: i64 = 24 * 60;
+        let mut fields = self.cron_expression.as_deref()?.split_whitespace().skip(1).map(str::parse::<u8>);
+        let (minute, hour) = (fields.next()?.ok()?, fields.next()?.ok()?);
+        let ahead = i64::from(hour) * 60 + i64::from(minute) - next_run.as_second().div_euclid(60);
+        // Of two zones that are a day apart, this takes the one from -10:00 to +13:45.
+        let minutes = (ahead + 10 * 60).rem_euclid(DAY) - 10 * 60;
+        let sign = if minutes < 0 { '-' } else { '+' };
+        (minutes % 15 == 0).then(|| format!("{sign}{:02}:{:02}", minutes.abs() / 60, minutes.abs() % 60))
     }
 }
 
@@ -94,12 +117,7 @@ impl Task {
 impl NexusApi {
     /// The enabled tasks that may delete artifacts. That of the policies counts only if a repository has one.
     pub async fn deleting_tasks(&self) -> Result<Vec<Task>, NexusError> {
-        let listed = match self.call_ui(&self.endpoint, "read", Value::Null).await {
-            Ok(listed) => listed,
-            Err(error) if error.is_refused_login() || matches!(error, NexusError::Http(_)) => return Err(error),
-            // The web UI may be disabled, or blocked by a proxy.
-            Err(_) => self.list::<Value>("tasks", "service/rest/v1/tasks", &[]).await?["items"].clone(),
-        };
+        let listed = self.listed_tasks().await?;
         let mut all: Vec<Task> = understood("tasks", listed.to_string().as_bytes())?;
         let has_policies = match self.cleanup_policies().await {
             Err(error) if error.again() == Again::WhileStarting => return Err(error),
@@ -107,7 +125,20 @@ impl NexusApi {
         };
         let deletes = |kind: &str| kind == CLEANUP && has_policies || DELETING.iter().any(|one| kind.starts_with(one));
         all.retain(|task| task.enabled != Some(false) && deletes(&task.type_id));
+        for task in &mut all {
+            task.schedule.time_zone_offset = task.next_run.and_then(|next_run| task.schedule.zone_for(next_run));
+        }
         Ok(all)
+    }
+
+    /// All tasks, as an array.
+    pub(super) async fn listed_tasks(&self) -> Result<Value, NexusError> {
+        match self.call_ui(&self.endpoint, "read", Value::Null).await {
+            Ok(listed) => Ok(listed),
+            Err(error) if error.is_refused_login() || matches!(error, NexusError::Http(_)) => Err(error),
+            // The web UI may be disabled, or blocked by a proxy.
+            Err(_) => Ok(self.list::<Value>("tasks", "service/rest/v1/tasks", &[]).await?["items"].take()),
+        }
     }
 
     /// The names of the clean-up policies of each repository that has any.
@@ -127,9 +158,8 @@ impl NexusApi {
         let mut task = Task { enabled: Some(false), schedule: schedule.clone(), ..task.clone() };
         // These repeat the fields, and would override them.
         task.properties.retain(|key, _| !key.starts_with('.'));
-        let mut changed = json!(task);
-        changed["timeZoneOffset"] = json!("+00:00");
-        self.call_ui(&endpoint, "update", json!([changed])).await.map(drop)
+        task.schedule.time_zone_offset.get_or_insert_with(|| "+00:00".into());
+        self.call_ui(&endpoint, "update", json!([task])).await.map(drop)
     }
 
     async fn call_ui(&self, endpoint: &Endpoint, method: &str, data: Value) -> Result<Value, NexusError> {
@@ -142,5 +172,23 @@ impl NexusApi {
         }
         let reply = result["message"].as_str().map(|why| format!(": {}", brief(why))).unwrap_or_default();
         Err(NexusError::Status { what: self.located("tasks"), status: http::StatusCode::BAD_REQUEST, reply })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_zone_of_a_cron_schedule_follows_from_its_next_run() {
+        let zone = |cron: &str, next_run: &str| {
+            Schedule { cron_expression: Some(cron.into()), ..Schedule::default() }.zone_for(next_run.parse().unwrap())
+        };
+
+        assert_eq!(zone("0 0 1 * * ?", "2027-01-03T17:00:00Z").as_deref(), Some("+08:00"));
+        assert_eq!(zone("0 0 1 * * ?", "2027-01-04T01:00:00Z").as_deref(), Some("+00:00"));
+        assert_eq!(zone("30 15 23 ? * SUN", "2027-01-04T02:45:30Z").as_deref(), Some("-03:30"));
+        assert_eq!(zone("0 */30 * * * ?", "2027-01-03T17:00:00Z"), None);
+        assert_eq!(zone("0 0 1 * * ?", "2027-01-03T17:07:00Z"), None);
     }
 }

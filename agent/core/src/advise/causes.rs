@@ -22,7 +22,7 @@ pub(super) fn remedy(situation: &Situation<'_>) -> Option<Advice> {
     let advice = match cause {
         Cause::OtherNexus => other_nexus(situation),
         Cause::VolumeFull(claim) => {
-            let enlarge = claim.how_to_enlarge(name);
+            let enlarge = claim.how_to_make_room(name, situation.health.reading.and_then(|one| one.canary_space));
             let text = format!(
                 "{enlarge}. Then look here again: Nexus may need a restart. A failover would copy the full volume"
             );
@@ -35,6 +35,13 @@ pub(super) fn remedy(situation: &Situation<'_>) -> Option<Advice> {
         Cause::ReadOnlyFileSystem => {
             let text = format!("{restart}. If it stays read-only, see docs/repairs.md, \"A damaged file system\"");
             Advice::by_hand(Act::RestartNexus { site }, text)
+        }
+        Cause::UnwritableStore(directory) => {
+            let text = format!(
+                "Give {directory} and the directories below it back to the user that runs Nexus, with write permission. A failover \
+                 would copy the wrong permissions"
+            );
+            Advice::by_hand(Act::RepairService { site }, text)
         }
         Cause::DatabaseDamaged => go_back(situation),
         Cause::OutOfHeap => {
@@ -69,9 +76,10 @@ pub(super) fn remedy(situation: &Situation<'_>) -> Option<Advice> {
 
 /// Users are still served.
 pub(super) fn enlarge_in_time(situation: &Situation<'_>) -> Option<Advice> {
-    let (claim, site) = (situation.health.reading?.claim.as_ref()?, situation.intent.serving);
+    let (reading, site) = (situation.health.reading?, situation.intent.serving);
+    let text = reading.claim.as_ref()?.how_to_make_room(situation.name(site), reading.canary_space);
     let is_waiting = situation.intent.is_paused && situation.intent.is_running();
-    (!is_waiting).then(|| Advice::by_hand(Act::EnlargeVolume { site }, claim.how_to_enlarge(situation.name(site))))
+    (!is_waiting).then(|| Advice::by_hand(Act::EnlargeVolume { site }, text))
 }
 
 fn of_pod(situation: &Situation<'_>, fault: &PodFault) -> Advice {

@@ -5,7 +5,7 @@ use super::causes;
 use super::commands::{self, read, reprotect, resume, status};
 use super::steps::halted_move;
 use crate::model::{
-    Act, Activity, Concern, Gate, OPERATOR_STARTS, ProtectionState, Site, Situation, Until, VolumeState,
+    AccountFault, Act, Activity, Concern, Gate, OPERATOR_STARTS, ProtectionState, Site, Situation, Until, VolumeState,
 };
 
 /// The advice for the first of `concerns` that has any.
@@ -28,6 +28,10 @@ fn about(situation: &Situation<'_>, concern: &Concern) -> Option<Advice> {
         Concern::NotReplicated => return replicate(situation),
         Concern::CopyDiffers { .. } => set_image_aside(situation).unwrap_or_else(|| run(commands::repair(situation))),
         Concern::VolumeFull => return causes::enlarge_in_time(situation),
+        Concern::LoginRefused { user } => return renew(situation, &AccountFault::LoginRefused { user: user.clone() }),
+        Concern::RepositoryMissing { repository } => {
+            return renew(situation, &AccountFault::RepositoryMissing { repository: repository.clone() });
+        }
         Concern::NotAutomatic { gate: Gate::Block, .. } => run(commands::unblock(situation)),
         Concern::NotAutomatic { gate: Gate::Witness, .. } => {
             Advice::by_hand(Act::OpenGate { gate: Gate::Witness }, "Repair the witness, or set `mode: confirm`")
@@ -75,6 +79,14 @@ fn about(situation: &Situation<'_>, concern: &Concern) -> Option<Advice> {
         | Concern::RouteMismatch
         | Concern::NotDrillable => return None,
     })
+}
+
+/// A run that continues by itself comes first: it may be moving the service.
+fn renew(situation: &Situation<'_>, fault: &AccountFault) -> Option<Advice> {
+    let site = situation.intent.serving;
+    let sites =
+        situation.rules.plan.purpose.is_failover().then(|| (situation.name(site), situation.name(site.other())));
+    (!situation.intent.is_running()).then(|| Advice::by_hand(Act::RenewAccount { site }, fault.remedy(sites)))
 }
 
 /// A return or a `stay` needs a Nexus that works here.

@@ -5,14 +5,24 @@
 use std::time::Duration;
 
 use super::context::PairContext;
-use super::watch::SeenHealth;
+use super::watch::{SeenAccount, SeenHealth};
 use crate::model::{
-    Cause, Domain, HealthQuery, HealthReading, Identity, LoggedFault, PodFault, Problem, RECENT_MS, Reading, Run,
-    RunId, Site, Step, VOLUME_FULL_PERCENT, VOLUME_SHORT_PERCENT, Verdict, VolumeState, Writes,
+    AccountFault, Cause, Domain, HealthQuery, HealthReading, Identity, LoggedFault, PodFault, Problem, RECENT_MS,
+    Reading, Run, RunId, Site, Step, VOLUME_FULL_PERCENT, VOLUME_SHORT_PERCENT, Verdict, VolumeState, Writes,
 };
 
 /// Readings come at least once a minute, and may wait for several timeouts.
 const READING_VALID: Duration = Duration::from_secs(120);
+
+impl SeenHealth {
+    /// Forgets what is known of another site than `site`.
+    fn of_site(&mut self, site: Site) -> &mut Self {
+        if self.site != Some(site) {
+            *self = Self { site: Some(site), ..Self::default() };
+        }
+        self
+    }
+}
 
 impl PairContext<'_> {
     /// What to read next; nothing while the whole site is down.
@@ -24,7 +34,7 @@ impl PairContext<'_> {
         let is_doubted = self.service_readings().any(|reading| !reading.is_up())
             || self.is_other_nexus()
             || self.refuses_writes_here()
-            || self.health().is_some_and(|health| health.database_fails)
+            || self.health().is_some_and(|health| health.database_fails || health.unwritable_store.is_some())
             || self.has_left_its_volume() && !self.has_kept_its_data();
         let since_wall_ms = since_wall_ms.or(is_doubted.then_some(self.now.wall_ms));
         let failing_for = since_wall_ms.map(|since| Duration::from_millis(self.now.wall_ms.abs_diff(since)));
@@ -41,10 +51,9 @@ impl PairContext<'_> {
             reading.identity.get_or_insert(Identity::Other);
         }
         let is_read_only = reading.is_read_only && self.refuses_writes_here();
-        let seen = &mut self.watch.health;
-        if seen.site != Some(site) {
-            *seen = SeenHealth { site: Some(site), ..SeenHealth::default() };
-        }
+        let seen = self.watch.health.of_site(site);
+        seen.stays_unwritable = reading.unwritable_store.is_some()
+            && seen.newest.as_ref().is_some_and(|(_, last)| last.unwritable_store.is_some());
         seen.stays_read_only = is_read_only && seen.newest.as_ref().is_some_and(|(_, last)| last.is_read_only);
         seen.has_database_failed =
             reading.database_fails && seen.newest.as_ref().is_some_and(|(_, last)| last.database_fails);
@@ -70,6 +79,21 @@ impl PairContext<'_> {
         seen.newest = Some((started_ms, Box::new(reading)));
     }
 
+    /// Applies a reading of the daemon's user, repository and task at `site`.
+    pub fn read_account(&mut self, site: Site, fault: Option<AccountFault>) {
+        if site == self.serving_site() {
+            // What an outage causes must not be reported once it has ended.
+            let is_in_outage = self.durable.alert(Problem::Outage).is_some();
+            self.watch.health.of_site(site).account = (!is_in_outage).then_some(SeenAccount { fault });
+        }
+    }
+
+    /// What is wrong with those in the Nexus that users are routed to; `None` if they were not read there.
+    pub fn account_reading(&self) -> Option<Option<&AccountFault>> {
+        let seen = &self.watch.health;
+        seen.account.as_ref().filter(|_| seen.site == Some(self.serving_site())).map(|account| account.fault.as_ref())
+    }
+
     /// The newest reading of the Nexus that users are routed to, if it is recent.
     pub fn health(&self) -> Option<&HealthReading> {
         let (at_ms, reading) = self.watch.health.newest.as_ref()?;
@@ -82,7 +106,9 @@ impl PairContext<'_> {
         let seen = &self.watch.health;
         self.is_other_nexus()
             || self.health().is_some()
-                && (seen.has_database_failed || seen.stays_read_only && self.refuses_writes_here())
+                && (seen.has_database_failed
+                    || seen.stays_unwritable
+                    || seen.stays_read_only && self.refuses_writes_here())
     }
 
     /// Whether users reach a read-only Nexus at this site, and no run is about to change that. Often no probe writes here.
@@ -154,6 +180,7 @@ impl PairContext<'_> {
             (Some(LoggedFault::OutOfHeap), _) => Cause::OutOfHeap,
             (Some(LoggedFault::DatabaseClosed), Some(crash)) => Cause::Pod(crash),
             (Some(LoggedFault::DatabaseClosed), None) => Cause::DatabaseClosed,
+            (None, _) if let Some(directory) = &health.unwritable_store => Cause::UnwritableStore(directory),
             (None, _) if health.lacks_pod && health.identity.is_none() => Cause::NoPod,
             (None, _) if health.database_fails => Cause::DatabaseClosed,
             (None, _) if self.watch.health.full_at_bytes.is_some() && health.identity.is_none() => {

@@ -9,8 +9,8 @@ use super::clock::ClockDoubt;
 use super::failure_history::AlertInputs;
 use super::observations::Observations;
 use crate::model::{
-    HealthReading, HistoryReading, Now, PairPolicy, PoolSpace, RecoveryPoint, RunId, Site, SitesReading, TargetReading,
-    Verdict, VolumeState, Writers,
+    AccountFault, HealthReading, HistoryReading, Now, PairPolicy, PoolSpace, RecoveryPoint, RunId, Site, SitesReading,
+    TargetReading, Verdict, VolumeState, Writers,
 };
 
 /// A hold-down that is running.
@@ -167,12 +167,24 @@ pub(crate) struct SeenHealth {
     /// Whether Nexus at this site was read-only in the last two.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub stays_read_only: bool,
+    /// Whether Nexus could not write to a blob store in the last two.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub stays_unwritable: bool,
+    /// The newest reading of the daemon's user, repository and task.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub account: Option<SeenAccount>,
     /// The volume on which Nexus was last found to hold its data.
     pub same_on: Option<VolumeState>,
     /// The size of the claim when it was last found full.
     pub full_at_bytes: Option<u64>,
     /// When the volume was first and last measured to be short of space, in milliseconds since the Unix epoch.
     pub short_wall_ms: Option<(i64, i64)>,
+}
+
+/// A reading of the daemon's user, repository and task.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct SeenAccount {
+    pub fault: Option<AccountFault>,
 }
 
 /// What the standing fence remembers until the next restart (X7). Times are in milliseconds of `Now::boot_ms`.

@@ -90,7 +90,7 @@ kinds! {
     RouteMismatch = "route_mismatch", Warning, Warning;
     /// The pool that Nexus uses, or one with older recovery points, is short of room, or its space is unknown.
     PoolSpace = "pool_space", Warning, Warning;
-    /// The volume of the Nexus that serves runs out of space or inodes. It is critical below 3 %.
+    /// The volume of the Nexus that serves runs out of space or inodes. It is critical below 3 %. Or nothing frees old canaries.
     VolumeSpace = "volume_space", Warning, Warning;
     /// A probe found something that will fail soon, such as a certificate.
     ProbeWarning = "probe_warning", Warning, Warning;

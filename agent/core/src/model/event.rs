@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::account::AccountFault;
 use super::comparison::{CompareInput, Comparison, RoundResult};
 use super::durable::DurablePair;
 use super::fence::Writers;
@@ -250,6 +251,15 @@ pub enum Event {
         /// What was found.
         reading: Box<HealthReading>,
     },
+    /// The daemon's user, repository and task in the serving Nexus were read.
+    AccountRead {
+        /// The pair.
+        pair: PairId,
+        /// Where.
+        site: Site,
+        /// What is wrong, if anything.
+        fault: Option<AccountFault>,
+    },
     /// A measurement of an older recovery point has ended.
     PointsMeasured {
         /// The pair.
@@ -329,6 +339,7 @@ impl Event {
             | Event::HistoryRead { pair, .. }
             | Event::PoolRead { pair, .. }
             | Event::HealthRead { pair, .. }
+            | Event::AccountRead { pair, .. }
             | Event::PointsMeasured { pair, .. }
             | Event::CopyCompared { pair, .. }
             | Event::CopyRepaired { pair, .. }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::reading::Site;
-use super::space::ClaimSpace;
+use super::space::{CanarySpace, ClaimSpace};
 
 /// What the core wants to have read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,6 +34,13 @@ pub struct HealthReading {
     pub lacks_pod: bool,
     /// Whether the right Nexus works in its pod, and not at the address of the site.
     pub works_only_inside: bool,
+    /// The directory of a blob store that takes users' uploads, if Nexus cannot write to it. Canaries do not show that, because they
+    /// have a blob store of their own.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unwritable_store: Option<String>,
+    /// What the canaries take on the volume. It is measured only while the volume is short of room.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub canary_space: Option<CanarySpace>,
     pub logged: Option<LoggedFault>,
     /// The last errors in the log, oldest first, without secrets.
     pub errors: Vec<String>,
@@ -108,6 +115,8 @@ pub(crate) enum Cause<'a> {
     /// The volume has room again, and Nexus does not recover by itself.
     VolumeWasFull,
     ReadOnlyFileSystem,
+    /// With its directory.
+    UnwritableStore(&'a str),
     DatabaseClosed,
     DatabaseDamaged,
     OutOfHeap,
@@ -128,6 +137,9 @@ impl Cause<'_> {
             Self::VolumeFull(_) => format!("Nexus at {site} fails, and its volume is full"),
             Self::VolumeWasFull => format!("Nexus at {site} has not recovered from a full volume"),
             Self::ReadOnlyFileSystem => format!("The file system of Nexus at {site} has become read-only"),
+            Self::UnwritableStore(directory) => {
+                format!("Nexus at {site} cannot write to its blob store in {directory}")
+            }
             Self::DatabaseClosed => format!("The database of Nexus at {site} has closed or does not answer"),
             Self::DatabaseDamaged => format!("The database of Nexus at {site} is damaged"),
             Self::OutOfHeap => format!("Nexus at {site} has run out of Java memory"),

@@ -2,6 +2,7 @@
 //!
 //! They make no decisions. Only [`DurablePair::apply`] has rules: it turns stored records into state.
 
+mod account;
 mod alert;
 mod approval;
 mod clients;
@@ -51,6 +52,7 @@ mod time;
 mod verdict;
 mod witness;
 
+pub use account::*;
 pub use alert::*;
 pub use approval::*;
 pub use clients::*;

@@ -158,6 +158,11 @@ pub enum Act {
     FixDrill,
     /// Correct the daemon's password, and run `understudy reload`.
     CorrectPassword,
+    /// Run `understudy init --renew`, which restores the daemon's user, repository and task in Nexus.
+    RenewAccount {
+        /// Where Nexus serves.
+        site: Site,
+    },
     /// Check the network between the sites.
     CheckNetwork,
     /// Fix what the daemon's self-check fails for.

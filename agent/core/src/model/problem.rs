@@ -62,6 +62,8 @@ problems! {
     WrongVolume = NotReady "volume", state: Unprotected;
     MissingCopy = NotReady "copy", state: Unprotected, repeats: [Concern::CopyMissing { .. }];
     StrayClone = NotReady "clone", state: Unprotected;
+    RefusedLogin = NotReady "login", state: AtRisk, repeats: [Concern::LoginRefused { .. }];
+    MissingRepository = NotReady "repository", state: AtRisk, repeats: [Concern::RepositoryMissing { .. }];
     OldCopy = StaleCopy "", state: AtRisk;
     FailingPoints = StaleCopy "points", state: AtRisk, adds: Concern::RecoveryPointsFail;
     DifferingCopy = StaleCopy "differs", state: AtRisk, repeats: [Concern::CopyDiffers { .. }];
@@ -70,6 +72,7 @@ problems! {
     RouteMismatch = RouteMismatch "", adds: Concern::RouteMismatch;
     PoolSpace = PoolSpace "";
     VolumeSpace = VolumeSpace "", repeats: [Concern::VolumeFull];
+    GrowingCanaries = VolumeSpace "canaries";
     ProbeWarning = ProbeWarning "";
     Attention = Attention "";
     CancelledRun = Attention "cancelled";

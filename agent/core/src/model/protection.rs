@@ -100,6 +100,16 @@ pub enum Concern {
     Interrupted,
     /// The volume of the Nexus that serves is all but full. So is its copy.
     VolumeFull,
+    /// The Nexus that serves refuses the daemon's user.
+    LoginRefused {
+        /// The name of that user.
+        user: String,
+    },
+    /// The Nexus that serves lacks the repository for the canaries.
+    RepositoryMissing {
+        /// The name of that repository.
+        repository: String,
+    },
     /// An approval request waits for an answer.
     ApprovalPending {
         /// The request.
@@ -257,6 +267,11 @@ impl Concern {
         }
     }
 
+    /// Whether it is about the Nexus that serves, at either site. Its remedy comes before any move.
+    pub fn is_about_serving_nexus(&self) -> bool {
+        matches!(self, Self::VolumeFull | Self::LoginRefused { .. } | Self::RepositoryMissing { .. })
+    }
+
     /// The best state that a pair with this concern can have.
     pub fn state(&self) -> ProtectionState {
         let moves = |kind: &RunKind| kind.takes_over() || kind.is_return();
@@ -277,6 +292,8 @@ impl Concern {
             Self::SelfCheckFailed
             | Self::CleanupStuck { .. }
             | Self::VolumeFull
+            | Self::LoginRefused { .. }
+            | Self::RepositoryMissing { .. }
             | Self::ProbesNotUp
             | Self::ObserveOnly
             | Self::Paused

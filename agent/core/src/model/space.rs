@@ -32,6 +32,17 @@ pub struct FreeSpace {
     pub inodes_percent: u64,
 }
 
+/// The files of the daemon's canaries on a volume, old ones included. On a large volume the figures come from a sample.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CanarySpace {
+    pub files: u64,
+    /// Their share of all blocks and of all inodes of the file system, in whole percent.
+    pub bytes_percent: u64,
+    pub inodes_percent: u64,
+    /// Whether most of them lie in a blob store of the users, from which `init --renew` removes them.
+    pub is_in_shared_store: bool,
+}
+
 impl FreeSpace {
     /// Of what runs out first.
     pub fn percent(self) -> u64 {
@@ -52,6 +63,21 @@ impl ClaimSpace {
     /// Whether it was measured, and less than this is free.
     pub fn has_less_than(&self, percent: u64) -> bool {
         self.free.is_some_and(|free| free.percent() < percent)
+    }
+
+    /// How much of it the daemon has taken, if that was measured, and how to get more room.
+    pub fn how_to_make_room(&self, site: &str, canaries: Option<CanarySpace>) -> String {
+        let enlarge = self.how_to_enlarge(site);
+        let Some(CanarySpace { files, bytes_percent, inodes_percent, is_in_shared_store }) = canaries else {
+            return enlarge;
+        };
+        let share = format!(
+            "The daemon's canaries take about {files} files: {inodes_percent} % of the inodes and {bytes_percent} % of the space"
+        );
+        match is_in_shared_store && inodes_percent.max(bytes_percent) > 0 {
+            true => format!("{share}. While Nexus runs, `understudy init --renew` frees the old canaries. {enlarge}"),
+            false => format!("{share}. {enlarge}"),
+        }
     }
 
     /// How to give it half as much again. A larger file system has more inodes, too.

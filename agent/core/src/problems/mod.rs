@@ -2,6 +2,7 @@
 //!
 //! Each problem has one rule in [`RULES`]. The outage has its own loop, because its pages follow the verdict. Start reading at [`review`].
 
+mod account;
 mod copy;
 mod outage;
 mod presence;
@@ -41,6 +42,9 @@ const RULES: &[Rule] = &[
     (Problem::StuckRun, runs::stuck, Reported::AlreadyPaged),
     (Problem::OldSiteWrites, sites::old_site_writes, Reported::AlreadyPaged),
     (Problem::SelfCheck, readiness::self_check, Reported::AlreadyPaged),
+    (Problem::RefusedLogin, account::refused_login, Reported::AtOnce),
+    (Problem::MissingRepository, account::missing_repository, Reported::AtOnce),
+    (Problem::GrowingCanaries, account::growing_canaries, Reported::AtOnce),
     (Problem::InconclusiveProbes, readiness::inconclusive_probes, Reported::AfterDelay),
     (Problem::Partition, readiness::partition, Reported::AfterDelay),
     (Problem::FailedPreflight, readiness::preflight, Reported::AtOnce),

@@ -2,7 +2,7 @@
 
 use super::presence::{Description, Presence, has_lasted, is_in_outage, stands_by};
 use crate::detect::PairContext;
-use crate::model::{GateState, Mode, ProbeFault, Problem, Purpose, Reading, Role, Site, Step};
+use crate::model::{GateState, Mode, ProbeFault, Problem, Purpose, Reading, Reason, Role, Site, Step};
 
 pub(super) fn self_check(pair: &PairContext<'_>) -> Presence {
     match pair.self_check.failing_since().filter(|_| pair.id.at() == 0 && pair.distrusts_readings()) {
@@ -30,6 +30,12 @@ pub(super) fn inconclusive_probes(pair: &PairContext<'_>) -> Presence {
         Reading::Up | Reading::Down(_) => None,
     });
     let faults: Vec<ProbeFault> = unknown.collect();
+    // Without its repository the canary probe is inconclusive while Nexus answers. It would still detect an outage.
+    let is_only_repository = pair.durable.alert(Problem::MissingRepository).is_some()
+        && matches!(&faults[..], [ProbeFault { reason: Reason::Unmapped, .. }]);
+    if is_only_repository {
+        return Presence::Absent;
+    }
     let listed = faults.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
     let why = if faults.is_empty() { "too few domains have a probe" } else { &listed };
     let cause = format!("Probes of {} are inconclusive: {}", pair.site(Site::Remote), why);

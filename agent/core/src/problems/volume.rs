@@ -21,7 +21,9 @@ pub(super) fn space(pair: &PairContext<'_>) -> Presence {
     if !is_below(VOLUME_SHORT_PERCENT, AlertSeverity::Warning) {
         return Presence::Absent;
     }
-    let advice = format!("A full volume stops Nexus, and a failover would not help. {}", claim.how_to_enlarge(site));
+    let canaries = pair.health().and_then(|health| health.canary_space);
+    let advice =
+        format!("A full volume stops Nexus, and a failover would not help. {}", claim.how_to_make_room(site, canaries));
     Presence::Present(Description {
         state: format!("{site}/{}/{}", claim.name, claim.bytes),
         is_critical: is_below(VOLUME_FULL_PERCENT, AlertSeverity::Critical),

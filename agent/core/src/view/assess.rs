@@ -103,6 +103,13 @@ pub(super) fn assess(pair: &PairContext<'_>, observed: Observed) -> Protection {
     let is_full =
         pair.durable.alert(Problem::VolumeSpace).is_some_and(|alert| alert.severity == AlertSeverity::Critical);
     reasons.extend(is_full.then_some(Concern::VolumeFull));
+    let subject = |problem| pair.durable.alert(problem).map(|alert| alert.state.clone());
+    let of_account = [
+        subject(Problem::RefusedLogin).map(|user| Concern::LoginRefused { user }),
+        subject(Problem::MissingRepository).map(|repository| Concern::RepositoryMissing { repository }),
+    ];
+    // Inconclusive probes and failed checks follow from these, so they come first within their state.
+    reasons.splice(..0, of_account.into_iter().flatten());
     reasons.sort_by_key(Concern::state);
     let state = reasons.first().map_or(ProtectionState::Protected, Concern::state);
     Protection { state, reasons, ..Protection::default() }

@@ -41,9 +41,15 @@ pub(super) fn describe(pair: &PairContext<'_>) -> Protection {
 fn deciding(reasons: &[Concern]) -> Vec<&Concern> {
     let worst = reasons.iter().map(Concern::state).find(|state| *state != ProtectionState::TwoWriters);
     let mut concerns: Vec<&Concern> =
-        reasons.iter().filter(|reason| Some(reason.state()) == worst || **reason == Concern::VolumeFull).collect();
+        reasons.iter().filter(|reason| Some(reason.state()) == worst || reason.is_about_serving_nexus()).collect();
     // A full volume is about to stop Nexus. A repair of the copy also ends the findings that follow from it.
-    concerns.sort_by_key(|concern| (**concern != Concern::VolumeFull, !matches!(concern, Concern::CopyDiffers { .. })));
+    concerns.sort_by_key(|concern| {
+        (
+            **concern != Concern::VolumeFull,
+            !concern.is_about_serving_nexus(),
+            !matches!(concern, Concern::CopyDiffers { .. }),
+        )
+    });
     concerns
 }
 

@@ -153,7 +153,7 @@ fn with_free(bytes_percent: u64, inodes_percent: u64) -> HealthReading {
     }
 }
 
-fn show(world: &mut World, reading: &HealthReading, seconds: u64) {
+pub fn show(world: &mut World, reading: &HealthReading, seconds: u64) {
     for _ in 0..seconds {
         let (started_ms, reading) = (world.now.boot_ms, Box::new(reading.clone()));
         world.event(Event::HealthRead { pair: PAIR, site: SITE, started_ms, reading });

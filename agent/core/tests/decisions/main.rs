@@ -1,5 +1,6 @@
 //! Tests of the core's decisions in a simulated world. They are one program, so that they link once.
 
+mod account;
 mod alerting;
 mod approval;
 mod by_hand;

@@ -1,41 +1,37 @@
-//! The daemon's user and repository in Nexus. Start reading at [`survey`].
+//! The daemon's user, repository, task and blob store in Nexus. Start reading at [`survey`].
 
-use anyhow::{Result, ensure};
-use http::{Method, StatusCode};
-use serde_json::Value;
-use understudy_clients::http::{Endpoint, MAX_ANSWER, Reach};
-use understudy_config::Place;
+use anyhow::Result;
+use http::Method;
+use serde_json::{Value, json};
+use understudy_actions::canary_files::Volume;
+use understudy_clients::nexus::canaries::{BLOB_STORE, TASK};
 
 use super::plan::{ACTIVE, Action, Plan};
-use crate::account::{CANARIES, Login, USER, WITHIN, call};
+use crate::account::{CANARIES, Session, USER};
+use crate::canaries::{Canaries, is_own_task, own_files};
 use crate::pod::items;
 
-/// Why Nexus takes no writes, if so.
-pub async fn why_down(place: &Place) -> Option<String> {
-    let asked = async {
-        let endpoint = Endpoint::open(Reach::from(place), WITHIN)?;
-        let request = endpoint.request_below(Method::GET, "service/rest/v1/status/writable", &[]);
-        let status = endpoint.call(request, MAX_ANSWER).await?.status;
-        ensure!(status.is_success(), "status/writable answers {status}");
-        Ok(())
-    };
-    asked.await.err().map(|error| format!("{error:#}"))
-}
-
-pub async fn survey(place: &Place, admin: &Login, plan: &mut Plan) -> Result<()> {
-    if items(&read(place, admin, "repositories").await?).any(|one| one["name"] == CANARIES) {
-        match foreign_file(place, admin).await? {
-            Some(path) => plan.stays.push(format!("the repository {CANARIES} in Nexus, because {path} is no canary")),
-            None => plan.add(
-                ACTIVE,
-                format!("delete the repository {CANARIES} in Nexus"),
-                Action::DeleteInNexus(format!("repositories/{CANARIES}")),
-            ),
-        }
+pub async fn survey(nexus: Session<'_>, plan: &mut Plan) -> Result<()> {
+    let has_repository = items(&nexus.read("repositories").await?).any(|one| one["name"] == CANARIES);
+    let foreign = if has_repository { own_files(&nexus, CANARIES).await?.err() } else { None };
+    match &foreign {
+        Some(path) => plan.stays.push(format!("the repository {CANARIES} in Nexus, because {path} is no canary")),
+        None if has_repository => plan.add(
+            ACTIVE,
+            format!("delete the repository {CANARIES} in Nexus"),
+            Action::DeleteInNexus(format!("repositories/{CANARIES}")),
+        ),
+        None => {}
     }
-    if items(&read(place, admin, &format!("security/users?userId={USER}")).await?).any(|one| one["userId"] == USER) {
+    if has_repository {
+        plan.add(ACTIVE, "remove old canaries from the other blob stores of Nexus".into(), Action::FreeCanaries);
+    }
+    if items(&nexus.read("blobstores").await?).any(|one| one["name"] == BLOB_STORE) {
+        survey_store(nexus, foreign.is_none(), plan).await?;
+    }
+    if items(&nexus.read(&format!("security/users?userId={USER}")).await?).any(|one| one["userId"] == USER) {
         plan.obstacles.extend(
-            (admin.user == USER)
+            (nexus.login.user == USER)
                 .then(|| format!("{USER} cannot delete itself in Nexus: name another user with --admin")),
         );
         plan.add(
@@ -47,30 +43,49 @@ pub async fn survey(place: &Place, admin: &Login, plan: &mut Plan) -> Result<()>
     Ok(())
 }
 
-/// A file in the repository that the daemon has not written.
-async fn foreign_file(place: &Place, admin: &Login) -> Result<Option<String>> {
-    let mut query = String::new();
-    loop {
-        let page = read(place, admin, &format!("assets?repository={CANARIES}{query}")).await?;
-        let is_ours = |path: &str| {
-            matches!(path.trim_start_matches('/').split_once('/'), Some(("understudy" | "understudy-at-b", _)))
-        };
-        if let Some(path) = items(&page["items"]).filter_map(|one| one["path"].as_str()).find(|path| !is_ours(path)) {
-            return Ok(Some(path.into()));
-        }
-        let Some(token) = page["continuationToken"].as_str() else { return Ok(None) };
-        query = format!("&continuationToken={token}");
+/// The task goes first, because it would fail each hour without its blob store.
+async fn survey_store(nexus: Session<'_>, loses_repository: bool, plan: &mut Plan) -> Result<()> {
+    let repositories = nexus.read("repositorySettings").await?;
+    let stays = |one: &&Value| one["name"] != CANARIES || !loses_repository;
+    if let Some(other) = items(&repositories).filter(stays).find(|one| one["storage"]["blobStoreName"] == BLOB_STORE) {
+        let name = other["name"].as_str().unwrap_or_default();
+        plan.stays
+            .push(format!("the blob store {BLOB_STORE} and its task in Nexus, because the repository {name} uses it"));
+        return Ok(());
     }
+    match nexus.tasks("read", Value::Null).await {
+        Ok(tasks) => {
+            for id in items(&tasks).filter(|task| is_own_task(task)).filter_map(|task| task["id"].as_str()) {
+                plan.add(ACTIVE, format!("delete the task \"{TASK}\" in Nexus"), Action::DeleteTask(id.into()));
+            }
+        }
+        Err(error) => plan.stays.push(format!("the task \"{TASK}\" in Nexus, if it exists: {error:#}")),
+    }
+    plan.add(ACTIVE, format!("delete the blob store {BLOB_STORE} in Nexus, with its files"), Action::DeleteBlobStore);
+    Ok(())
 }
 
-async fn read(place: &Place, admin: &Login, path: &str) -> Result<Value> {
-    let (status, answer) = call(place, admin, Method::GET, &format!("service/rest/v1/{path}"), None).await?;
-    ensure!(status.is_success() && !answer.is_string(), "Nexus refuses {path} with {status}: {answer}");
-    Ok(answer)
+pub async fn delete_task(nexus: Session<'_>, id: &str) -> Result<()> {
+    nexus.tasks("remove", json!([id])).await.map(drop)
 }
 
-pub async fn delete(place: &Place, admin: &Login, path: &str) -> Result<()> {
-    let (status, answer) = call(place, admin, Method::DELETE, &format!("service/rest/v1/{path}"), None).await?;
-    ensure!(status.is_success() || status == StatusCode::NOT_FOUND, "Nexus refuses {path} with {status}: {answer}");
+pub async fn free_canaries(nexus: Session<'_>, volume: Option<Volume>, show: &dyn Fn(&str)) -> Result<()> {
+    Canaries { nexus, repository: CANARIES, volume, show }.free_old_files().await;
+    Ok(())
+}
+
+/// Nexus refuses to delete a blob store that a repository uses, and leaves the files of one that it deletes.
+pub async fn delete_store(nexus: Session<'_>, volume: Option<Volume>, show: &dyn Fn(&str)) -> Result<()> {
+    let is_at_our_path = nexus.read(&format!("blobstores/file/{BLOB_STORE}")).await?["path"] == BLOB_STORE;
+    nexus.change(Method::DELETE, &format!("blobstores/{BLOB_STORE}"), None).await?;
+    let removed = match volume.filter(|_| is_at_our_path) {
+        Some(volume) => volume.remove_own_store().await,
+        None => Err("its place on the volume is not known".into()),
+    };
+    if let Err(why) = removed {
+        show(&format!(
+            "WARNING: remove the directory of the blob store {BLOB_STORE} on the volume of Nexus yourself: {why}"
+        ));
+    }
     Ok(())
 }

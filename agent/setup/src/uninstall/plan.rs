@@ -73,6 +73,11 @@ pub enum Action {
         keys: Vec<String>,
     },
     DeleteInNexus(String),
+    /// By its id in Nexus.
+    DeleteTask(String),
+    /// Removes the old canaries that an earlier release has left in the blob stores of users.
+    FreeCanaries,
+    DeleteBlobStore,
     Delete {
         path: String,
         object: Value,

@@ -16,7 +16,7 @@ use super::client::Output;
 use super::command::{Answer, Session, fail, print};
 use super::model::Image;
 use crate::effects::Kind;
-use crate::volume::{Artifact, Cleanup, Content};
+use crate::volume::{Artifact, Cleanup, Content, DaemonObjects};
 
 /// The unit of changes, in bytes.
 const BLOCK: usize = 512;
@@ -128,6 +128,7 @@ struct Stored {
     frozen_marker: bool,
     cleanup: Option<Cleanup>,
     admin_password: String,
+    daemon_objects: DaemonObjects,
     generation: u64,
     release: u32,
     is_nearly_full: bool,
@@ -141,6 +142,7 @@ pub(super) fn encoded(content: &Content) -> Vec<u8> {
         frozen_marker,
         cleanup,
         admin_password,
+        daemon_objects,
         generation,
         release,
         is_nearly_full,
@@ -155,6 +157,7 @@ pub(super) fn encoded(content: &Content) -> Vec<u8> {
         frozen_marker,
         cleanup,
         admin_password,
+        daemon_objects,
         generation,
         release,
         is_nearly_full
@@ -175,6 +178,7 @@ fn decoded(bytes: &[u8]) -> Option<Content> {
         frozen_marker,
         cleanup,
         admin_password,
+        daemon_objects,
         generation,
         release,
         is_nearly_full,
@@ -199,6 +203,7 @@ fn decoded(bytes: &[u8]) -> Option<Content> {
         frozen_marker,
         cleanup,
         admin_password,
+        daemon_objects,
         generation,
         release,
         is_nearly_full,

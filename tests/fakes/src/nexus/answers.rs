@@ -20,7 +20,7 @@ use tokio::time::Instant;
 use understudy_clients::clock;
 use understudy_clients::nexus::paths;
 
-use super::{AnswerFault, Header, Process, Version, tasks};
+use super::{AnswerFault, Header, Process, Version, daemon_objects, tasks};
 use crate::effects::Kind;
 use crate::volume::{Artifact, Content, Disk};
 use crate::web::{self, Answer, cut_short, empty, full, typed};
@@ -139,6 +139,9 @@ async fn route(process: &Process, version: Version, request: Request<Incoming>) 
             asset_by_id(process, &host(&request), id).unwrap_or_else(|| empty(StatusCode::NOT_FOUND))
         }
         ("GET", "rest/v1/repositorySettings") => guarded(caller, || tasks::repository_settings(process)),
+        ("GET", rest) if let Some(name) = rest.strip_prefix("rest/v1/repositories/raw/hosted/") => {
+            guarded(caller, || daemon_objects::repository(process, name))
+        }
         ("POST", "extdirect") => {
             let body = web::collect(request.into_body()).await.unwrap_or_default();
             guarded(caller, || tasks::call(process, &body))

@@ -6,6 +6,7 @@
 //! process is dead (connections refused) until [`Nexus::start`]. Start at [`Nexus`].
 
 mod answers;
+mod daemon_objects;
 mod tasks;
 #[cfg(test)]
 mod tests;

@@ -3,7 +3,7 @@
 use http::StatusCode;
 use serde_json::{Value, json};
 
-use super::Process;
+use super::{Process, daemon_objects};
 use crate::web::{self, Answer};
 
 pub(super) fn repository_settings(process: &Process) -> Answer {
@@ -25,6 +25,10 @@ pub(super) fn call(process: &Process, body: &[u8]) -> Answer {
         "enabled": task.is_none_or(|task| task.is_enabled), "schedule": schedule, "cronExpression": cron,
         "lastRun": task.and_then(|task| Some(jiff::Timestamp::from_second(task.last_run_s?).ok()?.to_string())),
     });
-    let data = if call["method"] == "read" { json!([listed]) } else { listed };
+    let compaction = state.volume.read(daemon_objects::compaction_task).map(|mut task| {
+        task["schedule"] = json!(schedule);
+        task
+    });
+    let data = if call["method"] == "read" { [listed].into_iter().chain(compaction).collect() } else { listed };
     web::json(StatusCode::OK, &json!({ "result": { "success": true, "data": data }, "type": "rpc" }))
 }
