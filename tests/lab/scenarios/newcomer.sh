@@ -35,6 +35,7 @@ first_day() { # FILES
   expect "the copy is compared" seen '.copy.at_wall_ms != null and .copy.problem == null and .copy.state != "differs"'
   expect "preflight finds nothing broken" understudy_ preflight
   cat "$LAB/run/silent" >&2
+  expect "a task frees the old canaries" eval "understudy_ preflight --json | grep -q 'a task compacts their blob store understudy-canaries'"
   lap preflight
   exports_follow_changes
   preflight_finds_obstacles
