@@ -74,6 +74,11 @@ impl Replication {
         self.text("/spec/volumeReplicationClass").unwrap_or_default()
     }
 
+    /// What the driver calls the replication. ceph-csi needs no such name.
+    pub(crate) fn handle(&self) -> Option<&str> {
+        self.text("/spec/replicationHandle")
+    }
+
     pub(crate) fn asks_for_primary(&self) -> bool {
         self.text("/spec/replicationState") == Some("primary")
     }

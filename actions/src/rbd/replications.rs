@@ -35,12 +35,15 @@ pub(crate) fn primary(ctx: &Context, settings: &VolumeReplication, claim: &str, 
     let mut object = DynamicObject::new(name, &resource());
     object.metadata.namespace.clone_from(&ctx.pair.namespace);
     object.metadata.annotations = Some(marks(ctx));
-    object.data(json!({
-        "spec": {
-            "volumeReplicationClass": settings.class,
-            "replicationState": "primary",
-            "autoResync": false,
-            "dataSource": { "apiGroup": "", "kind": "PersistentVolumeClaim", "name": claim },
-        },
-    }))
+    let mut spec = json!({
+        "volumeReplicationClass": settings.class,
+        "replicationState": "primary",
+        "autoResync": false,
+        "dataSource": { "apiGroup": "", "kind": "PersistentVolumeClaim", "name": claim },
+    });
+    let volume = settings.volumes.iter().find(|volume| volume.claim == claim);
+    if let Some(handle) = volume.and_then(|volume| volume.replication_handle.as_ref()).filter(|text| !text.is_empty()) {
+        spec["replicationHandle"] = json!(handle);
+    }
+    object.data(json!({ "spec": spec }))
 }

@@ -37,6 +37,7 @@ use crate::rbd::held;
 use crate::{Context, ReadContext, StepDone, StepError};
 
 pub use self::age::copy_age;
+pub use self::volume_replication::handles::check as check_replication_handles;
 
 /// Checks the storage of the standby site. Only reads, and does not contact the active site.
 ///

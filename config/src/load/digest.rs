@@ -110,7 +110,7 @@ records! {
     CertificateProbe as "KindLook" { name, url, connect_to, ca } added { proxy };
 
     Rbd as "Rbd" { images, replaced = "replaced", rbd, ceph, timeout, quiesce, undo_point, schedule };
-    ReplicatedVolume as "ReplicatedVolume" { claim, name };
+    ReplicatedVolume as "ReplicatedVolume" { claim, name } added { replication_handle };
     DeploymentRef as "DeploymentRef" { namespace, name };
     QuiesceCommand as "QuiesceCommand" { stop, start };
     StorageHooks as "StorageHooks" { status, promote, age };

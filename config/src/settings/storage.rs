@@ -128,6 +128,10 @@ settings! {
         /// Its VolumeReplication; the claim's name if left out.
         #[serde(default)]
         pub name: Option<String>,
+        /// `spec.replicationHandle` for a VolumeReplication that the daemon creates, if the driver needs one. `''` says that it needs none,
+        /// although the object at the active site has one.
+        #[serde(default)]
+        pub replication_handle: Option<String>,
     }
 }
 

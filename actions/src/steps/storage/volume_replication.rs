@@ -46,6 +46,7 @@ use crate::rbd::{blocklist, promotable};
 use crate::steps::storage::promote::still_open;
 use crate::{Context, Site, StepDone, StepError};
 
+pub(crate) mod handles;
 mod liveness;
 pub(crate) mod readiness;
 

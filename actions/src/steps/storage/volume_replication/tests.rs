@@ -51,6 +51,45 @@ async fn where_there_is_no_object_one_is_made_that_asks_for_primary_and_both_wor
 }
 
 #[tokio::test]
+async fn a_new_object_gets_the_replication_handle_of_the_settings() {
+    let bench = Bench::new();
+    let mut settings = bench.settings();
+    settings.volumes[0].replication_handle = Some("array-1;volume-7".into());
+
+    run_with(&bench.ctx, &settings, SHORT).await.unwrap();
+
+    assert_eq!(bench.asked.writes()[0].body["spec"]["replicationHandle"], "array-1;volume-7");
+}
+
+#[tokio::test]
+async fn preflight_reports_a_replication_handle_that_the_standby_would_lack() {
+    // The handle at the active site, in the settings, and of an object at the standby site.
+    for (remote, configured, local, expected) in [
+        ("", None, None, None),
+        ("array-2", None, None, Some("replicationHandle \"array-2\", which the one that a failover creates")),
+        ("array-2", Some("array-1"), None, None),
+        ("array-2", Some(""), None, None),
+        ("array-2", None, Some("array-1"), None),
+        ("array-2", None, Some(""), Some("VolumeReplication data at sh has no replicationHandle")),
+        ("", Some("array-1"), Some(""), Some("VolumeReplication data at sh has no replicationHandle")),
+    ] {
+        let (bench, active) = (Bench::new(), Bench::new());
+        active.standby(|object| object["spec"]["replicationHandle"] = json!(remote));
+        local.iter().for_each(|handle| bench.standby(|object| object["spec"]["replicationHandle"] = json!(handle)));
+        let (mut ctx, mut settings) = (bench.ctx.clone(), bench.settings());
+        settings.volumes[0].replication_handle = configured.map(str::to_owned);
+        Arc::make_mut(&mut ctx.pair).storage = understudy_config::Storage::VolumeReplication(settings);
+        ctx.primary.clone_from(&active.ctx.standby);
+
+        let results = handles::check(&ctx).await;
+
+        let errors = Vec::from_iter(results.iter().filter(|one| one.is_error()).map(|one| one.detail()));
+        assert_eq!(errors.len(), usize::from(expected.is_some()), "{remote} {configured:?} {local:?}: {errors:?}");
+        assert!(errors.iter().zip(expected).all(|(error, expected)| error.contains(expected)), "{errors:?}");
+    }
+}
+
+#[tokio::test]
 async fn the_object_of_a_standby_is_turned_and_its_automatic_resync_taken_off() {
     let bench = Bench::new();
     bench.standby(|object| object["spec"]["autoResync"] = json!(true));
