@@ -12,7 +12,7 @@ use futures::StreamExt as _;
 use http::{Method, Request};
 use k8s_openapi::api::core::v1::Secret;
 use kube::Client;
-use kube::config::{KubeConfigOptions, Kubeconfig};
+use kube::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};
 use kube::runtime::{WatchStreamExt as _, watcher};
 use serde_json::{Value, json};
 use understudy_clients::tls;
@@ -82,9 +82,14 @@ impl Cluster {
     pub async fn open(path: &Path, context: Option<&str>) -> Result<Self> {
         tls::install_provider();
         let named = || format!("kubeconfig {} cannot be used", path.display());
-        let kubeconfig = Kubeconfig::read_from(path).with_context(named)?;
+        // An administrator may log in by a program, so the other rules for the daemon's kubeconfigs do not apply.
+        let explained = |error: KubeconfigError| match understudy_config::Kubeconfig::read(path) {
+            Err(cause @ understudy_config::KubeconfigError::LookAlike { .. }) => cause.into(),
+            _ => anyhow::Error::new(error).context(named()),
+        };
+        let kubeconfig = Kubeconfig::read_from(path).map_err(explained)?;
         let options = KubeConfigOptions { context: context.map(str::to_owned), ..KubeConfigOptions::default() };
-        let mut config = kube::Config::from_custom_kubeconfig(kubeconfig, &options).await.with_context(named)?;
+        let mut config = kube::Config::from_custom_kubeconfig(kubeconfig, &options).await.map_err(explained)?;
         (config.connect_timeout, config.read_timeout) = (Some(WITHIN / 3), Some(WITHIN));
         let server = config.cluster_url.to_string();
         let proxy = config.proxy_url.as_ref().map(ToString::to_string);

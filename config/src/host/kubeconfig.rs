@@ -9,7 +9,8 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use crate::host::proxy::{self, ProxyError};
-use crate::yaml::explain::bounded;
+use crate::yaml::explain::{bounded, first_false_space, look_alike};
+use crate::yaml::tree::Position;
 
 /// The API server of a kubeconfig.
 #[derive(Debug, Clone)]
@@ -26,6 +27,8 @@ pub enum KubeconfigError {
     Read { path: PathBuf, source: std::io::Error },
     #[error("{} is not a kubeconfig{}", path.display(), line.map_or(String::new(), |line| format!(" (line {line})")))]
     NotOne { path: PathBuf, line: Option<u64> },
+    #[error("{} is not a kubeconfig: line {line} has {typed:?} where YAML needs {meant}", path.display())]
+    LookAlike { path: PathBuf, line: usize, typed: char, meant: &'static str },
     #[error("{} has no current-context", path.display())]
     NoContext { path: PathBuf },
     #[error("{} names {what} {name:?} and does not have it", path.display())]
@@ -128,11 +131,29 @@ impl Kubeconfig {
     /// Like [`Kubeconfig::read`], given the content of the file at `path`.
     pub(crate) fn of_text(path: &Path, text: &str) -> Result<Self, KubeconfigError> {
         let options = serde_saphyr::options! { with_snippet: false };
-        let file: File = serde_saphyr::from_str_with_options(text, options).map_err(|error| {
+        let file = serde_saphyr::from_str_with_options::<File>(text, options).map_err(|error| {
             let line = error.location().map(|at| at.line()).filter(|line| *line > 0);
             KubeconfigError::NotOne { path: path.into(), line }
-        })?;
-        file.current(path)
+        });
+        file.and_then(|file| file.current(path)).map_err(|error| {
+            // A kubeconfig that was copied from a web page or a chat may have other characters than it seems to.
+            let found = match &error {
+                KubeconfigError::NotOne { line: Some(line), .. } => {
+                    first_false_space(text).or_else(|| look_alike(text, Position { line: *line, column: 1 }))
+                }
+                KubeconfigError::NotOne { .. }
+                | KubeconfigError::NoContext { .. }
+                | KubeconfigError::Missing { .. }
+                | KubeconfigError::NoServer { .. } => first_false_space(text),
+                _ => None,
+            };
+            found.map_or(error, |(line, typed, meant)| KubeconfigError::LookAlike {
+                path: path.into(),
+                line,
+                typed,
+                meant,
+            })
+        })
     }
 }
 
@@ -232,6 +253,9 @@ users: [{ name: watcher, user: { token: hunter2 } }]
                 "config needs gone.pem, which cannot be read: No such file or directory (os error 2)",
             ),
             ("{ token: hunter2 }", "hunter2", "config is not a kubeconfig (line 6)"),
+            ("users:", "\tusers:", "config is not a kubeconfig: line 6 has '\\t' where YAML needs spaces"),
+            ("users: ", "users:\u{a0}", "config is not a kubeconfig: line 6 has '\\u{a0}' where YAML needs a space"),
+            ("users:", "users：", "config is not a kubeconfig: line 6 has '：' where YAML needs a colon (:)"),
             (
                 "token: hunter2",
                 "token: REDACTED",

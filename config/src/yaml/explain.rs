@@ -86,7 +86,7 @@ const LOOK_ALIKES: [(&[char], &str); 6] = [
 ];
 
 /// The first of [`LOOK_ALIKES`] on the line of an error or on the line before, which may have caused it.
-fn look_alike(text: &str, at: Position) -> Option<(usize, char, &'static str)> {
+pub(crate) fn look_alike(text: &str, at: Position) -> Option<(usize, char, &'static str)> {
     let last = usize::try_from(at.line).ok()?;
     let lines = text.lines().enumerate().take(last).skip(last.saturating_sub(2));
     let found = lines.filter_map(|(n, line)| {
@@ -97,6 +97,18 @@ fn look_alike(text: &str, at: Position) -> Option<(usize, char, &'static str)> {
         })
     });
     found.last()
+}
+
+/// The first look-alike of a space in `text`, outside comments. It becomes part of a key or a value, so the error may be on any line.
+pub(crate) fn first_false_space(text: &str) -> Option<(usize, char, &'static str)> {
+    text.lines().zip(1..).find_map(|(line, n)| {
+        let line = line.split(" #").next().filter(|line| !line.trim_start().starts_with('#'))?;
+        let [(spaces, for_space), (_, for_tab), ..] = LOOK_ALIKES;
+        // YAML allows tabs, except in the indentation.
+        let has_tab = line.chars().take_while(|typed| typed.is_whitespace()).any(|typed| typed == '\t');
+        let space = line.chars().find(|typed| spaces.contains(typed));
+        space.map(|typed| (n, typed, for_space)).or(has_tab.then_some((n, '\t', for_tab)))
+    })
 }
 
 /// A parser error, reworded.
