@@ -133,7 +133,18 @@ fn dispatch(arguments: Arguments, watcher: Watcher) -> Outcome {
         Command::Witness => serve(run::RunAs::Witness),
         Command::Init(wanted) => talk(init::init(*wanted, &global.config, json)),
         Command::Uninstall(wanted) => {
-            talk(uninstall::uninstall(*wanted, local_settings(global)?, &global.config, json))
+            refuse_server(global)?;
+            let loaded = match load(&global.config) {
+                // An `init` that has not finished may have left no settings, or incomplete ones.
+                Err(_)
+                    if wanted.nexus.is_some()
+                        || wanted.pair.is_none() && matches!(global.config.try_exists(), Ok(false)) =>
+                {
+                    None
+                }
+                loaded => Some(loaded?),
+            };
+            talk(uninstall::uninstall(*wanted, loaded, &global.config, json))
         }
         Command::Capture { pair, dry_run, list } => {
             let loaded = local_settings(global)?;
@@ -284,15 +295,20 @@ fn refuse_server(global: &GlobalArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-/// `check --explain`.
+/// `check --explain`. The errors that `check` finds go to standard error, and the exit code is that of `check`.
 fn explain(path: &Path, json: bool) -> Outcome {
-    let yaml = load(path)?.effective();
+    let loaded = load(path)?;
+    let yaml = loaded.effective();
     if json {
         let settings: serde_json::Value = serde_saphyr::from_str(&yaml).context("failed to convert the settings")?;
-        return print_json(&settings);
+        print_json(&settings)?;
+    } else {
+        print_text(&yaml);
     }
-    print_text(&yaml);
-    Ok(Exit::Done)
+    let mut errors = check_as_daemon(path, &loaded);
+    errors.retain(|finding| finding.severity == Severity::Error);
+    errors.iter().for_each(|error| eprintln!("{}", understudy_words::text::printable(&error.to_string())));
+    Ok(if errors.is_empty() { Exit::Done } else { Exit::Usage })
 }
 
 fn load(path: &Path) -> Result<Loaded, Failure> {

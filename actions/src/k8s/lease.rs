@@ -275,6 +275,7 @@ impl LeaseHolder {
         Lease {
             metadata: ObjectMeta {
                 name: Some(self.name.clone()),
+                namespace: self.leases().namespace().map(str::to_owned),
                 resource_version: before.and_then(|lease| lease.metadata.resource_version.clone()),
                 annotations: Some(
                     [(EPOCH.to_owned(), epoch.to_string())].into_iter().chain(pairs).chain(versions).collect(),

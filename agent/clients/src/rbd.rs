@@ -75,8 +75,8 @@ pub enum RbdError {
     /// It cannot parse its key, so it has done nothing. Its own message is left out, because that shows the key.
     #[error(
         "{name} cannot read its keyring. If the key begins with Ag, it is of the type aes256k and this Ceph client is too old for it: \
-         install 19.2.6, 20.2.4 or later, or remove the daemon's user with `ceph auth rm` and run `understudy init --renew`, which asks \
-         for the type aes. Otherwise the keyring is damaged"
+         install 19.2.6, 20.2.4 or later. Or allow the type aes with `ceph mon set auth_allowed_ciphers aes,aes256k`, remove the daemon's \
+         user with `ceph auth rm`, and run `understudy init --renew`. Otherwise the keyring is damaged"
     )]
     BadKey { name: String },
     #[error("{name} failed with {exit}{}{last_words}", remedy(*exit))]

@@ -10,9 +10,9 @@ use anyhow::{Context as _, Result, bail};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
-use understudy_clients::process::{self, Call, Exit};
+use understudy_clients::process::{self, Call, CallError, Exit};
 use understudy_clients::rbd::mirroring::{interval_in, parts};
-use understudy_clients::rbd::{EACCES, ENOENT, RbdError, beside};
+use understudy_clients::rbd::{EACCES, ECONNREFUSED, ENOENT, ETIMEDOUT, RbdError, beside};
 use understudy_clients::rbd_output::{self, Info, Release, Snapshot};
 
 use crate::cluster::Cluster;
@@ -41,6 +41,8 @@ pub struct Ceph {
     pub toolbox: Option<Toolbox>,
     /// Where the login was found.
     pub from: String,
+    /// Whether Rook runs it on the pod network, which explains why this machine gets no answer.
+    pub is_on_pod_network: bool,
     /// The temporary files with the login from the cluster. They are deleted on drop.
     _found: Option<TempDir>,
 }
@@ -60,7 +62,7 @@ impl Ceph {
     pub fn of_files(conf: &Path, keyring: Option<&Path>) -> Self {
         let mut words = vec!["rbd".to_owned(), "--conf".into(), conf.display().to_string()];
         words.extend(keyring.iter().flat_map(|keyring| ["--keyring".to_owned(), keyring.display().to_string()]));
-        Self { words, toolbox: None, from: conf.display().to_string(), _found: None }
+        Self { words, toolbox: None, from: conf.display().to_string(), is_on_pod_network: false, _found: None }
     }
 
     /// Logs in with the objects in Rook's `namespace`, or else uses its toolbox. `None` if it has neither.
@@ -77,7 +79,13 @@ impl Ceph {
                 Err(error) => from = format!("{from} (on this machine, {error:#})"),
             }
         }
-        Ok(Some(Self { words: vec!["rbd".into()], toolbox: Some(toolbox), from, _found: None }))
+        Ok(Some(Self {
+            words: vec!["rbd".into()],
+            toolbox: Some(toolbox),
+            from,
+            is_on_pod_network: false,
+            _found: None,
+        }))
     }
 
     async fn of_rook_login(cluster: &Cluster, namespace: &str) -> Result<Option<Self>> {
@@ -102,35 +110,47 @@ impl Ceph {
         self.call(&["config", "generate-minimal-conf"]).await
     }
 
-    /// The keyring of the daemon's user; `None` if there is no such user. With `make`, the user is created or its
-    /// capabilities are updated.
+    /// The keyring of the daemon's user; `None` if there is no such user, which is an error with `must_exist`.
     ///
     /// # Errors
     /// As [`Self::short_conf`].
-    pub async fn keyring(&self, make: bool) -> Result<Option<String>> {
-        if make {
-            self.make_user().await?;
-        }
+    pub async fn keyring(&self, must_exist: bool) -> Result<Option<String>> {
         let answer = self.run("ceph", &["auth", "get", CLIENT], WITHIN).await?;
         // No such user.
-        if answer.exit == Exit::Code(2) && !make {
+        if answer.exit == Exit::Code(2) && !must_exist {
             return Ok(None);
         }
         output_of("auth get", &answer).map(Some)
     }
 
-    /// Where Ceph has several types of keys, a new user gets the one that every client can read, unless the cluster forbids it.
-    async fn make_user(&self) -> Result<()> {
+    /// Creates the daemon's user, or updates its capabilities. Where Ceph has several types of keys, a new user gets the one that every
+    /// client can read. Returns a warning if its key has the other type all the same.
+    ///
+    /// # Errors
+    /// As [`Self::short_conf`].
+    pub async fn make_user(&self) -> Result<Option<String>> {
         let create = [&["auth", "get-or-create", CLIENT][..], &RIGHTS].concat();
         let version = self.call(&["version"]).await.unwrap_or_default();
         let has_types = rbd_output::release(version.as_bytes()).is_ok_and(Release::has_key_types);
-        let is_made = has_types && self.call(&[&create[..], &["--key-type", "aes"]].concat()).await.is_ok()
-            || self.call(&create).await.is_ok();
+        let with_aes =
+            if has_types { Some(self.call(&[&create[..], &["--key-type", "aes"]].concat()).await) } else { None };
+        let is_made = matches!(with_aes, Some(Ok(_))) || self.call(&create).await.is_ok();
         // `get-or-create` fails for an existing user with other capabilities.
         if !is_made {
             self.call(&[&["auth", "caps", CLIENT][..], &RIGHTS].concat()).await?;
         }
-        Ok(())
+        if !has_aes256k_key(&self.keyring(true).await?.unwrap_or_default()) {
+            return Ok(None);
+        }
+        let cause = match with_aes {
+            Some(Err(refusal)) if is_made => format!("Ceph has refused the type aes ({refusal:#})"),
+            _ => "the user had that key already".into(),
+        };
+        Ok(Some(format!(
+            "the key of {CLIENT} has the type aes256k, because {cause}. A Ceph client before 19.2.6 or 20.2.4, like that of our image, \
+             cannot read it. For such a client, run `ceph mon set auth_allowed_ciphers aes,aes256k` and `ceph auth rm {CLIENT}`, and repeat \
+             this command. Any other daemon with that key then needs `init --renew`"
+        )))
     }
 
     /// The id of a pool, if it exists.
@@ -194,13 +214,54 @@ impl Ceph {
         let mut all = beside(&self.words, program).unwrap_or_else(|| self.words.clone());
         all.extend(words.iter().map(|word| (*word).to_owned()));
         match &self.toolbox {
-            None => Ok(process::run(Call::new(name, all, within)).await?),
+            None => match process::run(Call::new(name.clone(), all, within)).await {
+                Ok(answer) if is_unanswered(&answer) => {
+                    bail!(
+                        "{name} failed ({}): {}. {}",
+                        answer.exit,
+                        process::last_words(&answer.stderr),
+                        self.how_to_reach()
+                    )
+                }
+                // The client waits for the monitors for 300 s. Other calls are slow for other reasons.
+                Err(error @ CallError::Silent { .. }) if within == WITHIN => bail!("{error}. {}", self.how_to_reach()),
+                Err(CallError::Missing { program, .. }) => {
+                    bail!("this machine has no program {program}: install the package ceph-common")
+                }
+                answer => Ok(answer?),
+            },
             Some(toolbox) => {
                 let answer = tokio::time::timeout(within, toolbox.run(all)).await;
                 answer.with_context(|| format!("{name} did not end within {within:?}"))?
             }
         }
     }
+
+    fn how_to_reach(&self) -> &'static str {
+        match self.is_on_pod_network {
+            true => {
+                "Rook runs this Ceph on the pod network, which usually only the pods of its cluster reach. The daemon and rbd-mirror at the \
+                 other site need its monitors and OSDs too: set spec.network.provider: host in the CephCluster, or route that network to \
+                 them (docs/storage.md)"
+            }
+            false => {
+                "This machine must reach the monitors of Ceph, on port 3300 or 6789, and its OSDs, from port 6800 on"
+            }
+        }
+    }
+}
+
+/// Whether the client has given up on the monitors. `ceph` exits with 1 and prints the number of the error, which `rbd` exits with.
+fn is_unanswered(answer: &process::Answer) -> bool {
+    let complaint = String::from_utf8_lossy(&answer.stderr);
+    let has = |code: i32| answer.exit == Exit::Code(code) || complaint.contains(&format!("[errno {code}]"));
+    answer.exit != Exit::SUCCESS && [ETIMEDOUT, ECONNREFUSED].into_iter().any(has)
+}
+
+/// A key begins with the number of its type, which is 2 for `aes256k`.
+fn has_aes256k_key(keyring: &str) -> bool {
+    let mut entries = keyring.lines().filter_map(|line| line.split_once('='));
+    entries.any(|(name, value)| name.trim() == "key" && value.trim().starts_with("Ag"))
 }
 
 fn name_of(program: &str, words: &[&str]) -> String {
@@ -269,7 +330,7 @@ pub mod tests {
                 log.path().display()
             ));
 
-            ceph.keyring(true).await.unwrap();
+            ceph.make_user().await.unwrap();
 
             assert_eq!(std::fs::read_to_string(log.path()).unwrap(), expected, "{release}");
         }
@@ -277,13 +338,34 @@ pub mod tests {
 
     #[tokio::test]
     async fn a_login_that_may_only_read_is_answered_with_the_option_for_another() {
-        let refused = scripted("echo 'Error EACCES: access denied' >&2; exit 13").keyring(true).await.unwrap_err();
+        let refused = scripted("echo 'Error EACCES: access denied' >&2; exit 13").make_user().await.unwrap_err();
 
         assert!(refused.to_string().contains("--ceph"), "{refused}");
     }
 
+    #[tokio::test]
+    async fn a_key_that_old_clients_cannot_read_is_reported_with_its_cause_and_the_command_that_allows_aes() {
+        let warning = async |aes_exit: u8, key: &str| {
+            let script = format!(
+                "case \"$*\" in version) echo 'ceph version 20.2.4 (1)';; *'--key-type aes') echo 'not allowed' >&2; exit {aes_exit};; \
+                 'auth get '*) printf '[client.understudy]\\n\\tkey = {key}\\n';; esac"
+            );
+            scripted(&script).make_user().await.unwrap()
+        };
+
+        let refused = warning(22, "AgSECRET==").await.unwrap();
+
+        assert!(refused.contains("refused the type aes") && refused.contains("not allowed"), "{refused}");
+        assert!(
+            refused.contains("`ceph mon set auth_allowed_ciphers aes,aes256k`") && !refused.contains("SECRET"),
+            "{refused}"
+        );
+        assert!(warning(0, "AgSECRET==").await.unwrap().contains("had that key already"));
+        assert_eq!(warning(0, "AQSECRET==").await, None);
+    }
+
     pub fn scripted(script: &str) -> Ceph {
         let words = ["/bin/sh", "-c", script, "ceph"].map(String::from).into();
-        Ceph { words, toolbox: None, from: "a script".into(), _found: None }
+        Ceph { words, toolbox: None, from: "a script".into(), is_on_pod_network: false, _found: None }
     }
 }

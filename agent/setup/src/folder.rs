@@ -46,6 +46,11 @@ impl Folder {
         Ok(Self { path, owner: None })
     }
 
+    /// One that is created only when a file is written.
+    pub fn at(path: PathBuf) -> Self {
+        Self { path, owner: None }
+    }
+
     /// The directory of an installed daemon. A file keeps its owner and mode, and a new one belongs to whom the settings belong.
     ///
     /// # Errors

@@ -27,6 +27,10 @@ mod site_accounts;
 mod sites;
 mod storage_class;
 mod takeover;
+#[cfg(test)]
+mod testing;
+#[cfg(test)]
+mod tests;
 pub mod uninstall;
 mod way_in;
 mod workload;
@@ -147,24 +151,45 @@ pub struct Output {
     pub missing: Vec<String>,
 }
 
-/// Reads both sites, creates accounts and permissions if requested, and writes the files. Progress goes to `say`, line
-/// by line.
+/// Reads both sites, creates accounts and permissions if requested, and writes the files. Progress goes to `show`, line
+/// by line. Also returns why a volume is not copied although no piece of its mirror is missing.
 ///
 /// # Errors
-/// If the active site has no Nexus, or files cannot be written.
-pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, show: &dyn Fn(&str)) -> Result<Output> {
+/// If the active site has no Nexus, or files cannot be written. The error says so if the sites were changed before.
+pub async fn set_up(wanted: InitOptions, prompter: &Prompter, show: &dyn Fn(&str)) -> Result<(Output, Vec<String>)> {
+    let mut changed_for = None;
+    let done = Box::pin(set_up_pair(wanted, prompter, &mut changed_for, show)).await;
+    done.map_err(|error| match changed_for {
+        Some(resource) => error.context(format!(
+            "init has stopped after it began to make accounts. Fix the cause and run it again, or remove them with \
+             `understudy uninstall --nexus {resource}` and the same logins. The cause"
+        )),
+        None => error,
+    })
+}
+
+/// - `changed_for`: is set to `NAMESPACE/NAME` of Nexus before the first account is made.
+async fn set_up_pair(
+    mut wanted: InitOptions,
+    prompter: &Prompter,
+    changed_for: &mut Option<String>,
+    show: &dyn Fn(&str),
+) -> Result<(Output, Vec<String>)> {
     let mut missing = Vec::new();
     let (active, standby) = futures::join!(Site::open(&wanted.active), Site::open(&wanted.standby));
     let mut active = match active {
         Ok(active) => active,
-        Err(why) => return offline::set_up(wanted, prompter, &why, show).await,
+        Err(why) => return Ok((offline::set_up(wanted, prompter, &why, show).await?, Vec::new())),
     };
     let mut standby =
         standby.inspect_err(|error| missing.push(format!("{} is out of reach: {error:#}", wanted.standby.name))).ok();
     if let Some(standby) = &standby {
         active.refuse_same(standby).await?;
     }
-    let workload = choose(&active, &wanted, prompter).await?;
+    let workload = choose(&active, wanted.nexus.as_deref(), prompter).await?;
+    if let Some(why) = workload.refusal() {
+        bail!("{why}");
+    }
     let resource = workload.title();
     show(&format!(
         "Nexus        {resource} ({} at {})",
@@ -185,6 +210,7 @@ pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, show: &dyn Fn(
     let Some(volume) = parts.volumes.first() else { bail!("{resource} has no volume: start Nexus first") };
     for site in [Some(&mut active), standby.as_mut()].into_iter().flatten() {
         site.find_ceph(Some(volume)).await?;
+        site.reach_ceph().await?;
         site.describe_access(show);
     }
     let takeover = choose_takeover(&workload, &parts, standby.as_ref(), show).await;
@@ -223,13 +249,15 @@ pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, show: &dyn Fn(
         ))?);
     }
     let folders = wanted.folders()?;
+    // Before anything is made, because Nexus may refuse the login.
+    let admin = account::find_login(&place, wanted.login.take(), &parts.secrets, &folders[0]).await?;
     if wanted.apply {
+        *changed_for = Some(resource.clone());
         accounts.make(show).await?;
     }
     if let Some(standby) = &standby {
         missing.extend(remove_copies(standby, &workload, &parts, may_remove, prompter, show).await?);
     }
-    let admin = account::find_login(&place, wanted.login.take(), &parts.secrets, &folders[0]).await?;
     // A restored Nexus needs this Secret for its password, even if no object refers to it.
     admin.iter().filter_map(|admin| admin.secret.as_deref()).for_each(|name| parts.keep_secret(name));
     nexus_password(&folders, &format!("secrets/nexus{suffix}"), &place, admin, wanted.apply, &mut missing, show)
@@ -268,10 +296,11 @@ pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, show: &dyn Fn(
         accounts.leave(&wanted.directory)?;
     }
     leave_endpoint(&route, &wanted)?;
-    missing.extend(mirror::guide(&sites, &wanted, &parts, show).await?);
+    let mirror = mirror::guide(&sites, &wanted, &parts, show).await?;
+    missing.extend(mirror.missing);
     missing.sort();
     missing.dedup();
-    Ok(Output { settings: folders[1].path.join(SETTINGS), missing })
+    Ok((Output { settings: folders[1].path.join(SETTINGS), missing }, mirror.broken))
 }
 
 async fn choose_takeover(workload: &Workload, parts: &Parts, standby: Option<&Site>, show: &dyn Fn(&str)) -> Takeover {
@@ -391,10 +420,11 @@ fn write(
     Ok(())
 }
 
-async fn choose(active: &Site, wanted: &InitOptions, prompter: &Prompter) -> Result<Workload> {
-    let mut all = workload::all(&active.cluster, wanted.nexus.as_deref()).await?;
+/// - `wanted`: `NAMESPACE/NAME`, if the user has named one.
+async fn choose(active: &Site, wanted: Option<&str>, prompter: &Prompter) -> Result<Workload> {
+    let mut all = workload::all(&active.cluster, wanted).await?;
     let names: Vec<String> = all.iter().map(Workload::title).collect();
-    let chosen = match (&wanted.nexus, &names[..]) {
+    let chosen = match (wanted, &names[..]) {
         (_, []) => bail!(
             "no Nexus was found at {}: neither a resource of that kind, nor a workload with its image and a volume",
             active.name
@@ -408,8 +438,7 @@ async fn choose(active: &Site, wanted: &InitOptions, prompter: &Prompter) -> Res
             prompter.choice(&format!("{} has several Nexus", active.name), &names, "--nexus NAMESPACE/NAME")?
         }
     };
-    let workload = all.swap_remove(chosen);
-    workload.refusal().map_or(Ok(workload), |why| bail!("{why}"))
+    Ok(all.swap_remove(chosen))
 }
 
 /// A line for the Helm release, and one for each related object.

@@ -3,6 +3,7 @@
 //! It changes neither site, because other volumes share the pool. Start reading at [`guide`].
 
 mod first_copy;
+mod owner;
 mod pieces;
 mod steps;
 
@@ -20,18 +21,27 @@ use crate::workload::{Parts, Volume};
 
 const SCRIPT: &str = "mirror.sh";
 
-/// Returns what is missing.
+/// Why the volumes are not copied.
+#[derive(Debug, Default)]
+pub struct Findings {
+    /// What the user must add before the daemon is started.
+    pub missing: Vec<String>,
+    /// Faults of a mirror that has all its pieces. Their remedy may need the daemon, so init goes on to the preflight.
+    pub broken: Vec<String>,
+}
+
+/// Reads the mirror of each volume, and writes the steps that it lacks.
 ///
 /// - `sites`: those that answer, the active one first.
 ///
 /// # Errors
 /// If the files cannot be written.
-pub async fn guide(sites: &[&Site], options: &InitOptions, parts: &Parts, show: &dyn Fn(&str)) -> Result<Vec<String>> {
-    let &[active, standby] = sites else { return Ok(Vec::new()) };
+pub async fn guide(sites: &[&Site], options: &InitOptions, parts: &Parts, show: &dyn Fn(&str)) -> Result<Findings> {
+    let &[active, standby] = sites else { return Ok(Findings::default()) };
     let mut script = Script::new(std::path::absolute(options.directory.join("apply"))?);
-    let mut missing = Vec::new();
+    let (mut missing, mut broken) = (Vec::new(), Vec::new());
     for volume in &parts.volumes {
-        match of_volume([active, standby], options, parts, volume, &mut script, show).await {
+        match of_volume([active, standby], options, parts, volume, (&mut script, &mut broken), show).await {
             Ok(fault) => missing.extend(fault.map(|why| format!("a working mirror of {}: {why}", volume.spec()))),
             // The preflight follows, with the daemon's own login.
             Err(error) => show(&format!("mirror       not read: {error:#}")),
@@ -41,7 +51,7 @@ pub async fn guide(sites: &[&Site], options: &InitOptions, parts: &Parts, show: 
     if script.steps.is_empty() {
         // It would be outdated.
         drop(std::fs::remove_file(path));
-        return Ok(missing);
+        return Ok(Findings { missing, broken });
     }
     let folder = Folder::make(script.directory.clone())?;
     for (name, manifest) in &script.manifests {
@@ -49,7 +59,10 @@ pub async fn guide(sites: &[&Site], options: &InitOptions, parts: &Parts, show: 
     }
     folder.renew(SCRIPT, &script.text())?;
     show("\nThe mirror needs these steps. init does not run them, because other volumes share the pool:");
-    script.steps.iter().zip(1..).for_each(|(step, n)| show(&format!("{n:>3}. {}", step.title)));
+    for (step, n) in script.steps.iter().zip(1..) {
+        show(&format!("{n:>3}. {}", step.title));
+        step.warnings.iter().for_each(|warning| show(&format!("     warning: {warning}")));
+    }
     let path = steps::quoted(&path.display().to_string());
     let next = format!("read the commands of those steps, run them with `bash {path}`, and run init again");
     match script.is_needed {
@@ -58,23 +71,23 @@ pub async fn guide(sites: &[&Site], options: &InitOptions, parts: &Parts, show: 
         false => show(&format!("The mirror works in one direction only. For the other one, {next}")),
     }
     show("");
-    Ok(missing)
+    Ok(Findings { missing, broken })
 }
 
-/// Adds the steps for `volume` to `script`, or returns a fault that no step repairs.
+/// Adds the steps for `volume` to `script`, or returns a fault that no step repairs. A fault that may need the daemon goes to `broken`.
 async fn of_volume(
     sites @ [active, standby]: [&Site; 2],
     options: &InitOptions,
     parts: &Parts,
     volume: &Volume,
-    script: &mut Script,
+    (script, broken): (&mut Script, &mut Vec<String>),
     show: &dyn Fn(&str),
 ) -> Result<Option<String>> {
     let image = volume.spec();
     let state = first_copy::read(sites, &image).await?;
-    // No piece is missing, and the remedy may need the daemon. So init goes on to the preflight.
     if let State::Broken(why) = &state {
         show(&format!("mirror       {image} is not copied: {why}"));
+        broken.push(format!("{image} is not copied: {why}"));
         return Ok(None);
     }
     if let State::Copying(..) = state {
@@ -103,6 +116,12 @@ async fn of_volume(
     if other_peer.is_none() && !is_mirrored && !is_left_to_reprotect {
         let rpo_max = Span::parse(&options.rpo_max).context("--rpo-max is no duration")?;
         script.mirror_image(both, &Wanted { volume, namespace, interval: default_interval(rpo_max.0) });
+    }
+    if is_left_to_reprotect {
+        broken.push(format!(
+            "{image} is not copied: start the daemon at {}, and run `understudy reprotect`",
+            standby.name
+        ));
     }
     script.is_needed |= !script.steps.is_empty();
     match () {

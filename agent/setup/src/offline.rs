@@ -100,7 +100,7 @@ mod tests {
         let made =
             crate::set_up(wanted(directory.path(), Some("nexus-dr/nexus-ddrs")), &Prompter::new(true), &|_| ()).await;
 
-        let made = made.unwrap();
+        let (made, _) = made.unwrap();
         assert!(made.missing[0].starts_with("what must be read from gz: the volumes"), "{:?}", made.missing);
         let text = std::fs::read_to_string(&made.settings).unwrap();
         assert!(text.contains("here: sh") && text.contains("images: []"), "{text}");

@@ -11,6 +11,9 @@ use understudy_clients::process::{Answer, Exit};
 use crate::cluster::Cluster;
 use crate::workload::Volume;
 
+/// The Deployment of Rook's operator.
+pub const OPERATOR: &str = "rook-ceph-operator";
+
 /// The namespace of the Ceph cluster that has `volume`, or its copy. `None` without Rook, and if several fit.
 ///
 /// # Errors
@@ -37,6 +40,39 @@ fn choose<'a>(clusters: &'a [Value], pools: &[Value], volume: Option<&Volume>) -
         }
     }
     fitting.pop().filter(|_| fitting.is_empty())
+}
+
+/// The CephCluster in `namespace`; null if there is none.
+///
+/// # Errors
+/// If the API server does not answer.
+pub async fn cluster_in(cluster: &Cluster, namespace: &str) -> Result<Value> {
+    Ok(cluster
+        .list(&format!("/apis/ceph.rook.io/v1/namespaces/{namespace}/cephclusters"))
+        .await?
+        .pop()
+        .unwrap_or_default())
+}
+
+/// Whether the monitors and OSDs of a CephCluster have addresses that usually only the pods of its cluster reach. That is Rook's default.
+pub fn uses_pod_network(ceph_cluster: &Value) -> bool {
+    let (spec, network) = (&ceph_cluster["spec"], &ceph_cluster["spec"]["network"]);
+    spec.is_object()
+        && spec["external"]["enable"] != true
+        && network["provider"].as_str().is_none_or(str::is_empty)
+        && network["hostNetwork"] != true
+        && network["multiClusterService"]["enabled"] != true
+}
+
+/// The namespace of the operator that runs the Ceph cluster in `namespace`. One operator may run clusters in other namespaces than its own.
+///
+/// # Errors
+/// If the API server does not answer.
+pub async fn operator_namespace(cluster: &Cluster, namespace: &str) -> Result<String> {
+    let all = cluster.list(&format!("/apis/apps/v1/deployments?fieldSelector=metadata.name%3D{OPERATOR}")).await?;
+    let operators = all.iter().filter(|one| one["metadata"]["name"] == OPERATOR);
+    let namespaces = operators.filter_map(|one| one["metadata"]["namespace"].as_str());
+    Ok(namespaces.min_by_key(|found| *found != namespace).unwrap_or(namespace).to_owned())
 }
 
 /// Runs its arguments, and prints a space to standard error now and then: a silent connection is closed after the read timeout.

@@ -120,7 +120,9 @@ impl<'s> Accounts<'s> {
                 made.with_context(|| format!("{} could not be made at {}", name_of(object), site.name))?;
             }
             if let Some(ceph) = &site.ceph {
-                ceph.keyring(true).await.with_context(|| format!("{CLIENT} could not be made at {}", site.name))?;
+                let warning =
+                    ceph.make_user().await.with_context(|| format!("{CLIENT} could not be made at {}", site.name))?;
+                warning.iter().for_each(|warning| show(&format!("warning      at {}, {warning}", site.name)));
             }
             show(&format!("made         accounts and rights at {}", site.name));
         }

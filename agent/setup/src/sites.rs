@@ -99,7 +99,23 @@ impl Site {
         if let (None, Some(namespace)) = (&self.ceph, &self.rook) {
             self.ceph = Ceph::of_rook(&self.cluster, namespace).await?;
         }
+        if let (Some(ceph), Some(namespace)) = (&mut self.ceph, &self.rook) {
+            ceph.is_on_pod_network =
+                rook::cluster_in(&self.cluster, namespace).await.is_ok_and(|found| rook::uses_pod_network(&found));
+        }
         Ok(())
+    }
+
+    /// Tests the login to Ceph, if there is one.
+    ///
+    /// # Errors
+    /// If Ceph does not answer or refuses it.
+    pub async fn reach_ceph(&self) -> Result<()> {
+        let Some(ceph) = &self.ceph else { return Ok(()) };
+        ceph.short_conf()
+            .await
+            .map(drop)
+            .with_context(|| format!("Ceph at {} ({}) cannot be used", self.name, ceph.from))
     }
 
     /// Its Ceph, where nothing works without it.

@@ -4,27 +4,36 @@
 //! settings only name the pair. Start reading at [`Removal::survey`].
 
 mod images;
+mod leases;
 mod nexus;
 mod objects;
 mod plan;
 mod rights;
+mod shared_ceph;
 mod snapshots;
+#[cfg(test)]
+mod tests;
+mod unfinished;
 
 use std::path::Path;
+use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result};
 use understudy_clients::rbd::mirroring::default_interval;
 use understudy_config::{Config, Pair, Place};
 
+use self::leases::Leases;
 use self::objects::Inventory;
 pub use self::plan::Plan;
 use self::plan::{Action, Change, Subject};
+pub use self::unfinished::Unfinished;
 use crate::account::{self, Login};
+use crate::ask::Prompter;
 use crate::ceph::CLIENT;
 use crate::folder::Folder;
 use crate::sites::Site;
 use crate::workload::{self, Volume, Workload};
-use crate::{Access, renew};
+use crate::{Access, choose, renew};
 
 /// Access to both sites of a pair, and to its Nexus.
 pub struct Removal {
@@ -32,6 +41,8 @@ pub struct Removal {
     sites: [Site; 2],
     subject: Subject,
     nexus: Option<(Place, Login)>,
+    /// What could not be reached after an unfinished `init`, and why.
+    unread: Vec<String>,
 }
 
 impl Removal {
@@ -101,8 +112,46 @@ impl Removal {
                 .filter(|name| *name != pair.name)
                 .collect(),
             interval: default_interval(pair.rpo_max.0),
+            ..Subject::held_for(pair.limits.lease.0)
         };
-        Ok(Ok(Self { sites: [active, standby], subject, nexus }))
+        Ok(Ok(Self { sites: [active, standby], subject, nexus, unread: Vec::new() }))
+    }
+
+    /// The same without settings. Nexus or Ceph may be why `init` has failed, so the removal goes on without them, and says so.
+    ///
+    /// # Errors
+    /// If an API server does not answer, or the active site has no Nexus.
+    pub async fn open_unfinished(
+        wanted: &Unfinished,
+        [to_active, to_standby]: &[Access; 2],
+        login: Option<Login>,
+        prompter: &Prompter,
+    ) -> Result<Self> {
+        let (active, standby) = futures::try_join!(Site::open(to_active), Site::open(to_standby))?;
+        active.refuse_same(&standby).await?;
+        let workload = choose(&active, wanted.nexus.as_deref(), prompter).await?;
+        let parts = workload.parts(&active.cluster).await?;
+        let (mut sites, mut unread) = ([active, standby], Vec::new());
+        for site in &mut sites {
+            site.find_ceph(parts.volumes.first()).await?;
+            if let Err(error) = site.reach_ceph().await.and_then(|()| site.ceph().map(drop)) {
+                unread.push(format!("{CLIENT}: {error:#}"));
+                site.ceph = None;
+            }
+        }
+        let nexus = wanted.log_in((&sites[0], to_active), (&workload, &parts), login).await;
+        let nexus = nexus.inspect_err(|error| unread.push(format!("what init has made in Nexus: {error:#}"))).ok();
+        Ok(Self { sites, subject: wanted.subject(&workload, &parts.volumes), nexus, unread })
+    }
+
+    /// The name of the pair.
+    pub fn pair(&self) -> &str {
+        &self.subject.pair
+    }
+
+    /// How long the pair's lease lasts.
+    pub fn lease(&self) -> Duration {
+        self.subject.lease
     }
 
     /// The API servers of both sites.
@@ -117,10 +166,19 @@ impl Removal {
     pub async fn survey(&self) -> Result<Plan> {
         let Self { sites, subject, .. } = self;
         let mut plan = Plan::of(sites.each_ref().map(|site| site.name.clone()));
+        plan.unread.clone_from(&self.unread);
         let clusters = futures::try_join!(Inventory::read(&sites[0], subject), Inventory::read(&sites[1], subject))?;
         let clusters = [clusters.0, clusters.1];
         let others = rights::other_users(&clusters, subject);
-        images::survey(sites, subject, others.is_empty(), &mut plan).await?;
+        let sign_at = async |site: &Site| shared_ceph::sign_of(site.ceph.as_ref()?, &clusters, subject).await;
+        let shared: [Option<String>; 2] = futures::join!(sign_at(&sites[0]), sign_at(&sites[1])).into();
+        if subject.is_unfinished {
+            plan.obstacles.extend(unfinished::signs_in_clusters(&clusters, subject));
+            plan.obstacles.extend(unfinished::signs_at_nexus(&sites[0], self.nexus.as_ref(), subject).await?);
+        } else {
+            images::survey(sites, subject, others.is_empty(), shared.each_ref().map(Option::is_some), &mut plan)
+                .await?;
+        }
         if let Some((place, admin)) = &self.nexus {
             nexus::survey(place, admin, &mut plan).await?;
         }
@@ -130,38 +188,87 @@ impl Removal {
             if let Some(ceph) = site.ceph.as_ref().filter(|_| others.is_empty())
                 && ceph.keyring(false).await?.is_some()
             {
-                plan.run(n, format!("remove {CLIENT} from Ceph"), "ceph", &["auth", "rm", CLIENT]);
+                match &shared[n] {
+                    None => plan.run(n, format!("remove {CLIENT} from Ceph"), "ceph", &["auth", "rm", CLIENT]),
+                    Some(why) => plan.stays.push(format!(
+                        "{CLIENT} in Ceph at {}, because {why}. If no daemon uses that user, run `ceph auth rm {CLIENT}` there",
+                        site.name
+                    )),
+                }
             }
         }
         if !others.is_empty() {
             plan.stays.push(format!("the accounts in Kubernetes and Ceph, for {}", Vec::from_iter(others).join(", ")));
         }
+        plan.changes.sort_by_key(Change::stage);
         Ok(plan)
     }
 
-    /// Makes the changes of a plan that was just read.
+    /// Takes the pair's lease at both sites, reads the sites again, and makes the changes. Returns the plan that was carried out, or why
+    /// nothing was removed.
+    ///
+    /// - `surveyed`: an earlier plan, which says where the leases are.
+    /// - `complete`: adds the obstacles and consents that the sites do not show.
     ///
     /// # Errors
-    /// At the first one that fails, or if the plan has an obstacle.
-    pub async fn apply(&self, plan: &Plan, show: &dyn Fn(&str)) -> Result<()> {
-        if let Some(why) = plan.refusal() {
-            bail!("{why}");
+    /// At the first change that fails, or if a lease is lost.
+    pub async fn apply(
+        &self,
+        surveyed: &Plan,
+        complete: impl AsyncFn(&mut Plan) -> Result<()>,
+        show: &dyn Fn(&str),
+    ) -> Result<Result<Plan, String>> {
+        let leases = match Leases::acquire(&self.sites, &self.subject, surveyed, show).await? {
+            Ok(leases) => leases,
+            Err(why) => return Ok(Err(why)),
+        };
+        let under_lease = async {
+            // A daemon may have run since the earlier reading.
+            let mut plan = Box::pin(self.survey()).await?;
+            complete(&mut plan).await?;
+            if let Some(why) = plan.refusal() {
+                return Ok(Err(why));
+            }
+            self.change(&plan, Some(&leases), show).await?;
+            anyhow::Ok(Ok(plan))
+        };
+        let done = leases.renewed_during(Box::pin(under_lease)).await;
+        match &done {
+            Ok(Ok(plan)) => self.change(plan, None, show).await?,
+            _ => leases.release().await,
         }
-        for (Change { site, what, action }, n) in plan.changes.iter().zip(1..) {
-            let site = &self.sites[*site];
-            show(&format!("{n:>3} of {}  at {}: {what}", plan.changes.len(), site.name));
-            let done = self.carry_out(site, action, show).await;
-            done.with_context(|| format!("failed to {what} at {}. Fix the cause, and repeat the command", site.name))?;
-        }
-        Ok(())
+        done
     }
 
-    async fn carry_out(&self, site: &Site, action: &Action, show: &dyn Fn(&str)) -> Result<()> {
+    /// With `leases`, makes the changes that they protect. Without, deletes the leases and the namespaces.
+    async fn change(&self, plan: &Plan, leases: Option<&Leases<'_>>, show: &dyn Fn(&str)) -> Result<()> {
+        let is_held = async || match leases {
+            Some(leases) => leases.confirm().await,
+            None => Ok(()),
+        };
+        let due = plan.changes.iter().zip(1..).filter(|(change, _)| (change.stage() == 0) == leases.is_some());
+        for (Change { site, what, action }, n) in due {
+            let site = &self.sites[*site];
+            show(&format!("{n:>3} of {}  at {}: {what}", plan.changes.len(), site.name));
+            let done = self.carry_out(site, action, &is_held, show).await;
+            done.with_context(|| format!("failed to {what} at {}. Fix the cause, and repeat the command", site.name))?;
+        }
+        is_held().await
+    }
+
+    async fn carry_out(
+        &self,
+        site: &Site,
+        action: &Action,
+        is_held: impl AsyncFn() -> Result<()>,
+        show: &dyn Fn(&str),
+    ) -> Result<()> {
+        is_held().await?;
         match action {
             Action::Run { program, words } => images::run(site, program, words, show).await,
             Action::CleanImage { image, snapshots, keys } => {
                 let [source, copy] = [self.sites[0].ceph()?, self.sites[1].ceph()?];
-                snapshots::Mirror { source, copy, image, show }.clean(snapshots, keys).await
+                snapshots::Mirror { source, copy, image, show }.clean(snapshots, keys, is_held).await
             }
             Action::DeleteInNexus(path) => {
                 let (place, admin) = self.nexus.as_ref().context("the pair has no Nexus")?;
@@ -174,13 +281,20 @@ impl Removal {
     }
 }
 
-/// The resource that the pair would deploy. Its name differs from the pair's if that was taken.
 async fn workload_at(site: &Site, pair: &Pair) -> Result<Option<Workload>> {
+    let title = resource_of(pair)?;
+    Ok(workload::all(&site.cluster, Some(&title)).await?.into_iter().find(|one| one.title() == title))
+}
+
+/// `NAMESPACE/NAME` of the resource that the pair would deploy. Its name differs from the pair's if that was taken.
+///
+/// # Errors
+/// If the pair deploys none, or its manifest cannot be read.
+pub fn resource_of(pair: &Pair) -> Result<String> {
     let (namespace, deploy) = pair.namespace.as_ref().zip(pair.deploy.as_ref()).context("the pair deploys no Nexus")?;
     let file = deploy.manifest.display().to_string();
     let text = std::fs::read(&deploy.manifest).with_context(|| format!("{file} cannot be read"))?;
     let manifests = understudy_actions::manifest::read_bytes(&file, &text)?;
     let resource = manifests.iter().find(|one| ["Nexus", "StatefulSet", "Deployment"].contains(&one.kind.as_str()));
-    let title = format!("{namespace}/{}", resource.map_or(&pair.name, |one| &one.name));
-    Ok(workload::all(&site.cluster, Some(&title)).await?.into_iter().find(|one| one.title() == title))
+    Ok(format!("{namespace}/{}", resource.map_or(&pair.name, |one| &one.name)))
 }

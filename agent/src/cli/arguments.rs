@@ -100,7 +100,8 @@ pub enum Command {
     /// Remove what `init` and the daemon have made for a pair. Without --apply, only show that.
     ///
     /// It removes recovery points, accounts, rights, leases, the stored state, and the user and repository in Nexus. Nexus, its mirror and
-    /// other pairs keep working. Stop the daemon first. If the command is interrupted, repeat it.
+    /// other pairs keep working. Stop the daemon first. If the command is interrupted, repeat it. After an `init` that has failed,
+    /// it needs no settings.
     #[command(
         after_help = "Examples:\n  understudy uninstall --active gz=gz-admin.kubeconfig --standby sh=sh-admin.kubeconfig\n  understudy uninstall --active gz=gz-admin.kubeconfig --standby sh=sh-admin.kubeconfig --apply\n\nExit code 3 if it refuses, also in a dry run, and 5 if something is left afterwards."
     )]

@@ -16,6 +16,9 @@ use super::effects::{effects, first_drill};
 use super::outcome::{Exit, Failure, Outcome, print_json, progress};
 use super::preflight::{check_pairs, follow_images};
 
+/// Where the files are written unless the user names a directory.
+pub(super) const DEFAULT_DIRECTORY: &str = "understudy";
+
 /// Reads both sites, writes the files, and tries them if nothing is missing.
 ///
 /// - `config`: the settings of the daemon that is installed on this machine.
@@ -30,7 +33,8 @@ pub async fn init(mut wanted: Init, config: &Path, json: bool) -> Outcome {
     let active = wanted.active.name.clone();
     let standby = wanted.standby.name.clone();
     let directory = wanted.directory.clone();
-    let made = if is_renewal { renew(wanted, &line).await? } else { set_up(wanted, &person, &line).await? };
+    let (made, broken) =
+        if is_renewal { (renew(wanted, &line).await?, Vec::new()) } else { set_up(wanted, &person, &line).await? };
     line(&match is_renewal {
         true => {
             format!("renewed      the accounts in {}; a running daemon uses them within seconds", directory.display())
@@ -40,10 +44,10 @@ pub async fn init(mut wanted: Init, config: &Path, json: bool) -> Outcome {
     let finish = |exit, preflight: Vec<serde_json::Value>| {
         if json {
             print_json(
-                &serde_json::json!({ "settings": made.settings, "missing": made.missing, "preflight": preflight }),
+                &serde_json::json!({ "settings": made.settings, "missing": made.missing, "broken": broken, "preflight": preflight }),
             )?;
         }
-        Ok(exit)
+        Ok(if exit == Exit::Done && !broken.is_empty() { Exit::NotWell } else { exit })
     };
     let loaded = Config::load(&made.settings);
     if !made.missing.is_empty() {
@@ -73,6 +77,10 @@ pub async fn init(mut wanted: Init, config: &Path, json: bool) -> Outcome {
         directory.display()
     ));
     loaded.policy().pairs.iter().for_each(|pair| line(&format!("\n{}", first_drill(pair))));
+    if !broken.is_empty() {
+        line("\nStill broken:");
+        broken.iter().for_each(|what| line(&format!("  - {what}")));
+    }
     finish(exit, checks)
 }
 
@@ -88,7 +96,7 @@ fn announce(loaded: &Loaded, line: &dyn Fn(&str)) {
 fn options_of(init: Init, person: &Prompter) -> Result<InitOptions, Failure> {
     let ([active, standby], login) = accesses(init.logins, &init.address, person)?;
     Ok(InitOptions {
-        directory: init.directory.unwrap_or_else(|| "understudy".into()),
+        directory: init.directory.unwrap_or_else(|| DEFAULT_DIRECTORY.into()),
         active,
         standby,
         nexus: init.nexus,

@@ -107,8 +107,10 @@ fn the_settings_that_are_in_force_are_printed_for_the_site_that_is_named() {
 
     let output = understudy(&["check", short, "--explain", "--here", "gz"]);
 
-    assert_eq!(code(&output), DONE, "{}", errors(&output));
     assert!(text(&output).contains("\nsite: gz "), "{}", text(&output));
+    // The files that the example names do not exist, which `check` refuses too.
+    assert_eq!(code(&output), USAGE);
+    assert!(errors(&output).contains("gz.kubeconfig cannot be read"), "{}", errors(&output));
 }
 
 #[test]

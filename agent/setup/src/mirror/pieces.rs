@@ -4,15 +4,16 @@ use anyhow::Result;
 use serde_json::Value;
 use understudy_clients::rbd::mirroring::{Peer, Peers};
 
-use crate::Access;
 use crate::ceph::fsid;
 use crate::pod::items;
 use crate::sites::Site;
 use crate::workload::Volume;
+use crate::{Access, rook};
 
 pub const ROOK: &str = "ceph.rook.io/v1";
 pub const REPLICATION: &str = "replication.storage.openshift.io/v1alpha1";
 pub const OPERATOR_CONFIG: &str = "rook-ceph-operator-config";
+const CSI_OPERATOR_CONFIG: &str = "ceph-csi-operator-config";
 
 /// One site. An object that it lacks is null.
 #[derive(Debug, Default)]
@@ -48,6 +49,8 @@ pub struct Rook {
     pub config: Value,
     /// The Driver of the CSI operator, which Rook 1.20 no longer derives from that ConfigMap.
     pub driver: Value,
+    /// The OperatorConfig of the CSI operator, which has the defaults of that Driver.
+    pub driver_defaults: Value,
 }
 
 impl Pieces {
@@ -65,7 +68,11 @@ impl Pieces {
         classes.retain(|class| class["spec"]["provisioner"] == *driver);
         let replications =
             cluster.list(&format!("/apis/{REPLICATION}/namespaces/{namespace}/volumereplications")).await?;
-        let (kubectl, rbd) = commands(site, access)?;
+        let operator = match &site.rook {
+            Some(namespace) => rook::operator_namespace(cluster, namespace).await?,
+            None => String::new(),
+        };
+        let (kubectl, rbd) = commands(site, access, &operator)?;
         Ok(Self {
             name: site.name.clone(),
             kubectl,
@@ -73,7 +80,9 @@ impl Pieces {
             fsid: fsid(&ceph.short_conf().await?).unwrap_or_default(),
             pool: pool.into(),
             runs_rbd_mirror: daemons.is_some_and(|all| all.values().any(Value::is_object)),
-            rook: Rook::read(site, pool, driver).await?.filter(|rook| mirroring.is_none() || !rook.pool.is_null()),
+            rook: Rook::read(site, &operator, pool, driver)
+                .await?
+                .filter(|rook| mirroring.is_none() || !rook.pool.is_null()),
             mirroring,
             has_addons: nodes
                 .iter()
@@ -120,44 +129,52 @@ impl Pieces {
 }
 
 impl Rook {
-    async fn read(site: &Site, pool: &str, driver: &Value) -> Result<Option<Self>> {
+    /// - `operator`: the namespace of Rook's operator.
+    async fn read(site: &Site, operator: &str, pool: &str, driver: &Value) -> Result<Option<Self>> {
         let Some(namespace) = &site.rook else { return Ok(None) };
         let list =
             async |plural: &str| site.cluster.list(&format!("/apis/{ROOK}/namespaces/{namespace}/{plural}")).await;
-        let cluster = list("cephclusters").await?.pop().unwrap_or_default();
+        let cluster = rook::cluster_in(&site.cluster, namespace).await?;
         if cluster["spec"]["external"]["enable"] == true {
             return Ok(None);
         }
-        let network = &cluster["spec"]["network"];
         let is_pool = |one: &Value| one["spec"]["name"].as_str().or(one["metadata"]["name"].as_str()) == Some(pool);
         let configs =
             site.cluster.list(&format!("/api/v1/configmaps?fieldSelector=metadata.name%3D{OPERATOR_CONFIG}")).await?;
         let drivers = site.cluster.list("/apis/csi.ceph.io/v1/drivers").await?;
+        let driver = drivers.into_iter().find(|one| one["metadata"]["name"] == *driver).unwrap_or_default();
+        // The CSI operator reads the one in its own namespace, and its name can be configured.
+        let driver_defaults =
+            site.cluster.list("/apis/csi.ceph.io/v1/operatorconfigs").await?.into_iter().min_by_key(|one| {
+                let metadata = &one["metadata"];
+                (metadata["namespace"] != driver["metadata"]["namespace"], metadata["name"] != CSI_OPERATOR_CONFIG)
+            });
         Ok(Some(Self {
             namespace: namespace.clone(),
             pool: list("cephblockpools").await?.into_iter().find(is_pool).unwrap_or_default(),
             has_rbd_mirror: !list("cephrbdmirrors").await?.is_empty(),
-            uses_pod_network: network["provider"].as_str().is_none_or(str::is_empty)
-                && network["hostNetwork"] != true
-                && network["multiClusterService"]["enabled"] != true,
-            config: configs
-                .into_iter()
-                .min_by_key(|one| one["metadata"]["namespace"] != *namespace)
-                .unwrap_or_default(),
-            driver: drivers.into_iter().find(|one| one["metadata"]["name"] == *driver).unwrap_or_default(),
+            uses_pod_network: rook::uses_pod_network(&cluster),
+            config: configs.into_iter().min_by_key(|one| one["metadata"]["namespace"] != operator).unwrap_or_default(),
+            driver,
+            driver_defaults: driver_defaults.unwrap_or_default(),
         }))
     }
 
     pub fn has_omap_generator(&self) -> bool {
         match self.driver.is_null() {
             true => self.config["data"]["CSI_ENABLE_OMAP_GENERATOR"] == "true",
-            false => self.driver["spec"]["generateOMapInfo"] == true,
+            false => [&self.driver["spec"], &self.driver_defaults["spec"]["driverSpecDefaults"]]
+                .iter()
+                .find_map(|spec| spec["generateOMapInfo"].as_bool())
+                .unwrap_or(false),
         }
     }
 }
 
 /// `kubectl` and `rbd` for `site`, from any directory. Rook's operator has `rbd` and a login, so no toolbox is needed.
-fn commands(site: &Site, access: &Access) -> Result<(Vec<String>, Vec<String>)> {
+///
+/// - `operator`: the namespace of that operator.
+fn commands(site: &Site, access: &Access, operator: &str) -> Result<(Vec<String>, Vec<String>)> {
     let option = |name: &str, path| std::path::absolute(path).map(|path| format!("--{name}={}", path.display()));
     let mut kubectl = vec!["kubectl".into(), option("kubeconfig", &access.kubeconfig)?];
     kubectl.extend(access.context.iter().map(|context| format!("--context={context}")));
@@ -166,8 +183,10 @@ fn commands(site: &Site, access: &Access) -> Result<(Vec<String>, Vec<String>)> 
         Some((conf, Some(keyring))) => vec!["rbd".into(), option("conf", conf)?, option("keyring", keyring)?],
         None => {
             let rook = site.rook.as_deref().unwrap_or_default();
-            let inside =
-                format!("-n {rook} exec -i deploy/rook-ceph-operator -- rbd --conf=/var/lib/rook/{rook}/{rook}.config");
+            let inside = format!(
+                "-n {operator} exec -i deploy/{} -- rbd --conf=/var/lib/rook/{rook}/{rook}.config",
+                rook::OPERATOR
+            );
             kubectl.iter().cloned().chain(inside.split(' ').map(str::to_owned)).collect()
         }
     };

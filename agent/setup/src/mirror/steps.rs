@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use understudy_clients::rbd::by_options;
 use understudy_config::Span;
 
+use super::owner;
 use super::pieces::{OPERATOR_CONFIG, Pieces, REPLICATION, ROOK, Rook};
 use crate::workload::Volume;
 
@@ -26,6 +27,8 @@ pub struct Step {
     pub title: String,
     /// Lines for a shell.
     commands: Vec<String>,
+    /// Who may undo it, and how to make it last.
+    pub warnings: Vec<String>,
 }
 
 /// The steps in their order. Each can be repeated.
@@ -63,8 +66,15 @@ impl Script {
 
     /// As a file for bash.
     pub fn text(&self) -> String {
-        let steps = self.steps.iter().zip(1..).map(|(Step { title, commands }, n)| {
-            format!("\necho {}\n{}\n", quoted(&format!("{n}. {title}")), commands.join("\n"))
+        let steps = self.steps.iter().zip(1..).map(|(Step { title, commands, warnings }, n)| {
+            let warnings =
+                warnings.iter().map(|warning| format!("echo {} >&2\n", quoted(&format!("warning: {warning}"))));
+            format!(
+                "\necho {}\n{}{}\n",
+                quoted(&format!("{n}. {title}")),
+                warnings.collect::<String>(),
+                commands.join("\n")
+            )
         });
         let head = "#!/usr/bin/env bash\n# Written by `understudy init`. If a step fails, run init again: it writes the steps that are left.\n";
         format!("{head}set -euo pipefail\n{}", steps.collect::<String>())
@@ -97,16 +107,16 @@ impl Script {
             _ if site.mirroring.is_none() => self.by_hand(&title),
             _ => {}
         }
-        let command = match &site.rook {
+        let (command, warning) = match &site.rook {
             Some(rook) => patch_pool(site, rook, &json!({ "enabled": true, "mode": "image" })),
-            None => line(&site.rbd, &["mirror", "pool", "enable", pool, "image"]),
+            None => (line(&site.rbd, &["mirror", "pool", "enable", pool, "image"]), None),
         };
-        self.add(format!("Enable the mirroring of pool {pool} at {name}"), vec![command]);
+        self.add_with_warnings(format!("Enable the mirroring of pool {pool} at {name}"), vec![command], warning);
     }
 
     fn peer(&mut self, site: &Pieces, other: &Pieces) {
         let pool = site.pool.as_str();
-        let mut commands = Vec::new();
+        let (mut commands, mut warnings) = (Vec::new(), Vec::new());
         let token = match &other.rook {
             Some(rook) => {
                 let secret = format!("pool-peer-token-{}", pool_name(other, rook));
@@ -143,7 +153,9 @@ impl Script {
                 let [create, apply] = [&create[..], &["apply", "--server-side", "-f", "-"]]
                     .map(|words| kubectl(site, &rook.namespace, words));
                 commands.push(format!("{token} |\n  {create} |\n  {apply}"));
-                commands.push(patch_pool(site, rook, &json!({ "peers": { "secretNames": [secret] } })));
+                let (patch, warning) = patch_pool(site, rook, &json!({ "peers": { "secretNames": [secret] } }));
+                commands.push(patch);
+                warnings.extend(warning);
                 let hint = format!(
                     "Rook has not imported the token: read the log of its operator, which must reach Ceph at {}",
                     other.name
@@ -162,7 +174,11 @@ impl Script {
                 commands.push(format!("{token} |\n  {import}"));
             }
         }
-        self.add(format!("Make {} the peer of pool {pool} at {}", other.name, site.name), commands);
+        self.add_with_warnings(
+            format!("Make {} the peer of pool {pool} at {}", other.name, site.name),
+            commands,
+            warnings,
+        );
     }
 
     fn rbd_mirror(&mut self, site: &Pieces) {
@@ -219,19 +235,23 @@ impl Script {
                 &rook.config,
                 format!("configmap/{OPERATOR_CONFIG}"),
                 json!({ "data": { "CSI_ENABLE_OMAP_GENERATOR": "true" } }),
+                "csi.enableOMAPGenerator: true",
             ),
             (
                 &rook.driver,
                 format!("drivers.csi.ceph.io/{}", name_of(&rook.driver)),
                 json!({ "spec": { "generateOMapInfo": true } }),
+                "drivers.rbd.generateOMapInfo: true",
             ),
         ];
-        let commands = changes.iter().filter_map(|(found, name, change)| {
-            Some(patch(site, found["metadata"]["namespace"].as_str()?, name, change))
+        let patches = changes.iter().filter_map(|(found, name, change, value)| {
+            Some(patch(site, (found["metadata"]["namespace"].as_str()?, name, found), change, value))
         });
-        self.add(
+        let (commands, warnings): (Vec<_>, Vec<_>) = patches.unzip();
+        self.add_with_warnings(
             format!("Enable the omap generator at {}, which restarts the provisioner of ceph-csi", site.name),
-            commands.collect(),
+            commands,
+            warnings.into_iter().flatten(),
         );
     }
 
@@ -280,9 +300,13 @@ impl Script {
         self.add(format!("{title} (by hand)"), vec!["echo 'Do that now, and run init again.' >&2; exit 1".into()]);
     }
 
-    /// Several volumes may share a pool.
     fn add(&mut self, title: String, commands: Vec<String>) {
-        let step = Step { title, commands };
+        self.add_with_warnings(title, commands, None);
+    }
+
+    /// Several volumes may share a pool.
+    fn add_with_warnings(&mut self, title: String, commands: Vec<String>, warnings: impl IntoIterator<Item = String>) {
+        let step = Step { title, commands, warnings: warnings.into_iter().collect() };
         if !step.commands.is_empty() && !self.steps.contains(&step) {
             self.steps.push(step);
         }
@@ -298,12 +322,12 @@ fn pool_name<'a>(site: &'a Pieces, rook: &'a Rook) -> &'a str {
     rook.pool["metadata"]["name"].as_str().unwrap_or(&site.pool)
 }
 
-fn patch_pool(site: &Pieces, rook: &Rook, mirroring: &Value) -> String {
+fn patch_pool(site: &Pieces, rook: &Rook, mirroring: &Value) -> (String, Option<String>) {
     patch(
         site,
-        &rook.namespace,
-        &format!("cephblockpool/{}", pool_name(site, rook)),
+        (&rook.namespace, &format!("cephblockpool/{}", pool_name(site, rook)), &rook.pool),
         &json!({ "spec": { "mirroring": mirroring } }),
+        "spec.mirroring of that pool in cephBlockPools",
     )
 }
 
@@ -312,8 +336,17 @@ fn wait_for_pool(site: &Pieces, rook: &Rook, field: &str, value: &str) -> String
     kubectl(site, &rook.namespace, &["wait", "cephblockpool", pool_name(site, rook), &condition, "--timeout=5m"])
 }
 
-fn patch(site: &Pieces, namespace: &str, object: &str, change: &Value) -> String {
-    kubectl(site, namespace, &["patch", object, "--type=merge", "-p", &change.to_string()])
+/// The command that patches the object `found`, and a warning if something else manages that object.
+///
+/// - `value`: where the official chart has that change.
+fn patch(
+    site: &Pieces,
+    (namespace, name, found): (&str, &str, &Value),
+    change: &Value,
+    value: &str,
+) -> (String, Option<String>) {
+    let command = kubectl(site, namespace, &["patch", name, "--type=merge", "-p", &change.to_string()]);
+    (command, owner::warning(found, &format!("{name} at {}", site.name), change, value))
 }
 
 fn kubectl(site: &Pieces, namespace: &str, words: &[&str]) -> String {

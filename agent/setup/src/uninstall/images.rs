@@ -40,19 +40,28 @@ struct Found {
     holders: Vec<(Holder, bool)>,
     /// Those that Nexus ran on, outside the trash.
     clones: BTreeSet<String>,
+    /// Images without our parent that are named after a run of the pair. A pair of other clusters may have the same name.
+    namesakes: BTreeSet<String>,
     /// What rbd-mirror reports for a copy, and whether a primary image has a schedule.
     state: String,
     has_schedule: bool,
 }
 
-/// - `is_last`: whether no other pair uses these sites.
-pub async fn survey(sites: &[Site; 2], subject: &Subject, is_last: bool, plan: &mut Plan) -> Result<()> {
+/// - `is_last`: whether no other pair uses these Kubernetes clusters.
+/// - `is_shared`: for each site, whether a daemon of other clusters may use its Ceph.
+pub async fn survey(
+    sites: &[Site; 2],
+    subject: &Subject,
+    is_last: bool,
+    is_shared: [bool; 2],
+    plan: &mut Plan,
+) -> Result<()> {
     let images: Vec<ImageName> =
         subject.images.iter().chain(&subject.old_images).map(|image| image.as_str().into()).collect();
     for pool in images.iter().map(pool_of).collect::<BTreeSet<_>>() {
         for (n, site) in sites.iter().enumerate() {
             let trash = site.ceph()?.rbd_value(&["trash", "ls", "--long", pool]).await?;
-            items(&trash).for_each(|entry| of_trash(n, pool, entry, &images, is_last, plan));
+            items(&trash).for_each(|entry| of_trash(n, pool, entry, &images, is_last && !is_shared[n], plan));
         }
     }
     for (n, image) in images.iter().enumerate() {
@@ -60,7 +69,10 @@ pub async fn survey(sites: &[Site; 2], subject: &Subject, is_last: bool, plan: &
             read(sites[ACTIVE].ceph()?, image, subject),
             read(sites[STANDBY].ceph()?, image, subject)
         )?;
-        let both = [active, standby];
+        let mut both = [active, standby];
+        for (site, found) in both.iter_mut().enumerate() {
+            of_namesakes(site, found, is_shared[site], plan);
+        }
         of_holders(image, &both, plan);
         if n < subject.images.len() {
             of_image(image, &both, subject, plan);
@@ -105,7 +117,9 @@ async fn read(ceph: &Ceph, image: &ImageName, subject: &Subject) -> Result<Found
     };
     let by_name =
         items(&listed).filter_map(Value::as_str).filter(is_of_run).map(|name| format!("{}/{name}", pool_of(image)));
-    found.clones.extend(by_name.filter(|name| !subject.images.contains(name) && !subject.old_images.contains(name)));
+    let is_known =
+        |name: &String| subject.images.iter().chain(&subject.old_images).chain(&found.clones).any(|one| one == name);
+    found.namesakes = by_name.filter(|name| !is_known(name)).collect();
     let Some(info) = &found.info else { return Ok(found) };
     found.snapshots = ceph.snapshots(name).await?.into_iter().filter(is_ours).map(|one| one.name).collect();
     let snapshots = ceph.rbd_value(&["snap", "ls", name]).await?;
@@ -153,6 +167,21 @@ fn of_trash(site: usize, pool: &str, entry: &Value, images: &[ImageName], is_las
         "rbd",
         &["trash", "rm", "--force", "--no-progress", &format!("{pool}/{id}")],
     );
+}
+
+/// In a shared Ceph, nobody is told to remove an image on which the Nexus of other clusters may run.
+fn of_namesakes(site: usize, found: &mut Found, is_shared: bool, plan: &mut Plan) {
+    if is_shared {
+        let site = &plan.sites[site];
+        let line = |name| {
+            format!(
+                "{name} at {site}: a run of this pair has left it, or a pair of the same name in other clusters uses it"
+            )
+        };
+        plan.stays.extend(found.namesakes.iter().map(line));
+    } else {
+        found.clones.append(&mut found.namesakes);
+    }
 }
 
 fn of_holders(image: &ImageName, both: &[Found; 2], plan: &mut Plan) {

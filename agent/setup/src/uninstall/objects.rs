@@ -10,7 +10,7 @@ use serde_json::{Map, Value, json};
 use understudy_actions::ceph_csi::image_of;
 use understudy_actions::lease;
 
-use super::plan::{Action, Plan, STANDBY, Subject};
+use super::plan::{Action, HOLDER_PREFIX, Plan, STANDBY, Subject};
 use crate::cluster::{Kind, name_of};
 use crate::rbac;
 use crate::sites::Site;
@@ -70,10 +70,28 @@ impl Found {
         let ends =
             renewed.zip(spec["leaseDurationSeconds"].as_i64()).map(|(renewed, lasts)| renewed.as_second() + lasts);
         let is_held = self.kind() == "Lease"
-            && spec["holderIdentity"].as_str().is_some_and(|holder| !holder.is_empty())
+            && !self.holder().is_empty()
             && ends >= Some(understudy_clients::clock::timestamp().as_second());
-        let of_name = self.name().strip_prefix("understudy-").or(self.name().strip_prefix("understudy.leader."));
-        self.mark("pairs").or(of_name).filter(|_| is_held).into_iter().flat_map(|pairs| pairs.split(',')).collect()
+        if is_held { self.pairs() } else { Vec::new() }
+    }
+
+    /// The pairs whose daemon has written this lease or state, at any time.
+    pub fn left_by(&self) -> Vec<&str> {
+        if self.holder().starts_with(HOLDER_PREFIX) { Vec::new() } else { self.pairs() }
+    }
+
+    fn pairs(&self) -> Vec<&str> {
+        let after = |prefix: &str| self.name().strip_prefix(prefix);
+        let pairs = match self.kind() {
+            "Lease" => self.mark("pairs").or(after("understudy-")).or(after("understudy.leader.")),
+            "Secret" => after("understudy.state."),
+            _ => None,
+        };
+        pairs.into_iter().flat_map(|pairs| pairs.split(',')).collect()
+    }
+
+    fn holder(&self) -> &str {
+        self.object["spec"]["holderIdentity"].as_str().unwrap_or_default()
     }
 
     pub fn delete(&self, site: usize, plan: &mut Plan) {
@@ -125,13 +143,26 @@ impl Inventory {
 /// - `is_last`: whether no other pair uses these sites.
 pub fn survey(site: usize, cluster: &Inventory, subject: &Subject, is_last: bool, plan: &mut Plan) {
     let (name, pair) = (plan.sites[site].clone(), subject.pair.as_str());
-    if let Some(lease) = cluster.all.iter().find(|one| one.held_for().contains(&pair)) {
+    if let Some(lease) = cluster.all.iter().find(|one| one.held_for().contains(&pair) && one.holder() != subject.holder)
+    {
+        let title = name_of(&lease.object);
         plan.is_leased = true;
-        plan.obstacles.push(format!(
-            "a daemon holds {} at {name}: stop each replica at both sites, or take {pair} out of their settings",
-            name_of(&lease.object)
-        ));
+        plan.obstacles.push(match lease.holder().starts_with(HOLDER_PREFIX) {
+            true => format!("another `understudy uninstall` holds {title} at {name}: wait until it has ended"),
+            false => format!(
+                "a daemon holds {title} at {name}: stop each replica at both sites, or take {pair} out of their settings"
+            ),
+        });
     }
+    // Nobody can create a lease in a namespace that is missing or is being deleted.
+    let takes_leases = |namespace: &str| {
+        let mut all = cluster.all.iter().filter(|one| one.kind() == "Namespace" && one.name() == namespace);
+        all.any(|one| one.object["metadata"]["deletionTimestamp"].is_null())
+    };
+    let leases = cluster.all.iter().filter(|one| one.kind() == "Lease" && one.name() == lease::name(pair));
+    let namespaces = leases.filter(|one| is_state(one, cluster, subject, is_last)).map(Found::namespace);
+    let namespaces = namespaces.chain([subject.lease_namespace.as_str()]).filter(|namespace| takes_leases(namespace));
+    plan.lease_namespaces.extend(namespaces.map(|namespace| (site, namespace.to_owned())));
     for one in &cluster.all {
         let is_of_run = one.mark("run").is_some_and(|run| subject.has_run(run));
         let is_temporary = ["Service", "Ingress", "HTTPRoute", "NetworkPolicy", "Pod"].contains(&one.kind())
@@ -183,6 +214,8 @@ fn is_state(one: &Found, cluster: &Inventory, subject: &Subject, is_last: bool) 
     };
     let parts = one.name().strip_prefix("understudy.").and_then(|rest| rest.split_once('.'));
     match (one.kind(), parts) {
+        // Another daemon may have a pair of the same name, with its own namespace for leases.
+        _ if !is_last && one.namespace() != subject.lease_namespace => false,
         ("Lease", None) => one.name() == lease::name(&subject.pair),
         ("Secret", Some(("state" | "files", pair))) => pair == subject.pair,
         ("Lease", Some(("leader", group))) | ("Secret", Some(("commands", group))) => {

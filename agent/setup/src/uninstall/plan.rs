@@ -1,12 +1,16 @@
 //! What a removal would do, as a value: the dry run prints it, and `--apply` carries it out. Start reading at [`Plan`].
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use serde_json::Value;
 
 /// The positions of the sites.
 pub const ACTIVE: usize = 0;
 pub const STANDBY: usize = 1;
+
+/// How the name begins under which `uninstall` holds a lease.
+pub const HOLDER_PREFIX: &str = "uninstall/";
 
 /// The pair that is removed.
 #[derive(Debug, Default)]
@@ -27,9 +31,19 @@ pub struct Subject {
     pub other_pairs: Vec<String>,
     /// For a schedule of mirror snapshots.
     pub interval: String,
+    /// Whether its `init` has not finished, so that no settings have it.
+    pub is_unfinished: bool,
+    /// The name under which this command holds the pair's lease, and how long that lasts.
+    pub holder: String,
+    pub lease: Duration,
 }
 
 impl Subject {
+    /// One without names, whose lease lasts for `lease`.
+    pub fn held_for(lease: Duration) -> Self {
+        Self { holder: format!("{HOLDER_PREFIX}{}", uuid::Uuid::new_v4()), lease, ..Self::default() }
+    }
+
     /// Whether `run` is one of this pair: `nexus-7`, but not `nexus-2-7`.
     pub fn has_run(&self, run: &str) -> bool {
         run.rsplit_once('-').is_some_and(|(pair, number)| pair == self.pair && number.parse::<u64>().is_ok())
@@ -49,6 +63,10 @@ pub struct Plan {
     pub needs_consent: BTreeMap<String, String>,
     /// What is left in place, and why.
     pub stays: Vec<String>,
+    /// What `init` may have made where it cannot be read now, and why.
+    pub unread: Vec<String>,
+    /// The sites and namespaces in which a daemon of the pair would take its lease.
+    pub(super) lease_namespaces: BTreeSet<(usize, String)>,
 }
 
 #[derive(Debug)]
@@ -82,6 +100,17 @@ pub enum Action {
         change: Value,
     },
     Apply(Value),
+}
+
+impl Change {
+    /// Leases go after everything that they protect, and namespaces after the leases in them. All other changes have the stage 0.
+    pub fn stage(&self) -> usize {
+        match &self.action {
+            Action::Delete { object, .. } if object["kind"] == "Lease" => 1,
+            Action::Delete { object, .. } if object["kind"] == "Namespace" => 2,
+            _ => 0,
+        }
+    }
 }
 
 impl Plan {

@@ -20,11 +20,17 @@ const FENCE: &str = "understudy-fence";
 /// The role of a daemon at its own site.
 const OWN: &str = "understudy";
 
-/// Who else needs the shared accounts: by the settings, by the rights to fence or deploy a Nexus, and by the leases that are held.
+/// Who else needs the shared accounts: by the settings, by the rights to fence or deploy a Nexus, and by the leases of other pairs.
 pub fn other_users(clusters: &[Inventory], subject: &Subject) -> BTreeSet<String> {
     let fenced = clusters.iter().flat_map(|cluster| other_resources(cluster, subject));
     let held = clusters.iter().flat_map(|cluster| &cluster.all).flat_map(Found::held_for);
-    let pairs = held.chain(subject.other_pairs.iter().map(String::as_str)).filter(|pair| *pair != subject.pair);
+    let pairs: BTreeSet<&str> = held.chain(subject.other_pairs.iter().map(String::as_str)).collect();
+    // A daemon that is stopped just now, or that only switches a route, may have left nothing but its lease.
+    let leases = clusters.iter().flat_map(|cluster| &cluster.all).filter(|one| one.kind() == "Lease");
+    let stopped = leases.filter_map(|one| {
+        let pair = one.name().strip_prefix("understudy-").filter(|pair| *pair != subject.pair && !pairs.contains(pair));
+        Some(format!("pair {}, which has {}", pair?, name_of(&one.object)))
+    });
     // The active site of that pair may be a third cluster.
     let mut places = clusters
         .iter()
@@ -35,13 +41,16 @@ pub fn other_users(clusters: &[Inventory], subject: &Subject) -> BTreeSet<String
     places.remove(subject.namespace.as_str());
     places.extend(fenced.map(|(namespace, _)| namespace));
     pairs
+        .iter()
+        .filter(|pair| **pair != subject.pair)
         .map(|pair| format!("pair {pair}"))
+        .chain(stopped)
         .chain(places.iter().map(|name| format!("a Nexus in namespace {name}")))
         .collect()
 }
 
 /// The namespace and the name of each other Nexus that may be fenced.
-fn other_resources<'a>(cluster: &'a Inventory, subject: &'a Subject) -> impl Iterator<Item = (&'a str, &'a str)> {
+pub fn other_resources<'a>(cluster: &'a Inventory, subject: &'a Subject) -> impl Iterator<Item = (&'a str, &'a str)> {
     let roles = cluster.all.iter().filter(|one| one.kind() == "Role" && one.name() == FENCE);
     let all = roles.flat_map(|role| {
         let names =

@@ -41,7 +41,14 @@ pub struct Mirror<'a> {
 
 impl Mirror<'_> {
     /// The pins are among the `keys`, which therefore go last.
-    pub async fn clean(&self, snapshots: &[String], keys: &[String]) -> Result<()> {
+    ///
+    /// - `may_remove`: is asked before each removal, because the waits in between can take long.
+    pub async fn clean(
+        &self,
+        snapshots: &[String],
+        keys: &[String],
+        may_remove: impl AsyncFn() -> Result<()>,
+    ) -> Result<()> {
         let image = self.image;
         let is_mirrored = self.source.info(image).await?.is_some_and(|info| info.mirroring.is_some());
         // A snapshot that goes before rbd-mirror is done with it leaves a copy that lacks data.
@@ -49,10 +56,12 @@ impl Mirror<'_> {
             self.catch_up().await?;
         }
         for name in snapshots {
+            may_remove().await?;
             (self.show)(&format!("           removing {name}"));
             self.change(&["snap", "rm", "--no-progress", &format!("{image}@{name}")]).await?;
         }
         for key in keys {
+            may_remove().await?;
             self.change(&["image-meta", "remove", image, key]).await?;
         }
         if is_mirrored {
@@ -109,7 +118,7 @@ mod tests {
     use crate::ceph::tests::scripted;
 
     #[tokio::test]
-    async fn a_snapshot_goes_only_after_a_later_one_is_copied() {
+    async fn a_snapshot_goes_only_after_a_later_one_is_copied_and_while_the_lease_is_held() {
         let log = tempfile::NamedTempFile::new().unwrap();
         // The copy follows each mirror snapshot at once.
         let site = |state: &str| {
@@ -124,11 +133,14 @@ mod tests {
         let (source, copy) =
             (&site(r#""state":"primary""#), &site(r#""state":"non-primary","primary_mirror_uuid":"u""#));
 
-        Mirror { source, copy, image: "rbd/data", show: &|_| () }
-            .clean(&["point".into()], &["key".into()])
-            .await
-            .unwrap();
+        let mirror = Mirror { source, copy, image: "rbd/data", show: &|_| () };
+        let (snapshots, keys) = (["point".into()], ["key".into()]);
 
-        assert_eq!(std::fs::read_to_string(log).unwrap(), "mirror image\nsnap rm\nimage-meta remove\nmirror image\n");
+        mirror.clean(&snapshots, &keys, async || Ok(())).await.unwrap();
+        let cleaned = std::fs::read_to_string(&log).unwrap();
+        mirror.clean(&snapshots, &keys, async || anyhow::bail!("the lease is lost")).await.unwrap_err();
+
+        assert_eq!(cleaned, "mirror image\nsnap rm\nimage-meta remove\nmirror image\n");
+        assert_eq!(std::fs::read_to_string(&log).unwrap(), cleaned + "mirror image\n");
     }
 }

@@ -58,9 +58,22 @@ pub struct Logins {
 #[derive(Debug, Args)]
 pub struct Uninstall {
     /// The pair [default: the only one].
+    #[arg(conflicts_with = "nexus")]
     pub pair: Option<String>,
     #[command(flatten)]
     pub logins: Logins,
+    /// Remove what an `init` that has not finished has made for this Nexus. It needs no settings [default without settings: the only Nexus].
+    #[arg(long, value_name = "NAMESPACE/NAME")]
+    pub nexus: Option<String>,
+    /// With --nexus: the URL of Nexus, as for `init`.
+    #[arg(long, requires = "nexus")]
+    pub url: Option<url::Url>,
+    /// With --nexus: where Nexus is reached at the active site, as for `init`.
+    #[arg(long, value_name = "SITE=IP", requires = "nexus")]
+    pub address: Vec<PerSite<IpAddr>>,
+    /// With --nexus: the roots that Nexus' certificate is signed by, as for `init`.
+    #[arg(long, value_name = "FILE", requires = "nexus")]
+    pub ca: Option<PathBuf>,
     /// Remove what the dry run shows.
     #[arg(long)]
     pub apply: bool,
