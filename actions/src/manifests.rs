@@ -8,6 +8,7 @@ pub(crate) mod entrance;
 pub mod helm;
 pub mod manifest;
 pub(crate) mod network_policy;
+pub(crate) mod nexus_resource;
 pub(crate) mod placeholder;
 pub mod references;
 pub mod related;

@@ -6,10 +6,8 @@
 //! each snapshot delays its writes by up to 2 s.
 //! Start reading at [`take`].
 
-use std::iter::once;
 use std::time::Duration;
 
-use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
 use tokio::time::timeout;
 use understudy_clients::clock::wall_ms;
@@ -24,7 +22,7 @@ use understudy_core::{
 use crate::exports::is_before_upgrade;
 use crate::k8s::pod_shell::Shell;
 use crate::k8s::pod_template::PodTemplate;
-use crate::k8s::pods;
+use crate::k8s::pvc_pods::PvcPods;
 use crate::manifests::bundle::Bundle;
 use crate::nexus::second_instance;
 use crate::rbd::mirror::{Mirror, Room};
@@ -270,10 +268,10 @@ pub(crate) async fn sync(ctx: &ReadContext) -> Result<(), StepError> {
     let site = ctx.active_site();
     let active = ctx.primary()?;
     let bundle = Bundle::of(pair).map_err(|fault| StepError::permanent(fault.to_string()))?;
-    let all = pods::list(active, &bundle.namespace).await?;
-    let shell = shell(&all, &bundle, site)?;
+    let pods = bundle.read_pods(active).await?;
+    let shell = shell(&pods, site)?;
     PodTemplate::of(shell.pod, shell.container).store(&ctx.state, pair)?;
-    for shell in bundle.claim_names().filter_map(|claim| Shell::of(&all, once(claim))) {
+    for shell in bundle.claim_names().filter_map(|claim| pods.shell_on(claim)) {
         sync_in(&shell, site, active).await?;
     }
     Ok(())
@@ -281,13 +279,12 @@ pub(crate) async fn sync(ctx: &ReadContext) -> Result<(), StepError> {
 
 /// Syncs the file system in a pod of Nexus at either site.
 pub(crate) async fn sync_pod(bundle: &Bundle, site: &str, client: &kube::Client) -> Result<(), StepError> {
-    let all = pods::list(client, &bundle.namespace).await?;
-    sync_in(&shell(&all, bundle, site)?, site, client).await
+    let pods = bundle.read_pods(client).await?;
+    sync_in(&shell(&pods, site)?, site, client).await
 }
 
-fn shell<'p>(all: &'p [Pod], bundle: &Bundle, site: &str) -> Result<Shell<'p>, StepError> {
-    Shell::of(all, bundle.claim_names())
-        .ok_or_else(|| StepError::transient(format!("no running pod at {site} mounts the claim of Nexus")))
+fn shell<'p>(pods: &'p PvcPods, site: &str) -> Result<Shell<'p>, StepError> {
+    pods.shell().ok_or_else(|| StepError::transient(format!("no running pod at {site} mounts the claim of Nexus")))
 }
 
 async fn sync_in(shell: &Shell<'_>, site: &str, client: &kube::Client) -> Result<(), StepError> {

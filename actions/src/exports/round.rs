@@ -21,7 +21,6 @@ use super::store::{Export, Store, Validation, Version, time_of_snapshot, version
 use crate::ReadContext;
 use crate::exports::dry_run;
 use crate::k8s::pod_template::PodTemplate;
-use crate::k8s::pods;
 use crate::manifests::bundle::{Bundle, read_directory};
 use crate::manifests::manifest::Fault;
 use crate::manifests::workload_objects::{WorkloadObjects, read_resource};
@@ -111,9 +110,9 @@ pub async fn follow_pod(ctx: &ReadContext) -> bool {
 /// The image of Nexus at the active site, as its pod names it and with its digest. None if that cannot be read.
 pub async fn pod_image(ctx: &ReadContext) -> Option<(String, Option<String>)> {
     let bundle = Bundle::of(&in_use(&ctx.pair, &ctx.state).pair).ok()?;
-    let all = timeout(POD_WITHIN, pods::list(ctx.primary.as_ref()?, &bundle.namespace)).await.ok()?.ok()?;
-    let (pod, container, _) = pods::nexus_among(bundle.pods(&all), &Vec::from_iter(bundle.claim_names()))?;
-    let PodTemplate { image, pinned_image, .. } = PodTemplate::of(pod, container);
+    let pods = timeout(POD_WITHIN, bundle.read_pods(ctx.primary.as_ref()?)).await.ok()?.ok()?;
+    let nexus = pods.container()?;
+    let PodTemplate { image, pinned_image, .. } = PodTemplate::of(nexus.pod, nexus.container);
     Some((image, pinned_image))
 }
 

@@ -9,7 +9,7 @@ use understudy_core::PodFault;
 
 use super::store::{Validation, Version, with_version};
 use crate::ReadContext;
-use crate::k8s::{pod_fault, pods, quantity};
+use crate::k8s::{pod_fault, quantity};
 use crate::manifests::bundle::Bundle;
 use crate::manifests::workload_objects::WorkloadObjects;
 
@@ -28,10 +28,10 @@ pub(super) async fn refusal(ctx: &ReadContext, versions: &[Version]) -> Option<S
         return None;
     }
     let bundle = Bundle::of(&newest).ok()?;
-    let all = pods::list(ctx.primary.as_ref()?, &bundle.namespace).await.ok()?;
-    let (pod, nexus, _) = pods::nexus_among(bundle.pods(&all), &Vec::from_iter(bundle.claim_names()))?;
-    let is_killed =
-        matches!(pod_fault::of(pod, &nexus.name, clock::timestamp(), RECENT)?, PodFault::OutOfMemory { .. });
+    let pods = bundle.read_pods(ctx.primary.as_ref()?).await.ok()?;
+    let nexus = pods.container()?;
+    let fault = pod_fault::of(nexus.pod, &nexus.container.name, clock::timestamp(), RECENT)?;
+    let is_killed = matches!(fault, PodFault::OutOfMemory { .. });
     is_killed.then(|| "its memory limit was lowered, and Nexus is killed for lack of memory".into())
 }
 

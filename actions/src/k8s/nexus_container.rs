@@ -33,6 +33,11 @@ pub fn is_nexus(container: &Value) -> bool {
     has_image || others.into_iter().filter(|sign| *sign).count() >= 2
 }
 
+/// Whether anything at all speaks for it.
+pub(crate) fn has_sign(container: &Value) -> bool {
+    signs(container).contains(&true)
+}
+
 fn signs(container: &Value) -> [bool; 4] {
     // Other images may come from a registry that is called nexus.
     let image = container["image"].as_str().and_then(|image| image.rsplit('/').next()).unwrap_or_default();

@@ -1,6 +1,6 @@
 //! Runs a script in the pod of Nexus, like `kubectl exec`.
 //!
-//! Start reading at [`Shell::of`].
+//! Start reading at [`Shell::run`].
 
 use k8s_openapi::api::core::v1::{Container, Pod};
 use kube::api::AttachParams;
@@ -18,10 +18,10 @@ pub(crate) struct Shell<'p> {
 }
 
 impl<'p> Shell<'p> {
-    /// The running pod of Nexus among `all`, which mounts one of `claims`, if there is one.
-    pub(crate) fn of<'c>(all: &'p [Pod], claims: impl Iterator<Item = &'c str>) -> Option<Self> {
-        let running = all.iter().filter(|pod| pods::is_running(pod));
-        let (pod, container, path) = pods::nexus_among(running, &Vec::from_iter(claims))?;
+    /// The container of Nexus in `pod`, which is known to be one of Nexus. None unless it mounts one of `claims`.
+    pub(crate) fn in_pod(pod: &'p Pod, claims: &[&str]) -> Option<Self> {
+        let found = claims.iter().filter_map(|claim| pods::container_of(pod, claim));
+        let (container, path) = found.min_by_key(|(container, path)| pods::rank(container, path))?;
         Some(Self { pod, container, path })
     }
 

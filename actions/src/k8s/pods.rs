@@ -5,6 +5,7 @@
 use std::cmp::Reverse;
 
 use k8s_openapi::api::core::v1::{Container, ContainerStatus, Pod};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use kube::api::DeleteParams;
 use kube::{Api, ResourceExt};
 use serde_json::json;
@@ -28,6 +29,16 @@ pub(crate) async fn list(client: &kube::Client, namespace: &str) -> Result<Vec<P
 /// Whether it may still run, now or later.
 pub(crate) fn is_active(pod: &Pod) -> bool {
     !matches!(phase(pod), "Succeeded" | "Failed")
+}
+
+/// Whether it was deleted, and is still there.
+pub(crate) fn is_terminating(pod: &Pod) -> bool {
+    pod.metadata.deletion_timestamp.is_some()
+}
+
+/// The object that has made it, such as a StatefulSet or a Job.
+pub(crate) fn controller(pod: &Pod) -> Option<&OwnerReference> {
+    pod.owner_references().iter().find(|owner| owner.controller == Some(true))
 }
 
 /// Whether its containers run now.
@@ -70,39 +81,26 @@ pub(crate) async fn kill(ctx: &Context, client: &kube::Client, namespace: &str, 
     }
 }
 
-/// The container of Nexus among those that mount `claim`, and where.
+/// In a pod of Nexus, the container of Nexus among those that mount `claim`, and where.
 pub(crate) fn container_of<'a>(pod: &'a Pod, claim: &str) -> Option<(&'a Container, &'a str)> {
-    let (_, container, path) = nexus_among([pod], &[claim])?;
-    Some((container, path))
+    let spec = pod.spec.as_ref()?;
+    let mut volumes = spec.volumes.iter().flatten();
+    let volume =
+        volumes.find(|one| one.persistent_volume_claim.as_ref().is_some_and(|source| source.claim_name == claim))?;
+    let mounts = spec.containers.iter().flat_map(|container| {
+        let mounts = container.volume_mounts.iter().flatten().filter(|mount| mount.name == volume.name);
+        mounts.map(move |mount| (container, mount.mount_path.as_str()))
+    });
+    mounts.min_by_key(|(container, path)| rank(container, path))
 }
 
-/// The container of Nexus among those that mount one of `claims`, with its pod and its data directory.
-pub(crate) fn nexus_among<'a>(
-    all: impl IntoIterator<Item = &'a Pod>,
-    claims: &[&str],
-) -> Option<(&'a Pod, &'a Container, &'a str)> {
-    let mut found = Vec::new();
-    for (pod, spec) in all.into_iter().filter_map(|pod| Some((pod, pod.spec.as_ref()?))) {
-        let volume_of = |claim: &&str| {
-            let mut volumes = spec.volumes.iter().flatten();
-            volumes.find(|one| one.persistent_volume_claim.as_ref().is_some_and(|source| source.claim_name == *claim))
-        };
-        for volume in claims.iter().filter_map(volume_of) {
-            for container in &spec.containers {
-                let mounts = container.volume_mounts.iter().flatten().filter(|mount| mount.name == volume.name);
-                found.extend(mounts.map(|mount| (pod, container, mount.mount_path.as_str())));
-            }
-        }
-    }
-    found.into_iter().min_by_key(|(_, container, path)| (Reverse(evidence(&json!(container))), *path != DATA))
+/// The container of Nexus with its data directory has the lowest rank of all containers and their mounts.
+pub(crate) fn rank(container: &Container, path: &str) -> (Reverse<usize>, bool) {
+    (Reverse(evidence(&json!(container))), path != DATA)
 }
 
 pub(crate) fn mounts(pod: &Pod, claim: &str) -> bool {
     claims(pod).any(|name| name == claim)
-}
-
-pub(crate) fn mounts_a_claim(pod: &Pod) -> bool {
-    claims(pod).next().is_some()
 }
 
 pub(crate) fn claims(pod: &Pod) -> impl Iterator<Item = &str> {
@@ -119,11 +117,12 @@ fn phase(pod: &Pod) -> &str {
 }
 
 /// The state of the pods, on one line.
-pub(crate) fn summary(pods: &[Pod]) -> String {
+pub(crate) fn summary<'p>(pods: impl IntoIterator<Item = &'p Pod>) -> String {
+    let pods = Vec::from_iter(pods);
     if pods.is_empty() {
         return "no pod yet".into();
     }
-    let mut texts: Vec<_> = pods.iter().take(NAMED).map(one).collect();
+    let mut texts: Vec<_> = pods.iter().take(NAMED).copied().map(one).collect();
     if pods.len() > NAMED {
         texts.push(format!("{} more", pods.len() - NAMED));
     }

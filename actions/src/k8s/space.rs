@@ -10,6 +10,7 @@ use understudy_core::{ClaimSpace, FreeSpace};
 
 use crate::k8s::object::Object;
 use crate::k8s::pod_shell::Shell;
+use crate::k8s::pods;
 use crate::k8s::quantity;
 
 /// The size of a block, all blocks, the free ones, those free for users other than root, all inodes, and the free ones. GNU and BusyBox have it.
@@ -26,7 +27,7 @@ pub(crate) async fn fullest(client: &kube::Client, pod: &Pod, claims: &[&str], w
 async fn measured(client: &kube::Client, pod: &Pod, name: &str, within: Duration) -> Option<ClaimSpace> {
     // The size is read first: a claim that has grown must not get the free space from before that.
     let claim = timeout(within, claim(client, pod.metadata.namespace.as_deref()?, name)).await.ok()??;
-    let Some(shell) = Shell::of(std::slice::from_ref(pod), [name].into_iter()) else { return Some(claim) };
+    let Some(shell) = Shell::in_pod(pod, &[name]).filter(|_| pods::is_running(pod)) else { return Some(claim) };
     let output = timeout(within, shell.run(client, SCRIPT, &[])).await.ok().and_then(Result::ok);
     let (bytes, free) = output.and_then(|output| parse(&String::from_utf8_lossy(&output))).unzip();
     // A file system keeps less than a tenth for itself.

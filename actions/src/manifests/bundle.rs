@@ -12,10 +12,12 @@ use serde_json::{Value, json};
 use understudy_config::{Pair, Rbd, Restore, Storage};
 
 use crate::k8s::pods;
+use crate::k8s::pvc_pods::PvcPods;
 use crate::manifests::ceph_csi::{handle_of_image, image_of};
 use crate::manifests::clean::{check_texts, clean, volume_for_standby};
 use crate::manifests::helm;
 use crate::manifests::manifest::{Fault, Manifest, read_sealed};
+use crate::manifests::nexus_resource::NexusResource;
 use crate::{ReadContext, StepError};
 
 /// With more files it is most likely the wrong directory.
@@ -42,6 +44,8 @@ pub struct Bundle {
     pub claims: Vec<Claim>,
     /// The names of the exported volumes that belong to other applications.
     left_out: Vec<String>,
+    /// The resource whose pods use the claims.
+    resource: Option<NexusResource>,
 }
 
 /// An object, ready to be applied.
@@ -132,9 +136,20 @@ impl Bundle {
         self.claims.iter().map(|claim| claim.claim.name.as_str())
     }
 
-    /// The pods among `all` that mount one of the claims and have not terminated.
+    /// Reads the pods on its claims at one site.
+    pub(crate) async fn read_pods(&self, client: &kube::Client) -> Result<PvcPods, StepError> {
+        Ok(self.sort_pods(pods::list(client, &self.namespace).await?))
+    }
+
+    /// The same from `all` pods of the namespace.
+    pub(crate) fn sort_pods(&self, all: impl IntoIterator<Item = Pod>) -> PvcPods {
+        PvcPods::sort(all, self.claim_names(), self.resource.as_ref())
+    }
+
+    /// The pods of Nexus among `all`.
     pub(crate) fn pods<'p>(&self, all: &'p [Pod]) -> impl Iterator<Item = &'p Pod> {
-        all.iter().filter(|pod| pods::is_active(pod) && self.claim_names().any(|claim| pods::mounts(pod, claim)))
+        let sorted = self.sort_pods(all.to_vec());
+        all.iter().filter(move |pod| sorted.nexus.contains(pod))
     }
 
     /// The bundle of a pair, read, checked and cleaned.
@@ -144,7 +159,8 @@ impl Bundle {
     pub fn of(pair: &Pair) -> Result<Self, Fault> {
         let restore = pair.restore.as_ref();
         let restore = restore.ok_or_else(|| Fault::new("the pair has no restore.bundle", "add it to the settings"))?;
-        Self::of_manifests(read_directory(restore)?, restore, pair)
+        let bundle = Self::of_manifests(read_directory(restore)?, restore, pair)?;
+        Ok(Self { resource: NexusResource::of_pair(pair), ..bundle })
     }
 
     /// Checks and cleans the objects of the files.
@@ -166,7 +182,7 @@ impl Bundle {
                 before.push(item(manifest, Some(namespace))?);
             }
         }
-        Ok(Self { namespace: namespace.to_owned(), before, claims, left_out })
+        Ok(Self { namespace: namespace.to_owned(), before, claims, left_out, resource: None })
     }
 
     /// Only the namespace, Secrets and ConfigMaps.
@@ -176,6 +192,7 @@ impl Bundle {
             before: self.before.clone(),
             claims: Vec::new(),
             left_out: Vec::new(),
+            resource: None,
         }
     }
 

@@ -4,7 +4,6 @@
 //! file may then be empty, and Nexus answers 500. A sync before the snapshot does not prevent it, because downloads go on. The content is
 //! intact, and its SHA-1 leads to the name. Start reading at [`App::list_empty_properties`].
 
-use std::iter::once;
 use std::time::Duration;
 
 use tokio::time::timeout;
@@ -14,8 +13,6 @@ use understudy_clients::nexus::assets::Asset;
 use super::blobs::{DIRECTORIES, DIRECTORIES_AT_ONCE, END};
 use super::copier::on_one_line;
 use crate::context::state_file::save;
-use crate::k8s::pod_shell::Shell;
-use crate::k8s::pods;
 use crate::manifests::bundle::{Bundle, Claim};
 use crate::manifests::ceph_csi::has_xfs;
 use crate::nexus::App;
@@ -88,11 +85,11 @@ impl App<'_> {
 
     async fn search(&self, ctx: &Context, bundle: &Bundle, damaged: &mut Vec<String>) -> Result<(), String> {
         let client = self.site.kube().map_err(|error| error.to_string())?;
-        let all = pods::list(client, &bundle.namespace).await.map_err(|error| error.to_string())?;
+        let pods = bundle.read_pods(client).await.map_err(|error| error.to_string())?;
         let snapshot_ms = ctx.input.points.iter().filter_map(|point| point.source_time_ms).min().unwrap_or_default();
         let minutes = (wall_ms().abs_diff(snapshot_ms) / 60_000 + FLUSHED_MINUTES).to_string();
         for Claim { claim, .. } in on_xfs(bundle) {
-            let shell = Shell::of(&all, once(claim.name.as_str())).ok_or("no pod of Nexus runs here")?;
+            let shell = pods.shell_on(&claim.name).ok_or("no pod of Nexus runs here")?;
             let listed = shell.run(client, DIRECTORIES, &[&minutes]).await?;
             let listed = String::from_utf8_lossy(&listed);
             let listed = listed.strip_suffix(END).ok_or("its blob store is not as expected")?;

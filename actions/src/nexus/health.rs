@@ -14,6 +14,7 @@ use understudy_core::{HealthQuery, HealthReading, Identity, PodFault, PodReading
 
 use super::expected::Expected;
 use super::{App, errors, log};
+use crate::k8s::pod_shell::Shell;
 use crate::k8s::{pod_fault, pods, space};
 use crate::manifests::bundle::Bundle;
 use crate::{ReadContext, Site};
@@ -67,12 +68,9 @@ async fn works_inside(site: &Site<'_>, outside: Option<Identity>) -> Option<bool
 /// - `recent`: how far back a fault counts; none if none is looked for.
 async fn of_workload(site: &Site<'_>, recent: Option<Duration>) -> Option<HealthReading> {
     let (client, bundle) = (site.kube().ok()?, site.ctx.bundle().ok()?);
-    let mut all = in_time(async { pods::list(client, &bundle.namespace).await.ok() }).await?;
-    all.retain(pods::is_active);
-    // Of two pods, the one that ends says less.
-    all.sort_by_key(|pod| pod.metadata.deletion_timestamp.is_some());
+    let pods = in_time(async { bundle.read_pods(client).await.ok() }).await?;
     let claims: Vec<&str> = bundle.claim_names().collect();
-    let Some((pod, container, _)) = pods::nexus_among(&all, &claims) else {
+    let Some(Shell { pod, container, .. }) = pods.container() else {
         return Some(HealthReading { lacks_pod: !claims.is_empty(), ..HealthReading::default() });
     };
     let fault = recent.and_then(|recent| pod_fault::of(pod, &container.name, clock::timestamp(), recent));

@@ -11,8 +11,6 @@ use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 use understudy_config::{ConnectTo, Place};
 
-use crate::k8s::pod_shell::Shell;
-use crate::k8s::pods;
 use crate::manifests::bundle::Bundle;
 use crate::nexus::App;
 use crate::{Site, StepError};
@@ -32,9 +30,8 @@ impl<'a> Site<'a> {
     /// The same with only the password of the settings.
     pub(crate) async fn app_in_pod(&self, bundle: &Bundle) -> Result<App<'a>, StepError> {
         let client = self.kube()?;
-        let all = pods::list(client, &bundle.namespace).await?;
-        let shell = Shell::of(&all, bundle.claim_names())
-            .ok_or_else(|| StepError::transient("no pod of Nexus runs on the clone"))?;
+        let pods = bundle.read_pods(client).await?;
+        let shell = pods.shell().ok_or_else(|| StepError::transient("no pod of Nexus runs on the clone"))?;
         let pod = shell.pod.name_any();
         let failed =
             |error: std::io::Error| StepError::transient(format!("failed to forward a port into pod {pod}: {error}"));

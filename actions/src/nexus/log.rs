@@ -15,11 +15,13 @@ use futures::AsyncReadExt;
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
 use kube::Api;
 use kube::api::LogParams;
+use serde_json::json;
 use tokio::time::timeout;
 use understudy_core::{LoggedFault, OLDER_NEXUS};
 
 use crate::k8s::call::shortened;
-use crate::k8s::pods;
+use crate::k8s::pvc_pods::PvcPods;
+use crate::k8s::{nexus_container, pods};
 use crate::{Site, StepError};
 
 /// The message is followed by a stack trace and the shutdown of Nexus, of about 300 lines.
@@ -49,15 +51,16 @@ pub(crate) enum Nexus {
     Fails,
 }
 
-/// The fault in the log of a pod of the pair: the database is damaged, or the disk took no writes and Nexus exited.
+/// The fault in the log of the container of Nexus: the database is damaged, or the disk took no writes and Nexus exited.
 /// A log that cannot be read in time is ignored.
 pub(crate) async fn fault(site: &Site<'_>, namespace: &str, pods: &[Pod], nexus: Nexus) -> Option<StepError> {
     let api = Api::namespaced(site.kube().ok()?.clone(), namespace);
-    // Another Nexus may share the namespace.
-    let bundle = site.ctx.bundle().ok();
-    let is_ours =
-        |pod: &&Pod| bundle.as_ref().is_none_or(|bundle| bundle.claim_names().any(|claim| pods::mounts(pod, claim)));
-    let (site, pods) = (site.name(), &Vec::from_iter(pods.iter().filter(is_ours).cloned()));
+    // Another Nexus may share the namespace. Without a bundle, nothing says which claims are those of the pair.
+    let sorted = match site.ctx.bundle() {
+        Ok(bundle) => bundle.sort_pods(pods.to_vec()),
+        Err(_) => PvcPods::sort(pods.to_vec(), pods.iter().flat_map(pods::claims), None),
+    };
+    let (site, pods) = (site.name(), &sorted.nexus);
     let at_site = |fault: String| format!("Nexus at {site}: {fault}");
     Some(match timeout(WITHIN, fault_in_logs(&api, pods, nexus)).await.ok()?? {
         Fault::Database(fault) => StepError::Damaged(at_site(fault)),
@@ -75,8 +78,10 @@ enum Fault {
 }
 
 async fn fault_in_logs(api: &Api<Pod>, pods: &[Pod], nexus: Nexus) -> Option<Fault> {
-    for pod in pods.iter().filter(|pod| pods::mounts_a_claim(pod)) {
-        for container in statuses(pod) {
+    for pod in pods {
+        // A sidecar may replay a log file from the volume, with errors that were repaired long ago.
+        let name = nexus_container::of(&json!(pod.spec))["name"].clone();
+        for container in statuses(pod).filter(|container| name == container.name) {
             let before = (nexus == Nexus::Fails && container.restart_count > 0).then_some(true);
             for previous in before.into_iter().chain([false]) {
                 let log = log(api, pods::name(pod), &container.name, previous, None).await.unwrap_or_default();

@@ -12,7 +12,6 @@ use super::App;
 use super::verify::LOGIN;
 use crate::context::poller::Poller;
 use crate::context::verdict::Verdict;
-use crate::k8s::pod_shell::Shell;
 use crate::k8s::pods;
 use crate::{Context, Failed, Site, StepError};
 
@@ -59,16 +58,15 @@ impl App<'_> {
             return Ok(());
         }
         let (client, bundle, within) = (self.site.kube()?, ctx.bundle()?, self.site.start_limit());
-        let all = pods::list(client, &bundle.namespace).await?;
-        let shell =
-            Shell::of(&all, bundle.claim_names()).ok_or_else(|| StepError::transient("no pod of Nexus runs"))?;
+        let pods = bundle.read_pods(client).await?;
+        let shell = pods.shell().ok_or_else(|| StepError::transient("no pod of Nexus runs"))?;
         ctx.may_wait("restart", within).await?;
         self.remove_marker(ctx).await?;
         pods::kill(ctx, client, &bundle.namespace, shell.pod).await?;
         ctx.until(within, || async {
-            let all = pods::list(client, &bundle.namespace).await?;
+            let pods = bundle.read_pods(client).await?;
             let is_back =
-                bundle.pods(&all).any(|pod| pod.metadata.uid != shell.pod.metadata.uid && pods::is_ready(pod));
+                pods.nexus.iter().any(|pod| pod.metadata.uid != shell.pod.metadata.uid && pods::is_ready(pod));
             Ok((!is_back)
                 .then(|| "Nexus restarts, because its read-only mode cannot be ended without the login".into()))
         })
@@ -99,9 +97,9 @@ impl App<'_> {
     /// Runs a script that changes its data. The inner error says why that has failed.
     async fn in_pod(&self, ctx: &Context, script: &str, argument: &str) -> Result<Result<(), String>, StepError> {
         let (client, bundle) = (self.site.kube()?, ctx.bundle()?);
-        let all = pods::list(client, &bundle.namespace).await.unwrap_or_default();
+        let pods = bundle.read_pods(client).await.unwrap_or_default();
         let left = ctx.gate.permit().await?.time_or("the lease leaves no time for a write")?;
-        let Some(shell) = Shell::of(&all, bundle.claim_names()) else { return Ok(Err("no pod of Nexus runs".into())) };
+        let Some(shell) = pods.shell() else { return Ok(Err("no pod of Nexus runs".into())) };
         Ok(timeout(left, shell.run(client, script, &[argument]))
             .await
             .unwrap_or(Err("it does not answer".into()))

@@ -27,8 +27,7 @@ use super::uploads::{Uploads, Wanted, confirmed};
 use crate::context::estimate::{Estimate, size};
 use crate::context::state_file::{append_line, save};
 use crate::context::under_lease;
-use crate::k8s::pod_shell::Shell;
-use crate::k8s::{pods, space};
+use crate::k8s::space;
 use crate::nexus::App;
 use crate::{Context, Site, StepDone, StepError};
 
@@ -277,8 +276,8 @@ impl Recovery<'_> {
         let site = &self.copier.to.site;
         let measured = async {
             let (client, bundle) = (site.kube().ok()?, site.ctx.bundle().ok()?);
-            let all = pods::list(client, &bundle.namespace).await.ok()?;
-            let (pod, claims) = (Shell::of(&all, bundle.claim_names())?.pod, Vec::from_iter(bundle.claim_names()));
+            let pods = bundle.read_pods(client).await.ok()?;
+            let (pod, claims) = (pods.shell()?.pod, Vec::from_iter(bundle.claim_names()));
             let claim = space::fullest(client, pod, &claims, SPACE_WITHIN).await?;
             Some((claim.bytes / 100 * claim.free?.bytes_percent.saturating_sub(2), claim))
         };

@@ -41,7 +41,7 @@ async fn unattached(ctx: &ReadContext) -> Option<CheckResult> {
          attachRequired in the CSIDriver",
         ctx.active_site()
     );
-    (observed.attached_to.is_empty() && observed.pods.iter().any(pods::is_ready))
+    (observed.attached_to.is_empty() && observed.pods.nexus.iter().any(pods::is_ready))
         .then(|| CheckResult::skipped(why).named("attachment"))
 }
 

@@ -13,8 +13,8 @@ use super::dependencies::{ActiveSite, Belongs};
 use crate::ReadContext;
 use crate::clones::init_pod::find;
 use crate::exports::dry_run;
+use crate::k8s::node_fit as fit;
 use crate::k8s::watch::Watched;
-use crate::k8s::{node_fit as fit, pods};
 use crate::manifests::bundle::{Bundle, Claim};
 use crate::manifests::workload_objects::{WorkloadObjects, replace_registries};
 use crate::workload::deploy;
@@ -114,8 +114,8 @@ fn of_manifest(resource: &WorkloadObjects) -> Option<PodRequirements> {
 
 /// Reads the pod at the active site, because only the operator knows which pod a custom resource becomes.
 async fn of_active_site(ctx: &ReadContext, bundle: &Bundle, resource: &WorkloadObjects) -> Option<PodRequirements> {
-    let all = pods::list(ctx.primary.as_ref()?, &bundle.namespace).await.ok()?;
-    let of_pod = bundle.pods(&all).next()?.spec.clone()?;
+    let pods = bundle.read_pods(ctx.primary.as_ref()?).await.ok()?;
+    let of_pod = pods.nexus.first()?.spec.clone()?;
     let is_patched = ctx.pair.deploy.as_ref().is_some_and(|deploy| !deploy.patch.is_empty());
     let has_node_affinity = of_pod.affinity.as_ref().is_some_and(|affinity| affinity.node_affinity.is_some());
     let is_guess = is_patched || of_pod.node_selector.is_some() || has_node_affinity;

@@ -15,10 +15,9 @@ use crate::clones::isolation::{self, Targets};
 use crate::context::read::NO_RUN;
 use crate::exports::dry_run;
 use crate::k8s::call::{is_forbidden, is_silence};
+use crate::k8s::nexus_container;
 use crate::k8s::object::Object;
-use crate::k8s::pod_shell::Shell;
 use crate::k8s::pod_template::PodTemplate;
-use crate::k8s::{nexus_container, pods};
 use crate::manifests::bundle::Bundle;
 use crate::manifests::manifest::Manifest;
 use crate::manifests::workload_objects::{WorkloadObjects, replace_registries};
@@ -133,8 +132,8 @@ async fn conditions(ctx: &ReadContext, resource: &WorkloadObjects) -> Option<Che
 }
 
 async fn of_active_site(ctx: &ReadContext, bundle: &Bundle) -> Option<(Pod, PodTemplate)> {
-    let all = pods::list(ctx.primary.as_ref()?, &bundle.namespace).await.ok()?;
-    let shell = Shell::of(&all, bundle.claim_names())?;
+    let pods = bundle.read_pods(ctx.primary.as_ref()?).await.ok()?;
+    let shell = pods.shell()?;
     Some((shell.pod.clone(), PodTemplate::of(shell.pod, shell.container)))
 }
 

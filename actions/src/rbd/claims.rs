@@ -6,7 +6,6 @@ use understudy_clients::rbd::pool_of;
 use understudy_core::{ImageMark, ImageName, VolumeState, Writes};
 
 use crate::k8s::object::Object;
-use crate::k8s::pods;
 use crate::manifests::bundle::{Bundle, Claim};
 use crate::manifests::ceph_csi::image_of;
 use crate::rbd::marks;
@@ -111,7 +110,7 @@ pub(crate) async fn at_active_site(ctx: &ReadContext) -> Result<VolumeState, Ste
         return Ok(state);
     }
     // The pods are read first. A Nexus that answers afterwards had its pod by then.
-    let has_pod = bundle.pods(&pods::list(client, &bundle.namespace).await?).next().is_some();
+    let has_pod = !bundle.read_pods(client).await?.nexus.is_empty();
     if !has_pod && ctx.remote().writes().await == Writes::Accepted {
         return Ok(VolumeState::Other { image: None });
     }

@@ -178,7 +178,7 @@ async fn has_released(site: &Site<'_>, node: &str, before: Option<&NodeUptime>, 
     let Some(node) = read_node(site, node).await else { return false };
     if let Some((then, now)) = before.zip(uptime_of(&node)).filter(|(then, now)| then.boot_id == now.boot_id) {
         let has_pod_ended = async {
-            let all = timeout(API_WITHIN, pods_of_nexus(site)).await;
+            let all = timeout(API_WITHIN, active_pods(site)).await;
             pod.is_some() && matches!(all, Ok(Ok(all)) if all.iter().all(|one| one.metadata.uid.as_ref() != pod))
         };
         if then.ready_since != now.ready_since || then.omits_volume && !has_pod_ended.await {
@@ -202,7 +202,7 @@ fn lists_volume(site: &Site<'_>, node: &Node) -> bool {
 pub(crate) async fn read(site: &Site<'_>, known: &[Mapping]) -> Result<ClientsReading, StepError> {
     let images = claims::images_of(site.ctx);
     let mut found = mappings(site, &images).await?;
-    let pods = timeout(API_WITHIN, pods_of_nexus(site)).await.ok().and_then(Result::ok).unwrap_or_default();
+    let pods = timeout(API_WITHIN, active_pods(site)).await.ok().and_then(Result::ok).unwrap_or_default();
     let pod = pods.iter().max_by_key(|pod| has_mounted(pod));
     let mut node = pod.and_then(|pod| pod.spec.as_ref()?.node_name.clone());
     // Only its node can show later that a mapping was removed. Its volume stays attached for longer than its pod exists.
@@ -262,9 +262,10 @@ async fn attached_node(site: &Site<'_>) -> Option<String> {
     nodes.pop_first().filter(|_| nodes.is_empty())
 }
 
-async fn pods_of_nexus(site: &Site<'_>) -> Result<Vec<Pod>, StepError> {
-    let bundle = site.ctx.bundle()?;
-    Ok(bundle.pods(&pods::list(site.kube()?, &bundle.namespace).await?).cloned().collect())
+/// Any pod on the volume keeps the image mapped. Those of Nexus come last.
+async fn active_pods(site: &Site<'_>) -> Result<Vec<Pod>, StepError> {
+    let pods = site.ctx.bundle()?.read_pods(site.kube()?).await?;
+    Ok([pods.others, pods.nexus].concat())
 }
 
 /// A terminating pod loses its volumes once its containers have ended.

@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::k8s::object::{Object, PUBLISH, run_of, written};
+use crate::k8s::pod_shell::Shell;
 use crate::k8s::pods;
 use crate::k8s::watch::Watched;
 use crate::manifests::bundle::Bundle;
@@ -83,10 +84,8 @@ impl Workload {
         let deadline = Instant::now() + POD_WITHIN;
         while let Some(current) = self.current().await?.filter(|_| Instant::now() < deadline) {
             let seen = watched.list().await?;
-            let is_new = |pod: &&Pod| {
-                pods::is_active(pod) && pod.metadata.deletion_timestamp.is_none() && run_of(*pod).is_none()
-            };
-            if let Some((_, container)) = self.nexus_among(seen.items.iter().filter(is_new)) {
+            let pods = self.sort_pods(seen.items);
+            if let Some(Shell { container, .. }) = pods.container_where(|pod| !pods::is_terminating(pod)) {
                 let checked = writer.refuse_older(container.image.as_deref().unwrap_or_default(), site.name());
                 if checked.is_err() && site.why_claims_would_go().await?.is_none() {
                     stop::discard(ctx, &site, owner, POD_WITHIN).await?;

@@ -116,7 +116,9 @@ pub(crate) async fn is_left_over(ctx: &ReadContext, item: &Item, current: &Value
 pub(crate) async fn used_by_others(ctx: &ReadContext) -> Result<Vec<(&'static str, String)>, StepError> {
     let (client, bundle, nexus) = (ctx.standby()?, ctx.bundle()?, deploy::load(ctx, None)?);
     let mut all = pods::list(client, &bundle.namespace).await?;
-    all.retain(|pod| pods::is_active(pod) && !bundle.claim_names().any(|claim| pods::mounts(pod, claim)));
+    let sorted = bundle.sort_pods(all.clone());
+    let is_ours = |pod: &_| sorted.nexus.iter().chain(sorted.own_helpers()).any(|ours| ours == pod);
+    all.retain(|pod| pods::is_active(pod) && !is_ours(pod));
     // An account of an earlier release may not list them.
     let mut ingresses =
         discover::list(client, &bundle.namespace, ("networking.k8s.io/v1", "Ingress"), None).await.unwrap_or_default();

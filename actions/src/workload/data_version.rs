@@ -17,6 +17,7 @@ use understudy_core::{ImageName, OLDER_NEXUS, RecoveryPoint};
 use super::version::{self, Release};
 use crate::context::state_file::{as_file_name, load, save};
 use crate::k8s::lease::Versions;
+use crate::k8s::pod_shell::Shell;
 use crate::k8s::pod_template::PodTemplate;
 use crate::k8s::{pod_fault, pods};
 use crate::rbd::{beside_writer, change_again, claims};
@@ -188,13 +189,13 @@ pub(crate) struct Running {
 pub(crate) async fn running(site: &Site<'_>) -> Option<Running> {
     let read = async {
         let workload = site.workload().await.ok()?;
-        let (all, resource) = tokio::try_join!(workload.mounting_pods(), workload.current()).ok()?;
+        let (sorted, resource) = tokio::try_join!(workload.read_pods(), workload.current()).ok()?;
         // A tag that is still being pulled may be mistyped.
-        let has_started = |pod: &&Pod| {
+        let has_started = |pod: &Pod| {
             pod.status.as_ref().is_some_and(|status| status.phase.as_deref() == Some("Running"))
                 && pods::containers(pod).all(|one| pod_fault::no_image(one).is_none())
         };
-        let (pod, container) = workload.nexus_among(all.iter().filter(has_started))?;
+        let Shell { pod, container, .. } = sorted.container_where(has_started)?;
         let PodTemplate { image, pinned_image: pinned, .. } = PodTemplate::of(pod, container);
         let writer = Writer { image, resource: version::only(&json!(resource?)) };
         Some(Running { writer, is_ready: pods::is_ready(pod), pinned })

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use k8s_openapi::api::core::v1::{Container, Node, PersistentVolumeClaim, Pod};
+use k8s_openapi::api::core::v1::{Node, PersistentVolumeClaim, Pod};
 use k8s_openapi::api::storage::v1::VolumeAttachment;
 use kube::api::DynamicObject;
 use kube::{Api, ResourceExt};
@@ -11,8 +11,10 @@ use crate::k8s::call::get;
 use crate::k8s::node_fit::is_ready;
 use crate::k8s::object::Object;
 use crate::k8s::pods;
+use crate::k8s::pvc_pods::PvcPods;
 use crate::k8s::watch::Watched;
 use crate::manifests::bundle::Bundle;
+use crate::manifests::nexus_resource::NexusResource;
 use crate::manifests::workload_objects::WorkloadObjects;
 use crate::workload::deploy;
 use crate::{Site, StepError};
@@ -31,8 +33,7 @@ pub(crate) struct Workload {
 
 pub(crate) struct WorkloadState {
     pub(crate) resource: Option<DynamicObject>,
-    /// Only those that mount a claim of the pair.
-    pub(crate) pods: Vec<Pod>,
+    pub(crate) pods: PvcPods,
     /// The nodes that a volume of the pair is attached to, or is being attached to.
     pub(crate) attached_to: BTreeSet<String>,
 }
@@ -45,8 +46,8 @@ impl WorkloadState {
             let state = if resource.metadata.deletion_timestamp.is_some() { "is being deleted" } else { "exists" };
             left.push(format!("{} {state}", workload.title()));
         }
-        if !self.pods.is_empty() {
-            left.push(pods::summary(&self.pods));
+        if self.pods.holders().next().is_some() {
+            left.push(pods::summary(self.pods.holders()));
         }
         if !self.attached_to.is_empty() {
             let nodes: Vec<_> = self.attached_to.iter().map(String::as_str).collect();
@@ -89,11 +90,37 @@ impl Site<'_> {
         )))
     }
 
+    /// Refuses if a pod of somebody else would still hold a PVC of the pair after Nexus is deleted. Changes nothing.
+    pub(crate) async fn check_can_stop(&self) -> Result<(), StepError> {
+        let pods = self.workload().await?.read_pods().await?;
+        held_by_others(self.name(), &pods).map_or(Ok(()), |why| Err(StepError::permanent(why)))
+    }
+
     /// What is left of its workload; `None` if nothing there can write to the volumes.
     pub(crate) async fn remaining_workload(&self) -> Result<Option<String>, StepError> {
         let workload = self.workload().await?;
         Ok(workload.observe().await?.left(&workload))
     }
+}
+
+/// Names the pods of other people that hold a PVC of the pair at `site`, and says how to end them. None if there are none.
+pub(super) fn held_by_others(site: &str, pods: &PvcPods) -> Option<String> {
+    let first = pods.foreign().next()?;
+    let (names, namespace) = (pods::summary(pods.foreign()), first.namespace().unwrap_or_default());
+    // A controller would replace a deleted pod.
+    let command = match pods::controller(first) {
+        Some(owner) if owner.kind == "Job" => format!("delete job {}", owner.name),
+        Some(owner) if owner.kind == "StatefulSet" => format!("scale statefulset {} --replicas=0", owner.name),
+        Some(owner) => match owner.name.rsplit_once('-').filter(|_| owner.kind == "ReplicaSet") {
+            Some((deployment, _hash)) => format!("scale deployment {deployment} --replicas=0"),
+            None => format!("delete {} {}", owner.kind.to_lowercase(), owner.name),
+        },
+        None => format!("delete pod {}", pods::name(first)),
+    };
+    Some(format!(
+        "a pod that is not part of Nexus uses its PVC at {site}, and keeps the volume mounted: {names}. Wait until it has ended, or end \
+         it with `kubectl -n {namespace} {command}` at {site}"
+    ))
 }
 
 impl Workload {
@@ -111,7 +138,7 @@ impl Workload {
     pub(crate) async fn observe(&self) -> Result<WorkloadState, StepError> {
         let resource = self.nexus.get().await?;
         let volumes = self.all_volumes().await?;
-        let pods = self.mounting_pods().await?;
+        let pods = self.read_pods().await?;
         let attachments = Watched::<VolumeAttachment>::all(Api::all(self.client.clone()), "volume attachments");
         let attached = attachments.list().await?.items.into_iter().map(|one| one.spec);
         let ours = |volume: &Option<String>| volume.as_ref().is_some_and(|volume| volumes.contains(volume));
@@ -119,17 +146,18 @@ impl Workload {
         Ok(WorkloadState { resource, pods, attached_to: attached.map(|spec| spec.node_name).collect() })
     }
 
-    /// The pods that mount a claim of the pair.
-    pub(crate) async fn mounting_pods(&self) -> Result<Vec<Pod>, StepError> {
-        let mut pods = pods::list(&self.client, &self.resource.namespace).await?;
-        pods.retain(|pod| self.claims.iter().any(|claim| pods::mounts(pod, claim)));
-        Ok(pods)
+    /// The pods on the claims of the pair.
+    pub(crate) async fn read_pods(&self) -> Result<PvcPods, StepError> {
+        Ok(self.sort_pods(pods::list(&self.client, &self.resource.namespace).await?))
     }
 
-    /// The pod and the container of Nexus.
-    pub(super) fn nexus_among<'p>(&self, all: impl IntoIterator<Item = &'p Pod>) -> Option<(&'p Pod, &'p Container)> {
-        let claims: Vec<&str> = self.claims.iter().map(String::as_str).collect();
-        pods::nexus_among(all, &claims).map(|(pod, container, _)| (pod, container))
+    /// The pods of Nexus.
+    pub(crate) async fn mounting_pods(&self) -> Result<Vec<Pod>, StepError> {
+        Ok(self.read_pods().await?.nexus)
+    }
+
+    pub(super) fn sort_pods(&self, all: Vec<Pod>) -> PvcPods {
+        PvcPods::sort(all, self.claims.iter().map(String::as_str), Some(&NexusResource::of(&self.resource.object)))
     }
 
     async fn all_volumes(&self) -> Result<BTreeSet<String>, StepError> {

@@ -9,12 +9,13 @@
 //! the object is deleted at once, but the process may still run. The proof is then a volume that was attached before
 //! and is now detached from a node that is Ready: the kubelet releases a volume only when the process has ended. Start
 //! reading at [`Site::stop`].
+//!
+//! A pod of somebody else on the volume, such as that of a backup, is never deleted. While it runs, the stop is not confirmed.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
 use kube::api::{DeleteParams, PropagationPolicy};
 use serde::{Deserialize, Serialize};
@@ -31,9 +32,8 @@ use crate::k8s::call::{is_refused, is_silence, try_write};
 use crate::k8s::change::{Change, only};
 use crate::k8s::object::{Object, run_of};
 use crate::k8s::pods;
-use crate::manifests::references::is_part_of;
 use crate::rbd::clients;
-use crate::workload::state::{Workload, WorkloadState};
+use crate::workload::state::{Workload, WorkloadState, held_by_others};
 use crate::{Context, ReadContext, Site, StepError};
 
 /// A site that gives no answer for this long is not asked any more.
@@ -49,6 +49,12 @@ const WITHOUT_STORAGE: Duration = Duration::from_secs(10);
 
 /// Between two reads: the shortest first, then doubled each time. A graceful stop takes seconds.
 const PAUSES: [Duration; 2] = [Duration::from_millis(50), Duration::from_millis(300)];
+
+/// Time in addition to the pod's grace period, for the operator to uninstall Nexus and for the volume to be detached.
+pub(crate) const BEYOND_GRACE: Duration = Duration::from_secs(120);
+
+/// The grace period of a pod that names none, as in Kubernetes.
+const DEFAULT_GRACE_S: u64 = 30;
 
 /// A resource that is restored this often is restored by something else.
 const MAX_DELETES: u32 = 5;
@@ -109,14 +115,27 @@ impl Site<'_> {
         let is_planned = how == Stop::Gracefully && !is_hung && ctx.input.kind.plan().planned;
         let has_users =
             is_planned && matches!(ctx.input.step, Step::ShutDown | Step::Stop | Step::Fence | Step::HandOver);
+        // The steps that undo a run must stop Nexus whatever else runs.
+        let may_refuse = is_planned && !matches!(ctx.input.step, Step::Refence | Step::RollBack);
         if has_users {
             self.leave_placeholder(ctx).await;
         }
         let force_at = force_after.map(|after| Instant::now() + after);
         let forced = ctx.noted(FORCED)?;
         let (site, deleted_pods) = (self.name(), BTreeSet::new());
-        let mut stopping =
-            Stopping { ctx, site, workload, forced, force_at, deletes: 0, deleted_pods, is_deleted: false };
+        let mut stopping = Stopping {
+            ctx,
+            site,
+            workload,
+            forced,
+            force_at,
+            may_refuse,
+            has_users,
+            give_up_at: None,
+            deletes: 0,
+            deleted_pods,
+            is_deleted: false,
+        };
         let verdict = stopping.until(deadline).await?;
         let verdict = self.checked_with_ceph(ctx, verdict, how, deadline).await;
         if has_users && stopping.is_deleted {
@@ -184,12 +203,10 @@ pub(crate) async fn discard(
         return Ok(false);
     }
     let own_pods = || async {
-        let mut pods: Vec<Pod> = workload.mounting_pods().await?;
+        let sorted = workload.read_pods().await?;
+        let mut pods = Vec::from_iter(sorted.nexus.iter().chain(sorted.own_helpers()).cloned());
         // If there is no resource of ours, a pod that is not terminating belongs to someone else.
-        pods.retain(|pod| {
-            let is_ours = found.is_some() || pod.metadata.deletion_timestamp.is_some();
-            is_ours && pods::is_active(pod) && is_part_of(&json!(pod), &nexus.name)
-        });
+        pods.retain(|pod| found.is_some() || pods::is_terminating(pod));
         Ok::<_, StepError>(pods)
     };
     let mut left = own_pods().await?;
@@ -297,6 +314,8 @@ struct Remaining {
     what: String,
     /// Whether the site shows a part of it; otherwise only the proof is missing.
     shown: bool,
+    /// Whether it stays until an operator acts, so that waiting cannot help.
+    is_final: bool,
 }
 
 struct Stopping<'a> {
@@ -306,6 +325,12 @@ struct Stopping<'a> {
     forced: Option<Forced>,
     /// When pods are deleted by force, if ever.
     force_at: Option<Instant>,
+    /// Whether Nexus is left running if its stop could not be confirmed anyway.
+    may_refuse: bool,
+    /// Whether a planned run takes Nexus from its users.
+    has_users: bool,
+    /// When such a run stops waiting: an ordinary stop would have ended by then.
+    give_up_at: Option<Instant>,
     deletes: u32,
     /// The uids of pods that were deleted by force.
     deleted_pods: BTreeSet<String>,
@@ -328,6 +353,9 @@ impl Stopping<'_> {
             };
             let (left, shown) = match ended {
                 Ok(Ok(None)) => return Ok(Verdict::Confirmed(self.how())),
+                Ok(Ok(Some(left))) if left.is_final => {
+                    return Ok(Verdict::Shown(format!("workload of {}: {}", self.site, left.what)));
+                }
                 Ok(Ok(Some(left))) => {
                     silence.reset();
                     last = Some(left.clone());
@@ -361,8 +389,11 @@ impl Stopping<'_> {
     async fn attempt(&mut self) -> Result<Option<Remaining>, StepError> {
         let observed = self.workload.observe().await?;
         self.is_deleted = observed.resource.as_ref().is_none_or(|found| found.metadata.deletion_timestamp.is_some());
+        if self.has_users && self.give_up_at.is_none() {
+            self.give_up_at = Some(Instant::now() + Duration::from_secs(grace_period(&observed)) + BEYOND_GRACE);
+        }
         let left = self.left(&observed).await;
-        if left.is_some() {
+        if left.as_ref().is_some_and(|left| !left.is_final) {
             self.push(&observed).await?;
         }
         Ok(left)
@@ -371,15 +402,36 @@ impl Stopping<'_> {
     /// What is left of the workload; `None` if it is proven to be gone.
     async fn left(&self, observed: &WorkloadState) -> Option<Remaining> {
         if let Some(what) = observed.left(&self.workload) {
-            return Some(Remaining { what, shown: true });
+            let obstacle = self.obstacle(observed, &what);
+            return Some(Remaining { is_final: obstacle.is_some(), what: obstacle.unwrap_or(what), shown: true });
         }
         let forced = self.forced.as_ref()?;
         if !forced.attached {
             let why =
                 "pods were deleted by force and none of their volumes was attached: nothing proves that they ended";
-            return Some(Remaining { what: why.into(), shown: false });
+            return Some(Remaining { what: why.into(), shown: false, is_final: false });
         }
-        self.workload.not_ready(&forced.nodes).await.map(|what| Remaining { what, shown: false })
+        self.workload.not_ready(&forced.nodes).await.map(|what| Remaining { what, shown: false, is_final: false })
+    }
+
+    /// Why waiting cannot help, and what an operator can do.
+    ///
+    /// - `left`: what is left of the workload.
+    fn obstacle(&self, observed: &WorkloadState, left: &str) -> Option<String> {
+        let is_nexus_gone = observed.resource.is_none() && observed.pods.nexus.is_empty();
+        if let Some(why) = held_by_others(self.site, &observed.pods).filter(|_| self.may_refuse || is_nexus_gone) {
+            return Some(why);
+        }
+        if self.may_refuse && !self.is_deleted && self.deletes >= MAX_DELETES {
+            let title = self.workload.title();
+            return Some(format!(
+                "{title} still exists after {MAX_DELETES} attempts to delete it. Suspend what creates it again, such as Argo CD, or give \
+                 the account of the daemon the right to delete it"
+            ));
+        }
+        self.give_up_at.filter(|at| Instant::now() >= *at).map(|_| {
+            format!("Nexus has not stopped long after its grace period: {left}. Check its node and its operator")
+        })
     }
 
     fn how(&self) -> String {
@@ -431,10 +483,11 @@ impl Stopping<'_> {
     }
 
     /// Deletes by force the pods that are terminating or have no controller; a pod with a controller would only be
-    /// replaced.
+    /// replaced. A running pod of somebody else stays.
     async fn force(&mut self, observed: &WorkloadState) -> Result<(), StepError> {
-        let stuck =
-            observed.pods.iter().filter(|pod| observed.resource.is_none() || pod.metadata.deletion_timestamp.is_some());
+        let pods = &observed.pods;
+        let deletable = pods.holders().filter(|pod| pods.foreign().all(|foreign| foreign != *pod));
+        let stuck = deletable.filter(|pod| observed.resource.is_none() || pods::is_terminating(pod));
         let stuck: Vec<_> = stuck.filter(|pod| !self.deleted_pods.contains(&pod.uid().unwrap_or_default())).collect();
         if stuck.is_empty() {
             return Ok(());
@@ -459,6 +512,12 @@ impl Stopping<'_> {
         }
         Ok(())
     }
+}
+
+/// How long the pods of Nexus may take to end, in seconds.
+pub(crate) fn grace_period(observed: &WorkloadState) -> u64 {
+    let periods = observed.pods.nexus.iter().filter_map(|pod| pod.spec.as_ref()?.termination_grace_period_seconds);
+    periods.max().map_or(DEFAULT_GRACE_S, i64::unsigned_abs)
 }
 
 /// Where the copy of the resource that `run` has deleted is kept.

@@ -15,19 +15,6 @@ fn a_pod_mounts_the_claims_that_it_names_and_no_other() {
 }
 
 #[test]
-fn nexus_is_found_behind_a_backup_pod_a_sidecar_and_another_claim() {
-    let volumes = ["logs", "data"].map(|name| json!({ "name": name, "persistentVolumeClaim": { "claimName": name } }));
-    let with = |containers| pod(json!({ "spec": { "volumes": volumes, "containers": containers } }));
-    let mounts = json!([{ "name": "logs", "mountPath": "/logs" }, { "name": "data", "mountPath": "/nexus-data" }]);
-    let container = |name: &str| json!({ "name": name, "image": name, "volumeMounts": mounts });
-    let all = [with(json!([container("backup")])), with(json!([container("shipper"), container("nexus")]))];
-
-    let (_, found, path) = nexus_among(&all, &["logs", "data"]).unwrap();
-
-    assert_eq!((found.name.as_str(), path), ("nexus", "/nexus-data"));
-}
-
-#[test]
 fn only_a_pod_that_has_ended_does_not_live() {
     for (phase, living) in
         [("Pending", true), ("Running", true), ("Unknown", true), ("Succeeded", false), ("Failed", false)]

@@ -5,7 +5,7 @@ use std::path::{Component, Path, PathBuf};
 use k8s_openapi::api::core::v1::{Container, EnvVar, Pod};
 
 use crate::k8s::nexus_container::{DATA, names_external_database};
-use crate::k8s::pods;
+use crate::k8s::pod_shell::Shell;
 use crate::manifests::bundle::Bundle;
 
 /// The container of Nexus.
@@ -19,14 +19,13 @@ pub(crate) struct Layout {
 impl Layout {
     /// `None` if no running pod can be found.
     pub(crate) async fn read(client: &kube::Client, bundle: &Bundle) -> Option<Self> {
-        let all = pods::list(client, &bundle.namespace).await.ok()?;
-        let claims: Vec<&str> = bundle.claims.iter().map(|one| one.claim.name.as_str()).collect();
-        Self::of(pods::nexus_among(all.iter().filter(|pod| pods::is_running(pod)), &claims)?.0, &claims)
+        let pods = bundle.read_pods(client).await.ok()?;
+        Self::of(pods.shell()?.pod, &Vec::from_iter(bundle.claim_names()))
     }
 
     /// None unless `pod` mounts one of `claims`.
     pub(super) fn of(pod: &Pod, claims: &[&str]) -> Option<Self> {
-        let (_, container, first) = pods::nexus_among([pod], claims)?;
+        let Shell { container, path: first, .. } = Shell::in_pod(pod, claims)?;
         let volumes = pod.spec.as_ref()?.volumes.iter().flatten();
         let ours = volumes.filter(|volume| {
             volume.persistent_volume_claim.as_ref().is_some_and(|source| claims.contains(&source.claim_name.as_str()))

@@ -11,11 +11,8 @@ use serde_json::json;
 use crate::context::verdict::Verdict;
 use crate::k8s::object::{Object, written};
 use crate::nexus::second_instance;
-use crate::workload::stop::{GRACE, Stop};
+use crate::workload::stop::{BEYOND_GRACE, GRACE, Stop, grace_period};
 use crate::{Context, ReadContext, StepError};
-
-/// Time in addition to the pod's grace period, for the operator to uninstall Nexus and for the volume to be detached.
-pub(super) const BEYOND_GRACE: Duration = Duration::from_secs(120);
 
 /// Stops Nexus at the active site, or refuses before any effect.
 ///
@@ -82,15 +79,15 @@ pub(crate) async fn dry_run_check(ctx: &ReadContext) -> Result<u64, StepError> {
         )));
     }
     ctx.remote().refuse_owned_claims().await?;
+    ctx.remote().check_can_stop().await?;
     let right = |what: String| {
         format!("the account at {at} needs the right to delete {what} (deploy/kubernetes/primary-fence.yaml)")
     };
     workload.nexus.try_delete().await.map_err(|fault| fault.of_read(right(workload.title())))?;
-    if let Some(pod) = observed.pods.first() {
+    if let Some(pod) = observed.pods.nexus.first() {
         let pod = Object::core(ctx.primary()?, &workload.resource.namespace, "Pod", &pod.name_any());
         pod.try_delete().await.map_err(|fault| fault.of_read(right("pods".into())))?;
     }
     workload.nexus.try_apply(at, &written(json!(resource))).await?;
-    let periods = observed.pods.iter().filter_map(|pod| pod.spec.as_ref()?.termination_grace_period_seconds);
-    Ok(periods.max().map_or(30, i64::unsigned_abs))
+    Ok(grace_period(&observed))
 }

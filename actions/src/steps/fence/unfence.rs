@@ -6,9 +6,8 @@ use std::time::Duration;
 use understudy_core::note::FROZEN;
 use understudy_core::{ImageName, RunKind, Step};
 
-use super::stop::BEYOND_GRACE;
 use crate::workload::start::{Saved, Until};
-use crate::workload::stop::{DELETED, is_stopped_by_fence};
+use crate::workload::stop::{BEYOND_GRACE, DELETED, is_stopped_by_fence};
 use crate::{Context, StepDone, StepError};
 
 /// How long the step waits for a Nexus that it has started. After that, the probes report it.
