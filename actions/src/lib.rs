@@ -31,7 +31,7 @@ use context::site::{Move, Site};
 pub use context::{Context, Gatekeeper};
 pub use hook::template::{Secrets, TemplateVars, UnknownVariable, VARIABLES, fill};
 pub use steps::fence::parts::describe as describe_fence;
-pub use steps::run;
+pub use steps::{check_ahead, run};
 pub use understudy_clients::permit::Permit;
 
 // The parts of the private folders that the daemon and `init` use.

@@ -19,6 +19,7 @@ mod network;
 mod nexus;
 mod nodes;
 mod pace;
+mod planned;
 mod pod;
 mod points;
 mod published;
@@ -35,6 +36,7 @@ mod write_back;
 pub use crate::k8s::node_fit::maps_clones;
 pub use clocks::api_server_time;
 pub use gitops::gitops_at_active_site;
+pub use planned::planned_runs;
 
 use std::time::Duration;
 

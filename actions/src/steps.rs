@@ -1,4 +1,7 @@
 //! The steps. Each has a file with its name; this file dispatches a command from the core to it.
+//!
+//! A step that can tell beforehand that it would fail has a function `check` beside its `run`, which only reads. A planned run calls
+//! those of its later steps before it changes a site (X13). Start reading at [`run`] and [`check_ahead`].
 
 pub mod failback;
 pub(crate) mod fence;
@@ -13,21 +16,164 @@ pub(crate) mod workload;
 
 use std::future::ready;
 
-use futures::future::BoxFuture;
-use understudy_core::{RunKind, Step, StepResult};
+use futures::future::{BoxFuture, join_all};
+use understudy_core::note::{DELETED, FROZEN, ROUTE_IGNORED, STOPPED};
+use understudy_core::{Part, Row, RunKind, Step, StepResult, Writes};
 
 use self::route::route_check;
 use crate::clones::{POINT, removal, serving};
 use crate::nexus::{empty_properties, last_write};
 use crate::rbd::pool_space::watch_surveyed;
 use crate::workload::deploy;
-use crate::{Context, StepDone, StepError};
+use crate::{Context, ReadContext, StepDone, StepError};
 
 /// Runs one attempt of a step. Each step reads before it writes, so a completed step is not repeated.
 pub async fn run(ctx: Context) -> StepResult {
-    match dispatch(&ctx).await {
+    let attempt = async {
+        if is_before_first_harm(&ctx) {
+            check_later_steps(&ctx).await?;
+        }
+        dispatch(&ctx).await
+    };
+    match attempt.await {
         Ok(done) => done.into(),
         Err(error) => error.into_result(),
+    }
+}
+
+/// Runs the checks of all steps of a run of this kind, outside a run. Returns the warnings.
+///
+/// # Errors
+/// Each step that would fail, and why.
+pub async fn check_ahead(ctx: &ReadContext, kind: RunKind) -> Result<Vec<String>, StepError> {
+    let rows = kind.plan().rows.iter().map(|row| (row.step, refuses(kind, row)));
+    Ok(run_checks(ctx, kind, rows.collect()).await?.into_iter().map(|(_, warning)| warning).collect())
+}
+
+/// An attempt that finds Nexus stopped by an earlier one must go on, so that users get it back.
+fn is_before_first_harm(ctx: &Context) -> bool {
+    let step = ctx.input.step;
+    let has_begun = ctx.input.resumed && (ctx.has_noted(step, DELETED) || ctx.has_noted(step, FROZEN));
+    ctx.input.kind.plan().first_harm == Some(step) && !has_begun
+}
+
+/// Runs the checks of this step and of those after it, and journals their warnings.
+fn check_later_steps(ctx: &Context) -> BoxFuture<'_, Result<(), StepError>> {
+    Box::pin(async {
+        let (kind, step) = (ctx.input.kind, ctx.input.step);
+        if step == Step::Survey && is_needed_to_serve(ctx).await {
+            return Ok(());
+        }
+        // An operator who has overruled the route may also switch it by hand.
+        let is_overruled = |row: &Row| row.step == Step::Route(0) && ctx.has_noted(Step::Survey, ROUTE_IGNORED);
+        let has_warned = step != Step::Survey && kind.row(Step::Survey).is_some();
+        let later = kind.plan().rows.iter().skip_while(|row| row.step != step);
+        let steps = later.map(|row| (row.step, refuses(kind, row) && !is_overruled(row)));
+        ctx.gate.progress("checking what the later steps need".into());
+        for (step, warning) in
+            run_checks(ctx, kind, steps.filter(|(_, refuses)| *refuses || !has_warned).collect()).await?
+        {
+            ctx.warn(Some(&format!("ahead-{step}")), warning).await?;
+        }
+        Ok(())
+    })
+}
+
+/// Whether an earlier return has left users without uploads. The step `carry` ends that, so the checks wait for `preserve` (L6).
+async fn is_needed_to_serve(ctx: &Context) -> bool {
+    let follows_hand_over =
+        ctx.has_noted(Step::HandOver, FROZEN) || ctx.notes().leftover().has(Step::HandOver, &STOPPED);
+    ctx.input.kind.is_return() && follows_hand_over && ctx.local().writes().await != Writes::Accepted
+}
+
+/// Runs the checks of `steps` concurrently, and returns the warnings. Each step comes with whether its failure refuses the run.
+async fn run_checks(
+    ctx: &ReadContext,
+    kind: RunKind,
+    steps: Vec<(Step, bool)>,
+) -> Result<Vec<(Step, String)>, StepError> {
+    let checks = steps.iter().map(|(step, _)| check_of(ctx, kind, *step));
+    let (mut refusals, mut warnings, mut is_permanent) = (Vec::new(), Vec::new(), false);
+    for (checked, (step, refuses)) in join_all(checks).await.into_iter().zip(steps) {
+        let Err(error) = checked else { continue };
+        let (name, why) = (step.spec().name, error.with_causes());
+        if refuses {
+            is_permanent |= error.is_permanent();
+            refusals.push(format!("the step {name} would fail: {why}"));
+        } else {
+            warnings.push((step, format!("the step {name} may need an operator: {why}")));
+        }
+    }
+    match (refusals.is_empty(), is_permanent) {
+        (true, _) => Ok(warnings),
+        (false, true) => Err(StepError::permanent(refusals.join("; "))),
+        (false, false) => Err(StepError::transient(refusals.join("; "))),
+    }
+}
+
+/// Whether a failed check of this step refuses the run. Otherwise it is a warning: the step would only raise a doubt that an operator
+/// can accept, or it comes when users are served again.
+fn refuses(kind: RunKind, row: &Row) -> bool {
+    match row.step {
+        Step::Verify => kind.is_switchover(),
+        Step::Carry | Step::RouteCheck => false,
+        _ => row.part != Part::Settle,
+    }
+}
+
+/// The check of `step` in a run of this kind. It has no `_` arm, so that a new step must say what it needs.
+fn check_of(ctx: &ReadContext, kind: RunKind, step: Step) -> BoxFuture<'_, Result<(), StepError>> {
+    let direction = if kind.is_return() { ctx.way_back() } else { ctx.takeover() };
+    let nothing = || Box::pin(ready(Ok(())));
+    match step {
+        Step::Fence => Box::pin(fence::check(ctx)),
+        Step::LastPoint => Box::pin(on_clone::last_point::check(ctx)),
+        Step::Clone if kind.is_switchover() => Box::pin(on_clone::clone::check(ctx)),
+        Step::Start if kind.is_switchover() => Box::pin(on_clone::start::check(ctx)),
+        Step::Stop => Box::pin(switchover::stop::check(direction)),
+        Step::Deploy => Box::pin(workload::check_deploy(ctx)),
+        Step::Home if kind.swaps_roles() => Box::pin(switchover::home::check(ctx)),
+        Step::ShutDown => Box::pin(restore::shut_down::check(ctx)),
+        Step::Carry if kind.is_return() => Box::pin(failback::carry::check(ctx)),
+        Step::Preserve => Box::pin(failback::preserve::check(ctx)),
+        Step::CopyBack => Box::pin(failback::copy_back::check(ctx)),
+        Step::HandOver => Box::pin(failback::hand_over::check(ctx)),
+        Step::Home => Box::pin(failback::home::check(ctx)),
+        Step::Discard if kind.is_return() => Box::pin(failback::discard::check(ctx)),
+        Step::Verify => Box::pin(verify::check_source(direction)),
+        Step::Route(_) => Box::pin(route::check(direction)),
+        Step::RouteCheck => Box::pin(route::check_name_servers(ctx)),
+        Step::Clear => Box::pin(reprotect::clear::check(ctx)),
+        Step::Copy => Box::pin(reprotect::copy::check(ctx)),
+        // These come before anything is stopped, or only in runs that check nothing ahead.
+        Step::Survey
+        | Step::Clone
+        | Step::Start
+        | Step::Carry
+        | Step::Restore
+        | Step::Bound
+        | Step::CatchUp
+        | Step::Recheck
+        | Step::PromoteRecheck
+        | Step::ConsistencyPoint
+        | Step::Quiesce
+        | Step::Promote
+        | Step::UndoPoint
+        | Step::MirrorBack
+        | Step::FullCopy
+        | Step::Hold
+        | Step::Flatten => nothing(),
+        // `survey` or `catch-up` has tried the writes of these steps, and measured their room.
+        Step::Overwrite | Step::StartUp | Step::Demote | Step::CleanPromote => nothing(),
+        // These need only what the check of an earlier step covers: that of a stop also tries the start that undoes it.
+        Step::Check
+        | Step::Release
+        | Step::Replicate
+        | Step::Discard
+        | Step::RollBack
+        | Step::Unfence
+        | Step::Refence
+        | Step::Report => nothing(),
     }
 }
 
@@ -95,7 +241,7 @@ fn dispatch(ctx: &Context) -> BoxFuture<'_, Result<StepDone, StepError>> {
         Step::CleanPromote => Box::pin(switchover::clean_promote::run(ctx)),
         Step::RollBack => Box::pin(switchover::roll_back::run(ctx)),
         Step::Home if ctx.input.kind.swaps_roles() => Box::pin(switchover::home::run(ctx)),
-        Step::Survey if ctx.input.kind.is_restore() => Box::pin(restore::survey::run(ctx)),
+        Step::Survey if ctx.input.kind.is_restore() => Box::pin(restore::survey::run(ctx, check_later_steps(ctx))),
         Step::ShutDown => Box::pin(restore::shut_down::run(ctx)),
         // Nexus is down, so a shortage at the standby site must not stop it.
         Step::Overwrite => {
@@ -103,7 +249,7 @@ fn dispatch(ctx: &Context) -> BoxFuture<'_, Result<StepDone, StepError>> {
             Box::pin(async move { watch_surveyed(ctx, &[&ctx.remote()], step).await })
         }
         Step::StartUp => Box::pin(restore::start_up::run(ctx)),
-        Step::Survey if is_return => Box::pin(failback::survey::run(ctx)),
+        Step::Survey if is_return => Box::pin(failback::survey::run(ctx, check_later_steps(ctx))),
         Step::Carry if is_return => {
             let step: BoxFuture<'_, _> = Box::pin(failback::carry::run(ctx));
             Box::pin(async move { watch_surveyed(ctx, &[&ctx.local()], step).await })
@@ -123,7 +269,7 @@ fn dispatch(ctx: &Context) -> BoxFuture<'_, Result<StepDone, StepError>> {
         Step::Unfence if is_return => Box::pin(failback::unfence::run(ctx)),
         Step::Hold => Box::pin(on_clone::hold::run(ctx)),
         Step::Carry => Box::pin(reprotect::carry::run(ctx)),
-        Step::Survey => Box::pin(reprotect::survey::run(ctx)),
+        Step::Survey => Box::pin(reprotect::survey::run(ctx, check_later_steps(ctx))),
         Step::Clear => Box::pin(reprotect::clear::run(ctx)),
         Step::Copy => Box::pin(reprotect::copy::run(ctx)),
         Step::Unfence => Box::pin(async {
@@ -136,3 +282,6 @@ fn dispatch(ctx: &Context) -> BoxFuture<'_, Result<StepDone, StepError>> {
         }),
     }
 }
+
+#[cfg(test)]
+mod tests;

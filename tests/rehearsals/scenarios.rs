@@ -98,6 +98,8 @@ scenarios! {
     production_is_not_fenced_after_a_failback_by_hand "failback-by-hand"
     a_retried_return_leaves_no_upload_behind "return-stuck"
     a_move_that_an_operator_disturbs_is_cancelled "moves-disturbed"
+    a_return_without_the_canary_repository_is_refused_early_or_succeeds "repository-removed"
+    a_planned_move_is_refused_before_it_stops_anything "checked-ahead"
     two_daemons_without_a_cluster_switch_the_name_once "side-by-side"
     another_replica_finishes_the_run_of_a_lost_leader "leader-lost"
     a_new_daemon_with_an_empty_directory_takes_over_on_a_clone "new-machine"

@@ -14,8 +14,8 @@ use understudy_clients::clock;
 use understudy_clients::nexus::assets::Asset;
 use understudy_clients::nexus::copy::Upload;
 use understudy_clients::nexus::{FileInfo, NexusError};
-use understudy_core::Note;
 use understudy_core::note::FROZEN;
+use understudy_core::{Doubt, Note};
 
 use super::blobs::Searched;
 use super::copier::{
@@ -64,6 +64,21 @@ impl Carry {
     }
 }
 
+/// The result of a step that cannot search the old site, unless an operator has accepted that.
+///
+/// - `beginning`: the cause, which ends with the words for the uploads.
+pub(crate) fn doubt(ctx: &Context, beginning: &str) -> Option<StepDone> {
+    let text = format!(
+        "{beginning} can be neither copied nor listed. They stay in the image or the snapshot that this run keeps"
+    );
+    let doubts = vec![Doubt { name: Doubt::LATE_UPLOADS.into(), text }];
+    (!is_accepted(ctx)).then(|| StepDone { doubts, ..StepDone::default() })
+}
+
+fn is_accepted(ctx: &Context) -> bool {
+    ctx.input.accepted_doubts.iter().any(|name| name == Doubt::LATE_UPLOADS)
+}
+
 impl App<'_> {
     /// Waits until it lists its repositories: it may still be starting. The inner error says why it did not in time.
     pub(crate) async fn until_it_answers(&self, ctx: &Context) -> Result<Result<(), NexusError>, StepError> {
@@ -74,7 +89,7 @@ impl App<'_> {
             ctx.gate.progress(format!("waiting for Nexus at {site}, which may have uploads that the other site lacks"));
             ctx.gate.check_cancelled().await?;
             // More attempts would lock the user.
-            if error.is_refused_login() || !poller.next().await {
+            if error.is_refused_login() || is_accepted(ctx) || !poller.next().await {
                 return Ok(Err(error));
             }
         }

@@ -10,6 +10,8 @@ mod checks;
 mod published;
 mod summary;
 
+use std::time::Duration;
+
 use futures::FutureExt;
 use tokio::time::Instant;
 use understudy_clients::nexus::{AT_LIMIT, Again, NamedChecks, NexusError, ReadOnly, Writable};
@@ -29,6 +31,9 @@ use crate::{Context, Failed, Gatekeeper, ReadContext, StepError};
 
 /// The name of the doubt about a refused login.
 pub(super) const LOGIN: &str = "login";
+
+/// How long a check ahead repeats a request. It asks a Nexus that serves users, and not one that is starting.
+const ASKED_AHEAD_FOR: Duration = Duration::from_secs(5);
 
 impl App<'_> {
     /// Checks a Nexus that is about to serve users: it must also take writes and be healthy. Adds the results to `summary`.
@@ -77,6 +82,9 @@ impl App<'_> {
             return ctx.note(REFUSED, &"the login is refused".into()).await.map(|()| Finding::Nothing);
         }
         self.renew_password(ctx).await?;
+        if last_write::repositories_instead(ctx)?.is_some() {
+            return ctx.note(REFUSED, &"its repository was removed".into()).await.map(|()| Finding::Nothing);
+        }
         match self.checks(Some(&*ctx.gate), deadline).plant(ctx, summary).await {
             Err(error @ StepError::Permanent { .. }) => {
                 if summary.doubt("upload".into(), error.with_causes()) {
@@ -132,9 +140,28 @@ impl App<'_> {
         let repositories = checks.repositories(&expected, &mut summary).await.map_err(fix);
         parts.push((REPOSITORIES_CHECK, repositories.and(Ok(summary.take_new()))));
         if !ctx.pair.verify.artifacts.is_empty() {
-            parts.push((ARTIFACTS_CHECK, checks.configured_artifacts(&mut summary).await.and(Ok(summary.take_new()))));
+            parts.push((
+                ARTIFACTS_CHECK,
+                checks.configured_artifacts(&|_| true, &mut summary).await.and(Ok(summary.take_new())),
+            ));
         }
         parts
+    }
+
+    /// Fails unless it has what [`App::verify`] expects of a copy of its data. Changes nothing.
+    pub(crate) async fn check_expected(&self) -> Result<(), StepError> {
+        let (checks, mut summary) = (self.checks(None, Instant::now() + ASKED_AHEAD_FOR), Summary::default());
+        let (verify, expected) = (&checks.ctx.pair.verify, Expected::load(checks.ctx));
+        let is_expected = |name: &str| !expected.was_lost(name, None);
+        checks.login(&mut summary).await?;
+        let repositories: Vec<String> = verify.repositories.iter().filter(|name| is_expected(name)).cloned().collect();
+        checks.repositories(&repositories, &mut summary).await?;
+        checks.configured_artifacts(&is_expected, &mut summary).await
+    }
+
+    /// Fails unless the login may make it read-only. Changes nothing.
+    pub(crate) async fn check_may_freeze(&self) -> Result<(), StepError> {
+        self.checks(None, Instant::now() + ASKED_AHEAD_FOR).may_freeze().await
     }
 
     fn checks<'a>(&'a self, gate: Option<&'a dyn Gatekeeper>, deadline: Instant) -> Checks<'a> {
@@ -260,11 +287,16 @@ impl Checks<'_> {
         self.refuse_damaged(ctx, &damaged, summary).await
     }
 
-    /// Fails unless the active Nexus serves each artifact of the settings.
-    async fn configured_artifacts(&self, summary: &mut Summary) -> Result<(), StepError> {
+    /// Fails unless the active Nexus serves each artifact of the settings that is expected.
+    async fn configured_artifacts(
+        &self,
+        is_expected: &(dyn Fn(&str) -> bool + Sync),
+        summary: &mut Summary,
+    ) -> Result<(), StepError> {
         let mut damaged = Faults::default();
         let configured = self.ctx.pair.verify.artifacts.iter().map(|one| (one.path.as_str(), one.sha256.as_str()));
-        let doubted = self.artifacts("artifacts", configured.collect(), &mut damaged, summary).await?;
+        let configured = configured.filter(|(path, _)| is_expected(path)).collect();
+        let doubted = self.artifacts("artifacts", configured, &mut damaged, summary).await?;
         let Some(faults) = doubted.describe().or_else(|| damaged.describe()) else { return Ok(()) };
         Err(StepError::permanent(format!(
             "at {}, {faults}: remove it from verify.artifacts. The daemon checks a sample of its own",
@@ -322,6 +354,10 @@ impl Checks<'_> {
 
     /// After a planned move, the file that was uploaded just before the fence.
     async fn last_write(&self, ctx: &Context, summary: &mut Summary) -> Result<(), StepError> {
+        if let Some(names) = last_write::repositories_instead(ctx)? {
+            let found = self.repositories(&names, summary).await;
+            return summary.doubt_failure("repositories", found);
+        }
         let Some(nonce) = last_write::noted(ctx)? else { return Ok(()) };
         let missing = || {
             StepError::permanent(format!(

@@ -15,6 +15,7 @@ use understudy_core::{ImageName, mirror_has_room};
 
 use crate::context::poller::while_progressing;
 use crate::rbd::change_with_lock;
+use crate::rbd::claims::images_of;
 use crate::{Gatekeeper, Site, StepError};
 
 /// A mirror that has copied this many snapshots during a wait, and still has no room, is no faster than its schedule.
@@ -35,6 +36,20 @@ pub(crate) struct Mirror<'a> {
 pub(crate) struct Room<'a> {
     mirror: Mirror<'a>,
     snapshots: Vec<Snapshot>,
+}
+
+/// Refuses if no rbd-mirror at `copy` reports on the images of the pair. A wait for the mirror would then not end by itself.
+pub(crate) async fn check_running(copy: &Site<'_>) -> Result<(), StepError> {
+    for image in images_of(copy.ctx) {
+        let (status, _) = copy.rbd()?.status(&image).await?;
+        if status.state.starts_with("down+") {
+            let (site, state) = (copy.name(), &status.state);
+            return Err(StepError::permanent(format!(
+                "rbd-mirror at {site} does not work on {image} ({state}): start it, and wait until `rbd mirror image status` shows it as up"
+            )));
+        }
+    }
+    Ok(())
 }
 
 impl<'a> Mirror<'a> {

@@ -97,8 +97,7 @@ pub(crate) async fn dry_run_check(ctx: &ReadContext, update: &DnsUpdate) -> Resu
         return Err(StepError::permanent(format!("{name} points to {standby} already, and not to {active}")));
     };
     let change = plan.change(&before).await?;
-    let sent = plan.server.test(change.harmless(), &format!("{name} may not be changed")).await;
-    plan.explained(sent, &change).await?;
+    plan.test(&change).await?;
     let by =
         if change.is_by_wildcard() { format!(" by {}, which stays as it is", change.owner) } else { String::new() };
     let warning = (change.before != plan.from).then(|| match &before.alias {
@@ -115,6 +114,15 @@ pub(crate) async fn dry_run_check(ctx: &ReadContext, update: &DnsUpdate) -> Resu
     });
     let detail = format!("{name} points to {before}{by}, and the key may change it");
     Ok(DryRunResult { is_write_tried: true, detail, warning, reading: plan.reading(End::From, &before) })
+}
+
+/// Refuses if [`run`] would, as far as that can be tried without a change.
+pub(crate) async fn check(direction: &Move<'_>, update: &DnsUpdate) -> Result<(), StepError> {
+    let plan = plan(update)?;
+    match plan.check(direction).await? {
+        (End::From, before) => plan.test(&plan.change(&before).await?).await,
+        (End::To, _) => Ok(()),
+    }
 }
 
 /// The site that the name points to.
@@ -139,6 +147,12 @@ fn plan(update: &DnsUpdate) -> Result<Plan<'_>, StepError> {
 }
 
 impl Plan<'_> {
+    /// Sends an update that needs the same permission as `change`, and changes nothing.
+    async fn test(&self, change: &Change<'_>) -> Result<(), StepError> {
+        let sent = self.server.test(change.harmless(), &format!("{} may not be changed", self.name)).await;
+        self.explained(sent, change).await
+    }
+
     /// Asks the zone's server where the name points to.
     async fn check(&self, direction: &Move<'_>) -> Result<(End, Resolution), StepError> {
         let found = self.found().await?;

@@ -71,6 +71,17 @@ pub(crate) async fn metadata(ctx: &ReadContext, switch: &Switch) -> Option<(Stri
     Some((route.name(), kubernetes::metadata(ctx, switch, &seen).await?))
 }
 
+/// Refuses if [`run`] would, as far as that can be tried without a change.
+pub(crate) async fn check(direction: &Move<'_>, switch: &Switch) -> Result<(), StepError> {
+    let route = made(switch)?;
+    let seen = route.read(Caller::outside_a_run(direction)).await?;
+    match seen.reading.site {
+        Some(End::From) => route.dry_run_check(direction.ctx(), &seen).await.map(drop),
+        Some(End::To) => Ok(()),
+        None => Err(neither(direction, &*route, switch, &seen)),
+    }
+}
+
 /// Where it points now, and whether it can be switched.
 pub(crate) async fn dry_run_check(ctx: &ReadContext, switch: &Switch) -> Result<DryRunResult, StepError> {
     let Switch { from, to, .. } = switch;

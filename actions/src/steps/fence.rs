@@ -23,11 +23,23 @@ use crate::context::verdict::Verdict;
 use crate::rbd::beside_writer;
 use crate::rbd::demote::demote_primary;
 use crate::workload::stop::{GIVE_UP, Stop, is_gone, is_stopped_by_fence};
-use crate::{Context, StepDone, StepError, TemplateVars, hook};
+use crate::{Context, ReadContext, StepDone, StepError, TemplateVars, hook};
 
 /// The limit for the whole fence, if none is configured: during an outage a longer wait for the active site only delays
 /// the failover.
 const WITHIN: Duration = Duration::from_secs(20);
+
+/// Refuses a switchover unless Nexus at the active site can take its last upload, and can be made read-only or else be stopped.
+pub(crate) async fn check(ctx: &ReadContext) -> Result<(), StepError> {
+    let site = ctx.remote();
+    let app = site.app().await?;
+    app.check_last_upload().await?;
+    if app.can_freeze().await? {
+        return app.check_may_freeze().await;
+    }
+    stop::dry_run_check(ctx).await?;
+    site.check_can_stop().await
+}
 
 /// Runs the step.
 ///

@@ -16,6 +16,14 @@ use crate::{Context, Move, Site, StepDone, StepError};
 /// The name of the doubt about `verify.http`.
 const HTTP: &str = "http";
 
+/// Fails if the Nexus that users leave lacks what the step expects of the destination, which gets its data.
+pub(crate) async fn check_source(Move { from, .. }: Move<'_>) -> Result<(), StepError> {
+    if from.ctx.pair.nexus.is_none() {
+        return Ok(());
+    }
+    from.app().await?.with_downloads_within(from.ctx.pair.verify.within.0).check_expected().await
+}
+
 /// Repeats the checks until all pass or the time is over. Safe to repeat: it uploads one artifact for each run.
 ///
 /// # Errors

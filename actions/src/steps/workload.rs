@@ -3,7 +3,7 @@
 use crate::rbd::held;
 use crate::workload::deploy::{self, Ready};
 use crate::workload::{bound, data_version, restore};
-use crate::{Context, StepDone, StepError};
+use crate::{Context, ReadContext, StepDone, StepError};
 
 /// Step `restore`.
 ///
@@ -25,6 +25,12 @@ pub(crate) async fn bound(ctx: &Context) -> Result<StepDone, StepError> {
         return Ok(StepDone::with_detail("the pair has no restore.bundle: nothing to wait for"));
     }
     bound::wait(ctx, &ctx.bundle()?).await
+}
+
+/// Refuses unless the API server of this site would accept what the step `deploy` applies.
+pub(crate) async fn check_deploy(ctx: &ReadContext) -> Result<(), StepError> {
+    let workload = ctx.local().workload().await?;
+    workload.nexus.try_apply(ctx.standby_site(), &workload.resource.object).await
 }
 
 /// Step `deploy`.

@@ -3,6 +3,7 @@
 //! In: the pair's manifest, with its patches. Out: every condition true, and a ready pod that mounts each claim of the
 //! bundle: a chart that is not configured for the claim starts an empty, healthy Nexus. Start reading at [`until_ready`].
 
+mod obstacle;
 mod startup;
 
 use std::time::Duration;
@@ -63,7 +64,12 @@ pub(crate) async fn until_ready(
     }
     let watched = Watched::one(at.api.clone(), at.to_string(), &at.name);
     let pods = Watched::of_namespace(client, "pods", &resource.namespace);
-    Wait { ctx, client, resource, bundle, ready, watched, pods }.until_ready().await
+    let wait = Wait { ctx, client, resource, bundle, ready, watched, pods };
+    // A planned run that gives up gives users their Nexus back. In an outage there is nothing better than to wait (L6).
+    match ctx.input.kind.plan().planned {
+        true => ctx.local().while_it_can_start(Box::pin(wait.until_ready())).await,
+        false => wait.until_ready().await,
+    }
 }
 
 /// Returns when the operator reports that it could not reconcile the custom resource. Otherwise it never returns.

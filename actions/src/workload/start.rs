@@ -92,7 +92,7 @@ impl Site<'_> {
             Ok(why.map(|why| format!("{nexus} at {site} is not ready: {why}")))
         };
         match until {
-            Until::Ready => ctx.until(self.start_limit(), missing).await?,
+            Until::Ready => self.while_it_can_start(Box::pin(ctx.until(self.start_limit(), missing))).await?,
             Until::Created(within) => {
                 let mut poller = Poller::within(within);
                 // The API server of a site that has just come back may fail a read.
@@ -167,6 +167,22 @@ impl Site<'_> {
     /// The resource as it was when a planned move last stopped Nexus at this site.
     pub(crate) fn saved_resource(&self) -> Result<Value, StepError> {
         self.load_resource(&self.resource_path())
+    }
+
+    /// Refuses unless a planned run can stop Nexus: it may delete the resource, the claims stay, and no other pod keeps them in use.
+    pub(crate) async fn check_planned_stop(&self) -> Result<(), StepError> {
+        self.refuse_owned_claims().await?;
+        self.may_stop().await?;
+        self.check_can_stop().await
+    }
+
+    /// The same, and the API server must accept the resource again if the run is cancelled.
+    pub(crate) async fn check_stop_and_start(&self) -> Result<(), StepError> {
+        self.check_planned_stop().await?;
+        match self.workload().await?.current().await? {
+            Some(current) => self.try_start(&choose(self, json!(current), Data::Own)?).await,
+            None => Ok(()),
+        }
     }
 
     /// Refuses unless the account may delete the resource.

@@ -1,12 +1,12 @@
-//! `--dry-run` of `return` and `restore`: reads both sites as the step `survey` does, in this process.
+//! `--dry-run` of `return` and `restore`: reads both sites and checks the later steps as the step `survey` does, in this process.
 
 use std::sync::Arc;
 
 use understudy_actions::exports::{in_use, may_read};
 use understudy_actions::preflight::gitops_at_active_site;
-use understudy_actions::{failback, restore};
+use understudy_actions::{StepError, check_ahead, failback, restore};
 use understudy_config::Loaded;
-use understudy_core::RecoveryPoint;
+use understudy_core::{RecoveryPoint, RunKind};
 use understudy_words::text::Page;
 
 use super::outcome::{Exit, Failure, Outcome, print};
@@ -40,8 +40,16 @@ pub async fn show(mut loaded: Loaded, pair: Option<String>, of: Of, json: bool) 
                 .await
                 .map(|plan| [plan.steps, plan.warnings].concat()),
         };
+        let kind = match of {
+            Of::Return { .. } => RunKind::Return,
+            Of::Restore { no_check: true, .. } => RunKind::RestoreUnchecked,
+            Of::Restore { no_check: false, .. } => RunKind::Restore,
+        };
+        let refused = |error: StepError| Failure::new(Exit::Refused, anyhow::anyhow!(error.with_causes()));
+        let lines = lines.map_err(refused)?;
+        let warnings = check_ahead(&ctx, kind).await.map_err(refused)?;
         let mut page = Page::default();
-        for line in lines.map_err(|error| Failure::new(Exit::Refused, anyhow::anyhow!(error.with_causes())))? {
+        for line in lines.into_iter().chain(warnings) {
             page.line(line);
         }
         if let Some(warning) = Box::pin(gitops_at_active_site(&ctx)).await {

@@ -120,7 +120,9 @@ async fn of_pair(config: &Config, pair: &Pair, sites: &SiteNames, clients: &Clie
     results.extend(crate::daemon::credentials::check(&config.credential_files()));
     results.extend(serves(config, &pair, sites).await);
     let ctx = clients.context(pair, sites, &config.state.file);
-    results.extend(Box::pin(preflight::all(&ctx)).await);
+    let (of_failover, of_planned_runs) =
+        tokio::join!(Box::pin(preflight::all(&ctx)), Box::pin(preflight::planned_runs(&ctx)));
+    results.extend(of_failover.into_iter().chain(of_planned_runs));
     if let Some(secrets) = crate::replica::secret_store(config, clients.standby.as_ref()).await {
         results.push(understudy_actions::replicas::check(&secrets).await);
     }

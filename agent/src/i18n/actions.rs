@@ -81,7 +81,7 @@ messages! {
     do_abandon: "Abandon the run", "放弃本次运行";
     do_end_inspection: "End the inspection", "结束查看";
     end_inspection_effect: "The isolated Nexus is removed. Users notice nothing.", "删除与外界断开的 Nexus。用户不受影响。";
-    abandon_early_effect: "The run is cancelled, and what it has done is undone. The active site stays the same.", "运行被取消，已完成的操作会被撤销。主用站点保持不变。";
+    abandon_early_effect: "The run is cancelled, and the active site stays the same. The alert and the report name any change that cannot be undone, such as an image that a return has overwritten.", "运行被取消，主用站点保持不变。告警和报告会列出无法撤销的更改，例如已被回切覆盖的镜像。";
     abandon_restore_effect: "The restore is past its point of no return, so nothing is undone. The image may be partly overwritten, and Nexus may stay down until you restore it on the command line.", "还原已越过不可回退点，因此不会撤销任何操作。镜像可能已被部分覆盖；通过命令行再次还原之前，Nexus 可能一直处于停止状态。";
     abandon_late_effect: "The run is past its point of no return, so nothing is undone. The move stays incomplete, and users may not be served until you finish it on the command line.", "运行已越过不可回退点，因此不会撤销任何操作。切换将处于未完成状态；通过命令行完成之前，用户可能无法访问服务。";
 }

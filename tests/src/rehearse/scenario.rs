@@ -1,5 +1,6 @@
 //! The scenarios. Each states what must happen, and fails if it does not.
 
+mod ahead;
 mod approval;
 mod by_hand;
 mod exports;
@@ -72,6 +73,8 @@ scenarios! {
     "failback-by-hand", by_hand::failback, "users are sent back to A by hand, and the route cannot be read: A is not fenced, and `declare` leads back to Protected";
     "return-stuck", by_hand::return_stuck, "a return cannot switch the route, and users upload at B again: `retry` refuses, `declare` cancels it, and the next return loses nothing";
     "moves-disturbed", by_hand::moves_disturbed, "a fence is ended in a switchover, and a mark or the route is changed in a return: each move is cancelled, and no upload is lost";
+    "repository-removed", ahead::repository_removed, "the repository of the canaries is removed: a return is refused before it changes A, and one that has overwritten A succeeds";
+    "checked-ahead", ahead::other_obstacles, "rbd-mirror is down, or the route points to neither site: a switchover or a return is refused before it stops anything";
     "nexus-3.91", versions::takeover_on_3_91, "a takeover of a Nexus without read-only mode, behind a proxy that hides its name; `return` is refused before any effect, and `stay` works";
     "each-version", versions::switchover_of_each, "a switchover on a clone with Nexus 3.71, 3.76, 3.81 and 3.91, also behind proxies: no upload is lost";
     "nexus-3.91-cancelled", versions::cancelled_on_3_91, "a switchover has stopped a Nexus without read-only mode, and the clone fails its check: A is started again, with every upload";

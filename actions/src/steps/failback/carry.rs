@@ -1,8 +1,8 @@
 //! Step `carry` of a return: files that were uploaded to the old site after the recovery point are copied to the clone,
 //! where possible.
 //!
-//! The step `preserve` keeps a snapshot of everything, so a Nexus that does not start there is only a warning. Start
-//! reading at [`run`].
+//! If Nexus there does not answer or refuses the login, the step waits for an operator, who may repair that or accept it: the step
+//! `preserve` keeps a snapshot of everything. Start reading at [`run`].
 
 use understudy_core::note::{COPY_UPLOADS, FROZEN, SNAPSHOT, WAITS};
 use understudy_core::{ImageMark, Note, RecoveryPoint, Step};
@@ -11,14 +11,18 @@ use super::sites::{Of, ReturnSites};
 use super::users;
 use crate::clones::origin::Origin;
 use crate::clones::{CloneRef, serving};
-use crate::nexus::late_uploads::Carry;
+use crate::nexus::late_uploads::{self, Carry};
 use crate::rbd::{marks, snapshots};
-use crate::workload::data_version;
 use crate::workload::start::{Saved, Until};
-use crate::{Context, StepDone, StepError};
+use crate::{Context, ReadContext, StepDone, StepError};
 
 /// The note that nothing was searched, because the old site had written nothing since the recovery point.
 pub(super) const UNWRITTEN: Note<bool> = Note::text("unwritten");
+
+/// Fails if Nexus at the old site runs, and refuses the login.
+pub(crate) async fn check(ctx: &ReadContext) -> Result<(), StepError> {
+    ctx.remote().app().await?.on_older_data().refuse_wrong_login().await
+}
 
 /// Runs the step.
 ///
@@ -56,7 +60,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     // Only the image shows whether something has started Nexus since it was stopped.
     if let Some(point) = sites.point.map(|point| point.to_string()).filter(|point| is_stopped && names.contains(point))
         // Only a start shows whether its operator was upgraded too.
-        && sites.refuse_older_operator(data_version::of_volume(&sites.there).await?).await.is_ok()
+        && sites.refuse_unproven_operator().await.is_ok()
         && sites.while_reachable(sites.changed(Of::Image, Some(&point), None)).await?.is_empty()
     {
         ctx.note(UNWRITTEN, &true).await?;
@@ -80,7 +84,11 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let old = sites.there.app().await?.on_older_data();
     if let Err(error) = old.until_it_answers(ctx).await? {
         let why = if error.is_refused_login() { "refuses each known password" } else { "does not answer" };
-        return warn(ctx, format!("Nexus at {there} {why}, so its last uploads")).await;
+        let beginning = format!("Nexus at {there} {why}, so its last uploads");
+        return match late_uploads::doubt(ctx, &beginning) {
+            Some(doubted) => Ok(doubted),
+            None => warn(ctx, beginning).await,
+        };
     }
     // Later uploads would be missing from the list.
     match old.freeze(ctx).await {

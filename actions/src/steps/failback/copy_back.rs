@@ -14,9 +14,10 @@ use super::sites::{ReturnSites, STALLED_WHILE_SERVING as STALL_LIMIT};
 use super::users;
 use crate::context::estimate::size;
 use crate::exports::follow_upgrade;
+use crate::rbd::mirror;
 use crate::rbd::snapshots;
 use crate::workload::data_version;
-use crate::{Context, StepDone, StepError, recovery_point};
+use crate::{Context, ReadContext, StepDone, StepError, recovery_point};
 
 /// A pass that writes no more than this is the last of its kind.
 const LITTLE: u64 = 32 << 20;
@@ -32,6 +33,11 @@ const PAUSE: Duration = Duration::from_secs(5);
 
 /// Why the copy was last interrupted.
 const INTERRUPTED: Note<String> = Note::text("interrupted");
+
+/// Refuses unless rbd-mirror runs at this site: each pass waits for it. The survey tries the write, and measures the room.
+pub(crate) async fn check(ctx: &ReadContext) -> Result<(), StepError> {
+    mirror::check_running(&ctx.local()).await
+}
 
 /// Runs the step.
 ///

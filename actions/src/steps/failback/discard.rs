@@ -7,10 +7,15 @@ use super::hand_over;
 use super::replicate::{REPLICATED, UNPROVEN};
 use crate::clones::CloneRef;
 use crate::clones::removal::{self, Fate};
-use crate::{Context, StepDone, StepError};
+use crate::{Context, ReadContext, StepDone, StepError};
 
 /// The note with whether the hand-over still held when Nexus on the clone was deleted.
 const HELD: Note<bool> = Note::text("hand-over-held");
+
+/// Fails unless Nexus on the clone may be deleted.
+pub(crate) async fn check(ctx: &ReadContext) -> Result<(), StepError> {
+    ctx.local().may_stop().await
+}
 
 /// Runs the step.
 ///

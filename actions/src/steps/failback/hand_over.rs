@@ -18,7 +18,7 @@ use crate::nexus::App;
 use crate::rbd::clients;
 use crate::rbd::mirror::Mirror;
 use crate::workload::data_version;
-use crate::{Context, StepDone, StepError, recovery_point};
+use crate::{Context, ReadContext, StepDone, StepError, recovery_point};
 
 /// The note with the recovery point.
 pub(super) const POINT: Note<RecoveryPoint> = Note::point("point");
@@ -35,6 +35,18 @@ const SHORTEST_RUN_MS: u64 = 45_000;
 
 /// Two readings within this time are both fresh.
 const AT_ONCE: Duration = Duration::from_secs(5);
+
+/// Refuses unless Nexus on the clone can take its last upload, and can be made read-only or else be stopped.
+pub(crate) async fn check(ctx: &ReadContext) -> Result<(), StepError> {
+    let here = ctx.local();
+    let app = here.app().await?;
+    app.check_last_upload().await?;
+    if !app.can_freeze().await? {
+        return here.check_stop_and_start().await;
+    }
+    app.check_may_freeze().await?;
+    recovery_point::sync_pod(&ctx.bundle()?, here.name(), ctx.standby()?).await
+}
 
 /// Runs the step.
 ///

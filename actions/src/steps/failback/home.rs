@@ -4,7 +4,12 @@
 use tokio::time::{Instant, timeout_at};
 
 use crate::workload::start::{Saved, Until};
-use crate::{Context, StepDone, StepError};
+use crate::{Context, ReadContext, StepDone, StepError};
+
+/// Refuses if the pod of Nexus at the old site shows that it cannot start there. The survey tries its resource.
+pub(crate) async fn check(ctx: &ReadContext) -> Result<(), StepError> {
+    ctx.remote().check_pod_can_start().await
+}
 
 /// Runs the step.
 ///
@@ -18,7 +23,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     there.start(ctx, Saved::ByMove, Until::Ready).await?;
     // Another attempt would make users wait as long again.
     let late = || StepError::permanent(format!("Nexus at {} took no writes within {within:?}", there.name()));
-    match timeout_at(deadline, app.release_once_started(ctx, deadline)).await {
+    match timeout_at(deadline, there.while_it_can_start(Box::pin(app.release_once_started(ctx, deadline)))).await {
         Ok(Ok(true)) => Ok(StepDone::with_detail(format!("Nexus at {} takes writes", there.name()))),
         Ok(Err(error)) => Err(error),
         Ok(Ok(false)) | Err(_) => Err(late()),

@@ -3,6 +3,7 @@
 
 use understudy_clients::clock::wall_ms;
 use understudy_clients::rbd::writer::Writer;
+use understudy_core::note::{DELETED, KEPT, MARKED};
 use understudy_core::{ImageMark, KeptSnapshot, Note, Step};
 
 use super::carry::UNWRITTEN;
@@ -13,16 +14,15 @@ use crate::rbd::marks;
 use crate::rbd::mirror::Room;
 use crate::rbd::transfer::not_written;
 use crate::workload::data_version;
-use crate::{Context, StepDone, StepError};
-
-/// The note with the name of the snapshot.
-const KEPT: Note<KeptSnapshot> = Note::new("kept", ToString::to_string, KeptSnapshot::named);
-
-/// The note that the image has the mark [`ImageMark::Overwriting`].
-const MARKED: Note<bool> = Note::text("marked");
+use crate::{Context, ReadContext, StepDone, StepError};
 
 /// The note that `hand-over` removes the mark.
 const UNMARKED: Note<bool> = Note::text("unmarked");
+
+/// Refuses unless Nexus at the old site can be stopped.
+pub(crate) async fn check(ctx: &ReadContext) -> Result<(), StepError> {
+    ctx.remote().check_planned_stop().await
+}
 
 /// Runs the step.
 ///
@@ -32,7 +32,12 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     users::confirm_on_clone(ctx).await?;
     let sites = ReturnSites::of(ctx).await?;
     // Once the image is overwritten, whatever starts Nexus there opens the newer data.
-    sites.refuse_older_operator(data_version::running(&sites.there).await.map(|old| old.writer)).await?;
+    match data_version::running(&sites.there).await {
+        Some(old) => sites.refuse_older_operator(&old.writer).await?,
+        // An earlier attempt has compared them.
+        None if ctx.has_noted(Step::Preserve, DELETED) => {}
+        None => sites.refuse_unproven_operator().await?,
+    }
     sites.there.stop_for_move(ctx).await?;
     let remote = sites.there.rbd()?;
     // Without the mark, Nexus may have run on the image since an earlier attempt.

@@ -2,17 +2,20 @@
 
 use std::time::Duration;
 
+use kube::ResourceExt;
 use understudy_clients::rbd::blocks::Detail;
 use understudy_clients::rbd_diff::{Extent, total, union};
 use understudy_core::note::COPIED_BACK;
-use understudy_core::{ImageName, RecoveryPoint, Step};
+use understudy_core::{ImageName, OLDER_NEXUS, OPERATOR_STARTS, RecoveryPoint, Step};
 
 use crate::clones::CloneRef;
 use crate::clones::origin::Origin;
+use crate::k8s::object::Object;
 use crate::rbd::mirror::{Mirror, Room};
 use crate::rbd::transfer::{Scan, while_reachable};
 use crate::rbd::{marks, snapshots};
 use crate::workload::data_version::{self, Writer};
+use crate::workload::version::Release;
 use crate::{Context, Move, Site, StepError};
 
 /// How long a return waits for a broken link or a stalled mirror while users are served.
@@ -123,13 +126,38 @@ impl<'a> ReturnSites<'a> {
     }
 
     /// Refuses if `old`, a Nexus of the old site, is older than the one here although their resources select the same version.
-    pub async fn refuse_older_operator(&self, old: Option<Writer>) -> Result<(), StepError> {
-        match data_version::running(&self.here).await.zip(old) {
-            Some((here, old)) if here.writer.is_chosen_by_operator() && here.writer.resource == old.resource => {
-                here.writer.refuse_older(&old.image, self.there.name())
-            }
+    pub async fn refuse_older_operator(&self, old: &Writer) -> Result<(), StepError> {
+        match self.chosen_by_operator().await {
+            Some(here) if here.resource == old.resource => here.refuse_older(&old.image, self.there.name()),
             _ => Ok(()),
         }
+    }
+
+    /// The same while no pod runs at the old site. The last Nexus that ran there must be new enough, or else an administrator must have
+    /// confirmed the upgrade of the operator.
+    pub async fn refuse_unproven_operator(&self) -> Result<(), StepError> {
+        let Some(needed) = self.chosen_by_operator().await.and_then(|here| here.release()) else { return Ok(()) };
+        if let Some(last) = data_version::of_volume(&self.there).await?
+            && self.refuse_older_operator(&last).await.is_ok()
+        {
+            return Ok(());
+        }
+        let (there, namespace) = (self.there.name(), self.there.ctx.bundle()?.namespace);
+        let found = Object::core(self.there.kube()?, "", "Namespace", &namespace).get().await?;
+        let confirmed = found.and_then(|found| Release::of_tag(found.annotations().get(OPERATOR_STARTS)?));
+        if confirmed.is_some_and(|confirmed| !confirmed.is_older_than(needed)) {
+            return Ok(());
+        }
+        Err(StepError::permanent(format!(
+            "no pod of Nexus runs at {there}, so it is unknown whether the operator there starts a Nexus that {OLDER_NEXUS}. Make sure \
+             that it starts {needed} or later, and confirm that at {there} by `kubectl annotate --overwrite namespace {namespace} \
+             {OPERATOR_STARTS}={needed}`"
+        )))
+    }
+
+    /// The Nexus on the clone, if its operator has chosen its version.
+    async fn chosen_by_operator(&self) -> Option<Writer> {
+        data_version::running(&self.here).await.map(|here| here.writer).filter(Writer::is_chosen_by_operator)
     }
 
     /// Awaits `work` while Ceph at the old site answers.

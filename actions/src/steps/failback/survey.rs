@@ -39,11 +39,14 @@ struct Survey {
     interruption: String,
 }
 
-/// Runs the step.
+/// Runs the step. `later_steps` checks what those need.
 ///
 /// # Errors
 /// [`StepError::Permanent`] with what an operator has to do first.
-pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
+pub(crate) async fn run(
+    ctx: &Context,
+    later_steps: impl Future<Output = Result<(), StepError>>,
+) -> Result<StepDone, StepError> {
     ctx.way_back().route()?;
     users::refuse_unless_here(ctx, users::routed(ctx).await)?;
     ctx.local().app().await?.refuse_wrong_login().await?;
@@ -63,6 +66,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     }
     let Survey { difference, interruption } = surveyed?;
     let room = needs(&sites, &difference).confirm(ctx).await?;
+    later_steps.await?;
     try_write(ctx, &sites.there, &sites.image).await?;
     // `carry` may start Nexus on the old site's own data, so the version follows later.
     sites.there.save(choose(&sites.there, resource.clone(), Data::Own)?).await?;
@@ -99,6 +103,7 @@ pub async fn preview(
     let sites = ReturnSites::new(ctx.way_back(), &clone, &images, None, progress).await?;
     let (resource, raised) = old_resource(ctx, &sites, &clone.run).await?;
     let warning = way_back::check(&ctx.way_back(), &resource).await?;
+    sites.there.try_start(&choose(&sites.there, resource, Data::Own)?).await?;
     let Survey { difference, interruption } = survey(ctx, &sites).await?;
     let room = needs(&sites, &difference).check().await?.text;
     let mode = Carry::of(Origin::OlderPoint.is_marked(&sites.here.rbd()?, &sites.clone).await?, copy_uploads);
@@ -137,8 +142,6 @@ async fn old_resource(
 
 async fn survey(ctx: &ReadContext, sites: &ReturnSites<'_>) -> Result<Survey, StepError> {
     refuse_other_image(ctx, sites).await?;
-    sites.there.refuse_owned_claims().await?;
-    sites.there.may_stop().await?;
     let difference = sites.while_reachable(sites.difference(None, None)).await?;
     let mut interruption = interruption(ctx, last_pass(sites).await?).await?;
     let mut slow = Vec::new();
@@ -216,7 +219,6 @@ async fn interruption(ctx: &ReadContext, last_pass: i64) -> Result<String, StepE
     if ctx.local().app().await?.can_freeze().await.unwrap_or(false) {
         return Ok(format!("uploads are refused for {}, and downloads continue", about(0)));
     }
-    ctx.local().refuse_owned_claims().await?;
     let grace = pod.and_then(|pod| pod.spec.as_ref()?.termination_grace_period_seconds).unwrap_or_default();
     Ok(format!("Nexus is unavailable for {}, because it cannot be made read-only", about(grace)))
 }

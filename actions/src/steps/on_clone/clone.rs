@@ -17,6 +17,7 @@ use crate::clones::origin::Origin;
 use crate::clones::provision::{self, Provisioned, exists_already};
 use crate::clones::{CloneRef, IMAGE, NAME, POINT, VOLUME, cli, isolation, objects, removal, serving};
 use crate::context::poller::Poller;
+use crate::exports::dry_run;
 use crate::k8s::events;
 use crate::k8s::object::{Object, run_of};
 use crate::manifests::bundle::{Bundle, Claim};
@@ -43,6 +44,14 @@ const STALLED: Duration = Duration::from_secs(3);
 
 /// The longest time that a step may wait. A copy that makes no progress is ended long before.
 const COPIED_WITHIN: Duration = Duration::from_secs(24 * 3600);
+
+/// Refuses unless the volume can be cloned, and the API server of this site would accept all objects of Nexus on a clone.
+pub(crate) async fn check(ctx: &ReadContext) -> Result<(), StepError> {
+    cloneable(&ctx.bundle()?)?;
+    let refused: Vec<String> =
+        dry_run::all(ctx).await.iter().filter(|one| one.is_error()).map(ToString::to_string).collect();
+    if refused.is_empty() { Ok(()) } else { Err(StepError::permanent(refused.join("; "))) }
+}
 
 /// Runs the step.
 ///

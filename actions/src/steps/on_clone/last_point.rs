@@ -10,13 +10,19 @@ use understudy_clients::clock::wall_ms;
 use understudy_core::{DB_FLUSH_MS, PointState, RecoveryPoint};
 
 use crate::context::poller::Poller;
-use crate::rbd::claims;
+use crate::rbd::{claims, mirror};
 use crate::workload::stop::is_stopped_by_fence;
 use crate::workload::version;
-use crate::{Context, StepDone, StepError, recovery_point};
+use crate::{Context, ReadContext, StepDone, StepError, recovery_point};
 
 /// rbd-mirror records how far it is all the time. This leaves room for its restart.
 const STALL_LIMIT: Duration = Duration::from_secs(900);
+
+/// Refuses unless Nexus uses the mirrored image, and rbd-mirror runs at this site.
+pub(crate) async fn check(ctx: &ReadContext) -> Result<(), StepError> {
+    claims::refuse_unprotected(ctx.active_site(), &claims::at_active_site(ctx).await?)?;
+    mirror::check_running(&ctx.local()).await
+}
 
 /// Runs the step.
 ///
@@ -64,7 +70,8 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         ctx.gate.progress(format!("copying the last uploads to {}", ctx.standby_site()));
         ctx.gate.check_cancelled().await?;
         if !poller.next().await {
-            return Err(StepError::transient(format!("the copy of {image} has made no progress for {STALL_LIMIT:?}")));
+            // Users cannot upload, and another attempt would make them wait as long again.
+            return Err(StepError::permanent(format!("the copy of {image} has made no progress for {STALL_LIMIT:?}")));
         }
     }
     Ok(StepDone::with_detail(format!("{image}@{point} holds everything, and is complete at {}", ctx.standby_site())))

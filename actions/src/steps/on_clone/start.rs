@@ -19,7 +19,13 @@ use crate::k8s::pods;
 use crate::manifests::bundle::Bundle;
 use crate::workload::data_version;
 use crate::workload::deploy::{self, Ready};
-use crate::{Context, StepDone, StepError};
+use crate::{Context, ReadContext, StepDone, StepError};
+
+/// Refuses unless Nexus can be isolated at this site.
+pub(crate) async fn check(ctx: &ReadContext) -> Result<(), StepError> {
+    let template = PodTemplate::read(&ctx.state, &ctx.pair)?;
+    isolation::check_others(ctx, &ctx.bundle()?.namespace, &template.labels, template.host_network).await.map(drop)
+}
 
 /// Runs the step.
 ///

@@ -7,6 +7,7 @@ use understudy_core::{ImageName, KeepOlder, RecoveryPoint, Step};
 use super::{HERE, THERE, carry_mode, image_there, isolated, standby};
 use crate::k8s::pods;
 use crate::nexus::divergence::Divergence;
+use crate::nexus::late_uploads;
 use crate::rbd::{history, marks, snapshots};
 use crate::{Context, StepDone, StepError};
 
@@ -48,7 +49,15 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     match app.until_it_answers(ctx).await? {
         Ok(()) => {}
         // The password was changed after the takeover, and this daemon has never had the old one.
-        Err(error) if error.is_refused_login() => return unsearched(error.to_string()).await,
+        Err(error) if error.is_refused_login() => {
+            return match late_uploads::doubt(
+                ctx,
+                &format!("Nexus at {site} refuses each known password, so its last uploads"),
+            ) {
+                Some(doubted) => Ok(doubted),
+                None => unsearched(error.to_string()).await,
+            };
+        }
         Err(error) => {
             let what = format!("Nexus at {site} does not list its repositories. Repair or delete it, then retry");
             return Err(StepError::permanent(what).because(error));

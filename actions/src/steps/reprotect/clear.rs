@@ -27,10 +27,25 @@ use crate::route::current;
 use crate::workload::changed::keep_secret;
 use crate::workload::stop::Stop;
 use crate::workload::uninstall::Removed;
-use crate::{Context, StepDone, StepError};
+use crate::{Context, ReadContext, StepDone, StepError};
 
 /// Nexus is given time to stop, and its node time to release the volume.
 const WITHIN: Duration = Duration::from_secs(100);
+
+/// Refuses unless users are routed elsewhere, and Nexus at this site may be deleted with its claim and its volume.
+pub(crate) async fn check(ctx: &ReadContext) -> Result<(), StepError> {
+    refuse_if_routed_here(ctx).await?;
+    let (here, site) = (ctx.local(), ctx.standby_site());
+    here.may_stop().await?;
+    here.check_can_stop().await?;
+    let (claim, volume) = claim_and_volume(ctx.standby()?, &ctx.bundle()?).await?;
+    for (at, _) in claim.iter().chain(&volume) {
+        at.try_delete()
+            .await
+            .map_err(|fault| fault.of_read(format!("the account at {site} needs the right to delete {at}")))?;
+    }
+    Ok(())
+}
 
 /// Runs the step.
 ///
@@ -61,6 +76,11 @@ async fn refuse_if_in_use(ctx: &Context, bundle: &Bundle, surveyed: &ImageName) 
             "Nexus at {site} uses {image} by now, and not {surveyed}: abandon this run"
         )));
     }
+    refuse_if_routed_here(ctx).await
+}
+
+async fn refuse_if_routed_here(ctx: &ReadContext) -> Result<(), StepError> {
+    let site = ctx.standby_site();
     match current::now(ctx).await.routed {
         Routed::There | Routed::Unreadable => Ok(()),
         Routed::Here => Err(StepError::permanent(format!("the route points to {site}, so its Nexus is not deleted"))),

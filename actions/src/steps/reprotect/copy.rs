@@ -11,16 +11,30 @@ use understudy_core::ImageName;
 use super::{active, image_there, standby};
 use crate::context::estimate::Estimate;
 use crate::context::poller::Poller;
+use crate::rbd::claims::{image_at, images_of};
 use crate::rbd::images::{exists, read};
 use crate::rbd::pool_space::{Needs, SURVEYED};
 use crate::rbd::{change_again, images_in_use, schedule};
-use crate::{Context, StepDone, StepError};
+use crate::{Context, ReadContext, StepDone, StepError};
 
 /// rbd-mirror records how far it is all the time. This leaves room for its restart, or a short break of the link.
 const STALL_LIMIT: Duration = Duration::from_secs(1800);
 
 /// rbd-mirror looks for new images every 30 s.
 const BEGINS_WITHIN: Duration = Duration::from_secs(180);
+
+/// Fails if the pool lacks room. An operator can make room after `clear`, by deleting the image that was set aside.
+pub(crate) async fn check(ctx: &ReadContext) -> Result<(), StepError> {
+    let Some(there) = image_at(&images_of(ctx), ctx.primary()?, &ctx.bundle()?).await? else { return Ok(()) };
+    let remote = ctx.remote_rbd_to_write()?;
+    let whole = room_for(ctx, &there, remote.info(&there).await?.size);
+    whole.or_measured(async { Ok(remote.used(&there).await?) }).await?.check().await.map(drop)
+}
+
+fn room_for<'a>(ctx: &'a ReadContext, image: &ImageName, bytes: u64) -> Needs<'a> {
+    let advice = "delete what is no longer needed there, such as the image that was set aside, then retry";
+    Needs { advice, ..Needs::of(&[&ctx.local()], image, bytes) }
+}
 
 /// Runs the step.
 ///
@@ -31,14 +45,13 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let local = standby(ctx)?;
     let remote = active(ctx)?;
     let began = Instant::now();
-    let advice = "delete what is no longer needed there, such as the image that was set aside, then retry";
-    let mut needs = Needs { advice, ..Needs::of(&[&ctx.local()], &there, ctx.noted(SURVEYED)?.unwrap_or(0)) };
+    let mut needs = room_for(ctx, &there, ctx.noted(SURVEYED)?.unwrap_or(0));
     if !exists(&local, &there).await? {
         let measured = async {
             ctx.gate.progress(format!("measuring how much of {there} is used"));
             Ok(remote.used(&there).await?)
         };
-        let whole = Needs { advice, ..Needs::of(&[&ctx.local()], &there, remote.info(&there).await?.size) };
+        let whole = room_for(ctx, &there, remote.info(&there).await?.size);
         needs = whole.or_measured(measured).await?;
         needs.confirm(ctx).await?;
         // A later attempt finds the image, and watches the pool with the same margin.

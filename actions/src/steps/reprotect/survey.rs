@@ -12,11 +12,14 @@ use crate::rbd::held;
 use crate::rbd::images::exists;
 use crate::{Context, StepDone, StepError};
 
-/// Runs the step.
+/// Runs the step. `later_steps` checks what those need.
 ///
 /// # Errors
 /// [`StepError::Permanent`] with what an operator has to do or confirm first.
-pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
+pub(crate) async fn run(
+    ctx: &Context,
+    later_steps: impl Future<Output = Result<(), StepError>>,
+) -> Result<StepDone, StepError> {
     let bundle = ctx.bundle()?;
     let local = standby(ctx)?;
     let (site, elsewhere) = (ctx.standby_site(), ctx.active_site());
@@ -68,6 +71,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
             false => refusal,
         }));
     }
+    later_steps.await?;
     ctx.note(HERE, &here).await?;
     Ok(StepDone::with_detail(format!("{elsewhere} uses {there}; {here} at {site} is set aside")))
 }

@@ -82,7 +82,7 @@ impl Sites {
     }
 
     async fn survey(&self, set_aside: Option<&str>) -> Result<String, StepError> {
-        survey::run(&self.context(Step::Survey, set_aside)).await.map(|done| done.detail)
+        survey::run(&self.context(Step::Survey, set_aside), async { Ok(()) }).await.map(|done| done.detail)
     }
 }
 

@@ -52,7 +52,8 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         return Ok(starting());
     }
     let app = site.app().await?.on_older_data();
-    match app.release_once_started(ctx, deadline).await? {
+    let released = Box::pin(app.release_once_started(ctx, deadline));
+    match if is_tried { site.while_it_can_start(released).await? } else { released.await? } {
         true => app.renew_password(ctx).await.map(|()| StepDone::with_detail(format!("Nexus at {there} takes writes"))),
         false if is_tried => Err(StepError::permanent(format!("Nexus at {there} took no writes within {within:?}"))),
         false => app.warn_of_password(ctx).await.map(|()| starting()),

@@ -43,13 +43,17 @@ pub struct Preview {
     pub seconds: Option<u64>,
 }
 
-/// Runs the step.
+/// Runs the step. `later_steps` checks what those need.
 ///
 /// # Errors
 /// [`StepError::Permanent`] with what an operator has to do first.
-pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
+pub(crate) async fn run(
+    ctx: &Context,
+    later_steps: impl Future<Output = Result<(), StepError>>,
+) -> Result<StepDone, StepError> {
     let target = Target::read(ctx).await?;
     let Target { site, image, point, .. } = &target;
+    later_steps.await?;
     try_write(ctx, site, image).await?;
     let recorded = Recorded::read(site, image, point).await?;
     let Survey { current, warnings, bytes, downtime, .. } =
@@ -128,8 +132,6 @@ async fn survey(
     progress: &(dyn Fn(String) + Sync),
 ) -> Result<Survey, StepError> {
     let Target { site, image, point, .. } = target;
-    site.refuse_owned_claims().await?;
-    site.may_stop().await?;
     let found = last_resource(ctx, None).await?;
     let restored = choose(site, found.clone(), data)?;
     site.try_start(&restored).await?;

@@ -8,6 +8,14 @@ use crate::rbd::claims;
 use crate::workload::{data_version, version};
 use crate::{Context, Move, StepDone, StepError};
 
+/// Refuses unless Nexus at the source site can take its last upload, and can be stopped and started again.
+pub(crate) async fn check(Move { from, .. }: Move<'_>) -> Result<(), StepError> {
+    if from.ctx.pair.nexus.is_some() {
+        from.app().await?.check_last_upload().await?;
+    }
+    from.check_stop_and_start().await
+}
+
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let Move { from, .. } = ctx.direction().planned()?;
     if !ctx.has_noted(Step::Stop, BEGUN) {

@@ -1,7 +1,7 @@
 use std::sync::Arc;
 
 use serde_json::json;
-use understudy_core::{Failure, Step};
+use understudy_core::{Failure, RunKind, Step};
 
 use super::*;
 use crate::steps::workload::deploy as run;
@@ -290,6 +290,52 @@ fn operate(shelf: &Shelf, claim: &str) {
             "spec": { "containers": [], "volumes": [{ "name": "d", "persistentVolumeClaim": { "claimName": claim } }] }
         }),
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_planned_move_gives_up_on_a_pod_that_will_not_start() {
+    let waiting = |reason: &str, message: &str| json!({ "containerStatuses": [{ "name": "nexus", "image": "nexus3:9", "state": { "waiting": { "reason": reason, "message": message } } }] });
+    let crashing = json!({ "containerStatuses": [{
+        "name": "nexus", "restartCount": 3, "state": { "waiting": { "reason": "CrashLoopBackOff" } }, "lastState": { "terminated": { "exitCode": 1 } },
+    }] });
+    let unscheduled = json!({ "conditions": [{ "type": "PodScheduled", "status": "False", "message": "0/3 nodes" }] });
+    for (status, cause, seconds) in [
+        (Some(waiting("ErrImagePull", "nexus3:9: not found")), "cannot pull nexus3:9", 15),
+        (Some(crashing), "exits with code 1", 15),
+        (Some(waiting("ImagePullBackOff", "i/o timeout")), "cannot pull nexus3:9", 300),
+        (Some(waiting("CreateContainerConfigError", "secret root not found")), "secret root not found", 300),
+        (Some(unscheduled), "0/3 nodes", 300),
+        (None, "no pod of Nexus was created", 300),
+        (Some(waiting("ContainerCreating", "")), "not ready within", 3600),
+    ] {
+        let (error, waited) = deploy_with_pod(RunKind::SwitchoverByPromote, status).await;
+
+        assert!(error.to_string().contains(cause) && error.failure() == Failure::Permanent, "{cause}: {error}");
+        assert!((seconds..seconds + 10).contains(&waited.as_secs()), "{cause}: {waited:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failover_waits_for_a_node_as_long_as_the_settings_say() {
+    let unscheduled = json!({ "conditions": [{ "type": "PodScheduled", "status": "False", "message": "0/3 nodes" }] });
+
+    let (_, waited) = deploy_with_pod(RunKind::Failover, Some(unscheduled)).await;
+
+    assert!(waited >= Duration::from_secs(3600), "{waited:?}");
+}
+
+/// The error of the step with a `ready_within` of one hour, and how long it has waited for a pod with this status.
+async fn deploy_with_pod(kind: RunKind, status: Option<Value>) -> (StepError, Duration) {
+    let mut site = Site::new(|shelf, asked| shelf.answer(asked));
+    Arc::make_mut(&mut site.ctx.input).kind = kind;
+    Arc::make_mut(&mut site.ctx.pair).deploy.as_mut().unwrap().ready_within.0 = Duration::from_secs(3600);
+    if let Some(status) = status {
+        let container = json!({ "name": "nexus", "image": "sonatype/nexus3:9", "volumeMounts": [{ "name": "data", "mountPath": "/nexus-data" }] });
+        let spec = json!({ "containers": [container], "volumes": [{ "name": "data", "persistentVolumeClaim": { "claimName": "data" } }] });
+        site.shelf.put(POD, json!({ "metadata": { "name": "nexus-0" }, "spec": spec, "status": status }));
+    }
+    let began = Instant::now();
+    (run(&site.ctx).await.unwrap_err(), began.elapsed())
 }
 
 struct Site {

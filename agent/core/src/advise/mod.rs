@@ -9,6 +9,7 @@ mod commands;
 mod data;
 mod moves;
 mod outage;
+mod repeat;
 mod returns;
 mod risks;
 mod route;
@@ -19,7 +20,9 @@ pub(crate) use self::advice::Advice;
 use self::data::Data;
 pub(crate) use self::data::IF_DEMOTED;
 pub(crate) use self::steps::{after_stuck_promotion, not_retried, stuck};
-use crate::model::{Act, Activity, Left, Next, OperatorCommand, Question, Routed, Site, Situation, Until, Users};
+use crate::model::{
+    Act, Activity, Left, Next, OPERATOR_STARTS, OperatorCommand, Question, Routed, Site, Situation, Until, Users,
+};
 
 /// The advice. Its command has not been tried yet.
 pub(crate) fn next(situation: &Situation<'_>) -> Advice {
@@ -42,7 +45,8 @@ pub(crate) fn next(situation: &Situation<'_>) -> Advice {
         (None, None, None, Data::InPlace, Users::NotServed) => outage::remedy(situation),
         (None, None, None, Data::InPlace, Users::Served(concerns)) => risks::first(situation, concerns),
     };
-    after_upgrade(situation, after_fence_obstacle(situation, after_stayed_clone(situation, advice)))
+    let advice = after_upgrade(situation, after_fence_obstacle(situation, after_stayed_clone(situation, advice)));
+    repeat::after_cancelled_run(situation, advice)
 }
 
 /// Each failover fails on the claim of a clone that has stayed, and `reprotect` needs the other site.
@@ -106,6 +110,12 @@ fn after_upgrade(situation: &Situation<'_>, advice: Advice) -> Advice {
         situation.name(site),
         offer.command
     );
+    // The step could not see the version, and has said how to confirm it.
+    let failure = situation.data.cancelled.as_ref().and_then(|run| run.failure.as_ref());
+    let text = match failure.filter(|(_, message)| message.contains(OPERATOR_STARTS)) {
+        Some((step, message)) => format!("The step {step} has failed: {message}. Then run `{}`", offer.command),
+        None => text,
+    };
     Advice { next: Next::ByHand { act: Act::UpgradeNexus { site }, then: Some(offer.clone()) }, text, ..advice }
 }
 

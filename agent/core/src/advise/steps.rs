@@ -96,7 +96,7 @@ pub(crate) fn stuck(StuckStep { run: id, step, cause }: &StuckStep) -> Advice {
         }
         StuckCause::Failed { may_skip: false, may_cancel: true } => {
             let text = format!(
-                "Fix the cause that the step names, then retry. `understudy abandon {id} --reason stuck` undoes the run instead"
+                "Fix the cause that the step names, then retry. `understudy abandon {id} --reason stuck` cancels the run instead"
             );
             Advice::run(again, text)
         }

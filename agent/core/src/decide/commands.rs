@@ -446,6 +446,7 @@ fn abandon(memory: &mut RunState, pair: &mut PairContext<'_>, by: &str, id: &Run
     }
     let kind = run.kind;
     if !run.is_past_no_return() || is_unswitched(run) && is_route_still_here(pair, run) {
+        let changes = run.lasting_changes(&pair.rules.sites);
         cancel_run(memory, pair, &format!("abandoned by {by}: {reason}"));
         return Ok(match kind.is_failover() {
             _ if kind == RunKind::Inspect => "closed: its Nexus is removed".into(),
@@ -453,6 +454,7 @@ fn abandon(memory: &mut RunState, pair: &mut PairContext<'_>, by: &str, id: &Run
                 "abandoned before the promotion: mirroring is restored, and {} remains the active site",
                 pair.site(Site::Remote)
             ),
+            false if let Some(changes) = changes => format!("abandoned: the active site stays the same. {changes}"),
             false => "abandoned: its changes are undone, and the active site stays the same".into(),
         });
     }

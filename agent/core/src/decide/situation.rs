@@ -3,9 +3,9 @@
 use crate::advise::{self, Advice};
 use crate::detect::PairContext;
 use crate::model::{
-    Activity, DataState, Demotion, Domain, HealthState, ImageName, ImageRole, Intent, Left, OperatorCommand, Phase,
-    Reading, Refusal, Role, RouteState, Run, RunKind, Site, SiteState, SitesReading, Situation, Step, StuckStep, Users,
-    VolumeState, Writes,
+    Activity, CancelledRun, DataState, Demotion, Domain, Ending, HealthState, ImageName, ImageRole, Intent, Left,
+    OperatorCommand, Phase, Reading, Refusal, Role, RouteState, Run, RunKind, Site, SiteState, SitesReading, Situation,
+    Step, StuckStep, Users, VolumeState, Writes, note,
 };
 use crate::run::RunState;
 
@@ -194,7 +194,22 @@ impl PairContext<'_> {
                 .map(|one| &one.image),
             why_no_return: self.why_no_return(),
             older_nexus: durable.run.as_ref().and_then(Run::older_nexus),
+            cancelled: self.cancelled_run(),
         }
+    }
+
+    fn cancelled_run(&self) -> Option<CancelledRun> {
+        let is_cancelled = |run: &&Run| matches!(run.phase, Phase::Ended { ending: Ending::Stopped { .. }, .. });
+        let run = self.durable.run.as_ref().filter(is_cancelled)?;
+        let failure = run.failure().filter(|(step, _)| run.is_cancelled_by(*step));
+        Some(CancelledRun {
+            id: run.id.clone(),
+            kind: run.kind,
+            point: run.named_point(),
+            set_aside: run.noted(Step::Survey, &note::SET_ASIDE),
+            failure: failure.map(|(step, message)| (step, message.to_owned())),
+            lasting_changes: run.lasting_changes(&self.rules.sites),
+        })
     }
 
     /// An image that is primary at this site, by the reading of the sites or else by the probe of the mirror.

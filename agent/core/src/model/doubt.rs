@@ -26,6 +26,9 @@ impl Doubt {
     /// The name of the doubt that an overdue task deletes files again.
     pub const TASKS: &str = "tasks";
 
+    /// The name of the doubt that the last uploads to the old site cannot be searched.
+    pub const LATE_UPLOADS: &str = "late-uploads";
+
     /// The texts of `doubts`, on one line.
     pub fn describe(doubts: &[Self]) -> String {
         doubts.iter().map(|doubt| doubt.text.as_str()).collect::<Vec<_>>().join("; ")

@@ -172,7 +172,7 @@ pub enum Act {
         /// The gate.
         gate: Gate,
     },
-    /// Remove the reason for which the daemon refuses the remedy.
+    /// Remove the reason for which the daemon refuses the remedy, or for which its last run has failed.
     RemoveObstacle,
 }
 

@@ -10,7 +10,7 @@ use std::str::FromStr;
 
 use super::comparison::Preference;
 use super::names::ImageName;
-use super::recovery::RecoveryPoint;
+use super::recovery::{KeptSnapshot, RecoveryPoint};
 use super::step::Step;
 
 /// The key of the note with the point that keeps what a restore overwrites.
@@ -76,6 +76,10 @@ pub const STORAGE_LOST: Note<String> = Note::text("storage-lost");
 pub const TOLD_TO_STOP: Note<String> = Note::text("told-to-stop");
 /// Of `fence`, in a restart: the run whose folder has that copy.
 pub const STOPPED_BY: Note<String> = Note::text("stopped-by");
+/// Of `preserve`: the snapshot that keeps what the old site had.
+pub const KEPT: Note<KeptSnapshot> = Note::new("kept", ToString::to_string, KeptSnapshot::named);
+/// Of `preserve`: the image of the old site has the mark that it is being overwritten.
+pub const MARKED: Note<bool> = Note::text("marked");
 /// Of `copy-back`: this recovery point has the data of the clone as of its time, and is complete at this site.
 pub const COPIED_BACK: Note<RecoveryPoint> = Note::point("copied-back");
 /// Of `promote`: the attempt that was under way at another replica, whose processes cannot be seen here.

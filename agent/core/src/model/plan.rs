@@ -34,6 +34,9 @@ pub struct Plan {
     pub fence: FenceMethod,
     /// The step that cannot be undone. Once it has started, the run cannot be cancelled.
     pub no_return: Option<Step>,
+    /// The first step of a planned run that stops, deletes or overwrites something at a site. It begins by checking what it and the
+    /// later steps need, as `survey` does (X13). A run that ends an outage has none, because no check may hold it up (L6).
+    pub first_harm: Option<Step>,
 }
 
 /// What a run does with the data.
@@ -138,6 +141,7 @@ const fn row(
 #[rustfmt::skip]
 const FAILOVER: Plan = Plan {
     destination: Some(Site::Local), planned: false, data: DataEffect::ForcedPromote, fence: FenceMethod::Everything, no_return: Some(Promote),
+    first_harm: None,
     rows: &[
     //  step              in the plan if    needs                                          part and guard        skip   undone by
     row(Recheck,          |_| true,         &[],                                           (Prepare, Free),      false, None),
@@ -163,6 +167,7 @@ const FAILOVER: Plan = Plan {
 #[rustfmt::skip]
 const TAKEOVER: Plan = Plan {
     destination: Some(Site::Local), planned: false, data: DataEffect::Clone, fence: FenceMethod::Mildest, no_return: Some(Release),
+    first_harm: None,
     rows: &[
     row(Clone,            has_points,       &[],                                           (Prepare, Free),      false, Some(Discard)),
     row(Start,            has_points,       &[Clone],                                      (Prepare, Free),      false, None),
@@ -182,6 +187,7 @@ const TAKEOVER: Plan = Plan {
 #[rustfmt::skip]
 const DRILL: Plan = Plan {
     destination: None, planned: false, data: DataEffect::TrialClone, fence: FenceMethod::NotFenced, no_return: None,
+    first_harm: None,
     rows: &[
     row(FullCopy,         |p| p.drills_on_copy.is_some(), &[],                             (Prepare, Free),      false, Some(Discard)),
     row(Clone,            drilled,          &[FullCopy],                                   (Prepare, Free),      false, Some(Discard)),
@@ -195,6 +201,7 @@ const DRILL: Plan = Plan {
 #[rustfmt::skip]
 const INSPECT: Plan = Plan {
     destination: None, planned: false, data: DataEffect::InspectedClone, fence: FenceMethod::NotFenced, no_return: None,
+    first_harm: None,
     rows: &[
     row(Clone,            has_points,       &[],                                           (Prepare, Free),      false, Some(Discard)),
     row(Start,            has_points,       &[Clone],                                      (Prepare, Free),      false, None),
@@ -207,6 +214,7 @@ const INSPECT: Plan = Plan {
 #[rustfmt::skip]
 const RESTORE: Plan = Plan {
     destination: None, planned: true, data: DataEffect::Restore, fence: FenceMethod::NotFenced, no_return: Some(Overwrite),
+    first_harm: Some(ShutDown),
     rows: &[
     row(Survey,           cloned,           &[],                                           (Prepare, Free),      false, None),
     row(Clone,            cloned,           &[Survey],                                     (Prepare, Free),      false, Some(Discard)),
@@ -234,6 +242,7 @@ const RESTORE_UNCHECKED: Plan = Plan {
 #[rustfmt::skip]
 const RESTART: Plan = Plan {
     destination: None, planned: false, data: DataEffect::Restart, fence: FenceMethod::NotFenced, no_return: None,
+    first_harm: None,
     rows: &[
     row(RollBack,         |p| p.demotes,    &[],                                           (Commit, Free),       true,  None),
     row(StartUp,          |_| true,         &[RollBack],                                   (Commit, Free),       true,  None),
@@ -245,6 +254,7 @@ const RESTART: Plan = Plan {
 #[rustfmt::skip]
 const RETURN: Plan = Plan {
     destination: Some(Site::Remote), planned: true, data: DataEffect::CopyBack, fence: FenceMethod::NotFenced, no_return: Some(Route(0)),
+    first_harm: Some(Preserve),
     rows: &[
     row(Survey,           moves_data,       &[],                                           (Prepare, Free),      false, Some(Refence)),
     row(Carry,            moves_data,       &[Survey],                                     (Commit, Free),       true,  None),
@@ -266,6 +276,7 @@ const RETURN: Plan = Plan {
 #[rustfmt::skip]
 const SWITCHOVER: Plan = Plan {
     destination: Some(Site::Local), planned: true, data: DataEffect::Clone, fence: FenceMethod::Lossless, no_return: Some(Release),
+    first_harm: Some(Fence),
     rows: &[
     row(Fence,            cloned,           &[],                                           (Commit, Free),       false, Some(Unfence)),
     row(LastPoint,        cloned,           &[Fence],                                      (Commit, Fenced),     false, None),
@@ -285,6 +296,7 @@ const SWITCHOVER: Plan = Plan {
 #[rustfmt::skip]
 const SWITCHOVER_BY_PROMOTE: Plan = Plan {
     destination: Some(Site::Local), planned: true, data: DataEffect::SwapRoles, fence: FenceMethod::NotFenced, no_return: Some(Route(0)),
+    first_harm: Some(Stop),
     rows: &[
     row(Restore,          |p| p.kubernetes, &[],                                           (Commit, Free),       false, None),
     row(Bound,            |p| p.kubernetes, &[Restore],                                    (Commit, Free),       false, None),
@@ -304,6 +316,7 @@ const SWITCHOVER_BY_PROMOTE: Plan = Plan {
 #[rustfmt::skip]
 const RETURN_BY_PROMOTE: Plan = Plan {
     destination: Some(Site::Remote), planned: true, data: DataEffect::SwapRoles, fence: FenceMethod::NotFenced, no_return: Some(Route(0)),
+    first_harm: Some(Stop),
     rows: &[
     row(CatchUp,          |p| p.demotes,    &[],                                           (Commit, Free),       false, None),
     row(Stop,             |p| p.demotes,    &[CatchUp],                                    (Commit, Free),       false, Some(RollBack)),
@@ -321,6 +334,7 @@ const RETURN_BY_PROMOTE: Plan = Plan {
 #[rustfmt::skip]
 const STAY: Plan = Plan {
     destination: None, planned: false, data: DataEffect::Flatten, fence: FenceMethod::NotFenced, no_return: None,
+    first_harm: None,
     rows: &[
     row(Flatten,          |_| true,         &[],                                           (Settle, Free),       false, None),
     row(Report,           |_| true,         &[Flatten],                                    (Settle, Free),       true,  None),
@@ -330,6 +344,7 @@ const STAY: Plan = Plan {
 #[rustfmt::skip]
 const REPROTECT: Plan = Plan {
     destination: None, planned: false, data: DataEffect::NewMirror, fence: FenceMethod::NotFenced, no_return: None,
+    first_harm: Some(Clear),
     rows: &[
     row(Survey,           |_| true,         &[],                                           (Prepare, Free),      false, None),
     row(Carry,            cloned,           &[Survey],                                     (Commit, Free),       false, None),
@@ -342,6 +357,7 @@ const REPROTECT: Plan = Plan {
 #[rustfmt::skip]
 const REROUTE: Plan = Plan {
     destination: Some(Site::Local), planned: false, data: DataEffect::Untouched, fence: FenceMethod::NotFenced, no_return: Some(Route(0)),
+    first_harm: None,
     rows: &[
     row(Recheck,          |_| true,         &[],                                           (Prepare, Free),      false, None),
     row(Verify,           |_| true,         &[Recheck],                                    (Commit, Free),       false, None),

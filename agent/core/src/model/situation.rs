@@ -1,6 +1,6 @@
 //! Everything that the advice depends on: what the sites hold, where the route points, and what operators have ordered.
 //!
-//! `decide/situation.rs` reads it, and `advise/` turns it into a [`Next`](super::Next). It does not say how an earlier run has ended.
+//! `decide/situation.rs` reads it, and `advise/` turns it into a [`Next`](super::Next).
 
 use std::time::Duration;
 
@@ -8,6 +8,7 @@ use super::doubt::Doubt;
 use super::fence::Writes;
 use super::gate::GateState;
 use super::health::{Cause, HealthReading};
+use super::kind::RunKind;
 use super::names::{ImageName, RunId};
 use super::next::Offer;
 use super::policy::PairPolicy;
@@ -258,6 +259,21 @@ pub(crate) struct DataState<'a> {
     pub why_no_return: Option<String>,
     /// Where the last run has found a Nexus that is older than the data.
     pub older_nexus: Option<Site>,
+    /// The last run, if it was cancelled and has ended.
+    pub cancelled: Option<CancelledRun>,
+}
+
+/// A run that was cancelled, with the arguments of its command.
+#[derive(Debug, Clone)]
+pub(crate) struct CancelledRun {
+    pub id: RunId,
+    pub kind: RunKind,
+    pub point: Option<RecoveryPoint>,
+    pub set_aside: Option<ImageName>,
+    /// The step whose failure has cancelled it, and its message.
+    pub failure: Option<(Step, String)>,
+    /// What it has left changed.
+    pub lasting_changes: Option<String>,
 }
 
 /// What a move has left at this site.

@@ -44,7 +44,7 @@ impl RunState {
         }
     }
 
-    /// Cancels the run before its point of no return. Its changes are undone before it ends (S6).
+    /// Cancels the run before its point of no return. Its undo steps run before it ends (S6).
     pub(crate) fn stop(&mut self, pair: &mut PairContext<'_>, why: &str) {
         let Some(run) = pair.durable.open_run() else { return };
         if matches!(run.phase, Phase::RollingBack { .. }) {
@@ -52,7 +52,7 @@ impl RunState {
         }
         assert!(!run.is_past_no_return(), "a run is stopped before its point of no return or not at all");
         let id = run.id.clone();
-        let (moves, fate) = (run.is_moving(), run.fate_of_changes());
+        let (moves, fate) = (run.is_moving(), run.fate_of_changes(&pair.rules.sites));
         let is_routine = run.is_preparing() || run.is_sound_inspection();
         pair.journal(Record::RunStopping { pair: pair.name(), run: id.clone(), why: why.into() });
         if moves {

@@ -4,6 +4,7 @@
 
 mod begin;
 mod cancel;
+mod changes;
 mod fence;
 mod forward;
 mod mirror;

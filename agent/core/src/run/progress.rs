@@ -88,14 +88,6 @@ impl Run {
         Notes::of(&self.notes).has(Step::Hold, &INCOMPLETE)
     }
 
-    /// What becomes of its work if it is cancelled.
-    pub(crate) fn fate_of_changes(&self) -> &'static str {
-        match self.is_recovery() && self.was_begun(Step::Hold) {
-            true => "The files that it has copied stay, and the same command copies the rest",
-            false => "Its changes are undone",
-        }
-    }
-
     /// Why the run cannot continue, if such a step has failed.
     pub(crate) fn fatal_failure(&self) -> Option<String> {
         self.steps.iter().find_map(|entry| match &entry.status {

@@ -89,7 +89,11 @@ impl PairContext<'_> {
         self.journal(Record::Outcome { pair: self.name(), run: run.clone(), step, attempt, result, again_ms });
         let (Some(message), Some(open)) = (failed, self.durable.open_run()) else { return };
         let mut hint = match open.is_cancelled_by(step) {
-            true if step.is_preparation() => open.fate_of_changes().to_owned(),
+            true if step.is_preparation() => open.fate_of_changes(&self.rules.sites),
+            true if let Some(changes) = open.lasting_changes(&self.rules.sites) => {
+                let message = format!("run {run}: {step} failed: {message}. The run is cancelled. {changes}");
+                return self.page(PageKind::Stuck, message);
+            }
             true => {
                 return self
                     .page(PageKind::Stuck, format!("run {run}: {step} failed: {message}. The run is rolled back"));
@@ -131,6 +135,7 @@ impl PairContext<'_> {
         let moves = run.is_moving();
         let prepares = run.is_preparing();
         let is_closed = run.is_sound_inspection();
+        let changes = run.lasting_changes(&self.rules.sites).map_or_else(String::new, |changes| format!(". {changes}"));
         let found_here = run.plan().data == DataEffect::Flatten && self.durable.role != Role::AtLocal;
         let back = (run.kind.is_return() || found_here) && ending == Ending::Succeeded;
         self.journal(Record::RunEnded { pair: self.name(), run: id.clone(), ending: ending.clone() });
@@ -140,7 +145,7 @@ impl PairContext<'_> {
             let (how, succeeded) = match ending {
                 Ending::Succeeded => ("succeeded".into(), true),
                 Ending::Stopped { .. } if is_closed => ("closed".into(), true),
-                Ending::Stopped { why } => (format!("cancelled: {why}"), false),
+                Ending::Stopped { why } => (format!("cancelled: {why}") + &changes, false),
                 Ending::Abandoned { by, reason } => (format!("abandoned by {by}: {reason}"), false),
             };
             self.notify_end(how, succeeded);

@@ -98,6 +98,75 @@ fn a_failure_while_uploads_are_refused_gives_the_clone_back_and_fences_the_old_s
 }
 
 #[test]
+fn a_cancelled_return_says_what_it_leaves_at_the_old_site() {
+    for (step, left) in [
+        (Step::Survey, "It has changed nothing"),
+        (Step::Carry, "It has deleted and overwritten no volume"),
+        (Step::Preserve, "may be stopped, and is not started again. This run has overwritten nothing"),
+        (Step::CopyBack, "its image stays partly overwritten"),
+        (Step::HandOver, "its image stays partly overwritten"),
+        (Step::Home, "stays overwritten with the data of"),
+    ] {
+        let mut world = returning(step);
+
+        let abandon = OperatorCommand::Abandon { run: world.run_state().id, reason: "no time".into() };
+        let answer = world.command(abandon).expect("it is open");
+        world.play_until(None);
+        world.run(5);
+
+        let alert = &world.durable().alert(Problem::CancelledRun).expect("it is open").cause;
+        assert!(alert.contains(left) && !alert.contains("undone"), "{step}: {alert}");
+        if step != Step::Survey {
+            let advice = world.view().protection.advice.unwrap_or_default();
+            assert!(answer.contains(left) && advice.contains(left), "{step}: {answer}; {advice}");
+        }
+    }
+}
+
+#[test]
+fn after_a_failed_return_the_repair_comes_before_the_next_one() {
+    for step in [Step::Survey, Step::HandOver] {
+        let mut world = returning(step);
+
+        world.fail(step, Failure::Permanent);
+        world.play_until(None);
+        world.run(5);
+
+        let Protection { action, advice, order, .. } = world.view().protection;
+        let Next::ByHand { act: Act::RemoveObstacle, then: Some(offer) } = action else { panic!("{step}: {action:?}") };
+        assert!(matches!(offer.order, OperatorCommand::Return { .. }) && order.is_none());
+        let advice = advice.unwrap_or_default();
+        assert!(advice.contains(&format!("was cancelled at {step}: it went wrong. Repair that first")), "{advice}");
+    }
+}
+
+#[test]
+fn an_abandoned_return_is_offered_again() {
+    let mut world = returning(Step::CopyBack);
+
+    world
+        .command(OperatorCommand::Abandon { run: world.run_state().id, reason: "no time".into() })
+        .expect("it is open");
+    world.play_until(None);
+    world.run(5);
+
+    assert!(matches!(world.view().protection.order, Some(OperatorCommand::Return { .. })));
+}
+
+#[test]
+fn each_planned_run_checks_ahead_before_its_first_stop_and_no_failover_does() {
+    use RunKind::*;
+    let stops = [Step::Fence, Step::Stop, Step::ShutDown, Step::Preserve, Step::Clear];
+    for kind in [Restore, RestoreUnchecked, Return, ReturnByPromote, Switchover, SwitchoverByPromote, Reprotect] {
+        let first_stop = kind.plan().rows.iter().map(|row| row.step).find(|step| stops.contains(step));
+        assert!(first_stop.is_some() && kind.plan().first_harm == first_stop, "{kind:?}");
+    }
+    for kind in [Failover, Takeover, Reroute, Restart, Stay] {
+        assert_eq!(kind.plan().first_harm, None, "{kind:?}");
+    }
+}
+
+#[test]
 fn a_copy_that_fails_waits_for_an_operator_while_users_work() {
     let mut world = returning(Step::CopyBack);
 

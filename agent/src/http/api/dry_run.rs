@@ -5,8 +5,8 @@ use std::time::Duration;
 use tokio::sync::{Mutex, watch};
 use tokio::time::{Instant, timeout};
 use tokio_util::task::AbortOnDropHandle;
-use understudy_actions::restore;
-use understudy_core::RecoveryPoint;
+use understudy_actions::{StepError, check_ahead, restore};
+use understudy_core::{RecoveryPoint, RunKind};
 
 use crate::http::page::DryRun;
 use crate::resources::handle::Handle;
@@ -36,7 +36,12 @@ impl LastDryRun {
             let (resources, (sender, result)) = (handle.resources(pair.into()).await.ok()??, watch::channel(None));
             let task = tokio::spawn(async move {
                 let ctx = resources.with_exports().await.context();
-                let plan = Box::pin(restore::preview(&ctx, point, false, drop)).await;
+                let plan = async {
+                    let mut plan = Box::pin(restore::preview(&ctx, point, false, drop)).await?;
+                    plan.warnings.extend(check_ahead(&ctx, RunKind::Restore).await?);
+                    Ok::<_, StepError>(plan)
+                };
+                let plan = plan.await;
                 sender.send_replace(Some((Instant::now(), Some(plan.map_err(|error| error.with_causes())))));
             });
             *last = Some(Running { of, result, _task: AbortOnDropHandle::new(task) });

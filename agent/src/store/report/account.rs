@@ -262,6 +262,12 @@ impl Account {
                 is_recovery: state.is_recovery(),
                 is_returning: self.old_site.is_returning,
                 carried: self.old_site.carried.clone(),
+                lasting_changes: match state.phase {
+                    Phase::RollingBack { .. } | Phase::Ended { ending: Ending::Stopped { .. }, .. } => {
+                        state.lasting_changes(&self.range.sites)
+                    }
+                    Phase::Forward | Phase::Ended { .. } => None,
+                },
             },
             run: state.id.clone(),
             kind: state.kind,

@@ -87,6 +87,8 @@ pub(crate) struct Course {
     pub is_returning: bool,
     /// What that return has reported of those uploads.
     pub carried: Option<String>,
+    /// What it leaves changed, if it was cancelled.
+    pub lasting_changes: Option<String>,
 }
 
 impl Report {

@@ -68,6 +68,7 @@ impl Report {
                 Some(step) => language.recovery_result(language.reported(&step.detail)),
                 None => language.recovery_is_partial().into(),
             },
+            _ if let Some(changes) = &self.course.lasting_changes => language.reported(changes),
             kind if kind.is_isolated() => language.users_not_affected().into(),
             RunKind::Failover | RunKind::Takeover if self.course.is_past_no_return => {
                 self.loss_words(from, to, language)

@@ -170,18 +170,22 @@ pub async fn moves_disturbed(directory: PathBuf, console: Console) -> anyhow::Re
     returns_with_every_upload(rehearsal).await
 }
 
-fn has_begun_a_pass(record: &Record) -> bool {
+pub(super) fn has_begun_a_pass(record: &Record) -> bool {
     matches!(record, Record::Noted { step: Step::CopyBack, .. })
 }
 
-async fn begin_until(rehearsal: &mut Rehearsal, verb: &str, reached: impl Fn(&Record) -> bool) -> anyhow::Result<()> {
+pub(super) async fn begin_until(
+    rehearsal: &mut Rehearsal,
+    verb: &str,
+    reached: impl Fn(&Record) -> bool,
+) -> anyhow::Result<()> {
     let pair = rehearsal.testbed.world.plan.name.clone();
     rehearsal.run_cli(&[verb, &pair]).await?;
     next(rehearsal, "the move is under way", reached).await
 }
 
 /// Waits until the move is cancelled for `cause`.
-async fn is_cancelled(rehearsal: &mut Rehearsal, cause: &str) -> anyhow::Result<()> {
+pub(super) async fn is_cancelled(rehearsal: &mut Rehearsal, cause: &str) -> anyhow::Result<()> {
     let run = rehearsal.run_id()?;
     let has_ended = |r: &Record| matches!(r, Record::RunEnded { run: ended, ending: Ending::Stopped { .. }, .. } if ended.as_str() == run);
     rehearsal.until("the move is cancelled", RUN, has_ended).await?;
@@ -209,7 +213,7 @@ fn route_fails_with(words: &'static str) -> impl Fn(&Record) -> bool {
 }
 
 /// B serves, and A is back and fenced.
-async fn on_a_clone(rehearsal: &mut Rehearsal) -> anyhow::Result<()> {
+pub(super) async fn on_a_clone(rehearsal: &mut Rehearsal) -> anyhow::Result<()> {
     taken_over(rehearsal).await?;
     rehearsal.say("power is back at A");
     rehearsal.testbed.world.a.restart().await?;
