@@ -9,6 +9,7 @@ use crate::context::poller::Poller;
 use crate::k8s::object::{Object, run_of};
 use crate::k8s::pods;
 use crate::manifests::bundle::{Bundle, Claim};
+use crate::workload::state::held_by_others;
 use crate::{Context, StepError};
 
 /// Deletes an object if it is annotated with the clone's run. Returns whether there was one.
@@ -36,6 +37,8 @@ pub(crate) async fn delete_and_wait(
 
 /// Deletes the claim if it is ours, once no pod mounts it. Returns the number of deleted objects.
 ///
+/// Kubernetes keeps a claim for as long as any pod names it, so pods that have ended are deleted first.
+///
 /// - `is_empty`: whether its volume never got the clone.
 pub(crate) async fn delete_claim(
     ctx: &Context,
@@ -48,10 +51,25 @@ pub(crate) async fn delete_claim(
     let client = ctx.standby()?;
     let at = Object::core(client, &bundle.namespace, &claim.kind, &claim.name);
     let Some(found) = at.get().await?.filter(|found| run_of(found) == Some(&clone.run)) else { return Ok(0) };
-    while let Some(pod) = pods::list(client, &bundle.namespace).await?.iter().find(|pod| pods::mounts(pod, &claim.name))
-    {
+    loop {
+        let mut all = pods::list(client, &bundle.namespace).await?;
+        all.retain(|pod| pods::mounts(pod, &claim.name));
+        let Some(name) = all.first().map(|pod| pods::name(pod).to_owned()) else { break };
+        let sorted = bundle.sort_pods(all);
+        if let Some(why) = held_by_others(ctx.standby_site(), &sorted) {
+            return Err(StepError::transient(why));
+        }
+        for pod in sorted.ended.iter().filter(|pod| !pods::is_terminating(pod)) {
+            if run_of(pod).is_none() {
+                let (name, site) = (pods::name(pod), ctx.standby_site());
+                let warning =
+                    format!("pod {name} at {site} had ended, and is deleted because it keeps {at} from being removed");
+                ctx.warn(Some("ended-pod"), warning).await?;
+            }
+            pods::kill(ctx, client, &bundle.namespace, pod).await?;
+        }
         if !poller.next().await {
-            return Err(StepError::transient(format!("pod {} still has {at}", pods::name(pod))));
+            return Err(StepError::transient(format!("pod {name} still has {at}")));
         }
     }
     settle_volume(ctx, &found, is_empty).await?;

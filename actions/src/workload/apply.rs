@@ -22,7 +22,7 @@ use crate::manifests::related::{self, Stage};
 use crate::manifests::workload_objects::replace_registries;
 use crate::workload::data_version::{self, Writer};
 use crate::workload::state::Workload;
-use crate::workload::{deploy, stop, version};
+use crate::workload::{choice, deploy, stop, version};
 use crate::{Context, Site, StepError};
 
 /// How long an operator may take to create the pod. After that only Nexus itself refuses newer data.
@@ -59,14 +59,21 @@ impl Workload {
         self.put_one(ctx, &self.nexus, owner, resource).await
     }
 
-    /// Raises the version that `resource` names to that of the data. Returns the writer of the data, if that is recorded.
+    /// Raises the version that `resource` names to that of the data. The trial of a restore gets the version that the restore will start.
+    /// Returns the writer of the data, if that is recorded.
     pub(crate) async fn fit_to_data(&self, ctx: &Context, resource: &mut Value) -> Result<Option<Writer>, StepError> {
         let site = self.site(ctx);
-        let Some(writer) = data_version::of_volume(&site).await? else { return Ok(None) };
-        if version::set_release(&ctx.pair, resource, (&writer.image, &writer.resource), false) {
+        let use_own_registries = |resource: &mut Value| {
             if let Some(deploy) = ctx.pair.deploy.as_ref().filter(|_| self.is_local && !self.resource.is_workload()) {
                 replace_registries(resource, &deploy.image_registry);
             }
+        };
+        if Box::pin(choice::for_trial(ctx, resource)).await? {
+            use_own_registries(resource);
+        }
+        let Some(writer) = data_version::of_volume(&site).await? else { return Ok(None) };
+        if version::set_release(&ctx.pair, resource, (&writer.image, &writer.resource), false) {
+            use_own_registries(resource);
             let warning = format!(
                 "Nexus at {} starts in the version of {}, which has written its data, and not in that of its saved objects",
                 site.name(),

@@ -3,8 +3,10 @@
 //! Every resource that is saved for a start comes from [`choose`]. Start reading there.
 
 use serde_json::{Value, json};
-use understudy_core::ImageName;
+use understudy_core::note::SNAPSHOT;
+use understudy_core::{ImageName, Note, RunKind, Step};
 
+use crate::context::json_note;
 use crate::k8s::object::written;
 use crate::manifests::references::is_built_in;
 use crate::manifests::workload_objects::WorkloadObjects;
@@ -12,6 +14,9 @@ use crate::rbd::marks;
 use crate::workload::data_version::{Record, Writer, time_of};
 use crate::workload::{deploy, version};
 use crate::{Context, ReadContext, Site, StepError};
+
+/// The note with the [version](version::only) in which a restore has tried its recovery point.
+const TRIED: Note<Value> = json_note("tried-version");
 
 /// The data that Nexus will start on.
 #[derive(Debug, Clone, Copy)]
@@ -102,6 +107,31 @@ pub(crate) fn choose(site: &Site<'_>, found: Value, data: Data<'_>) -> Result<Ch
     let changes_version = change.is_some();
     warnings.extend(change.into_iter().chain(kept));
     Ok(Choice { resource, changes_version, warnings })
+}
+
+/// The resource from which the restore of this run starts Nexus at the active site. After a trial it has the version of that trial.
+pub(crate) fn for_restore(ctx: &Context, recorded: &Recorded) -> Result<Choice, StepError> {
+    let site = ctx.remote();
+    let mut choice = choose(&site, site.saved_resource()?, recorded.restored(ctx)?)?;
+    if let Some(tried) = ctx.noted_by(Step::Start, TRIED)? {
+        choice.changes_version |= version::adopt(&ctx.pair, &mut choice.resource, &tried);
+    }
+    Ok(choice)
+}
+
+/// In the trial of a restore, gives `resource` the version that the active site will start. Returns whether that changes it.
+pub(super) async fn for_trial(ctx: &Context, resource: &mut Value) -> Result<bool, StepError> {
+    let is_trial = ctx.input.kind == RunKind::Restore && ctx.input.step == Step::Start;
+    let point = ctx.noted_by(Step::Clone, SNAPSHOT)?.filter(|_| is_trial);
+    let Some((image, point)) = ctx.input.images.first().zip(point) else { return Ok(false) };
+    let chosen = match ctx.noted(TRIED)? {
+        Some(chosen) => chosen,
+        None => version::only(&for_restore(ctx, &Recorded::read(&ctx.remote(), image, &point).await?)?.resource),
+    };
+    ctx.note(TRIED, &chosen).await?;
+    // `deploy.patch` may name the exported version in another way, such as by a digest.
+    let exported = WorkloadObjects::as_exported(&ctx.pair).map_err(|fault| fault.of_setting("deploy.manifest"))?;
+    Ok(version::numbers(&exported.object) != version::numbers(&chosen) && version::adopt(&ctx.pair, resource, &chosen))
 }
 
 /// Whether it is a StatefulSet or Deployment that starts no pod.

@@ -45,6 +45,11 @@ impl Writer {
         Release::of_image(&self.image)
     }
 
+    /// Whether its tag is a version of something else. Releases up to 0.4.0 recorded any pod on the PVC, such as a backup from `alpine:3.20`.
+    fn is_other_program(&self) -> bool {
+        self.release().is_some_and(|release| !version::is_image_of_nexus(&self.image, release, &self.resource))
+    }
+
     /// Whether its resource does not name its version.
     pub(crate) fn is_chosen_by_operator(&self) -> bool {
         self.release().is_some_and(|release| !version::names(&self.resource, release))
@@ -63,7 +68,16 @@ impl Writer {
 
 /// The writers of an image in their order, each after its first time in milliseconds since the Unix epoch.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(from = "Vec<(i64, Writer)>")]
 pub(crate) struct Record(Vec<(i64, Writer)>);
+
+impl From<Vec<(i64, Writer)>> for Record {
+    /// While another program had the volume, the data was still that of the Nexus before it.
+    fn from(mut stored: Vec<(i64, Writer)>) -> Self {
+        stored.retain(|(_, writer)| !writer.is_other_program());
+        Self(stored)
+    }
+}
 
 impl Record {
     pub(crate) async fn read(site: &Site<'_>, image: &ImageName) -> Result<Self, StepError> {
@@ -115,7 +129,7 @@ impl Record {
 
     /// From `since_ms` on, the data is that of `writer`.
     pub(crate) fn append(&mut self, since_ms: i64, writer: Option<Writer>) {
-        let writer = writer.filter(|writer| writer.release().is_some());
+        let writer = writer.filter(|writer| writer.release().is_some() && !writer.is_other_program());
         // The two differ after the clock was set back.
         if self.last() != writer.as_ref() || self.at(since_ms) != writer.as_ref() {
             self.0.push((since_ms, writer.unwrap_or_default()));
@@ -290,6 +304,23 @@ mod tests {
             .for_each(|(at, tag)| seen(&mut record, at, tag, true));
 
         assert_eq!(release_at(&record, 20), "3.76.0");
+    }
+
+    #[test]
+    fn a_backup_pod_that_an_earlier_release_has_recorded_is_no_version_of_the_data() {
+        let custom = |spec: Value| json!({ "apiVersion": "example.com/v1", "kind": "Nexus", "spec": spec });
+        for image in ["sonatype/nexus3:3.71.0", "corp/artifacts:3.71.0"] {
+            let spec = json!({ "template": { "spec": { "containers": [{ "image": image }] } } });
+            let built_in = json!({ "apiVersion": "apps/v1", "kind": "StatefulSet", "spec": spec });
+            for resource in [built_in, custom(json!({ "version": "3.71.0" })), custom(json!({}))] {
+                let entries = [(10, image), (20, "alpine:3.20"), (30, "nexus-backup:3.1.0")];
+                let stored = entries.map(|(at, image)| json!([at, { "image": image, "resource": resource }]));
+
+                let record: Record = serde_json::from_value(json!(stored)).unwrap();
+
+                assert_eq!([15, 25, 35].map(|at| release_at(&record, at)), ["3.71.0"; 3], "{image} of {resource}");
+            }
+        }
     }
 
     #[test]

@@ -104,7 +104,7 @@ impl Site<'_> {
 }
 
 /// Names the pods of other people that hold a PVC of the pair at `site`, and says how to end them. None if there are none.
-pub(super) fn held_by_others(site: &str, pods: &PvcPods) -> Option<String> {
+pub(crate) fn held_by_others(site: &str, pods: &PvcPods) -> Option<String> {
     let first = pods.foreign().next()?;
     let (names, namespace) = (pods::summary(pods.foreign()), first.namespace().unwrap_or_default());
     // A controller would replace a deleted pod.

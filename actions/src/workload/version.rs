@@ -20,6 +20,9 @@ const VERSION_KEYS: [&str; 5] = ["version", "image", "imageTag", "tag", "digest"
 /// The keys by which they are usually stopped.
 const REPLICA_KEYS: [&str; 2] = ["replicas", "replicaCount"];
 
+/// No common base image or tool has reached version 3.70. Alpine, Python and Helm are far below it.
+const ONLY_NEXUS_FROM: Release = Release { minor: 70, patch: None };
+
 /// A warning names no more fields.
 const MAX_NAMED: usize = 8;
 
@@ -64,6 +67,28 @@ impl std::fmt::Display for Release {
 pub(super) fn names(resource: &Value, release: Release) -> bool {
     let is_it = |field: &Field<'_>| Release::of_field(field.ours) == Some(release);
     is_built_in(resource) || differences(Vec::new(), &resource["spec"], &Value::Null, false).iter().any(is_it)
+}
+
+/// Whether `found`, an image whose tag names `release`, is one of the Nexus with this `resource`.
+pub(super) fn is_image_of_nexus(found: &str, release: Release, resource: &Value) -> bool {
+    let name = |image| split(image).0.rsplit('/').next().unwrap_or_default();
+    match name(found) {
+        "nexus" | "nexus3" => true,
+        found if is_built_in(resource) => found == name(image(resource)),
+        _ => names(resource, release) || !release.is_older_than(ONLY_NEXUS_FROM),
+    }
+}
+
+/// Gives `resource` the version of `chosen`, from [`only`]. It keeps its own registry. Returns whether that changes it.
+pub(super) fn adopt(pair: &Pair, resource: &mut Value, chosen: &Value) -> bool {
+    let (before, own) = (resource.clone(), only(resource));
+    if is_built_in(resource) {
+        set_image(resource, &format!("{}{}", split(image(&before)).0, split(image(chosen)).1));
+    } else {
+        let fields = differences(vec!["spec".into()], &chosen["spec"], &own["spec"], false);
+        fields.iter().for_each(|field| field.copy_to(resource, pair));
+    }
+    *resource != before
 }
 
 /// Gives `resource` the release of `written_by`, in the fields that `source` selects it by. Returns whether that changes it.

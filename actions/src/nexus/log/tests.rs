@@ -111,10 +111,31 @@ async fn a_refusal_of_newer_data_is_recognised_in_our_pod_only() {
     assert_eq!(message("sh", &client, "nexus-dr", &[other], Nexus::Fails).await, None);
 }
 
+#[tokio::test]
+async fn old_errors_that_a_sidecar_or_a_backup_prints_are_no_damage() {
+    const LINE: &str = "JdbcSQLNonTransientConnectionException: File corrupted while reading record: null [90030-224]";
+    let (client, ledger) = server(|asked| {
+        let is_nexus = asked.path.contains("/nexus-0/") && asked.query.contains("container=nexus");
+        Reply::Text(200, if is_nexus { "Started Sonatype Nexus" } else { LINE })
+    });
+    let running = json!(pod(0, json!({ "running": {} })));
+    let (mut nexus, mut backup) = (running.clone(), running);
+    for list in ["/spec/containers", "/status/containerStatuses"] {
+        let list = nexus.pointer_mut(list).unwrap().as_array_mut().unwrap();
+        list.insert(0, list[0].clone());
+        (list[0]["name"], list[0]["image"]) = (json!("tasks-log"), json!("busybox"));
+    }
+    (backup["metadata"]["name"], backup["spec"]["restartPolicy"]) = (json!("backup"), json!("Never"));
+    let pods = [backup, nexus].map(|pod| serde_json::from_value(pod).unwrap());
+
+    assert_eq!(message("sh", &client, "nexus-dr", &pods, Nexus::Serves).await, None);
+    assert_eq!(ledger.all().len(), 1, "the log of Nexus is read");
+}
+
 fn pod(restarts: u32, state: Value) -> Pod {
     let container = json!({ "name": "nexus", "image": "", "imageID": "", "ready": false, "restartCount": restarts, "state": state });
     let volumes = json!([{ "name": "data", "persistentVolumeClaim": { "claimName": "data" } }]);
-    let spec = json!({ "containers": [], "volumes": volumes });
+    let spec = json!({ "containers": [{ "name": "nexus", "image": "nexus3" }], "volumes": volumes });
     let status = json!({ "containerStatuses": [container] });
     serde_json::from_value(json!({ "metadata": { "name": "nexus-0" }, "spec": spec, "status": status })).unwrap()
 }

@@ -14,6 +14,7 @@ use crate::testing::{Gate, context, nobody, pair};
 
 const NEXUS: &str = "/apis/operator.alaudadevops.io/v1alpha1/namespaces/nexus-dr/nexuses/nexus-ddrs";
 const POD: &str = "/api/v1/namespaces/nexus-dr/pods/nexus-0";
+const BACKUP: &str = "/api/v1/namespaces/nexus-dr/pods/backup-1-x7k";
 const ATTACHMENT: &str = "/apis/storage.k8s.io/v1/volumeattachments/va-1";
 const NODE: &str = "/api/v1/nodes/a-1";
 
@@ -157,6 +158,75 @@ async fn a_pod_of_another_claim_is_left_alone() {
 
     assert!(matches!(outcome, FenceOutcome::Confirmed { .. }), "{outcome:?}");
     assert!(site.asked.writes().is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_finished_backup_neither_holds_up_the_fence_nor_is_deleted() {
+    let site = Site::running(ends_only_by_force);
+    site.shelf.put(BACKUP, backup("Succeeded"));
+
+    let (outcome, _) = site.fence().await;
+
+    assert!(matches!(outcome, FenceOutcome::Confirmed { .. }), "{outcome:?}");
+    assert!(site.shelf.at(BACKUP).is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_fence_stops_nexus_beside_a_running_backup_and_names_the_backup_without_deleting_it() {
+    let site = Site::running(ends_only_by_force);
+    site.shelf.put(BACKUP, backup("Running"));
+
+    let (outcome, _) = site.fence().await;
+
+    let FenceOutcome::Unconfirmed { why } = outcome else { panic!("{outcome:?}") };
+    assert!(
+        why.contains("pod backup-1-x7k Running") && why.contains("kubectl -n nexus-dr delete job backup-1"),
+        "{why}"
+    );
+    assert_eq!(site.asked.write_lines(), [NEXUS, POD].map(|path| format!("DELETE {path}")));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_planned_stop_beside_a_running_backup_is_refused_before_nexus_is_deleted() {
+    let site = Site::running(ends_only_by_force).in_restore();
+    site.shelf.put(BACKUP, backup("Running"));
+
+    let checked = site.ctx.remote().check_can_stop().await.unwrap_err();
+    let stopped = site.ctx.remote().stop_for_move(&site.ctx).await.unwrap_err();
+
+    for error in [checked, stopped] {
+        assert_eq!(error.failure(), understudy_core::Failure::Permanent);
+        assert!(error.to_string().contains("delete job backup-1"), "{error}");
+    }
+    assert!(site.shelf.at(NEXUS).is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_planned_stop_gives_up_when_waiting_cannot_help() {
+    type Answer = fn(&Shelf, &Asked) -> Reply;
+    let backup_starts: Answer = |shelf, asked| {
+        if asked.method == "DELETE" {
+            shelf.put(BACKUP, backup("Pending"));
+        }
+        ends_only_by_force(shelf, asked)
+    };
+    let comes_back: Answer = |shelf, asked| match asked.method.as_str() {
+        "DELETE" => Reply::ok(json!({ "kind": "Status", "status": "Success" })),
+        _ => shelf.answer(asked),
+    };
+    for (answer, cause, within_s) in [
+        (backup_starts, "delete job backup-1", 1),
+        (comes_back, "still exists after 5 attempts", 5),
+        (ends_only_by_force, "long after its grace period: pod nexus-0 ending", 151),
+    ] {
+        let (site, began) = (Site::running(answer).in_restore(), tokio::time::Instant::now());
+
+        let error = site.ctx.remote().stop_for_move(&site.ctx).await.unwrap_err();
+
+        assert_eq!(error.failure(), understudy_core::Failure::Permanent, "{error}");
+        assert!(error.to_string().contains(cause), "{error}");
+        assert!(began.elapsed() <= Duration::from_secs(within_s), "{cause}: {:?}", began.elapsed());
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -444,13 +514,27 @@ async fn hooks(fence: &str) -> (FenceOutcome, u32) {
 
 fn pod() -> Value {
     json!({
-        "metadata": { "name": "nexus-0", "namespace": "nexus-dr", "uid": "u-pod" },
+        "metadata": {
+            "name": "nexus-0", "namespace": "nexus-dr", "uid": "u-pod", "labels": { "app.kubernetes.io/instance": "nexus-ddrs" },
+            "ownerReferences": [{ "apiVersion": "apps/v1", "kind": "StatefulSet", "name": "nexus", "uid": "u", "controller": true }],
+        },
         "spec": {
             "nodeName": "a-1", "containers": [],
             "volumes": [{ "name": "data", "persistentVolumeClaim": { "claimName": "data" } }]
         },
         "status": { "phase": "Running" }
     })
+}
+
+/// The pod of a Job on the claim, with the labels of Nexus.
+fn backup(phase: &str) -> Value {
+    let mut pod = pod();
+    let owner =
+        json!({ "apiVersion": "batch/v1", "kind": "Job", "name": "backup-1", "uid": "u-job", "controller": true });
+    let metadata = json!({ "name": "backup-1-x7k", "uid": "u-backup", "ownerReferences": [owner] });
+    let patch = json!({ "metadata": metadata, "spec": { "restartPolicy": "Never" }, "status": { "phase": phase } });
+    json_patch::merge(&mut pod, &patch);
+    pod
 }
 
 fn node(ready: &str) -> Value {
@@ -488,6 +572,13 @@ impl Site {
         });
         shelf.put(NODE, node("True"));
         Self { _files: [files, state], shelf, asked, gate, ctx }
+    }
+
+    /// The same site in the step of a restore that stops Nexus.
+    fn in_restore(mut self) -> Self {
+        let input = Arc::make_mut(&mut self.ctx.input);
+        (input.kind, input.step) = (understudy_core::RunKind::Restore, Step::ShutDown);
+        self
     }
 
     /// An active site whose Nexus runs, with its volume attached.
