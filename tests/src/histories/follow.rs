@@ -8,6 +8,7 @@ use understudy_agent::parse_commands;
 use understudy_core::{Act, Concern, Gate, Next, Offer, OperatorCommand, PairView, Problem, ProtectionState, Site};
 use understudy_fakes::side::Side;
 
+use super::history::BACKUP_MODE;
 use super::machine::{now, simulated};
 use super::play::{Play, SECOND, is_idle, say};
 
@@ -98,7 +99,8 @@ impl Play<'_> {
             Act::RaiseMemory { site } => sites.limit_memory(side(site), "4Gi"),
             Act::RepairIngress { site } => sites.world().site(side(site)).nexus.set_ingress_down(false),
             Act::EndReadOnly { site } => {
-                let is_not_ours = self.played.borrow().counts.contains_key("an administrator sets the read-only mode");
+                let is_not_ours = self.played.borrow().counts.contains_key("an administrator sets the read-only mode")
+                    || self.played.borrow().counts.contains_key(BACKUP_MODE.0);
                 (has_lost_state || is_not_ours) && sites.world().site(side(site)).nexus.end_read_only_mode()
             }
             Act::UpgradeNexus { site } => sites.upgrade_operator(side(site)),
@@ -127,11 +129,23 @@ impl Play<'_> {
             | Act::RemoveObstacle => false,
         };
         if has_acted {
-            let what = format!("by hand: {}", serde_json::json!(act)["name"].as_str().unwrap_or_default());
-            say(&format!("=== {what}"));
-            self.count(&what);
+            self.count_by_hand(serde_json::json!(act)["name"].as_str().unwrap_or_default());
         }
         has_acted
+    }
+
+    /// Runs the commands that `status` shows in an alert or in the error of a step.
+    fn follow_messages(&self, pair: &PairView) {
+        let shown = serde_json::json!(pair).to_string();
+        if self.sites.delete_jobs(|job| shown.contains(&format!("delete job {}`", job.name))) {
+            self.count_by_hand("delete_job");
+        }
+    }
+
+    fn count_by_hand(&self, name: &str) {
+        let what = format!("by hand: {name}");
+        say(&format!("=== {what}"));
+        self.count(&what);
     }
 
     /// Types `next:` until users are served, and the pair is as well protected as this daemon can make it.
@@ -147,6 +161,7 @@ impl Play<'_> {
                 // The runbook asks for that after a doubt about the login, and so does a step that it stops.
                 self.sites.set_password(self.sites.routed());
             }
+            self.follow_messages(&pair);
             let is_peer_asked = protection.action.act() == Some(&Act::ReprotectOtherSite);
             let is_peer_done =
                 is_served && !self.sites.lacks("power on") && self.follow_next_at_gz(is_peer_asked).await?;

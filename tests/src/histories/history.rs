@@ -2,6 +2,7 @@
 //!
 //! The first line describes the pair. Each other line is `WHEN: WHAT`, and means something without the others, so any can be removed.
 
+mod other_work;
 mod variation;
 
 use std::fmt;
@@ -50,7 +51,7 @@ pub const ACCIDENTS: [&str; 4] =
 const HOURLY: &str = "hourly";
 
 /// Each with what ends it.
-pub const LASTING_FAULTS: [(&str, &str); 12] = [
+const LASTING_FAULTS: [(&str, &str); 12] = [
     ("power off", "power on"),
     ("link off", "link on"),
     ("node loses Ceph", "node is back"),
@@ -80,6 +81,35 @@ pub const PARTIAL_FAULTS: [&str; 12] = [
     "one target points back",
     "the witness ends",
 ];
+
+pub const JOB_HAS_RUN: &str = "a backup Job has run";
+
+/// It runs until [`JOB_ENDS`], or until the daemon asks the operator to delete it.
+pub const JOB_STARTS: &str = "a backup Job starts";
+pub const JOB_ENDS: &str = "the backup Job ends";
+
+/// A fault that lasts, and what ends it.
+pub const BACKUP_MODE: (&str, &str) = ("a backup sets the read-only mode", "the backup ends the read-only mode");
+
+/// What other people do at the site that serves.
+pub const OTHER_WORK: [&str; 6] = [
+    JOB_HAS_RUN,
+    JOB_STARTS,
+    "Nexus has restarted before",
+    "an evicted pod is left",
+    "the node is drained",
+    BACKUP_MODE.0,
+];
+
+/// Whether `act` begins or ends some of [`OTHER_WORK`].
+pub fn is_other_work(act: &str) -> bool {
+    OTHER_WORK.contains(&act) || [JOB_ENDS, BACKUP_MODE.1].contains(&act)
+}
+
+/// Each fault that lasts, with what ends it.
+pub fn lasting_faults() -> impl Iterator<Item = (&'static str, &'static str)> {
+    LASTING_FAULTS.into_iter().chain([BACKUP_MODE])
+}
 
 /// Only written histories have these. In a random one, the operator cures only what the daemon advises.
 pub const CURES: [&str; 5] =
@@ -179,6 +209,8 @@ pub fn all_acts() -> Vec<&'static str> {
         .chain(ACCIDENTS)
         .chain(PARTIAL_FAULTS)
         .chain(CURES)
+        .chain(OTHER_WORK)
+        .chain([JOB_ENDS, BACKUP_MODE.1])
         .chain(UNSEEN_CHANGES)
         .chain(TIME_PASSES.map(|(act, _)| act))
         .chain(COMMANDS)
@@ -230,6 +262,7 @@ impl History {
         }
         dice.accident();
         variation::vary(&mut dice.history, seed, dice.is_away);
+        other_work::add(&mut dice.history, seed);
         dice.history
     }
 
@@ -278,7 +311,12 @@ fn cases() -> Vec<(RunKind, Step, &'static str)> {
         |command: &&str| ["failover", "declare", "abandon", "pause"].iter().any(|verb| command[11..].starts_with(verb));
     let faults =
         LASTING_FAULTS.into_iter().map(|(fault, _)| fault).chain(SHORT_FAULTS).chain([ACCIDENTS[0], LOST_FOR_GOOD]);
-    let acts: Vec<_> = LIFE.into_iter().chain(faults).chain(COMMANDS.into_iter().filter(is_played)).collect();
+    let acts: Vec<_> = LIFE
+        .into_iter()
+        .chain(faults)
+        .chain([JOB_HAS_RUN, JOB_STARTS])
+        .chain(COMMANDS.into_iter().filter(is_played))
+        .collect();
     let mut cases = Vec::new();
     for kind in [Takeover, Switchover, Return, Stay, Restore, Failover, SwitchoverByPromote, ReturnByPromote] {
         // The settings have no `route_check`, and a takeover is prepared before its approval.

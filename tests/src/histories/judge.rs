@@ -6,6 +6,7 @@ mod advice;
 mod alerts;
 mod loss;
 mod neighbour;
+mod other_work;
 mod report;
 mod retention;
 mod secret;
@@ -31,7 +32,7 @@ use understudy_fakes::site::World;
 
 use self::alerts::Truth;
 use super::machine::{Host, now, simulated, time_at};
-use super::sites::{NEIGHBOUR, RPO_MAX, Sites};
+use super::sites::{NEIGHBOUR, RPO_MAX, Sites, is_of_job};
 use super::uploads::{Consent, Uploads};
 
 /// Probes, readings and the checks of pools take up to this long to notice a change.
@@ -239,9 +240,9 @@ impl Judge {
 
     /// Follows the runs.
     pub fn read(&mut self, record: &Record, sites: &Sites, hosts: &RefCell<Vec<Host>>) {
-        if let Err(fault) =
-            self.check_points(record, sites.world()).and_then(|()| self.stop.check(record, self.run.as_ref()))
-        {
+        let checked = self.check_points(record, sites.world());
+        let checked = checked.and_then(|()| self.stop.check(record, self.run.as_ref()));
+        if let Err(fault) = checked.and_then(|()| other_work::check_stop(record, self.run.as_ref(), sites)) {
             self.broken.get_or_insert(fault);
         }
         self.follow_failovers(record, sites);
@@ -362,6 +363,7 @@ impl Judge {
         self.broken.take().map_or(Ok(()), Err)?;
         self.judge_effects(sites.world())?;
         self.check_neighbour(sites, neighbour_serves)?;
+        other_work::check_jobs(sites)?;
         self.watch_failover(sites, serving, is_watching);
         self.old_site.watch(sites, serving[Side::A.index()]);
         let is_served = serving[sites.routed().index()] && !sites.is_route_split();
@@ -499,7 +501,7 @@ impl Judge {
             let is_of_run = !is_kept
                 && object["kind"] != "Namespace"
                 && !object["metadata"]["annotations"]["understudy/run"].is_null();
-            kinds.iter().any(|kind| object["kind"] == *kind) || is_of_run && !keeps_claim
+            kinds.iter().any(|kind| object["kind"] == *kind) && !is_of_job(object) || is_of_run && !keeps_claim
         };
         let left: Vec<_> =
             world.b.kube.objects().iter().filter(is_left).map(|object| object["kind"].to_string()).collect();

@@ -13,12 +13,12 @@ use tokio_util::sync::CancellationToken;
 use understudy_agent::Watcher;
 use understudy_agent::replay::replay;
 use understudy_clients::clock::wall_ms;
-use understudy_core::{Act, Next, OperatorCommand, PairView, Phase, ProtectionState, Record, Step};
+use understudy_core::{Act, Next, OperatorCommand, PairView, Phase, ProtectionState, Record, RunKind, Step};
 use understudy_fakes::side::Side;
 
 use super::history::{
-    ACCIDENTS, CURES, History, LASTING_FAULTS, LOST_FOR_GOOD, NEED_FILES, PARTIAL_FAULTS, SET_POLICY, START_PEER,
-    TIME_PASSES, When,
+    ACCIDENTS, CURES, History, JOB_ENDS, JOB_HAS_RUN, JOB_STARTS, LOST_FOR_GOOD, NEED_FILES, PARTIAL_FAULTS,
+    SET_POLICY, START_PEER, TIME_PASSES, When, is_other_work, lasting_faults,
 };
 use super::judge::{CLOCK_ERROR, Judge, NOTICED_WITHIN, check_journal};
 use super::machine::{CallFault, Host, drive, now, simulated};
@@ -313,7 +313,7 @@ impl Play<'_> {
         self.read_records();
         self.note(act);
         let sites = self.sites;
-        let is_end = LASTING_FAULTS.iter().any(|(_, end)| *end == act);
+        let is_end = lasting_faults().any(|(_, end)| end == act);
         let has_effect = match act {
             _ if is_end && !sites.faults.borrow_mut().remove(act) => false,
             LOST_FOR_GOOD => return Box::pin(self.act("power off")).await,
@@ -338,6 +338,7 @@ impl Play<'_> {
                 }
                 let has_effect = match act {
                     _ if is_partial => sites.break_part(act, run.is_none()).await,
+                    _ if is_other_work(act) => sites.do_other_work(act, run.is_none_or(RunKind::is_isolated)).await,
                     _ if CURES.contains(&act) => sites.cure(act),
                     _ => sites.act(act, run).await?,
                 };
@@ -356,7 +357,8 @@ impl Play<'_> {
                 if has_effect && act == "publish the clone by hand" {
                     self.judge.borrow_mut().published_by_hand();
                 }
-                if has_effect {
+                // A Job is no excuse for an outage.
+                if has_effect && ![JOB_HAS_RUN, JOB_STARTS, JOB_ENDS].contains(&act) {
                     self.judge.borrow_mut().disturbed_at = now();
                 }
                 has_effect
@@ -364,10 +366,7 @@ impl Play<'_> {
         };
         say(&format!("=== {act}{}", if has_effect { "" } else { " (no effect)" }));
         if has_effect {
-            sites
-                .faults
-                .borrow_mut()
-                .extend(LASTING_FAULTS.iter().filter(|(fault, _)| *fault == act).map(|(_, end)| end));
+            sites.faults.borrow_mut().extend(lasting_faults().filter(|(fault, _)| *fault == act).map(|(_, end)| end));
             self.count(act);
         }
         Ok(())

@@ -2,6 +2,7 @@
 
 mod maintenance;
 mod neighbour;
+mod other_work;
 mod partial;
 mod route;
 mod witness;
@@ -26,6 +27,8 @@ use understudy_fakes::{ceph, kube, lb};
 pub(super) use self::maintenance::SECRET;
 pub use self::neighbour::NEIGHBOUR;
 use self::neighbour::Neighbour;
+use self::other_work::OtherWork;
+pub(super) use self::other_work::is_of_job;
 use self::witness::Witness;
 use super::history::History;
 use super::machine::simulated;
@@ -52,6 +55,7 @@ pub struct Sites {
     second_target: Option<lb::LoadBalancer>,
     witness: Option<Witness>,
     pub neighbour: Option<Neighbour>,
+    other_work: OtherWork,
     /// Where Nexus was last scaled to 0 while it served users.
     scaled: Cell<Side>,
     /// The claim at gz, while it is deleted.
@@ -100,6 +104,7 @@ impl Sites {
             second_target: if has("two-targets") { Some(route::start_target(world, addresses).await?) } else { None },
             neighbour: Neighbour::up(&testbed).await?,
             witness: if has("auto") { Some(Witness::up(&testbed).await?) } else { None },
+            other_work: OtherWork::default(),
             renewals,
             testbed,
             git: resource.into(),
@@ -354,7 +359,9 @@ impl Sites {
         let claim = a.kube.object("PersistentVolumeClaim", &plan.namespace, &plan.claim()).map(as_written);
         self.claim.replace(claim.or(self.claim.take()));
         self.delete_nexus(Side::A);
-        while a.kube.objects().iter().any(|object| is_of_pair(object, "Pod")) {
+        // Any pod keeps the claim from being deleted.
+        self.delete_jobs(|job| job.side == Side::A);
+        while a.kube.objects().iter().any(|object| is_of_pair(object, "Pod") || is_of_job(object)) {
             sleep(Duration::from_secs(1)).await;
             // A run may have created it again.
             self.delete_nexus(Side::A);
@@ -432,9 +439,11 @@ impl Sites {
     }
 }
 
-/// Whether `object` is of this kind, and not the neighbour's.
+/// Whether `object` is of this kind, and belongs neither to the second pair nor to a Job.
 fn is_of_pair(object: &Value, kind: &str) -> bool {
-    object["kind"] == kind && !object["metadata"]["name"].as_str().is_some_and(|name| name.contains(NEIGHBOUR))
+    object["kind"] == kind
+        && !is_of_job(object)
+        && !object["metadata"]["name"].as_str().is_some_and(|name| name.contains(NEIGHBOUR))
 }
 
 /// Gives the probes and the self-check in the settings of a rehearsal the timers of production.

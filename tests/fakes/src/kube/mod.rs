@@ -25,7 +25,7 @@ mod watching;
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, Weak};
 use std::time::Duration;
 
 use serde_json::{Value, json};
@@ -114,6 +114,7 @@ pub(super) struct Server {
     nexus: Mutex<Option<Arc<Nexus>>>,
     /// Each Nexus by the name of its resource, with which the names of its pods begin.
     instances: OnceLock<BTreeMap<String, Arc<Nexus>>>,
+    operator: OnceLock<Weak<operator::NexusOperator>>,
 }
 
 impl Server {
@@ -170,6 +171,7 @@ impl Kube {
             booted: Mutex::new(Instant::now()),
             nexus: Mutex::default(),
             instances: OnceLock::new(),
+            operator: OnceLock::new(),
         });
         let port = Port::open(ip, handler(&authority, server.clone())).await?;
         let stop = CancellationToken::new();
@@ -191,6 +193,14 @@ impl Kube {
         let server = Arc::downgrade(&self.server);
         nexus.isolate_by(move || server.upgrade().is_some_and(|server| server.denies_ingress()));
         *self.server.nexus.lock().expect("no panic while held") = Some(nexus);
+    }
+
+    /// The controllers and the kubelet of this cluster.
+    ///
+    /// # Panics
+    /// If they do not run.
+    pub fn operator(&self) -> Arc<operator::NexusOperator> {
+        self.server.operator.get().and_then(Weak::upgrade).expect("the operator runs")
     }
 
     /// Serves one more type of object, as its CRD would.

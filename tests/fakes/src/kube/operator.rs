@@ -5,6 +5,9 @@
 //! names, if that image can be mounted. What is deleted while the custom resource exists comes back;
 //! when the custom resource goes, everything goes. Start at [`NexusOperator::run`].
 
+mod jobs;
+mod nodes;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
@@ -51,6 +54,13 @@ struct Process {
 struct State {
     /// By the pod's namespace and name.
     processes: BTreeMap<Key, Process>,
+    /// The image that each running pod of a Job has mounted.
+    jobs: BTreeMap<Key, String>,
+    /// The names of the Jobs that have done their work.
+    finished_jobs: BTreeSet<String>,
+    /// The node for new pods after a drain, and from when it can mount volumes.
+    node: Option<String>,
+    mounts_from: Option<Instant>,
     /// Instances whose process does not come up again.
     held_down: BTreeSet<String>,
     /// The version for a custom resource that names none, after an upgrade of the operator.
@@ -77,6 +87,7 @@ impl NexusOperator {
 
     /// Reconciles in an endless loop.
     pub async fn run(self: Arc<Self>) {
+        self.server.operator.get_or_init(|| Arc::downgrade(&self));
         let mut changes = self.server.lock().changes();
         loop {
             self.server.until_working().await;
@@ -103,7 +114,9 @@ impl NexusOperator {
 
     /// The node died: its processes are gone, the objects are not.
     pub fn forget_processes(&self) {
-        self.lock().processes.clear();
+        let mut state = self.lock();
+        state.processes.clear();
+        state.jobs.clear();
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
@@ -118,6 +131,7 @@ impl NexusOperator {
             self.deployments(store);
             provisioner::turn(&self.server, store, &self.ceph, self.side);
         }
+        self.run_jobs();
         self.end_processes().await;
         self.start_processes().await;
         self.report().await;
@@ -260,7 +274,7 @@ impl NexusOperator {
                 }],
             },
             "spec": {
-                "nodeName": format!("node-{}", self.side),
+                "nodeName": self.node(),
                 "containers": set["spec"]["template"]["spec"]["containers"],
                 "volumes": [{ "name": "nexus-data", "persistentVolumeClaim": { "claimName": claim } }],
             },
@@ -334,7 +348,10 @@ impl NexusOperator {
         }
         let idle: Vec<Key> = {
             let state = self.lock();
-            pods.keys().filter(|key| going(key) && !state.processes.contains_key(key)).cloned().collect()
+            pods.keys()
+                .filter(|key| going(key) && !state.processes.contains_key(key) && !state.jobs.contains_key(key))
+                .cloned()
+                .collect()
         };
         for key in idle {
             self.detach(&key);
@@ -370,8 +387,7 @@ impl NexusOperator {
             return self.set_phase(key, Phase::Unmounting);
         }
         self.lock().processes.remove(key);
-        self.ceph.unmount(self.side, image);
-        self.detach(key);
+        self.release(key, image);
     }
 
     fn detach(&self, key: &Key) {
@@ -397,7 +413,10 @@ impl NexusOperator {
             let pods = self.objects(&store, "Pod");
             pods.into_iter().filter(|(_, pod)| pod["metadata"]["deletionTimestamp"].is_null()).collect()
         };
-        for (key, pod) in wanted {
+        if self.lock().mounts_from.is_some_and(|from| Instant::now() < from) {
+            return;
+        }
+        for (key, pod) in wanted.into_iter().filter(|(_, pod)| !is_left_alone(pod)) {
             if !pod["spec"]["containers"][0]["command"].is_null() {
                 self.run_to_its_end(&key, &pod);
                 continue;
@@ -444,7 +463,7 @@ impl NexusOperator {
     fn start(self: &Arc<Self>, key: Key, pod: &Value, instance: String, nexus: Arc<Nexus>) {
         let Some((volume, image)) = self.volume_of(&key, pod) else { return };
         self.attach(&key, &volume);
-        let mounted = match self.ceph.mount(self.side, &image) {
+        let mounted = match self.mounted_by_job(&image).map_or_else(|| self.ceph.mount(self.side, &image), Ok) {
             Ok(mounted) => mounted,
             Err(error) => return self.failed_mount(&key, &error.to_string()),
         };
@@ -483,7 +502,9 @@ impl NexusOperator {
                 // The next turn tries again.
                 Err(_) => {
                     operator.lock().processes.remove(&key);
-                    operator.ceph.unmount(operator.side, &image);
+                    if operator.mounted_by_job(&image).is_none() {
+                        operator.ceph.unmount(operator.side, &image);
+                    }
                 }
             }
         });
@@ -520,11 +541,12 @@ impl NexusOperator {
     }
 
     fn attach(&self, pod: &Key, volume: &str) {
-        let name = format!("csi-{volume}-node-{}", self.side);
+        let node = self.node();
+        let name = format!("csi-{volume}-{node}");
         let body = json!({
             "metadata": { "annotations": { "standin/pod": pod.name } },
             "spec": {
-                "attacher": "rook-ceph.rbd.csi.ceph.com", "nodeName": format!("node-{}", self.side),
+                "attacher": "rook-ceph.rbd.csi.ceph.com", "nodeName": node,
                 "source": { "persistentVolumeName": volume },
             },
         });
@@ -538,20 +560,22 @@ impl NexusOperator {
     /// A kubelet lists each volume in the status of its node until it has unmapped it.
     fn report_volumes(&self, store: &mut Store) {
         let attachments = self.objects(store, "VolumeAttachment");
-        let is_attached = |volume: &Key| {
-            attachments.iter().any(|(_, one)| one["spec"]["source"]["persistentVolumeName"] == volume.name.as_str())
+        let is_attached = |volume: &Key, node: &Key| {
+            let mut specs = attachments.iter().map(|(_, one)| &one["spec"]);
+            specs.any(|spec| spec["source"]["persistentVolumeName"] == volume.name && spec["nodeName"] == node.name)
         };
         let name = |csi: &Value| {
             Some(format!("kubernetes.io/csi/{}^{}", csi["driver"].as_str()?, csi["volumeHandle"].as_str()?))
         };
         let volumes = self.objects(store, "PersistentVolume");
-        let in_use: Vec<String> = volumes
-            .iter()
-            .filter(|(key, _)| is_attached(key))
-            .filter_map(|(_, volume)| name(&volume["spec"]["csi"]))
-            .collect();
-        let status = json!({ "status": { "volumesInUse": in_use } });
-        self.write(store, "Node", "", &format!("node-{}", self.side), Some("status"), &status);
+        for (node, _) in self.objects(store, "Node") {
+            let in_use: Vec<String> = volumes
+                .iter()
+                .filter(|(key, _)| is_attached(key, &node))
+                .filter_map(|(_, volume)| name(&volume["spec"]["csi"]))
+                .collect();
+            self.write(store, "Node", "", &node.name, Some("status"), &json!({ "status": { "volumesInUse": in_use } }));
+        }
     }
 
     fn failed_mount(&self, pod: &Key, why: &str) {
@@ -607,7 +631,7 @@ impl NexusOperator {
     }
 
     fn pod_status(&self, store: &mut Store, key: &Key, pod: &Value, ready: bool, is_starting: bool) {
-        if !pod["spec"]["containers"][0]["command"].is_null() {
+        if !pod["spec"]["containers"][0]["command"].is_null() || is_left_alone(pod) {
             return;
         }
         let word = if ready { "True" } else { "False" };
@@ -647,6 +671,11 @@ impl NexusOperator {
         let status = json!({ "status": { "conditions": conditions } });
         self.write(store, "Nexus", &key.namespace, &key.name, Some("status"), &status);
     }
+}
+
+/// Whether `pod` was evicted or belongs to a Job, so that it runs no Nexus and is not our init pod.
+fn is_left_alone(pod: &Value) -> bool {
+    pod["status"]["reason"] == "Evicted" || jobs::is_of_job(pod)
 }
 
 /// With this limit a real Nexus is killed during its start.

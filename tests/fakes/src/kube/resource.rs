@@ -89,6 +89,7 @@ impl Default for Registry {
             ("apps", "v1", "deployments", "Deployment", "nsgc"),
             ("apps", "v1", "replicasets", "ReplicaSet", "nsgc"),
             ("apps", "v1", "statefulsets", "StatefulSet", "nsgc"),
+            ("batch", "v1", "jobs", "Job", "ns"),
             ("coordination.k8s.io", "v1", "leases", "Lease", "n"),
             ("discovery.k8s.io", "v1", "endpointslices", "EndpointSlice", "n"),
             ("networking.k8s.io", "v1", "networkpolicies", "NetworkPolicy", "n"),
