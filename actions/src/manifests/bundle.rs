@@ -146,10 +146,10 @@ impl Bundle {
         PvcPods::sort(all, self.claim_names(), self.resource.as_ref())
     }
 
-    /// The pods of Nexus among `all`.
+    /// The pods of Nexus among `all`, and our init pod.
     pub(crate) fn pods<'p>(&self, all: &'p [Pod]) -> impl Iterator<Item = &'p Pod> {
         let sorted = self.sort_pods(all.to_vec());
-        all.iter().filter(move |pod| sorted.nexus.contains(pod))
+        all.iter().filter(move |pod| sorted.nexus.contains(pod) || sorted.own_helpers().any(|own| own == *pod))
     }
 
     /// The bundle of a pair, read, checked and cleaned.

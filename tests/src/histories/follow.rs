@@ -108,8 +108,7 @@ impl Play<'_> {
             Act::RepairNode => sites.end_hang(),
             Act::PromoteImage { .. } => has_lost_state && sites.promote_at_gz().await,
             Act::RenewAccount { site } => {
-                sites.world().site(side(site)).nexus.restore_daemon_objects();
-                sites.set_password(side(site));
+                sites.renew_account(side(site));
                 self.enter("understudy reload", pair, host).await
             }
             Act::CorrectPassword => self.enter("understudy reload", pair, host).await,
@@ -145,6 +144,11 @@ impl Play<'_> {
         if self.sites.delete_jobs(|job| shown.contains(&format!("delete job {}`", job.name))) {
             self.count_by_hand("delete_job");
         }
+        // A missing task is no risk for a failover, so only its alert has the remedy.
+        if pair.alerts.iter().any(|alert| alert.problem() == Problem::GrowingCanaries) {
+            self.sites.renew_account(self.sites.routed());
+            self.count_by_hand("renew_account");
+        }
     }
 
     fn count_by_hand(&self, name: &str) {
@@ -162,7 +166,9 @@ impl Play<'_> {
             let protection = &pair.protection;
             say(&format!("status: {}", serde_json::json!(protection)));
             let is_served = is_idle(&pair) && self.sites.is_served().await;
-            if is_served || pair.alerts.iter().any(|alert| alert.problem() == Problem::StuckRun) {
+            if is_served && !self.sites.lacks_daemon_user()
+                || pair.alerts.iter().any(|alert| alert.problem() == Problem::StuckRun)
+            {
                 // The runbook asks for that after a doubt about the login, and so does a step that it stops.
                 self.sites.set_password(self.sites.routed());
             }
@@ -171,6 +177,7 @@ impl Play<'_> {
             let is_peer_done =
                 is_served && !self.sites.lacks("power on") && self.follow_next_at_gz(is_peer_asked).await?;
             let is_done = match protection.state {
+                _ if self.sites.lacks_daemon_objects() => false,
                 // The loss of a copy that stands still reaches its limit only later.
                 ProtectionState::Protected => !self.sites.is_demoted(self.sites.routed()),
                 ProtectionState::Down | ProtectionState::TwoWriters => false,

@@ -91,14 +91,24 @@ pub const JOB_ENDS: &str = "the backup Job ends";
 /// A fault that lasts, and what ends it.
 pub const BACKUP_MODE: (&str, &str) = ("a backup sets the read-only mode", "the backup ends the read-only mode");
 
+/// An administrator removes what `init` has made in Nexus. It is missing until the daemon asks the operator to restore it.
+pub const REMOVALS: [&str; 3] = [
+    "an administrator removes the canary repository",
+    "an administrator removes the daemon's user",
+    "an administrator removes the compaction task",
+];
+
 /// What other people do at the site that serves.
-pub const OTHER_WORK: [&str; 6] = [
+pub const OTHER_WORK: [&str; 9] = [
     JOB_HAS_RUN,
     JOB_STARTS,
     "Nexus has restarted before",
     "an evicted pod is left",
     "the node is drained",
     BACKUP_MODE.0,
+    REMOVALS[0],
+    REMOVALS[1],
+    REMOVALS[2],
 ];
 
 /// Whether `act` begins or ends some of [`OTHER_WORK`].

@@ -17,7 +17,7 @@ use understudy_core::{Act, Next, OperatorCommand, PairView, Phase, ProtectionSta
 use understudy_fakes::side::Side;
 
 use super::history::{
-    ACCIDENTS, CURES, History, JOB_ENDS, JOB_HAS_RUN, JOB_STARTS, LOST_FOR_GOOD, NEED_FILES, PARTIAL_FAULTS,
+    ACCIDENTS, CURES, History, JOB_ENDS, JOB_HAS_RUN, JOB_STARTS, LOST_FOR_GOOD, NEED_FILES, PARTIAL_FAULTS, REMOVALS,
     SET_POLICY, START_PEER, TIME_PASSES, When, is_other_work, lasting_faults,
 };
 use super::judge::{CLOCK_ERROR, Judge, NOTICED_WITHIN, check_journal};
@@ -342,7 +342,7 @@ impl Play<'_> {
                     _ if CURES.contains(&act) => sites.cure(act),
                     _ => sites.act(act, run).await?,
                 };
-                if has_effect && (is_partial || act == "upgrade the operator") {
+                if has_effect && (is_partial || REMOVALS.contains(&act) || act == "upgrade the operator") {
                     self.operator_comes_at.set(now() + OPERATOR_COMES);
                 }
                 if has_effect && act == "renew the Secret" {
@@ -351,7 +351,7 @@ impl Play<'_> {
                 let takes_points =
                     ACCIDENTS.contains(&act) || act.starts_with("pool at") || act.contains("empty Nexus");
                 self.judge.borrow_mut().retention.may_lack_points |= has_effect && takes_points;
-                if has_effect && act == "new password" {
+                if has_effect && (act == "new password" || act == REMOVALS[1]) {
                     self.judge.borrow_mut().changed_password();
                 }
                 if has_effect && act == "publish the clone by hand" {

@@ -1,4 +1,5 @@
-//! What other people do at the site that serves: they run Jobs on the volume, drain nodes and make backups.
+//! What other people do at the site that serves: they run Jobs on the volume, drain nodes, make backups, and remove what they
+//! do not know.
 //!
 //! Start reading at [`Sites::do_other_work`].
 
@@ -8,12 +9,14 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use understudy_fakes::side::Side;
 
-use super::super::history::{BACKUP_MODE, JOB_ENDS, JOB_HAS_RUN, JOB_STARTS};
+use super::super::history::{BACKUP_MODE, JOB_ENDS, JOB_HAS_RUN, JOB_STARTS, REMOVALS};
 use super::super::machine::now;
 use super::{Sites, is_of_pair};
 
 /// How the name of each Job begins.
 const JOB: &str = "backup-";
+
+const CANARIES: &str = "dr-canary";
 
 /// Its tag looks like a version of Nexus.
 const JOB_IMAGE: &str = "alpine:3.20";
@@ -81,9 +84,33 @@ impl Sites {
             {
                 return site.nexus.end_read_only_mode();
             }
+            _ if act == REMOVALS[0] && serves => site.nexus.remove_canary_repository(),
+            _ if act == REMOVALS[1] && serves => site.nexus.remove_daemon_user(),
+            _ if act == REMOVALS[2] && serves => site.nexus.remove_compaction_task(),
             _ => return false,
         }
         true
+    }
+
+    /// Whether the Nexus of users lacks the daemon's user, because it was removed.
+    pub fn lacks_daemon_user(&self) -> bool {
+        self.world().site(self.routed()).nexus.volume().read(|content| {
+            content.daemon_objects.removed_password.is_some() && content.admin_password != *self.password.borrow()
+        })
+    }
+
+    /// Whether it lacks the daemon's user, repository or task.
+    pub fn lacks_daemon_objects(&self) -> bool {
+        let volume = self.world().site(self.routed()).nexus.volume();
+        let has_both =
+            volume.read(|content| content.daemon_objects.has_task && content.repositories.contains_key(CANARIES));
+        !self.is_switch && (!has_both || self.lacks_daemon_user())
+    }
+
+    /// Has the effect of `understudy init --renew`.
+    pub fn renew_account(&self, side: Side) {
+        self.world().site(side).nexus.restore_daemon_objects();
+        self.set_password(side);
     }
 
     /// The Jobs that their owners have not deleted, each with its pod if that exists.
