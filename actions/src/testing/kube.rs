@@ -238,6 +238,13 @@ pub fn bundle() -> (tempfile::TempDir, String) {
     (directory, settings)
 }
 
+/// The metadata of the pod `nexus-0`, which the operator has made for the Nexus of [`manifest`].
+pub fn nexus_pod_metadata() -> Value {
+    let owner =
+        json!({ "apiVersion": "apps/v1", "kind": "StatefulSet", "name": "nexus", "uid": "u", "controller": true });
+    json!({ "name": "nexus-0", "uid": "u-pod", "labels": { "app.kubernetes.io/instance": "nexus-ddrs" }, "ownerReferences": [owner] })
+}
+
 /// The manifest of the Nexus that the pair deploys, below `directory`.
 pub fn manifest(directory: &std::path::Path) -> std::path::PathBuf {
     let path = directory.join("nexus.yaml");

@@ -492,6 +492,42 @@ impl Sites {
 }
 
 #[test]
+fn a_resource_adopts_the_version_that_was_tried_and_keeps_its_registry() {
+    let custom = |image: &str, site: &str| json!({ "apiVersion": "example.org/v1", "kind": "Nexus", "spec": { "image": image, "site": site } });
+    let built_in = |image: &str, site: &str| {
+        let pod = json!({ "containers": [{ "image": image }], "hostname": site });
+        json!({ "apiVersion": "apps/v1", "kind": "Deployment", "spec": { "template": { "spec": pod } } })
+    };
+    for resource in [custom as fn(&str, &str) -> Value, built_in] {
+        let (mut own, tried) = (resource("gz.example/nexus3:3.81.1", "gz"), resource("sh.example/nexus3:3.76.0", "sh"));
+
+        assert!(version::adopt(&pair(""), &mut own, &version::only(&tried)));
+
+        assert_eq!(own, resource("gz.example/nexus3:3.76.0", "gz"));
+    }
+}
+
+#[tokio::test]
+async fn the_trial_and_the_real_start_of_a_restore_use_the_version_that_was_chosen_once() {
+    let sites = Sites::new(false, "");
+    let saved = sites.with_images("sh.example/nexus3:3.76.0", "gz.example/nexus3:3.81.1").await;
+    let mut chosen = saved.clone();
+    *chosen.pointer_mut(IMAGE).unwrap() = json!("gz.example/nexus3:3.79.0");
+    let mut ctx = sites.ctx.clone();
+    let input = Arc::make_mut(&mut ctx.input);
+    (input.kind, input.step, input.images) = (RunKind::Restore, Step::Start, vec!["rbd/data".into()]);
+    input.notes.insert("start/tried-version".into(), version::only(&chosen).to_string());
+    input.notes.extend([understudy_core::note::SNAPSHOT.entry(Step::Clone, &"understudy-point-5".into())]);
+    let mut trial = deploy::load(&ctx, None).unwrap().object;
+
+    super::choice::for_trial(&ctx, &mut trial).await.unwrap();
+    let real = super::choice::for_restore(&ctx, &super::choice::Recorded::default()).unwrap();
+
+    assert_eq!(trial.pointer(IMAGE).unwrap(), "gz.example/sonatype/nexus3:3.79.0");
+    assert_eq!((real.resource.pointer(IMAGE), real.changes_version), (chosen.pointer(IMAGE), true));
+}
+
+#[test]
 fn only_the_fields_that_name_the_release_of_the_data_are_set() {
     let with = |tag: &str, digest: &str, shell: &str| {
         let images = json!({ "nexus": { "tag": tag, "digest": digest }, "shell": { "tag": shell } });

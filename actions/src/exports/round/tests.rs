@@ -167,7 +167,7 @@ async fn an_upgrade_of_the_pod_is_exported_before_the_next_recovery_point() {
             json!({ "name": "nexus", "image": image, "volumeMounts": [{ "name": "v", "mountPath": "/data" }] });
         let volume = json!({ "name": "v", "persistentVolumeClaim": { "claimName": "data" } });
         let spec = json!({ "containers": [{ "name": "log", "image": "busybox" }, container], "volumes": [volume] });
-        let pod = json!({ "metadata": { "name": "nexus-ddrs-0" }, "spec": spec });
+        let pod = json!({ "metadata": crate::testing::kube::nexus_pod_metadata(), "spec": spec });
         sites.active.put(&format!("{NAMESPACE}/pods/nexus-ddrs-0"), pod);
 
         assert_eq!(follow_pod(&sites.ctx).await, has_followed, "{image}");

@@ -513,11 +513,10 @@ async fn hooks(fence: &str) -> (FenceOutcome, u32) {
 }
 
 fn pod() -> Value {
+    let mut metadata = crate::testing::kube::nexus_pod_metadata();
+    metadata["namespace"] = json!("nexus-dr");
     json!({
-        "metadata": {
-            "name": "nexus-0", "namespace": "nexus-dr", "uid": "u-pod", "labels": { "app.kubernetes.io/instance": "nexus-ddrs" },
-            "ownerReferences": [{ "apiVersion": "apps/v1", "kind": "StatefulSet", "name": "nexus", "uid": "u", "controller": true }],
-        },
+        "metadata": metadata,
         "spec": {
             "nodeName": "a-1", "containers": [],
             "volumes": [{ "name": "data", "persistentVolumeClaim": { "claimName": "data" } }]
