@@ -54,7 +54,7 @@ pub(crate) async fn delete_claim(
     loop {
         let mut all = pods::list(client, &bundle.namespace).await?;
         all.retain(|pod| pods::mounts(pod, &claim.name));
-        let Some(name) = all.first().map(|pod| pods::name(pod).to_owned()) else { break };
+        let Some(first) = all.first().cloned() else { break };
         let sorted = bundle.sort_pods(all);
         if let Some(why) = held_by_others(ctx.standby_site(), &sorted) {
             return Err(StepError::transient(why));
@@ -69,7 +69,7 @@ pub(crate) async fn delete_claim(
             pods::kill(ctx, client, &bundle.namespace, pod).await?;
         }
         if !poller.next().await {
-            return Err(StepError::transient(format!("pod {name} still has {at}")));
+            return Err(StepError::transient(format!("pod {} still has {at}", pods::name(&first))));
         }
     }
     settle_volume(ctx, &found, is_empty).await?;
