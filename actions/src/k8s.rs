@@ -12,7 +12,6 @@ pub(crate) mod pod_fault;
 pub(crate) mod pod_shell;
 pub(crate) mod pod_template;
 pub(crate) mod pods;
-pub(crate) mod pvc_pods;
 pub(crate) mod quantity;
 pub(crate) mod replication;
 pub(crate) mod space;

@@ -10,6 +10,7 @@ pub mod manifest;
 pub(crate) mod network_policy;
 pub(crate) mod nexus_resource;
 pub(crate) mod placeholder;
+pub(crate) mod pvc_pods;
 pub mod references;
 pub mod related;
 pub(crate) mod sealed;

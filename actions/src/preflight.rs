@@ -48,8 +48,8 @@ use understudy_core::Purpose;
 use crate::ReadContext;
 use crate::context::check::at_standby;
 use crate::exports::dry_run;
+use crate::k8s::lease;
 use crate::k8s::object::Object;
-use crate::k8s::{lease, pods};
 use crate::steps::storage::{self, volume_replication};
 
 /// A group of checks that takes longer is skipped.
@@ -125,8 +125,8 @@ async fn one_cluster(ctx: &ReadContext) -> Option<CheckResult> {
     let bundle = ctx.bundle().ok()?;
     let identity = async |client: &kube::Client| {
         let cluster = Object::core(client, "", "Namespace", "kube-system").get().await.ok()??.metadata.uid?;
-        let all = pods::list(client, &bundle.namespace).await.ok()?;
-        Some((cluster, bundle.pods(&all).next()?.metadata.uid.clone()?))
+        let pods = bundle.read_pods(client).await.ok()?;
+        Some((cluster, pods.nexus.first()?.metadata.uid.clone()?))
     };
     let (here, there) = (ctx.standby_site(), ctx.active_site());
     let why = format!("{there} and {here} are the same Kubernetes cluster: correct the kubeconfig of one of them");
@@ -153,6 +153,7 @@ async fn images(ctx: &ReadContext) -> Vec<CheckResult> {
             Err(fault) => CheckResult::error(fault),
         };
         results.push(found.named("csi-addons"));
+        results.extend(storage::check_replication_handles(ctx).await);
         if settings.rbd.is_none() {
             results.push(storage::last_sync::check(ctx, settings).await);
         }

@@ -22,8 +22,8 @@ use understudy_core::{
 use crate::exports::is_before_upgrade;
 use crate::k8s::pod_shell::Shell;
 use crate::k8s::pod_template::PodTemplate;
-use crate::k8s::pvc_pods::PvcPods;
 use crate::manifests::bundle::Bundle;
+use crate::manifests::pvc_pods::PvcPods;
 use crate::nexus::second_instance;
 use crate::rbd::mirror::{Mirror, Room};
 use crate::rbd::{beside_writer, change_with_lock, claims, held, history, marks, snapshots};

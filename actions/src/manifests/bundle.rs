@@ -12,12 +12,12 @@ use serde_json::{Value, json};
 use understudy_config::{Pair, Rbd, Restore, Storage};
 
 use crate::k8s::pods;
-use crate::k8s::pvc_pods::PvcPods;
 use crate::manifests::ceph_csi::{handle_of_image, image_of};
 use crate::manifests::clean::{check_texts, clean, volume_for_standby};
 use crate::manifests::helm;
 use crate::manifests::manifest::{Fault, Manifest, read_sealed};
 use crate::manifests::nexus_resource::NexusResource;
+use crate::manifests::pvc_pods::PvcPods;
 use crate::{ReadContext, StepError};
 
 /// With more files it is most likely the wrong directory.
@@ -144,12 +144,6 @@ impl Bundle {
     /// The same from `all` pods of the namespace.
     pub(crate) fn sort_pods(&self, all: impl IntoIterator<Item = Pod>) -> PvcPods {
         PvcPods::sort(all, self.claim_names(), self.resource.as_ref())
-    }
-
-    /// The pods of Nexus among `all`, and our init pod.
-    pub(crate) fn pods<'p>(&self, all: &'p [Pod]) -> impl Iterator<Item = &'p Pod> {
-        let sorted = self.sort_pods(all.to_vec());
-        all.iter().filter(move |pod| sorted.nexus.contains(pod) || sorted.own_helpers().any(|own| own == *pod))
     }
 
     /// The bundle of a pair, read, checked and cleaned.

@@ -14,8 +14,6 @@ use understudy_clients::clock;
 use understudy_clients::nexus::canaries::{BLOB_STORE, is_own_path};
 
 use crate::Site;
-use crate::k8s::pod_shell::Shell;
-use crate::k8s::pods;
 
 /// For one call. None reads more than the directories of the blob store, or the files of [`DIRECTORIES_AT_ONCE`].
 const WITHIN: Duration = Duration::from_secs(600);
@@ -164,8 +162,8 @@ impl<'a> BlobStore<'a> {
         let bundle = self.site.ctx.bundle().map_err(|error| error.to_string())?;
         let client = self.site.kube().map_err(|error| error.to_string())?;
         // The pod may be replaced between two calls.
-        let all = pods::list(client, &bundle.namespace).await.map_err(|error| error.to_string())?;
-        let shell = Shell::of(&all, bundle.claim_names()).ok_or("no pod of Nexus runs here")?;
+        let pods = bundle.read_pods(client).await.map_err(|error| error.to_string())?;
+        let shell = pods.shell().ok_or("no pod of Nexus runs here")?;
         // `find` counts back from its own start, which may be at the end of this call.
         let minutes =
             clock::timestamp().duration_since(self.since).as_mins().unsigned_abs() + WITHIN.as_secs() / 60 + 2;

@@ -12,8 +12,8 @@ use understudy_core::CanarySpace;
 
 use super::blobs::{DIRECTORIES, END, MAX_MINUTES, is_in_own_store};
 use crate::Site;
-use crate::k8s::pod_shell::Shell;
 use crate::k8s::pods;
+use crate::manifests::pvc_pods::PvcPods;
 
 /// For one call in the pod.
 const WITHIN: Duration = Duration::from_secs(600);
@@ -160,7 +160,8 @@ impl Volume {
 
     pub(super) async fn run(&self, script: &str, arguments: &[&str]) -> Result<String, String> {
         let all = pods::list(&self.client, &self.namespace).await.map_err(|error| error.to_string())?;
-        let shell = Shell::of(&all, self.claims.iter().map(String::as_str)).ok_or("no pod of Nexus runs here")?;
+        let pods = PvcPods::sort(all, self.claims.iter().map(String::as_str), None);
+        let shell = pods.shell().ok_or("no pod of Nexus runs here")?;
         let output = timeout(WITHIN, shell.run(&self.client, script, arguments)).await;
         let output = output.map_err(|_late| format!("no answer within {WITHIN:?}"))??;
         String::from_utf8(output).map_err(|error| error.to_string())

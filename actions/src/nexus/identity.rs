@@ -55,14 +55,17 @@ impl Known {
         settings: &Nexus,
         sample: &[&str],
     ) -> Result<Identity, NexusError> {
-        match has_any(api, sample).await? {
-            Some(true) => return Ok(Identity::Same),
-            // An administrator may have removed our repository together with our user.
-            None if !sample.is_empty() => return Ok(Identity::Hidden),
-            Some(false) | None => {}
+        let has_sample = has_any(api, sample).await?;
+        if has_sample == Some(true) {
+            return Ok(Identity::Same);
         }
         let canaries = &settings.canary_repository;
+        // A closed database hides the sample too, and fails here.
         let listed = unless_refused(api.repositories().await)?;
+        // An administrator may have removed our repository together with our user.
+        if has_sample.is_none() && !sample.is_empty() {
+            return Ok(Identity::Hidden);
+        }
         // The list leaves out what is hidden. A file of a hidden repository gets 401, and one of a missing repository 404.
         let is_gone = self.repositories.contains(canaries)
             && listed.is_some_and(|all| all.iter().all(|one| one.name != *canaries))

@@ -20,8 +20,8 @@ use tokio::time::timeout;
 use understudy_core::{LoggedFault, OLDER_NEXUS};
 
 use crate::k8s::call::shortened;
-use crate::k8s::pvc_pods::PvcPods;
 use crate::k8s::{nexus_container, pods};
+use crate::manifests::pvc_pods::PvcPods;
 use crate::{Site, StepError};
 
 /// The message is followed by a stack trace and the shutdown of Nexus, of about 300 lines.

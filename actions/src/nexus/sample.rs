@@ -3,7 +3,6 @@
 //! The kernel verifies each directory and inode when it is read. Each sampled blob is downloaded from Nexus, and compared with the SHA-1
 //! that was stored at its upload. Start reading at [`App::read_sample`].
 
-use std::iter::once;
 use std::time::Duration;
 
 use futures::{StreamExt, stream};
@@ -13,8 +12,6 @@ use understudy_clients::nexus::{NexusApi, NexusError};
 
 use super::blobs::{self, Blob};
 use crate::k8s::call::shortened;
-use crate::k8s::pod_shell::Shell;
-use crate::k8s::pods;
 use crate::manifests::bundle::Bundle;
 use crate::nexus::App;
 use crate::{Context, StepError};
@@ -115,13 +112,13 @@ impl App<'_> {
 
 async fn walk(ctx: &Context, bundle: &Bundle, within: Duration) -> Result<Walk, String> {
     let client = ctx.standby().map_err(|error| error.to_string())?;
-    let all = pods::list(client, &bundle.namespace).await.map_err(|error| error.to_string())?;
+    let pods = bundle.read_pods(client).await.map_err(|error| error.to_string())?;
     let count = bundle.claims.len().max(1);
     let within = within / u32::try_from(count).unwrap_or(u32::MAX);
     let argument = format!("{} {}", within.as_secs().max(1), MAX_SAMPLE / count);
     let mut sum = Walk { is_complete: true, ..Walk::default() };
     for claim in bundle.claim_names() {
-        let shell = Shell::of(&all, once(claim)).ok_or("no pod of Nexus runs on the clone")?;
+        let shell = pods.shell_on(claim).ok_or("no pod of Nexus runs on the clone")?;
         let output = timeout(within + GRACE, shell.run(client, WALK, &[&argument])).await;
         let output = output.map_err(|_late| format!("no answer within {:?}", within + GRACE))??;
         sum.add(Walk::read(&String::from_utf8_lossy(&output)).ok_or("its blob store is not as expected")?);

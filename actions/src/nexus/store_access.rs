@@ -3,7 +3,7 @@
 //! The canaries have a blob store of their own, so their uploads prove nothing about the permissions of the others. Start reading at
 //! [`unwritable`].
 
-use understudy_clients::nexus::is_store_at;
+use understudy_clients::nexus::stores::is_store_at;
 use understudy_clients::text::brief;
 
 use super::canary_files::Volume;

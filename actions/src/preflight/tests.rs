@@ -203,7 +203,7 @@ fn running_nexus(image: &str) -> serde_json::Value {
     let container =
         json!({ "name": "nexus", "image": image, "volumeMounts": [{ "name": "data", "mountPath": "/data" }] });
     let spec = json!({ "volumes": [volume], "containers": [container] });
-    json!({ "metadata": { "name": "nexus-0" }, "spec": spec, "status": { "phase": "Running" } })
+    json!({ "metadata": crate::testing::kube::nexus_pod_metadata(), "spec": spec, "status": { "phase": "Running" } })
 }
 
 fn node(name: &str, ready: &str, taints: serde_json::Value) -> serde_json::Value {

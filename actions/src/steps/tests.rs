@@ -50,7 +50,9 @@ async fn a_switchover_fails_before_its_stop_for_what_a_later_step_lacks() {
 
         let result = run(sites.ctx.clone()).await;
 
-        let StepResult::Failed { failure: Failure::Permanent, message } = result else { panic!("{cause}: {result:?}") };
+        let StepResult::Failed { failure, message } = result else { panic!("{cause}: {result:?}") };
+        // A quota may be free again at the next attempt.
+        assert_eq!(failure == Failure::Permanent, step != "deploy", "{message}");
         assert!(message.starts_with(&format!("the step {step} would fail")) && message.contains(cause), "{message}");
         assert!(sites.has_changed_nothing(), "{cause}");
     }

@@ -282,6 +282,18 @@ mod tests {
     }
 
     #[test]
+    fn a_record_that_release_0_4_has_written_is_read() {
+        let text = include_str!("../../../agent/tests/format-1/versions.json");
+
+        let record: Record = serde_json::from_str(text).unwrap();
+
+        assert_eq!(
+            [1_798_967_700_876, 1_798_967_700_877].map(|time_ms| release_at(&record, time_ms)),
+            ["3.71.0", "3.72.0"]
+        );
+    }
+
+    #[test]
     fn each_point_keeps_its_version_through_an_upgrade_a_failed_downgrade_and_a_restore() {
         let mut record = Record::default();
 

@@ -135,7 +135,8 @@ impl Wait<'_> {
             let unread = |why| Reading { state: State::NotYet(why), pods: Vec::new(), versions: Default::default() };
             let Reading { state, pods, versions } =
                 read_until(self.ctx, deadline, self.read()).await?.unwrap_or_else(unread);
-            let nexus = self.bundle.and_then(|bundle| bundle.pods(&pods).next());
+            let of_nexus = self.pods_of_nexus(&pods);
+            let nexus = of_nexus.first();
             if let Some(pod) = nexus.filter(|_| !matches!(state, State::Ready(_))) {
                 let allowed = startup.deadline(pod, within).unwrap_or(began + within);
                 if allowed > noted {
@@ -191,10 +192,16 @@ impl Wait<'_> {
         Ok(Reading { state, pods, versions })
     }
 
+    /// Empty without a bundle, which names the claims.
+    fn pods_of_nexus(&self, all: &[Pod]) -> Vec<Pod> {
+        self.bundle.map(|bundle| bundle.sort_pods(all.to_vec()).nexus).unwrap_or_default()
+    }
+
     fn state(&self, current: &Value, pods: &[Pod]) -> State {
         let WorkloadObjects { kind, name, .. } = self.resource;
         let claims = || self.bundle.iter().flat_map(|bundle| &bundle.claims).map(|pair| pair.claim.name.as_str());
-        let pod_of = |claim: &str| pods.iter().find(|pod| pods::is_active(pod) && pods::mounts(pod, claim));
+        let of_nexus = self.pods_of_nexus(pods);
+        let pod_of = |claim: &str| of_nexus.iter().find(|pod| pods::mounts(pod, claim));
         let is_probed = |claim| {
             pod_of(claim)
                 .and_then(|pod| pods::container_of(pod, claim))

@@ -11,10 +11,10 @@ use crate::k8s::call::get;
 use crate::k8s::node_fit::is_ready;
 use crate::k8s::object::Object;
 use crate::k8s::pods;
-use crate::k8s::pvc_pods::PvcPods;
 use crate::k8s::watch::Watched;
 use crate::manifests::bundle::Bundle;
 use crate::manifests::nexus_resource::NexusResource;
+use crate::manifests::pvc_pods::PvcPods;
 use crate::manifests::workload_objects::WorkloadObjects;
 use crate::workload::deploy;
 use crate::{Site, StepError};
@@ -149,11 +149,6 @@ impl Workload {
     /// The pods on the claims of the pair.
     pub(crate) async fn read_pods(&self) -> Result<PvcPods, StepError> {
         Ok(self.sort_pods(pods::list(&self.client, &self.resource.namespace).await?))
-    }
-
-    /// The pods of Nexus.
-    pub(crate) async fn mounting_pods(&self) -> Result<Vec<Pod>, StepError> {
-        Ok(self.read_pods().await?.nexus)
     }
 
     pub(super) fn sort_pods(&self, all: Vec<Pod>) -> PvcPods {

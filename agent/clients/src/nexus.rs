@@ -17,7 +17,7 @@ pub mod maven;
 mod outside;
 pub mod paths;
 mod refusal;
-mod stores;
+pub mod stores;
 pub mod tasks;
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -41,7 +41,6 @@ use crate::text::brief;
 
 pub use self::checks::{NamedChecks, SystemCheck};
 pub use self::refusal::{AT_LIMIT, NO_EULA, causes_of_refused_upload, is_at_limit, lacks_eula};
-pub use self::stores::is_store_at;
 
 /// Limit of a small request. Healthy answers take up to 40 ms; with a hung disk there is none.
 const CALL_WITHIN: Duration = Duration::from_secs(10);

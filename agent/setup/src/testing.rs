@@ -34,6 +34,7 @@ impl Clusters {
         let service = web::service(move |request| {
             let answer = match (request.method(), request.uri().path().trim_start_matches("/service/rest/v1/")) {
                 (&Method::GET, "assets") => web::json(StatusCode::OK, &json!({ "items": canaries })),
+                (&Method::GET, "status" | "status/writable") => web::empty(StatusCode::OK),
                 (&Method::GET | &Method::HEAD, _) => web::json(StatusCode::OK, &json!([])),
                 _ => web::empty(StatusCode::FORBIDDEN),
             };

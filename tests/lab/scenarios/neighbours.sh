@@ -52,8 +52,10 @@ pairs:
     nexus:
       primary: { url: "http://a:$port" }
       standby: { url: "http://b:$port" }
+      public: { url: "http://a:$port" }
       credentials: { user: understudy, password: "file:$LAB/newcomer/sh/secrets/nexus" }
     probes: [{ name: fast, nexus: canary, period: 200ms, timeout: 190ms }]
+    notify: [{ webhook: { url: "http://${address[users]}:8080/" } }]
 YAML
   spawn us2 fast "$programs/understudy" run --config "$LAB/newcomer/sh/fast.yaml"
 }

@@ -208,7 +208,7 @@ fn steps() {
         text += &format!("| `{step}` | {} | {limit} |\n", step.spec().summary);
     }
     text += "\n## Plans\n\nSteps that a pair does not need are left out. `route-0` stands for each target of the route, in order. A run that \
-             is cancelled before its\npoint of no return is undone. [States](../internals/states.md#preconditions-of-steps) has further \
+             is cancelled before its\npoint of no return leaves the active site as it was, and says what else stays changed. [States](../internals/states.md#preconditions-of-steps) has further \
              preconditions.\n";
     for kind in RunKind::VARIANTS.iter().copied() {
         let plan = kind.plan();

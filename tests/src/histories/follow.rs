@@ -118,8 +118,8 @@ impl Play<'_> {
             }
             // `follow_next_at_gz` does that.
             Act::ReprotectOtherSite => false,
-            // The fault that the drill has met has ended.
-            Act::FixDrill => true,
+            // The fault that the last run has met has ended. Any other obstacle comes without a command, and stays a dead end.
+            Act::FixDrill | Act::RemoveObstacle => true,
             // These need a person who finds a cause or a backup, so a history that asks for one is at a dead end.
             Act::RollBackImage
             | Act::RecoverVolume
@@ -129,8 +129,7 @@ impl Play<'_> {
             | Act::RestoreData
             | Act::CheckNetwork
             | Act::FixSelfCheck
-            | Act::OpenGate { .. }
-            | Act::RemoveObstacle => false,
+            | Act::OpenGate { .. } => false,
         };
         if has_acted {
             self.count_by_hand(serde_json::json!(act)["name"].as_str().unwrap_or_default());

@@ -41,7 +41,9 @@ impl Play<'_> {
             _ => "understudy reprotect --set-aside IMAGE".into(),
         };
         let line = match &pair.protection.action {
-            Next::Run { offer } | Next::ByHand { act: Act::FixDrill, then: Some(offer) } => &offer.command,
+            Next::Run { offer } | Next::ByHand { act: Act::FixDrill | Act::RemoveObstacle, then: Some(offer) } => {
+                &offer.command
+            }
             Next::ByHand { act: Act::UpgradeNexus { .. }, then: Some(offer) }
                 if self.sites.upgrade_operator(Side::A) =>
             {

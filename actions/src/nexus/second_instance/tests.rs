@@ -112,8 +112,10 @@ pub(crate) fn pod(mut container: Value) -> Value {
     container["volumeMounts"] =
         json!([{ "name": "own", "mountPath": "/nexus-data" }, { "name": "nfs", "mountPath": "/nexus-data/blobs/nfs" }]);
     let claim = |name: &str, claim: &str| json!({ "name": name, "persistentVolumeClaim": { "claimName": claim } });
+    let mut metadata = crate::testing::kube::nexus_pod_metadata();
+    metadata["namespace"] = json!("nexus-dr");
     json!({
-        "metadata": { "name": "nexus-0", "namespace": "nexus-dr", "uid": "u-pod" },
+        "metadata": metadata,
         "spec": {
             "nodeName": "a-1", "terminationGracePeriodSeconds": 120, "containers": [container],
             "volumes": [claim("own", "data"), claim("nfs", "shared")],

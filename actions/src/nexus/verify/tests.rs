@@ -484,8 +484,8 @@ impl Try {
         let (client, _) = server(move |asked| match asked.path.ends_with("/log") {
             true => Reply::Text(200, self.log),
             false => Reply::list(vec![json!({
-                "metadata": { "name": "nexus-0" },
-                "spec": { "containers": [], "volumes": [{ "name": "data", "persistentVolumeClaim": { "claimName": "data" } }] },
+                "metadata": crate::testing::kube::nexus_pod_metadata(),
+                "spec": { "containers": [{ "name": "nexus" }], "volumes": [{ "name": "data", "persistentVolumeClaim": { "claimName": "data" } }] },
                 "status": { "containerStatuses": [
                     { "name": "nexus", "image": "", "imageID": "", "ready": true, "restartCount": 0 } ] },
             })]),

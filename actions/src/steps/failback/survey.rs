@@ -210,8 +210,8 @@ async fn last_pass(sites: &ReturnSites<'_>) -> Result<i64, StepError> {
 /// Nexus needs about as long to start at the old site as it did here.
 async fn interruption(ctx: &ReadContext, last_pass: i64) -> Result<String, StepError> {
     let bundle = ctx.bundle()?;
-    let all = pods::list(ctx.standby()?, &bundle.namespace).await?;
-    let pod = bundle.pods(&all).next();
+    let pods = bundle.read_pods(ctx.standby()?).await?;
+    let pod = pods.nexus.first();
     let about = |more: i64| match pod.and_then(pods::seconds_to_start) {
         Some(start) => format!("about {} s", start + BESIDE_START + last_pass + more),
         None => "as long as Nexus needs to start".into(),

@@ -153,9 +153,13 @@ async fn until(watched: &Watched<Pod>, wanted: impl Fn(&[Pod]) -> bool) {
 
 /// Whether a pod of Nexus is terminating, or waits for the volume.
 fn is_replaced(all: &[Pod], bundle: &Bundle) -> bool {
-    bundle.pods(all).next().is_some() && !has_mounted(all, bundle)
+    !bundle.sort_pods(all.to_vec()).nexus.is_empty() && !has_mounted(all, bundle)
 }
 
 fn has_mounted(all: &[Pod], bundle: &Bundle) -> bool {
-    bundle.pods(all).any(|pod| pod.metadata.deletion_timestamp.is_none() && pods::has_started(pod))
+    bundle
+        .sort_pods(all.to_vec())
+        .nexus
+        .iter()
+        .any(|pod| pod.metadata.deletion_timestamp.is_none() && pods::has_started(pod))
 }

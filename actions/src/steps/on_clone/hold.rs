@@ -10,8 +10,6 @@ use understudy_core::note::{DRY_RUN, RECOVER, SNAPSHOT, WAITS};
 use understudy_core::{Note, Step, signed};
 
 use crate::clones::CloneRef;
-use crate::k8s::pod_shell::Shell;
-use crate::k8s::pods;
 use crate::nexus::App;
 use crate::nexus::inside::port_of;
 use crate::nexus::recovery::Request;
@@ -39,9 +37,8 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         let request = Request { path: &path, point, is_dry_run: ctx.has_noted(Step::Hold, DRY_RUN) };
         return app.recover(ctx, &ctx.remote(), request).await;
     }
-    let all = pods::list(ctx.standby()?, &bundle.namespace).await?;
-    let shell = Shell::of(&all, bundle.claim_names())
-        .ok_or_else(|| StepError::transient("no pod of Nexus runs on the clone"))?;
+    let pods = bundle.read_pods(ctx.standby()?).await?;
+    let shell = pods.shell().ok_or_else(|| StepError::transient("no pod of Nexus runs on the clone"))?;
     let open_ms = signed(ctx.noted(WAITS)?.unwrap_or_default().saturating_mul(1000));
     let until_ms = ctx.noted(UNTIL)?.unwrap_or_else(|| wall_ms() + open_ms);
     ctx.note(UNTIL, &until_ms).await?;

@@ -13,7 +13,6 @@ use super::ownership;
 use crate::clones::private::{published, unpublished};
 use crate::clones::{CloneRef, POINT, init_pod, isolation, serving};
 use crate::k8s::object::{PUBLISH, run_of};
-use crate::k8s::pod_shell::Shell;
 use crate::k8s::pod_template::{PodTemplate, layout};
 use crate::k8s::pods;
 use crate::manifests::bundle::Bundle;
@@ -106,20 +105,19 @@ fn has_run(status: &ContainerStatus) -> bool {
 
 /// The state of the container of Nexus in each of its pods.
 async fn containers(client: &kube::Client, bundle: &Bundle) -> Vec<ContainerStatus> {
-    let all = pods::list(client, &bundle.namespace).await.unwrap_or_default();
+    let pods = bundle.read_pods(client).await.unwrap_or_default();
     let of = |pod| {
         let (nexus, _) = pods::container_of(pod, bundle.claim_names().next()?)?;
         pods::containers(pod).find(|status| status.name == nexus.name).cloned()
     };
-    bundle.pods(&all).filter_map(of).collect()
+    pods.nexus.iter().filter_map(of).collect()
 }
 
 /// Checks the pod that the chart has actually created, and notes what an operator should know about it.
 async fn inspect(ctx: &Context, bundle: &Bundle, template: &PodTemplate) -> Result<(), StepError> {
     let client = ctx.standby()?;
-    let all = pods::list(client, &bundle.namespace).await?;
-    let shell = Shell::of(&all, bundle.claim_names())
-        .ok_or_else(|| StepError::transient("no pod of Nexus runs on the clone"))?;
+    let pods = bundle.read_pods(client).await?;
+    let shell = pods.shell().ok_or_else(|| StepError::transient("no pod of Nexus runs on the clone"))?;
     let pod = shell.pod;
     // The point of a drill may be from before an upgrade, and that of the next failover is not.
     if ctx.input.kind.is_drill()

@@ -263,7 +263,7 @@ async fn a_provisioned_volume_is_given_back_only_after_its_pod_and_its_image_are
     let site = Site::with_provisioner();
     clone::run(&site.context(Step::Clone)).await.unwrap();
     let volumes = json!([{ "name": "d", "persistentVolumeClaim": { "claimName": "data" } }]);
-    let metadata = json!({ "name": "nexus-0", "labels": { "app.kubernetes.io/instance": "nexus-ddrs" } });
+    let metadata = crate::testing::kube::nexus_pod_metadata();
     let marks = json!({ "understudy/run": "nexus-7-failover" });
     site.shelf.put(NEXUS, json!({ "metadata": { "name": "nexus-ddrs", "annotations": marks } }));
     site.shelf.put(POD, json!({ "metadata": metadata, "spec": { "containers": [], "volumes": volumes } }));
@@ -290,7 +290,7 @@ async fn the_copy_pauses_while_a_pod_waits_for_the_volume() {
     let site = Site::with_provisioner();
     clone::run(&site.context(Step::Clone)).await.unwrap();
     let volumes = json!([{ "name": "d", "persistentVolumeClaim": { "claimName": "data" } }]);
-    let mut pod = json!({ "metadata": { "name": "nexus-0" }, "spec": { "containers": [], "volumes": volumes } });
+    let mut pod = json!({ "metadata": crate::testing::kube::nexus_pod_metadata(), "spec": { "containers": [], "volumes": volumes } });
     site.shelf.put(POD, pod.clone());
     site.shelf.take(POLICY);
     // Until the pod runs, the copy would never end.

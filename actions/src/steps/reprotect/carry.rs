@@ -5,7 +5,6 @@ use understudy_core::note::FROZEN;
 use understudy_core::{ImageName, KeepOlder, RecoveryPoint, Step};
 
 use super::{HERE, THERE, carry_mode, image_there, isolated, standby};
-use crate::k8s::pods;
 use crate::nexus::divergence::Divergence;
 use crate::nexus::late_uploads;
 use crate::rbd::{history, marks, snapshots};
@@ -34,7 +33,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     };
     let (local, bundle, mode) = (ctx.local(), ctx.bundle()?, carry_mode(ctx, &image_there(ctx)?).await?);
     isolated::remove(ctx, &bundle).await?;
-    if bundle.pods(&pods::list(ctx.standby()?, &bundle.namespace).await?).next().is_none() {
+    if bundle.read_pods(ctx.standby()?).await?.nexus.is_empty() {
         let copied = async {
             isolated::start(ctx, &bundle, &here).await?.copy_late_uploads(ctx, &ctx.remote(), diverged, mode).await
         };

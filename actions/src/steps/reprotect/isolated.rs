@@ -12,7 +12,6 @@ use crate::clones::private::unpublished;
 use crate::clones::{CloneRef, isolation, objects, removal};
 use crate::context::poller::Poller;
 use crate::k8s::object::{Object, run_of};
-use crate::k8s::pod_shell::Shell;
 use crate::k8s::pod_template::PodTemplate;
 use crate::k8s::pods;
 use crate::manifests::bundle::Bundle;
@@ -67,8 +66,8 @@ async fn until_unmapped(ctx: &Context, image: &ImageName) -> Result<(), StepErro
 
 /// The pod will have the labels of that at the active site.
 async fn isolate(ctx: &Context, bundle: &Bundle, workload: &Workload) -> Result<(), StepError> {
-    let active = pods::list(ctx.primary()?, &bundle.namespace).await?;
-    let shell = Shell::of(&active, bundle.claim_names()).ok_or_else(|| StepError::transient("no pod of Nexus runs"))?;
+    let pods = bundle.read_pods(ctx.primary()?).await?;
+    let shell = pods.shell().ok_or_else(|| StepError::transient("no pod of Nexus runs"))?;
     let (template, resource) = (PodTemplate::of(shell.pod, shell.container), &workload.resource.object);
     template.store(&ctx.state, &ctx.pair)?;
     isolation::spared_pods(ctx, bundle, resource, &isolated_labels(resource, &json!(template.labels))).await?;
@@ -82,21 +81,21 @@ async fn until_ready(ctx: &Context, bundle: &Bundle, workload: &Workload) -> Res
     let site = ctx.local();
     let mut poller = Poller::within(site.start_limit());
     loop {
-        let all = workload.mounting_pods().await?;
-        if let Some(shell) = Shell::of(&all, bundle.claim_names()).filter(|shell| pods::is_ready(shell.pod)) {
+        let pods = workload.read_pods().await?;
+        if let Some(shell) = pods.shell().filter(|shell| pods::is_ready(shell.pod)) {
             // An operator may have made a policy of its own.
             isolation::check_others(ctx, &bundle.namespace, shell.pod.labels(), false).await?;
             return isolation::repeat_test(ctx, &shell).await;
         }
-        ctx.gate.progress(format!("waiting until Nexus is ready; {}", pods::summary(&all)));
+        ctx.gate.progress(format!("waiting until Nexus is ready; {}", pods::summary(pods.holders())));
         ctx.gate.check_cancelled().await?;
-        if all.iter().any(log::has_ended)
-            && let Some(fault) = log::fault(&site, &bundle.namespace, &all, log::Nexus::Fails).await
+        if pods.nexus.iter().any(log::has_ended)
+            && let Some(fault) = log::fault(&site, &bundle.namespace, &pods.nexus, log::Nexus::Fails).await
         {
             return Err(fault);
         }
         if workload.current().await?.is_none() || !poller.next().await {
-            return Err(StepError::permanent(format!("Nexus has not become ready: {}", pods::summary(&all))));
+            return Err(StepError::permanent(format!("Nexus has not become ready: {}", pods::summary(pods.holders()))));
         }
     }
 }
@@ -104,8 +103,8 @@ async fn until_ready(ctx: &Context, bundle: &Bundle, workload: &Workload) -> Res
 /// Deletes it, also if an abandoned run has left it. It is known by the NetworkPolicy of the run that has made it.
 pub(super) async fn remove(ctx: &Context, bundle: &Bundle) -> Result<(), StepError> {
     let (site, client) = (ctx.local(), ctx.standby()?);
-    let (found, all) = (site.workload().await?.nexus.get().await?, pods::list(client, &bundle.namespace).await?);
-    let owner = found.as_ref().and_then(run_of).or_else(|| bundle.pods(&all).find_map(run_of));
+    let (found, pods) = (site.workload().await?.nexus.get().await?, bundle.read_pods(client).await?);
+    let owner = found.as_ref().and_then(run_of).or_else(|| pods.others.iter().find_map(run_of));
     let made = CloneRef::named(ctx, owner.unwrap_or(ctx.input.run.as_str()));
     let [policy, _] = isolation::policies(client, bundle, &made);
     if policy.get().await?.is_some() {

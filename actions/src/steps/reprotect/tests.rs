@@ -234,9 +234,10 @@ async fn late_uploads_are_searched_from_the_origin_of_the_active_image_or_else_f
     sites.survey(Some("rbd/data")).await.unwrap();
     let pod =
         json!({ "containers": [], "volumes": [{ "name": "v", "persistentVolumeClaim": { "claimName": "data" } }] });
-    sites
-        .shelf
-        .put("/api/v1/namespaces/nexus-dr/pods/nexus-0", json!({ "metadata": { "name": "nexus-0" }, "spec": pod }));
+    sites.shelf.put(
+        "/api/v1/namespaces/nexus-dr/pods/nexus-0",
+        json!({ "metadata": crate::testing::kube::nexus_pod_metadata(), "spec": pod }),
+    );
     let at = |minute: i64| RecoveryPoint { taken_ms: minute * 60_000 };
     let minutes = (0..7).map(|day| day * DAY).chain([7 * DAY - 60, 7 * DAY - 2, 7 * DAY - 1, 7 * DAY]);
     let snapshot = |minute| json!({ "id": minute, "name": at(minute).to_string(), "namespace": { "type": "user" } });

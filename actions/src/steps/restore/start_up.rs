@@ -9,7 +9,7 @@ use understudy_core::{RunKind, Step};
 
 use super::overwrite::EQUAL;
 use super::tasks;
-use crate::workload::choice::{Recorded, choose};
+use crate::workload::choice::{Recorded, for_restore};
 use crate::workload::data_version::{Record, time_of};
 use crate::workload::start::{Saved, Until};
 use crate::workload::stop::DELETED;
@@ -33,7 +33,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     if let Some((image, point)) = ctx.input.images.first().zip(point).filter(|_| is_restored) {
         let recorded = Recorded::read(&site, image, &point).await?;
         Record::update(&site, image, &*ctx.gate, |record| record.go_back(wall_ms(), time_of(&point))).await?;
-        let choice = choose(&site, site.saved_resource()?, recorded.restored(ctx)?)?;
+        let choice = for_restore(ctx, &recorded)?;
         if choice.changes_version {
             site.save(choice).await?;
         }

@@ -159,8 +159,8 @@ async fn survey(
 /// Nexus stops, the scan is repeated, and Nexus needs about as long to start as it did last time. The rate of the link is unknown.
 async fn downtime(ctx: &ReadContext, scan_s: u64, bytes: u64) -> Result<(String, Option<u64>), StepError> {
     let bundle = ctx.bundle()?;
-    let all = pods::list(ctx.primary()?, &bundle.namespace).await?;
-    let pod = bundle.pods(&all).next();
+    let pods = bundle.read_pods(ctx.primary()?).await?;
+    let pod = pods.nexus.first();
     let grace = pod.and_then(|pod| pod.spec.as_ref()?.termination_grace_period_seconds).unwrap_or_default();
     let seconds = scan_s + grace.unsigned_abs();
     let link = size(bytes.saturating_mul(3));

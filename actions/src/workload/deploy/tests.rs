@@ -124,7 +124,7 @@ async fn a_nexus_that_ends_on_a_damaged_database_is_not_waited_for() {
         if asked.line() == format!("PATCH {NEXUS}") {
             let container = json!({ "name": "nexus", "image": "", "imageID": "", "ready": false, "restartCount": 1 });
             let volumes = json!([{ "name": "data", "persistentVolumeClaim": { "claimName": "data" } }]);
-            let pod = json!({ "metadata": { "name": "nexus-0" }, "spec": { "containers": [], "volumes": volumes },
+            let pod = json!({ "metadata": crate::testing::kube::nexus_pod_metadata(), "spec": { "containers": [{ "name": "nexus" }], "volumes": volumes },
                               "status": { "containerStatuses": [container] } });
             shelf.put(POD, pod);
         }
@@ -152,8 +152,8 @@ async fn a_pending_pod_shows_its_warning_and_fails_early_only_on_repeated_damage
             let reply = shelf.answer(asked);
             if asked.line() == format!("PATCH {NEXUS}") {
                 let volumes = json!([{ "name": "data", "persistentVolumeClaim": { "claimName": "data" } }]);
-                let pod = json!({ "metadata": { "name": "nexus-0", "uid": "u-pod" },
-                                  "spec": { "containers": [], "volumes": volumes }, "status": { "phase": "Pending" } });
+                let pod = json!({ "metadata": crate::testing::kube::nexus_pod_metadata(),
+                                  "spec": { "containers": [{ "name": "nexus" }], "volumes": volumes }, "status": { "phase": "Pending" } });
                 let event = json!({ "metadata": { "name": "one" }, "involvedObject": { "uid": uid }, "type": "Warning",
                                     "reason": "FailedMount", "message": message, "count": count });
                 shelf.put(POD, pod);
@@ -268,7 +268,7 @@ fn probed_pod(restarts: u32, ready: &str) -> Value {
         "volumeMounts": [{ "name": "d", "mountPath": "/nexus-data" }],
     });
     json!({
-        "metadata": { "name": "nexus-0" },
+        "metadata": crate::testing::kube::nexus_pod_metadata(),
         "spec": { "containers": [container], "volumes": [{ "name": "d", "persistentVolumeClaim": { "claimName": "data" } }] },
         "status": {
             "phase": "Running", "conditions": [{ "type": "Ready", "status": ready }],
@@ -286,8 +286,8 @@ fn operate(shelf: &Shelf, claim: &str) {
     shelf.put(
         POD,
         json!({
-            "metadata": { "name": "nexus-0" }, "status": { "phase": "Running", "conditions": [condition("Ready")] },
-            "spec": { "containers": [], "volumes": [{ "name": "d", "persistentVolumeClaim": { "claimName": claim } }] }
+            "metadata": crate::testing::kube::nexus_pod_metadata(), "status": { "phase": "Running", "conditions": [condition("Ready")] },
+            "spec": { "containers": [{ "name": "nexus" }], "volumes": [{ "name": "d", "persistentVolumeClaim": { "claimName": claim } }] }
         }),
     );
 }
@@ -332,7 +332,10 @@ async fn deploy_with_pod(kind: RunKind, status: Option<Value>) -> (StepError, Du
     if let Some(status) = status {
         let container = json!({ "name": "nexus", "image": "sonatype/nexus3:9", "volumeMounts": [{ "name": "data", "mountPath": "/nexus-data" }] });
         let spec = json!({ "containers": [container], "volumes": [{ "name": "data", "persistentVolumeClaim": { "claimName": "data" } }] });
-        site.shelf.put(POD, json!({ "metadata": { "name": "nexus-0" }, "spec": spec, "status": status }));
+        site.shelf.put(
+            POD,
+            json!({ "metadata": crate::testing::kube::nexus_pod_metadata(), "spec": spec, "status": status }),
+        );
     }
     let began = Instant::now();
     (run(&site.ctx).await.unwrap_err(), began.elapsed())

@@ -30,21 +30,20 @@ pub(super) fn inconclusive_probes(pair: &PairContext<'_>) -> Presence {
         Reading::Up | Reading::Down(_) => None,
     });
     let faults: Vec<ProbeFault> = unknown.collect();
-    // Without its repository the canary probe is inconclusive while Nexus answers. It would still detect an outage.
+    // Without its repository the canary probe is inconclusive only while Nexus answers.
     let is_only_repository = pair.durable.alert(Problem::MissingRepository).is_some()
         && matches!(&faults[..], [ProbeFault { reason: Reason::Unmapped, .. }]);
-    if is_only_repository {
-        return Presence::Absent;
-    }
     let listed = faults.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
     let why = if faults.is_empty() { "too few domains have a probe" } else { &listed };
     let cause = format!("Probes of {} are inconclusive: {}", pair.site(Site::Remote), why);
     let advice = match pair.is_only_watched() {
+        _ if is_only_repository => "The canary probe lacks its repository, and would still detect an outage",
         true => "An outage may go undetected",
         false => "No failover would be requested in an outage",
     };
     let found = Description { faults, ..Description::new(Site::Remote, cause, "why").advising(advice) };
-    if is_in_outage(pair) || pair.durable.role != Role::AtRemote { Presence::Explained(found) } else { found.into() }
+    let is_explained = is_only_repository || is_in_outage(pair) || pair.durable.role != Role::AtRemote;
+    if is_explained { Presence::Explained(found) } else { found.into() }
 }
 
 /// The active site is Down from here, and up for another source.

@@ -107,7 +107,7 @@ fn a_cancelled_return_says_what_it_leaves_at_the_old_site() {
         (Step::HandOver, "its image stays partly overwritten"),
         (Step::Home, "stays overwritten with the data of"),
     ] {
-        let mut world = returning(step);
+        let mut world = returning_to_a_fenced_site(step);
 
         let abandon = OperatorCommand::Abandon { run: world.run_state().id, reason: "no time".into() };
         let answer = world.command(abandon).expect("it is open");
@@ -126,7 +126,7 @@ fn a_cancelled_return_says_what_it_leaves_at_the_old_site() {
 #[test]
 fn after_a_failed_return_the_repair_comes_before_the_next_one() {
     for step in [Step::Survey, Step::HandOver] {
-        let mut world = returning(step);
+        let mut world = returning_to_a_fenced_site(step);
 
         world.fail(step, Failure::Permanent);
         world.play_until(None);
@@ -142,7 +142,7 @@ fn after_a_failed_return_the_repair_comes_before_the_next_one() {
 
 #[test]
 fn an_abandoned_return_is_offered_again() {
-    let mut world = returning(Step::CopyBack);
+    let mut world = returning_to_a_fenced_site(Step::CopyBack);
 
     world
         .command(OperatorCommand::Abandon { run: world.run_state().id, reason: "no time".into() })
@@ -312,6 +312,22 @@ fn on_a_clone() -> World {
 
 fn returning(until: Step) -> World {
     let mut world = on_a_clone();
+    world.command(back()).expect("it runs on a clone");
+    world.play_until(Some(until));
+    world
+}
+
+/// The old site is read-only, so the advice is not about two writers.
+fn returning_to_a_fenced_site(until: Step) -> World {
+    let mut world = taking_over(None);
+    let mut settings = world.policy.clone();
+    settings.pairs[0].plan.standing_fence = true;
+    world.reload(settings);
+    world.second();
+    let writers = Writers { remote: Writes::Refused, local: Writes::Accepted, route: Routed::Here };
+    world.event(Event::WritersRead { pair: PAIR, started_ms: world.now.boot_ms, writers });
+    (world.sees, world.standby) = (ALIVE, Reading::Up);
+    world.run(5);
     world.command(back()).expect("it runs on a clone");
     world.play_until(Some(until));
     world

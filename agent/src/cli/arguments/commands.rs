@@ -262,7 +262,7 @@ pub enum Change {
     },
     /// Stop a run.
     ///
-    /// Before its point of no return, what it did is undone and the active site stays active. After that point nothing is undone: the
+    /// Before its point of no return, the run is cancelled and the active site stays active; the answer says what stays changed. After that point nothing is undone: the
     /// move stays incomplete until an operator finishes it, and the answer says how.
     #[command(after_help = "Example:\n  understudy abandon nexus-ddrs-7 --reason \"gz is up again\"")]
     Abandon {

@@ -102,10 +102,12 @@ async fn drill_of(
 ) -> (Result<String, StepError>, usize) {
     let ((_directory, restore), manifest) = (bundle(), tempfile::NamedTempFile::new().unwrap());
     std::fs::write(&manifest, objects).unwrap();
-    let container = json!({ "name": "nexus", "volumeMounts": [{ "name": "data", "mountPath": "/nexus-data" }] });
+    let container = json!({ "name": "nexus", "image": "nexus3", "ports": [{ "containerPort": 8081 }], "volumeMounts": [{ "name": "data", "mountPath": "/nexus-data" }] });
     let volume = json!({ "name": "data", "persistentVolumeClaim": { "claimName": "data" } });
+    let mut metadata = crate::testing::kube::nexus_pod_metadata();
+    metadata["labels"]["app"] = json!("nexus");
     let pod = json!({
-        "metadata": { "name": "nexus-0", "labels": { "app": "nexus" } },
+        "metadata": metadata,
         "spec": { "containers": [container], "volumes": [volume] }, "status": { "phase": "Running" },
     });
     shelf.put(&format!("{NAMESPACE}/pods/nexus-0"), pod);

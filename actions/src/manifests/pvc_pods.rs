@@ -90,15 +90,6 @@ impl PvcPods {
     }
 }
 
-impl<'p> Shell<'p> {
-    /// The running pod of Nexus among `all`, which mounts one of `claims`, if there is one.
-    pub(crate) fn of<'c>(all: &'p [Pod], claims: impl Iterator<Item = &'c str>) -> Option<Self> {
-        let claims = Vec::from_iter(claims);
-        let sorted = PvcPods::sort(all.to_vec(), claims.clone(), None);
-        best_container(all.iter().filter(|pod| pods::is_running(pod) && sorted.nexus.contains(pod)), &claims)
-    }
-}
-
 /// None if `pod` is not one of Nexus.
 fn match_of(pod: &Pod, resource: Option<&NexusResource>) -> Option<Match> {
     // A StatefulSet or Deployment allows only `Always`, and a Job never does. So a backup is no Nexus, even with the image of Nexus.
