@@ -7,13 +7,12 @@ use std::time::Duration;
 use http::StatusCode;
 use jiff::{SignedDuration, Timestamp};
 use understudy_clients::nexus::assets::Asset;
-use understudy_clients::nexus::canaries::{BLOB_STORE, CanaryStorage, FOLDERS, TASK};
+use understudy_clients::nexus::canaries::{BLOB_STORE, CanaryStorage, FOLDERS, TASK, is_own_path};
 use understudy_clients::nexus::{Again, NexusApi, NexusError};
 use understudy_config::{NexusAspect, Pair, ProbeKind};
 use understudy_core::AccountFault;
 
 use super::canary_files;
-use super::nonce::Nonce;
 use crate::ReadContext;
 
 /// A writer whose newest canary is this much older than that of another writer is gone: its replica or its probe has another name now.
@@ -117,14 +116,11 @@ async fn list(api: &NexusApi, repository: &str) -> Result<Vec<Asset>, NexusError
 fn obsolete<'a>(listed: &'a [Asset], folder: &str) -> Vec<&'a str> {
     let mut nonces = Vec::new();
     let mut by_writer: BTreeMap<&str, Vec<(Timestamp, &str)>> = BTreeMap::new();
-    for asset in listed {
+    for asset in listed.iter().filter(|asset| is_own_path(&asset.path)) {
         let (Some(name), Some(written)) = (asset.path.strip_prefix(folder), asset.last_modified) else { continue };
         match name.split_once('/') {
-            Some((writer, file)) if file.starts_with("canary-") => {
-                by_writer.entry(writer).or_default().push((written, &asset.path));
-            }
-            None if Nonce::is_one(name) => nonces.push((written, asset.path.as_str())),
-            _ => {}
+            Some((writer, _)) => by_writer.entry(writer).or_default().push((written, &asset.path)),
+            None => nonces.push((written, asset.path.as_str())),
         }
     }
     let newest = |files: &[(Timestamp, &str)]| files.iter().map(|(written, _)| *written).max().unwrap_or_default();
@@ -152,6 +148,7 @@ mod tests {
             ("understudy/nexus/sh.canary.pod-b/canary-2", 76),
             ("understudy/nexus/sh.canary.pod-c/canary-1", 100),
             ("understudy/nexus/notes/readme.txt", 0),
+            ("understudy/nexus/notes/canary-plan.txt", 0),
             ("understudy/nexus-2/sh.canary/canary-1", 0),
             ("releases/canary-1", 0),
         ];

@@ -119,7 +119,8 @@ impl<'a> BlobStore<'a> {
         };
         let listed = (|| store.run(DIRECTORIES, &[])).retry(FIRST_RETRIES).await?;
         let rest = store.searched.rest(listed.strip_suffix(END).ok_or(UNEXPECTED)?.split_terminator('\0'));
-        store.directories = rest.into_iter().filter(|one| !is_in_own_store(one)).map(str::to_owned).collect();
+        // The canaries' blob store is searched too, because an administrator can put a repository of the users into it.
+        store.directories = rest.into_iter().map(str::to_owned).collect();
         let listed = (|| store.run(STORES, &[])).retry(FIRST_RETRIES).await?;
         let contents = listed.strip_suffix(END).ok_or(UNEXPECTED)?.split_terminator('\0');
         store.stores = contents.filter_map(|content| content.strip_suffix("/content")).map(str::to_owned).collect();

@@ -1,7 +1,7 @@
 //! The files of canaries on the volume of Nexus: counts them, and removes those that Nexus has marked as deleted (X12).
 //!
 //! A compaction would also free the deleted files of users, so canaries in the users' blob stores are removed file by file. A file
-//! counts as ours only if its properties name the canary repository and one of our folders. Start reading at [`Volume`].
+//! counts as ours only if its properties name the canary repository, and the path of a canary or a nonce. Start reading at [`Volume`].
 
 use std::time::Duration;
 
@@ -20,6 +20,8 @@ const WITHIN: Duration = Duration::from_secs(600);
 
 /// A measurement reads this many directories of each kind of blob store, whatever the size of the volume.
 const SAMPLED: usize = 24;
+
+const MINUTES_OF_A_DAY: usize = 24 * 60;
 
 /// Their names must fit into a URL.
 const DIRECTORIES_AT_ONCE: usize = 40;
@@ -47,7 +49,7 @@ files=$(for directory; do
         }
         FNR == 1 { finish(); file = FILENAME }
         $0 == "@Bucket.repo-name=" repository { in_repository = 1 }
-        /^@BlobStore\.blob-name=\/?understudy(-at-b)?\// { is_own = 1 }
+        /^@BlobStore\.blob-name=\/?understudy(-at-b)?\/.+\/(canary-[0-9]+|nonce-[-0-9a-f]+)$/ { is_own = 1 }
         $0 == "deleted=true" { is_deleted = 1 }
         END { finish() }' {} + || exit
 done) || exit
@@ -117,8 +119,12 @@ impl Volume {
     pub async fn free_deleted(&self, repository: &str, progress: &dyn Fn(usize, usize)) -> Result<u64, String> {
         let mut directories = self.directories().await?;
         directories.retain(|directory| !is_in_own_store(directory));
-        // Canaries are spread evenly over the directories. If a sample has none, reading every file is not worth it.
-        if (|| self.estimate("find", repository, &directories)).retry(RETRIES).await? == 0 {
+        // If a sample has no canary, reading every file is not worth it. Where each minute has its directory, only the last may have some.
+        let has_none = async |some: &[String]| {
+            (|| self.estimate("find", repository, some)).retry(RETRIES).await.map(|files| files == 0)
+        };
+        let last = &directories[directories.len().saturating_sub(MINUTES_OF_A_DAY)..];
+        if has_none(&directories).await? && has_none(last).await? {
             return Ok(0);
         }
         let (mut freed, mut done) = (0, 0);
@@ -194,7 +200,7 @@ mod tests {
         for (directory, name, repository, path, more) in [
             (CHAPTER, "deleted", "dr-canary", "/understudy/nexus/sh/canary-1", "deleted=true\n"),
             (CHAPTER, "live", "dr-canary", "/understudy/nexus/sh/canary-2", ""),
-            (CHAPTER, "of-a-user", "dr-canary", "/notes/understudy/1", "deleted=true\n"),
+            (CHAPTER, "of-a-user", "dr-canary", "/understudy/0.4.0/canary-1.deb", "deleted=true\n"),
             (CHAPTER, "elsewhere", "dr-canary-2", "/understudy/nexus/sh/canary-1", "deleted=true\n"),
             (MINUTE, "at-standby", "dr-canary", "understudy-at-b/nexus/sh/canary-1", "deleted=true\n"),
             (MINUTE, "copy", "dr-canary", "/understudy/nexus/sh/canary-1", ""),

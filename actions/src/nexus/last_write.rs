@@ -25,8 +25,8 @@ impl App<'_> {
         // A read-only Nexus does not say.
         if self.api.may_write(repository).await.is_ok_and(|may| !may) {
             return Err(StepError::permanent(format!(
-                "{user} may not write to the repository {repository} at {site}: `understudy init --renew` restores that right, or give \
-                 it the privilege nx-repository-view-raw-{repository}-*"
+                "{user} may not write to the repository {repository} at {site}: give it the role nx-admin, or the privilege \
+                 nx-repository-view-raw-{repository}-*"
             )));
         }
         Ok(())

@@ -146,15 +146,20 @@ pub async fn make(place: &Place, admin: &Login, password: &SecretString) -> Resu
     Session { place, login: admin }.change(Method::POST, "security/users", Some(user)).await
 }
 
-/// Makes Nexus accept `password` for the daemon's user, which is created if it was deleted, and enabled if it was disabled.
+/// Makes Nexus accept `password` for the daemon's user, which is created if it was deleted, enabled if it was disabled, and gets its role
+/// back if it has none.
 ///
 /// # Errors
 /// If Nexus refuses.
 pub async fn restore(place: &Place, admin: &Login, password: &SecretString) -> Result<()> {
     let nexus = Session { place, login: admin };
     let Some(mut user) = find_user(place, admin).await? else { return make(place, admin, password).await };
-    if user["status"].as_str().is_some_and(|status| status != "active") {
+    let has_no_role = user["roles"].as_array().is_some_and(Vec::is_empty);
+    if has_no_role || user["status"].as_str().is_some_and(|status| status != "active") {
         user["status"] = json!("active");
+        if has_no_role {
+            user["roles"] = json!(["nx-admin"]);
+        }
         nexus.change(Method::PUT, &format!("security/users/{USER}"), Some(user)).await?;
     }
     nexus

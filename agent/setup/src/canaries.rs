@@ -11,7 +11,7 @@ use anyhow::{Result, bail, ensure};
 use http::{Method, StatusCode};
 use serde_json::{Value, json};
 use understudy_actions::canary_files::Volume;
-use understudy_clients::nexus::canaries::{BLOB_STORE, COMPACTION, TASK, frees_canaries, is_own_path};
+use understudy_clients::nexus::canaries::{BLOB_STORE, COMPACTION, TASK, frees_canaries, is_own_path, other_in_store};
 
 use crate::account::Session;
 use crate::folder::Folder;
@@ -49,7 +49,8 @@ impl Canaries<'_> {
         let (status, settings) = self.nexus.rest(Method::GET, &self.settings_path(), None).await?;
         if status == StatusCode::NOT_FOUND && !self.is_listed().await? {
             let store = if has_own_store { BLOB_STORE.to_owned() } else { self.users_store().await? };
-            self.create(new_repository(self.repository), &store).await?;
+            let before_a_move = carried::settings(&self.nexus, self.repository, folder)?;
+            self.create(before_a_move.unwrap_or_else(|| new_repository(self.repository)), &store).await?;
         } else if has_own_store && status.is_success() && settings["storage"]["blobStoreName"] != BLOB_STORE {
             self.move_repository(settings, folder).await?;
         }
@@ -89,6 +90,12 @@ impl Canaries<'_> {
         if items(&tasks).any(|task| frees_canaries(task, BLOB_STORE)) {
             return Ok(());
         }
+        let settings = Vec::from_iter(items(&self.nexus.read("repositorySettings").await?).cloned());
+        if let Some(other) = other_in_store(&settings, self.repository) {
+            bail!(
+                "a compaction would remove the deleted files of the repository {other} for good: move that out of {BLOB_STORE}"
+            );
+        }
         let mut task = json!({
             "name": TASK, "typeId": COMPACTION, "enabled": true, "notificationCondition": "FAILURE", "schedule": "advanced",
             "cronExpression": CRON, "timeZoneOffset": "+00:00", "properties": { "blobstoreName": BLOB_STORE },
@@ -118,7 +125,7 @@ impl Canaries<'_> {
                 return Ok(());
             }
         };
-        carried::save(&self.nexus, repository, &paths, folder).await?;
+        carried::save(&self.nexus, repository, (&settings, &paths), folder).await?;
         self.nexus.change(Method::DELETE, &format!("repositories/{repository}"), None).await?;
         self.create(settings, BLOB_STORE).await
     }

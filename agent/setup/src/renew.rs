@@ -52,7 +52,22 @@ pub async fn renew(wanted: InitOptions, show: &dyn Fn(&str)) -> Result<Output> {
     );
     let failing_over = config.pairs.iter().filter(|pair| pair.purpose().is_failover());
     let namespaces: Vec<String> = failing_over.filter_map(|pair| pair.namespace.clone()).collect();
-    let (mut active, mut standby) = futures::try_join!(Site::open(&wanted.active), Site::open(&wanted.standby))?;
+    let (mut active, mut standby) = match futures::join!(Site::open(&wanted.active), Site::open(&wanted.standby)) {
+        (Ok(active), Ok(standby)) => (active, standby),
+        // After a failover the old site may be gone, and the Nexus that serves needs its objects all the same.
+        (Ok(site), Err(error)) | (Err(error), Ok(site)) => {
+            let in_nexus = InNexus { config: &config, login: wanted.login.as_ref(), folder: &folder, show };
+            for pair in config.pairs.iter().filter(|pair| pair.purpose().is_failover()) {
+                let found = find_workload(&site, pair).await?;
+                let (missing, _) = in_nexus.renew(pair, &[(&site, &found)]).await?;
+                missing.iter().for_each(|what| show(&format!("missing      {what}")));
+            }
+            return Err(
+                error.context("the accounts in Kubernetes and Ceph are not renewed, because that needs both sites")
+            );
+        }
+        (Err(error), Err(_)) => return Err(error),
+    };
     active.refuse_same(&standby).await?;
     let (mut missing, mut serves_here) = (Vec::new(), false);
     for pair in config.pairs.iter().filter(|pair| pair.purpose().is_failover()) {
@@ -75,28 +90,10 @@ pub async fn renew(wanted: InitOptions, show: &dyn Fn(&str)) -> Result<Output> {
             renew_token(site, &accounts.kubeconfig(site, &config.site).await?, &folder).await?;
             missing.extend(renew_ceph(site, &folder, show).await?);
         }
-        let Some(nexus) = pair.nexus.as_ref().filter(|nexus| nexus.credentials.is_some()) else { continue };
-        let mut obstacles = Vec::new();
-        for (site, workload) in [(&active, &found.0), (&standby, &found.1)] {
-            let Some(workload) = workload else { continue };
-            let is_here = site.name == config.site;
-            let place = if is_here { &nexus.standby } else { &nexus.primary };
-            // The Nexus that serves users is the one that takes writes, whichever site `--active` names.
-            if let Some(why) = account::why_down(place).await {
-                obstacles.push(format!("at {}, {why}", site.name));
-                continue;
-            }
-            serves_here |= is_here;
-            show(&format!("Nexus        takes writes at {}", site.name));
-            let in_nexus = InNexus { site, workload, place, nexus, folder: &folder, show };
-            missing.extend(in_nexus.renew(wanted.login.clone()).await?);
-        }
-        if obstacles.len() == found.0.iter().chain(&found.1).count() {
-            missing.push(format!(
-                "a Nexus that takes writes, to check the daemon's user, repository and task in it: {}",
-                obstacles.join("; ")
-            ));
-        }
+        let in_nexus = InNexus { config: &config, login: wanted.login.as_ref(), folder: &folder, show };
+        let (lacking, is_here) = in_nexus.renew(pair, &[(&active, &found.0), (&standby, &found.1)]).await?;
+        missing.extend(lacking);
+        serves_here |= is_here;
     }
     missing.sort();
     missing.dedup();
@@ -111,22 +108,51 @@ async fn find_workload(site: &Site, pair: &Pair) -> Result<Option<Workload>> {
     Ok(all.into_iter().min_by_key(|one| one.name != pair.name))
 }
 
-/// What the daemon has in the Nexus at one site.
+/// What the daemon has in Nexus.
+#[derive(Clone, Copy)]
 struct InNexus<'a> {
-    site: &'a Site,
-    workload: &'a Workload,
-    place: &'a Place,
-    nexus: &'a Nexus,
+    config: &'a Config,
+    /// That of `--admin`.
+    login: Option<&'a Login>,
     folder: &'a Folder,
     show: &'a dyn Fn(&str),
 }
 
 impl InNexus<'_> {
+    /// Renews it in each Nexus of `pair` that takes writes. Returns what is missing, and whether one of them is at the daemon's site.
+    async fn renew(&self, pair: &Pair, found: &[(&Site, &Option<Workload>)]) -> Result<(Vec<String>, bool)> {
+        let (mut missing, mut serves_here, mut serves, mut obstacles) = (Vec::new(), false, false, Vec::new());
+        let Some(nexus) = pair.nexus.as_ref().filter(|nexus| nexus.credentials.is_some()) else {
+            return Ok((missing, serves_here));
+        };
+        for (site, workload) in found {
+            let Some(workload) = workload else {
+                obstacles.push(format!("{} has none", site.name));
+                continue;
+            };
+            let is_here = site.name == self.config.site;
+            let place = if is_here { &nexus.standby } else { &nexus.primary };
+            // The Nexus that serves users is the one that takes writes, whichever site `--active` names.
+            if let Some(why) = account::why_down(place).await {
+                obstacles.push(format!("at {}, {why}", site.name));
+                continue;
+            }
+            (serves, serves_here) = (true, serves_here || is_here);
+            (self.show)(&format!("Nexus        takes writes at {}", site.name));
+            missing.extend(self.renew_at(site, workload, place, nexus).await?);
+        }
+        if !serves {
+            missing.push(format!(
+                "a Nexus that takes writes, to check the daemon's user, repository and task in it: {}",
+                obstacles.join("; ")
+            ));
+        }
+        Ok((missing, serves_here))
+    }
+
     /// Restores the user, the repository, the blob store and the task. Returns what is missing for that.
-    ///
-    /// - `given`: the login of `--admin`.
-    async fn renew(&self, given: Option<Login>) -> Result<Option<String>> {
-        let Self { site, workload, place, nexus, folder, show } = *self;
+    async fn renew_at(&self, site: &Site, workload: &Workload, place: &Place, nexus: &Nexus) -> Result<Option<String>> {
+        let (given, Self { folder, show, .. }) = (self.login.cloned(), *self);
         let Some(credentials) = &nexus.credentials else { return Ok(None) };
         let own = Login { user: credentials.user.clone(), password: credentials.password.read()?, secret: None };
         let is_made_by_init = own.user == account::USER;

@@ -34,6 +34,9 @@ impl Clusters {
         let service = web::service(move |request| {
             let answer = match (request.method(), request.uri().path().trim_start_matches("/service/rest/v1/")) {
                 (&Method::GET, "assets") => web::json(StatusCode::OK, &json!({ "items": canaries })),
+                (&Method::GET, "repositories") if canaries[0].is_object() => {
+                    web::json(StatusCode::OK, &json!([{ "name": "dr-canary" }]))
+                }
                 (&Method::GET, "status" | "status/writable") => web::empty(StatusCode::OK),
                 (&Method::GET | &Method::HEAD, _) => web::json(StatusCode::OK, &json!([])),
                 _ => web::empty(StatusCode::FORBIDDEN),

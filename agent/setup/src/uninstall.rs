@@ -195,7 +195,7 @@ impl Removal {
                 .await?;
         }
         if let Ok(session) = self.session() {
-            nexus::survey(session, &mut plan).await?;
+            nexus::survey(session, &subject.pair, &mut plan).await?;
         }
         for (n, (site, cluster)) in sites.iter().zip(&clusters).enumerate() {
             objects::survey(n, cluster, subject, others.is_empty(), &mut plan);

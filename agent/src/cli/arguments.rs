@@ -22,7 +22,7 @@ Exit codes:
   4  the daemon does not answer
   5  not everything is healthy, or the run is not over (status --exit-code
      or --require-protected, report, preflight, notify test, init,
-     capture --dry-run)
+     uninstall, capture --dry-run)
 
 First steps:
   understudy init --active gz=gz-admin.kubeconfig --standby sh=sh-admin.kubeconfig
@@ -99,8 +99,8 @@ pub enum Command {
     Init(Box<Init>),
     /// Remove what `init` and the daemon have made for a pair. Without --apply, only show that.
     ///
-    /// It removes recovery points, accounts, rights, leases, the stored state, and the user and repository in Nexus. Nexus, its mirror and
-    /// other pairs keep working. Stop the daemon first. If the command is interrupted, repeat it. After an `init` that has failed,
+    /// It removes recovery points, accounts, rights, leases, the stored state, and the daemon's user, repository, blob store and task in Nexus.
+    /// Nexus, its mirror and other pairs keep working. Stop the daemon first. If the command is interrupted, repeat it. After an `init` that has failed,
     /// it needs no settings.
     #[command(
         after_help = "Examples:\n  understudy uninstall --active gz=gz-admin.kubeconfig --standby sh=sh-admin.kubeconfig\n  understudy uninstall --active gz=gz-admin.kubeconfig --standby sh=sh-admin.kubeconfig --apply\n\nExit code 3 if it refuses, also in a dry run, and 5 if something is left afterwards."
@@ -144,7 +144,7 @@ pub enum Command {
     /// replaced by a new one.
     #[command(after_help = "Example:\n  understudy reload\n\nExit code 3 if the daemon refuses the configuration.")]
     Reload,
-    /// Try everything that a failover needs, and show how to fix what would fail.
+    /// Try everything that a failover or a planned run needs, and show how to fix what would fail.
     ///
     /// Nothing is changed: the API server judges each object without storing it, Nexus is only read, and the DNS server is told to
     /// delete an address that the name does not have. The running daemon does the same each hour.

@@ -83,7 +83,7 @@ pub async fn uninstall(wanted: Uninstall, mut loaded: Option<Loaded>, settings: 
     if apply && !left.is_empty() {
         line("");
         plan = Box::pin(removal.apply(&plan, &complete, &line)).await?.map_err(refused)?;
-        left = Box::pin(removal.survey()).await?.lines();
+        left = Box::pin(removal.survey()).await?.left_over();
     }
     line("");
     line(&match (left.is_empty(), apply) {

@@ -12,6 +12,7 @@ use tokio::task::spawn_blocking;
 use understudy_clients::expiry::Validity;
 use understudy_clients::files::FileVersions;
 use understudy_clients::kubernetes::credentials;
+use understudy_clients::nexus::logins;
 use understudy_config::{CallUrl, CheckResult, CredentialFiles, Loaded, SecretRef};
 use understudy_core::{Alert, AlertKind};
 use understudy_probes::clock;
@@ -33,12 +34,18 @@ pub async fn watch(loaded: Arc<Loaded>, probes: ProbeRenewal, alerts: Arc<LocalA
     let addresses: Vec<_> = files.kubeconfigs.iter().map(|path| credentials::address(path)).collect();
     let mut rotation = Rotation::default();
     let mut unusable = None;
+    let mut secrets = FileVersions::of(paths_of(&files.secrets));
     let mut checks = tokio::time::interval(EVERY);
     for n in (0..CHECKS_BETWEEN_READINGS).cycle() {
         checks.tick().await;
         let has_changed = versions.have_changed();
         if has_changed {
             versions = versions_of(&files);
+            // `init --renew` restores a removed user with the same password, and then touches its file.
+            if secrets.have_changed() {
+                secrets = FileVersions::of(paths_of(&files.secrets));
+                logins::end_pauses();
+            }
             let has_moved = |(path, before): &(&PathBuf, &Option<_>)| {
                 credentials::address(path).is_some_and(|now| Some(now) != **before)
             };
@@ -70,12 +77,16 @@ fn unreadable(files: &CredentialFiles) -> Option<String> {
 
 /// The files as they are now. Take this before the probes read them.
 pub fn versions_of(files: &CredentialFiles) -> FileVersions {
-    let secrets = files.secrets.iter().chain(&files.urls).filter_map(|secret| match secret {
-        SecretRef::File(path) => Some(PathBuf::from(path)),
-        SecretRef::Env(_) => None,
-    });
+    let secrets = paths_of(&files.secrets).chain(paths_of(&files.urls));
     let of_clusters = files.kubeconfigs.iter().flat_map(|path| credentials::files(path));
     FileVersions::of(of_clusters.chain(files.roots.iter().cloned()).chain(files.certificate.clone()).chain(secrets))
+}
+
+fn paths_of<'a>(secrets: impl IntoIterator<Item = &'a SecretRef>) -> impl Iterator<Item = PathBuf> {
+    secrets.into_iter().filter_map(|secret| match secret {
+        SecretRef::File(path) => Some(PathBuf::from(path)),
+        SecretRef::Env(_) => None,
+    })
 }
 
 /// A warning for each credential that expires soon, for `check` and `preflight`.

@@ -47,9 +47,34 @@ pub enum CanaryStorage {
     NoRepository,
 }
 
-/// Whether the daemon has written the file at this path of the canary repository.
+/// Whether the daemon has written the file at this path of the canary repository. Users may have a folder with the name of ours.
 pub fn is_own_path(path: &str) -> bool {
-    path.trim_start_matches('/').split_once('/').is_some_and(|(folder, _)| FOLDERS.contains(&folder))
+    pair_of(path).is_some()
+}
+
+/// The pair for which a daemon has written the canary or the nonce at this path. `None` for any other file.
+pub fn pair_of(path: &str) -> Option<&str> {
+    let mut parts = path.trim_start_matches('/').split('/');
+    let (folder, pair, (kind, id)) = (parts.next()?, parts.next()?, parts.next_back()?.split_once('-')?);
+    let is_of_kind = match kind {
+        "canary" => id.bytes().all(|letter| letter.is_ascii_digit()),
+        "nonce" => id.bytes().all(|letter| letter.is_ascii_hexdigit() || letter == b'-'),
+        _ => false,
+    };
+    (FOLDERS.contains(&folder) && is_of_kind && !id.is_empty()).then_some(pair)
+}
+
+/// A repository of the users that keeps its files in the canaries' blob store, where a compaction removes its deleted files for good.
+///
+/// - `settings`: what `repositorySettings` lists.
+pub fn other_in_store<'a>(settings: &'a [Value], canary_repository: &str) -> Option<&'a str> {
+    let in_store = settings.iter().filter(|one| one["storage"]["blobStoreName"] == BLOB_STORE);
+    in_store.filter_map(|one| one["name"].as_str()).find(|name| *name != canary_repository)
+}
+
+/// Whether a cron expression of Nexus fires on each day. Its fields are second, minute, hour, day, month, weekday and year.
+fn fires_daily(cron: &str) -> bool {
+    cron.split_whitespace().skip(3).all(|field| matches!(field, "*" | "?" | "*/1" | "1/1"))
 }
 
 /// Whether `task`, as either endpoint lists it, compacts `store` at least once a day.
@@ -61,7 +86,8 @@ pub fn frees_canaries(task: &Value, store: &str) -> bool {
         None => task["name"] == TASK && store == BLOB_STORE,
     };
     let is_frequent = match task["schedule"].as_str() {
-        Some(schedule) => matches!(schedule, "hourly" | "daily" | "advanced"),
+        Some("advanced") => task["cronExpression"].as_str().map_or(task["name"] == TASK, fires_daily),
+        Some(schedule) => matches!(schedule, "hourly" | "daily"),
         None => task["nextRun"].is_string(),
     };
     let kept_days = properties["blobsOlderThan"].as_str().and_then(|days| days.parse::<u64>().ok()).unwrap_or(0);
@@ -97,7 +123,7 @@ impl NexusApi {
     /// Deletes one of the daemon's own files from the canary `repository`. Like the upload of a canary, this needs no permit.
     ///
     /// # Panics
-    /// If `path` is not in one of [`FOLDERS`].
+    /// If `path` is not that of a canary or a nonce.
     pub async fn delete_canary(&self, repository: &str, path: &str) -> Result<(), NexusError> {
         assert!(is_own_path(path), "the daemon deletes only its own files (X12)");
         let request = self.of_artifact(Method::DELETE, &format!("{repository}/{path}"));
@@ -123,8 +149,11 @@ mod tests {
 
         assert!(frees(json!({})));
         assert!(frees(json!({ "properties": { "blobstoreName": ALL_STORES, "blobsOlderThan": "0" } })));
+        assert!(frees(json!({ "schedule": "advanced", "cronExpression": "0 0 1 * * ?" })));
         for change in [
             json!({ "enabled": false }),
+            json!({ "schedule": "advanced", "cronExpression": "0 0 1 1 1 ?" }),
+            json!({ "schedule": "advanced", "cronExpression": "0 0 1 ? * SUN" }),
             json!({ "schedule": "manual" }),
             json!({ "schedule": "monthly" }),
             json!({ "typeId": "blobstore.metrics.reconcile" }),
@@ -133,6 +162,21 @@ mod tests {
         ] {
             assert!(!frees(change.clone()), "{change}");
         }
+    }
+
+    #[test]
+    fn a_file_of_a_user_in_a_folder_with_our_name_is_not_ours() {
+        let ours = ["/understudy/nexus/sh.canary/canary-7", "understudy-at-b/nexus/nonce-3f2a-77"];
+        let others = [
+            "understudy/0.4.0/understudy_0.4.0_amd64.deb",
+            "understudy/0.4.0/canary-1.deb",
+            "understudy/0.4.0/nonce-tool",
+            "understudy/canary-1",
+            "tools/nexus/canary-1",
+        ];
+
+        assert_eq!(ours.map(pair_of), [Some("nexus"); 2]);
+        assert_eq!(others.map(pair_of), [None; 5]);
     }
 
     #[test]

@@ -35,7 +35,7 @@ pub fn pause_from(wall_ms: u64) -> Duration {
     Duration::from_millis((wall_ms + LOCK_MS).next_multiple_of(ROUND_MS) - wall_ms)
 }
 
-/// Ends every pause, also those of the probes: after a reload, and when a run may have given Nexus other data.
+/// Ends every pause, also those of the probes: after a reload, after a change of a secret's file, and when a run may have given Nexus other data.
 pub fn end_pauses() {
     refused().clear();
     GENERATION.fetch_add(1, Ordering::Relaxed);

@@ -24,9 +24,14 @@ impl NexusApi {
         Ok(self.list::<FileStore>(&format!("blob store {name}"), &path, &[]).await?.path)
     }
 
+    /// The settings of the repositories. Nexus leaves out those for which the login lacks the privilege `nx-repository-admin-…-read`.
+    pub async fn repository_settings(&self) -> Result<Vec<Value>, NexusError> {
+        self.list("repositories", "service/rest/v1/repositorySettings", &[]).await
+    }
+
     /// The paths of the blob stores of the type `File` to which users can upload.
     pub async fn paths_for_uploads(&self) -> Result<Vec<String>, NexusError> {
-        let all: Vec<Value> = self.list("repositories", "service/rest/v1/repositorySettings", &[]).await?;
+        let all = self.repository_settings().await?;
         let takes_uploads =
             |one: &&Value| one["type"] == "hosted" && one["online"] == true && one["storage"]["writePolicy"] != "DENY";
         let mut paths = Vec::new();
@@ -54,9 +59,12 @@ impl NexusApi {
         }
         // Any of them may be a member of a group.
         outside.extend(groups);
-        let mut all: Vec<Value> = self.list("repositories", "service/rest/v1/repositorySettings", &[]).await?;
-        all.retain(|one| outside.iter().any(|name| one["storage"]["blobStoreName"] == *name));
-        Ok(all.iter().filter_map(|one| one["name"].as_str()).map(str::to_owned).collect())
+        let settings = self.repository_settings().await?;
+        let is_inside = |repository: &String| {
+            let own = settings.iter().find(|one| one["name"] == *repository);
+            own.is_some_and(|own| outside.iter().all(|name| own["storage"]["blobStoreName"] != *name))
+        };
+        Ok(self.repositories().await?.into_iter().map(|one| one.name).filter(|name| !is_inside(name)).collect())
     }
 }
 

@@ -1,7 +1,10 @@
 //! What must survive when the canary repository is deleted and created again.
 //!
 //! An open run reads the nonces that it has uploaded. And Nexus takes the privileges of a deleted repository from each role, so a daemon
-//! whose user is no administrator could upload nothing. Both are written to a file before the deletion. Start reading at [`save`].
+//! whose user is no administrator could upload nothing. Both are written to a file before the deletion, with the settings of the repository.
+//! Start reading at [`save`].
+
+use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
 use http::Method;
@@ -12,7 +15,12 @@ use crate::folder::Folder;
 use crate::pod::items;
 
 /// Reads the nonces among `paths`, and the privileges that roles have for `repository`.
-pub(super) async fn save(nexus: &Session<'_>, repository: &str, paths: &[String], folder: &Folder) -> Result<()> {
+pub(super) async fn save(
+    nexus: &Session<'_>,
+    repository: &str,
+    (settings, paths): (&Value, &[String]),
+    folder: &Folder,
+) -> Result<()> {
     let mut files = serde_json::Map::new();
     for path in paths.iter().filter(|path| path.rsplit('/').next().is_some_and(|name| name.starts_with("nonce-"))) {
         // One whose content was lost in a failover is of no use to any run.
@@ -27,14 +35,24 @@ pub(super) async fn save(nexus: &Session<'_>, repository: &str, paths: &[String]
             privileges.insert(id.into(), json!(own));
         }
     }
-    folder.renew(&file(repository), &json!({ "files": files, "privileges": privileges }).to_string())
+    let saved = json!({ "settings": settings, "files": files, "privileges": privileges });
+    folder.renew(&file(nexus, repository), &saved.to_string())
+}
+
+/// The settings that `repository` had before an interrupted move.
+pub(super) fn settings(nexus: &Session<'_>, repository: &str, folder: &Folder) -> Result<Option<Value>> {
+    Ok(read(&folder.path.join(file(nexus, repository)))?.map(|mut saved| saved["settings"].take()))
+}
+
+fn read(path: &Path) -> Result<Option<Value>> {
+    let Ok(text) = std::fs::read_to_string(path) else { return Ok(None) };
+    serde_json::from_str(&text).with_context(|| format!("{} cannot be read", path.display()))
 }
 
 /// Puts back what was saved, if anything was.
 pub(super) async fn finish(nexus: &Session<'_>, repository: &str, folder: &Folder) -> Result<()> {
-    let path = folder.path.join(file(repository));
-    let Ok(text) = std::fs::read_to_string(&path) else { return Ok(()) };
-    let saved: Value = serde_json::from_str(&text).with_context(|| format!("{} cannot be read", path.display()))?;
+    let path = folder.path.join(file(nexus, repository));
+    let Some(saved) = read(&path)? else { return Ok(()) };
     for (name, content) in saved["files"].as_object().into_iter().flatten() {
         let artifact = format!("{repository}/{name}");
         if nexus.download(&artifact).await.as_deref() != content.as_str() {
@@ -56,9 +74,10 @@ pub(super) async fn finish(nexus: &Session<'_>, repository: &str, folder: &Folde
     std::fs::remove_file(&path).with_context(|| format!("{} cannot be removed", path.display()))
 }
 
-/// It exists only while a move is incomplete.
-fn file(repository: &str) -> String {
-    format!(".moved-{repository}.json")
+/// It exists only while a move is incomplete. The pairs of one daemon share the folder, so the name has the URL.
+fn file(nexus: &Session<'_>, repository: &str) -> String {
+    let url = &nexus.place.url[url::Position::BeforeHost..url::Position::AfterPath];
+    format!(".moved-{}{repository}.json", url.replace(|letter: char| !letter.is_ascii_alphanumeric(), "-"))
 }
 
 /// Whether Nexus has made this privilege for `repository`.

@@ -34,6 +34,17 @@ async fn a_task_that_was_disabled_is_enabled_again() {
 }
 
 #[tokio::test]
+async fn no_task_is_made_while_a_repository_of_the_users_is_in_our_store() {
+    let other = Some(json!({ "name": "releases", "storage": { "blobStoreName": BLOB_STORE } }));
+    let site = Mock::start(Inside { has_store: true, other, ..Inside::default() });
+
+    let said = site.set_up().await.unwrap();
+
+    assert!(said[0].starts_with("WARNING") && said[0].contains("the repository releases"), "{said:?}");
+    assert!(site.inside.lock().unwrap().tasks.is_empty());
+}
+
+#[tokio::test]
 async fn a_move_keeps_nonces_and_privileges_also_if_it_is_interrupted_after_the_deletion() {
     for refuses_creation in [false, true] {
         let site = Mock::start(Inside { refuses_creation, ..of_release_0_4() });
@@ -43,7 +54,8 @@ async fn a_move_keeps_nonces_and_privileges_also_if_it_is_interrupted_after_the_
         site.set_up().await.unwrap();
 
         let inside = site.inside.lock().unwrap();
-        assert_eq!(inside.repository.as_ref().unwrap()["storage"]["blobStoreName"], BLOB_STORE);
+        let storage = &inside.repository.as_ref().unwrap()["storage"];
+        assert_eq!([&storage["blobStoreName"], &storage["writePolicy"]], [BLOB_STORE, "ALLOW_ONCE"]);
         assert_eq!(inside.files, BTreeMap::from([(NONCE.to_owned(), "1234e5\n".to_owned())]));
         assert_eq!(inside.privileges, json!(["nx-metrics-all", PRIVILEGE]));
         assert_eq!(std::fs::read_dir(&site.folder.path).unwrap().count(), 0);
@@ -53,7 +65,7 @@ async fn a_move_keeps_nonces_and_privileges_also_if_it_is_interrupted_after_the_
 #[tokio::test]
 async fn a_repository_with_a_file_of_a_user_on_a_later_page_is_not_deleted() {
     let mut inside = of_release_0_4();
-    inside.files.insert("zz/report.pdf".into(), String::new());
+    inside.files.insert("understudy/zz/report.pdf".into(), String::new());
     let site = Mock::start(inside);
 
     let said = site.set_up().await.unwrap();
@@ -75,6 +87,7 @@ fn canaries_without_their_own_store_go_to_one_that_exists() {
 fn of_release_0_4() -> Inside {
     let mut repository = new_repository("dr-canary");
     repository["storage"]["blobStoreName"] = json!("default");
+    repository["storage"]["writePolicy"] = json!("ALLOW_ONCE");
     let canaries = (0..128).map(|n| (format!("understudy/nexus/sh.{}/canary-{}", n / 64, n % 64), String::new()));
     Inside {
         repository: Some(repository),
@@ -90,6 +103,8 @@ struct Inside {
     has_store: bool,
     tasks: Vec<Value>,
     repository: Option<Value>,
+    /// A repository of the users.
+    other: Option<Value>,
     files: BTreeMap<String, String>,
     /// Those of its only role.
     privileges: Value,
@@ -120,6 +135,7 @@ impl Inside {
                 }
                 json!({ "result": { "success": true, "data": self.tasks } })
             }
+            ("GET", "repositorySettings") => self.repository.iter().chain(&self.other).cloned().collect(),
             ("GET", "repositories") => json!(Vec::from_iter(&self.repository)),
             ("GET", "repositories/raw/hosted/dr-canary") if let Some(repository) = &self.repository => {
                 repository.clone()

@@ -4,16 +4,24 @@ use anyhow::Result;
 use http::Method;
 use serde_json::{Value, json};
 use understudy_actions::canary_files::Volume;
-use understudy_clients::nexus::canaries::{BLOB_STORE, TASK};
+use understudy_clients::nexus::canaries::{BLOB_STORE, TASK, pair_of};
 
 use super::plan::{ACTIVE, Action, Plan};
 use crate::account::{CANARIES, Session, USER};
 use crate::canaries::{Canaries, is_own_task, own_files};
 use crate::pod::items;
 
-pub async fn survey(nexus: Session<'_>, plan: &mut Plan) -> Result<()> {
+pub async fn survey(nexus: Session<'_>, pair: &str, plan: &mut Plan) -> Result<()> {
     let has_repository = items(&nexus.read("repositories").await?).any(|one| one["name"] == CANARIES);
-    let foreign = if has_repository { own_files(&nexus, CANARIES).await?.err() } else { None };
+    let files = if has_repository { own_files(&nexus, CANARIES).await? } else { Ok(Vec::new()) };
+    if let Some(other) = files.iter().flatten().filter_map(|path| pair_of(path)).find(|other| *other != pair) {
+        plan.stays.push(format!(
+            "the user {USER}, the repository {CANARIES}, its blob store and its task in Nexus, because a daemon has written canaries for \
+             the pair {other}. If none does so any more, delete the folders with that name in the repository, and repeat the command"
+        ));
+        return Ok(());
+    }
+    let foreign = files.err();
     match &foreign {
         Some(path) => plan.stays.push(format!("the repository {CANARIES} in Nexus, because {path} is no canary")),
         None if has_repository => plan.add(

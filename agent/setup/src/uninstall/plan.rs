@@ -128,6 +128,12 @@ impl Plan {
         self.changes.iter().map(|Change { site, what, .. }| format!("at {}: {what}", self.sites[*site])).collect()
     }
 
+    /// The lines that show an incomplete removal. Old canaries can be freed as long as their repository stays, so that change is left out.
+    pub fn left_over(mut self) -> Vec<String> {
+        self.changes.retain(|change| !matches!(change.action, Action::FreeCanaries));
+        self.lines()
+    }
+
     /// Why nothing may be removed yet.
     pub fn refusal(&self) -> Option<String> {
         let mut lines = self.obstacles.clone();

@@ -74,8 +74,15 @@ pub fn survey(site: usize, cluster: &Inventory, subject: &Subject, is_last: bool
     let has_neighbour = other_resources(cluster, subject).any(|(namespace, _)| namespace == subject.namespace);
     let account = json!({ "kind": "ServiceAccount", "name": FENCE, "namespace": subject.namespace });
     // `init` gives a daemon with several pairs an account of their own. One that was set up by hand may share this one.
-    let is_account_shared =
-        !subject.other_pairs.is_empty() && !ours.iter().any(|one| (one.namespace(), one.name()) == (HOME, FENCE));
+    let is_bound_elsewhere = cluster.all.iter().any(|one| {
+        one.kind() == "RoleBinding"
+            && one.name() == FENCE
+            && one.namespace() != subject.namespace
+            && items(&one.object["subjects"]).any(|bound| *bound == account)
+    });
+    let is_account_shared = !subject.other_pairs.is_empty()
+        && !ours.iter().any(|one| (one.namespace(), one.name()) == (HOME, FENCE))
+        && (!subject.is_unfinished || is_bound_elsewhere);
     let account_goes = !has_neighbour && !is_account_shared;
     for one in ours {
         let is_of_namespace =

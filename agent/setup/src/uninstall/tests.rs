@@ -28,15 +28,32 @@ async fn what_a_failed_init_has_made_is_removed_without_settings() {
 }
 
 #[tokio::test]
-async fn the_accounts_are_removed_although_nexus_does_not_answer() {
+async fn without_nexus_the_accounts_are_removed_only_if_ceph_shows_no_daemon() {
     let clusters = Clusters::start().await;
     failed_init(&clusters, "tools").await;
     clusters.nexus.kill().await;
+    let mut removal = unfinished(&clusters, "tools", &[]).await;
 
-    let plan = apply(&unfinished(&clusters, "tools", &[]).await, &|_| ()).await.unwrap().unwrap();
+    let without_ceph = removal.survey().await.unwrap().refusal().unwrap();
+    removal.sites[0].ceph = Some(ceph(""));
+    let plan = apply(&removal, &|_| ()).await.unwrap().unwrap();
 
+    assert!(without_ceph.contains("neither Nexus nor Ceph at gz"), "{without_ceph}");
     assert_eq!(clusters.ours(), [""; 0]);
     assert!(plan.unread.iter().any(|line| line.contains("in Nexus")), "{:?}", plan.unread);
+}
+
+#[tokio::test]
+async fn what_a_daemon_of_another_pair_uses_in_nexus_stays() {
+    for (pair, stays) in [("nexus", false), ("watched", true)] {
+        let clusters =
+            Clusters::with_canaries(json!([{ "path": format!("/understudy/{pair}/bj.canary/canary-1") }])).await;
+
+        let plan = unfinished(&clusters, "tools", &[]).await.survey().await.unwrap();
+
+        assert_eq!(plan.lines().iter().any(|line| line.contains("delete the repository")), !stays);
+        assert_eq!(plan.stays.iter().any(|line| line.contains("canaries for the pair watched")), stays);
+    }
 }
 
 #[tokio::test]

@@ -6,8 +6,8 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use anyhow::{Context as _, Result, bail};
-use http::Method;
+use anyhow::{Context as _, Result, bail, ensure};
+use http::{Method, StatusCode};
 use understudy_config::{ConnectTo, Limits, Place};
 use url::Url;
 
@@ -87,10 +87,21 @@ pub(super) async fn signs_at_nexus(
     nexus: Option<&(Place, Login)>,
     subject: &Subject,
 ) -> Result<Vec<String>> {
+    if nexus.is_none() && active.ceph.is_none() {
+        return Ok(vec![format!(
+            "neither Nexus nor Ceph at {0} can be read, so a daemon at another site may need these accounts: start Nexus, or use \
+             --ceph {0}=CEPH.CONF",
+            active.name
+        )]);
+    }
     let mut signs = Vec::new();
     if let Some((place, admin)) = nexus {
         let path = format!("service/rest/v1/assets?repository={CANARIES}");
-        let (_, page) = Session { place, login: admin }.call(Method::GET, &path, None).await?;
+        let (status, page) = Session { place, login: admin }.call(Method::GET, &path, None).await?;
+        ensure!(
+            status.is_success() || status == StatusCode::NOT_FOUND,
+            "Nexus answers {status} to the list of {CANARIES}"
+        );
         let mut paths = items(&page["items"]).filter_map(|file| file["path"].as_str());
         let has_canaries = paths.any(|path| path.trim_start_matches('/').starts_with("understudy"));
         signs.extend(has_canaries.then(|| format!("the repository {CANARIES} in Nexus has canaries")));

@@ -86,7 +86,7 @@ pub struct Uninstall {
 pub struct Init {
     /// Where the files are written, a directory for each site [default: understudy; with --renew, the directory of --config].
     pub directory: Option<PathBuf>,
-    /// Only renew the accounts and the Ceph monitors of the daemon that is installed on this machine, and restore its user, repository and task in the Nexus that serves. Its settings and its keys stay as they are.
+    /// Renew the accounts and the Ceph monitors of the daemon that is installed on this machine, and restore its user, repository, blob store and task in the Nexus that serves. If the canaries are in a blob store of your users, delete the old canaries and create their repository again. It needs no --apply. The settings and keys stay as they are.
     #[arg(long, conflicts_with_all = ["nexus", "url", "ca", "route", "route_to", "external_dns", "dns_server", "tsig", "notify", "drill", "no_drill"])]
     pub renew: bool,
     #[command(flatten)]
