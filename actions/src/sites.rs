@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{join, join_all};
 use tokio::time::timeout;
 use understudy_core::{
     CanarySpace, HealthQuery, HealthReading, ImageMark, ImageName, ImageRole, Mapping, SiteReading, SitesReading,
@@ -66,7 +66,8 @@ pub async fn health(ctx: &ReadContext, query: HealthQuery) -> HealthReading {
     let may_fence = query.failing_for.is_some() && query.site == understudy_core::Site::Remote && ctx.uses_clone();
     let obstacle = async {
         let site = may_fence.then(|| ctx.remote())?;
-        timeout(WITHIN, site.why_claims_would_go()).await.ok()?.ok()?
+        let (claims, pods) = timeout(WITHIN, join(site.why_claims_would_go(), site.why_held_by_others())).await.ok()?;
+        claims.ok().flatten().or(pods.ok().flatten())
     };
     let site = ctx.at(query.site);
     let (reading, fence_obstacle, unwritable) =

@@ -1,5 +1,5 @@
 //! Deletes the objects that were created for a clone. An object that is not annotated with the clone's run is never
-//! deleted (X3).
+//! deleted (X3), except for a pod that has ended and keeps a claim from being removed.
 
 use kube::api::DynamicObject;
 use serde_json::json;
@@ -37,8 +37,6 @@ pub(crate) async fn delete_and_wait(
 
 /// Deletes the claim if it is ours, once no pod mounts it. Returns the number of deleted objects.
 ///
-/// Kubernetes keeps a claim for as long as any pod names it, so pods that have ended are deleted first.
-///
 /// - `is_empty`: whether its volume never got the clone.
 pub(crate) async fn delete_claim(
     ctx: &Context,
@@ -51,10 +49,23 @@ pub(crate) async fn delete_claim(
     let client = ctx.standby()?;
     let at = Object::core(client, &bundle.namespace, &claim.kind, &claim.name);
     let Some(found) = at.get().await?.filter(|found| run_of(found) == Some(&clone.run)) else { return Ok(0) };
+    free_claim(ctx, bundle, &at, poller).await?;
+    settle_volume(ctx, &found, is_empty).await?;
+    delete_and_wait(ctx, &at, clone, poller).await
+}
+
+/// Waits until no pod names the claim `at` this site. Kubernetes keeps it for that long, so pods that have ended are deleted.
+pub(crate) async fn free_claim(
+    ctx: &Context,
+    bundle: &Bundle,
+    at: &Object,
+    poller: &mut Poller,
+) -> Result<(), StepError> {
+    let client = ctx.standby()?;
     loop {
         let mut all = pods::list(client, &bundle.namespace).await?;
-        all.retain(|pod| pods::mounts(pod, &claim.name));
-        let Some(first) = all.first().cloned() else { break };
+        all.retain(|pod| pods::mounts(pod, &at.name));
+        let Some(first) = all.first().cloned() else { return Ok(()) };
         let sorted = bundle.sort_pods(all);
         if let Some(why) = held_by_others(ctx.standby_site(), &sorted) {
             return Err(StepError::transient(why));
@@ -72,8 +83,6 @@ pub(crate) async fn delete_claim(
             return Err(StepError::transient(format!("pod {} still has {at}", pods::name(&first))));
         }
     }
-    settle_volume(ctx, &found, is_empty).await?;
-    delete_and_wait(ctx, &at, clone, poller).await
 }
 
 /// Decides whether the volume of `claim` goes with it. Only one that was provisioned for it and never got the clone is

@@ -25,13 +25,17 @@ pub(crate) struct PvcPods {
     claims: Vec<String>,
 }
 
-/// How much speaks for a pod being one of Nexus. A later variant is stronger.
+/// How much speaks for a pod being one of Nexus, with the [`evidence`] of its best container. A later variant is stronger.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Match {
-    /// By its name or its containers, with the [`evidence`] of its best container.
+    /// By its name, and one sign in its container.
+    Faint(usize),
+    /// It belongs to the resource of Nexus, but its container does not look like Nexus. A helper may have the same labels.
+    Member(usize),
+    /// By its container.
     Likely(usize),
-    /// The resource of Nexus has made it.
-    Certain,
+    /// It belongs to the resource, and looks like Nexus.
+    Certain(usize),
 }
 
 impl PvcPods {
@@ -98,14 +102,18 @@ fn match_of(pod: &Pod, resource: Option<&NexusResource>) -> Option<Match> {
     }
     let (has_controller, pod) = (pods::controller(pod).is_some(), json!(pod));
     let container = nexus_container::of(&pod["spec"]);
-    let likely = Match::Likely(evidence(container));
+    let (evidence, is_nexus) = (evidence(container), is_nexus(container));
+    let likely = Match::Likely(evidence);
     let Some(resource) = resource else { return Some(likely) };
     // A pod that somebody has started by hand has no controller.
     match resource.relation_of(&pod) {
-        Relation::Member if has_controller || is_nexus(container) => Some(Match::Certain),
-        Relation::SimilarName if has_controller && nexus_container::has_sign(container) => Some(likely),
+        Relation::Member if is_nexus => Some(Match::Certain(evidence)),
+        _ if !has_controller => None,
+        Relation::Member => Some(Match::Member(evidence)),
+        Relation::SimilarName if is_nexus => Some(likely),
+        Relation::SimilarName => nexus_container::has_sign(container).then_some(Match::Faint(evidence)),
         // Nexus was installed again under another name. A backup tool may have `nexus` in its name too, but it serves no port.
-        _ => (has_controller && is_nexus(container) && container["ports"].is_array()).then_some(likely),
+        Relation::Unrelated => (is_nexus && container["ports"].is_array()).then_some(likely),
     }
 }
 

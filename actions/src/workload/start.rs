@@ -92,7 +92,14 @@ impl Site<'_> {
             Ok(why.map(|why| format!("{nexus} at {site} is not ready: {why}")))
         };
         match until {
-            Until::Ready => self.while_it_can_start(Box::pin(ctx.until(self.start_limit(), missing))).await?,
+            Until::Ready => {
+                let ready = Box::pin(ctx.until(self.start_limit(), missing));
+                match ctx.input.step {
+                    Step::Home | Step::StartUp => self.while_it_can_start(ready).await?,
+                    // This start undoes a run, so there is no other Nexus that users could get instead.
+                    _ => ready.await?,
+                }
+            }
             Until::Created(within) => {
                 let mut poller = Poller::within(within);
                 // The API server of a site that has just come back may fail a read.

@@ -92,8 +92,12 @@ impl Site<'_> {
 
     /// Refuses if a pod of somebody else would still hold a PVC of the pair after Nexus is deleted. Changes nothing.
     pub(crate) async fn check_can_stop(&self) -> Result<(), StepError> {
-        let pods = self.workload().await?.read_pods().await?;
-        held_by_others(self.name(), &pods).map_or(Ok(()), |why| Err(StepError::permanent(why)))
+        self.why_held_by_others().await?.map_or(Ok(()), |why| Err(StepError::permanent(why)))
+    }
+
+    /// Which pod of somebody else would keep the volume mounted after Nexus has stopped, and how to end it.
+    pub(crate) async fn why_held_by_others(&self) -> Result<Option<String>, StepError> {
+        Ok(held_by_others(self.name(), &self.workload().await?.read_pods().await?))
     }
 
     /// What is left of its workload; `None` if nothing there can write to the volumes.

@@ -140,6 +140,9 @@ impl Site<'_> {
         let verdict = self.checked_with_ceph(ctx, verdict, how, deadline).await;
         if has_users && stopping.is_deleted {
             self.warn_of_404(ctx).await?;
+        } else if has_users && stopping.deletes == 0 && !ctx.has_noted(ctx.input.step, DELETED) {
+            // The stop was refused, so no start will remove it.
+            self.remove_placeholder(ctx, false).await;
         }
         let was_hung = is_hung || ctx.noted(STORAGE_LOST)?.as_ref() == Some(&run);
         if stopping.is_deleted && was_hung && !matches!(verdict, Verdict::Confirmed(_)) {

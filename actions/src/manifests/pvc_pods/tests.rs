@@ -38,6 +38,18 @@ fn a_nexus_without_any_usual_sign_is_known_by_its_resource() {
 }
 
 #[test]
+fn a_helper_with_the_label_of_the_release_is_not_nexus() {
+    let browser = with(nexus("browser"), containers(&[container("filebrowser:2", "/srv")]));
+    let unlabelled = with(nexus("nexus-0"), json!({ "metadata": { "labels": null } }));
+
+    for server in [nexus("nexus-0"), unlabelled] {
+        let pods = sort([browser.clone(), server], Some(&custom()));
+
+        assert_eq!((names(&pods.nexus), names(pods.foreign())), (vec!["nexus-0"], vec!["browser"]));
+    }
+}
+
+#[test]
 fn no_other_pod_is_taken_for_a_nexus_that_is_stopped() {
     let other = |metadata: Value, image: &str| {
         let unlabelled = with(nexus("nexus-backup-0"), json!({ "metadata": { "labels": null } }));

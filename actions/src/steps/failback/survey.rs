@@ -6,6 +6,7 @@ use tokio::time::Instant;
 use understudy_clients::clock;
 use understudy_clients::rbd::blocks::Detail;
 use understudy_clients::rbd_diff::total;
+use understudy_core::ImageMark;
 use understudy_core::note::NOT_MIRRORED;
 
 use super::sites::{Difference, Of, ReturnSites};
@@ -142,6 +143,12 @@ async fn old_resource(
 
 async fn survey(ctx: &ReadContext, sites: &ReturnSites<'_>) -> Result<Survey, StepError> {
     refuse_other_image(ctx, sites).await?;
+    // `carry` starts no Nexus on such an image, so `preserve` would find no pod to read the version from.
+    if !sites.there.is_started().await?
+        && marks::read(&sites.there.rbd()?, &sites.image).await? == Some(ImageMark::Overwriting)
+    {
+        sites.refuse_unproven_operator().await?;
+    }
     let difference = sites.while_reachable(sites.difference(None, None)).await?;
     let mut interruption = interruption(ctx, last_pass(sites).await?).await?;
     let mut slow = Vec::new();

@@ -10,10 +10,11 @@ use kube::ResourceExt;
 use kube::api::DynamicObject;
 use serde::Serialize;
 use serde_json::json;
-use understudy_core::note::SET_ASIDE;
+use understudy_core::note::{CHECKED, SET_ASIDE};
 use understudy_core::{ImageName, Routed, Step};
 
 use super::{HERE, image_there, is_split, standby};
+use crate::clones::objects::free_claim;
 use crate::context::poller::Poller;
 use crate::context::state_file::{as_file_name, save};
 use crate::context::verdict::Verdict;
@@ -57,6 +58,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     };
     let bundle = ctx.bundle()?;
     refuse_if_in_use(ctx, &bundle, &here).await?;
+    ctx.note(CHECKED, &true).await?;
     stop(ctx).await?;
     remove_related(ctx).await?;
     remove_objects(ctx, &bundle).await?;
@@ -124,6 +126,7 @@ async fn remove_objects(ctx: &Context, bundle: &Bundle) -> Result<(), StepError>
         }
         let Some((at, claim)) = claim else { return Ok(()) };
         keep(ctx, &at.kind, &claim).await?;
+        free_claim(ctx, bundle, &at, &mut poller).await?;
         match replication_of(client, bundle, &claim).await? {
             // csi-addons needs both until it has disabled the mirror.
             Some((at, replication)) => at.delete(ctx, &replication).await?,

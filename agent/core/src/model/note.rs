@@ -70,6 +70,8 @@ pub const STOPPED: Note<String> = Note::text("stopped");
 pub const RESUMED: Note<bool> = Note::text("resumed");
 /// Of `fence` and `shut-down`: the resource of Nexus was deleted, and a copy kept.
 pub const DELETED: Note<String> = Note::text("deleted");
+/// Of `clear`: its checks have passed, and it begins to delete.
+pub const CHECKED: Note<bool> = Note::text("checked");
 /// Of `fence`: the run whose fence began while Nexus failed and had lost its storage. The fence itself removes the evidence of that.
 pub const STORAGE_LOST: Note<String> = Note::text("storage-lost");
 /// Of `fence`: that run has read that the resource of Nexus is deleted, although its pod or its volume may stay.

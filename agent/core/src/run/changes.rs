@@ -1,6 +1,6 @@
 //! What a cancelled run leaves changed. Its alert, its last notice, the advice and the report all take their words from here (L5).
 
-use crate::model::note::{DELETED, KEPT, MADE_BY, MARKED};
+use crate::model::note::{CHECKED, DELETED, KEPT, MADE_BY, MARKED};
 use crate::model::{Notes, Run, RunKind, Site, SiteNames, Step, StepStatus};
 
 impl Run {
@@ -38,7 +38,7 @@ impl Run {
         let image = if self.is_done(Step::HandOver) {
             format!("The image at {there} stays overwritten with the data of {here}, and gets no later uploads")
         } else if self.was_begun(Step::CopyBack) {
-            format!("Nexus at {there} stays stopped, and its image stays partly overwritten: do not start Nexus on it")
+            format!("Nexus at {there} stays stopped, and its image may be partly overwritten: do not start Nexus on it")
         } else if Notes::of(&self.notes).has(Step::Preserve, &MARKED) {
             format!("Nexus at {there} stays stopped, and its image stays marked for a return: do not start Nexus on it")
         } else if self.has_touched(Step::Preserve) {
@@ -63,6 +63,7 @@ impl Run {
     /// Whether `step`, which stops a Nexus, may have done so. One that is stuck without a note has not got past its checks.
     fn has_touched(&self, step: Step) -> bool {
         let is_stuck = self.entry(step).is_some_and(|entry| matches!(entry.status, StepStatus::Stuck { .. }));
-        self.was_begun(step) && (!is_stuck || Notes::of(&self.notes).has(step, &DELETED))
+        let notes = Notes::of(&self.notes);
+        self.was_begun(step) && (!is_stuck || notes.has(step, &DELETED) || notes.has(step, &CHECKED))
     }
 }

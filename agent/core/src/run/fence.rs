@@ -72,9 +72,11 @@ impl PairContext<'_> {
             return Some(format!("{remote} still takes uploads: {why}"));
         }
         if run.authority.is_forced() {
-            let is_unconfirmed = matches!(run.fence, Some(FenceOutcome::Unconfirmed { .. }));
-            if is_unconfirmed && self.remote_api_is_up() && !self.is_stopped_without_storage(run) {
-                return Some(format!("the API server at {remote} answers but did not confirm the fence"));
+            if let Some(FenceOutcome::Unconfirmed { why }) = &run.fence
+                && self.remote_api_is_up()
+                && !self.is_stopped_without_storage(run)
+            {
+                return Some(format!("the API server at {remote} answers but did not confirm the fence: {why}"));
             }
             let fenced = run.fence_confirmed()?;
             let since_ms = if fenced.boot_id == self.now.boot_id { fenced.boot_ms } else { self.watch.role_since_ms };

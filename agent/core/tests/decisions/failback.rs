@@ -103,8 +103,8 @@ fn a_cancelled_return_says_what_it_leaves_at_the_old_site() {
         (Step::Survey, "It has changed nothing"),
         (Step::Carry, "It has deleted and overwritten no volume"),
         (Step::Preserve, "may be stopped, and is not started again. This run has overwritten nothing"),
-        (Step::CopyBack, "its image stays partly overwritten"),
-        (Step::HandOver, "its image stays partly overwritten"),
+        (Step::CopyBack, "its image may be partly overwritten"),
+        (Step::HandOver, "its image may be partly overwritten"),
         (Step::Home, "stays overwritten with the data of"),
     ] {
         let mut world = returning_to_a_fenced_site(step);
@@ -118,7 +118,9 @@ fn a_cancelled_return_says_what_it_leaves_at_the_old_site() {
         assert!(alert.contains(left) && !alert.contains("undone"), "{step}: {alert}");
         if step != Step::Survey {
             let advice = world.view().protection.advice.unwrap_or_default();
-            assert!(answer.contains(left) && advice.contains(left), "{step}: {answer}; {advice}");
+            // The last pass was under way, and has ended after the command.
+            let at_end = if step == Step::HandOver { "stays overwritten with the data of" } else { left };
+            assert!(answer.contains(left) && advice.contains(at_end), "{step}: {answer}; {advice}");
         }
     }
 }

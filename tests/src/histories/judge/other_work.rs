@@ -13,11 +13,16 @@ use super::super::sites::Sites;
 /// A step may be this slow between its last reading of the pods and its note, with a call that hangs.
 const READ_BEFORE: Duration = Duration::from_secs(15);
 
-/// The daemon deletes no pod of a Job. The exception is one that has ended at sh, which would keep the claim of a clone for ever.
-pub(super) fn check_jobs(sites: &Sites) -> anyhow::Result<()> {
+/// The daemon deletes no pod of a Job. The exception is one that has ended, which would keep a claim that a run removes: that of a clone at
+/// sh, or that of an old site which stands by again.
+pub(super) fn check_jobs(sites: &Sites, has_cleared: bool) -> anyhow::Result<()> {
     for (job, pod) in sites.jobs() {
         let is_deleted = pod.is_none_or(|pod| !pod["metadata"]["deletionTimestamp"].is_null());
-        ensure!(!is_deleted || job.has_ended && job.side == Side::B, "deleted job: the pod of {} is gone", job.name);
+        ensure!(
+            !is_deleted || job.has_ended && (job.side == Side::B || has_cleared),
+            "deleted job: the pod of {} is gone",
+            job.name
+        );
     }
     Ok(())
 }
