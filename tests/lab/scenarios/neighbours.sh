@@ -103,9 +103,11 @@ move_old_canaries() {
 
 # A period is 15 s: about 75 canaries, and then the two tasks that Nexus otherwise runs each half hour and each hour.
 canaries_stop_growing() {
-  local period began_at users_files first peak after inodes store=understudy-canaries
+  local period began_at users_files first first_inodes peak after inodes store=understudy-canaries
   announce "ten periods of the compaction"
   expect "its next run is within an hour" eval "task_state blobstore.compact | jq -e '(.nextRun[:19] + \"Z\" | fromdate) - now < 3600'"
+  # Nexus puts each blob into one of 43 times 47 directories, and never removes those. After two days of canaries nearly all exist.
+  on_volume a "cd blobs/$store/content; for v in \$(seq -w 43); do seq -f vol-\$v/chap-%02g 47; done | xargs mkdir -p; chown -R 200:200 vol-*"
   start_fast_canaries
   slowly 120 "the new blob store has a canary in each slot" has_files $store 128
   users_files=$(canary_files default)
@@ -118,9 +120,10 @@ canaries_stop_growing() {
     run_nexus_task blobstore.compact
     after=$(canary_files $store) inodes=$(on_volume a 'echo $(($(stat -f -c "%c - %d" .)))')
     say "  $period $peak $after $(on_volume a "find blobs/$store/content -type d | wc -l") $inodes $(canary_files default)"
-    first=${first:-$after}
+    first=${first:-$after} first_inodes=${first_inodes:-$inodes}
     # The daemon of the pair fills its own 64 slots meanwhile.
     [ "$after" -lt "$peak" ] && [ "$after" -le $((first + 128)) ] || failed "the files of the canaries grow"
+    [ "$inodes" -le $((first_inodes + 192)) ] || failed "the inodes of the volume grow"
   done
   end_fast_canaries
   expect "the users' blob store has not changed" test "$(canary_files default)" = "$users_files"

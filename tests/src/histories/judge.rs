@@ -65,8 +65,6 @@ pub struct Judge {
     pub has_lost_state: bool,
     /// Whether an operator has declared the active site, or has set an image aside. Both keep an image.
     has_kept_image: bool,
-    /// Whether a `reprotect` has begun to remove the claim of the old site.
-    has_cleared: bool,
     /// Such a run leaves its claim and volume at sh, which the next one uses.
     has_cancelled_promotion: bool,
     /// What the returns since the last successful one have listed as not copied.
@@ -248,7 +246,6 @@ impl Judge {
             self.broken.get_or_insert(fault);
         }
         self.follow_failovers(record, sites);
-        self.has_cleared |= matches!(record, Record::Noted { step: Step::Clear, .. });
         match record {
             Record::RunStarted { run, .. } => {
                 (self.run, self.run_began_at, self.has_switched) = (Some((**run).clone()), now(), false);
@@ -366,7 +363,7 @@ impl Judge {
         self.broken.take().map_or(Ok(()), Err)?;
         self.judge_effects(sites.world())?;
         self.check_neighbour(sites, neighbour_serves)?;
-        other_work::check_jobs(sites, self.has_cleared)?;
+        other_work::check_jobs(sites)?;
         self.watch_failover(sites, serving, is_watching);
         self.old_site.watch(sites, serving[Side::A.index()]);
         let is_served = serving[sites.routed().index()] && !sites.is_route_split();

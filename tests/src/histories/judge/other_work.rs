@@ -7,7 +7,7 @@ use understudy_core::note::DELETED;
 use understudy_core::{Record, Run, Step};
 use understudy_fakes::side::Side;
 
-use super::super::machine::now;
+use super::super::machine::{PEER_STATE, now};
 use super::super::sites::Sites;
 
 /// A step may be this slow between its last reading of the pods and its note, with a call that hangs.
@@ -15,11 +15,13 @@ const READ_BEFORE: Duration = Duration::from_secs(15);
 
 /// The daemon deletes no pod of a Job. The exception is one that has ended, which would keep a claim that a run removes: that of a clone at
 /// sh, or that of an old site which stands by again.
-pub(super) fn check_jobs(sites: &Sites, has_cleared: bool) -> anyhow::Result<()> {
+pub(super) fn check_jobs(sites: &Sites) -> anyhow::Result<()> {
+    // Only the daemon at gz removes the claim there.
+    let has_peer = || sites.testbed.directory.join(PEER_STATE).exists();
     for (job, pod) in sites.jobs() {
         let is_deleted = pod.is_none_or(|pod| !pod["metadata"]["deletionTimestamp"].is_null());
         ensure!(
-            !is_deleted || job.has_ended && (job.side == Side::B || has_cleared),
+            !is_deleted || job.has_ended && (job.side == Side::B || has_peer()),
             "deleted job: the pod of {} is gone",
             job.name
         );
