@@ -30,7 +30,7 @@ async fn check(ctx: &ReadContext) -> Option<CheckResult> {
         Ok(CanaryStorage::SchedulesHidden) => unknown("Nexus reports no schedules while it is read-only"),
         Ok(storage @ CanaryStorage::NotFreed { .. }) => {
             let fault = fault_of(&ctx.pair, &nexus.canary_repository, storage)?;
-            let sites = ctx.pair.purpose().is_failover().then(|| (site, ctx.standby_site()));
+            let sites = ctx.sites.both(understudy_core::Site::Remote).filter(|_| ctx.pair.purpose().is_failover());
             CheckResult::warning(format!("{}. {}", fault.describe(site), fault.remedy(sites)))
         }
         Err(error) if error.is_refused_login() || error.again() == Again::WhileStarting => return None,

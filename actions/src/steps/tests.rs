@@ -12,6 +12,8 @@ use crate::testing::{Gate, context, pair, secret_file};
 const NEXUS: &str = "/apis/operator.alaudadevops.io/v1alpha1/namespaces/nexus-dr/nexuses/nexus-ddrs";
 const CLAIM: &str = "/api/v1/namespaces/nexus-dr/persistentvolumeclaims/data";
 
+type Fault<'a> = &'a dyn Fn(&Sites);
+
 #[tokio::test]
 async fn healthy_sites_pass_the_checks_without_a_change() {
     let sites = Sites::new("").await;
@@ -25,7 +27,7 @@ async fn healthy_sites_pass_the_checks_without_a_change() {
 #[tokio::test]
 async fn a_switchover_fails_before_its_stop_for_what_a_later_step_lacks() {
     let owned = json!({ "metadata": { "name": "data", "ownerReferences": [{ "apiVersion": "v1", "kind": "A", "name": "a", "uid": "1" }] } });
-    let faults: [(&dyn Fn(&Sites), &str, &str); 5] = [
+    let faults: [(Fault<'_>, &str, &str); 5] = [
         (
             &|sites| sites.nexus.inside().repositories.retain(|name| name != "dr-canary"),
             "stop",

@@ -84,8 +84,7 @@ fn about(situation: &Situation<'_>, concern: &Concern) -> Option<Advice> {
 /// A run that continues by itself comes first: it may be moving the service.
 fn renew(situation: &Situation<'_>, fault: &AccountFault) -> Option<Advice> {
     let site = situation.intent.serving;
-    let sites =
-        situation.rules.plan.purpose.is_failover().then(|| (situation.name(site), situation.name(site.other())));
+    let sites = situation.rules.sites.both(site).filter(|_| situation.rules.plan.purpose.is_failover());
     (!situation.intent.is_running()).then(|| Advice::by_hand(Act::RenewAccount { site }, fault.remedy(sites)))
 }
 

@@ -49,7 +49,7 @@ impl AccountFault {
 
     /// What to do about it.
     ///
-    /// - `sites`: the names of the active site and the standby site. `init --renew` needs a pair that fails over, so others pass `None`.
+    /// - `sites`: the names of the active site and the standby site. `init --renew` needs both, and a pair that fails over; others pass `None`.
     pub fn remedy(&self, sites: Option<(&str, &str)>) -> String {
         let Some((active, standby)) = sites else {
             return "Create the daemon's user, repository and task as docs/manual-setup.md says under \"Nexus\"".into();

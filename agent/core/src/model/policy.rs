@@ -85,6 +85,12 @@ impl SiteNames {
         configured.as_deref().unwrap_or(if site == active { "the active site" } else { "the standby site" })
     }
 
+    /// The names of `active` and of the other site. `None` if one has no name, which shows that `init` has not written the settings.
+    pub fn both(&self, active: Site) -> Option<(&str, &str)> {
+        let (remote, local) = self.remote.as_deref().zip(self.local.as_deref())?;
+        Some(if active == Site::Remote { (remote, local) } else { (local, remote) })
+    }
+
     /// How a command names `site`.
     pub fn argument(&self, site: Site) -> &str {
         match site {

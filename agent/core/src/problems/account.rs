@@ -38,7 +38,7 @@ fn presence(pair: &PairContext<'_>, problem: Problem) -> Presence {
     if is_in_outage(pair) || pair.is_read_unusable() {
         return Presence::Undecided;
     }
-    let sites = pair.rules.plan.purpose.is_failover().then(|| (site, pair.site(serving.other())));
+    let sites = pair.rules.sites.both(serving).filter(|_| pair.rules.plan.purpose.is_failover());
     let description = Description::new(serving, fault.describe(site), "status").advising(fault.remedy(sites));
     Description { state: subject.clone(), ..description }.into()
 }

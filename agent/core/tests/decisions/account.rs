@@ -17,22 +17,33 @@ fn a_removed_user_or_repository_is_named_with_the_command_that_restores_it() {
             Concern::RepositoryMissing { repository: repository() },
         ),
     ] {
-        let mut world = World::healthy(policy());
+        let mut world = with_named_sites();
 
         read(&mut world, Some(fault));
 
         let protection = world.view().protection;
         assert_eq!((protection.state, protection.reasons.first()), (ProtectionState::AtRisk, Some(&concern)));
         assert_eq!(protection.action.act(), Some(&Act::RenewAccount { site: Site::Remote }));
-        assert!(world.durable().alert(problem).unwrap().advice.contains("understudy init --renew --active"));
+        assert!(
+            world.durable().alert(problem).unwrap().advice.contains("--active gz=KUBECONFIG --standby sh=KUBECONFIG")
+        );
         read(&mut world, None);
         assert_eq!(world.durable().alerts, []);
     }
 }
 
 #[test]
-fn canaries_that_nothing_frees_are_a_warning_that_outlasts_a_restart_and_a_refused_login() {
+fn settings_that_init_has_not_written_get_the_steps_of_the_manual() {
     let mut world = World::healthy(policy());
+
+    read(&mut world, Some(AccountFault::RepositoryMissing { repository: "dr-canary".into() }));
+
+    assert!(world.durable().alert(Problem::MissingRepository).unwrap().advice.contains("docs/manual-setup.md"));
+}
+
+#[test]
+fn canaries_that_nothing_frees_are_a_warning_that_outlasts_a_restart_and_a_refused_login() {
+    let mut world = with_named_sites();
     let before = world.view().protection.state;
 
     read(&mut world, Some(AccountFault::SharedStore { repository: "dr-canary".into(), store: "default".into() }));
@@ -93,4 +104,10 @@ fn a_blob_store_that_stays_unwritable_is_an_outage_although_canaries_are_written
 fn read(world: &mut World, fault: Option<AccountFault>) {
     world.event(Event::AccountRead { pair: PAIR, site: Site::Remote, fault });
     world.run(2);
+}
+
+fn with_named_sites() -> World {
+    let mut settings = policy();
+    settings.pairs[0].sites = SiteNames { remote: Some("gz".into()), local: Some("sh".into()) };
+    World::healthy(settings)
 }

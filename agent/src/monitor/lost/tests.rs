@@ -28,7 +28,7 @@ const OLD_SITE: &[File] = &[
     ("empty.jar", -10, "c", "c"),
     ("replaced.jar", 20, "E", "E"),
     ("late.jar", 30, "f", "f"),
-    ("understudy/canary", 30, "g", "g"),
+    ("understudy/nexus/sh.canary/canary-1", 30, "g", "g"),
 ];
 
 #[tokio::test]

@@ -25,7 +25,7 @@ pub async fn repository_removed(directory: PathBuf, console: Console) -> anyhow:
 
     rehearsal.say("by hand: the repository of the canaries is removed at B");
     rehearsal.testbed.world.b.nexus.remove_canary_repository();
-    return_is_refused(&mut rehearsal, "`understudy init --renew`").await?;
+    return_is_refused(&mut rehearsal, "has no repository dr-canary", "repository and task").await?;
 
     rehearsal.say("by hand: it is created again, and removed once more while the image at A is overwritten");
     rehearsal.testbed.world.b.nexus.restore_daemon_objects();
@@ -61,7 +61,7 @@ pub async fn other_obstacles(directory: PathBuf, console: Console) -> anyhow::Re
     rehearsal.run_cli(&["switchover", &pair, "--wait"]).await?;
     rehearsal.say("rbd-mirror at B is killed");
     rehearsal.testbed.world.ceph.signal_daemon(Side::B, Signal::Kill);
-    return_is_refused(&mut rehearsal, "rbd-mirror at").await?;
+    return_is_refused(&mut rehearsal, "rbd-mirror at", "rbd-mirror at").await?;
 
     rehearsal.say("rbd-mirror runs again. The next return is abandoned while it overwrites the image at A");
     rehearsal.testbed.world.ceph.start_daemon(Side::B);
@@ -74,14 +74,14 @@ pub async fn other_obstacles(directory: PathBuf, console: Console) -> anyhow::Re
         .await?;
     for command in [&["status"][..], &["report", &run]] {
         let (_, output) = rehearsal.command(command).await?;
-        ensure!(on_one_line(&output).contains("its image stays partly overwritten"), "{output}");
+        ensure!(on_one_line(&output).contains("its image may be partly overwritten"), "{output}");
     }
     rehearsal.verify_journal().await?;
     Ok(rehearsal.table())
 }
 
-/// `preflight`, the dry run, the run and `status` all name `cause`, and no step after the survey begins.
-async fn return_is_refused(rehearsal: &mut Rehearsal, cause: &str) -> anyhow::Result<()> {
+/// `preflight`, the dry run and the run name `cause`, `status` gives `advice`, and no step after the survey begins.
+async fn return_is_refused(rehearsal: &mut Rehearsal, cause: &str, advice: &str) -> anyhow::Result<()> {
     let pair = rehearsal.testbed.world.plan.name.clone();
     until_preflight_says(rehearsal, cause).await?;
     let (code, output) = rehearsal.command(&["return", &pair, "--dry-run"]).await?;
@@ -94,7 +94,7 @@ async fn return_is_refused(rehearsal: &mut Rehearsal, cause: &str) -> anyhow::Re
     ensure!(rehearsal.testbed.world.a.nexus.is_running().await, "Nexus at A was stopped");
     let status = rehearsal.json(&["status"]).await?;
     let protection = &status["view"]["pairs"][0]["protection"];
-    ensure!(protection["order"].is_null() && protection["advice"].to_string().contains(cause), "{protection}");
+    ensure!(protection["order"].is_null() && protection["advice"].to_string().contains(advice), "{protection}");
     Ok(())
 }
 
