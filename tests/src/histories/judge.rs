@@ -265,13 +265,14 @@ impl Judge {
             }
             Record::Intent { step: Step::Overwrite, .. } => self.has_overwritten = true,
             Record::Noted { step: Step::Carry, value, .. } => {
-                // No daemon can search a mixture, a Nexus that a fault keeps down, or one whose password it lacks. It keeps the two
-                // passwords before the current one, if it has seen them work.
+                // No daemon can search a mixture, a Nexus that a fault keeps down, or one whose user or password it lacks. It keeps
+                // the two passwords before the current one, if it has seen them work.
                 let may_lack_password =
                     self.has_lost_state || self.new_passwords > 2 - u32::from(self.has_unseen_password);
                 self.has_not_searched |= value.contains("has partly overwritten the image")
                     || value.contains("does not answer") && !sites.faults.borrow().is_empty()
-                    || value.contains("each known password") && may_lack_password;
+                    || value.contains("each known password") && may_lack_password
+                    || value.contains("neither copied nor listed") && sites.lacks_daemon_user_at(Side::A);
             }
             // Without the password of the clone's Nexus, a return cannot prove that it is still read-only (X8).
             Record::Noted { step: Step::Discard, value, .. } => {

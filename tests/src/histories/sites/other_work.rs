@@ -94,7 +94,11 @@ impl Sites {
 
     /// Whether the Nexus of users lacks the daemon's user, because it was removed.
     pub fn lacks_daemon_user(&self) -> bool {
-        self.world().site(self.routed()).nexus.volume().read(|content| {
+        self.lacks_daemon_user_at(self.routed())
+    }
+
+    pub fn lacks_daemon_user_at(&self, side: Side) -> bool {
+        self.world().site(side).nexus.volume().read(|content| {
             content.daemon_objects.removed_password.is_some() && content.admin_password != *self.password.borrow()
         })
     }
