@@ -118,11 +118,12 @@ canaries_stop_growing() {
     run_nexus_task assetBlob.cleanup
     peak=$(canary_files $store)
     run_nexus_task blobstore.compact
+    # shellcheck disable=SC2016 # for the shell on the volume
     after=$(canary_files $store) inodes=$(on_volume a 'echo $(($(stat -f -c "%c - %d" .)))')
     say "  $period $peak $after $(on_volume a "find blobs/$store/content -type d | wc -l") $inodes $(canary_files default)"
     first=${first:-$after} first_inodes=${first_inodes:-$inodes}
     # The daemon of the pair fills its own 64 slots meanwhile.
-    [ "$after" -lt "$peak" ] && [ "$after" -le $((first + 128)) ] || failed "the files of the canaries grow"
+    ((after < peak && after <= first + 128)) || failed "the files of the canaries grow"
     [ "$inodes" -le $((first_inodes + 192)) ] || failed "the inodes of the volume grow"
   done
   end_fast_canaries
