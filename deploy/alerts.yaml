@@ -66,7 +66,8 @@ groups:
           summary: "Users of {{ $labels.pair }} are not served. `understudy status {{ $labels.pair }}` shows why."
           runbook_url: "file:///usr/share/doc/understudy/on-call.md#outage"
       - alert: UnderstudyServiceDown
-        expr: max without (instance, pod) (understudy_verdict{job="understudy",verdict="ServiceDown"} == 1 unless on (pair) understudy_role{job="understudy",role="at_b"} == 1 unless on (pair) understudy_silenced{job="understudy"} == 1)
+        # The daemon opens its own alert after the hold-down, so that a restart of Nexus pages nobody.
+        expr: max without (instance, pod) (understudy_verdict{job="understudy",verdict="ServiceDown"} == 1 and on (pair) understudy_alerts_open{job="understudy",kind="outage"} > 0 unless on (pair) understudy_role{job="understudy",role="at_b"} == 1 unless on (pair) understudy_silenced{job="understudy"} == 1)
         labels: { severity: critical }
         annotations:
           summary: "Nexus of {{ $labels.pair }} is down. Its site is up, so no failover starts: repair Nexus there."
@@ -78,7 +79,7 @@ groups:
           summary: "Ceph at the active site of {{ $labels.pair }} is down, and its API server is up. See `understudy why {{ $labels.pair }}`."
           runbook_url: "file:///usr/share/doc/understudy/on-call.md#outage"
       - alert: UnderstudyStandbyDown
-        expr: max without (instance, pod) (understudy_verdict{job="understudy",verdict="ServiceDown"} == 1 and on (pair) understudy_role{job="understudy",role="at_b"} == 1 unless on (pair) understudy_silenced{job="understudy"} == 1)
+        expr: max without (instance, pod) (understudy_verdict{job="understudy",verdict="ServiceDown"} == 1 and on (pair) understudy_alerts_open{job="understudy",kind="outage"} > 0 and on (pair) understudy_role{job="understudy",role="at_b"} == 1 unless on (pair) understudy_silenced{job="understudy"} == 1)
         labels: { severity: critical }
         annotations:
           summary: "Nexus of {{ $labels.pair }} is down at the site that took over. Repair it there: there is no site to fail over to."

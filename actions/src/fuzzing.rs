@@ -45,7 +45,7 @@ pub const ALL: &[Boundary] = &[
     Boundary::new("kubernetes", "refusal", of_refusal),
     Boundary::new("nexus", "log", |log| {
         let log = String::from_utf8_lossy(log);
-        Ok(format!("{:?} {}", log::gravest(&log), errors::last(&log, &[]).len()))
+        Ok(format!("{:?} {} {:?}", log::gravest(&log), errors::last(&log, &[]).len(), errors::first(&log, &[])))
     }),
     Boundary::new("nexus", "free space", |output| {
         outcome(space::parse(text(output)?).ok_or("no six numbers".to_owned()))

@@ -63,7 +63,7 @@ pub async fn read(ctx: &ReadContext, known: &[Mapping]) -> (SitesReading, Option
 
 /// Reads the Nexus that serves users.
 pub async fn health(ctx: &ReadContext, query: HealthQuery) -> HealthReading {
-    let may_fence = query.failing_for.is_some() && query.site == understudy_core::Site::Remote && ctx.uses_clone();
+    let may_fence = query.failing_for.is_some() && query.site == understudy_core::Site::Remote;
     let obstacle = async {
         let site = may_fence.then(|| ctx.remote())?;
         let (claims, pods) = timeout(WITHIN, join(site.why_claims_would_go(), site.why_held_by_others())).await.ok()?;

@@ -336,7 +336,7 @@ fn lint(path: &Path, json: bool) -> Outcome {
     Ok(if errors == 0 { Exit::Done } else { Exit::Usage })
 }
 
-/// How soon an approval request would come, for the first pairs.
+/// How soon an approval request or an alert would come, for the first pairs.
 fn expected_times(loaded: &Loaded) -> Page {
     /// Each is played, and most pairs of a file are alike.
     const PAIRS: usize = 5;
@@ -356,6 +356,12 @@ fn expected_times(loaded: &Loaded) -> Page {
             }
             _ => format!("{name}: with these settings the loss of {site} is never noticed: see `understudy test`"),
         });
+        if let Some(delays) = rules.alert_delays(&policy).filter(|_| rules.plan.purpose.is_failover()) {
+            let [earliest, latest] = delays.map(millis).map(duration);
+            page.line(format!(
+                "{name}: if only Nexus fails, the alert comes after {earliest} to {latest}. A restart of Nexus that ends sooner pages nobody"
+            ));
+        }
     }
     page
 }

@@ -256,6 +256,7 @@ pub fn every_kind() -> Vec<Record> {
             volumes: understudy_core::Volumes {
                 local: understudy_core::VolumeState::Absent,
                 remote: understudy_core::VolumeState::Other { image: Some("rbd/new".into()) },
+                examined: None,
             },
         },
         Record::ClientsRead {
@@ -520,6 +521,7 @@ pub fn policy() -> Policy {
         site: Site::Remote,
         domain: Domain::Service,
         votes: true,
+        uploads: false,
         period: second,
         timeout: second,
         fall: 3,

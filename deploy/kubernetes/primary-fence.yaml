@@ -49,7 +49,8 @@ rules:
   - { apiGroups: ["", networking.k8s.io], resources: [services, ingresses], resourceNames: [understudy-stopped-nexus-ddrs], verbs: [get, create, patch, delete] }
   # The pod of Nexus runs `sync` before each recovery point, and `stat` for its free space.
   - { apiGroups: [""], resources: [pods/exec], verbs: [get, create] }
-  # To name the cause of an outage: what Nexus has logged, and whether it works behind a dead ingress.
+  # To name the cause of an outage: the events of the pod, what Nexus has logged, and whether it works behind a dead ingress.
+  - { apiGroups: [""], resources: [events], verbs: [list] }
   - { apiGroups: [""], resources: [pods/log], verbs: [get] }
   - { apiGroups: [""], resources: [pods/portforward], verbs: [get, create] }
   # For `fence: { replication: true }`: csi-addons demotes a volume when its VolumeReplication says so.

@@ -309,6 +309,10 @@ async fn remove_rest(ctx: &Context, clone: &CloneRef) -> Result<usize, StepError
 
 /// The Secrets and ConfigMaps of `bundle` that nothing else uses.
 async fn unshared<'b>(ctx: &Context, bundle: &'b Bundle) -> Result<Vec<&'b Item>, StepError> {
+    // The next run of this pair takes over what stays.
+    if changed::is_neighbour_starting(ctx).await? {
+        return Ok(Vec::new());
+    }
     let used = changed::used_by_others(ctx).await?;
     let is_used = |item: &Item| used.iter().any(|(kind, name)| item.kind == *kind && item.name == *name);
     Ok(bundle.before.iter().filter(|item| item.kind != "Namespace" && !is_used(item)).collect())

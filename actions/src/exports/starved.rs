@@ -30,7 +30,8 @@ pub(super) async fn refusal(ctx: &ReadContext, versions: &[Version]) -> Option<S
     let bundle = Bundle::of(&newest).ok()?;
     let pods = bundle.read_pods(ctx.primary.as_ref()?).await.ok()?;
     let nexus = pods.container()?;
-    let fault = pod_fault::of(nexus.pod, &nexus.container.name, clock::timestamp(), RECENT)?;
+    let shown = pod_fault::Shown { pod: nexus.pod, events: &[], node: None, now: clock::timestamp() };
+    let fault = pod_fault::of(shown, &nexus.container.name, RECENT)?;
     let is_killed = matches!(fault, PodFault::OutOfMemory { .. });
     is_killed.then(|| "its memory limit was lowered, and Nexus is killed for lack of memory".into())
 }

@@ -31,7 +31,23 @@ pub(crate) async fn why_pending(client: &kube::Client, namespace: &str, pod: &Po
     Ok(warnings.last().map(|event| format!("; {}", text(event))).unwrap_or_default())
 }
 
-fn shows_damage(event: &Event) -> bool {
+/// The events of `pod`, oldest first; none if they cannot be read.
+pub(crate) async fn of_pod(client: &kube::Client, pod: &Pod) -> Vec<Event> {
+    let Some((namespace, uid)) = pod.metadata.namespace.as_ref().zip(pod.metadata.uid.as_ref()) else {
+        return Vec::new();
+    };
+    // By uid: the events of an earlier pod with the same name, on another volume, are kept for an hour.
+    let mut all = list(client, namespace, &format!("involvedObject.uid={uid}")).await;
+    all.retain(|event| event.involved_object.uid.as_ref() == Some(uid));
+    all
+}
+
+/// When it has last happened. The scheduler sets only the second of these times.
+pub(crate) fn time(event: &Event) -> Option<jiff::Timestamp> {
+    event.last_timestamp.as_ref().map(|at| at.0).or(event.event_time.as_ref().map(|at| at.0))
+}
+
+pub(crate) fn shows_damage(event: &Event) -> bool {
     let message = event.message.as_deref().unwrap_or_default().to_lowercase();
     event.reason.as_deref() == Some("FailedMount") && DAMAGE.iter().any(|sign| message.contains(sign))
 }
@@ -59,7 +75,6 @@ async fn list(client: &kube::Client, namespace: &str, fields: &str) -> Vec<Event
     let events: Api<Event> = Api::namespaced(client.clone(), namespace);
     let found = read("list events", events.list(&ListParams::default().fields(fields).limit(500))).await;
     let mut all = found.map(|list| list.items).unwrap_or_default();
-    // The scheduler sets only the second of these times.
-    all.sort_by_key(|event| event.last_timestamp.as_ref().map(|at| at.0).or(event.event_time.as_ref().map(|at| at.0)));
+    all.sort_by_key(time);
     all
 }

@@ -1,9 +1,13 @@
-//! The last errors in the log of Nexus, without secrets. Pure. Start reading at [`last`].
+//! The errors in the log of Nexus, without secrets. Pure. Start reading at [`first`].
 
 use understudy_clients::text::brief;
+use understudy_core::LoggedError;
 
 /// So many fit on a small screen beside the advice.
 const SHOWN: usize = 3;
+
+/// So many lines of one message are joined.
+const LINES: usize = 4;
 
 const HIDDEN: &str = "(hidden)";
 
@@ -29,15 +33,22 @@ const KEYWORDS: [&str; 12] = [
     "sql",
 ];
 
-/// The last different ones, oldest first.
+/// The first error. Those after it often only follow from it, like the ones of the shutdown.
+///
+/// A warning with an exception counts if nothing has the level ERROR: Nexus logs a failed upload like that.
 ///
 /// - `secrets`: values that are hidden wherever they stand.
+pub(crate) fn first(log: &str, secrets: &[String]) -> Option<LoggedError> {
+    let entries = entries(log);
+    let mut errors = entries.iter().filter_map(|entry| Some((entry, entry.error()?)));
+    let (entry, text) = errors.clone().find(|(entry, _)| entry.is_error()).or_else(|| errors.next())?;
+    Some(LoggedError { text: without_secrets(&text, &longest_first(secrets)), wall_ms: entry.wall_ms() })
+}
+
+/// The last different ones, oldest first.
 pub(crate) fn last(log: &str, secrets: &[String]) -> Vec<String> {
-    let mut secrets: Vec<&str> = secrets.iter().flat_map(|secret| secret.lines()).map(str::trim).collect();
-    secrets.retain(|secret| secret.len() >= SHORTEST_SECRET);
-    secrets.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
-    let mut found = Vec::new();
-    for error in log.lines().rev().filter_map(error_in).map(|error| without_secrets(error, &secrets)) {
+    let (secrets, mut found) = (longest_first(secrets), Vec::new());
+    for error in entries(log).iter().rev().filter_map(Entry::error).map(|error| without_secrets(&error, &secrets)) {
         if !found.contains(&error) {
             found.insert(0, error);
         }
@@ -48,23 +59,68 @@ pub(crate) fn last(log: &str, secrets: &[String]) -> Vec<String> {
     found
 }
 
+/// A line such as `DATE TIME LEVEL [THREAD] USER LOGGER - MESSAGE`, and the lines below it.
+struct Entry<'l> {
+    /// None for what the JVM has written before Nexus began to log.
+    head: Option<&'l str>,
+    below: Vec<&'l str>,
+}
+
+impl Entry<'_> {
+    fn is_error(&self) -> bool {
+        self.head.is_some_and(|head| head.split(' ').nth(2) == Some("ERROR"))
+    }
+
+    /// Its deepest exception, or an error of the JVM, or else its message if it has the level ERROR.
+    fn error(&self) -> Option<String> {
+        let cause = self.below.iter().rev().find_map(|line| line.strip_prefix("Caused by: "));
+        if let Some(thrown) = cause.or_else(|| self.below.iter().copied().find(|line| is_thrown(line))) {
+            return Some(thrown.into());
+        }
+        let head = self.head.filter(|_| self.is_error())?;
+        let message = head.split_once(" -").map_or(head, |(_, message)| message);
+        // Nexus frames an important message with lines of dashes.
+        let lines = std::iter::once(message).chain(self.below.iter().copied()).filter(|line| !line.starts_with('\t'));
+        let words: Vec<&str> =
+            lines.map(str::trim).filter(|line| line.contains(char::is_alphanumeric)).take(LINES).collect();
+        (!words.is_empty()).then(|| words.join(" "))
+    }
+
+    fn wall_ms(&self) -> Option<i64> {
+        let stamp = self.head?.split(' ').take(2).collect::<Vec<_>>().join(" ").replace(',', ".");
+        Some(jiff::Timestamp::strptime("%Y-%m-%d %H:%M:%S%.f%z", stamp).ok()?.as_millisecond())
+    }
+}
+
+fn entries(log: &str) -> Vec<Entry<'_>> {
+    let is_head = |line: &str| line.get(..10).is_some_and(|date| date.parse::<jiff::civil::Date>().is_ok());
+    let mut entries = vec![Entry { head: None, below: Vec::new() }];
+    for line in log.lines() {
+        match entries.last_mut() {
+            Some(entry) if !is_head(line) => entry.below.push(line),
+            _ => entries.push(Entry { head: Some(line), below: Vec::new() }),
+        }
+    }
+    entries
+}
+
+fn longest_first(secrets: &[String]) -> Vec<&str> {
+    let mut secrets: Vec<&str> = secrets.iter().flat_map(|secret| secret.lines()).map(str::trim).collect();
+    secrets.retain(|secret| secret.len() >= SHORTEST_SECRET);
+    secrets.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
+    secrets
+}
+
 /// Whether a variable of this name may have a secret.
 pub(crate) fn names_a_secret(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     KEYWORDS.iter().any(|keyword| name.contains(keyword))
 }
 
-/// The message of a line such as `TIME ERROR [THREAD] USER LOGGER - MESSAGE`, an exception, or an error of the JVM.
-fn error_in(line: &str) -> Option<&str> {
-    if line.contains(" ERROR [") {
-        return Some(line.split_once(" - ").map_or(line, |(_, message)| message));
-    }
-    let line = line.strip_prefix("Caused by: ").unwrap_or(line);
-    let first = line.split([' ', ':']).next()?;
-    let is_error = first.ends_with("Exception")
-        || first.ends_with("Error")
-        || ["ERROR", "Unrecognized", "Unable"].contains(&first);
-    is_error.then_some(line)
+/// Whether the line names an exception, or is an error of the JVM.
+fn is_thrown(line: &str) -> bool {
+    let first = line.split([' ', ':']).next().unwrap_or_default();
+    first.ends_with("Exception") || first.ends_with("Error") || ["ERROR", "Unrecognized", "Unable"].contains(&first)
 }
 
 fn without_secrets(error: &str, secrets: &[&str]) -> String {
@@ -74,7 +130,8 @@ fn without_secrets(error: &str, secrets: &[&str]) -> String {
         .find("Exception:")
         .filter(|at| text[..*at].chars().all(|c| c.is_ascii_alphanumeric() || c == '.'))
         .unwrap_or(0);
-    let lower = text[from..].to_ascii_lowercase();
+    // No statement follows the name of that database. The replacement has the same length.
+    let lower = text[from..].to_ascii_lowercase().replace("postgresql", "postgre---");
     if let Some(end) =
         KEYWORDS.iter().filter_map(|keyword| Some(from + lower.find(keyword)? + keyword.trim().len())).min()
     {
@@ -89,29 +146,60 @@ fn word_without_secrets(word: &str) -> String {
     let word = word.rsplit_once('@').map_or_else(|| word.to_owned(), |(_, host)| format!("{HIDDEN}@{host}"));
     let word = word.split_once('?').map_or_else(|| word.clone(), |(path, _)| format!("{path}?{HIDDEN}"));
     let is_token = |part: &str| part.len() >= SHORTEST_TOKEN && part.contains(|c: char| c.is_ascii_digit());
-    let mut parts = word.split(|c: char| !c.is_ascii_alphanumeric() && !"+_-".contains(c));
-    if parts.any(is_token) { HIDDEN.into() } else { word }
+    let has_token = |text: &str| text.split(|c: char| !c.is_ascii_alphanumeric() && !"+_-".contains(c)).any(is_token);
+    if !has_token(&word) {
+        return word;
+    }
+    // The directory of a file with a generated name says where Nexus has failed.
+    let is_plain =
+        |part: &&str| !has_token(part) && part.bytes().all(|byte| byte.is_ascii_lowercase() || b"-_/".contains(&byte));
+    let directory: String = word.split_inclusive('/').take_while(is_plain).collect();
+    if directory.starts_with('/') { directory + HIDDEN } else { HIDDEN.into() }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn line(level: &str, text: &str) -> String {
+        format!("2026-01-01 18:00:00,250+0800 {level} [qtp-1] anna org.Task - {text}\n")
+    }
+
     #[test]
     fn the_last_different_errors_are_shown_without_stack_traces() {
-        let line =
-            |level: &str, text: &str| format!("2026-01-01 10:00:00,000+0000 {level} [qtp-1] anna org.Task - {text}\n");
         let log = [
             line("ERROR", "too old"),
+            line("ERROR", "Disk is slow"),
             line("ERROR", "Task failed"),
             "java.sql.SQLException: Timeout\n\tat org.h2.Error(Error.java:1)\nCaused by: java.io.IOException: Broken pipe\n".into(),
+            line("ERROR", "Task failed"),
             line("ERROR", "Task failed"),
             line("INFO ", "Started"),
         ];
 
-        let shown = last(&log.concat(), &[]);
+        assert_eq!(last(&log.concat(), &[]), ["Disk is slow", "java.io.IOException: Broken pipe", "Task failed"]);
+    }
 
-        assert_eq!(shown, ["java.sql.SQLException: Timeout", "java.io.IOException: Broken pipe", "Task failed"]);
+    #[test]
+    fn the_first_error_has_its_deepest_exception_and_its_time() {
+        let warning = line("WARN ", "Failure servicing PUT") + "java.io.IOException: Broken pipe\n";
+        let thrown = "a.PoolException: no pool\n\tat a.B\nCaused by: a.StoreException: no file\n\tCaused by: a.SuppressedException\n\
+                      Caused by: java.nio.file.AccessDeniedException: /db\n";
+        let log = [warning.clone(), line("ERROR", "Failed transition"), thrown.into(), line("ERROR", "Shutting down")];
+        let wall_ms = Some("2026-01-01T10:00:00.250Z".parse::<jiff::Timestamp>().unwrap().as_millisecond());
+        let error = |text: &str, wall_ms| Some(LoggedError { text: text.into(), wall_ms });
+
+        assert_eq!(first(&log.concat(), &[]), error("java.nio.file.AccessDeniedException: /db", wall_ms));
+        assert_eq!(first(&warning, &[]), error("java.io.IOException: Broken pipe", wall_ms));
+        assert_eq!(first("Unrecognized VM option 'X'\nError: no JVM", &[]), error("Unrecognized VM option 'X'", None));
+        assert_eq!(first(&line("INFO ", "Started"), &[]), None);
+    }
+
+    #[test]
+    fn a_message_of_several_lines_is_joined_without_its_frame() {
+        let log = line("ERROR", "\n-----\n\nThis is Orient. \nMigrate to PostgreSQL first.\n\n-----\n");
+
+        assert_eq!(first(&log, &[]).unwrap().text, "This is Orient. Migrate to PostgreSQL first.");
     }
 
     #[test]
@@ -122,6 +210,8 @@ mod tests {
             ("bad {\"Password\": \"two words\"}", "bad {\"Password (hidden)"),
             ("header Authorization: Basic YTpi", "header Authorization (hidden)"),
             ("refused 4f9c2a7e-1b3d-4c5e-8f6a-7b8c9d0e1f2a today", "refused (hidden) today"),
+            ("denied /nexus-data/blobs/tmp$4f9c2a7e-1b3d-4c5e-8f6a.bytes", "denied /nexus-data/blobs/(hidden)"),
+            ("sent /9j/4AAQSkZJRgABAQAAAQABAAD2wBD", "sent /(hidden)"),
             ("密码 pwd密码", "密码 pwd (hidden)"),
         ] {
             assert_eq!(

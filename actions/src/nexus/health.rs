@@ -5,19 +5,20 @@
 use std::time::Duration;
 
 use http::StatusCode;
-use k8s_openapi::api::core::v1::Pod;
-use kube::ResourceExt;
+use k8s_openapi::api::core::v1::{Node, Pod};
+use kube::{Api, ResourceExt};
 use tokio::time::timeout;
 use understudy_clients::clock;
 use understudy_clients::nexus::NexusError;
 use understudy_core::{HealthQuery, HealthReading, Identity, PodFault, PodReading, Writes};
 
 use super::expected::Expected;
+use super::log::Part;
 use super::{App, errors, log};
 use crate::k8s::pod_shell::Shell;
-use crate::k8s::{pod_fault, pods, space};
+use crate::k8s::{events, pod_fault, pods, space};
 use crate::manifests::bundle::Bundle;
-use crate::{ReadContext, Site};
+use crate::{ReadContext, Site, recovery_point};
 
 /// For each part. On a bad disk, Nexus and programs in its pod hang.
 const WITHIN: Duration = Duration::from_secs(5);
@@ -25,29 +26,47 @@ const WITHIN: Duration = Duration::from_secs(5);
 /// A fault may come this long before the first probe fails. Older ones have nothing to do with the outage.
 const LEAD: Duration = Duration::from_secs(300);
 
+/// An error may come this long before the first probe fails. A busy Nexus logs errors that harm nobody, so this is shorter.
+const LEAD_OF_AN_ERROR: Duration = Duration::from_secs(60);
+
+/// What the cluster shows.
+#[derive(Default)]
+struct InCluster {
+    reading: HealthReading,
+    /// Whether the kubelet has sent the log, so that a silent Nexus is no silent node.
+    has_log: bool,
+}
+
 /// Reads what the core has asked for.
 pub(crate) async fn read(ctx: &ReadContext, query: HealthQuery) -> HealthReading {
     let site = if query.site == understudy_core::Site::Local { ctx.local() } else { ctx.remote() };
-    let recent = query.failing_for.map(|time| time + LEAD);
-    let (identity, writes, in_cluster) = tokio::join!(
+    let (identity, writes, in_cluster, synced) = tokio::join!(
         async { site.app().await.ok()?.identity().await },
-        async { if recent.is_some() { site.writes().await } else { Writes::Accepted } },
-        of_workload(&site, recent),
+        async { if query.failing_for.is_some() { site.writes().await } else { Writes::Accepted } },
+        of_workload(&site, query),
+        in_time(async { if query.tests_storage { sync(&site).await } else { None } }),
     );
     let database_fails =
         matches!(identity, Some(Err(NexusError::Status { status: StatusCode::INTERNAL_SERVER_ERROR, .. })));
-    let identity = identity.and_then(Result::ok);
+    let (identity, InCluster { reading, has_log }) = (identity.and_then(Result::ok), in_cluster.unwrap_or_default());
     let mut reading = HealthReading {
         identity,
         database_fails,
         is_read_only: writes == Writes::Refused,
-        ..in_cluster.unwrap_or_default()
+        is_synced: synced.is_some(),
+        ..reading
     };
     let has_pod = reading.pod.as_ref().is_some_and(|pod| pod.fault.is_none());
     if has_pod && (writes == Writes::NoAnswer || identity == Some(Identity::Other)) {
-        reading.works_only_inside = in_time(works_inside(&site, identity)).await == Some(true);
+        let inside = timeout(WITHIN, works_inside(&site, identity)).await;
+        reading.works_only_inside = inside == Ok(Some(true));
+        reading.hangs_inside = inside.is_err() && has_log && identity.is_none();
     }
     reading
+}
+
+async fn sync(site: &Site<'_>) -> Option<()> {
+    recovery_point::sync_pod(&site.ctx.bundle().ok()?, site.name(), site.kube().ok()?).await.ok()
 }
 
 impl App<'_> {
@@ -65,34 +84,52 @@ async fn works_inside(site: &Site<'_>, outside: Option<Identity>) -> Option<bool
     Some(is_writable && (inside == Identity::Same || outside.is_none() && inside == Identity::Hidden))
 }
 
-/// - `recent`: how far back a fault counts; none if none is looked for.
-async fn of_workload(site: &Site<'_>, recent: Option<Duration>) -> Option<HealthReading> {
+async fn of_workload(site: &Site<'_>, query: HealthQuery) -> Option<InCluster> {
     let (client, bundle) = (site.kube().ok()?, site.ctx.bundle().ok()?);
     let pods = in_time(async { bundle.read_pods(client).await.ok() }).await?;
     let claims: Vec<&str> = bundle.claim_names().collect();
     let Some(Shell { pod, container, .. }) = pods.container() else {
-        return Some(HealthReading { lacks_pod: !claims.is_empty(), ..HealthReading::default() });
+        let reading = HealthReading { lacks_pod: !claims.is_empty(), ..HealthReading::default() };
+        return Some(InCluster { reading, has_log: false });
     };
-    let fault = recent.and_then(|recent| pod_fault::of(pod, &container.name, clock::timestamp(), recent));
-    let log = async {
-        let container = match &fault {
-            Some(PodFault::Crashes { container, .. }) => container,
-            _ => &container.name,
-        };
-        log::recent(client, pod, container, recent?).await
+    // What was logged before the last recovery belongs to an earlier outage.
+    let within = |lead: Duration| {
+        query.failing_for.map(|time| (time + lead).min(query.last_outage_ended.unwrap_or(Duration::MAX)))
     };
-    let (claim, log) = tokio::join!(space::fullest(client, pod, &claims, WITHIN), in_time(log));
-    let log = log.unwrap_or_default();
+    let log = |part: Option<Part>| in_time(async move { log::recent(client, pod, &container.name, part?).await });
+    let (claim, fault, start, end) = tokio::join!(
+        space::fullest(client, pod, &claims, WITHIN),
+        async { fault_of(client, pod, &container.name, query.failing_for? + LEAD).await },
+        log(within(LEAD_OF_AN_ERROR).map(Part::Start)),
+        log(within(LEAD).map(|within| Part::End(Some(within)))),
+    );
+    let (has_log, start, end) = (end.is_some(), start.unwrap_or_default(), end.unwrap_or_default());
     let restarts: i32 =
         pods::containers(pod).filter(|one| one.name == container.name).map(|one| one.restart_count).sum();
     let instance = format!("{}/{restarts}", pod.uid().unwrap_or_default());
-    Some(HealthReading {
+    let secrets = secrets(site.ctx, &bundle, pod);
+    let reading = HealthReading {
         claim,
-        logged: log::gravest(&log),
-        errors: errors::last(&log, &secrets(site.ctx, &bundle, pod)),
+        logged: log::gravest(&end),
+        errors: errors::last(&end, &secrets),
+        first_error: errors::first(&start, &secrets),
         pod: Some(PodReading { namespace: bundle.namespace.clone(), name: pod.name_any(), instance, fault }),
         ..HealthReading::default()
-    })
+    };
+    Some(InCluster { reading, has_log })
+}
+
+/// - `nexus`: the name of its container.
+/// - `recent`: how far back a fault counts.
+async fn fault_of(client: &kube::Client, pod: &Pod, nexus: &str, recent: Duration) -> Option<PodFault> {
+    let node = async { Api::<Node>::all(client.clone()).get(pod.spec.as_ref()?.node_name.as_ref()?).await.ok() };
+    let (events, node) = tokio::join!(timeout(WITHIN, events::of_pod(client, pod)), in_time(node));
+    let events = events.unwrap_or_default();
+    pod_fault::of(
+        pod_fault::Shown { pod, events: &events, node: node.as_ref(), now: clock::timestamp() },
+        nexus,
+        recent,
+    )
 }
 
 /// Those that Nexus is known to have: the daemon's password, the exported Secrets, and variables of its pod.

@@ -62,8 +62,8 @@ impl Known {
         let canaries = &settings.canary_repository;
         // A closed database hides the sample too, and fails here.
         let listed = unless_refused(api.repositories().await)?;
-        // An administrator may have removed our repository together with our user.
-        if has_sample.is_none() && !sample.is_empty() {
+        // An administrator may have removed our repository together with our user. Only missing artifacts of users show another Nexus.
+        if has_sample.is_none() {
             return Ok(Identity::Hidden);
         }
         // The list leaves out what is hidden. A file of a hidden repository gets 401, and one of a missing repository 404.

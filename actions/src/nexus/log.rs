@@ -7,7 +7,8 @@
 //!
 //! # Source
 //! Nexus 3.71 on a damaged `nexus.mv.db`: H2 2.2 reports `[90030-224]` (`FILE_CORRUPTED_1`), and Nexus exits. The
-//! storage layer below reports `[2.2.224/6]`, `ERROR_FILE_CORRUPT` of H2's `DataUtils`.
+//! storage layer below reports `[2.2.224/6]`, `ERROR_FILE_CORRUPT` of H2's `DataUtils`. The other codes in [`STORE_DAMAGE`] and
+//! [`SQL_DAMAGE`] are from H2's source, and were not seen on a real Nexus.
 
 use std::time::Duration;
 
@@ -41,6 +42,13 @@ const REMEDY_OF_A_DISK: &str = "make room or have it checked, delete its pod, th
 
 /// `UpgradeManagerImpl` of Nexus ends the start with this if the database has a migration that it does not know.
 const NEWER_DATA: &str = "The database appears to be from a later version of Nexus Repository";
+
+/// The codes of `DataUtils` for a file that is not what H2 has written: it is corrupt (6), lacks a chunk (9) or a block (50), has a
+/// corrupt transaction (100), or an unknown data type (106). A file of another version (5) is not damaged.
+const STORE_DAMAGE: [&str; 5] = ["6", "9", "50", "100", "106"];
+
+/// The codes of `ErrorCode` for a corrupt file, and for a row that a table (90112) or its primary index (90143) has lost.
+const SQL_DAMAGE: [&str; 3] = ["[90030-", "[90112-", "[90143-"];
 
 /// The state of the Nexus whose log is read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -84,7 +92,8 @@ async fn fault_in_logs(api: &Api<Pod>, pods: &[Pod], nexus: Nexus) -> Option<Fau
         for container in statuses(pod).filter(|container| name == container.name) {
             let before = (nexus == Nexus::Fails && container.restart_count > 0).then_some(true);
             for previous in before.into_iter().chain([false]) {
-                let log = log(api, pods::name(pod), &container.name, previous, None).await.unwrap_or_default();
+                let log =
+                    log(api, pods::name(pod), &container.name, previous, Part::End(None)).await.unwrap_or_default();
                 let log = String::from_utf8_lossy(&log);
                 if log.contains(NEWER_DATA) {
                     return Some(Fault::NewerData);
@@ -102,12 +111,21 @@ async fn fault_in_logs(api: &Api<Pod>, pods: &[Pod], nexus: Nexus) -> Option<Fau
     None
 }
 
-/// What a container has logged `within` this time. While it crashes, its last complete run says more than the current one.
-pub(crate) async fn recent(client: &kube::Client, pod: &Pod, container: &str, within: Duration) -> Option<String> {
+/// A part of a log, of at most [`MAX_BYTES`].
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Part {
+    /// The last lines, as far as they were written within this time.
+    End(Option<Duration>),
+    /// The first lines that were written within this time.
+    Start(Duration),
+}
+
+/// What a container has logged. While it crashes, its last complete run says more than the current one.
+pub(crate) async fn recent(client: &kube::Client, pod: &Pod, container: &str, part: Part) -> Option<String> {
     let api = Api::namespaced(client.clone(), pod.metadata.namespace.as_deref()?);
     let status = pods::containers(pod).find(|one| one.name == container)?;
     let previous = !status.ready && status.restart_count > 0 && !is_over(status);
-    let log = log(&api, pods::name(pod), container, previous, Some(within)).await.ok()?;
+    let log = log(&api, pods::name(pod), container, previous, part).await.ok()?;
     Some(String::from_utf8_lossy(&log).into_owned())
 }
 
@@ -124,19 +142,17 @@ pub(crate) fn gravest(log: &str) -> Option<LoggedFault> {
     log.lines().filter_map(of_line).max()
 }
 
-/// The end of a container's log, or of its log before the last restart.
-async fn log(
-    api: &Api<Pod>,
-    pod: &str,
-    container: &str,
-    previous: bool,
-    within: Option<Duration>,
-) -> kube::Result<Vec<u8>> {
+/// A part of a container's log, or of its log before the last restart.
+async fn log(api: &Api<Pod>, pod: &str, container: &str, previous: bool, part: Part) -> kube::Result<Vec<u8>> {
+    let (within, tail_lines) = match part {
+        Part::End(within) => (within, Some(LAST_LINES)),
+        Part::Start(within) => (Some(within), None),
+    };
     let asked = LogParams {
         container: Some(container.to_owned()),
         previous,
-        since_seconds: within.and_then(|within| within.as_secs().try_into().ok()),
-        tail_lines: Some(LAST_LINES),
+        since_seconds: within.and_then(|within| within.as_secs().max(1).try_into().ok()),
+        tail_lines,
         limit_bytes: Some(MAX_BYTES.into()),
         ..LogParams::default()
     };
@@ -160,13 +176,27 @@ fn statuses(pod: &Pod) -> impl Iterator<Item = &ContainerStatus> {
 }
 
 fn damage(line: &str) -> Option<String> {
-    // The message starts with the name of the failure.
-    let at = match () {
-        () if line.contains("[90030-") => line.find("File corrupted while reading record")?,
-        () if line.contains("/6]") => line.find("MVStoreException: ")?,
-        () => return None,
-    };
+    let store_code = line.split('[').skip(1).find_map(|part| {
+        let (version, code) = part.split_once(']')?.0.split_once('/')?;
+        (version.contains('.') && version.bytes().all(|byte| byte == b'.' || byte.is_ascii_digit())).then_some(code)
+    });
+    // H2 reads past the end of a file that was cut short. Any other failed read (1) may be one of the disk or of permissions.
+    let is_cut_short = store_code == Some("1") && is_past_end(line);
+    let is_damage = store_code.is_some_and(|code| STORE_DAMAGE.contains(&code))
+        || is_cut_short
+        || SQL_DAMAGE.iter().any(|code| line.contains(code))
+        || line.contains("Missing lob entry");
+    // Elsewhere a user may have written those words, for example in the name of a file.
+    let thrown = line.find("Exception: ").filter(|_| is_damage)?;
+    let at =
+        line.find("File corrupted").or_else(|| line.find("MVStoreException: ")).unwrap_or(thrown + "Exception: ".len());
     Some(format!("the database is damaged ({}): {REMEDY}", shortened(&line[at..])))
+}
+
+/// For "Reading from file F failed at POSITION (length LENGTH), read …". The length is -1 if it cannot be read either.
+fn is_past_end(line: &str) -> bool {
+    let number = |after: &str| line.split_once(after)?.1.split([' ', ')']).next()?.parse::<u64>().ok();
+    number(" failed at ").zip(number("(length ")).is_some_and(|(position, length)| position >= length)
 }
 
 /// A copy is as full as its original, and an ext4 with an aborted journal stays read-only.

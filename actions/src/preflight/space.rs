@@ -8,7 +8,7 @@ use crate::{ReadContext, sites};
 
 pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let site = ctx.active_site();
-    let query = HealthQuery { site: Site::Remote, failing_for: None };
+    let query = HealthQuery { site: Site::Remote, failing_for: None, last_outage_ended: None, tests_storage: false };
     let Some(claim) = health::read(ctx, query).await.claim else { return Vec::new() };
     let found = match claim.free {
         Some(free) if free.percent() >= VOLUME_SHORT_PERCENT => CheckResult::ok(free.describe(site)),

@@ -85,7 +85,7 @@ pub(crate) async fn refuse_mapped(site: &Site<'_>, image: &ImageName) -> Result<
 
 async fn open(ctx: &Context, site: &Site<'_>) -> Result<Option<String>, StepError> {
     let images = &ctx.input.images;
-    let all = try_join_all(images.iter().map(|image| writers(site, image, true))).await?;
+    let all = try_join_all(images.iter().map(|image| writers(site, image, true, None))).await?;
     Ok(images.iter().zip(all).find_map(|(image, writers)| Some(is_open(site, image, writers.first()?))))
 }
 
@@ -111,7 +111,14 @@ fn last_resort(address: &str) -> String {
 }
 
 /// The clients of `image`, without rbd-mirror.
-async fn writers(site: &Site<'_>, image: &ImageName, must_be_closed: bool) -> Result<Vec<Watcher>, StepError> {
+///
+/// - `node_ip`: the address of the node that runs Nexus. A program there is no rbd-mirror of the other site.
+async fn writers(
+    site: &Site<'_>,
+    image: &ImageName,
+    must_be_closed: bool,
+    node_ip: Option<&str>,
+) -> Result<Vec<Watcher>, StepError> {
     let cli = site.rbd()?;
     // Without `rados`, the count below still finds rbd-mirror.
     let all = cli.watchers_and_mirrors(image, must_be_closed).await?;
@@ -121,7 +128,12 @@ async fn writers(site: &Site<'_>, image: &ImageName, must_be_closed: bool) -> Re
         let other_site = if site.is_local { site.ctx.remote() } else { site.ctx.local() };
         let at_copy = async { blocklist::opened(&other_site.rbd()?, std::slice::from_ref(image)).await };
         let at_copy = at_copy.await.unwrap_or_default();
-        others.retain(|one| one.is_kernel() || !at_copy.iter().any(|open| open.mirror));
+        // After a cut link, rbd-mirror has only the copy open for a while, and the one program may be rbd-nbd.
+        let is_on_node =
+            |one: &Watcher| one.address.rsplit_once(':').map(|(ip, _)| ip.trim_matches(['[', ']'])) == node_ip;
+        others.retain(|one| {
+            one.is_kernel() || node_ip.is_some() && is_on_node(one) || !at_copy.iter().any(|open| open.mirror)
+        });
     }
     others.sort_by_key(|one| !one.is_kernel());
     Ok(others)
@@ -225,9 +237,10 @@ pub(crate) async fn read(site: &Site<'_>, known: &[Mapping]) -> Result<ClientsRe
     }
     // Read again, because the pod may have started meanwhile. rbd-nbd is a client, too.
     let is_mounted = pod.is_some_and(has_mounted);
+    let node_ip = pod.and_then(|pod| pod.status.as_ref()?.host_ip.as_deref());
     let is_silent = mappings.is_empty()
         && is_mounted
-        && try_join_all(images.iter().map(|image| writers(site, image, false))).await?.iter().all(Vec::is_empty)
+        && try_join_all(images.iter().map(|image| writers(site, image, false, node_ip))).await?.iter().all(Vec::is_empty)
         // A pod on another image has no reason to open ours.
         && !matches!(timeout(API_WITHIN, claims::volume_state(site)).await, Ok(Ok(VolumeState::Other { .. })));
     let mut released = Vec::new();

@@ -131,16 +131,17 @@ async fn apply_part(ctx: &Context, part: &Part<'_>, share: Duration) -> Result<V
                 None => stop::gracefully(ctx).await,
             }
         }
-        Part::Workload => site.stop(ctx, Stop::Forcibly, share).await,
-        Part::WorkloadKeepingClaims => match timeout(GIVE_UP, site.refuse_owned_claims()).await {
-            Ok(Ok(())) => site.stop(ctx, Stop::Forcibly, share).await,
-            Ok(Err(error)) => Ok(Verdict::Unconfirmed(format!(
-                "workload of {}: not stopped: {}",
-                ctx.active_site(),
-                error.with_causes()
-            ))),
-            Err(_late) => Ok(Verdict::Unconfirmed(format!("{} does not answer", part.target(ctx.active_site())))),
-        },
+        // The deletion of a claim may delete its image, and the mirror then removes the copy (S7).
+        Part::Workload | Part::WorkloadKeepingClaims => {
+            let not_stopped =
+                |why| Ok(Verdict::Unconfirmed(format!("workload of {}: not stopped: {why}", ctx.active_site())));
+            match timeout(GIVE_UP, site.why_claims_would_go()).await {
+                Ok(Ok(Some(why))) => not_stopped(why),
+                Ok(Err(error)) if matches!(part, Part::WorkloadKeepingClaims) => not_stopped(error.with_causes()),
+                Ok(Ok(None) | Err(_)) => site.stop(ctx, Stop::Forcibly, share).await,
+                Err(_late) => Ok(Verdict::Unconfirmed(format!("{} does not answer", part.target(ctx.active_site())))),
+            }
+        }
         Part::Replication(settings) => replication::demote(ctx, settings, Instant::now() + share).await,
         Part::Demote(rbd) => {
             ctx.gate.progress(format!("demoting the images at {}", ctx.active_site()));

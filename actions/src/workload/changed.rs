@@ -4,13 +4,17 @@
 
 use std::time::Duration;
 
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+use kube::ResourceExt;
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout_at};
+use understudy_clients::clock;
 
 use crate::context::state_file::{as_file_name, save};
 use crate::k8s::call::OURS;
 use crate::k8s::object::{Object, run_of};
 use crate::k8s::pods;
+use crate::k8s::watch::Watched;
 use crate::manifests::bundle::Item;
 use crate::manifests::clean::clean;
 use crate::manifests::compare::{controller_of, data_of, is_issued};
@@ -19,6 +23,9 @@ use crate::manifests::references::{References, is_made_for};
 use crate::manifests::related::{self, Stage};
 use crate::workload::{deploy, discover};
 use crate::{Context, ReadContext, StepError};
+
+/// A run makes the pod of Nexus within this time after its claim.
+const POD_FOLLOWS_WITHIN: Duration = Duration::from_secs(600);
 
 /// The annotation of the copy of a Secret with the original, without its data.
 const COPY_OF: &str = "understudy/copy-of";
@@ -110,6 +117,27 @@ pub(crate) async fn is_left_over(ctx: &ReadContext, item: &Item, current: &Value
     Ok(is_ours
         && matches!(item.kind.as_str(), "Secret" | "ConfigMap")
         && used_by_others(ctx).await?.iter().all(|(kind, name)| *kind != item.kind || *name != item.name))
+}
+
+/// Whether another pair has restored a claim in the namespace, and has no pod on it yet. Nothing shows which Secrets that pod will need.
+pub(crate) async fn is_neighbour_starting(ctx: &ReadContext) -> Result<bool, StepError> {
+    let (client, bundle) = (ctx.standby()?, ctx.bundle()?);
+    let claims = Watched::<PersistentVolumeClaim>::of_namespace(client, "claims", &bundle.namespace).list().await;
+    let is_young = |claim: &PersistentVolumeClaim| {
+        let age = claim.creation_timestamp().map(|created| clock::timestamp().duration_since(created.0));
+        age.is_some_and(|age| age.unsigned_abs() < POD_FOLLOWS_WITHIN)
+    };
+    // An account of an earlier release may not list them.
+    let mut claims = claims.map(|list| list.items).unwrap_or_default();
+    claims.retain(|claim| {
+        let is_ours = bundle.claim_names().any(|name| name == claim.name_any());
+        run_of(claim).is_some() && !is_ours && is_young(claim) && claim.metadata.deletion_timestamp.is_none()
+    });
+    if claims.is_empty() {
+        return Ok(false);
+    }
+    let all = pods::list(client, &bundle.namespace).await?;
+    Ok(claims.iter().any(|claim| !all.iter().any(|pod| pods::mounts(pod, &claim.name_any()))))
 }
 
 /// What the other pods and Ingresses in the namespace use, as kind and name.

@@ -16,7 +16,7 @@
 //!
 //! Each layer calls only those below it. Start reading at [`step()`].
 //!
-//! Comments name the invariant that a line enforces: S1 to S12, X1 to X13, L1 to L7. `docs/internals/safety.md` explains each.
+//! Comments name the invariant that a line enforces: S1 to S12, X1 to X13, L1 to L8. `docs/internals/safety.md` explains each.
 
 mod advise;
 mod decide;

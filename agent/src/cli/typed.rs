@@ -63,10 +63,10 @@ pub fn to_command(typed: Typed) -> Result<(Pairs, OperatorCommand), String> {
         Typed::Switchover { planned, at_wall_ms, promote, cancel: false } => {
             (planned.pair, OperatorCommand::Switchover { reason: planned.reason, at_wall_ms, promote })
         }
-        Typed::Reprotect { planned, set_aside, copy_uploads } => (
-            planned.pair,
-            OperatorCommand::Reprotect { reason: planned.reason, set_aside: set_aside.map(Into::into), copy_uploads },
-        ),
+        Typed::Reprotect { planned, set_aside, copy_uploads, accept_doubt: accept_doubts } => {
+            let (reason, set_aside) = (planned.reason, set_aside.map(Into::into));
+            (planned.pair, OperatorCommand::Reprotect { reason, set_aside, copy_uploads, accept_doubts })
+        }
         Typed::Retry { run, step, accept_doubt: accept_doubts, .. } => {
             (pair_of_run(&run)?, OperatorCommand::Retry { run: run.into(), step, accept_doubts })
         }

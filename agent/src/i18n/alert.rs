@@ -25,6 +25,7 @@ messages! {
     alert_not_automatic: "No failover would start automatically", "故障切换不会自动开始";
     alert_not_ready: "a failover would fail now", "现在进行故障切换将会失败";
     alert_points: "recovery points are not taken as configured", "恢复点未能按配置生成";
+    alert_link(site): "Ceph at {site} cannot be reached, so nothing is copied", "无法访问 {site} 的 Ceph，因此没有数据被复制";
     alert_differs(site): "the copy at {site} lacks data", "{site} 的副本缺少数据";
     alert_not_compared: "the copy is not compared as configured", "副本未能按配置进行比较";
     alert_stale: "a failover now might lose more than the limit", "现在进行故障切换，丢失的数据可能超过上限";
@@ -80,6 +81,7 @@ fn headline(alert: &Alert, language: Language) -> String {
         Problem::Degraded => language.alert_degraded().into(),
         Problem::NotAutomatic => language.alert_not_automatic().into(),
         Problem::FailingPoints => language.alert_points().into(),
+        Problem::StorageLink => language.alert_link(site),
         Problem::DifferingCopy => language.alert_differs(site),
         Problem::FailingComparison => language.alert_not_compared().into(),
         Problem::OldCopy => language.alert_stale().into(),

@@ -1,8 +1,8 @@
 //! The state of a pair, its reasons and its targets in words: the same in `status` and in the web UI.
 
 use understudy_core::{
-    ANY_LOSS, Concern, Gate, Next, OperatorCommand, PairView, ProtectionState, Purpose, Reading, Reason,
-    RecoveryEstimate, Role, SignalView, Site, Step, StepStatus, VolumeState,
+    ANY_LOSS, Concern, Gate, LoggedError, Next, OperatorCommand, PairView, Protection, ProtectionState, Purpose,
+    Reading, Reason, RecoveryEstimate, Role, SignalView, Site, Step, StepStatus, VolumeState,
 };
 use understudy_words::text::{date_time, rounded_up};
 
@@ -34,6 +34,9 @@ messages! {
     login_refused(site, user): "Nexus at {site} refuses the daemon's user {user}: somebody has removed or disabled that user, or changed its password.", "{site} 的 Nexus 拒绝守护进程的用户 {user} 登录：该用户已被删除或禁用，或其密码已被更改。";
     repository_missing(site, repository): "The repository {repository}, to which the daemon uploads its canaries, is missing in Nexus at {site}.", "{site} 的 Nexus 中缺少仓库 {repository}，守护进程要向其上传测试文件。";
     last_errors: "Last errors of Nexus", "Nexus 最近的错误";
+    first_error: "First error of Nexus in this outage", "Nexus 在本次故障中的第一个错误";
+    first_error_at(time): "First error of Nexus in this outage, at {time}", "Nexus 在本次故障中的第一个错误（{time}）";
+    storage_link_down(here, there): "{here} cannot reach Ceph at {there}, which still works for Nexus. No new recovery point arrives.", "{here} 无法访问 {there} 的 Ceph，但该 Ceph 对 Nexus 仍然正常。不会有新的恢复点到达。";
     approval_pending: "An approval request waits for an answer.", "有一项审批请求等待答复。";
     cleanup_is_stuck(site, why): "The Nexus that was prepared at {site} is not needed, and cannot be removed: {why}", "在 {site} 预先准备的 Nexus 已不再需要，但无法删除：{why}";
     step_is_stuck(run, step, why): "{run} is stuck at “{step}”: {why}", "{run}：步骤“{step}”卡住：{why}";
@@ -187,6 +190,7 @@ impl Language {
                 self.repository_missing(site_name(pair, active, self), repository)
             }
             Concern::ProbesNotUp => self.failing_probes(pair),
+            Concern::StorageLinkDown => self.storage_link_down(local, remote),
             Concern::OldSiteNotFenced => self.old_site_not_fenced(remote),
             Concern::ApprovalPending { .. } => self.approval_pending().into(),
             Concern::StepStuck { kind, step, .. } => self.step_is_stuck(
@@ -260,6 +264,16 @@ impl Language {
         }
     }
 
+    /// The errors of Nexus that explain an outage, with their heading: the first one, or else the last ones.
+    pub(crate) fn logged_errors(self, protection: &Protection, now_ms: i64) -> Option<(String, &[String])> {
+        let Some(LoggedError { text, wall_ms }) = &protection.first_error else {
+            return (!protection.errors.is_empty()).then(|| (self.last_errors().into(), &protection.errors[..]));
+        };
+        let heading =
+            wall_ms.map_or_else(|| self.first_error().into(), |ms| self.first_error_at(self.moment(ms, now_ms)));
+        Some((heading, std::slice::from_ref(text)))
+    }
+
     /// The probes of the active site that can report an outage, and are not Up.
     fn failing_probes(self, pair: &PairView) -> String {
         let active = pair.role.active_site();
@@ -268,7 +282,8 @@ impl Language {
         let failing = voters.filter_map(|signal| match signal.state {
             Reading::Up => None,
             Reading::Down(why) | Reading::Unknown(why) => {
-                Some([signal.name.as_str(), &self.reported(why.explanation())].join(self.colon()))
+                let why = why.own_detail(signal.detail.as_deref()).unwrap_or(why.explanation());
+                Some([signal.name.as_str(), &self.reported(why)].join(self.colon()))
             }
         });
         match failing.collect::<Vec<_>>().join(self.semicolon()) {

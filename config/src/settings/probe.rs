@@ -75,6 +75,11 @@ impl Probe {
     pub fn votes(&self) -> bool {
         !matches!(self.kind, ProbeKind::RbdMirror(_) | ProbeKind::Rook(_) | ProbeKind::Kind(_))
     }
+
+    /// Whether it uploads an artifact.
+    pub(crate) fn uploads(&self) -> bool {
+        matches!(self.kind, ProbeKind::Nexus(NexusAspect::Canary))
+    }
 }
 
 /// The kind of a probe: one key of these.

@@ -174,7 +174,7 @@ impl Http {
             StatusCode::UNAUTHORIZED => Measurement::unknown(Reason::Unauthorized, "401"),
             StatusCode::FORBIDDEN => Measurement::unknown(Reason::Forbidden, "403"),
             _ if code.is_server_error() => Measurement::down(Reason::ServerError, code.as_str()),
-            _ => Measurement::unknown(Reason::Unmapped, format!("{} is not expected", code.as_str())),
+            _ => Measurement::unknown(Reason::Unmapped, format!("status {} is not expected", code.as_str())),
         }
     }
 

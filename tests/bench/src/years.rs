@@ -117,7 +117,15 @@ fn routine(minute: u64) -> Vec<(Now, Record)> {
     };
     let begun = RecoveryPoint { taken_ms: time(minute, 0).wall_ms };
     vec![
-        (time(minute, 0), Record::PointBegun { pair: pair(), point: begun, protected: Some(vec![point(2), point(1)]) }),
+        (
+            time(minute, 0),
+            Record::PointBegun {
+                pair: pair(),
+                point: begun,
+                protected: Some(vec![point(2), point(1)]),
+                healthy: Some(point(1)),
+            },
+        ),
         (time(minute, 20), copied(0)),
         (time(minute, 20), Record::PointArrived { pair: pair(), point: point(0) }),
         (time(minute, 27), Record::Compared { pair: pair(), image: image(), comparison: Box::new(comparison) }),

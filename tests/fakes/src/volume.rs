@@ -112,6 +112,16 @@ pub struct Content {
     pub release: u32,
     /// The file system has room for only a few more uploads. So has each snapshot, clone and copy of it.
     pub is_nearly_full: bool,
+    pub access: Access,
+}
+
+/// Who may read and write.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct Access {
+    /// Anonymous users may read nothing.
+    pub needs_login: bool,
+    /// The user of the container may not write to the directory of the users' blob store.
+    pub is_store_unwritable: bool,
 }
 
 impl Default for Content {
@@ -128,6 +138,7 @@ impl Default for Content {
             generation: 0,
             release: 0,
             is_nearly_full: false,
+            access: Access::default(),
         }
     }
 }

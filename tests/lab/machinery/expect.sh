@@ -149,16 +149,21 @@ moved_to_b() { # [resumed]: after that a step may have begun a second time behin
 journal_verifies() { expect "the journal verifies" understudy_ journal verify --json; }
 # Nexus is stopped until its volume is detached, and started again.
 remounts() { # SITE
-  local set=statefulset/$pair-nxrm-ha
+  stop_nexus_and_detach "$1"
+  start_stopped_nexus "$1"
+  soon 300 "its pod is ready" pod_is_ready "$1"
+}
+stop_nexus_and_detach() { # SITE
   # It would scale the StatefulSet back.
   send_signal STOP "$1/operator"
   # First: a kubelet keeps the grace period with which it began to stop a pod.
   expect "the pod is deleted" kubectl_at "$1" -n "$namespace" delete pod "$pair-nxrm-ha-0" --grace-period 10 --wait=false
-  expect "Nexus is scaled to zero" kubectl_at "$1" -n "$namespace" scale "$set" --replicas 0
+  expect "Nexus is scaled to zero" kubectl_at "$1" -n "$namespace" scale "statefulset/$pair-nxrm-ha" --replicas 0
   soon 120 "its volume is detached" is_detached "$1"
-  expect "it is scaled to one" kubectl_at "$1" -n "$namespace" scale "$set" --replicas 1
+}
+start_stopped_nexus() { # SITE
+  expect "it is scaled to one" kubectl_at "$1" -n "$namespace" scale "statefulset/$pair-nxrm-ha" --replicas 1
   send_signal CONT "$1/operator"
-  soon 300 "its pod is ready" pod_is_ready "$1"
 }
 is_detached() { local all; all=$(kubectl_at "$1" get volumeattachments -o name) || return $could_not_check; [ -z "$all" ]; } # SITE
 pod_is_ready() { nexus_pod "$1" -o json | jq -e '.metadata.deletionTimestamp == null and any(.status.conditions[]; .type == "Ready" and .status == "True")'; } # SITE

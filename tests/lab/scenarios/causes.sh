@@ -7,12 +7,17 @@
 #   node       no node fits the pod
 #   read-only  an administrator sets the read-only mode
 #   ingress    the Service leads to no pod
+#   link       b and the daemon cannot reach Ceph at a. Users notice nothing, until a backup sets the read-only mode
+#   liveness   the liveness probe ends Nexus before it has started
+#   mount      the CSI driver on the node does not answer, so the volume cannot be mounted
+#   blobs      the blob store of the users loses its permissions
+#   jvm        the JVM hangs
 #   empty      the claim is deleted with its volume, and Nexus is installed again. It ends at b, so name it last
 # shellcheck shell=bash disable=SC2154,SC2034 # the variables are those of tests/lab/lab
 
 causes() { # FAULT...
   local fault
-  for fault in "$@"; do declare -F "break_by_${fault//-/_}" >/dev/null || die "no fault $fault: full memory image node read-only ingress empty"; done
+  for fault in "$@"; do declare -F "break_by_${fault//-/_}" >/dev/null || die "no fault $fault: full memory image node read-only ingress link liveness mount blobs jvm empty"; done
   LAB_VOLUME=1Gi LAB_GRACE=15 LAB_TAKEOVER=clone up_sites
   scenario="causes $*"
   touch "$LAB/spent"
@@ -24,23 +29,29 @@ faults_and_remedies() { # FAULT...
   run_init
   start_daemon
   soon 120 "the artifact of init is in the sample" is_sampled first/1
-  for fault in "$@"; do
-    slowly 240 "a is up" seen '.verdict == "Up"'
-    from_record=$(newest)
-    announce "fault: $fault"
-    "break_by_${fault//-/_}"
-    slowly 300 "users upload to $serving" uploads_at "$serving" "causes/$fault"
-    expect "they get the old artifact" comes_from "$serving" first/1
-    slowly 180 "the outage has ended" seen 'all(.alerts[]?; .kind != "outage")'
-    expect "it has ended only once" test "$(records '.record == "alert_resolved" and .kind == "outage"' | grep -c .)" = 1
-  done
+  for fault in "$@"; do play_fault "$fault"; done
   journal_verifies
+}
+
+play_fault() { # FAULT
+  slowly 240 "a is up" seen '.verdict == "Up"'
+  from_record=$(newest)
+  announce "fault: $1"
+  "break_by_${1//-/_}"
+  slowly 300 "users upload to $serving" uploads_at "$serving" "causes/$1"
+  expect "they get the old artifact" comes_from "$serving" first/1
+  slowly 180 "the outage has ended" seen 'all(.alerts[]?; .kind != "outage")'
+  expect "it has ended only once" test "$(records '.record == "alert_resolved" and .kind == "outage"' | grep -c .)" = 1
 }
 
 advises() { # WORDS-OF-THE-CAUSE ACT
   slowly 300 "status says \"$1\", and advises $2" seen ".protection | (.outage.cause // \"\" | contains(\"$1\")) and .action.act.name == \"$2\""
+  is_alerted
   understudy_ status >&2 || true
 }
+
+# An outage has its alert only after the hold-down.
+is_alerted() { slowly 120 "the outage has its alert" seen 'any(.alerts[]?; .kind == "outage")'; }
 
 offers_no_failover() { expect "no failover is offered" seen '.protection.offers_force != true'; }
 
@@ -116,6 +127,62 @@ break_by_ingress() {
   set_values '{ "service": { "nexus": { "targetPort": 8099 } } }'
   advises "works in its pod" repair_ingress
   set_values '{ "service": { "nexus": { "targetPort": 8081 } } }'
+}
+
+break_by_link() {
+  # Ceph listens on 3300 and from 6800 on. Each side of the mirror connects to the other.
+  expect "the packets of Ceph are dropped" at hub nft -f - <<'RULES'
+table bridge storage {
+  chain forward {
+    type filter hook forward priority 1;
+    tcp dport { 3300, 6800-7568 } oifname "a" drop
+    tcp dport { 3300, 6800-7568 } iifname "a" drop
+  }
+}
+RULES
+  slowly 240 "an alert names the link" seen 'any(.alerts[]?; .kind == "stale_copy" and .subject == "link")'
+  expect "its repair is advised" seen '.protection | .state == "at_risk" and .action.act.name == "repair_storage_link"'
+  expect "users upload meanwhile" uploads_at a causes/link-cut
+  expect "no outage was reported" test -z "$(records '.record == "alerted" and .alert.kind == "outage"')"
+  understudy_ status >&2 || true
+  understudy_ why >&2 || true
+  break_by_read_only
+  expect "the link is repaired" at hub nft delete table bridge storage
+  slowly 240 "the alert of the link has ended" seen 'all(.alerts[]?; .subject != "link")'
+}
+
+break_by_liveness() {
+  set_values '{ "statefulset": { "container": { "terminationGracePeriod": 5 }, "startupProbe": { "path": "" },
+    "livenessProbe": { "periodSeconds": 2, "failureThreshold": 2 } } }'
+  advises "fails its liveness probe" relax_probe
+  offers_no_failover
+  undo_values '{ "statefulset": { "container": { "terminationGracePeriod": 15 }, "startupProbe": { "path": "/" }, "livenessProbe": null } }' \
+    'failureThreshold\":2,'
+}
+
+break_by_mount() {
+  # The kubelet needs the driver to unmount, too.
+  stop_nexus_and_detach a
+  send_signal STOP a/driver
+  start_stopped_nexus a
+  advises "cannot mount a volume" repair_mount
+  send_signal CONT a/driver
+}
+
+break_by_blobs() {
+  expect "the directory loses its permissions" on_volume a 'chmod 0 blobs/default/content'
+  expect "an upload fails" is_not_served upload causes/refused
+  advises "blobs/default" repair_blob_store
+  offers_no_failover
+  expect "the error is shown with its time" seen '.protection.first_error | (.text | contains("blobs/default")) and .wall_ms > 0'
+  expect "the permissions are given back" on_volume a 'chmod 2775 blobs/default/content'
+}
+
+break_by_jvm() {
+  send_signal STOP a/nexus
+  advises "hangs" restart_nexus
+  expect "no error of an earlier outage is shown" seen '.protection | .first_error == null and .errors == null'
+  type_kubectl
 }
 
 break_by_empty() {

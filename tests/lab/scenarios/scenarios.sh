@@ -61,7 +61,7 @@ scenario_service() {
   announce "the kubelet at a hangs, and Nexus is killed"
   send_signal STOP a/kubelet; send_signal KILL a/nexus
   soon 40 "the verdict is ServiceDown" recorded "$(verdict_is ServiceDown)"
-  soon 10 "an alert names the forced failover" pager_received understudy.page.v1 "Repair it there, or run \`understudy failover $pair --force"
+  soon 60 "an alert names the forced failover" pager_received understudy.page.v1 "To fail over anyway, run \`understudy failover $pair --force"
   expect "and what that costs" pager_received understudy.page.v1 "Uploads that were not copied yet are lost then"
   never 25 "SiteDown, a request or a run while the site is up" "$outage_records"
   expect_refusal "a failover that is not forced is refused" failover "$pair" --reason "it is down"
@@ -98,7 +98,7 @@ scenario_disk() {
 disk_fault_is_reported() {
   only_new_pages
   soon 40 "the verdict is ServiceDown" seen '.verdict == "ServiceDown"'
-  soon 10 "the pager is notified" pager_received understudy.page.v1 service_down
+  soon 60 "the pager is notified after the hold-down" pager_received understudy.page.v1 service_down
   expect "users cannot upload to a" is_not_served upload disk/lost
   never 15 "SiteDown, a request or a run while the site is up" "$outage_records"
 }

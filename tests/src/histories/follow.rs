@@ -5,10 +5,12 @@ use std::time::Duration;
 use anyhow::{Context as _, anyhow, ensure};
 use tokio::time::sleep;
 use understudy_agent::parse_commands;
-use understudy_core::{Act, Concern, Gate, Next, Offer, OperatorCommand, PairView, Problem, ProtectionState, Site};
+use understudy_core::{
+    Act, Concern, Gate, Next, Offer, OperatorCommand, PairView, Phase, Problem, ProtectionState, RunKind, Site,
+};
 use understudy_fakes::side::Side;
 
-use super::history::BACKUP_MODE;
+use super::history::{BACKUP_MODE, LONG_INSPECTION};
 use super::machine::{now, simulated};
 use super::play::{Play, SECOND, is_idle, say};
 
@@ -29,7 +31,9 @@ impl Play<'_> {
                     self.type_in(offer, pair, host).await;
                 }
             }
-            Next::Choose { act, or } if has_lasted && self.is_command_right(act) => self.type_in(or, pair, host).await,
+            Next::Choose { act, or } if has_lasted && self.is_command_right(act, or) => {
+                self.type_in(or, pair, host).await
+            }
             Next::Choose { act, .. } if has_lasted => drop(self.do_by_hand(act, pair, host).await),
             Next::ByHand { .. } | Next::Choose { .. } | Next::Wait { .. } | Next::Nothing => {}
         }
@@ -62,11 +66,15 @@ impl Play<'_> {
     }
 
     /// Whether an operator who looks at the sites would take the command of a choice, and not its act.
-    fn is_command_right(&self, act: &Act) -> bool {
+    fn is_command_right(&self, act: &Act, offer: &Offer) -> bool {
         let has_volume = self.sites.world().a.kube.has("PersistentVolume");
         match act {
-            Act::RepairService { .. } | Act::PromoteImage { .. } => !has_volume && !self.sites.is_switch,
+            Act::RepairService { .. } | Act::RepairMount { .. } | Act::PromoteImage { .. } => {
+                !has_volume && !self.sites.is_switch
+            }
             Act::RecoverVolume => self.sites.has_empty_nexus(),
+            // The command is either a failover from a new volume without the data, or the protection of one that has it.
+            Act::CheckData => matches!(offer.order, OperatorCommand::Failover { .. }) == self.sites.has_empty_nexus(),
             Act::CheckNetwork => self.sites.lacks("power on"),
             // The daemon at gz makes no move in a history.
             Act::CheckOtherDaemon => true,
@@ -97,6 +105,12 @@ impl Play<'_> {
             Act::EnlargeVolume { site } => sites.expand_volume(side(site)),
             Act::RestartNexus { site } => sites.restart_nexus(side(site)),
             Act::RaiseMemory { site } => sites.limit_memory(side(site), "4Gi"),
+            Act::RelaxProbe { site } => sites.set_liveness_probe(side(site), 30),
+            Act::RepairMount { site } => sites.set_attached_elsewhere(side(site), false),
+            Act::RepairBlobStore { site } => sites.set_store_unwritable(side(site), false),
+            Act::ReleaseNode { site } => *site == Site::Remote && sites.set_node_lost(false).await,
+            // The link is repaired before the operator comes.
+            Act::RepairStorageLink => false,
             Act::RepairIngress { site } => sites.world().site(side(site)).nexus.set_ingress_down(false),
             Act::EndReadOnly { site } => {
                 let is_not_ours = self.played.borrow().counts.contains_key("an administrator sets the read-only mode")
@@ -150,6 +164,14 @@ impl Play<'_> {
         }
     }
 
+    /// Its owner ends it once users are served. In an outage only the daemon or its advice may end it.
+    async fn end_long_inspection(&self, pair: &PairView, host: usize) {
+        let is_open = pair.run.as_ref().is_some_and(|run| run.kind == RunKind::Inspect && run.phase == Phase::Forward);
+        if is_open && self.played.borrow().counts.contains_key(LONG_INSPECTION) && self.sites.is_served().await {
+            self.enter("understudy abandon RUN --reason test", pair, host).await;
+        }
+    }
+
     fn count_by_hand(&self, name: &str) {
         let what = format!("by hand: {name}");
         say(&format!("=== {what}"));
@@ -172,6 +194,7 @@ impl Play<'_> {
                 self.sites.set_password(self.sites.routed());
             }
             self.follow_messages(&pair);
+            self.end_long_inspection(&pair, host).await;
             let is_peer_asked = protection.action.act() == Some(&Act::ReprotectOtherSite);
             let is_peer_done =
                 is_served && !self.sites.lacks("power on") && self.follow_next_at_gz(is_peer_asked).await?;

@@ -3,6 +3,7 @@
 //! The first line describes the pair. Each other line is `WHEN: WHAT`, and means something without the others, so any can be removed.
 
 mod other_work;
+mod peace;
 mod variation;
 
 use std::fmt;
@@ -67,7 +68,7 @@ const LASTING_FAULTS: [(&str, &str); 12] = [
 ];
 
 /// They do not end after the last line, but only by their cure.
-pub const PARTIAL_FAULTS: [&str; 12] = [
+pub const PARTIAL_FAULTS: [&str; 17] = [
     "Ceph hangs",
     "the node hangs",
     "the volume fills",
@@ -80,7 +81,24 @@ pub const PARTIAL_FAULTS: [&str; 12] = [
     "an administrator sets the read-only mode",
     "one target points back",
     "the witness ends",
+    "the liveness probe is too short",
+    "the volume is attached elsewhere",
+    "the blob store loses its permissions",
+    "the JVM hangs",
+    "the node is lost",
 ];
+
+/// The pair has no `rbd`, and csi-addons promotes its volume. Only peaceful histories have this option.
+pub const OTHER_STORAGE: &str = "other-storage";
+
+/// A fault that lasts, and what ends it. Nexus at gz notices nothing.
+pub const STORAGE_LINK: (&str, &str) = ("the storage link is cut", "the storage link is repaired");
+
+/// The PVC keeps its name. The second act also deletes the old volume.
+pub const MOVES: [&str; 2] = ["the data is moved to a new volume", "the data is moved, and the old volume is deleted"];
+
+/// It stays open until the operator ends it, or until it yields to a failover.
+pub const LONG_INSPECTION: &str = "understudy inspect OLDER-POINT --for 8h";
 
 pub const JOB_HAS_RUN: &str = "a backup Job has run";
 
@@ -92,10 +110,12 @@ pub const JOB_ENDS: &str = "the backup Job ends";
 pub const BACKUP_MODE: (&str, &str) = ("a backup sets the read-only mode", "the backup ends the read-only mode");
 
 /// An administrator removes what `init` has made in Nexus. It is missing until the daemon asks the operator to restore it.
-pub const REMOVALS: [&str; 3] = [
+pub const REMOVALS: [&str; 4] = [
     "an administrator removes the canary repository",
     "an administrator removes the daemon's user",
     "an administrator removes the compaction task",
+    // It also ends anonymous access, so that nothing shows the daemon the users' artifacts.
+    "an audit removes the daemon's user and repository",
 ];
 
 /// What other people do at the site that serves.
@@ -113,15 +133,15 @@ pub const OTHER_WORK: [&str; 9] = [
 
 /// Whether `act` begins or ends some of [`OTHER_WORK`].
 pub fn is_other_work(act: &str) -> bool {
-    OTHER_WORK.contains(&act) || [JOB_ENDS, BACKUP_MODE.1].contains(&act)
+    OTHER_WORK.contains(&act) || [JOB_ENDS, BACKUP_MODE.1, REMOVALS[3]].contains(&act)
 }
 
 /// Each fault that lasts, with what ends it.
 pub fn lasting_faults() -> impl Iterator<Item = (&'static str, &'static str)> {
-    LASTING_FAULTS.into_iter().chain([BACKUP_MODE])
+    LASTING_FAULTS.into_iter().chain([BACKUP_MODE, STORAGE_LINK])
 }
 
-/// Only written histories have these. In a random one, the operator cures only what the daemon advises.
+/// Apart from the restart, only written histories have these. In a random one, the operator cures only what the daemon advises.
 pub const CURES: [&str; 5] =
     ["the hang ends", "restart Nexus", "switch the target again", "the witness starts", "upgrade the other operator"];
 
@@ -220,7 +240,8 @@ pub fn all_acts() -> Vec<&'static str> {
         .chain(PARTIAL_FAULTS)
         .chain(CURES)
         .chain(OTHER_WORK)
-        .chain([JOB_ENDS, BACKUP_MODE.1])
+        .chain([JOB_ENDS, BACKUP_MODE.1, REMOVALS[3], STORAGE_LINK.0, STORAGE_LINK.1, LONG_INSPECTION])
+        .chain(MOVES)
         .chain(UNSEEN_CHANGES)
         .chain(TIME_PASSES.map(|(act, _)| act))
         .chain(COMMANDS)
@@ -262,6 +283,9 @@ impl History {
         let mut dice = Dice::new(seed);
         if dice.history.has("switch") {
             dice.history.options = vec!["switch"];
+        }
+        if let Some(peaceful) = peace::of_seed(&dice.history, seed) {
+            return peaceful;
         }
         for _ in 0..dice.rng.between(2, 4) {
             dice.episode();
@@ -545,7 +569,7 @@ impl FromStr for History {
         let options: Vec<_> = OPTIONS
             .map(|one| one.0)
             .into_iter()
-            .chain([HOURLY])
+            .chain([HOURLY, OTHER_STORAGE])
             .chain(variation::OPTIONS.map(|one| one.0))
             .filter(|one| words.split(' ').any(|word| word == *one))
             .collect();

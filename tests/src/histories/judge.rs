@@ -7,6 +7,7 @@ mod alerts;
 mod loss;
 mod neighbour;
 mod other_work;
+mod peace;
 mod report;
 mod retention;
 mod secret;
@@ -31,6 +32,7 @@ use understudy_fakes::side::Side;
 use understudy_fakes::site::World;
 
 use self::alerts::Truth;
+use super::history::STORAGE_LINK;
 use super::machine::{Host, now, simulated, time_at};
 use super::sites::{NEIGHBOUR, RPO_MAX, Sites, is_of_job};
 use super::uploads::{Consent, Uploads};
@@ -45,7 +47,7 @@ const POOL_READ_EVERY: Duration = Duration::from_secs(15);
 const FIRST_PROBE_FAILS: Duration = Duration::from_secs(12);
 
 /// What ends the faults that cannot stop production.
-const HARMLESS: [&str; 4] = ["clock is right", "mirror catches up", "route works", "pools are freed"];
+const HARMLESS: [&str; 5] = ["clock is right", "mirror catches up", "route works", "pools are freed", STORAGE_LINK.1];
 
 /// How far a wrong clock is off.
 pub const CLOCK_ERROR: Duration = Duration::from_secs(120);
@@ -54,6 +56,7 @@ pub const CLOCK_ERROR: Duration = Duration::from_secs(120);
 pub struct Judge {
     pub uploads: Uploads,
     pub retention: retention::Retention,
+    pub peace: peace::Peace,
     old_site: loss::OldSite,
     failovers: report::Failovers,
     renewal: Option<secret::Renewal>,
@@ -241,6 +244,7 @@ impl Judge {
     /// Follows the runs.
     pub fn read(&mut self, record: &Record, sites: &Sites, hosts: &RefCell<Vec<Host>>) {
         let checked = self.check_points(record, sites.world());
+        let checked = checked.and_then(|()| self.peace.check_record(record));
         let checked = checked.and_then(|()| self.stop.check(record, self.run.as_ref()));
         if let Err(fault) = checked.and_then(|()| other_work::check_stop(record, self.run.as_ref(), sites)) {
             self.broken.get_or_insert(fault);
@@ -404,9 +408,15 @@ impl Judge {
         self.has_newer_point |=
             is_beside_clone && !self.has_lost_state && sites.faults.borrow().iter().all(|end| *end == "route works");
         let down = self.held("down", is_watching && !is_served);
-        let up = self.held("up", is_watching && is_served && sites.faults.borrow().is_empty());
+        let up =
+            self.held("up", is_watching && is_served && sites.faults.borrow().iter().all(|end| *end == STORAGE_LINK.1));
         let no_witness = self.held("no witness", is_watching && sites.is_witness_gone());
+        self.peace.watch(sites, is_watching && is_served);
+        // Only an upload of a probe or a `sync` shows that Ceph works, and both need the site that the daemon stands by for.
+        let is_link_cut = sites.lacks(STORAGE_LINK.1) && sites.routed() == Side::A && self.run.is_none();
+        let link_cut = self.held("storage link is cut", is_link_cut).min(self.peace.length());
         let Some(pair) = status else { return Ok(()) };
+        self.peace.check_status(sites, pair, link_cut)?;
         let state = pair.protection.state;
         self.check_alerts(&Truth { down, up, two_writers, two_in_view }, pair, is_watching)?;
         self.check_named_loss(pair)?;
@@ -436,9 +446,11 @@ impl Judge {
             self.held("lists a point that is gone", is_gone) < NOTICED_WITHIN,
             "false status: a held point is gone"
         );
-        let is_unsaid =
-            state >= ProtectionState::AtRisk && !sites.is_switch && ceph.inspect(Side::B, &image, |_| ()).is_none();
-        let unsaid = self.held("hidden deletion", is_unsaid && sites.routed() == Side::A && is_watching);
+        let is_unsaid = state >= ProtectionState::AtRisk
+            && !sites.is_switch
+            && ceph.inspect(Side::B, &sites.image(), |_| ()).is_none();
+        let unsaid = self
+            .held("hidden deletion", is_unsaid && !sites.has_other_storage && sites.routed() == Side::A && is_watching);
         ensure!(unsaid < NOTICED_WITHIN / 3, "false status: {state:?}, and sh has no copy");
         // After a change of the role, the route must be read again.
         let is_said = |reason: &Concern| {

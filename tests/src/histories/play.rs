@@ -17,8 +17,8 @@ use understudy_core::{Act, Next, OperatorCommand, PairView, Phase, ProtectionSta
 use understudy_fakes::side::Side;
 
 use super::history::{
-    ACCIDENTS, CURES, History, JOB_ENDS, JOB_HAS_RUN, JOB_STARTS, LOST_FOR_GOOD, NEED_FILES, PARTIAL_FAULTS, REMOVALS,
-    SET_POLICY, START_PEER, TIME_PASSES, When, is_other_work, lasting_faults,
+    ACCIDENTS, CURES, History, JOB_ENDS, JOB_HAS_RUN, JOB_STARTS, LOST_FOR_GOOD, MOVES, NEED_FILES, PARTIAL_FAULTS,
+    REMOVALS, SET_POLICY, START_PEER, TIME_PASSES, When, is_other_work, lasting_faults,
 };
 use super::judge::{CLOCK_ERROR, Judge, NOTICED_WITHIN, check_journal};
 use super::machine::{CallFault, Host, drive, now, simulated};
@@ -130,6 +130,9 @@ impl Play<'_> {
         let mut served_at_sh_s = 0;
         for second in 0..ENDS_WITHIN.as_secs() {
             sleep(SECOND).await;
+            if second % 3 == 0 {
+                self.sites.run_csi_addons();
+            }
             let status = if second % 15 == 0 { self.operator.status().await } else { None };
             let serving = self.look(status.as_ref().map(|(pair, _)| pair)).await?;
             let (routed, mut judge) = (self.sites.routed(), self.judge.borrow_mut());
@@ -332,12 +335,15 @@ impl Play<'_> {
                 self.look(None).await?;
                 let run = self.judge.borrow().run.as_ref().map(|run| run.kind);
                 let is_partial = PARTIAL_FAULTS.contains(&act);
-                if is_partial || ["delete Nexus and its claim", "delete the volume", "power off"].contains(&act) {
+                if is_partial
+                    || MOVES.contains(&act)
+                    || ["delete Nexus and its claim", "delete the volume", "power off"].contains(&act)
+                {
                     // The judge may look before the act has ended.
                     self.judge.borrow_mut().disturbed_at = now();
                 }
                 let has_effect = match act {
-                    _ if is_partial => sites.break_part(act, run.is_none()).await,
+                    _ if is_partial => sites.break_part(act, run.is_none_or(RunKind::is_isolated)).await,
                     _ if is_other_work(act) => sites.do_other_work(act, run.is_none_or(RunKind::is_isolated)).await,
                     _ if CURES.contains(&act) => sites.cure(act),
                     _ => sites.act(act, run).await?,
@@ -348,10 +354,12 @@ impl Play<'_> {
                 if has_effect && act == "renew the Secret" {
                     self.judge.borrow_mut().renewed_secret(sites.routed());
                 }
-                let takes_points =
-                    ACCIDENTS.contains(&act) || act.starts_with("pool at") || act.contains("empty Nexus");
+                let takes_points = ACCIDENTS.contains(&act)
+                    || MOVES.contains(&act)
+                    || act.starts_with("pool at")
+                    || act.contains("empty Nexus");
                 self.judge.borrow_mut().retention.may_lack_points |= has_effect && takes_points;
-                if has_effect && (act == "new password" || act == REMOVALS[1]) {
+                if has_effect && (act == "new password" || act == REMOVALS[1] || act == REMOVALS[3]) {
                     self.judge.borrow_mut().changed_password();
                 }
                 if has_effect && act == "publish the clone by hand" {
@@ -359,7 +367,9 @@ impl Play<'_> {
                 }
                 // A Job is no excuse for an outage.
                 if has_effect && ![JOB_HAS_RUN, JOB_STARTS, JOB_ENDS].contains(&act) {
-                    self.judge.borrow_mut().disturbed_at = now();
+                    let mut judge = self.judge.borrow_mut();
+                    judge.disturbed_at = now();
+                    judge.peace.note_act(act == "restart Nexus");
                 }
                 has_effect
             }

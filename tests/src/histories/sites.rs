@@ -5,6 +5,7 @@ mod neighbour;
 mod other_work;
 mod partial;
 mod route;
+mod storage;
 mod witness;
 
 use std::cell::{Cell, RefCell};
@@ -30,11 +31,13 @@ use self::neighbour::Neighbour;
 use self::other_work::OtherWork;
 pub(super) use self::other_work::is_of_job;
 use self::witness::Witness;
-use super::history::History;
+use super::history::{History, MOVES, OTHER_STORAGE, STORAGE_LINK};
 use super::machine::simulated;
 use crate::rehearse::testbed::{Testbed, TestbedOptions};
 
 pub const RPO_MAX: Duration = Duration::from_secs(300);
+
+pub const HOLD_DOWN: Duration = Duration::from_secs(20);
 
 /// With the option `older-points`.
 pub const KEEP_HOURLY: usize = 3;
@@ -62,6 +65,8 @@ pub struct Sites {
     claim: RefCell<Option<Value>>,
     /// Whether the pair only switches a route.
     pub is_switch: bool,
+    /// Whether csi-addons promotes the volume, and the daemon knows nothing of Ceph.
+    pub has_other_storage: bool,
     /// What ends the faults that last.
     pub faults: RefCell<BTreeSet<&'static str>>,
 }
@@ -113,8 +118,12 @@ impl Sites {
             scaled: Side::A.into(),
             claim,
             is_switch,
+            has_other_storage: has(OTHER_STORAGE),
             faults,
         };
+        if sites.has_other_storage {
+            sites.install_csi_addons()?;
+        }
         if is_switch {
             sites.world().b.nexus.start(Volume::default()).await?;
         } else if history.has("statefulset") || history.has("deployment") {
@@ -200,6 +209,9 @@ impl Sites {
         pair["route"] = self.targets().map(|target| route::target_settings(&pair["route"][0], target)).collect();
         pair.as_object_mut().map(|pair| pair.remove("route_check"));
         let second = self.neighbour.as_ref().map(|neighbour| neighbour.settings(pair));
+        if self.has_other_storage {
+            self.use_other_storage(pair);
+        }
         all["pairs"] = std::iter::once(pair.take()).chain(second).collect();
         Ok(all)
     }
@@ -214,8 +226,8 @@ impl Sites {
 
     /// Whether sh has the copy, or holds a point.
     pub fn has_data_at_standby(&self) -> bool {
-        let World { ceph, plan, .. } = self.world();
-        self.is_switch || ceph.inspect(Side::B, &plan.image(), |_| ()).is_some() || !ceph.holders(Side::B).is_empty()
+        let ceph = &self.world().ceph;
+        self.is_switch || ceph.inspect(Side::B, &self.image(), |_| ()).is_some() || !ceph.holders(Side::B).is_empty()
     }
 
     /// Whether the fault that `end` ends is in force.
@@ -266,6 +278,15 @@ impl Sites {
                 self.switch_route_by_hand(routed.other());
             }
             _ if self.is_switch => return Ok(false),
+            _ if act == STORAGE_LINK.0 || act == STORAGE_LINK.1 => ceph.cut_storage_link(act == STORAGE_LINK.0),
+            _ if MOVES.contains(&act) => {
+                let is_at_rest = is_idle && routed == Side::A && self.faults.borrow().is_empty();
+                if !is_at_rest || self.has_moved_data() || !self.serves(routed).await {
+                    return Ok(false);
+                }
+                // Without a held point or the old copy, sh would have nothing left to fail over to.
+                self.move_data(act == MOVES[1] && !ceph.holders(Side::B).is_empty()).await;
+            }
             // The runbook has this only for a prepared Nexus, while gz is down and no run is moving the service.
             "publish the clone by hand"
                 if routed == Side::A && !self.serves(Side::A).await && b.nexus.is_running().await && is_idle =>

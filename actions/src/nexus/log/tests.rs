@@ -69,6 +69,23 @@ fn the_store_below_the_database_says_it_in_words_of_its_own() {
     }
 }
 
+#[test]
+fn every_kind_of_damage_counts_and_no_other_failure() {
+    let table = [
+        ("Chunk 13 not found [2.2.224/9]", true),
+        ("General error: \"Block 4 not found [2.3.232/50]\" [50000-232]", true),
+        ("Row not found when trying to delete from index \"A\" [90112-224]", true),
+        ("IO Exception: \"Missing lob entry: 7\" [90028-224]", true),
+        ("Reading from file f failed at 8192 (length 8192), read 0, remaining 256 [2.2.224/1]", true),
+        ("Reading from file f failed at 4096 (length 8192), read 0, remaining 256 [2.2.224/1]", false),
+        ("Could not open file /nexus-data/db/nexus.mv.db [2.2.224/1]", false),
+        ("The write format 3 is larger than the supported format 2 [2.1.214/5]", false),
+    ];
+    for (text, is_damage) in table {
+        assert_eq!(damage(&format!("Caused by: org.h2.SomeException: {text}")).is_some(), is_damage, "{text}");
+    }
+}
+
 #[tokio::test]
 async fn another_failure_and_a_log_that_cannot_be_read_are_no_damage() {
     for reply in [(200, CLOSED), (200, ""), (403, "forbidden")] {

@@ -18,8 +18,9 @@ pub(crate) enum Part<'a> {
     ReadOnly,
     /// Read-only, or else stopped gracefully.
     Lossless,
+    /// Delete it, unless a claim is found that would be deleted with it.
     Workload,
-    /// The same, unless a claim would be deleted with it: the old image may hold the only copy of the last uploads (S7).
+    /// The same, but only if the claims can be read: the old image may hold the only copy of the last uploads (S7).
     WorkloadKeepingClaims,
     Replication(&'a VolumeReplication),
     Demote(&'a [String]),

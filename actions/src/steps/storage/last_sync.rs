@@ -6,13 +6,17 @@
 use std::sync::Mutex;
 use std::time::Duration;
 
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+use kube::Api;
 use understudy_config::{CheckResult, VolumeReplication};
 use understudy_core::millis;
 
+use crate::k8s::call::get;
 use crate::k8s::object::collection;
 use crate::k8s::replication::{Replication, resource};
 use crate::k8s::watch::Watched;
-use crate::{ReadContext, StepError, state_file};
+use crate::manifests::bundle::{Bundle, Claim};
+use crate::{ReadContext, StepError, exports, state_file};
 
 /// A failover may be waiting.
 const WITHIN: Duration = Duration::from_secs(3);
@@ -71,9 +75,36 @@ async fn read(ctx: &ReadContext, settings: &VolumeReplication) -> Result<Report,
     let api = collection(ctx.primary()?, &resource(), ctx.pair.namespace.as_deref());
     let all = Watched::all(api, format!("the VolumeReplications of {site}"));
     let listed = tokio::time::timeout(WITHIN, all.list()).await;
-    let listed = listed.map_err(|_late| StepError::transient(format!("no answer within {} s", WITHIN.as_secs())))??;
+    let late = |_late| StepError::transient(format!("no answer within {} s", WITHIN.as_secs()));
+    let listed = listed.map_err(late)??;
     let objects: Vec<Replication> = listed.items.into_iter().map(Replication::from).collect();
-    Ok(report(&objects, settings, ctx.pair.skew_max.0, site))
+    let report = report(&objects, settings, ctx.pair.skew_max.0, site);
+    if !matches!(report, Report::SyncedAt(_)) {
+        return Ok(report);
+    }
+    let moved = tokio::time::timeout(WITHIN, moved_claim(ctx)).await;
+    Ok(moved.map_err(late)??.map_or(report, |claim| {
+        Report::Unknown(format!(
+            "claim {claim} at {site} is bound to another volume than the one that a failover would use. Export its PVC and its volume \
+             again, once the standby site has a copy of that volume"
+        ))
+    }))
+}
+
+/// A claim whose volume at the active site is not the exported one. A VolumeReplication names only the claim, so its time is that of the
+/// new volume.
+async fn moved_claim(ctx: &ReadContext) -> Result<Option<String>, StepError> {
+    let (pair, state) = (ctx.pair.clone(), ctx.state.clone());
+    let exported = tokio::task::spawn_blocking(move || Bundle::of(&exports::in_use(&pair, &state).pair).ok()).await;
+    let Ok(Some(bundle)) = exported else { return Ok(None) };
+    let api = Api::<PersistentVolumeClaim>::namespaced(ctx.primary()?.clone(), &bundle.namespace);
+    for Claim { claim, volume } in &bundle.claims {
+        let bound = get(&api, "PersistentVolumeClaim", &claim.name).await?.and_then(|found| found.spec?.volume_name);
+        if bound.is_some_and(|name| name != volume.name) {
+            return Ok(Some(claim.name.clone()));
+        }
+    }
+    Ok(None)
 }
 
 fn report(objects: &[Replication], settings: &VolumeReplication, skew_max: Duration, site: &str) -> Report {

@@ -106,7 +106,7 @@ fn of_pod(&Shell { pod, container: nexus, .. }: &Shell<'_>, site: &str, now: Tim
         return Some(Obstacle { text, patience: MAY_END, may_be_data: false });
     }
     // A container that runs again may be the one that succeeds, however recently it has crashed.
-    let fault = pod_fault::of(pod, &nexus.name, now, Duration::ZERO)?;
+    let fault = pod_fault::of(pod_fault::Shown { pod, events: &[], node: None, now }, &nexus.name, Duration::ZERO)?;
     let keeps_crashing = pods::containers(pod).any(|one| !one.ready && one.restart_count >= MAX_RESTARTS);
     let of_crash = if keeps_crashing { NEEDS_REPAIR } else { MAY_END };
     let (text, patience, may_be_data) = match fault {

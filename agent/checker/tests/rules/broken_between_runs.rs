@@ -29,7 +29,12 @@ fn an_old_site_that_takes_writes_unreported_breaks_x7() {
 
 #[test]
 fn a_newest_point_that_may_expire_breaks_x8() {
-    let begun = Record::PointBegun { pair: name(), point: RecoveryPoint { taken_ms: 1 }, protected: Some(vec![]) };
+    let begun = Record::PointBegun {
+        pair: name(),
+        point: RecoveryPoint { taken_ms: 1 },
+        protected: Some(vec![]),
+        healthy: None,
+    };
 
     let journal = after(&on_clone(), |record| matches!(record, Record::PointArrived { .. }), vec![begun]);
 

@@ -22,7 +22,7 @@ fn a_recovery_point_of_an_image_that_is_being_overwritten_breaks_x8() {
     else {
         unreachable!("it was searched for")
     };
-    let begun = || vec![Record::PointBegun { pair: name(), point, protected: Some(vec![point]) }];
+    let begun = || vec![Record::PointBegun { pair: name(), point, protected: Some(vec![point]), healthy: None }];
 
     let during_the_proof = after(&journal, is_intent(Step::Survey), begun());
     let during_the_copy = after(&journal, is_intent(Step::Overwrite), begun());

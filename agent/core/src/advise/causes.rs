@@ -2,7 +2,7 @@
 
 use super::advice::Advice;
 use super::commands::{self, force_in_outage};
-use crate::model::{Act, Cause, PodFault, PodReading, Site, Situation, Until, VolumeState, Writes};
+use crate::model::{Act, Cause, MountFault, PodFault, PodReading, Site, Situation, Until, VolumeState, Writes};
 
 /// For a Nexus at this site that should take writes, and does not.
 pub(super) fn start_here(situation: &Situation<'_>) -> Advice {
@@ -10,7 +10,7 @@ pub(super) fn start_here(situation: &Situation<'_>) -> Advice {
         && !matches!(situation.health.cause, Some(Cause::NoPod | Cause::ReadOnlyMode));
     remedy(situation).filter(|_| is_fault).unwrap_or_else(|| {
         let here = situation.name(Site::Local);
-        let text = format!("Nexus at {here} takes no writes: start it, or end its read-only mode");
+        let text = format!("Start Nexus at {here}, or end its read-only mode: it takes no writes");
         Advice::by_hand(Act::StartNexus { site: Site::Local }, text)
     })
 }
@@ -30,7 +30,7 @@ pub(super) fn remedy(situation: &Situation<'_>) -> Option<Advice> {
         }
         Cause::VolumeWasFull | Cause::DatabaseClosed => Advice::by_hand(
             Act::RestartNexus { site },
-            format!("Nexus does not recover from that by itself. {restart}"),
+            format!("{restart}. Nexus does not recover from that by itself"),
         ),
         Cause::ReadOnlyFileSystem => {
             let text = format!("{restart}. If it stays read-only, see docs/repairs.md, \"A damaged file system\"");
@@ -41,12 +41,16 @@ pub(super) fn remedy(situation: &Situation<'_>) -> Option<Advice> {
                 "Give {directory} and the directories below it back to the user that runs Nexus, with write permission. A failover \
                  would copy the wrong permissions"
             );
-            Advice::by_hand(Act::RepairService { site }, text)
+            Advice::by_hand(Act::RepairBlobStore { site }, text)
+        }
+        Cause::Hangs => {
+            let text = format!("{restart}. If its pod does not end, the storage or the node hangs");
+            or_fail_over(situation, Act::RestartNexus { site }, text)
         }
         Cause::DatabaseDamaged => go_back(situation),
         Cause::OutOfHeap => {
             let text = format!(
-                "Raise -Xmx or -XX:MaxDirectMemorySize, and the memory limit. A failover would copy them. {restart}"
+                "Raise -Xmx or -XX:MaxDirectMemorySize, and the memory limit. {restart}. A failover would copy these settings"
             );
             Advice::by_hand(Act::RaiseMemory { site }, text)
         }
@@ -55,8 +59,9 @@ pub(super) fn remedy(situation: &Situation<'_>) -> Option<Advice> {
             return None;
         }
         Cause::ReadOnlyMode => {
-            let text = "Unless a backup, a roll-back or a move by the other daemon is under way, end that mode as an administrator of Nexus: \
-                        `POST /service/rest/v1/read-only/release`. After a restore, disable its clean-up tasks first. A failover would copy it";
+            let text = "End the read-only mode as an administrator of Nexus: `POST /service/rest/v1/read-only/release`. A failover would \
+                        copy that mode. Wait instead while a backup, a roll-back or a move by the other daemon needs it. After a restore, \
+                        disable the clean-up tasks first";
             Advice::by_hand(Act::EndReadOnly { site }, text)
         }
         Cause::Pod(fault) => return Some(of_pod(situation, fault)),
@@ -91,22 +96,58 @@ fn of_pod(situation: &Situation<'_>, fault: &PodFault) -> Advice {
             // A StatefulSet does not replace a pod that is not ready.
             let text = match limit {
                 Some(limit) => format!(
-                    "Raise the memory limit of container {container} above {limit}, where Nexus is defined. A failover may copy that \
-                     limit. {restart}"
+                    "Raise the memory limit of container {container} above {limit}, where Nexus is defined. {restart}. A failover may \
+                     copy that limit"
                 ),
                 None => format!("Its node lacks memory: raise the memory request of container {container}. {restart}"),
             };
             Advice::by_hand(Act::RaiseMemory { site }, text).named("memory")
         }
-        PodFault::Crashes { .. } => {
+        PodFault::Crashes { container, .. } => {
+            let log = kubectl(situation, |pod| format!("logs {pod} -c {container} --previous"));
             let text = format!(
-                "Fix what its log names, or undo the last change of Nexus. A failover would copy its data and its settings. {restart}"
+                "Fix the error that `{log}` shows, or undo the last change of Nexus. {restart}. A failover would copy its data and its \
+                 settings"
             );
             Advice::by_hand(repair, text).named("crashes")
         }
+        PodFault::KilledByProbe { probe, .. } => {
+            let text = format!(
+                "Give Nexus more time: raise failureThreshold of its {probe} probe, where Nexus is defined. {restart}. A large Nexus \
+                 needs several minutes to start. A failover would copy that probe"
+            );
+            Advice::by_hand(Act::RelaxProbe { site }, text).named("probe")
+        }
+        PodFault::NotMounted { kind: MountFault::Damaged, .. } => go_back(situation).named("file system"),
+        PodFault::NotMounted { kind, .. } => {
+            let text = match kind {
+                MountFault::InUse => {
+                    "End the pod that still uses the volume on another node: `kubectl get volumeattachments` names that node. If the \
+                     node is powered off, give it the taint node.kubernetes.io/out-of-service instead"
+                }
+                MountFault::Damaged | MountFault::Other => {
+                    "Repair what the event names, and check the pods of the CSI driver on the node of Nexus. Kubernetes then mounts the \
+                     volume by itself"
+                }
+            };
+            or_fail_over(situation, Act::RepairMount { site }, text.into()).named("mount")
+        }
+        PodFault::NotCreated { .. } => {
+            let describe = kubectl(situation, |pod| format!("describe pod {pod}"));
+            let text = format!("Repair what `{describe}` names. Kubernetes then starts the pod by itself");
+            or_fail_over(situation, repair, text).named("not created")
+        }
+        PodFault::NodeLost { node } => {
+            let text = format!(
+                "Bring node {node} back. Or power it off, and then run `kubectl taint node {node} \
+                 node.kubernetes.io/out-of-service=nodeshutdown:NoExecute`, so that Nexus starts on another node. Both keep the data on \
+                 the volume. Never taint a node that still runs: two Nexus could write to the volume"
+            );
+            or_fail_over(situation, Act::ReleaseNode { site }, text).named("node")
+        }
         PodFault::NoImage { is_wrong: true, .. } => {
             let text = format!(
-                "There is no such image: correct its name, or push it. A failover would copy that name. {restart}"
+                "Correct the name of the image, or push the image. {restart}. There is no such image, and a failover would copy its name"
             );
             Advice::by_hand(repair, text).named("image")
         }
@@ -124,16 +165,23 @@ fn of_pod(situation: &Situation<'_>, fault: &PodFault) -> Advice {
 fn restart(situation: &Situation<'_>) -> String {
     let site = situation.name(situation.intent.serving);
     match situation.health.reading.and_then(|reading| reading.pod.as_ref()) {
-        Some(PodReading { namespace, name, .. }) => {
-            format!("Restart it at {site}: `kubectl -n {namespace} delete pod {name}`")
-        }
-        None => format!("Restart it at {site} by deleting its pod"),
+        Some(_) => format!("Restart Nexus at {site}: `{}`", kubectl(situation, |pod| format!("delete pod {pod}"))),
+        None => format!("Restart Nexus at {site} by deleting its pod"),
     }
+}
+
+/// A command about the pod of Nexus. `arguments` gets the name of that pod.
+fn kubectl(situation: &Situation<'_>, arguments: impl FnOnce(&str) -> String) -> String {
+    let pod = situation.health.reading.and_then(|reading| reading.pod.as_ref());
+    let (namespace, name) = pod.map_or(("NAMESPACE", "POD"), |PodReading { namespace, name, .. }| (namespace, name));
+    format!("kubectl -n {namespace} {}", arguments(name))
 }
 
 /// For a cause that lies in the site. If it lies in the pod after all, the preflight checks find it at the standby too.
 fn or_fail_over(situation: &Situation<'_>, act: Act, text: String) -> Advice {
-    let is_copied = matches!(situation.health.cause, Some(Cause::Pod(_))) && situation.failover.is_pod_refused;
+    let may_lie_in_pod =
+        matches!(situation.health.cause, Some(Cause::Pod(fault)) if !matches!(fault, PodFault::NodeLost { .. }));
+    let is_copied = may_lie_in_pod && situation.failover.is_pod_refused;
     if situation.intent.serving == Site::Local || is_copied {
         return Advice::by_hand(act, text);
     }
@@ -161,8 +209,8 @@ fn go_back(situation: &Situation<'_>) -> Advice {
     match situation.health.restore.clone().filter(|_| can_restore) {
         Some(restore) => {
             let text = format!(
-                "A failover would copy the damage. `{}` tries the last recovery point from before the outage, and goes back to it. That \
-                 undoes all later uploads. See docs/on-call.md, \"Nexus is ruined but its site is up\"",
+                "Run `{}`. It tries the last recovery point from before the outage, and goes back to it. That undoes all later uploads. \
+                 A failover would copy the damage. See docs/on-call.md, \"Nexus is ruined but its site is up\"",
                 restore.command
             );
             Advice::choose(Act::RepairData, restore, text).see(commands::read(situation, "points"))

@@ -40,14 +40,17 @@ pub(super) fn force(situation: &Situation<'_>, reason: &str, consent: LossConsen
     offer(&format!("failover {} --force --reason {reason}{accept}", situation.rules.name), order)
 }
 
-/// The same, with the consent that it needs now.
+/// The same, with the consents that it needs now.
 pub(super) fn force_in_outage(situation: &Situation<'_>) -> Offer {
-    force(situation, "forced-in-an-outage", situation.failover.consent)
+    let reason = "forced-in-an-outage";
+    match situation.failover.needs_unfenced {
+        true => force_unfenced(situation, reason),
+        false => force(situation, reason, situation.failover.consent),
+    }
 }
 
 /// The same, with the consent to a fence that cannot be confirmed without the storage.
-pub(super) fn force_unfenced(situation: &Situation<'_>) -> Offer {
-    let reason = "storage-is-lost";
+pub(super) fn force_unfenced(situation: &Situation<'_>, reason: &str) -> Offer {
     let Offer { command, mut order } = force(situation, reason, situation.failover.consent);
     if let OperatorCommand::Failover { accept_unfenced, .. } = &mut order {
         *accept_unfenced = Some(reason.into());
@@ -79,8 +82,8 @@ pub(super) fn stay(situation: &Situation<'_>) -> Offer {
 
 pub(super) fn reprotect(situation: &Situation<'_>, set_aside: Option<&ImageName>) -> Offer {
     let option = set_aside.map_or_else(|| "--wait".into(), |image| format!("--set-aside {image}"));
-    let order =
-        OperatorCommand::Reprotect { reason: NO_REASON.into(), set_aside: set_aside.cloned(), copy_uploads: false };
+    let (reason, set_aside) = (NO_REASON.into(), set_aside.cloned());
+    let order = OperatorCommand::Reprotect { reason, set_aside, copy_uploads: false, accept_doubts: Vec::new() };
     offer(&format!("reprotect {} {option}", situation.rules.name), order)
 }
 

@@ -12,8 +12,7 @@ use crate::model::{
 };
 
 /// For a copy that is too old, and whose newest snapshot is a demotion, if the active site cannot be read.
-pub(crate) const IF_DEMOTED: &str =
-    "If `rbd info` at the active site shows that its image is not primary, nothing is copied: promote it there";
+pub(crate) const IF_DEMOTED: &str = "Promote the image at the active site if `rbd info` there shows that it is not primary: nothing is copied from such an image";
 
 /// What the sites hold, compared with what the active site should.
 pub(super) enum Data {
@@ -31,15 +30,17 @@ pub(super) enum Data {
 impl Data {
     pub(super) fn of(situation: &Situation<'_>) -> Self {
         let Situation { intent, remote, data, failover, .. } = situation;
-        let is_idle = matches!(intent.activity, Activity::Idle | Activity::Restarting | Activity::Restored);
+        let is_idle = matches!(intent.activity, Activity::Idle | Activity::Restarting | Activity::Restored)
+            || matches!((&intent.activity, situation.users), (Activity::Trying(_), Users::NotServed));
         // A run deals with the data itself, and a lost site is failed over whatever it holds.
         let stands_by = intent.active == Some(Site::Remote) && is_idle && !failover.is_site_down;
         let is_reachable = intent.active == Some(Site::Remote) && !failover.is_site_down && remote.is_up;
-        let is_untouched = is_reachable && matches!(intent.activity, Activity::Idle | Activity::Running);
+        let is_untouched =
+            is_reachable && matches!(intent.activity, Activity::Idle | Activity::Running | Activity::Trying(_));
         match remote.volume {
             _ if data.restore.is_some() && intent.active == Some(Site::Remote) => Self::Overwritten,
             _ if is_unsettled(situation) => Self::Moved,
-            _ if stands_by && data.is_deleted => Self::Deleted,
+            _ if stands_by && (data.is_deleted || data.is_new_volume_unread) => Self::Deleted,
             _ if stands_by && data.is_copy_gone && failover.is_active_up => Self::NotMirrored,
             VolumeState::Overwritten { .. } if is_untouched => Self::Overwritten,
             VolumeState::Mirrored | VolumeState::Unknown if is_untouched && is_demoted(situation) => Self::Demoted,
@@ -73,7 +74,7 @@ pub(super) fn overwritten(situation: &Situation<'_>) -> Advice {
         (Some(restore), Users::NotServed) => {
             let command = &restore.command;
             let text = format!(
-                "A restore has stopped Nexus, and has partly overwritten its image. `{command}` makes it whole again"
+                "Run `{command}` to finish the image. A restore has stopped Nexus, and has partly overwritten its image"
             );
             Advice::run(restore, text).named("restore unfinished")
         }
@@ -98,8 +99,8 @@ pub(super) fn not_mirrored(situation: &Situation<'_>) -> Advice {
     let advice = match (situation.remote.volume.is_unprotected(), situation.local.volume.as_clone()) {
         (true, _) => {
             let text = format!(
-                "Nexus at {there} runs on another volume. If that has all data, `understudy reprotect {pair}` protects it. If it was \
-                 installed anew, stop it, and look here again for a failover to a held point"
+                "Check that Nexus at {there} has all data, and then run `understudy reprotect {pair}`: it runs on another volume, which is \
+                 not mirrored. If it was installed anew, look here again for a failover to a held point"
             );
             Advice::choose(Act::CheckData, reprotect(situation, None), text)
         }
@@ -123,33 +124,46 @@ pub(super) fn deleted(situation: &Situation<'_>) -> Advice {
     if let Some(wait) = wait_for_role(situation, Site::Local) {
         return wait;
     }
-    // Somebody may have moved the data there. Only a Nexus that answers shows that.
-    let is_unread = matches!(situation.remote.volume, VolumeState::Other { image: Some(_) })
-        && situation.health.cause != Some(Cause::OtherNexus);
+    let is_unread = situation.data.is_new_volume_unread;
     if is_unread && situation.health.cause == Some(Cause::Pod(&PodFault::Restarting)) {
         let text =
             format!("Wait: Nexus at {there} starts on another volume. The daemon then checks whether it has its data");
         return Advice::wait(Until::NexusStarts, text).named("restarting");
     }
+    let start = || {
+        format!(
+            "Start or repair Nexus at {there}. Its PVC is bound to a new volume, and the data may have been moved there: the daemon \
+             checks that once Nexus answers"
+        )
+    };
     let Some(held) = &situation.data.held_point else {
+        if is_unread {
+            return Advice::by_hand(Act::CheckData, start()).see(commands::status(situation)).named("new volume");
+        }
         let text = format!(
-            "{here} has no recovery point on which Nexus can start. Look for the image at {there}, also in the trash, or restore a backup"
+            "Look for the image at {there}, also in the trash, or restore a backup. {here} has no recovery point on which Nexus can start"
         );
         return Advice::by_hand(Act::RecoverVolume, text).named("deleted without a point");
     };
     let (point, (loss, consent)) = (held.point, loss_of(held));
+    let force = commands::force(situation, "the-volume-is-deleted", consent);
+    if is_unread {
+        let text = format!(
+            "{}. Only if that volume is empty, run `{}`. It starts Nexus at {here} on {point}, and the possible loss is {loss}",
+            start(),
+            force.command
+        );
+        return Advice::choose(Act::CheckData, force, text).see(commands::status(situation)).named("new volume");
+    }
     let mut text = format!(
         "The next command starts Nexus at {here} on {point}, which is held there. Later uploads are lost; the possible loss is {loss}. \
          If {there} still has the image, also in its trash, you may bring that back instead"
     );
-    if is_unread {
-        text = format!("{text}. If its data was moved to the new volume at {there}, start Nexus there instead");
-    }
     if let Some(clone) = situation.local.volume.served_clone() {
         let declare = commands::declare(situation, Site::Local).command;
         text = format!("{text}. The clone {} may have newer data: `{declare}` goes on with it", clone.image);
     }
-    Advice::run(commands::force(situation, "the-volume-is-deleted", consent), text).named("deleted")
+    Advice::run(force, text).named("deleted")
 }
 
 fn loss_of(held: &HeldPoint) -> (String, LossConsent) {
@@ -174,16 +188,16 @@ pub(super) fn demoted(situation: &Situation<'_>) -> Advice {
         }
         (true, Users::NotServed) => {
             let text = format!(
-                "The image is primary at neither site, so Nexus cannot start. Unless the daemon at {there} is moving the service now, \
-                 promote it there, or run `{}`",
+                "Promote the image at {there}, or run `{}`. The image is primary at neither site, so Nexus cannot start. Wait instead if \
+                 the daemon at {there} is moving the service now",
                 force.command
             );
             Advice::choose(promote, force, text)
         }
         (false, Users::NotServed) => {
             let text = format!(
-                "The image at {there} may be demoted. If `rbd info` shows that it is not primary there, Nexus cannot start: promote it \
-                 there, or run `{}`",
+                "Promote the image at {there} if `rbd info` there shows that it is not primary: Nexus cannot start on a demoted image. To \
+                 fail over instead, run `{}`",
                 force.command
             );
             Advice::choose(promote, force, commands::with_loss(situation, text))

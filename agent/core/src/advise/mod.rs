@@ -19,6 +19,7 @@ mod writers;
 pub(crate) use self::advice::Advice;
 use self::data::Data;
 pub(crate) use self::data::IF_DEMOTED;
+pub(crate) use self::risks::repair_link;
 pub(crate) use self::steps::{after_stuck_promotion, not_retried, stuck};
 use crate::model::{
     Act, Activity, Left, Next, OPERATOR_STARTS, OperatorCommand, Question, Routed, Site, Situation, Until, Users,
@@ -46,7 +47,20 @@ pub(crate) fn next(situation: &Situation<'_>) -> Advice {
         (None, None, None, Data::InPlace, Users::Served(concerns)) => risks::first(situation, concerns),
     };
     let advice = after_upgrade(situation, after_fence_obstacle(situation, after_stayed_clone(situation, advice)));
-    repeat::after_cancelled_run(situation, advice)
+    repeat::after_cancelled_run(situation, after_trial(situation, advice))
+}
+
+/// A drill or an inspection yields to a failover by itself, unless an operator has started it in this outage.
+fn after_trial(situation: &Situation<'_>, advice: Advice) -> Advice {
+    let is_forced = advice.next.offer().is_some_and(|offer| matches!(offer.order, OperatorCommand::Failover { .. }));
+    let (Activity::Trying(run), true) = (&situation.intent.activity, is_forced) else { return advice };
+    let end = commands::abandon(run, "outage");
+    let text = format!("{}. Before a failover, end the open run with `{}`", advice.text, end.command);
+    let next = match advice.next.act() {
+        Some(act) => Next::Choose { act: act.clone(), or: end },
+        None => Next::Run { offer: end },
+    };
+    Advice { next, text, ..advice }
 }
 
 /// Each failover fails on the claim of a clone that has stayed, and `reprotect` needs the other site.

@@ -118,7 +118,7 @@ pub(super) fn settle(situation: &Situation<'_>) -> Advice {
 fn ask(situation: &Situation<'_>) -> Advice {
     let (local, remote) = (declare(situation, Site::Local).command, declare(situation, Site::Remote).command);
     let text = format!(
-        "The daemon cannot tell at which site users have worked last. Find that out, then run `{local}` or `{remote}`. Uploads that only \
+        "Find out at which site users have worked last, then run `{local}` or `{remote}`. The daemon cannot tell that. Uploads that only \
          the other site has stay on its image"
     );
     Advice::by_hand(Act::FindActiveSite, text).see(commands::status(situation)).named("unsettled")
@@ -159,7 +159,7 @@ fn fail_over(situation: &Situation<'_>) -> Advice {
     let here = situation.name(Site::Local);
     match situation.intent.active {
         None => {
-            let text = format!("The move to {here} is incomplete. The next command finishes it");
+            let text = format!("The next command finishes the move to {here}, which is incomplete");
             Advice::run(finish(situation), text).named("incomplete")
         }
         Some(_) => unless_peer_moves(situation, &format!("The image is primary only at {here}")).named("promoted here"),
@@ -174,7 +174,7 @@ fn finish(situation: &Situation<'_>) -> Offer {
 pub(super) fn unless_peer_moves(situation: &Situation<'_>, finding: &str) -> Advice {
     let ((here, there), offer) = (situation.names(), finish(situation));
     let text = format!(
-        "{finding}. Check whether the daemon at {there} is moving the service, and wait for it if so. Otherwise `{}` starts Nexus at {here}",
+        "Check whether the daemon at {there} is moving the service, and wait for it if so. Otherwise `{}` starts Nexus at {here}. {finding}",
         offer.command
     );
     Advice::choose(Act::CheckOtherDaemon, offer, text).see(commands::status(situation))

@@ -45,9 +45,7 @@ pub(super) fn remedy(situation: &Situation<'_>) -> Advice {
         (Site::Remote, Activity::Restarting, true) => {
             after_pause(situation, "The daemon has stopped Nexus, and does not start it while the pair is paused")
         }
-        (Site::Remote, Activity::Idle | Activity::Running | Activity::CopyingForDrill(_), _) => {
-            at_other_site(situation)
-        }
+        (Site::Remote, Activity::Idle | Activity::Running | Activity::Trying(_), _) => at_other_site(situation),
     };
     let Some(point) = situation.failover.failed_point.filter(|_| advice.next.command().is_none()) else {
         return advice;
@@ -85,7 +83,7 @@ fn at_this_site(situation: &Situation<'_>) -> Advice {
         _ if let Some(wait) = wait_for_role(situation, Site::Remote) => return wait,
         _ if has_left && works_only_there => {
             let there = situation.name(Site::Remote);
-            let text = format!("The image is demoted here, and Nexus works at {there}: switch the route to it by hand");
+            let text = format!("Switch the route to {there} by hand: Nexus works there, and the image is demoted here");
             return Advice::by_hand(switch(situation, Site::Remote), text).named("unrouted");
         }
         _ if has_left && situation.health.cause == Some(Cause::NoPod) => {
@@ -105,14 +103,14 @@ fn at_this_site(situation: &Situation<'_>) -> Advice {
             return Advice { state: format!("two writers{}", advice.state), ..advice };
         }
         Some(clone) if clone.is_isolated && intent.activity == Activity::Idle => {
-            let text = "A NetworkPolicy of an unfinished run isolates Nexus: publish it as in docs/on-call.md, \"Fail over without the \
-                        daemon\"";
+            let text = "Publish Nexus as in docs/on-call.md, \"Fail over without the daemon\": a NetworkPolicy of an unfinished run \
+                        isolates it";
             Advice::by_hand(Act::PublishClone, text).named("isolated")
         }
         _ if let Some(advice) = causes::remedy(situation) => return returns::before_start(situation, advice),
         _ if matches!(situation.failover.evidence, Proof::LoginRefused) => correct_password(),
         Some(_) | None => {
-            let text = "There is no site to fail over to: repair it there";
+            let text = "Repair Nexus at this site: there is no site to fail over to";
             Advice::by_hand(Act::RepairService { site: Site::Local }, text).named("here")
         }
     };
@@ -130,11 +128,13 @@ fn at_other_site(situation: &Situation<'_>) -> Advice {
             let text = format!("Stop Nexus at {here}. The daemon then ends its fence of {there}");
             Advice::by_hand(Act::StopNexus { site: Site::Local }, text).see(status(situation)).named("fenced")
         }
-        (_, Some(why), _) => Advice::by_hand(repair, format!("A failover would not help: {why}"))
-            .see(status(situation))
-            .named("no standby"),
+        (_, Some(why), _) => {
+            Advice::by_hand(repair, format!("Repair the service at {there}. A failover would not help: {why}"))
+                .see(status(situation))
+                .named("no standby")
+        }
         (Proof::SelfCheckFails, None, _) => {
-            let text = "No failover can start until the self-check succeeds again";
+            let text = "Repair what the self-check fails for. No failover can start until it succeeds again";
             Advice::by_hand(Act::FixSelfCheck, text).see(status(situation)).named("self-check")
         }
         (Proof::ServiceDown, None, _) if route.site == Some(Site::Local) && *local.volume == VolumeState::Absent => {
@@ -149,17 +149,18 @@ fn at_other_site(situation: &Situation<'_>) -> Advice {
                 false => format!("Ceph at {there} is down"),
             };
             let text = format!(
-                "{cause}, so Nexus cannot work there. Unless that is repaired soon, the next command stops it and fails over to {here}. \
-                 It does not wait until the volume is released"
+                "Fail over to {here} with the next command, unless the storage is repaired soon. {cause}, so Nexus cannot work there. The \
+                 command stops that Nexus, and does not wait until its volume is released"
             );
-            Advice::run(commands::force_unfenced(situation), with_loss(situation, text)).named("storage lost")
+            let force = commands::force_unfenced(situation, "storage-is-lost");
+            Advice::run(force, with_loss(situation, text)).named("storage lost")
         }
         _ if let Some(advice) = causes::remedy(situation) => advice,
         (Proof::ServiceDown, None, _) if situation.rules.plan.purpose.is_failover() => {
             let force = force_in_outage(situation);
             let text = format!(
-                "The site itself is up, so no failover is requested. The cause is unknown, and a failover cures nothing that lies in the \
-                 data or the settings of Nexus. Repair it there, or run `{}`",
+                "Repair Nexus at {there}. The site itself is up, so no failover is requested. The cause is unknown, and a failover cures \
+                 nothing that lies in the data or the settings of Nexus. To fail over anyway, run `{}`",
                 force.command
             );
             Advice::choose(repair, force, with_loss(situation, text))
@@ -169,7 +170,7 @@ fn at_other_site(situation: &Situation<'_>) -> Advice {
         (Proof::ServiceDown | Proof::StorageDown, None, _) => {
             let force = force_in_outage(situation);
             let text = format!(
-                "The site itself is up, so no failover is requested. Repair it there, or run `{}`",
+                "Repair the service at {there}. The site itself is up, so no failover is requested. To fail over anyway, run `{}`",
                 force.command
             );
             Advice::choose(repair, force, with_loss(situation, text))
@@ -188,7 +189,7 @@ fn at_other_site(situation: &Situation<'_>) -> Advice {
         (Proof::Unproven(why), None, None) => {
             let force = force_in_outage(situation);
             let text = format!(
-                "No failover is requested, because {why}. Check the network between the sites. Only if you know that the site is lost, \
+                "Check the network between the sites. No failover is requested, because {why}. Only if you know that the site is lost, \
                  run `{}`",
                 force.command
             );
@@ -200,8 +201,8 @@ fn at_other_site(situation: &Situation<'_>) -> Advice {
 }
 
 fn correct_password() -> Advice {
-    let text = "Nexus answers, and refuses the daemon's login, so users may be served. Correct the password, then run \
-                `understudy reload`. If it refuses everybody, its database has closed: restart it";
+    let text = "Correct the daemon's password, then run `understudy reload`. Nexus answers and refuses only that login, so users may be \
+                served. If it refuses everybody, its database has closed: restart it";
     Advice::by_hand(Act::CorrectPassword, text).named("login")
 }
 
@@ -227,7 +228,7 @@ fn closed(situation: &Situation<'_>, GateState { gate, value, .. }: &GateState) 
     let text = format!("No failover can start: {gate}: {value}");
     let advice = match (*gate == Gate::Role, &situation.intent.activity) {
         _ if *gate == Gate::Pause => Advice::run(resume(situation), text),
-        (true, Activity::CopyingForDrill(run)) => Advice::run(commands::abandon(run, "outage"), text),
+        (true, Activity::Trying(run)) => Advice::run(commands::abandon(run, "outage"), text),
         (true, Activity::Running) => Advice::wait(Until::RunEnds, text),
         (true | false, _) => Advice::by_hand(Act::OpenGate { gate: *gate }, text),
     };

@@ -37,6 +37,9 @@ fn about(situation: &Situation<'_>, concern: &Concern) -> Option<Advice> {
             Advice::by_hand(Act::OpenGate { gate: Gate::Witness }, "Repair the witness, or set `mode: confirm`")
                 .see(read(situation, "why"))
         }
+        Concern::StorageLinkDown => {
+            Advice::by_hand(Act::RepairStorageLink, repair_link(situation.names())).see(read(situation, "why"))
+        }
         Concern::Paused => run(resume(situation)),
         Concern::NeverDrilled | Concern::DrillOverdue | Concern::DrillOutdated => run(commands::drill(situation)),
         Concern::DrillFailed { run: id } => drill_again(situation).see(format!("understudy report {id}")),
@@ -79,6 +82,14 @@ fn about(situation: &Situation<'_>, concern: &Concern) -> Option<Advice> {
         | Concern::RouteMismatch
         | Concern::NotDrillable => return None,
     })
+}
+
+/// The remedy for a link to Ceph that is down. `here` and `there` are the names of this site and of the active one.
+pub(crate) fn repair_link((here, there): (&str, &str)) -> String {
+    format!(
+        "Repair the network from {here} to the monitors and OSDs of Ceph at {there}. Until then no recovery point is taken, and the \
+         possible loss grows. Do not fail over for this: the newest uploads are only at {there}"
+    )
 }
 
 /// A run that continues by itself comes first: it may be moving the service.

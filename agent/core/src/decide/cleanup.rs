@@ -3,15 +3,25 @@
 //! A leftover clone is removed by the next run that needs its names: see [`LEFTOVER`](crate::model::note::LEFTOVER). Start
 //! reading at [`PairContext::yield_to_outage`].
 
+use crate::advise;
 use crate::detect::PairContext;
 use crate::model::{
-    BY_OUTAGE, Ending, PageKind, Phase, Record, Role, Run, RunKind, Site, Step, StepStatus, Verdict, VolumeState,
+    Activity, BY_OUTAGE, Ending, OperatorCommand, PageKind, Phase, Problem, Record, Role, Run, RunKind, Site, Step,
+    StepStatus, Users, Verdict, VolumeState,
 };
 use crate::run::RunState;
 
+/// Why a drill or an inspection ends although the active site is up.
+const FAILOVER_OFFERED: &str = "users are not served, and a failover is offered";
+
 impl PairContext<'_> {
-    /// Ends the open run if the active site is down or has lost its volume, and the run only waits for that site or for a step that has failed.
+    /// Ends the open run if a failover is needed or offered, and the run only waits for that site or for a step that has failed.
     pub(crate) fn yield_to_outage(&mut self, memory: &mut RunState) {
+        let yields =
+            |run: &Run| run.kind.is_isolated() && run.phase == Phase::Forward && !self.was_begun_in_outage(run);
+        if self.durable.open_run().is_some_and(|run| yields(run) && self.is_in_way_of_failover(run)) {
+            memory.stop(self, FAILOVER_OFFERED);
+        }
         let is_down = self.watch.verdict == Verdict::SiteDown;
         let Some(run) = self.durable.open_run().filter(|_| self.durable.pause.is_none() && self.holds_lease()) else {
             return;
@@ -22,8 +32,11 @@ impl PairContext<'_> {
             && self.sites().is_some_and(|sites| sites.remote.volume == VolumeState::Absent);
         let why = match () {
             () if is_down => format!("{there} is down"),
-            () if self.is_volume_deleted() => format!("{there} has deleted its image, or no longer mirrors it"),
+            () if self.volume_deleted().holds() || self.is_new_volume_unread() => {
+                format!("{there} has deleted its image, or no longer mirrors it")
+            }
             () if has_no_claim => format!("Nexus at {there} has no volume"),
+            () if self.is_in_way_of_failover(run) => FAILOVER_OFFERED.into(),
             () => return,
         };
         match run.phase {
@@ -59,6 +72,30 @@ impl PairContext<'_> {
             }
             Phase::Forward | Phase::Ended { .. } => {}
         }
+    }
+
+    /// Whether `run` only tries or removes a Nexus at this site, and the advice would offer a failover without that run.
+    ///
+    /// If the failover is only the alternative to a repair, it counts once the outage has its alert: a restart of Nexus ends no
+    /// inspection.
+    fn is_in_way_of_failover(&self, run: &Run) -> bool {
+        let is_trial = run.kind.is_isolated() || run.is_preparing() && run.phase != Phase::Forward;
+        let is_alerted = self.durable.alert(Problem::Outage).is_some();
+        let is_down = matches!(self.watch.verdict, Verdict::ServiceDown | Verdict::StorageDown);
+        if !is_trial || !is_alerted && !is_down || !self.outage().holds() {
+            return false;
+        }
+        let mut situation = self.situation(Users::NotServed);
+        (situation.intent.activity, situation.intent.is_stuck) = (Activity::Idle, false);
+        let next = advise::next(&situation).next;
+        let offer = if is_alerted { next.offer() } else { next.command() };
+        offer.is_some_and(|offer| matches!(offer.order, OperatorCommand::Failover { .. }))
+    }
+
+    /// Whether an operator has started `run` in the open outage, to try a recovery point before a failover or a restore. The advice
+    /// then says how to end that run.
+    fn was_begun_in_outage(&self, run: &Run) -> bool {
+        self.durable.alert(Problem::Outage).is_some_and(|alert| run.started.wall_ms > alert.since_wall_ms)
     }
 
     fn skip_undo(&mut self, why: String) {

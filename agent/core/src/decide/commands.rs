@@ -174,7 +174,8 @@ impl PairContext<'_> {
                 planned::cancel(pair, format!("cancelled by {by}: {reason}"))
             }
             OperatorCommand::Stay { reason } => planned::start_kind(pair, RunKind::Stay, by, reason, Vec::new()),
-            OperatorCommand::Reprotect { reason, set_aside, copy_uploads } => {
+            OperatorCommand::Reprotect { reason, set_aside, copy_uploads, accept_doubts } => {
+                pair.refuse_to_give_up_only_copy(&accept_doubts)?;
                 let notes = set_aside.iter().map(|image| note::SET_ASIDE.entry(Step::Survey, image));
                 let notes = notes.chain(copy_note(copy_uploads)).collect();
                 planned::start_kind(pair, RunKind::Reprotect, by, reason, notes)

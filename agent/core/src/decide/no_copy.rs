@@ -2,7 +2,7 @@
 
 use super::stopped::restore_minutes;
 use crate::detect::PairContext;
-use crate::model::{Cause, HeldPoint, LossBound, Run, RunKind, Site, Step, Verdict, VolumeState, Writes, note};
+use crate::model::{Doubt, Fact, HeldPoint, LossBound, Refusal, Role, Run, RunKind, Site, Step, VolumeState, note};
 
 /// What the offered consent allows for the full copy of a pair that promotes. Nobody uploads meanwhile, but the possible loss grows.
 const FULL_COPY_MINUTES: u64 = 12 * 60;
@@ -21,13 +21,36 @@ impl PairContext<'_> {
         Some(HeldPoint { point, minutes: lost.map(|lost| (lost, offered.max(lost))) })
     }
 
-    /// Whether the copy is gone, and nothing shows that the active site still has the volume.
-    pub(crate) fn is_volume_deleted(&self) -> bool {
-        let Some(active) = self.sites().map(|sites| &sites.remote) else { return false };
-        let is_there = active.volume == VolumeState::Mirrored
-            || active.volume == VolumeState::Unknown && active.nexus == Writes::Accepted;
-        let is_missed = !is_there && !self.has_kept_its_data() && self.watch.verdict != Verdict::Up;
-        self.is_copy_gone() && (is_missed || self.outage_cause() == Some(Cause::OtherNexus))
+    /// Refuses a `reprotect` after which this site would follow a volume without the users' data, unless `accepted` names that doubt. No
+    /// command could use the present copy and its recovery points any more (X8).
+    pub(super) fn refuse_to_give_up_only_copy(&self, accepted: &[String]) -> Result<(), Refusal> {
+        if let Some(name) = accepted.iter().find(|name| *name != Doubt::ONLY_COPY) {
+            return Err(Refusal::new(format!("reprotect has no doubt {name:?}: its only one is {}", Doubt::ONLY_COPY)));
+        }
+        let has_copy =
+            !self.listed_points().is_empty() || self.promoted_image().is_none() && self.missing_copy().is_none();
+        let is_replaced = self.unprotected_volume().is_some() || self.is_copy_gone();
+        if !accepted.is_empty() || self.durable.role != Role::AtRemote || !has_copy || !is_replaced {
+            return Ok(());
+        }
+        let (pair, here, there) = (&self.rules.name, self.site(Site::Local), self.site(Site::Remote));
+        let remedy = match () {
+            () if self.has_empty_nexus() => {
+                format!(
+                    "follow `understudy status {pair}` to get the data back: Nexus at {there} lacks the known artifacts"
+                )
+            }
+            () if self.volume_deleted().is_refuted_by(Fact::PvcOnUnreadVolume) => format!(
+                "repeat the command once Nexus at {there} has answered for a minute: the daemon has not seen the known artifacts on its \
+                 new volume yet"
+            ),
+            () => return Ok(()),
+        };
+        Err(Refusal::new(format!(
+            "{remedy}. {here} may have the only copy of the data, and after `reprotect` no command can use that copy or its recovery \
+             points. To give them up, add `--accept-doubt {}`",
+            Doubt::ONLY_COPY
+        )))
     }
 
     /// Why the service cannot return from its clone, so that it must stay.

@@ -68,7 +68,8 @@ impl PairContext<'_> {
         let point = RecoveryPoint { taken_ms: self.now.wall_ms };
         let protected = self.protected_points();
         self.note_health_at(point);
-        self.journal(Record::PointBegun { pair: self.name(), point, protected: Some(protected.clone()) });
+        let healthy = self.healthy_point();
+        self.journal(Record::PointBegun { pair: self.name(), point, protected: Some(protected.clone()), healthy });
         let drilled = self.durable.history.drilled.last().copied();
         let history = HistoryInput {
             drilled,
@@ -138,6 +139,13 @@ impl PairContext<'_> {
         )));
     }
 
+    /// The newest point that was complete here while Nexus worked. After a restart in an outage, only the journal knows it.
+    pub(super) fn healthy_point(&self) -> Option<RecoveryPoint> {
+        let is_listed =
+            |point: &RecoveryPoint| self.watch.seen.mirror.is_none() || self.listed_points().contains(point);
+        self.watch.points.healthy.or(self.durable.healthy_point.filter(is_listed))
+    }
+
     /// The points that must not expire: the newest complete one, the one that was cloned, those of the comparison, and the last one of a healthy
     /// Nexus. Points of a Nexus with a full disk or a damaged database must not replace that last one.
     fn protected_points(&self) -> Vec<RecoveryPoint> {
@@ -145,7 +153,7 @@ impl PairContext<'_> {
         let cloned = cloned.filter_map(|point| Some(RecoveryPoint { taken_ms: point.source_time_ms? }));
         // A later return copies only the changes since the point of a clone that has served.
         let cloned = cloned.chain(self.durable.volumes.local.served_clone().and_then(|clone| clone.point));
-        let mut all: Vec<_> = self.durable.point.into_iter().chain(self.watch.points.healthy).chain(cloned).collect();
+        let mut all: Vec<_> = self.durable.point.into_iter().chain(self.healthy_point()).chain(cloned).collect();
         all.extend(self.compared_points());
         all.extend(self.durable.open_run().and_then(Run::named_point).into_iter().chain(self.durable.chosen));
         all.sort_unstable();

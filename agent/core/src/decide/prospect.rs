@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use super::gates::Initiator;
-use crate::detect::PairContext;
+use crate::detect::{PairContext, Signal};
 use crate::model::{
-    Denial, FailoverState, Gate, GateState, LossBound, LossConsent, Problem, Proof, Reason, Site, Verdict, millis,
+    Denial, Domain, FailoverState, Gate, GateState, LossBound, LossConsent, ProbePolicy, Problem, Proof, Reason, Site,
+    Verdict, millis,
 };
 
 impl PairContext<'_> {
@@ -15,6 +16,7 @@ impl PairContext<'_> {
             evidence: self.proof(),
             is_site_down: self.watch.hold.is_some(),
             is_active_up: self.watch.verdict == Verdict::Up && !self.is_read_unusable(),
+            needs_unfenced: self.rules.plan.fence_stops && self.watch.hold.is_none() && self.cannot_see_release(),
             denial,
             standby_fault: self.standby_fault(),
             is_pod_refused: self.watch.broken.iter().any(|fault| fault.starts_with("pod") || fault.starts_with("node")),
@@ -26,11 +28,11 @@ impl PairContext<'_> {
     fn proof(&self) -> Proof {
         let faults = self.faults();
         let is_login_refused = faults.iter().map(|fault| fault.reason == Reason::Unauthorized).min() == Some(true);
-        match self.watch.verdict {
+        match self.verdict_despite_flapping() {
             _ if self.is_only_watched() => Proof::Watched(faults.first().map(|fault| fault.reason)),
             _ if self.distrusts_readings() => Proof::SelfCheckFails,
             Verdict::ServiceDown | Verdict::StorageDown if self.has_lost_storage() && self.rules.plan.fence_stops => {
-                Proof::StorageLost { is_ceph_up: self.is_storage_up() }
+                Proof::StorageLost { is_ceph_up: !self.ceph_down().holds() }
             }
             Verdict::ServiceDown => Proof::ServiceDown,
             Verdict::StorageDown => Proof::StorageDown,
@@ -44,6 +46,19 @@ impl PairContext<'_> {
                 Proof::Unproven(self.why_unrequested())
             }
         }
+    }
+
+    /// A Nexus that has failed before makes its probes flap, and the verdict `Suspect`. The remedy is still that of a site which is up.
+    fn verdict_despite_flapping(&self) -> Verdict {
+        let seen = self.watch.seen.assess(self.rules, Site::Remote, self.now);
+        let is_steady = |(probe, signal): (&ProbePolicy, &Signal)| {
+            probe.domain == Domain::Service || !signal.is_flapping(&self.rules.flap, self.now)
+        };
+        let is_nexus_alone = seen.flapping
+            && seen.service_alone
+            && self.site_down().is_unknown()
+            && self.watch.seen.voters(self.rules, Site::Remote).all(is_steady);
+        if self.watch.verdict == Verdict::Suspect && is_nexus_alone { Verdict::ServiceDown } else { self.watch.verdict }
     }
 
     /// The loss grows while an operator reads the command, so the consent has the margin of an approval request.
@@ -66,6 +81,9 @@ impl PairContext<'_> {
         let was_held = self.watch.hold.is_some()
             || self.watch.inputs.held_ms.is_some_and(|at| self.now.since(at) < time_to_confirm);
         let shows_life = seen.life_ms.is_some_and(|at| self.now.since(at) < self.rules.veto_within);
+        if self.watch.verdict != Verdict::SiteDown && self.site_down().is_unknown() {
+            return false;
+        }
         self.watch.verdict == Verdict::SiteDown
             || self.are_readings_only_late() && !self.stay_readings_late()
             || !seen.flapping && (was_held && !shows_life || is_young && (was_held || seen.may_reach_quorum))

@@ -49,6 +49,9 @@ impl PairContext<'_> {
     /// Journals the volumes if they have changed.
     pub(super) fn record_volumes(&mut self, sites: &SitesReading) {
         let volumes = self.durable.volumes.updated(sites);
+        if volumes.remote != self.durable.volumes.remote {
+            self.watch.sites.volume_since_ms = self.now.boot_ms;
+        }
         if volumes != self.durable.volumes {
             self.journal(Record::VolumesRead { pair: self.name(), volumes });
         }

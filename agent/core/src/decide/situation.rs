@@ -98,8 +98,8 @@ impl PairContext<'_> {
             _ if self.is_restart_due() && self.is_idle() || self.was_restarted() || is_held_back => {
                 Activity::Restarting
             }
-            Some(run) if run.entry(Step::FullCopy).is_some() && run.phase == Phase::Forward => {
-                Activity::CopyingForDrill(run.id.clone())
+            Some(run) if run.kind.is_isolated() && run.phase == Phase::Forward && !run.was_begun(Step::Discard) => {
+                Activity::Trying(run.id.clone())
             }
             Some(_) => Activity::Running,
             None if self.was_started_by_restore(self.policy.blind_page) => Activity::Restored,
@@ -180,7 +180,8 @@ impl PairContext<'_> {
             has_remote_uploads: is_abandoned.then(|| durable.old_site.overlap_ms(self.now.wall_ms) > 0),
             has_newer_point: self.holds_point_after_clone(),
             is_copy_gone: self.is_copy_gone(),
-            is_deleted: self.is_volume_deleted(),
+            is_deleted: self.volume_deleted().holds(),
+            is_new_volume_unread: self.is_new_volume_unread(),
             held_point: self.held_point(),
             restore: self.restore_to_finish(),
             is_node_silent: durable.clients.is_silent(),

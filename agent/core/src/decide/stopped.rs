@@ -76,7 +76,7 @@ impl PairContext<'_> {
     pub(super) fn restore_to_healthy(&self) -> Option<Offer> {
         self.rules.plan.clone.as_ref()?;
         let tried = self.durable.run.as_ref().filter(|run| run.kind.is_restore()).and_then(Run::named_point);
-        let point = self.watch.points.healthy.filter(|point| tried.is_none_or(|tried| tried < *point))?;
+        let point = self.healthy_point().filter(|point| tried.is_none_or(|tried| tried < *point))?;
         Some(self.restore_offer(point, false))
     }
 

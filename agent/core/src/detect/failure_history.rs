@@ -28,6 +28,9 @@ pub(crate) struct FailureHistory {
     pub since: Option<Now>,
     /// The last failure since then.
     pub fault: Option<ProbeFault>,
+    /// When the reading of that failure began, in milliseconds of `Now::boot_ms`.
+    #[serde(default)]
+    pub failed_at_ms: u64,
     /// It has failed for long enough to open an alert.
     pub failing: bool,
     /// It has worked for long enough to end an alert.

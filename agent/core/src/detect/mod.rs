@@ -1,16 +1,17 @@
 //! Turns readings into a verdict: the state of both sites, and of the daemon itself.
 //!
-//! Start reading at [`PairContext::evaluate`]. Readings enter through `readings.rs`.
+//! Start reading at [`PairContext::evaluate`]. Readings enter through `readings.rs`, and `conclusions/` says what follows from them.
 
 mod alarms;
 mod automatic;
-mod cause;
 mod checks;
 mod clock;
+mod conclusions;
 mod context;
 mod copy;
 mod current;
 mod failure_history;
+mod health;
 mod history;
 mod hold_down;
 mod listed;

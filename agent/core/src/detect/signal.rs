@@ -107,6 +107,12 @@ impl Signal {
         if self.state.is_unknown() && self.last.is_unknown() && is_current { self.last } else { self.state }
     }
 
+    /// Whether the last reading was Up, and is not stale. The signal itself may still wait for `rise` readings.
+    #[must_use]
+    pub fn is_up_now(&self) -> bool {
+        self.last.is_up() && self.state != Reading::Unknown(Reason::Stale)
+    }
+
     /// Whether a reading began after `since_ms`. One from the same millisecond may have begun before, and does not
     /// count.
     #[must_use]

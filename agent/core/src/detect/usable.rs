@@ -14,15 +14,6 @@ impl PairContext<'_> {
         images.peek().is_some() && images.all(|image| image.primary && !image.peer_primary)
     }
 
-    /// Whether Nexus at the other site fails, and has lost its storage: Ceph there is down, or its node has lost Ceph.
-    pub fn has_lost_storage(&self) -> bool {
-        let voters =
-            |domain| self.watch.seen.voters(self.rules, Site::Remote).filter(move |(probe, _)| probe.domain == domain);
-        let is_ceph_down = voters(Domain::Storage).map(|(_, signal)| signal.state.is_down()).min() == Some(true);
-        (is_ceph_down || self.durable.clients.is_silent())
-            && voters(Domain::Service).any(|(_, signal)| signal.state.is_down() && !signal.last.is_up())
-    }
-
     /// Whether the images here suggest that those of the active site are demoted. They do not prove it: the mirror may have stopped.
     pub fn may_be_demoted(&self) -> bool {
         let mut images = self.watch.seen.mirror.iter().flat_map(|(_, facts)| &facts.images);
@@ -39,9 +30,9 @@ impl PairContext<'_> {
         match self.durable.run.as_ref().filter(is_current).filter(has_switched) {
             Some(run) if run.kind.is_return() => Site::Remote,
             Some(_) => Site::Local,
-            // Somebody may have switched the route before or after the run was abandoned.
+            // Somebody may have switched the route before or after the run was abandoned. A run that continues on the clone leaves it so.
             None if matches!(self.durable.role, Role::Moving { .. })
-                && self.durable.open_run().is_none()
+                && self.durable.open_run().is_none_or(|run| run.kind.continues_on_clone())
                 && self.sites().is_some_and(|sites| sites.route.site() == Some(Site::Local)) =>
             {
                 Site::Local

@@ -1,11 +1,7 @@
 //! What a reading of a probe means for users. Start reading at [`PairContext::count_for_users`].
 
-use std::time::Duration;
-
 use super::context::PairContext;
-use crate::model::{
-    Cause, Domain, Identity, Observation, PodFault, ProbeFault, ProbePolicy, Problem, Purpose, Reading, Reason,
-};
+use crate::model::{Cause, Domain, Identity, Observation, PodFault, ProbeFault, Problem, Purpose, Reading, Reason};
 
 impl PairContext<'_> {
     /// Counts a reading of the `n`th probe.
@@ -16,17 +12,23 @@ impl PairContext<'_> {
             return;
         }
         let Some(failure) = self.failure_for_users(n, seen.reading) else { return };
-        let threshold = self.alert_threshold(probe);
+        let threshold = self.rules.alert_threshold(probe, self.policy);
+        let was_down = self.watch.seen.signals[n].state.is_down();
         let Some(history) = self.watch.inputs.probes.get_mut(n) else { return };
         let Some(ms) = history.time_covered(probe, seen.started_ms) else { return };
         match failure {
             None => {
+                let had_failed = history.fault.is_some();
                 history.count_success(probe.rise, ms, threshold);
                 history.was_conclusive = Some(seen.reading.is_up());
+                if had_failed && was_down && probe.domain == Domain::Service && probe.site == self.serving_site() {
+                    self.note_recovery(seen.started_ms);
+                }
             }
             Some(reason) => {
                 let fault = ProbeFault { probe: probe.name.clone(), reason, detail: seen.detail.clone() };
                 history.count_failure(fault, ms, [threshold, self.policy.blind_page], now);
+                history.failed_at_ms = seen.started_ms;
             }
         }
     }
@@ -78,14 +80,5 @@ impl PairContext<'_> {
     /// Whether its log has a fault after which the database closes, and it shows no data.
     fn has_lost_its_database(&self) -> bool {
         self.health().is_some_and(|health| health.logged.is_some() && health.identity != Some(Identity::Same))
-    }
-
-    /// One round longer than a verdict takes, so that a plain outage is reported once, with its approval request.
-    fn alert_threshold(&self, probe: &ProbePolicy) -> Duration {
-        let threshold = self.rules.hold_down + probe.period * (probe.fall + 1);
-        match self.rules.plan.purpose {
-            Purpose::Watch => threshold,
-            Purpose::Route | Purpose::Failover => threshold.min(self.policy.blind_page).max(probe.period * probe.fall),
-        }
     }
 }

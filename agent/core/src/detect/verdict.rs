@@ -25,7 +25,7 @@ impl PairContext<'_> {
         } else if active == Site::Local {
             verdict_here(&seen, self.is_read_down(active))
         } else {
-            match verdict_there(&seen, self.hold_is_complete(&seen)) {
+            match verdict_there(&seen, self.hold_is_complete(&seen), || self.ceph_down().holds()) {
                 Verdict::ServiceDown if self.is_back_by_plan() && !self.is_read_down(active) => Verdict::Suspect,
                 Verdict::ServiceDown | Verdict::StorageDown if self.awaits_hold_down() => Verdict::Suspect,
                 verdict => verdict,
@@ -106,13 +106,15 @@ impl PairContext<'_> {
 }
 
 /// The verdict on the remote site while it is the active one. `complete` = the hold-down is over and nothing vetoes.
-fn verdict_there(seen: &Assessment, complete: bool) -> Verdict {
+///
+/// - `is_ceph_down`: whether silent probes of Ceph mean that it is down, and not that it is out of reach.
+fn verdict_there(seen: &Assessment, complete: bool, is_ceph_down: impl FnOnce() -> bool) -> Verdict {
     let [service, _, storage] = seen.domains;
     if complete {
         Verdict::SiteDown
     } else if seen.flapping {
         Verdict::Suspect
-    } else if storage == DomainState::Down && seen.storage_alone {
+    } else if storage == DomainState::Down && seen.storage_alone && is_ceph_down() {
         Verdict::StorageDown
     } else if matches!(service, DomainState::Down | DomainState::Partly) && seen.service_alone {
         Verdict::ServiceDown

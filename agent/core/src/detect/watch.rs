@@ -9,8 +9,8 @@ use super::clock::ClockDoubt;
 use super::failure_history::AlertInputs;
 use super::observations::Observations;
 use crate::model::{
-    AccountFault, HealthReading, HistoryReading, Now, PairPolicy, PoolSpace, RecoveryPoint, RunId, Site, SitesReading,
-    TargetReading, Verdict, VolumeState, Writers,
+    AccountFault, HealthReading, HistoryReading, LoggedError, Now, PairPolicy, PoolSpace, RecoveryPoint, RunId, Site,
+    SitesReading, TargetReading, Verdict, Writers,
 };
 
 /// A hold-down that is running.
@@ -144,6 +144,9 @@ pub(crate) struct SiteReadings {
     pub newest: Option<(u64, SitesReading)>,
     /// When a run last ended. A reading that began before may show what that run has changed since.
     pub run_ended_ms: u64,
+    /// When the PVC at the other site was first found on its present volume.
+    #[serde(default)]
+    pub volume_since_ms: u64,
     /// How many in a row have found that both sites take writes.
     pub with_two_writers: u32,
     /// When the last reading began that has shown the clients of the images, in milliseconds of `Now::boot_ms`.
@@ -173,8 +176,15 @@ pub(crate) struct SeenHealth {
     /// The newest reading of the daemon's user, repository and task.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub account: Option<SeenAccount>,
-    /// The volume on which Nexus was last found to hold its data.
-    pub same_on: Option<VolumeState>,
+    /// When the last reading began whose `sync` in the pod has ended, in milliseconds of `Now::boot_ms`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub synced_ms: Option<u64>,
+    /// When the probes of Nexus have last recovered from a failure, in milliseconds of `Now::boot_ms`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub recovered_ms: Option<u64>,
+    /// The first error of this outage, or of the last start of Nexus in it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub first_error: Option<LoggedError>,
     /// The size of the claim when it was last found full.
     pub full_at_bytes: Option<u64>,
     /// When the volume was first and last measured to be short of space, in milliseconds since the Unix epoch.

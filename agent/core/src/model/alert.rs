@@ -215,6 +215,9 @@ pub struct ProbeFault {
 impl ProbeFault {
     /// Why it fails, without the probe's name, and with its detail only where that adds something, such as a status code.
     pub fn in_short(&self) -> String {
+        if let Some(detail) = self.reason.own_detail(self.detail.as_deref()) {
+            return detail.into();
+        }
         // The detail of a refused certificate ends with its remedy.
         let max_chars = if self.reason == Reason::Tls { 200 } else { 100 };
         let what = self.reason.explanation();
@@ -230,6 +233,7 @@ impl fmt::Display for ProbeFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let what = self.reason.explanation();
         match &self.detail {
+            Some(detail) if self.reason == Reason::Unmapped => write!(f, "{detail} (probe {})", self.probe),
             Some(detail) => write!(f, "{what} (probe {}: {detail})", self.probe),
             None => write!(f, "{what} (probe {})", self.probe),
         }

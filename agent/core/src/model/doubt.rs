@@ -29,6 +29,9 @@ impl Doubt {
     /// The name of the doubt that the last uploads to the old site cannot be searched.
     pub const LATE_UPLOADS: &str = "late-uploads";
 
+    /// The name of the doubt that a command puts the only copy of the users' data out of reach.
+    pub const ONLY_COPY: &str = "only-copy";
+
     /// The texts of `doubts`, on one line.
     pub fn describe(doubts: &[Self]) -> String {
         doubts.iter().map(|doubt| doubt.text.as_str()).collect::<Vec<_>>().join("; ")

@@ -102,6 +102,9 @@ pub struct DurablePair {
     /// The newest recovery point that was seen complete at this site.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub point: Option<RecoveryPoint>,
+    /// The newest one that was complete here while Nexus worked, as of the last request for a point.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub healthy_point: Option<RecoveryPoint>,
     /// What is known of the points at this site.
     #[serde(default, skip_serializing_if = "History::is_empty")]
     pub history: History,

@@ -16,6 +16,10 @@ pub struct HealthQuery {
     pub site: Site,
     /// For how long something has been wrong. None if Nexus is healthy: only the space and the identity are read then.
     pub failing_for: Option<Duration>,
+    /// How long ago Nexus has recovered from an earlier failure. What it has logged until then does not count.
+    pub last_outage_ended: Option<Duration>,
+    /// Whether to sync the volume in the pod. Ceph does not answer the daemon, and no probe shows whether it works for Nexus.
+    pub tests_storage: bool,
 }
 
 /// One reading. What could not be read is left out.
@@ -34,6 +38,12 @@ pub struct HealthReading {
     pub lacks_pod: bool,
     /// Whether the right Nexus works in its pod, and not at the address of the site.
     pub works_only_inside: bool,
+    /// Whether the pod runs, and Nexus does not answer inside it either.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub hangs_inside: bool,
+    /// Whether a `sync` in the pod has ended, which it does only once the storage has the writes.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_synced: bool,
     /// The directory of a blob store that takes users' uploads, if Nexus cannot write to it. Canaries do not show that, because they
     /// have a blob store of their own.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -44,8 +54,21 @@ pub struct HealthReading {
     pub logged: Option<LoggedFault>,
     /// The last errors in the log, oldest first, without secrets.
     pub errors: Vec<String>,
+    /// The first error of this outage in the part of the log that was read.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub first_error: Option<LoggedError>,
     /// Why a fence would refuse to stop Nexus.
     pub fence_obstacle: Option<String>,
+}
+
+/// An error in the log of Nexus.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+pub struct LoggedError {
+    /// Its deepest exception, or else its message, without secrets.
+    pub text: String,
+    /// Its time, in milliseconds since the Unix epoch; none if the log has no time for it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wall_ms: Option<i64>,
 }
 
 /// Whether a Nexus holds what production was last seen to hold.
@@ -93,6 +116,42 @@ pub enum PodFault {
         image: String,
         is_wrong: bool,
     },
+    /// The kubelet ends the container again and again. `probe` is `liveness` or `startup`.
+    KilledByProbe {
+        container: String,
+        probe: String,
+    },
+    /// `why` is the message of the last event.
+    NotMounted {
+        why: String,
+        kind: MountFault,
+    },
+    /// The kubelet cannot create the sandbox or a container, for example without a Secret.
+    NotCreated {
+        why: String,
+    },
+    /// The node of the pod is not Ready.
+    NodeLost {
+        node: String,
+    },
+}
+
+impl PodFault {
+    /// Whether a container starts, and ends again.
+    pub fn is_crash_loop(&self) -> bool {
+        matches!(self, Self::Crashes { .. } | Self::KilledByProbe { .. })
+    }
+}
+
+/// Why a volume is not mounted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum MountFault {
+    /// Another node still has it.
+    InUse,
+    /// Its file system is damaged.
+    Damaged,
+    Other,
 }
 
 /// A fault in the log. A later one explains the earlier ones: H2 closes after each of them.
@@ -124,9 +183,27 @@ pub(crate) enum Cause<'a> {
     Pod(&'a PodFault),
     NoPod,
     Ingress,
+    Hangs,
 }
 
 impl Cause<'_> {
+    /// Whether the log of Nexus may say more about it.
+    pub fn may_be_in_log(self) -> bool {
+        match self {
+            // A Nexus that a probe ends during its start logs only errors of that end.
+            Self::Pod(fault) => matches!(fault, PodFault::Crashes { .. }),
+            Self::OtherNexus | Self::ReadOnlyMode | Self::NoPod | Self::Ingress => false,
+            Self::VolumeFull(_)
+            | Self::VolumeWasFull
+            | Self::ReadOnlyFileSystem
+            | Self::UnwritableStore(_)
+            | Self::DatabaseClosed
+            | Self::DatabaseDamaged
+            | Self::OutOfHeap
+            | Self::Hangs => true,
+        }
+    }
+
     /// The outage at `site` in one sentence.
     pub fn describe(self, site: &str) -> String {
         match self {
@@ -151,6 +228,15 @@ impl Cause<'_> {
             }
             Self::Pod(PodFault::Unschedulable { why }) => format!("No node at {site} can run the pod of Nexus ({why})"),
             Self::Pod(PodFault::NoImage { image, .. }) => format!("The pod of Nexus at {site} cannot pull {image}"),
+            Self::Pod(PodFault::KilledByProbe { container, probe }) => {
+                format!("Kubernetes keeps restarting Nexus at {site}: container {container} fails its {probe} probe")
+            }
+            Self::Pod(PodFault::NotMounted { why, .. }) => {
+                format!("The pod of Nexus at {site} cannot mount a volume ({why})")
+            }
+            Self::Pod(PodFault::NotCreated { why }) => format!("The pod of Nexus at {site} cannot start ({why})"),
+            Self::Pod(PodFault::NodeLost { node }) => format!("Node {node}, which runs Nexus at {site}, is not ready"),
+            Self::Hangs => format!("Nexus at {site} hangs: its pod runs, and it does not answer inside the pod either"),
             Self::NoPod => format!("Nexus at {site} is down, and has no pod"),
             Self::Ingress => format!("Nexus at {site} works in its pod, but its address does not lead to it"),
         }

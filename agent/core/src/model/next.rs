@@ -112,6 +112,28 @@ pub enum Act {
         /// Where.
         site: Site,
     },
+    /// Give Nexus more time in its startup probe or liveness probe.
+    RelaxProbe {
+        /// Where.
+        site: Site,
+    },
+    /// Repair what keeps the volume from being attached or mounted.
+    RepairMount {
+        /// Where.
+        site: Site,
+    },
+    /// Make the directory of a blob store writable for Nexus.
+    RepairBlobStore {
+        /// Where.
+        site: Site,
+    },
+    /// Bring the node of Nexus back, or power it off and mark it as out of service, so that Nexus starts on another node.
+    ReleaseNode {
+        /// Where.
+        site: Site,
+    },
+    /// Repair the network from this site to Ceph at the other one.
+    RepairStorageLink,
     /// Go back to a recovery point or a backup from before the damage.
     RestoreData,
     /// Repair or restart the node at the other site that has lost Ceph.

@@ -206,6 +206,9 @@ pub enum OperatorCommand {
         /// Copy the uploads that only the old site has, also after a failover to an older recovery point.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         copy_uploads: bool,
+        /// The names of the doubts that are accepted. A refusal names the one that is needed.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        accept_doubts: Vec<String>,
     },
     /// Say which site is active. It ends the open run, and deletes nothing.
     Declare {

@@ -156,6 +156,30 @@ pub struct PairPolicy {
     pub plan: PlanPolicy,
 }
 
+impl PairPolicy {
+    /// How long `probe` must fail until the outage has an alert, whatever the verdict. That is one round longer than a verdict takes, so
+    /// that a plain outage is reported once, with its approval request.
+    pub fn alert_threshold(&self, probe: &ProbePolicy, policy: &Policy) -> Duration {
+        let threshold = self.hold_down + probe.period * (probe.fall + 1);
+        match self.plan.purpose {
+            Purpose::Watch => threshold,
+            Purpose::Route | Purpose::Failover => threshold.min(policy.blind_page).max(probe.period * probe.fall),
+        }
+    }
+
+    /// The shortest and the longest time from a failure of Nexus alone to its alert; none without a probe of Nexus.
+    pub fn alert_delays(&self, policy: &Policy) -> Option<[Duration; 2]> {
+        let is_of_nexus =
+            |probe: &&ProbePolicy| probe.site == Site::Remote && probe.votes && probe.domain == Domain::Service;
+        let probes = || self.probes.iter().filter(is_of_nexus);
+        let threshold = |probe| self.alert_threshold(probe, policy);
+        // The first failed reading counts for a whole period.
+        let shortest = probes().map(|probe| threshold(probe).saturating_sub(probe.period)).min()?;
+        let longest = probes().map(|probe| threshold(probe) + probe.period + probe.timeout).max()?;
+        Some([shortest.min(self.hold_down), longest])
+    }
+}
+
 /// A probe as the core sees it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProbePolicy {
@@ -167,6 +191,9 @@ pub struct ProbePolicy {
     pub domain: Domain,
     /// Whether it can report Down. `rbd_mirror` never does.
     pub votes: bool,
+    /// Whether it uploads an artifact, so that its success shows that the database and the storage work.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub uploads: bool,
     /// The time between the starts of two readings.
     pub period: Duration,
     /// The timeout of one reading.

@@ -66,6 +66,7 @@ problems! {
     MissingRepository = NotReady "repository", state: AtRisk, repeats: [Concern::RepositoryMissing { .. }];
     OldCopy = StaleCopy "", state: AtRisk;
     FailingPoints = StaleCopy "points", state: AtRisk, adds: Concern::RecoveryPointsFail;
+    StorageLink = StaleCopy "link", state: AtRisk, adds: Concern::StorageLinkDown, repeats: [Concern::StorageLinkDown];
     DifferingCopy = StaleCopy "differs", state: AtRisk, repeats: [Concern::CopyDiffers { .. }];
     FailingComparison = StaleCopy "comparison", state: AtRisk;
     NoStandby = NoStandby "", state: Unprotected, repeats: [_];

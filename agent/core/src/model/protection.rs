@@ -4,7 +4,9 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::conclusion::ConclusionView;
 use super::gate::Gate;
+use super::health::LoggedError;
 use super::kind::RunKind;
 use super::names::{ImageName, RequestId, RunId};
 use super::next::Next;
@@ -70,6 +72,12 @@ pub struct Protection {
     /// The last errors in the log of Nexus, without secrets, if the cause of the outage is unknown or a crash.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub errors: Vec<String>,
+    /// The first error that Nexus has logged in this outage, unless the cause lies outside Nexus.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_error: Option<LoggedError>,
+    /// Each statement that a reading supports, with the readings for and against it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub conclusions: Vec<ConclusionView>,
     /// What to do next. `advice`, `next` and `order` are made from it.
     #[serde(default)]
     pub action: Next,
@@ -171,6 +179,8 @@ pub enum Concern {
     SelfCheckFailed,
     /// Probes of the active site fail or are inconclusive, and no outage is confirmed.
     ProbesNotUp,
+    /// Ceph at the active site works for Nexus, and this site cannot reach it. No recovery points are taken.
+    StorageLinkDown,
     /// In mode `observe` no failover starts.
     ObserveOnly,
     /// Failover is paused.
@@ -295,6 +305,7 @@ impl Concern {
             | Self::LoginRefused { .. }
             | Self::RepositoryMissing { .. }
             | Self::ProbesNotUp
+            | Self::StorageLinkDown
             | Self::ObserveOnly
             | Self::Paused
             | Self::NotReady { .. }

@@ -197,8 +197,15 @@ impl Reason {
             Reason::Stale | Reason::Late => "there is no recent reading",
             Reason::NoAdvance => "no new snapshot has arrived since the last reading",
             Reason::NoVote => "it only warns, and has found nothing",
-            Reason::BadSignature | Reason::WitnessBlind | Reason::Unmapped => "the answer is not the expected one",
+            Reason::BadSignature => "the signature of the answer is wrong",
+            Reason::WitnessBlind => "the self-check of the witness fails",
+            Reason::Unmapped => "the result is inconclusive",
         }
+    }
+
+    /// The probe's own `detail`, if this reason explains nothing by itself.
+    pub fn own_detail(self, detail: Option<&str>) -> Option<&str> {
+        detail.and_then(|detail| detail.lines().next()).filter(|_| self == Reason::Unmapped)
     }
 }
 

@@ -217,6 +217,9 @@ pub enum Record {
         /// The points that must not expire (X8); none = an earlier release expired them by count.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         protected: Option<Vec<RecoveryPoint>>,
+        /// The newest point that was complete here while Nexus worked.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        healthy: Option<RecoveryPoint>,
     },
     /// No recovery point is complete at this site any more.
     PointsLost {

@@ -129,7 +129,8 @@ impl DurablePair {
             }
             Record::PreparationBegan { run, .. } => (self.epoch, self.run) = (run.epoch, Some((**run).clone())),
             Record::PointArrived { point, .. } => self.point = Some(*point),
-            Record::PointsLost { .. } => self.point = None,
+            Record::PointBegun { healthy, .. } => self.healthy_point = *healthy,
+            Record::PointsLost { .. } => (self.point, self.healthy_point) = (None, None),
             Record::HistoryChanged { history, .. } => self.history.clone_from(history),
             Record::PointChosen { point, .. } => self.chosen = *point,
             Record::OldSiteRead { writes, after_wall_ms, .. } => {
@@ -332,7 +333,7 @@ impl DurablePair {
             && self.run.as_ref().is_some_and(|run| run.kind.is_restore() && !run.is_done(Step::Overwrite));
         if matches!(data, Some(DataEffect::CopyBack | DataEffect::NewMirror | DataEffect::Restore)) && !is_still_marked
         {
-            self.volumes.remote = VolumeState::Unknown;
+            (self.volumes.remote, self.volumes.examined) = (VolumeState::Unknown, None);
         }
     }
 

@@ -252,6 +252,18 @@ pub struct Volumes {
     pub local: VolumeState,
     /// At the other site.
     pub remote: VolumeState,
+    /// What Nexus has shown on the volume at the other site, if that is not the mirrored one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub examined: Option<ExaminedVolume>,
+}
+
+/// Whether a volume has the users' data.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ExaminedVolume {
+    /// False if the Nexus on it was another or an empty one.
+    pub has_data: bool,
+    /// When that was found, in milliseconds since the Unix epoch.
+    pub wall_ms: i64,
 }
 
 impl Volumes {
@@ -267,6 +279,7 @@ impl Volumes {
         let is_still_without =
             self.remote == VolumeState::Other { image: None } && reading.remote.nexus != Writes::Accepted;
         let remote = if is_still_without { self.remote.clone() } else { newer(&self.remote, &reading.remote.volume) };
-        Self { local: newer(&self.local, &reading.local.volume), remote }
+        let examined = self.examined.filter(|_| remote == self.remote);
+        Self { local: newer(&self.local, &reading.local.volume), remote, examined }
     }
 }

@@ -175,8 +175,8 @@ pub(crate) enum Activity {
     Restarting,
     /// A restore has just started Nexus.
     Restored,
-    /// A drill copies the images, and keeps a failover from starting.
-    CopyingForDrill(RunId),
+    /// A drill or an inspection uses the names that a failover needs.
+    Trying(RunId),
     /// Another run is open.
     Running,
 }
@@ -249,6 +249,8 @@ pub(crate) struct DataState<'a> {
     pub is_copy_gone: bool,
     /// Whether the copy is gone, and nothing shows that the other site still has the volume.
     pub is_deleted: bool,
+    /// Whether the copy is gone, and Nexus fails on a new volume that may have the data.
+    pub is_new_volume_unread: bool,
     /// The recovery point that a failover would start on while the copy is gone.
     pub held_point: Option<HeldPoint>,
     /// The restore that finishes a partly overwritten image.
@@ -317,6 +319,8 @@ pub(crate) struct FailoverState {
     pub is_site_down: bool,
     /// Whether the probes of the active site all succeed.
     pub is_active_up: bool,
+    /// Whether a fence could not see the volume being released, so that a forced failover must accept that.
+    pub needs_unfenced: bool,
     pub denial: Option<Denial>,
     /// Why the standby of a switch would not serve.
     pub standby_fault: Option<String>,

@@ -1,9 +1,9 @@
 //! The rules about the standby's copy, its recovery points, and the pools that hold them.
 
 use super::presence::{Description, Presence, has_lasted, is_in_outage, stands_by};
-use crate::advise::IF_DEMOTED;
+use crate::advise::{IF_DEMOTED, repair_link};
 use crate::detect::PairContext;
-use crate::model::{Comparison, Concern, Demotion, LossBound, Mode, Problem, Site, millis};
+use crate::model::{Comparison, Concern, Demotion, Domain, LossBound, Mode, Problem, Site, millis};
 
 /// How a failover would miss `rpo_max`. `status` shows it at once.
 ///
@@ -42,6 +42,21 @@ pub(super) fn missing(pair: &PairContext<'_>) -> Presence {
         .into()
 }
 
+/// Like an outage, it is reported once the probes have failed for the hold-down.
+pub(super) fn link_down(pair: &PairContext<'_>) -> Presence {
+    let mut probes = pair.failure_histories(Site::Remote, |domain| domain == Domain::Storage);
+    if !stands_by(pair) || probes.clone().all(|probe| probe.healthy) {
+        return Presence::Absent;
+    }
+    if !probes.any(|probe| probe.failing) || !pair.storage_link_down().holds() {
+        // An outage of Ceph or of the site has its own alert.
+        return Presence::absent_if(pair.watch.hold.is_some() || pair.ceph_down().holds() && is_in_outage(pair));
+    }
+    let (here, there) = (pair.site(Site::Local), pair.site(Site::Remote));
+    let cause = format!("{here} cannot reach Ceph at {there}, which still works for Nexus");
+    Description::new(Site::Remote, cause, "why").advising(repair_link((here, there))).into()
+}
+
 pub(super) fn too_old(pair: &PairContext<'_>) -> Presence {
     if !stands_by(pair) || !pair.rules.plan.mirrored && !pair.rules.plan.aged {
         return Presence::Absent;
@@ -60,7 +75,8 @@ pub(super) fn too_old(pair: &PairContext<'_>) -> Presence {
         None => (
             format!("A failover would lose more than the limit of {limit}: up to {bound}"),
             match pair.demotion(Site::Remote) {
-                Demotion::Read => "The image at the active site is not primary, so nothing is copied",
+                _ if pair.storage_link_down().holds() => "Repair the network between the two Ceph clusters",
+                Demotion::Read => "Promote the image at the active site: it is not primary, so nothing is copied",
                 Demotion::Suspected => IF_DEMOTED,
                 Demotion::No => {
                     "Check that the active site takes snapshots and that they are copied to the standby site"

@@ -49,6 +49,7 @@ const RULES: &[Rule] = &[
     (Problem::Partition, readiness::partition, Reported::AfterDelay),
     (Problem::FailedPreflight, readiness::preflight, Reported::AtOnce),
     (Problem::FailedDrill, runs::failed_drill, Reported::AlreadyPaged),
+    (Problem::StorageLink, copy::link_down, Reported::AtOnce),
     (Problem::OldCopy, copy::too_old, Reported::Seldom),
     (Problem::RouteMismatch, sites::route_mismatch, Reported::AtOnce),
     (Problem::StandbyDown, readiness::standby_down, Reported::AtOnce),

@@ -78,7 +78,9 @@ fn by_probes(pair: &PairContext<'_>) -> Presence {
     let by_verdict = site == pair.durable.role.active_site()
         && match pair.watch.verdict {
             Verdict::SiteDown | Verdict::StorageDown => has_failed || site == Site::Remote,
-            Verdict::ServiceDown => has_failed && !planned.is_some_and(|run| interrupts_service(pair, run)),
+            Verdict::ServiceDown => {
+                has_failed && !planned.is_some_and(|run| interrupts_service(pair, run)) && !pair.may_be_restarting()
+            }
             Verdict::Up | Verdict::Suspect | Verdict::Blind => false,
         };
     let since = probes.clone().filter_map(|one| one.since).min_by_key(|since| since.boot_ms).unwrap_or(pair.now);

@@ -95,7 +95,7 @@ impl PairContext<'_> {
             has_lost_storage: step == Step::Fence
                 && run.authority.is_forced()
                 && !run.has_ended()
-                && self.has_lost_storage(),
+                && self.cannot_see_release(),
             is_copy_suspect: self.differing_images().next().is_some() || self.is_comparison_repeated(),
             accepted_doubts: run.accepted_doubts.iter().map(|accepted| accepted.doubt.name.clone()).collect(),
         }

@@ -216,10 +216,11 @@ fn risks(pair: &PairContext<'_>, observed: Observed) -> Vec<Concern> {
         ),
         (standby_down, Concern::StandbyDown),
         (self_check_fails, Concern::SelfCheckFailed),
+        (pair.storage_link_down().holds(), Concern::StorageLinkDown),
         (verdict != Verdict::Up && !self_check_fails, Concern::ProbesNotUp),
         (pair.rules.mode == Mode::Observe, Concern::ObserveOnly),
         (pair.durable.pause.is_some(), Concern::Paused),
-        (pair.durable.clients.is_silent(), Concern::NodeSilent),
+        (pair.node_lost_ceph().holds(), Concern::NodeSilent),
         (!findings.is_empty(), Concern::NotReady { findings }),
         (!pair.watch.risks.is_empty(), Concern::Degraded { findings: pair.watch.risks.clone() }),
     ];

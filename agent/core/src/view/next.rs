@@ -31,10 +31,23 @@ pub(super) fn describe(pair: &PairContext<'_>) -> Protection {
     let offers_force =
         is_down && action.offer().is_some_and(|offer| matches!(offer.order, OperatorCommand::Failover { .. }));
     let advice = Some(text).filter(|text| !text.is_empty());
+    let shows_log = is_down && pair.watch.hold.is_none();
     let is_unexplained = matches!(situation.health.cause, None | Some(Cause::Pod(PodFault::Crashes { .. })));
-    let health = pair.health().filter(|_| is_down && is_unexplained && pair.watch.hold.is_none());
-    let errors = health.map(|health| health.errors.clone()).unwrap_or_default();
-    Protection { state, reasons, outage, errors, action, advice, next: command.or(see), order, offers_force }
+    let errors = pair.health().filter(|_| shows_log && is_unexplained).map(|health| health.errors.clone());
+    let is_in_log = situation.health.cause.is_none_or(Cause::may_be_in_log);
+    Protection {
+        state,
+        reasons,
+        outage,
+        errors: errors.unwrap_or_default(),
+        first_error: pair.first_error().filter(|_| shows_log && is_in_log).cloned(),
+        conclusions: pair.conclusions(),
+        action,
+        advice,
+        next: command.or(see),
+        order,
+        offers_force,
+    }
 }
 
 /// The reasons of the worst state, except for two writers, which have their own advice.

@@ -39,6 +39,27 @@ fn each_cause_has_its_remedy_and_no_failover_that_would_copy_it() {
             Act::RepairIngress { site },
             true,
         ),
+        (
+            pod(PodFault::KilledByProbe { container: container(), probe: "liveness".into() }),
+            "liveness",
+            Act::RelaxProbe { site },
+            false,
+        ),
+        (
+            pod(PodFault::NotMounted { why: "in use".into(), kind: MountFault::InUse }),
+            "cannot mount",
+            Act::RepairMount { site },
+            true,
+        ),
+        (
+            pod(PodFault::NotMounted { why: "fsck".into(), kind: MountFault::Damaged }),
+            "cannot mount",
+            Act::RestoreData,
+            false,
+        ),
+        (pod(PodFault::NotCreated { why: "no Secret".into() }), "no Secret", repair(), true),
+        (pod(PodFault::NodeLost { node: "worker".into() }), "Node worker", Act::ReleaseNode { site }, true),
+        (HealthReading { hangs_inside: true, ..with_free(50, 50) }, "hangs", Act::RestartNexus { site }, true),
         (HealthReading::default(), "is down", repair(), true),
         (
             HealthReading { fence_obstacle: Some("owned".into()), ..HealthReading::default() },

@@ -292,9 +292,31 @@ fn a_scheduled_drill_ends_when_nexus_is_down_and_a_manual_one_continues() {
 
     for (mut world, goes_on) in [(World::with_a_point(weekly(false)), false), (commanded, true)] {
         world.sees.web = DOWN;
-        world.run(6);
+        crate::causes::show(&mut world, &HealthReading::default(), 6);
 
         assert_eq!((world.verdict(), world.run_state().phase == Phase::Forward), (Verdict::ServiceDown, goes_on));
+    }
+}
+
+#[test]
+fn a_manual_drill_yields_to_an_offered_failover_unless_it_was_started_in_the_outage() {
+    for is_started_in_outage in [false, true] {
+        let mut world = World::with_a_point(cloning());
+        if is_started_in_outage {
+            world.sees.web = DOWN;
+            crate::causes::show(&mut world, &HealthReading::default(), 20);
+        }
+        world.command(drill()).expect("the standby is well");
+        world.sees.web = DOWN;
+
+        crate::causes::show(&mut world, &HealthReading::default(), 20);
+
+        assert_eq!(world.run_state().phase == Phase::Forward, is_started_in_outage);
+        let is_end_offered = matches!(
+            world.view().protection.action.offer(),
+            Some(Offer { order: OperatorCommand::Abandon { .. }, .. })
+        );
+        assert_eq!(is_end_offered, is_started_in_outage);
     }
 }
 

@@ -8,6 +8,7 @@ mod causes;
 mod clocks;
 mod common;
 mod comparing;
+mod conclusions;
 mod copies;
 mod description;
 mod drills;

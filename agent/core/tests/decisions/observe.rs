@@ -10,7 +10,15 @@ fn observe_cancels_a_run_of_any_kind_and_only_undo_steps_follow() {
     for (is_moved, command) in [
         (false, OperatorCommand::Drill { reason: reason() }),
         (false, OperatorCommand::Switchover { reason: reason(), at_wall_ms: None, promote: false }),
-        (false, OperatorCommand::Reprotect { reason: reason(), set_aside: None, copy_uploads: false }),
+        (
+            false,
+            OperatorCommand::Reprotect {
+                reason: reason(),
+                set_aside: None,
+                copy_uploads: false,
+                accept_doubts: Vec::new(),
+            },
+        ),
         (true, OperatorCommand::Return { reason: reason(), copy_uploads: false }),
         (true, OperatorCommand::Stay { reason: reason() }),
     ] {

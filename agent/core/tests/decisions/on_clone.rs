@@ -327,6 +327,7 @@ fn reprotect_needs_another_active_site_and_consent_to_touch_the_image() {
         copy_uploads: false,
         reason: "for good".into(),
         set_aside: image.map(Into::into),
+        accept_doubts: Vec::new(),
     };
     world.command(command(None)).expect("A is active");
     world.fail(Step::Survey, Failure::Permanent);

@@ -17,6 +17,7 @@ fn a_recovery_point_needs_storage_that_answers_and_write_permission() {
                     reason: "anew".into(),
                     set_aside: None,
                     copy_uploads: false,
+                    accept_doubts: Vec::new(),
                 }))
             },
             false,

@@ -209,6 +209,10 @@ pub enum Change {
         /// After a failover to an older recovery point: copy the uploads that only the old site has, and do not only list them.
         #[arg(long)]
         copy_uploads: bool,
+        /// Accept a doubt that a refusal has named. `only-copy` gives up the copy at this site, although Nexus at the other site may lack
+        /// the data.
+        #[arg(long, value_name = "NAME")]
+        accept_doubt: Vec<String>,
     },
     /// Say which site is active, when the daemon and the sites disagree.
     ///

@@ -75,9 +75,9 @@ fn reasons(pair: &PairView, now: Now, language: Language) -> Vec<String> {
         lines.push(format!("  - {}", language.concern(pair, reason, now.wall_ms)));
         lines.extend(reason.findings().iter().map(|finding| format!("      {}", language.reported(finding))));
     }
-    if !pair.protection.errors.is_empty() {
-        lines.push(format!("  {}{}", language.last_errors(), language.colon().trim_end()));
-        lines.extend(pair.protection.errors.iter().map(|error| format!("      {error}")));
+    if let Some((heading, errors)) = language.logged_errors(&pair.protection, now.wall_ms) {
+        lines.push(format!("  {heading}{}", language.colon().trim_end()));
+        lines.extend(errors.iter().map(|error| format!("      {error}")));
     }
     lines
 }

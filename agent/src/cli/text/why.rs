@@ -1,6 +1,6 @@
 //! `why` as text: what stands between now and a failover.
 
-use understudy_core::{DomainState, Gate, GateState, Mode, PairView, Purpose, Role};
+use understudy_core::{ConclusionView, DomainState, Gate, GateState, Mode, PairView, Purpose, Role, SignView};
 use understudy_words::sites::role;
 use understudy_words::text::{Page, duration};
 
@@ -30,6 +30,7 @@ pub fn why_text(pair: &PairView, verbose: bool) -> String {
         let waits_for = pair.request.as_ref().map(|_| "only your approval").or(pair.protection.advice.as_deref());
         page.line(format!("  {}", waits_for.unwrap_or("nothing")));
     }
+    add_conclusions(&mut page, &pair.protection.conclusions);
     add_list(&mut page, "A failover would stop at:", pair.broken.clone());
     add_list(&mut page, "Witnesses:", pair.witnesses.iter().filter_map(|witness| witness.remark.clone()).collect());
     if pair.mode == Mode::Auto {
@@ -48,6 +49,17 @@ pub fn why_text(pair: &PairView, verbose: bool) -> String {
         );
     }
     page.into()
+}
+
+/// Each conclusion with the readings for and against it.
+fn add_conclusions(page: &mut Page, conclusions: &[ConclusionView]) {
+    for ConclusionView { statement, holds, supports, refutes } in conclusions {
+        let line = |side: &str, sign: &SignView| format!("{side}: {} ({} ago)", sign.text, duration(sign.age_ms));
+        let lines =
+            supports.iter().map(|sign| line("for", sign)).chain(refutes.iter().map(|sign| line("against", sign)));
+        let title = if *holds { format!("Concluded: {statement}") } else { format!("Not concluded: {statement}") };
+        add_list(page, &title, lines.collect());
+    }
 }
 
 fn add_list(page: &mut Page, title: &str, lines: Vec<String>) {

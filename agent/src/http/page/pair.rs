@@ -99,9 +99,9 @@ fn head(pair: &PairView, now: Now, reader: &Reader) -> Markup {
                         ul.small { @for finding in reason.findings() { li { (diagnostic(finding, language)) } } }
                     }
                 }
-                @if !protection.errors.is_empty() {
-                    p.small { (language.last_errors()) (language.colon()) }
-                    ul.small { @for error in &protection.errors { li { code { (one_line(error)) } } } }
+                @if let Some((heading, errors)) = language.logged_errors(protection, now.wall_ms) {
+                    p.small { (heading) (language.colon()) }
+                    ul.small { @for error in errors { li { code { (one_line(error)) } } } }
                 }
                 @if let Some(choice) = language.choice_words(pair, now.wall_ms) { p { strong { (choice) } } }
                 @if let Some(advice) = language.advice(pair) { p.advice { (with_code(&advice)) } }

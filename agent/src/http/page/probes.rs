@@ -50,7 +50,7 @@ fn probe(pair: &PairView, signal: &SignalView, trace: Option<&Trace>, now: Now, 
                 @if !signal.votes { ", " (language.no_vote()) }
             }
             @if let Reading::Down(why) | Reading::Unknown(why) = shown_state(signal) {
-                @if !rests { div.small { (diagnostic(why.explanation(), language)) } }
+                @if !rests && why.own_detail(signal.detail.as_deref()).is_none() { div.small { (diagnostic(why.explanation(), language)) } }
             }
             // While the probe is Up, its detail is from an earlier reading.
             @if let Some(detail) = signal.detail.as_ref().filter(|_| !signal.last.is_up() && !rests) { div.soft.small { (diagnostic(detail, language)) } }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::sync::{Semaphore, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
-use understudy_actions::exports::{ExportRound, Validation, in_use, pod_image, round};
+use understudy_actions::exports::{ExportRound, Validation, in_use, pod_image, round, versions};
 use understudy_config::Takeover;
 use understudy_core::{Event, PairId};
 
@@ -75,10 +75,18 @@ pub async fn renew(
             }
             next = Instant::now() + pause;
         }
-        report.send_if_modified(|known| std::mem::replace(known, last.state()) != *known);
         let (settings, state) = (resources.pair.clone(), resources.state.clone());
-        let read = spawn_blocking(move || (shown(&settings, &state), in_use(&settings, &state).version));
-        let (shown, version) = read.await.unwrap_or_default();
+        let read = spawn_blocking(move || {
+            (
+                shown(&settings, &state),
+                in_use(&settings, &state).version,
+                versions(&settings, &state).into_iter().next(),
+            )
+        });
+        let (shown, version, newest) = read.await.unwrap_or_default();
+        // `understudy capture` may have stored it.
+        last.is_refused = newest.is_some_and(|newest| matches!(newest.trial, Validation::Refused { .. }));
+        report.send_if_modified(|known| std::mem::replace(known, last.state()) != *known);
         if let Some(version) = version.map(|version| version.name).filter(|name| last.in_use.as_ref() != Some(name)) {
             last.in_use = Some(version.clone());
             inbox.event(Event::Exported { pair, version }).await;
@@ -96,6 +104,8 @@ struct LastExport {
     trouble: Option<String>,
     /// The newest version, and what came of trying it.
     newest: Option<(String, bool)>,
+    /// Whether the standby site has refused the newest version that is stored.
+    is_refused: bool,
     /// The version in use, as the core knows it.
     in_use: Option<String>,
     /// How many rounds in a row could not be done.
@@ -104,11 +114,11 @@ struct LastExport {
 
 impl LastExport {
     fn state(&self) -> ExportState {
-        match (&self.trouble, &self.newest) {
-            (Some(why), _) if self.failures >= STALE_AFTER => {
+        match &self.trouble {
+            Some(why) if self.failures >= STALE_AFTER => {
                 ExportState::Stale(format!("a failover may use outdated objects: {why}"))
             }
-            (_, Some((_, false))) => ExportState::Refused,
+            _ if self.is_refused => ExportState::Refused,
             _ => ExportState::Current,
         }
     }
@@ -134,6 +144,7 @@ async fn one(resources: &PairResources, last: &mut LastExport) {
 
 fn log_round(pair: &str, account: &ExportRound, last: &mut LastExport) {
     let Some(newest) = account.versions.first() else { return };
+    last.is_refused = matches!(newest.trial, Validation::Refused { .. });
     let now = Some((newest.name.clone(), matches!(newest.trial, Validation::Proven { .. })));
     if last.newest == now {
         return;

@@ -164,7 +164,7 @@ pub(crate) fn success(answer: &Answer, unavailable: Reason) -> Result<(), Measur
         }
         (StatusCode::NOT_FOUND | StatusCode::GONE, Responder::Other) => not_ours(answer),
         (_, Responder::Other) if code.is_server_error() => not_ours(answer),
-        _ => Measurement::unknown(Reason::Unmapped, format!("{} is not expected", code.as_u16())),
+        _ => Measurement::unknown(Reason::Unmapped, format!("status {} is not expected", code.as_u16())),
     })
 }
 

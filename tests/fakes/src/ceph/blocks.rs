@@ -16,7 +16,7 @@ use super::client::Output;
 use super::command::{Answer, Session, fail, print};
 use super::model::Image;
 use crate::effects::Kind;
-use crate::volume::{Artifact, Cleanup, Content, DaemonObjects};
+use crate::volume::{Access, Artifact, Cleanup, Content, DaemonObjects};
 
 /// The unit of changes, in bytes.
 const BLOCK: usize = 512;
@@ -132,6 +132,7 @@ struct Stored {
     generation: u64,
     release: u32,
     is_nearly_full: bool,
+    access: Access,
 }
 
 pub(super) fn encoded(content: &Content) -> Vec<u8> {
@@ -146,6 +147,7 @@ pub(super) fn encoded(content: &Content) -> Vec<u8> {
         generation,
         release,
         is_nearly_full,
+        access,
     } = content.clone();
     let stored =
         |one: Artifact| (one.bytes.map(|bytes| STANDARD.encode(bytes)), one.content_type, one.length, one.modified);
@@ -160,7 +162,8 @@ pub(super) fn encoded(content: &Content) -> Vec<u8> {
         daemon_objects,
         generation,
         release,
-        is_nearly_full
+        is_nearly_full,
+        access
     })
     .to_string()
     .into_bytes();
@@ -182,6 +185,7 @@ fn decoded(bytes: &[u8]) -> Option<Content> {
         generation,
         release,
         is_nearly_full,
+        access,
     } = serde_json::from_slice(bytes.split(|byte| *byte == 0).next()?).ok()?;
     // Imported data are written through to the device.
     let written = Instant::now().checked_sub(Duration::from_secs(60))?;
@@ -207,5 +211,6 @@ fn decoded(bytes: &[u8]) -> Option<Content> {
         generation,
         release,
         is_nearly_full,
+        access,
     })
 }

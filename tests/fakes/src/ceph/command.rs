@@ -93,7 +93,8 @@ pub(super) type Answer = Result<Output, Output>;
 
 impl Session<'_> {
     fn away(&self) -> bool {
-        self.shared.lock().model.at(self.side).condition == Condition::Away
+        let model = &self.shared.lock().model;
+        model.at(self.side).condition == Condition::Away || model.is_a_out_of_reach && self.side == Side::A
     }
 
     /// The cluster does not answer. A refused and a frozen connection give the same error after the same time.

@@ -190,7 +190,8 @@ impl Ceph {
         let mut clusters = [cluster(Side::A, directory)?, cluster(Side::B, directory)?];
         clusters[0].peer_mirror_uuid = clusters[1].mirror_uuid.clone();
         clusters[1].peer_mirror_uuid = clusters[0].mirror_uuid.clone();
-        let mut model = Model { pool: pool.to_owned(), clusters, link_cut: false, next_client: 4120 };
+        let mut model =
+            Model { pool: pool.to_owned(), clusters, link_cut: false, is_a_out_of_reach: false, next_client: 4120 };
         Side::BOTH.into_iter().for_each(|side| daemon::renew(&mut model, side));
         let state = State { model, hold: Hold::default(), promote_fault: PromoteFault::None, connected: 0 };
         let shared = Arc::new(Shared { timing, ledger, state: Mutex::new(state) });
@@ -386,6 +387,12 @@ impl Ceph {
     /// Cuts the mirror daemons off from the other cluster, or lets them through again.
     pub fn cut_link(&self, cut: bool) {
         self.shared.lock().model.link_cut = cut;
+    }
+
+    /// Drops all packets between B and the Ceph of A, or lets them through again. The Nexus at A notices nothing.
+    pub fn cut_storage_link(&self, cut: bool) {
+        let model = &mut self.shared.lock().model;
+        (model.link_cut, model.is_a_out_of_reach) = (cut, cut);
     }
 
     /// Kills or starts the only OSD of a site. The monitor keeps running. Without the OSD, each mounted volume hangs.

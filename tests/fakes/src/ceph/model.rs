@@ -532,6 +532,8 @@ pub struct Model {
     pub clusters: [Cluster; 2],
     /// The mirror daemons cannot reach the other cluster.
     pub link_cut: bool,
+    /// No program reaches the cluster of A. Its own nodes still do.
+    pub is_a_out_of_reach: bool,
     pub next_client: u64,
 }
 

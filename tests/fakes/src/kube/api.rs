@@ -109,12 +109,17 @@ fn stream(server: &Server, request: &mut Request<Incoming>) -> Answer {
     }
     let port = web::query(request.uri(), "ports").and_then(|port| port.parse().ok());
     let query = request.uri().query().unwrap_or_default();
+    let nexus_of_pod = target.name.as_ref().and_then(|pod| server.nexus_in(pod));
     let wanted = match (target.subresource.as_deref(), port) {
         // A drill finds an empty volume.
         (Some("exec"), _) if query.contains("walked") => Stream::Output("#walked 0 0 0 1\n"),
-        (Some("exec"), _) if query.contains("stat+-f") => Stream::Output(
-            target.name.as_ref().and_then(|pod| server.nexus_in(pod)).map_or("", |nexus| nexus.free_space()),
-        ),
+        (Some("exec"), _) if query.contains("stat+-f") => {
+            Stream::Output(nexus_of_pod.map_or("", |nexus| nexus.free_space()))
+        }
+        (Some("exec"), _) if query.contains("is_writable") => {
+            Stream::Output(nexus_of_pod.map_or("", |nexus| nexus.unwritable_stores()))
+        }
+        (Some("exec"), _) if query.contains("sync+-f") && !query.contains("frozen.marker") => Stream::Sync,
         (Some("exec"), _) => Stream::Program,
         (Some("portforward"), Some(port)) => Stream::Port(port),
         _ => return Refusal::bad_request("neither exec nor portforward").answer(),
@@ -126,7 +131,7 @@ fn stream(server: &Server, request: &mut Request<Incoming>) -> Answer {
         nexus.set_marker(query.contains("printf"));
     }
     let connection = streams::connection(request);
-    streams::open(wanted, connection, request.headers(), nexus.address())
+    streams::open(wanted, connection, request.headers(), nexus.address(), nexus_of_pod.unwrap_or(&nexus).volume())
 }
 
 fn identify(server: &Server, header: &str) -> Result<Identity, Refusal> {

@@ -293,12 +293,17 @@ impl Kube {
     /// Adds a node that is Ready.
     pub fn add_node(&self, name: &str) -> Result<Value, Refusal> {
         self.put(&serde_json::json!({ "apiVersion": "v1", "kind": "Node", "metadata": { "name": name } }))?;
-        let target = self.server.target("Node", "", name).ok_or_else(|| Refusal::bad_request("no nodes".to_owned()))?;
+        let status = serde_json::json!({ "conditions": [{ "type": "Ready", "status": "True" }], "nodeInfo": { "kernelVersion": "6.1.0" } });
+        self.set_status("Node", "", name, &status)
+    }
+
+    /// Merges `status` into that of an object, as its controller would.
+    pub fn set_status(&self, kind: &str, namespace: &str, name: &str, status: &Value) -> Result<Value, Refusal> {
+        let target = self.server.target(kind, namespace, name);
+        let target = target.ok_or_else(|| Refusal::bad_request(format!("no type of kind {kind}")))?;
         let target = Target { subresource: Some("status".to_owned()), ..target };
-        let status = serde_json::json!({ "status": {
-            "conditions": [{ "type": "Ready", "status": "True" }], "nodeInfo": { "kernelVersion": "6.1.0" },
-        } });
-        Ok(change::patch(&mut self.server.lock(), &target, PatchKind::Merge, &status, &WriteOptions::of("setup"))?
+        let patch = serde_json::json!({ "status": status });
+        Ok(change::patch(&mut self.server.lock(), &target, PatchKind::Merge, &patch, &WriteOptions::of("setup"))?
             .object)
     }
 

@@ -5,6 +5,7 @@
 //! names, if that image can be mounted. What is deleted while the custom resource exists comes back;
 //! when the custom resource goes, everything goes. Start at [`NexusOperator::run`].
 
+mod faults;
 mod jobs;
 mod nodes;
 
@@ -61,6 +62,8 @@ struct State {
     /// The node for new pods after a drain, and from when it can mount volumes.
     node: Option<String>,
     mounts_from: Option<Instant>,
+    /// Instances whose volume another node has not released.
+    attached_elsewhere: BTreeSet<String>,
     /// Instances whose process does not come up again.
     held_down: BTreeSet<String>,
     /// The version for a custom resource that names none, after an upgrade of the operator.
@@ -199,8 +202,10 @@ impl NexusOperator {
                     "volumeClaimTemplates": [{ "metadata": { "name": "nexus-data" } }],
                 },
             });
-            if let Some(resources) = resource["spec"].get("resources") {
-                set["spec"]["template"]["spec"]["containers"][0]["resources"] = resources.clone();
+            for key in ["resources", "livenessProbe"] {
+                if let Some(value) = resource["spec"].get(key) {
+                    set["spec"]["template"]["spec"]["containers"][0][key] = value.clone();
+                }
             }
             self.apply(store, "StatefulSet", &key.namespace, &name, &set);
         }
@@ -424,7 +429,7 @@ impl NexusOperator {
             let instance = pod["metadata"]["labels"][INSTANCE].as_str().unwrap_or_default().to_owned();
             let Some(nexus) = self.instances.get(&instance).cloned() else { continue };
             let known = self.lock().processes.get(&key).map(|process| process.phase.clone());
-            let died = known == Some(Phase::Running) && !lacks_memory(&pod) && !nexus.is_running().await;
+            let died = known == Some(Phase::Running) && faults::ending(&pod).is_none() && !nexus.is_running().await;
             if self.lock().held_down.contains(&instance) || (known.is_some() && !died) {
                 continue;
             }
@@ -462,10 +467,19 @@ impl NexusOperator {
 
     fn start(self: &Arc<Self>, key: Key, pod: &Value, instance: String, nexus: Arc<Nexus>) {
         let Some((volume, image)) = self.volume_of(&key, pod) else { return };
+        if self.lock().attached_elsewhere.contains(&instance) {
+            let text = format!(
+                "Multi-Attach error for volume \"{volume}\" Volume is already exclusively attached to one node"
+            );
+            return self.record_event(&mut self.server.lock(), pod, "FailedAttachVolume", &text);
+        }
         self.attach(&key, &volume);
         let mounted = match self.mounted_by_job(&image).map_or_else(|| self.ceph.mount(self.side, &image), Ok) {
             Ok(mounted) => mounted,
-            Err(error) => return self.failed_mount(&key, &error.to_string()),
+            Err(error) => {
+                let text = format!("MountVolume.MountDevice failed: {error}");
+                return self.record_event(&mut self.server.lock(), pod, "FailedMount", &text);
+            }
         };
         let tag = pod["spec"]["containers"][0]["image"].as_str().unwrap_or_default().rsplit(':').next();
         let release = tag.and_then(|tag| tag.split('.').nth(1)?.parse().ok());
@@ -479,7 +493,7 @@ impl NexusOperator {
             state.processes.insert(key.clone(), process);
         }
         // The volume stays mounted while the container crashes.
-        if lacks_memory(pod) {
+        if faults::ending(pod).is_some() {
             return self.set_phase(&key, Phase::Running);
         }
         let operator = self.clone();
@@ -578,20 +592,6 @@ impl NexusOperator {
         }
     }
 
-    fn failed_mount(&self, pod: &Key, why: &str) {
-        let name = format!("{}.failedmount", pod.name);
-        let event = json!({
-            "involvedObject": { "kind": "Pod", "namespace": pod.namespace, "name": pod.name },
-            "reason": "FailedMount", "message": format!("MountVolume.MountDevice failed: {why}"),
-            "type": "Warning", "count": 1, "lastTimestamp": now(),
-        });
-        let mut store = self.server.lock();
-        let there = self.objects(&store, "Event").iter().any(|(key, _)| key.name == name);
-        if !there {
-            self.apply(&mut store, "Event", &pod.namespace, &name, &event);
-        }
-    }
-
     /// Writes the state of the processes into the status of pods, StatefulSets and custom resources.
     async fn report(&self) {
         let processes: Vec<(Key, Process)> =
@@ -639,13 +639,10 @@ impl NexusOperator {
         if pod["status"]["conditions"][0]["status"] == word && pod["status"]["phase"] == phase {
             return;
         }
-        let killed = json!({ "terminated": { "reason": "OOMKilled", "exitCode": 137, "finishedAt": now() } });
-        let containers = match (ready || is_starting, lacks_memory(pod)) {
+        let containers = match (ready || is_starting, faults::ending(pod)) {
             (true, _) => json!([{ "name": "nexus", "ready": ready, "state": { "running": { "startedAt": now() } } }]),
-            (false, true) => json!([{
-                "name": "nexus", "restartCount": 2, "state": { "waiting": { "reason": "CrashLoopBackOff" } }, "lastState": killed,
-            }]),
-            (false, false) => json!([]),
+            (false, Some(ending)) => self.crash_loop(store, pod, ending),
+            (false, None) => json!([]),
         };
         let status = json!({ "status": {
             "phase": phase,
@@ -676,11 +673,6 @@ impl NexusOperator {
 /// Whether `pod` was evicted or belongs to a Job, so that it runs no Nexus and is not our init pod.
 fn is_left_alone(pod: &Value) -> bool {
     pod["status"]["reason"] == "Evicted" || jobs::is_of_job(pod)
-}
-
-/// With this limit a real Nexus is killed during its start.
-fn lacks_memory(pod: &Value) -> bool {
-    pod["spec"]["containers"][0]["resources"]["limits"]["memory"] == "200Mi"
 }
 
 #[cfg(test)]

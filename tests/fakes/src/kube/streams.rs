@@ -1,6 +1,6 @@
 //! `kubectl exec` and `kubectl port-forward` for pods, over a WebSocket.
 //!
-//! In: an upgrade request. Out: every program succeeds at once, and every port forwards to the site's Nexus. Each
+//! In: an upgrade request. Out: every program succeeds at once, except `sync` on a volume that hangs, and every port forwards to the site's Nexus. Each
 //! message begins with its channel number. Start at [`open`].
 
 use std::net::SocketAddr;
@@ -18,6 +18,7 @@ use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 use tokio_tungstenite::tungstenite::protocol::{Message, Role};
 
 use crate::port::FORWARDED_FROM;
+use crate::volume::Volume;
 use crate::web::{self, Answer};
 
 /// This version has JSON in the status channel.
@@ -29,6 +30,8 @@ const STATUS: u8 = 3;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stream {
     Program,
+    /// It ends once the volume takes writes.
+    Sync,
     /// A script that prints this.
     Output(&'static str),
     Port(u16),
@@ -45,7 +48,13 @@ pub(super) fn connection(request: &mut Request<Incoming>) -> OnUpgrade {
 }
 
 /// Answers the handshake and serves the stream in another task.
-pub(super) fn open(stream: Stream, connection: OnUpgrade, headers: &HeaderMap, nexus: SocketAddr) -> Answer {
+pub(super) fn open(
+    stream: Stream,
+    connection: OnUpgrade,
+    headers: &HeaderMap,
+    nexus: SocketAddr,
+    volume: Volume,
+) -> Answer {
     let key = headers.get(header::SEC_WEBSOCKET_KEY).map_or(&b""[..], |key| key.as_bytes());
     let mut answer = web::empty(StatusCode::SWITCHING_PROTOCOLS);
     for (name, value) in [
@@ -62,6 +71,10 @@ pub(super) fn open(stream: Stream, connection: OnUpgrade, headers: &HeaderMap, n
         // An error means that the client disconnected.
         let _ = match stream {
             Stream::Program => end_with_success(&mut socket).await,
+            Stream::Sync => {
+                volume.until_not_hung().await;
+                end_with_success(&mut socket).await
+            }
             Stream::Output(text) => match socket.send(message(1, text.as_bytes())).await {
                 Ok(()) => end_with_success(&mut socket).await,
                 Err(error) => Err(error.into()),

@@ -132,6 +132,9 @@ async fn route(process: &Process, version: Version, request: Request<Incoming>) 
             if process.lock().database_closed {
                 return empty(StatusCode::INTERNAL_SERVER_ERROR);
             }
+            if caller == Caller::Anonymous && process.lock().volume.read(|content| content.access.needs_login) {
+                return web::json(StatusCode::OK, &json!([]));
+            }
             repositories(process, host(&request))
         }
         ("GET", "rest/v1/assets") => assets(process, version, &request),
@@ -417,9 +420,17 @@ async fn repository(process: &Process, caller: Caller, path: &str, request: Requ
     if process.lock().database_closed {
         return unauthorized();
     }
+    let name = path.split('/').next().unwrap_or_default();
+    let (access, exists) = volume.read(|content| (content.access, content.repositories.contains_key(name)));
     match *request.method() {
+        // A repository that does not exist has no rights to check.
+        Method::GET | Method::HEAD if caller == Caller::Anonymous && access.needs_login && exists => unauthorized(),
         Method::GET | Method::HEAD => volume.read(|content| download(content, path)),
         Method::PUT | Method::DELETE if frozen => in_read_only_mode(),
+        // The canaries have a blob store of their own.
+        Method::PUT if access.is_store_unwritable && name != daemon_objects::REPOSITORY => {
+            empty(StatusCode::INTERNAL_SERVER_ERROR)
+        }
         Method::PUT | Method::DELETE => {
             match disk {
                 Disk::Sound => {}

@@ -8,7 +8,7 @@ use super::{Nexus, Process};
 use crate::volume::{Content, DaemonObjects};
 use crate::web::{self, Answer};
 
-const REPOSITORY: &str = "dr-canary";
+pub(super) const REPOSITORY: &str = "dr-canary";
 
 impl Nexus {
     /// An administrator deletes the repository of the canaries, with its files.

@@ -229,6 +229,7 @@ impl Nexus {
         let is_running = self.is_running().await;
         let state = self.process.lock();
         let is_broken = state.deadlocked || state.database_closed || state.volume.disk() != Disk::Sound;
+        let is_broken = is_broken || state.volume.read(|content| content.access.is_store_unwritable);
         is_running && !state.stopping && !state.is_frozen() && !is_broken && !state.is_ingress_down
     }
 
@@ -282,6 +283,12 @@ impl Nexus {
     /// As SIGSTOP: connections are accepted, nobody answers.
     pub fn freeze(&self) {
         self.port.freeze();
+    }
+
+    /// The JVM stops answering, and ends only by SIGKILL.
+    pub fn hang(&self) {
+        self.process.lock().deadlocked = true;
+        self.freeze();
     }
 
     /// As SIGCONT.
@@ -339,7 +346,12 @@ impl Nexus {
     pub(crate) fn log(&self) -> String {
         let state = self.process.lock();
         let closed = "org.h2.jdbc.JdbcSQLNonTransientConnectionException: The database has been closed [90098-224]";
-        let lines = [(state.database_closed, closed), (state.was_full, "java.io.IOException: No space left on device")];
+        let is_unwritable = state.volume.read(|content| content.access.is_store_unwritable);
+        let lines = [
+            (state.database_closed, closed),
+            (state.was_full, "java.io.IOException: No space left on device"),
+            (is_unwritable, "java.nio.file.AccessDeniedException: /nexus-data/blobs/default/content/tmp"),
+        ];
         lines.iter().filter(|(is_logged, _)| *is_logged).map(|(_, line)| format!("Caused by: {line}\n")).collect()
     }
 
@@ -350,6 +362,15 @@ impl Nexus {
             (Disk::Full(_), _) => "4096 2554693 4096 0 655360 653797\n",
             (_, true) => "4096 2554693 55108 51012 655360 653797\n",
             (_, false) => "4096 2554693 2548289 2544193 655360 653797\n",
+        }
+    }
+
+    /// What the daemon's test of the blob stores prints: each directory that Nexus may not write to.
+    pub(crate) fn unwritable_stores(&self) -> &'static str {
+        if self.volume().read(|content| content.access.is_store_unwritable) {
+            "/nexus-data/blobs/default\0"
+        } else {
+            ""
         }
     }
 

@@ -8,7 +8,11 @@ use crate::web::{self, Answer};
 
 pub(super) fn repository_settings(process: &Process) -> Answer {
     let policy = process.lock().volume.read(|content| content.cleanup).map(|_| json!({ "policyNames": ["expired"] }));
-    web::json(StatusCode::OK, &json!([{ "name": "raw", "cleanup": policy }]))
+    let storage = json!({ "blobStoreName": "default", "writePolicy": "ALLOW" });
+    web::json(
+        StatusCode::OK,
+        &json!([{ "name": "raw", "type": "hosted", "online": true, "storage": storage, "cleanup": policy }]),
+    )
 }
 
 /// `coreui_Task`. A change is stored also in read-only mode.

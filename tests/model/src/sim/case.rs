@@ -259,7 +259,17 @@ fn secs(n: u64) -> Duration {
 }
 
 fn probe(name: &str, site: Site, domain: Domain, votes: bool) -> ProbePolicy {
-    ProbePolicy { name: name.into(), site, domain, votes, period: secs(2), timeout: secs(1), fall: 2, rise: 2 }
+    ProbePolicy {
+        name: name.into(),
+        site,
+        domain,
+        votes,
+        uploads: false,
+        period: secs(2),
+        timeout: secs(1),
+        fall: 2,
+        rise: 2,
+    }
 }
 
 fn policy(rng: &mut Rng, environment: &Environment) -> Policy {

@@ -6,8 +6,8 @@ use understudy_core::Step;
 use understudy_model::sim::rng::Rng;
 
 use super::{
-    HOURLY, History, LIFE, LOST_FOR_GOOD, NEED_FILES, PARTIAL_FAULTS, PIN_NOW, REMEDIES, SET_POLICY, TIME_PASSES,
-    UNSEEN_CHANGES, When,
+    HOURLY, History, LIFE, LONG_INSPECTION, LOST_FOR_GOOD, NEED_FILES, PARTIAL_FAULTS, PIN_NOW, REMEDIES, SET_POLICY,
+    TIME_PASSES, UNSEEN_CHANGES, When,
 };
 
 /// More words of the first line, with their odds.
@@ -32,8 +32,12 @@ pub(super) fn vary(history: &mut History, seed: u64, is_away: bool) {
             dice.history.lines.truncate(ordinary);
         }
         let fault = dice.partial_fault(is_away && !is_first);
+        if (is_first || !is_away) && !dice.history.has("promote") && Rng::new(seed, 4).chance(40) {
+            let before_fault = dice.history.lines.len() - 1;
+            dice.history.lines.insert(before_fault, (When::AfterSeconds(45), LONG_INSPECTION));
+        }
         // Sites often fail in stages.
-        if fault.ends_with("hangs") && dice.rng.chance(35) {
+        if ["Ceph hangs", "the node hangs"].contains(&fault) && dice.rng.chance(35) {
             loss = Some((When::AfterSeconds(dice.rng.pick(&[45, 200, 400])), LOST_FOR_GOOD));
         }
     }
@@ -91,6 +95,7 @@ impl Dice<'_> {
     fn partial_fault(&mut self, is_away: bool) -> &'static str {
         let fits = |fault: &&str| match *fault {
             "the volume fills" | "the database closes" | "the memory limit is lowered" | "the ingress dies" => true,
+            "the liveness probe is too short" | "the blob store loses its permissions" | "the JVM hangs" => true,
             "one target points back" => is_away,
             _ => !is_away,
         };

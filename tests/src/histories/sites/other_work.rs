@@ -87,6 +87,11 @@ impl Sites {
             _ if act == REMOVALS[0] && serves => site.nexus.remove_canary_repository(),
             _ if act == REMOVALS[1] && serves => site.nexus.remove_daemon_user(),
             _ if act == REMOVALS[2] && serves => site.nexus.remove_compaction_task(),
+            _ if act == REMOVALS[3] && serves => {
+                site.nexus.volume().write(|content| content.access.needs_login = true);
+                site.nexus.remove_canary_repository();
+                site.nexus.remove_daemon_user();
+            }
             _ => return false,
         }
         true

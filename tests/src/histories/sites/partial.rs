@@ -9,6 +9,10 @@
 //! | the same beside the old volume | a failover |
 //! | the memory limit is lowered | [`Sites::limit_memory`] |
 //! | the ingress dies, or an administrator sets the read-only mode | undoing that |
+//! | the liveness probe is too short | [`Sites::set_liveness_probe`] |
+//! | the volume is attached elsewhere, or the blob store loses its permissions | undoing that |
+//! | the JVM hangs | [`Sites::restart_nexus`] |
+//! | the node is lost | [`Sites::set_node_lost`] |
 //! | one target points back | [`Sites::switch_target_by_hand`] |
 //! | the witness ends | [`Sites::start_witness`] |
 
@@ -55,6 +59,16 @@ impl Sites {
                 self.install_empty_nexus().await;
             }
             "the memory limit is lowered" if is_idle => return self.limit_memory(routed, "200Mi"),
+            "the liveness probe is too short" if is_idle => return self.set_liveness_probe(routed, 1),
+            "the volume is attached elsewhere" if is_idle && is_at_gz => {
+                return self.set_attached_elsewhere(routed, true) && self.restart_nexus(routed);
+            }
+            "the blob store loses its permissions" if is_idle => return self.set_store_unwritable(routed, true),
+            "the JVM hangs" if is_idle => nexus.hang(),
+            // The second pair runs on the same node.
+            "the node is lost" if is_idle && is_at_gz && self.neighbour.is_none() => {
+                return self.set_node_lost(true).await;
+            }
             "the ingress dies" if is_idle => return nexus.set_ingress_down(true),
             "an administrator sets the read-only mode" if is_idle => return nexus.set_read_only_mode(),
             "one target points back" if routed == Side::B && self.second_target.is_some() => {
@@ -140,10 +154,52 @@ impl Sites {
 
     /// Changes the resource of Nexus. Returns whether there is one.
     pub fn limit_memory(&self, side: Side, limit: &str) -> bool {
+        self.set_in_container(side, "resources", json!({ "limits": { "memory": limit } }))
+    }
+
+    /// The same for the number of failures after which the kubelet ends Nexus.
+    pub fn set_liveness_probe(&self, side: Side, failures: u32) -> bool {
+        self.set_in_container(
+            side,
+            "livenessProbe",
+            json!({ "httpGet": { "path": "/", "port": 8081 }, "failureThreshold": failures }),
+        )
+    }
+
+    fn set_in_container(&self, side: Side, key: &str, value: Value) -> bool {
         self.edit(side, self.resource(side), |resource| {
             let place = if resource["kind"] == "Nexus" { "/spec" } else { "/spec/template/spec/containers/0" };
-            resource.pointer_mut(place).expect("it has a spec")["resources"] = json!({ "limits": { "memory": limit } });
+            resource.pointer_mut(place).expect("it has a spec")[key] = value;
         })
+    }
+
+    /// Returns whether that has changed.
+    pub fn set_attached_elsewhere(&self, side: Side, is_held: bool) -> bool {
+        self.world().site(side).kube.operator().set_attached_elsewhere(&self.world().plan.name, is_held)
+    }
+
+    /// Returns whether that has changed.
+    pub fn set_store_unwritable(&self, side: Side, is_unwritable: bool) -> bool {
+        let volume = self.world().site(side).nexus.volume();
+        volume.write(|content| std::mem::replace(&mut content.access.is_store_unwritable, is_unwritable))
+            != is_unwritable
+    }
+
+    /// The node of Nexus at gz loses its power, or comes back. Returns whether that has changed.
+    pub async fn set_node_lost(&self, is_lost: bool) -> bool {
+        let World { a, ceph, plan, .. } = self.world();
+        let (node, ready) = (a.kube.operator().node(), if is_lost { "Unknown" } else { "True" });
+        if a.kube.object("Node", "", &node).is_none_or(|found| found["status"]["conditions"][0]["status"] == ready) {
+            return false;
+        }
+        if is_lost {
+            a.kill_nexus(&plan.name, true).await;
+            ceph.cut_node_off(Side::A, &plan.image());
+        } else {
+            ceph.reconnect_node(Side::A, &plan.image());
+            a.release_nexus(&plan.name);
+        }
+        a.kube.set_status("Node", "", &node, &json!({ "conditions": [{ "type": "Ready", "status": ready }] })).is_ok()
     }
 
     /// Whether gz has started a Nexus without the users' data.

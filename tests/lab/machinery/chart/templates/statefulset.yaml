@@ -65,7 +65,9 @@ spec:
             {{- end }}
           {{- range list "startupProbe" "livenessProbe" "readinessProbe" }}
           {{- $probe := get $v.statefulset . }}
+          {{- if $probe.path }}
           {{ . }}: {{ set (omit $probe "path") "httpGet" (dict "path" $probe.path "port" $app.containerPort) | toJson }}
+          {{- end }}
           {{- end }}
           volumeMounts:
             - {{ $data }}

@@ -1,14 +1,15 @@
-//! Names the cause of an outage at a site that is up, and only on evidence (L7). No run starts because of it.
+//! Takes the readings of the serving Nexus, its pod, its volume and its log. `conclusions/` says what follows from them.
 //!
-//! Start reading at [`PairContext::outage_cause`].
+//! Start reading at [`PairContext::read_health`].
 
 use std::time::Duration;
 
 use super::context::PairContext;
 use super::watch::{SeenAccount, SeenHealth};
 use crate::model::{
-    AccountFault, Cause, Domain, HealthQuery, HealthReading, Identity, LoggedFault, PodFault, Problem, RECENT_MS,
-    Reading, Run, RunId, Site, Step, VOLUME_FULL_PERCENT, VOLUME_SHORT_PERCENT, Verdict, VolumeState, Writes,
+    AccountFault, Domain, ExaminedVolume, HealthQuery, HealthReading, Identity, LoggedError, LoggedFault, Problem,
+    RECENT_MS, Reading, Record, Run, RunId, Site, Step, VOLUME_FULL_PERCENT, VOLUME_SHORT_PERCENT, Verdict,
+    VolumeState, Volumes, Writes,
 };
 
 /// Readings come at least once a minute, and may wait for several timeouts.
@@ -32,13 +33,29 @@ impl PairContext<'_> {
         let alerted = self.durable.alert(Problem::Outage).map(|alert| alert.since_wall_ms);
         let since_wall_ms = failed.map(|since| since.wall_ms).chain(alerted).min();
         let is_doubted = self.service_readings().any(|reading| !reading.is_up())
-            || self.is_other_nexus()
+            || self.data_missing().holds()
             || self.refuses_writes_here()
             || self.health().is_some_and(|health| health.database_fails || health.unwritable_store.is_some())
             || self.has_left_its_volume() && !self.has_kept_its_data();
         let since_wall_ms = since_wall_ms.or(is_doubted.then_some(self.now.wall_ms));
         let failing_for = since_wall_ms.map(|since| Duration::from_millis(self.now.wall_ms.abs_diff(since)));
-        (site == Site::Local || self.watch.hold.is_none()).then_some(HealthQuery { site, failing_for })
+        let recovered_ms = self.watch.health.recovered_ms.filter(|_| failing_for.is_some());
+        let query = HealthQuery {
+            site,
+            failing_for,
+            last_outage_ended: recovered_ms.map(|at_ms| self.now.since(at_ms)),
+            tests_storage: self.needs_sync(),
+        };
+        (site == Site::Local || self.watch.hold.is_none()).then_some(query)
+    }
+
+    /// Remembers when Nexus has last recovered. What it has logged before belongs to an earlier outage.
+    pub(super) fn note_recovery(&mut self, started_ms: u64) {
+        let site = self.serving_site();
+        if self.failure_histories(site, |domain| domain == Domain::Service).all(|history| history.fault.is_none()) {
+            let seen = &mut self.watch.health;
+            (seen.recovered_ms, seen.first_error) = (Some(started_ms), None);
+        }
     }
 
     /// Applies a reading of `site` that began at `started_ms`.
@@ -47,21 +64,23 @@ impl PairContext<'_> {
             return;
         }
         // One request without an answer must not end the outage.
-        if self.is_other_nexus() && !self.service_readings().any(Reading::is_down) {
+        if self.data_missing().holds() && !self.service_readings().any(Reading::is_down) {
             reading.identity.get_or_insert(Identity::Other);
         }
         let is_read_only = reading.is_read_only && self.refuses_writes_here();
+        let (is_failing, was_unusable) = (self.outage().holds(), self.is_read_unusable());
         let seen = self.watch.health.of_site(site);
         seen.stays_unwritable = reading.unwritable_store.is_some()
             && seen.newest.as_ref().is_some_and(|(_, last)| last.unwritable_store.is_some());
         seen.stays_read_only = is_read_only && seen.newest.as_ref().is_some_and(|(_, last)| last.is_read_only);
         seen.has_database_failed =
             reading.database_fails && seen.newest.as_ref().is_some_and(|(_, last)| last.database_fails);
-        match reading.identity {
-            Some(Identity::Same) => seen.same_on = Some(self.durable.volumes.remote.clone()),
-            Some(Identity::Other) => seen.same_on = None,
-            Some(Identity::Hidden | Identity::Unknown) | None => {}
-        }
+        seen.synced_ms = reading.is_synced.then_some(started_ms).or(seen.synced_ms);
+        // Later errors push the first one out of the part of the log that is read. Each start of Nexus has its own first error.
+        let instance = |reading: &HealthReading| reading.pod.as_ref().map(|pod| pod.instance.clone());
+        let is_same_start = seen.newest.as_ref().is_some_and(|(_, last)| instance(last) == instance(&reading));
+        let kept = seen.first_error.take().filter(|_| is_same_start && is_failing);
+        seen.first_error = kept.or_else(|| reading.first_error.clone());
         if let Some(claim) = &reading.claim {
             if claim.has_less_than(VOLUME_FULL_PERCENT) {
                 seen.full_at_bytes = Some(claim.bytes);
@@ -77,6 +96,11 @@ impl PairContext<'_> {
             }
         }
         seen.newest = Some((started_ms, Box::new(reading)));
+        self.examine_volume(started_ms);
+        // No probe has seen such an outage, so none sees its end.
+        if was_unusable && !self.is_read_unusable() {
+            self.note_recovery(started_ms);
+        }
     }
 
     /// Applies a reading of the daemon's user, repository and task at `site`.
@@ -101,18 +125,13 @@ impl PairContext<'_> {
             .then_some(reading)
     }
 
-    /// Whether the readings show an outage, whatever the probes say: the settings may have none that needs the data.
-    pub fn is_read_unusable(&self) -> bool {
-        let seen = &self.watch.health;
-        self.is_other_nexus()
-            || self.health().is_some()
-                && (seen.has_database_failed
-                    || seen.stays_unwritable
-                    || seen.stays_read_only && self.refuses_writes_here())
+    /// The first error that Nexus has logged in this outage.
+    pub fn first_error(&self) -> Option<&LoggedError> {
+        self.health().and(self.watch.health.first_error.as_ref())
     }
 
     /// Whether users reach a read-only Nexus at this site, and no run is about to change that. Often no probe writes here.
-    fn refuses_writes_here(&self) -> bool {
+    pub(super) fn refuses_writes_here(&self) -> bool {
         let is_late = |run: &Run| {
             let began = run.entry(Step::HandOver).and_then(|entry| entry.began);
             began.map_or(run.follows_hand_over(), |at| {
@@ -126,71 +145,22 @@ impl PairContext<'_> {
                 .is_some_and(|sites| sites.local.nexus == Writes::Refused && sites.route.site() != Some(Site::Remote))
     }
 
-    /// Whether users reach a Nexus without their data. A new installation does not know the daemon's user.
-    fn is_other_nexus(&self) -> bool {
-        match self.health().and_then(|health| health.identity) {
-            Some(Identity::Other) => true,
-            Some(Identity::Hidden) => self.has_left_its_volume() && !self.has_kept_its_data(),
-            Some(Identity::Same | Identity::Unknown) | None => false,
+    /// Journals whether the data was found on a volume other than the mirrored one, so that a restart does not forget it.
+    fn examine_volume(&mut self, started_ms: u64) {
+        let volumes = &self.durable.volumes;
+        // An earlier reading may be of the Nexus that ran on the former volume.
+        let is_of_volume =
+            matches!(volumes.remote, VolumeState::Other { .. }) && started_ms >= self.watch.sites.volume_since_ms;
+        let has_data = match self.health().and_then(|health| health.identity) {
+            _ if !is_of_volume || self.serving_site() != Site::Remote => return,
+            Some(Identity::Same) => true,
+            _ if self.data_missing().holds() => false,
+            _ => return,
+        };
+        if volumes.examined.is_none_or(|examined| examined.has_data != has_data) {
+            let examined = Some(ExaminedVolume { has_data, wall_ms: self.now.wall_ms });
+            self.journal(Record::VolumesRead { pair: self.name(), volumes: Volumes { examined, ..volumes.clone() } });
         }
-    }
-
-    /// Whether Nexus at the active site does not use the mirrored image, or that image is deleted.
-    fn has_left_its_volume(&self) -> bool {
-        self.serving_site() == Site::Remote
-            && self.sites().is_some_and(|sites| match sites.remote.volume {
-                VolumeState::Other { .. } => true,
-                VolumeState::Unknown => self.is_copy_gone() && sites.remote.roles.is_empty(),
-                _ => false,
-            })
-    }
-
-    /// Whether Nexus at the active site uses another volume, and was found to have its data there.
-    pub fn has_kept_its_data(&self) -> bool {
-        let (seen, volume) = (&self.watch.health, &self.durable.volumes.remote);
-        matches!(volume, VolumeState::Other { .. })
-            && seen.site == Some(Site::Remote)
-            && seen.same_on.as_ref() == Some(volume)
-    }
-
-    /// Why Nexus fails, if it does.
-    pub fn outage_cause(&self) -> Option<Cause<'_>> {
-        // Whatever the pod shows then only follows from that.
-        if self.serving_site() == Site::Remote && (self.watch.hold.is_some() || self.has_lost_storage()) {
-            return None;
-        }
-        let health = self.health()?;
-        let pod = health.pod.as_ref().and_then(|pod| pod.fault.as_ref());
-        let was_full = health.logged == Some(LoggedFault::NoSpace);
-        let full = health.claim.as_ref().filter(|claim| match claim.free {
-            // Nexus removes what a failed upload has written. Without an error, 2 % of a large volume explain nothing.
-            Some(free) => free.percent() < if was_full { VOLUME_SHORT_PERCENT } else { 1 },
-            None => was_full && self.watch.health.full_at_bytes.is_none_or(|bytes| claim.bytes <= bytes),
-        });
-        Some(match (health.logged, pod) {
-            _ if health.works_only_inside => Cause::Ingress,
-            _ if self.is_other_nexus() => Cause::OtherNexus,
-            _ if let Some(claim) = full => Cause::VolumeFull(claim),
-            _ if health.is_read_only => Cause::ReadOnlyMode,
-            (None, Some(fault @ PodFault::Crashes { .. })) => Cause::Pod(fault),
-            (_, Some(fault)) if !matches!(fault, PodFault::Crashes { .. }) => Cause::Pod(fault),
-            (Some(LoggedFault::NoSpace), _) => Cause::VolumeWasFull,
-            (Some(LoggedFault::ReadOnlyFileSystem), _) => Cause::ReadOnlyFileSystem,
-            (Some(LoggedFault::DatabaseDamaged), _) => Cause::DatabaseDamaged,
-            (Some(LoggedFault::OutOfHeap), _) => Cause::OutOfHeap,
-            (Some(LoggedFault::DatabaseClosed), Some(crash)) => Cause::Pod(crash),
-            (Some(LoggedFault::DatabaseClosed), None) => Cause::DatabaseClosed,
-            (None, _) if let Some(directory) = &health.unwritable_store => Cause::UnwritableStore(directory),
-            (None, _) if health.lacks_pod && health.identity.is_none() => Cause::NoPod,
-            (None, _) if health.database_fails => Cause::DatabaseClosed,
-            (None, _) if self.watch.health.full_at_bytes.is_some() && health.identity.is_none() => {
-                match &health.claim {
-                    Some(claim) if claim.has_less_than(VOLUME_FULL_PERCENT) => Cause::VolumeFull(claim),
-                    _ => Cause::VolumeWasFull,
-                }
-            }
-            (None, _) => return None,
-        })
     }
 
     /// For an approval request: that the volume was short of space at about `data_wall_ms`.
@@ -212,8 +182,7 @@ impl PairContext<'_> {
 
     /// The last reading of each probe of the serving Nexus.
     fn service_readings(&self) -> impl Iterator<Item = Reading> {
-        let voters = self.watch.seen.voters(self.rules, self.serving_site());
-        voters.filter(|(probe, _)| probe.domain == Domain::Service).map(|(_, signal)| signal.last)
+        self.service_probes(self.serving_site()).map(|(_, signal)| signal.last)
     }
 
     /// [`Self::stayed_clone`] in an outage. Otherwise `reprotect` removes its claim, after it has copied the uploads.

@@ -1,0 +1,68 @@
+//! Names the cause of an outage at a site that is up, and only on evidence (L7). No run starts because of it.
+//!
+//! Start reading at [`PairContext::outage_cause`].
+
+use crate::detect::PairContext;
+use crate::model::{
+    Cause, ClaimSpace, HealthReading, LoggedFault, PodFault, Site, VOLUME_FULL_PERCENT, VOLUME_SHORT_PERCENT,
+};
+
+impl PairContext<'_> {
+    /// Why Nexus fails, if it does.
+    pub fn outage_cause(&self) -> Option<Cause<'_>> {
+        // Whatever the pod shows then only follows from that.
+        if self.serving_site() == Site::Remote && (self.watch.hold.is_some() || self.has_lost_storage()) {
+            return None;
+        }
+        let health = self.health()?;
+        // The log says why a container ends again and again. Any other fault of the pod keeps Nexus from running at all.
+        let (crash, obstacle) = match self.pod_fault() {
+            Some(fault) if fault.is_crash_loop() => (Some(fault), None),
+            other => (None, other),
+        };
+        Some(match health.logged {
+            _ if let Some(node @ PodFault::NodeLost { .. }) = obstacle => Cause::Pod(node),
+            _ if health.works_only_inside => Cause::Ingress,
+            _ if self.data_missing().holds() => Cause::OtherNexus,
+            _ if let Some(claim) = self.full_claim(health) => Cause::VolumeFull(claim),
+            _ if health.is_read_only => Cause::ReadOnlyMode,
+            _ if let Some(fault) = obstacle => Cause::Pod(fault),
+            Some(LoggedFault::NoSpace) => Cause::VolumeWasFull,
+            Some(LoggedFault::ReadOnlyFileSystem) => Cause::ReadOnlyFileSystem,
+            Some(LoggedFault::DatabaseDamaged) => Cause::DatabaseDamaged,
+            Some(LoggedFault::OutOfHeap) => Cause::OutOfHeap,
+            Some(LoggedFault::DatabaseClosed) | None if let Some(crash) = crash => Cause::Pod(crash),
+            Some(LoggedFault::DatabaseClosed) => Cause::DatabaseClosed,
+            None => return self.cause_without_log(health),
+        })
+    }
+
+    /// What Kubernetes shows to be wrong with the pod of the serving Nexus.
+    pub(super) fn pod_fault(&self) -> Option<&PodFault> {
+        self.health()?.pod.as_ref()?.fault.as_ref()
+    }
+
+    fn full_claim<'h>(&self, health: &'h HealthReading) -> Option<&'h ClaimSpace> {
+        let was_full = health.logged == Some(LoggedFault::NoSpace);
+        health.claim.as_ref().filter(|claim| match claim.free {
+            // Nexus removes what a failed upload has written. Without an error, 2 % of a large volume explain nothing.
+            Some(free) => free.percent() < if was_full { VOLUME_SHORT_PERCENT } else { 1 },
+            None => was_full && self.watch.health.full_at_bytes.is_none_or(|bytes| claim.bytes <= bytes),
+        })
+    }
+
+    /// The cause where neither the pod nor the log shows a fault.
+    fn cause_without_log<'h>(&self, health: &'h HealthReading) -> Option<Cause<'h>> {
+        let is_silent = health.identity.is_none();
+        let was_full = self.watch.health.full_at_bytes.is_some() && is_silent;
+        Some(match &health.claim {
+            _ if let Some(directory) = &health.unwritable_store => Cause::UnwritableStore(directory),
+            _ if health.lacks_pod && is_silent => Cause::NoPod,
+            _ if health.database_fails && !self.database_fails().is_unknown() => Cause::DatabaseClosed,
+            Some(claim) if was_full && claim.has_less_than(VOLUME_FULL_PERCENT) => Cause::VolumeFull(claim),
+            _ if was_full => Cause::VolumeWasFull,
+            _ if health.hangs_inside => Cause::Hangs,
+            _ => return None,
+        })
+    }
+}
