@@ -36,9 +36,6 @@ const SYNC_WITHIN: Duration = Duration::from_secs(120);
 /// How long a switchover waits for a mirror that makes no progress. Uploads are refused meanwhile.
 const STALL_LIMIT: Duration = Duration::from_secs(120);
 
-/// The first sync may take long, and writes during it reach the disk in any order. The second sync leaves few of those.
-const SYNC: &str = r#"for _ in 1 2; do sync -f "$1" 2>/dev/null || sync; done"#;
-
 /// Whether and how a recovery point was taken.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Taken {
@@ -289,7 +286,7 @@ fn shell<'p>(pods: &'p PvcPods, site: &str) -> Result<Shell<'p>, StepError> {
 
 async fn sync_in(shell: &Shell<'_>, site: &str, client: &kube::Client) -> Result<(), StepError> {
     let what = format!("failed to sync the disk of pod {} at {site}", shell.pod.name_any());
-    match timeout(SYNC_WITHIN, shell.run(client, SYNC, &[])).await {
+    match timeout(SYNC_WITHIN, shell.sync(client)).await {
         Ok(Ok(_)) => Ok(()),
         Ok(Err(why)) => Err(StepError::transient(format!("{what}: {why}"))),
         Err(_late) => Err(StepError::transient(format!("{what} within {SYNC_WITHIN:?}"))),

@@ -75,6 +75,16 @@ pub async fn health(ctx: &ReadContext, query: HealthQuery) -> HealthReading {
     HealthReading { fence_obstacle, unwritable_store: unwritable.ok().flatten(), ..reading }
 }
 
+/// Syncs the volume in the pod of Nexus at the other site. Returns whether that has worked. It does not end while the storage hangs.
+pub async fn sync_volume(ctx: &ReadContext) -> bool {
+    let synced = async {
+        let client = ctx.primary().ok()?;
+        let pods = timeout(WITHIN, ctx.bundle().ok()?.read_pods(client)).await.ok()?.ok()?;
+        pods.shell()?.sync(client).await.ok()
+    };
+    synced.await.is_some()
+}
+
 /// How much of the volume at `site` the canaries take. It reads a few hundred files, or more on a very large volume.
 pub async fn canary_space(ctx: &ReadContext, site: understudy_core::Site) -> Option<CanarySpace> {
     let site = ctx.at(site);

@@ -10,6 +10,9 @@ use tokio::io::AsyncReadExt;
 use crate::k8s::call::shortened;
 use crate::k8s::pods;
 
+/// The first sync may take long, and writes during it reach the disk in any order. The second sync leaves few of those.
+const SYNC: &str = r#"for _ in 1 2; do sync -f "$1" 2>/dev/null || sync; done"#;
+
 /// A container of Nexus, and its data directory, which a script gets as `$1`.
 pub(crate) struct Shell<'p> {
     pub(crate) pod: &'p Pod,
@@ -23,6 +26,11 @@ impl<'p> Shell<'p> {
         let found = claims.iter().filter_map(|claim| pods::container_of(pod, claim));
         let (container, path) = found.min_by_key(|(container, path)| pods::rank(container, path))?;
         Some(Self { pod, container, path })
+    }
+
+    /// Writes what the node has cached of the volume to the storage. It does not end while the storage hangs.
+    pub(crate) async fn sync(&self, client: &kube::Client) -> Result<(), String> {
+        self.run(client, SYNC, &[]).await.map(drop)
     }
 
     /// Runs `script`, which must succeed and gets `arguments` from `$2` on, and returns its output.

@@ -42,7 +42,8 @@ pub(crate) fn first(log: &str, secrets: &[String]) -> Option<LoggedError> {
     let entries = entries(log);
     let mut errors = entries.iter().filter_map(|entry| Some((entry, entry.error()?)));
     let (entry, text) = errors.clone().find(|(entry, _)| entry.is_error()).or_else(|| errors.next())?;
-    Some(LoggedError { text: without_secrets(&text, &longest_first(secrets)), wall_ms: entry.wall_ms() })
+    let is_warning = entry.head.is_some() && !entry.is_error();
+    Some(LoggedError { text: without_secrets(&text, &longest_first(secrets)), wall_ms: entry.wall_ms(), is_warning })
 }
 
 /// The last different ones, oldest first.
@@ -187,7 +188,8 @@ mod tests {
                       Caused by: java.nio.file.AccessDeniedException: /db\n";
         let log = [warning.clone(), line("ERROR", "Failed transition"), thrown.into(), line("ERROR", "Shutting down")];
         let wall_ms = Some("2026-01-01T10:00:00.250Z".parse::<jiff::Timestamp>().unwrap().as_millisecond());
-        let error = |text: &str, wall_ms| Some(LoggedError { text: text.into(), wall_ms });
+        let error =
+            |text: &str, wall_ms| Some(LoggedError { text: text.into(), wall_ms, is_warning: text.contains("pipe") });
 
         assert_eq!(first(&log.concat(), &[]), error("java.nio.file.AccessDeniedException: /db", wall_ms));
         assert_eq!(first(&warning, &[]), error("java.io.IOException: Broken pipe", wall_ms));

@@ -18,7 +18,7 @@ use super::{App, errors, log};
 use crate::k8s::pod_shell::Shell;
 use crate::k8s::{events, pod_fault, pods, space};
 use crate::manifests::bundle::Bundle;
-use crate::{ReadContext, Site, recovery_point};
+use crate::{ReadContext, Site};
 
 /// For each part. On a bad disk, Nexus and programs in its pod hang.
 const WITHIN: Duration = Duration::from_secs(5);
@@ -40,22 +40,15 @@ struct InCluster {
 /// Reads what the core has asked for.
 pub(crate) async fn read(ctx: &ReadContext, query: HealthQuery) -> HealthReading {
     let site = if query.site == understudy_core::Site::Local { ctx.local() } else { ctx.remote() };
-    let (identity, writes, in_cluster, synced) = tokio::join!(
+    let (identity, writes, in_cluster) = tokio::join!(
         async { site.app().await.ok()?.identity().await },
         async { if query.failing_for.is_some() { site.writes().await } else { Writes::Accepted } },
         of_workload(&site, query),
-        in_time(async { if query.tests_storage { sync(&site).await } else { None } }),
     );
     let database_fails =
         matches!(identity, Some(Err(NexusError::Status { status: StatusCode::INTERNAL_SERVER_ERROR, .. })));
     let (identity, InCluster { reading, has_log }) = (identity.and_then(Result::ok), in_cluster.unwrap_or_default());
-    let mut reading = HealthReading {
-        identity,
-        database_fails,
-        is_read_only: writes == Writes::Refused,
-        is_synced: synced.is_some(),
-        ..reading
-    };
+    let mut reading = HealthReading { identity, database_fails, is_read_only: writes == Writes::Refused, ..reading };
     let has_pod = reading.pod.as_ref().is_some_and(|pod| pod.fault.is_none());
     if has_pod && (writes == Writes::NoAnswer || identity == Some(Identity::Other)) {
         let inside = timeout(WITHIN, works_inside(&site, identity)).await;
@@ -63,10 +56,6 @@ pub(crate) async fn read(ctx: &ReadContext, query: HealthQuery) -> HealthReading
         reading.hangs_inside = inside.is_err() && has_log && identity.is_none();
     }
     reading
-}
-
-async fn sync(site: &Site<'_>) -> Option<()> {
-    recovery_point::sync_pod(&site.ctx.bundle().ok()?, site.name(), site.kube().ok()?).await.ok()
 }
 
 impl App<'_> {

@@ -186,10 +186,13 @@ fn damage(line: &str) -> Option<String> {
         || is_cut_short
         || SQL_DAMAGE.iter().any(|code| line.contains(code))
         || line.contains("Missing lob entry");
-    // Elsewhere a user may have written those words, for example in the name of a file.
-    let thrown = line.find("Exception: ").filter(|_| is_damage)?;
-    let at =
-        line.find("File corrupted").or_else(|| line.find("MVStoreException: ")).unwrap_or(thrown + "Exception: ".len());
+    // The message starts with the name of the failure. A line without one may only quote a code.
+    let thrown = || Some(line.find("Exception: ")? + "Exception: ".len());
+    let at = line
+        .find("File corrupted")
+        .or_else(|| line.find("MVStoreException: "))
+        .or_else(thrown)
+        .filter(|_| is_damage)?;
     Some(format!("the database is damaged ({}): {REMEDY}", shortened(&line[at..])))
 }
 

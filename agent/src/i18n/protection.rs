@@ -266,7 +266,7 @@ impl Language {
 
     /// The errors of Nexus that explain an outage, with their heading: the first one, or else the last ones.
     pub(crate) fn logged_errors(self, protection: &Protection, now_ms: i64) -> Option<(String, &[String])> {
-        let Some(LoggedError { text, wall_ms }) = &protection.first_error else {
+        let Some(LoggedError { text, wall_ms, .. }) = &protection.first_error else {
             return (!protection.errors.is_empty()).then(|| (self.last_errors().into(), &protection.errors[..]));
         };
         let heading =

@@ -7,6 +7,7 @@ pub mod health;
 mod programs;
 pub mod sample;
 pub mod sites;
+mod storage_test;
 pub mod trials;
 
 use std::time::Duration;

@@ -130,11 +130,16 @@ pub(super) fn deleted(situation: &Situation<'_>) -> Advice {
             format!("Wait: Nexus at {there} starts on another volume. The daemon then checks whether it has its data");
         return Advice::wait(Until::NexusStarts, text).named("restarting");
     }
-    let start = || {
-        format!(
+    let answers = situation.health.reading.is_some_and(|reading| reading.identity.is_some());
+    let start = || match answers {
+        true => format!(
+            "Check whether Nexus at {there} has the users' artifacts. If so, give the daemon its user there with `understudy init --renew`. \
+             Nexus runs on a new volume, and the daemon cannot tell whether the data was moved there"
+        ),
+        false => format!(
             "Start or repair Nexus at {there}. Its PVC is bound to a new volume, and the data may have been moved there: the daemon \
              checks that once Nexus answers"
-        )
+        ),
     };
     let Some(held) = &situation.data.held_point else {
         if is_unread {

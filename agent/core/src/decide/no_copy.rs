@@ -41,8 +41,8 @@ impl PairContext<'_> {
                 )
             }
             () if self.volume_deleted().is_refuted_by(Fact::PvcOnUnreadVolume) => format!(
-                "repeat the command once Nexus at {there} has answered for a minute: the daemon has not seen the known artifacts on its \
-                 new volume yet"
+                "check that Nexus at {there} has the users' data: the daemon has not seen the known artifacts on its new volume. It needs its \
+                 login there for that, and up to a minute"
             ),
             () => return Ok(()),
         };

@@ -60,8 +60,7 @@ impl PairContext<'_> {
             [Domain::Storage] => format!("Ceph at {site} does not answer"),
             _ => format!("The service at {site} is down{why}"),
         };
-        let first_failure = self.probes_of_users().filter_map(|one| one.since).min_by_key(|since| since.boot_ms);
-        let first_failure = first_failure.or(self.watch.hold.map(|hold| hold.since)).unwrap_or(self.now);
+        let first_failure = self.first_failure().or(self.watch.hold.map(|hold| hold.since)).unwrap_or(self.now);
         let alerted = self.durable.alert(Problem::Outage).map(|alert| alert.since_wall_ms);
         OutageFacts { site, since_wall_ms: alerted.unwrap_or(first_failure.wall_ms), down, cause }
     }

@@ -8,12 +8,16 @@ use std::time::Duration;
 use super::route::SETTLED;
 use crate::detect::{PairContext, due};
 use crate::model::{
-    BY_OUTAGE, CloneUsage, Ending, PageKind, Phase, Record, Role, Routed, Run, Site, SitesReading, Step,
+    Alert, BY_OUTAGE, CloneUsage, Ending, PageKind, Phase, Problem, Record, Role, Routed, Run, Site, SitesReading,
+    Step, VolumeState,
 };
 use crate::run::RunState;
 
 /// In this time a watch can expire, be renewed, and end with its pod. Readings come every 20 s.
 const CLIENTS_MISSED_AFTER: Duration = Duration::from_secs(60);
+
+/// A reading of the sites takes no longer.
+const READ_WITHIN_MS: i64 = 15_000;
 
 impl PairContext<'_> {
     /// Applies a reading that began at `started_ms`.
@@ -48,7 +52,12 @@ impl PairContext<'_> {
 
     /// Journals the volumes if they have changed.
     pub(super) fn record_volumes(&mut self, sites: &SitesReading) {
-        let volumes = self.durable.volumes.updated(sites);
+        let mut volumes = self.durable.volumes.updated(sites);
+        if sites.remote.volume == VolumeState::Mirrored {
+            // A newer alert may be about the Nexus on a volume that this reading has not seen yet.
+            let is_older = |alert: &Alert| self.now.wall_ms.saturating_sub(alert.since_wall_ms) > READ_WITHIN_MS;
+            volumes.refused_login = self.durable.alert(Problem::RefusedLogin).is_some_and(is_older);
+        }
         if volumes.remote != self.durable.volumes.remote {
             self.watch.sites.volume_since_ms = self.now.boot_ms;
         }

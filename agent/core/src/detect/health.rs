@@ -7,9 +7,9 @@ use std::time::Duration;
 use super::context::PairContext;
 use super::watch::{SeenAccount, SeenHealth};
 use crate::model::{
-    AccountFault, Domain, ExaminedVolume, HealthQuery, HealthReading, Identity, LoggedError, LoggedFault, Problem,
-    RECENT_MS, Reading, Record, Run, RunId, Site, Step, VOLUME_FULL_PERCENT, VOLUME_SHORT_PERCENT, Verdict,
-    VolumeState, Volumes, Writes,
+    AccountFault, Domain, ExaminedVolume, HealthQuery, HealthReading, Identity, LoggedError, LoggedFault, Observation,
+    Problem, RECENT_MS, Reading, Record, Run, RunId, Site, Step, VOLUME_FULL_PERCENT, VOLUME_SHORT_PERCENT, Verdict,
+    VolumeState, VolumeSync, Volumes, Writes,
 };
 
 /// Readings come at least once a minute, and may wait for several timeouts.
@@ -49,6 +49,18 @@ impl PairContext<'_> {
         (site == Site::Local || self.watch.hold.is_none()).then_some(query)
     }
 
+    /// Remembers the signs that the storage hangs, before a reading of probe `n` changes its signal. A restart of Nexus would hide them.
+    pub(super) fn note_timeouts(&mut self, n: usize, seen: &Observation) {
+        let probe = &self.rules.probes[n];
+        if probe.site != Site::Remote || probe.domain != Domain::Service {
+            return;
+        }
+        let hung_ms = self.uploads_hang_alone_since();
+        let health = &mut self.watch.health;
+        health.hung_ms = health.hung_ms.max(hung_ms);
+        health.timed_out_ms = health.timed_out_ms.max(seen.reading.is_timeout().then_some(seen.started_ms));
+    }
+
     /// Remembers when Nexus has last recovered. What it has logged before belongs to an earlier outage.
     pub(super) fn note_recovery(&mut self, started_ms: u64) {
         let site = self.serving_site();
@@ -75,11 +87,17 @@ impl PairContext<'_> {
         seen.stays_read_only = is_read_only && seen.newest.as_ref().is_some_and(|(_, last)| last.is_read_only);
         seen.has_database_failed =
             reading.database_fails && seen.newest.as_ref().is_some_and(|(_, last)| last.database_fails);
-        seen.synced_ms = reading.is_synced.then_some(started_ms).or(seen.synced_ms);
+        match reading.sync {
+            Some(VolumeSync::Ended) => seen.synced_ms = Some(started_ms),
+            Some(VolumeSync::Hangs) => seen.hung_ms = Some(started_ms),
+            None => {}
+        }
         // Later errors push the first one out of the part of the log that is read. Each start of Nexus has its own first error.
         let instance = |reading: &HealthReading| reading.pod.as_ref().map(|pod| pod.instance.clone());
         let is_same_start = seen.newest.as_ref().is_some_and(|(_, last)| instance(last) == instance(&reading));
-        let kept = seen.first_error.take().filter(|_| is_same_start && is_failing);
+        let is_worse =
+            |old: &LoggedError| old.is_warning && reading.first_error.as_ref().is_some_and(|new| !new.is_warning);
+        let kept = seen.first_error.take().filter(|old| is_same_start && is_failing && !is_worse(old));
         seen.first_error = kept.or_else(|| reading.first_error.clone());
         if let Some(claim) = &reading.claim {
             if claim.has_less_than(VOLUME_FULL_PERCENT) {

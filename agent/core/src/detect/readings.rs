@@ -24,6 +24,7 @@ impl PairContext<'_> {
             self.record_sign_of_life(seen.started_ms, serves, || format!("probe {}", rules.name));
         }
         self.count_for_users(probe, &seen);
+        self.note_timeouts(probe, &seen);
         let change = self.watch.seen.signals[probe].take(rules.fall, rules.rise, seen, self.now);
         if let Some((from, to)) = change {
             self.record_signal(probe, from, to);

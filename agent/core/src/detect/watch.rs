@@ -179,6 +179,12 @@ pub(crate) struct SeenHealth {
     /// When the last reading began whose `sync` in the pod has ended, in milliseconds of `Now::boot_ms`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub synced_ms: Option<u64>,
+    /// When the storage was last seen to hang for Nexus, in milliseconds of `Now::boot_ms`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hung_ms: Option<u64>,
+    /// When the last reading of Nexus began that has timed out, in milliseconds of `Now::boot_ms`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub timed_out_ms: Option<u64>,
     /// When the probes of Nexus have last recovered from a failure, in milliseconds of `Now::boot_ms`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recovered_ms: Option<u64>,

@@ -18,7 +18,7 @@ pub struct HealthQuery {
     pub failing_for: Option<Duration>,
     /// How long ago Nexus has recovered from an earlier failure. What it has logged until then does not count.
     pub last_outage_ended: Option<Duration>,
-    /// Whether to sync the volume in the pod. Ceph does not answer the daemon, and no probe shows whether it works for Nexus.
+    /// Whether to sync the volume in the pod. Ceph does not answer the daemon, and no upload shows that it works for Nexus.
     pub tests_storage: bool,
 }
 
@@ -41,9 +41,9 @@ pub struct HealthReading {
     /// Whether the pod runs, and Nexus does not answer inside it either.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub hangs_inside: bool,
-    /// Whether a `sync` in the pod has ended, which it does only once the storage has the writes.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub is_synced: bool,
+    /// What a `sync` in the pod has shown, if one was asked for.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sync: Option<VolumeSync>,
     /// The directory of a blob store that takes users' uploads, if Nexus cannot write to it. Canaries do not show that, because they
     /// have a blob store of their own.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -61,6 +61,16 @@ pub struct HealthReading {
     pub fence_obstacle: Option<String>,
 }
 
+/// A `sync` in the pod of Nexus ends only once the storage has the writes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum VolumeSync {
+    /// It has just ended.
+    Ended,
+    /// It has not ended for a long time.
+    Hangs,
+}
+
 /// An error in the log of Nexus.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct LoggedError {
@@ -69,6 +79,9 @@ pub struct LoggedError {
     /// Its time, in milliseconds since the Unix epoch; none if the log has no time for it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub wall_ms: Option<i64>,
+    /// Whether it is an exception below the level ERROR. The first real error replaces it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_warning: bool,
 }
 
 /// Whether a Nexus holds what production was last seen to hold.

@@ -83,7 +83,7 @@ fn by_probes(pair: &PairContext<'_>) -> Presence {
             }
             Verdict::Up | Verdict::Suspect | Verdict::Blind => false,
         };
-    let since = probes.clone().filter_map(|one| one.since).min_by_key(|since| since.boot_ms).unwrap_or(pair.now);
+    let since = pair.first_failure().unwrap_or(pair.now);
     let is_failing = probes.clone().any(|one| one.failing);
     // A cancelled move has restarted the service, and its probes are about to recover.
     let is_back = last_run.is_some_and(|run| run.has_ended() && run.plan().planned)

@@ -87,7 +87,8 @@ fn a_route_that_gives_no_answer_lets_no_site_be_overwritten_and_no_writable_clon
 
 #[test]
 fn a_nexus_that_runs_without_its_claim_is_not_forgotten_while_it_is_silent() {
-    let known = Volumes { local: VolumeState::Absent, remote: VolumeState::Other { image: None }, examined: None };
+    let known =
+        Volumes { local: VolumeState::Absent, remote: VolumeState::Other { image: None }, ..Volumes::default() };
     let after =
         |nexus| known.updated(&SitesReading { remote: site(VolumeState::Mirrored, nexus), ..SitesReading::default() });
 

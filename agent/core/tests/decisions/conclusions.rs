@@ -53,14 +53,32 @@ fn ceph_is_down_if_uploads_hang_too() {
 
 #[test]
 fn without_a_probe_that_uploads_a_sync_in_the_pod_decides() {
-    for (is_synced, is_down) in [(true, false), (false, true)] {
+    // Without the right to run it, nothing speaks against the probe.
+    for (sync, is_down) in [(Some(VolumeSync::Ended), false), (Some(VolumeSync::Hangs), true), (None, true)] {
         let mut world = World::healthy(policy());
         world.sees.ceph = SILENT;
 
-        show(&mut world, &HealthReading { is_synced, ..HealthReading::default() }, 30);
+        show(&mut world, &HealthReading { sync, ..HealthReading::default() }, 90);
 
         assert_eq!((holds(&world, Statement::CephDown), outage_alerts(&world) > 0), (Some(is_down), is_down));
     }
+}
+
+#[test]
+fn after_a_cut_link_only_storage_that_hangs_shows_that_ceph_is_down() {
+    let mut world = with_uploads();
+    world.sees.ceph = SILENT;
+    show(&mut world, &HealthReading::default(), 300);
+    let failed_ms = world.now.wall_ms;
+    world.sees.web = DOWN;
+    world.restart();
+    show(&mut world, &HealthReading::default(), 300);
+    assert_eq!(holds(&world, Statement::CephDown), Some(false));
+
+    show(&mut world, &HealthReading { sync: Some(VolumeSync::Hangs), ..HealthReading::default() }, 5);
+
+    assert_eq!(holds(&world, Statement::CephDown), Some(true));
+    assert!(world.durable().alert(Problem::Outage).unwrap().since_wall_ms >= failed_ms);
 }
 
 #[test]
@@ -92,7 +110,7 @@ fn errors_of_the_database_are_no_outage_while_uploads_are_stored() {
 #[test]
 fn the_first_error_stays_until_its_outage_has_ended() {
     let logged = |text: &str| HealthReading {
-        first_error: Some(LoggedError { text: text.into(), wall_ms: Some(1) }),
+        first_error: Some(LoggedError { text: text.into(), wall_ms: Some(1), is_warning: false }),
         ..HealthReading::default()
     };
     let shown = |world: &World| world.view().protection.first_error.map(|error| error.text);
@@ -113,7 +131,7 @@ fn the_first_error_stays_until_its_outage_has_ended() {
 #[test]
 fn an_outage_that_no_probe_has_seen_leaves_no_error_to_the_next_one() {
     let mut world = World::healthy(policy());
-    let first_error = Some(LoggedError { text: "denied".into(), wall_ms: None });
+    let first_error = Some(LoggedError { text: "denied".into(), wall_ms: None, is_warning: true });
     show(
         &mut world,
         &HealthReading { unwritable_store: Some("blobs".into()), first_error, ..HealthReading::default() },

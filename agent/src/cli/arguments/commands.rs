@@ -197,6 +197,8 @@ pub enum Change {
     ///
     /// What only this site has is uploaded to the other one. Then Nexus here is deleted, its image is set aside, and this site gets a copy
     /// of what the other one uses. Run it with the daemon at the site that is to stand by.
+    ///
+    /// It also mirrors a new volume of the active Nexus. That Nexus keeps running.
     #[command(
         after_help = "Example:\n  understudy reprotect nexus-ddrs --set-aside myblock/csi-vol-459e6f28-a158-4ae9-b5da-163448c35119 --wait"
     )]

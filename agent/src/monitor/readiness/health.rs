@@ -7,10 +7,11 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 use understudy_actions::{data_version, sites};
 use understudy_clients::nexus::logins;
-use understudy_core::{CanarySpace, ClaimSpace, Event, HealthQuery, Identity, PairId, Site, VOLUME_SHORT_PERCENT};
+use understudy_core::{CanarySpace, ClaimSpace, Event, Identity, PairId, Site, VOLUME_SHORT_PERCENT};
 use understudy_probes::clock;
 
 use super::account;
+use super::storage_test::StorageTest;
 use crate::resources::inbox::Inbox;
 use crate::resources::pair::PairResources;
 
@@ -23,12 +24,6 @@ const SELDOM: Duration = Duration::from_secs(60);
 /// Between two measurements of the canaries' files, while the volume is short of room.
 const MEASURE_EVERY: Duration = Duration::from_secs(600);
 
-/// Between two tests of the storage by a `sync` in the pod. The core trusts one for longer than that.
-const SYNC_EVERY: Duration = Duration::from_secs(30);
-
-/// The longest pause after a `sync` that has not ended. Each leaves a process in the pod for as long as the storage hangs.
-const LONGEST_SYNC_PAUSE: Duration = Duration::from_secs(300);
-
 /// Reports by [`Event::HealthRead`]. Notifies `changed` when Nexus runs from another image.
 pub async fn watch(pair: PairId, resources: PairResources, hold_down: Duration, inbox: Inbox, changed: Arc<Notify>) {
     if resources.pair.nexus.is_none() || !resources.pair.purpose().is_failover() {
@@ -37,20 +32,16 @@ pub async fn watch(pair: PairId, resources: PairResources, hold_down: Duration, 
     let (mut last, mut due, mut instance) = (None, Instant::now(), None);
     let (mut followed, mut last_image) = (None, None);
     let mut canary_space: Option<(Instant, Site, Option<CanarySpace>)> = None;
-    let (mut sync_due, mut sync_pause) = (Instant::now(), SYNC_EVERY);
+    let mut storage_test = StorageTest::default();
     loop {
         let query = inbox.health_query(pair).await;
+        let sync = Box::pin(storage_test.advance(query.is_some_and(|query| query.tests_storage), &resources)).await;
         // The query changes for as long as an outage lasts. It does not while a probe is only inconclusive.
-        let is_sync_due = query.is_some_and(|query| query.tests_storage) && Instant::now() >= sync_due;
-        if let Some(query) = query.filter(|_| query != last || is_sync_due || Instant::now() >= due) {
-            let query = HealthQuery { tests_storage: is_sync_due, ..query };
+        if let Some(query) = query.filter(|_| query != last || sync.is_some() || Instant::now() >= due) {
             let ctx = resources.with_exports().await.context();
             let started_ms = clock::now().boot_ms;
             let mut reading = Box::new(Box::pin(sites::health(&ctx, query)).await);
-            if is_sync_due {
-                sync_pause = if reading.is_synced { SYNC_EVERY } else { (2 * sync_pause).min(LONGEST_SYNC_PAUSE) };
-                sync_due = Instant::now() + sync_pause;
-            }
+            reading.sync = sync;
             if reading.claim.as_ref().is_some_and(|claim| claim.has_less_than(VOLUME_SHORT_PERCENT)) {
                 let is_due =
                     canary_space.is_none_or(|(at, site, _)| site != query.site || Instant::now() >= at + MEASURE_EVERY);

@@ -30,7 +30,8 @@ pub(super) fn of_seed(pair: &History, seed: u64) -> Option<History> {
     }
     let is_moved = rng.chance(35);
     if is_moved {
-        history.lines.push((When::Protected, rng.pick(&MOVES)));
+        let when = if rng.chance(70) { When::Protected } else { When::AfterSeconds(90) };
+        history.lines.push((when, rng.pick(&MOVES)));
         for _ in 0..rng.below(3) {
             history.lines.push((When::AfterSeconds(rng.pick(&[20, 45, 90])), rng.pick(&ORDINARY[..3])));
         }

@@ -7,7 +7,7 @@ use understudy_model::sim::rng::Rng;
 
 use super::{
     HOURLY, History, LIFE, LONG_INSPECTION, LOST_FOR_GOOD, NEED_FILES, PARTIAL_FAULTS, PIN_NOW, REMEDIES, SET_POLICY,
-    TIME_PASSES, UNSEEN_CHANGES, When,
+    STORAGE_LINK, TIME_PASSES, UNSEEN_CHANGES, When,
 };
 
 /// More words of the first line, with their odds.
@@ -35,6 +35,12 @@ pub(super) fn vary(history: &mut History, seed: u64, is_away: bool) {
         if (is_first || !is_away) && !dice.history.has("promote") && Rng::new(seed, 4).chance(40) {
             let before_fault = dice.history.lines.len() - 1;
             dice.history.lines.insert(before_fault, (When::AfterSeconds(45), LONG_INSPECTION));
+        }
+        if (is_first || !is_away) && Rng::new(seed, 5).chance(20) {
+            let before_fault = dice.history.lines.len() - 1;
+            dice.history.lines.insert(before_fault, (When::AfterSeconds(20), STORAGE_LINK.0));
+            dice.history.lines[before_fault + 1].0 = When::AfterSeconds(90);
+            dice.history.lines.push((When::AfterSeconds(120), STORAGE_LINK.1));
         }
         // Sites often fail in stages.
         if ["Ceph hangs", "the node hangs"].contains(&fault) && dice.rng.chance(35) {

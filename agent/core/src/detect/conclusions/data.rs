@@ -15,7 +15,12 @@ impl PairContext<'_> {
         };
         let supports = Vec::from_iter(fact.map(|fact| self.health_sign(fact)));
         Conclusion::new(Statement::DataMissing, supports, || {
-            Vec::from_iter(self.sign_of_moved_data().filter(|_| identity == Some(Identity::Hidden)))
+            let refused = self.durable.volumes.refused_login.then(|| self.sites_sign(Fact::LoginRefusedBefore));
+            self.sign_of_moved_data()
+                .into_iter()
+                .chain(refused)
+                .filter(|_| identity == Some(Identity::Hidden))
+                .collect()
         })
     }
 
@@ -78,7 +83,7 @@ impl PairContext<'_> {
     fn signs_of_empty_nexus(&self) -> Vec<Sign<'_>> {
         let now = if self.serving_site() == Site::Remote { self.data_missing().into_support() } else { Vec::new() };
         let before = self.durable.volumes.examined.filter(|examined| !examined.has_data && now.is_empty());
-        before.map_or(now, |ExaminedVolume { wall_ms, .. }| vec![self.stored_sign(Fact::ArtifactsMissing, wall_ms)])
+        before.map_or(now, |ExaminedVolume { wall_ms, .. }| vec![self.stored_sign(Fact::FoundWithoutData, wall_ms)])
     }
 
     fn sign_of_moved_data(&self) -> Option<Sign<'_>> {

@@ -1,14 +1,17 @@
 //! What is wrong with the storage of the other site: Ceph is down, only the link to it is, or the node of Nexus has lost it.
 //!
-//! Our probe of Ceph crosses the link between the sites, and Nexus does not. Start reading at [`PairContext::ceph_down`].
+//! Our probe of Ceph crosses the link between the sites, and Nexus does not. Once a write has gone through Ceph beside a silent probe, that
+//! probe says nothing about Ceph any more: only a newer sign that the storage hangs does. Start reading at [`PairContext::ceph_down`].
 
 use std::time::Duration;
 
 use crate::detect::{PairContext, Signal};
-use crate::model::{Conclusion, Domain, Fact, PodFault, ProbePolicy, Reading, Reason, Sign, Site, Statement, millis};
+use crate::model::{
+    Conclusion, Domain, Fact, PodFault, ProbePolicy, Problem, Reading, Reason, Sign, Site, Statement, millis,
+};
 
-/// How long a `sync` in the pod counts. It is repeated each minute while it is needed.
-const SYNC_VALID: Duration = Duration::from_secs(100);
+/// In this time after Ceph has fallen silent, a `sync` in the pod has ended or is known to hang.
+const TESTED_WITHIN: Duration = Duration::from_secs(60);
 
 impl PairContext<'_> {
     /// Ceph at the other site does not answer, and nothing shows that it still works for Nexus.
@@ -50,7 +53,19 @@ impl PairContext<'_> {
 
     /// Whether Nexus at the other site fails because it has lost its storage.
     pub fn has_lost_storage(&self) -> bool {
-        self.cannot_see_release() && (self.ceph_down().holds() || self.node_lost_ceph().holds())
+        let is_ceph_the_cause = self.ceph_down().holds() && !self.has_nexus_failed_first();
+        self.cannot_see_release() && (is_ceph_the_cause || self.node_lost_ceph().holds())
+    }
+
+    /// Whether Nexus had failed long before Ceph fell silent, and nothing shows that its storage hangs. It then has a cause of its own.
+    fn has_nexus_failed_first(&self) -> bool {
+        let alert = self.durable.alert(Problem::Outage);
+        let Some((alert, fell_ms)) = alert.zip(self.ceph_fell_ms()) else { return false };
+        let outage_for = Duration::from_millis(self.now.wall_ms.abs_diff(alert.since_wall_ms));
+        let lead = self.ceph_probes().map(|(probe, _)| probe.period + probe.timeout).max().unwrap_or_default();
+        self.watch.health.hung_ms.is_none_or(|hung_ms| hung_ms < fell_ms)
+            && self.health().is_some()
+            && outage_for > self.now.since(fell_ms) + lead + self.rules.hold_down
     }
 
     /// Whether Nexus at the other site fails, and a fence could not see its volume being released. The reason does not matter for that:
@@ -60,11 +75,10 @@ impl PairContext<'_> {
             && self.service_probes(Site::Remote).any(|(_, signal)| signal.state.is_down() && !signal.last.is_up())
     }
 
-    /// Whether only a `sync` in the pod can tell a cut link from a Ceph that is down, because no probe uploads.
+    /// Whether only a `sync` in the pod can tell a cut link from a Ceph that is down, because no upload is stored.
     pub(in crate::detect) fn needs_sync(&self) -> bool {
-        let can_upload = |(probe, signal): (&ProbePolicy, &Signal)| probe.uploads && !signal.last.is_unknown();
         let is_failing = self.ceph_probes().any(|(_, signal)| signal.last.is_down());
-        is_failing && self.serving_site() == Site::Remote && !self.service_probes(Site::Remote).any(can_upload)
+        is_failing && self.serving_site() == Site::Remote && self.stored_uploads(Site::Remote).next().is_none()
     }
 
     /// Whether a probe of Ceph has failed, even only once, and Nexus shows that this is no failure of Ceph itself.
@@ -73,12 +87,21 @@ impl PairContext<'_> {
         histories.any(|history| history.fault.is_some()) && !self.signs_against_ceph_down().is_empty()
     }
 
+    /// Whether a write has gone through Ceph since its probes fell silent. Their failure then does not date an outage.
+    pub(super) fn was_link_down(&self) -> bool {
+        !self.writes_through_ceph().is_empty()
+    }
+
     fn signs_against_ceph_down(&self) -> Vec<Sign<'_>> {
-        let mut signs = self.proofs_that_ceph_works();
-        if signs.is_empty() {
-            signs.extend(self.stored_uploads(Site::Remote));
+        let proofs = self.proofs_that_ceph_works();
+        if !proofs.is_empty() {
+            return proofs;
         }
-        signs.extend(self.prompt_refusals());
+        let mut signs = Vec::from_iter(self.stored_uploads(Site::Remote));
+        let unhung = self.ceph_fell_ms().filter(|fell_ms| self.hung_ms().is_none_or(|hung_ms| hung_ms < *fell_ms));
+        if let Some(fell_ms) = unhung.filter(|_| signs.is_empty()) {
+            signs.extend(self.prompt_refusals().chain(self.answers_without_timeout(fell_ms)));
+        }
         signs
     }
 
@@ -100,32 +123,66 @@ impl PairContext<'_> {
         failing.filter_map(|history| self.failure_sign(history)).collect()
     }
 
-    /// What has gone through Ceph since its probes began to fail, unless uploads have begun to hang since then.
-    fn proofs_that_ceph_works(&self) -> Vec<Sign<'_>> {
+    /// When the probes of Ceph began to fail, in milliseconds of `Now::boot_ms`.
+    fn ceph_fell_ms(&self) -> Option<u64> {
         let histories = self.failure_histories(Site::Remote, |domain| domain == Domain::Storage);
         let fell = self.ceph_probes().filter(|(_, signal)| signal.state.is_down()).map(|(_, signal)| signal.since);
-        let failed_ms = histories.filter_map(|history| history.since).chain(fell).map(|since| since.boot_ms).min();
-        let Some(failed_ms) = failed_ms.filter(|_| !self.do_only_uploads_hang()) else { return Vec::new() };
-        // Until its first write-back, the node takes uploads into its page cache. A snapshot may be on its way for as long.
-        let is_proof = |at_ms: &u64| *at_ms > failed_ms.saturating_add(millis(self.rules.writeback_window));
-        let uploads =
-            self.service_probes(Site::Remote).filter(|(probe, _)| probe.uploads).filter_map(|(probe, signal)| {
-                Some(self.sign(Fact::UploadStored(&probe.name), signal.last_up_ms.filter(is_proof)?))
-            });
-        let is_recent = |at_ms: &u64| self.now.since(*at_ms) < SYNC_VALID;
-        let synced_ms = self.watch.health.synced_ms.filter(|at_ms| *at_ms >= failed_ms).filter(is_recent);
-        let advanced_ms = self.watch.seen.advance_ms.filter(is_proof).filter(is_recent);
-        let synced = synced_ms.map(|at_ms| self.sign(Fact::VolumeSynced, at_ms));
-        uploads.chain(synced).chain(advanced_ms.map(|at_ms| self.sign(Fact::SnapshotArrived, at_ms))).collect()
+        histories.filter_map(|history| history.since).chain(fell).map(|since| since.boot_ms).min()
     }
 
-    /// Whether Nexus has answered another probe after uploads began to time out. That is how it behaves on storage that hangs, while a
-    /// JVM that hangs answers nothing.
-    fn do_only_uploads_hang(&self) -> bool {
+    /// The writes that are newer than the last sign that the storage hangs.
+    fn proofs_that_ceph_works(&self) -> Vec<Sign<'_>> {
+        let mut writes = self.writes_through_ceph();
+        writes.retain(|write| self.hung_ms().is_none_or(|hung_ms| write.age < self.now.since(hung_ms)));
+        writes
+    }
+
+    /// What has gone through Ceph since its probes began to fail.
+    fn writes_through_ceph(&self) -> Vec<Sign<'_>> {
+        let Some(fell_ms) = self.ceph_fell_ms() else { return Vec::new() };
+        // Until its first write-back, the node takes uploads into its page cache. A snapshot may be on its way for as long.
+        let is_late = |at_ms: &u64| *at_ms > fell_ms.saturating_add(millis(self.rules.writeback_window));
+        let uploads = self.service_probes(Site::Remote).filter(|(probe, _)| probe.uploads);
+        let uploads =
+            uploads.map(|(probe, signal)| (Fact::UploadStored(&probe.name), signal.last_up_ms.filter(is_late)));
+        let others = [
+            (Fact::VolumeSynced, self.watch.health.synced_ms.filter(|at_ms| *at_ms >= fell_ms)),
+            (Fact::SnapshotArrived, self.watch.seen.advance_ms.filter(is_late)),
+        ];
+        let mut writes =
+            Vec::from_iter(uploads.chain(others).filter_map(|(fact, at_ms)| Some(self.sign(fact, at_ms?))));
+        // The alert outlives a restart, and the readings do not.
+        let alert = self.durable.alert(Problem::StorageLink).filter(|_| writes.is_empty());
+        writes.extend(alert.map(|alert| self.stored_sign(Fact::LinkAlerted, alert.since_wall_ms)));
+        writes
+    }
+
+    /// When the storage was last seen to hang for Nexus.
+    fn hung_ms(&self) -> Option<u64> {
+        self.watch.health.hung_ms.max(self.uploads_hang_alone_since())
+    }
+
+    /// Since when uploads have timed out, if Nexus has answered another probe after that. That is how it behaves on storage that hangs,
+    /// while a JVM that hangs answers nothing.
+    pub(in crate::detect) fn uploads_hang_alone_since(&self) -> Option<u64> {
+        let probes = || self.service_probes(Site::Remote);
         let hanging =
-            self.service_probes(Site::Remote).filter(|(probe, signal)| probe.uploads && signal.state.is_timeout());
-        let Some(since_ms) = hanging.map(|(_, signal)| signal.since.boot_ms).min() else { return false };
-        self.service_probes(Site::Remote).any(|(probe, signal)| !probe.uploads && signal.last_up_ms > Some(since_ms))
+            probes().filter(|(probe, signal)| probe.uploads && signal.state.is_timeout() && signal.last.is_timeout());
+        let since_ms = hanging.map(|(_, signal)| signal.since.boot_ms).min()?;
+        probes().any(|(probe, signal)| !probe.uploads && signal.last_up_ms > Some(since_ms)).then_some(since_ms)
+    }
+
+    /// The probes that Nexus has answered after Ceph fell silent, if no request has timed out since. A Nexus that then refuses connections
+    /// restarts, and does not hang. One that uploads nothing counts only until a `sync` has tested the storage.
+    fn answers_without_timeout(&self, fell_ms: u64) -> impl Iterator<Item = Sign<'_>> {
+        let is_untested = self.watch.health.site.is_some() && self.now.since(fell_ms) < TESTED_WITHIN;
+        let has_timed_out = self.watch.health.timed_out_ms >= Some(fell_ms);
+        let probes = self
+            .service_probes(Site::Remote)
+            .filter(move |(probe, _)| !has_timed_out && (probe.uploads || is_untested));
+        probes.filter_map(move |(probe, signal)| {
+            Some(self.sign(Fact::ProbeSucceeds(&probe.name), signal.last_up_ms.filter(|at_ms| *at_ms >= fell_ms)?))
+        })
     }
 
     /// The probes that Nexus itself has just refused, as it does in read-only mode.

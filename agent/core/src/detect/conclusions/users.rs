@@ -2,7 +2,8 @@
 
 use crate::detect::{FailureHistory, PairContext};
 use crate::model::{
-    Alert, Conclusion, Domain, Fact, INTERMITTENT, MISROUTED, ProbeFault, Problem, Sign, Site, Statement, Step, millis,
+    Alert, Conclusion, Domain, Fact, INTERMITTENT, MISROUTED, Now, ProbeFault, Problem, Sign, Site, Statement, Step,
+    millis,
 };
 
 impl PairContext<'_> {
@@ -57,6 +58,17 @@ impl PairContext<'_> {
         self.failure_histories(site, move |domain| {
             is_watched || domain == Domain::Service || domain == Domain::Storage && counts_ceph
         })
+    }
+
+    /// When the first of those probes has failed.
+    pub fn first_failure(&self) -> Option<Now> {
+        let first = |histories: &mut dyn Iterator<Item = &FailureHistory>| {
+            histories.filter_map(|history| history.since).min_by_key(|since| since.boot_ms)
+        };
+        match self.was_link_down() {
+            true => first(&mut self.failure_histories(self.serving_site(), |domain| domain == Domain::Service)),
+            false => first(&mut self.probes_of_users()),
+        }
     }
 
     pub fn faults(&self) -> Vec<ProbeFault> {
