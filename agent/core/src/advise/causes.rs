@@ -4,11 +4,16 @@ use super::advice::Advice;
 use super::commands::{self, force_in_outage};
 use crate::model::{Act, Cause, MountFault, PodFault, PodReading, Site, Situation, Until, VolumeState, Writes};
 
-/// For a Nexus at this site that should take writes, and does not.
-pub(super) fn start_here(situation: &Situation<'_>) -> Advice {
+/// The remedy for the Nexus that serves at this site, unless a run of ours may have stopped it or made it read-only.
+pub(super) fn fault_here(situation: &Situation<'_>) -> Option<Advice> {
     let is_fault = situation.intent.serving == Site::Local
         && !matches!(situation.health.cause, Some(Cause::NoPod | Cause::ReadOnlyMode));
-    remedy(situation).filter(|_| is_fault).unwrap_or_else(|| {
+    remedy(situation).filter(|_| is_fault)
+}
+
+/// For a Nexus at this site that should take writes, and does not.
+pub(super) fn start_here(situation: &Situation<'_>) -> Advice {
+    fault_here(situation).unwrap_or_else(|| {
         let here = situation.name(Site::Local);
         let text = format!("Start Nexus at {here}, or end its read-only mode: it takes no writes");
         Advice::by_hand(Act::StartNexus { site: Site::Local }, text)

@@ -2,10 +2,10 @@
 //! second writer (S6).
 
 use super::advice::Advice;
-use super::commands;
 use super::risks::stay;
 use super::steps::stuck;
-use crate::model::{Act, Activity, Cause, Site, Situation, Step, StuckCause, StuckStep, Until, VolumeState};
+use super::{causes, commands};
+use crate::model::{Act, Activity, Cause, Site, Situation, Step, StuckCause, StuckStep, Until, Users, VolumeState};
 
 /// A return that has stopped uploads must go on, or be undone.
 pub(super) fn while_stuck(situation: &Situation<'_>) -> Option<Advice> {
@@ -20,6 +20,11 @@ pub(super) fn while_stuck(situation: &Situation<'_>) -> Option<Advice> {
 
 /// Like [`stuck`], with the way out of a return to a site that does not answer.
 pub(super) fn past_step(situation: &Situation<'_>, at: &StuckStep) -> Advice {
+    // No retry helps while the Nexus that the run works with has a fault of its own.
+    let is_active_here = situation.intent.active == Some(Site::Local) && matches!(situation.users, Users::NotServed);
+    if let Some(remedy) = causes::fault_here(situation).filter(|remedy| is_active_here && remedy.next.act().is_some()) {
+        return remedy.named(", fault");
+    }
     let (advice, site, id) = (stuck(at), situation.name(Site::Remote), &at.run);
     let is_promoted_there = *situation.local.volume == VolumeState::Mirrored;
     let text = match at.cause {

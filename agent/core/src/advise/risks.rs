@@ -40,6 +40,15 @@ fn about(situation: &Situation<'_>, concern: &Concern) -> Option<Advice> {
         Concern::StorageLinkDown => {
             Advice::by_hand(Act::RepairStorageLink, repair_link(situation.names())).see(read(situation, "why"))
         }
+        Concern::WrongVolume if situation.data.has_moved_to_other_volume => {
+            let (there, offer) = (situation.name(Site::Remote), commands::reprotect(situation, None));
+            let text = format!(
+                "If the new volume at {there} is to stay, run `{}` to mirror it. Nexus has the known artifacts on it. Otherwise bind the \
+                 PVC to the old volume again, or finish the run of the daemon at {there} if that has taken over on a clone",
+                offer.command
+            );
+            Advice::choose(Act::CheckData, offer, text)
+        }
         Concern::Paused => run(resume(situation)),
         Concern::NeverDrilled | Concern::DrillOverdue | Concern::DrillOutdated => run(commands::drill(situation)),
         Concern::DrillFailed { run: id } => drill_again(situation).see(format!("understudy report {id}")),

@@ -182,6 +182,7 @@ impl PairContext<'_> {
             is_copy_gone: self.is_copy_gone(),
             is_deleted: self.volume_deleted().holds(),
             is_new_volume_unread: self.is_new_volume_unread(),
+            has_moved_to_other_volume: self.has_kept_its_data(),
             held_point: self.held_point(),
             restore: self.restore_to_finish(),
             is_node_silent: durable.clients.is_silent(),

@@ -59,11 +59,16 @@ impl PairContext<'_> {
             return Some(None);
         }
         // Users and their rights are in the database.
-        if matches!(reason, Reason::Unauthorized | Reason::Forbidden) && !is_ours && self.has_lost_its_database() {
+        let is_refused = matches!(reason, Reason::Unauthorized | Reason::Forbidden);
+        if is_refused && !is_ours && self.has_lost_its_database() {
             return Some(Some(reason));
         }
+        // Behind a proxy that hides the name of the server, every probe needs the login.
+        if is_refused && self.has_open_database() {
+            return Some(None);
+        }
         // If another probe is Up, this probe is misconfigured. That is reported as `blind`.
-        let may_be_ours = is_ours || !watched || matches!(reason, Reason::Unauthorized | Reason::Forbidden);
+        let may_be_ours = is_ours || !watched || is_refused;
         let mut others = self.watch.seen.voters(self.rules, probe.site).filter(|(other, _)| other.name != probe.name);
         if may_be_ours && others.any(|(other, signal)| other.domain == Domain::Service && signal.last.is_up()) {
             return Some(None);
@@ -75,6 +80,11 @@ impl PairContext<'_> {
     fn shows_its_data(&self) -> bool {
         self.health().is_some_and(|health| health.identity == Some(Identity::Same))
             && matches!(self.outage_cause(), None | Some(Cause::Pod(PodFault::Restarting)))
+    }
+
+    /// Whether Nexus has answered a request that needs its database, with or without the login.
+    fn has_open_database(&self) -> bool {
+        self.health().is_some_and(|health| matches!(health.identity, Some(Identity::Same | Identity::Hidden)))
     }
 
     /// Whether its log has a fault after which the database closes, and it shows no data.

@@ -251,6 +251,8 @@ pub(crate) struct DataState<'a> {
     pub is_deleted: bool,
     /// Whether the copy is gone, and Nexus fails on a new volume that may have the data.
     pub is_new_volume_unread: bool,
+    /// Whether Nexus at the other site has shown its data on a volume that is not mirrored.
+    pub has_moved_to_other_volume: bool,
     /// The recovery point that a failover would start on while the copy is gone.
     pub held_point: Option<HeldPoint>,
     /// The restore that finishes a partly overwritten image.

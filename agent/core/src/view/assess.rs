@@ -132,8 +132,9 @@ fn incidents(pair: &PairContext<'_>, observed: &Observed) -> Vec<Concern> {
     let is_stopping = |run: &Run| run.was_begun(Step::ShutDown) && !run.is_over(Step::StartUp);
     // The first step may hang before Nexus stops, and the last one after it has started.
     let is_certain = |run: &Run| run.is_over(Step::ShutDown) && !run.was_begun(Step::StartUp);
-    let is_shut_down =
-        restore.is_some_and(|run| is_stopping(run) && (is_certain(run) || observed.verdict != Verdict::Up && pair.outage().holds()));
+    let is_shut_down = restore.is_some_and(|run| {
+        is_stopping(run) && (is_certain(run) || observed.verdict != Verdict::Up && pair.outage().holds())
+    });
     // Until it stops Nexus, a restore changes nothing for users or for a failover.
     let is_trying = restore.is_some_and(|run| !run.was_begun(Step::ShutDown) && run.stuck().next().is_none());
     let run =

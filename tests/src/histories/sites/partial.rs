@@ -64,7 +64,8 @@ impl Sites {
                 return self.set_attached_elsewhere(routed, true) && self.restart_nexus(routed);
             }
             "the blob store loses its permissions" if is_idle => return self.set_store_unwritable(routed, true),
-            "the JVM hangs" if is_idle => nexus.hang(),
+            // The end of a cut link would thaw it.
+            "the JVM hangs" if is_idle && (is_at_gz || routed == Side::B) => nexus.hang(),
             // The second pair runs on the same node.
             "the node is lost" if is_idle && is_at_gz && self.neighbour.is_none() => {
                 return self.set_node_lost(true).await;
