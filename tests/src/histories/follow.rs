@@ -121,9 +121,8 @@ impl Play<'_> {
             Act::OpenGate { gate: Gate::Witness } => sites.start_witness(),
             Act::RepairNode => sites.end_hang(),
             Act::PromoteImage { .. } => has_lost_state && sites.promote_at_gz().await,
-            Act::CheckData if !sites.lacks_daemon_user() => false,
-            Act::CheckData => {
-                sites.renew_account(Side::A);
+            Act::CheckData | Act::CorrectPassword if sites.lacks_daemon_user() => {
+                sites.renew_account(sites.routed());
                 self.enter("understudy reload", pair, host).await
             }
             Act::RenewAccount { site } => {
@@ -142,6 +141,7 @@ impl Play<'_> {
             // These need a person who finds a cause or a backup, so a history that asks for one is at a dead end.
             Act::RollBackImage
             | Act::RecoverVolume
+            | Act::CheckData
             | Act::CheckOtherDaemon
             | Act::RepairData
             | Act::RestoreData

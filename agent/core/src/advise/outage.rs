@@ -201,8 +201,9 @@ fn at_other_site(situation: &Situation<'_>) -> Advice {
 }
 
 fn correct_password() -> Advice {
-    let text = "Correct the daemon's password, then run `understudy reload`. Nexus answers and refuses only that login, so users may be \
-                served. If it refuses everybody, its database has closed: restart it";
+    let text = "Correct the daemon's password, then run `understudy reload`. If its user was removed, run `understudy init --renew` \
+                instead. Nexus answers and refuses only that login, so users may be served. If it refuses everybody, its database has \
+                closed: restart it";
     Advice::by_hand(Act::CorrectPassword, text).named("login")
 }
 
