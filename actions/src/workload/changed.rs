@@ -176,3 +176,28 @@ fn a_default_is_no_change_and_a_new_key_or_item_is_one() {
     assert!(!with(json!({ "data": { "b": "2" } })));
     assert!(!with(json!({ "spec": { "ports": [{ "port": 80 }, { "port": 5000 }] } })));
 }
+
+#[tokio::test]
+async fn a_neighbour_is_starting_between_its_claim_and_its_pod() {
+    use crate::testing::kube::{Reply, bundle, server};
+    let claim = |name: &str, created: String| {
+        let annotations = json!({ format!("{OURS}run"): "other-1" });
+        json!({ "metadata": { "name": name, "creationTimestamp": created, "annotations": annotations } })
+    };
+    let now = || format!("{:.0}", clock::timestamp());
+    let volumes = json!([{ "name": "data", "persistentVolumeClaim": { "claimName": "other" } }]);
+    let pod = json!({ "metadata": { "name": "other-0" }, "spec": { "containers": [], "volumes": volumes } });
+    for (claim, pods, is_starting) in [
+        (claim("other", now()), Vec::new(), true),
+        (claim("other", now()), vec![pod], false),
+        (claim("other", "2020-01-01T00:00:00Z".into()), Vec::new(), false),
+        (claim("data", now()), Vec::new(), false),
+    ] {
+        let (_files, settings) = bundle();
+        let mut ctx = ReadContext::new(crate::testing::pair(&settings).into(), understudy_core::SiteNames::default());
+        let listed = move |path: &str| if path.ends_with("/pods") { pods.clone() } else { vec![claim.clone()] };
+        ctx.standby = Some(server(move |asked| Reply::list(listed(&asked.path))).0);
+
+        assert_eq!(is_neighbour_starting(&ctx).await.unwrap(), is_starting);
+    }
+}

@@ -425,17 +425,22 @@ async fn a_silent_api_server_is_not_waited_for_where_the_core_allows_that_and_on
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_takeover_deletes_no_resource_that_would_take_its_claim_along() {
-    let mut site = Site::running(Shelf::answer);
-    let owner = json!({ "apiVersion": "apps/v1", "kind": "StatefulSet", "name": "nexus", "uid": "u" });
-    let claim = json!({ "metadata": { "name": "data", "ownerReferences": [owner] } });
-    site.shelf.put("/api/v1/namespaces/nexus-dr/persistentvolumeclaims/data", claim);
-    Arc::make_mut(&mut site.ctx.input).kind = understudy_core::RunKind::Takeover;
+async fn no_fence_deletes_a_resource_that_would_take_its_claim_along() {
+    for kind in [understudy_core::RunKind::Takeover, understudy_core::RunKind::Failover] {
+        let mut site = Site::running(Shelf::answer);
+        let owner = json!({ "apiVersion": "apps/v1", "kind": "StatefulSet", "name": "nexus", "uid": "u" });
+        let claim = json!({ "metadata": { "name": "data", "ownerReferences": [owner] } });
+        site.shelf.put("/api/v1/namespaces/nexus-dr/persistentvolumeclaims/data", claim);
+        Arc::make_mut(&mut site.ctx.input).kind = kind;
 
-    let (outcome, _) = site.fence().await;
+        let (outcome, _) = site.fence().await;
 
-    assert!(matches!(&outcome, FenceOutcome::Unconfirmed { why } if why.contains("deleted together")), "{outcome:?}");
-    assert_eq!(site.gate.permits(), 0);
+        assert!(
+            matches!(&outcome, FenceOutcome::Unconfirmed { why } if why.contains("deleted together")),
+            "{outcome:?}"
+        );
+        assert_eq!(site.gate.permits(), 0);
+    }
 }
 
 #[test]

@@ -42,6 +42,33 @@ fn a_moved_claim_is_unprotected_at_the_next_reading_and_nothing_moves_the_old_im
 }
 
 #[test]
+fn reprotect_beside_an_empty_nexus_needs_a_consent_also_after_a_restart() {
+    let reprotect = |doubts: &[&str]| OperatorCommand::Reprotect {
+        reason: "anew".into(),
+        set_aside: None,
+        copy_uploads: false,
+        accept_doubts: doubts.iter().map(ToString::to_string).collect(),
+    };
+    for (identity, needs_consent) in [(Identity::Other, true), (Identity::Same, false)] {
+        let mut world = watching();
+        let moved = || site(VolumeState::Other { image: Some("rbd/other".into()) }, Writes::Accepted);
+        read(&mut world, empty(), moved(), Routed::There);
+        crate::causes::show(&mut world, &HealthReading { identity: Some(identity), ..HealthReading::default() }, 3);
+        world.restart();
+        world.run(10);
+        read(&mut world, empty(), moved(), Routed::There);
+
+        let refusal = world.command(reprotect(&[])).err().map(|refusal| refusal.to_string());
+
+        assert_eq!(
+            refusal.as_ref().map(|text| text.contains("--accept-doubt only-copy")),
+            needs_consent.then_some(true)
+        );
+        assert!(!needs_consent || world.command(reprotect(&[Doubt::ONLY_COPY])).is_ok());
+    }
+}
+
+#[test]
 fn a_wrong_route_is_an_outage_and_changes_no_role() {
     let mut world = watching();
 

@@ -37,6 +37,24 @@ fn the_newest_complete_point_and_the_last_one_of_a_healthy_nexus_are_protected()
 }
 
 #[test]
+fn the_last_point_of_a_healthy_nexus_stays_protected_after_a_restart_in_the_outage() {
+    let mut world = World::with_a_point(cloning());
+    let healthy = world.point.unwrap();
+    world.sees = Sees { web: DOWN, ..ALIVE };
+    world.run(5);
+    let newest = RecoveryPoint { taken_ms: world.now.wall_ms };
+    world.point = Some(newest);
+    world.list(vec![healthy, newest]);
+    take_points(&mut world, 70, None);
+
+    world.restart();
+    world.sent.clear();
+    take_points(&mut world, 130, None);
+
+    assert_eq!(protected(&world).last(), Some(&vec![healthy, newest]));
+}
+
+#[test]
 fn a_point_that_is_gone_is_not_named_any_more() {
     let mut world = World::with_a_point(cloning());
 
