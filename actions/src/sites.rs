@@ -80,7 +80,10 @@ pub async fn sync_volume(ctx: &ReadContext) -> bool {
     let synced = async {
         let client = ctx.primary().ok()?;
         let pods = timeout(WITHIN, ctx.bundle().ok()?.read_pods(client)).await.ok()?.ok()?;
-        pods.shell()?.sync(client).await.ok()
+        let shell = pods.shell()?;
+        // With nothing to write, `sync` would end without the storage. This changes only the time of the data directory.
+        shell.run(client, r#"touch -c "$1""#, &[]).await.ok()?;
+        shell.sync(client).await.ok()
     };
     synced.await.is_some()
 }

@@ -257,7 +257,7 @@ pub fn every_kind() -> Vec<Record> {
                 local: understudy_core::VolumeState::Absent,
                 remote: understudy_core::VolumeState::Other { image: Some("rbd/new".into()) },
                 examined: None,
-                refused_login: false,
+                took_login: false,
             },
         },
         Record::ClientsRead {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Event, Node, Pod, PodCondition};
+use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Event, Node, Pod, PodCondition, Probe};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
 use understudy_clients::text::brief;
@@ -43,7 +43,8 @@ pub(crate) fn of(shown: Shown<'_>, nexus: &str, recent: Duration) -> Option<PodF
     }
     // It is the end of the grace period.
     if pod.metadata.deletion_timestamp.is_some() {
-        return shown.is_within(&pod.metadata.deletion_timestamp, SETTLES_WITHIN).then_some(PodFault::Restarting);
+        let is_overdue = !shown.is_within(&pod.metadata.deletion_timestamp, SETTLES_WITHIN);
+        return Some(if is_overdue { PodFault::NotEnding } else { PodFault::Restarting });
     }
     if let Some(refusal) = condition(pod, "PodScheduled").filter(|one| one.status == "False") {
         return Some(PodFault::Unschedulable { why: brief(refusal.message.as_deref().unwrap_or_default()) });
@@ -81,15 +82,23 @@ impl Shown<'_> {
 
     /// The probe for which the kubelet has ended this run of the container.
     fn failed_probe(&self, container: &str, ended: &ContainerStateTerminated) -> Option<&'static str> {
-        // The kubelet drops most repetitions of an event, so an earlier one counts for a container that got a signal.
-        let is_of_run = |event: &&Event| {
-            KILLED.contains(&ended.exit_code)
-                || ended.started_at.as_ref().is_some_and(|at| events::time(event) >= Some(at.0))
+        let spec = self.pod.spec.as_ref()?.containers.iter().find(|one| one.name == container)?;
+        let run = ended.started_at.as_ref().zip(ended.finished_at.as_ref());
+        let ran_s = run.map(|(started, finished)| finished.0.as_second() - started.0.as_second());
+        let has_ended_it = |(name, probe): &(&str, &Option<Probe>)| {
+            let text = format!("Container {container} failed {name} probe");
+            let Some(event) = self.with_reason(&["Killing"]).rfind(|event| message(event).contains(&text)) else {
+                return false;
+            };
+            // The kubelet soon drops repetitions of an event, and a Nexus that is ended during its start exits with 0 or 255. So an
+            // earlier event counts if this run was long enough for the probe to fail again.
+            let needs_s = probe.as_ref().map(seconds_to_fail);
+            run.is_some_and(|(started, _)| events::time(event) >= Some(started.0))
+                || KILLED.contains(&ended.exit_code)
+                || ran_s.zip(needs_s).is_some_and(|(ran_s, needs_s)| ran_s >= needs_s)
         };
-        self.with_reason(&["Killing"]).rev().filter(is_of_run).find_map(|event| {
-            let names = |probe: &&str| message(event).contains(&format!("Container {container} failed {probe} probe"));
-            ["liveness", "startup"].into_iter().find(names)
-        })
+        let probes = [("liveness", &spec.liveness_probe), ("startup", &spec.startup_probe)];
+        probes.into_iter().find(has_ended_it).map(|(name, _)| name)
     }
 
     /// Why no container has started yet, once that is overdue.
@@ -138,6 +147,12 @@ impl Shown<'_> {
     fn with_reason(&self, reasons: &[&str]) -> impl DoubleEndedIterator<Item = &Event> {
         self.events.iter().filter(|event| event.reason.as_deref().is_some_and(|reason| reasons.contains(&reason)))
     }
+}
+
+/// The shortest time from the start of a container until `probe` has failed, with the defaults of Kubernetes.
+fn seconds_to_fail(probe: &Probe) -> i64 {
+    let (period, failures) = (probe.period_seconds.unwrap_or(10), probe.failure_threshold.unwrap_or(3));
+    i64::from(probe.initial_delay_seconds.unwrap_or(0)) + i64::from(period) * (i64::from(failures) - 1)
 }
 
 fn message(event: &Event) -> &str {
@@ -212,21 +227,23 @@ mod tests {
 
         assert_eq!(fault(json!({}), refused), Some(PodFault::Unschedulable { why: "0/3 nodes".into() }));
         assert_eq!(fault(json!({ "deletionTimestamp": NOW }), json!({})), Some(PodFault::Restarting));
-        assert_eq!(fault(json!({ "deletionTimestamp": LONG_AGO }), json!({})), None);
+        assert_eq!(fault(json!({ "deletionTimestamp": LONG_AGO }), json!({})), Some(PodFault::NotEnding));
     }
 
     #[test]
     fn an_event_tells_a_failed_probe_from_a_crash() {
-        let of = |exit_code, event_at, container: &str| {
-            let ended = json!({ "terminated": { "exitCode": exit_code, "startedAt": RECENTLY, "finishedAt": NOW } });
+        let of_run = |started, exit_code, event_at, container: &str| {
+            let ended = json!({ "terminated": { "exitCode": exit_code, "startedAt": started, "finishedAt": NOW } });
             let status = json!({ "name": "nexus", "state": ended, "restartCount": 3 });
             let text = format!("Container {container} failed liveness probe, will be restarted");
             shown(json!({}), json!({ "containerStatuses": [status] }), &[("Killing", &text, event_at)], None)
         };
+        let of = |exit_code, event_at, container| of_run(NOW, exit_code, event_at, container);
         let by_probe = Some(PodFault::KilledByProbe { container: "nexus".into(), probe: "liveness".into() });
         let crash = |exit_code| Some(PodFault::Crashes { container: "nexus".into(), exit_code });
 
-        assert_eq!([of(0, NOW, "nexus"), of(143, LONG_AGO, "nexus")], [by_probe.clone(), by_probe]);
+        assert_eq!([of(0, NOW, "nexus"), of(143, LONG_AGO, "nexus")], [by_probe.clone(), by_probe.clone()]);
+        assert_eq!(of_run(RECENTLY, 255, LONG_AGO, "nexus"), by_probe, "it has run for as long as the probe needs");
         assert_eq!([of(1, LONG_AGO, "nexus"), of(143, NOW, "sidecar")], [crash(1), crash(143)]);
     }
 
@@ -258,7 +275,10 @@ mod tests {
     fn a_node_that_is_not_ready_explains_whatever_the_pod_shows() {
         let of = |ready| shown(json!({ "deletionTimestamp": LONG_AGO }), json!({}), &[], Some(ready));
 
-        assert_eq!([of("Unknown"), of("True")], [Some(PodFault::NodeLost { node: "worker".into() }), None]);
+        assert_eq!(
+            [of("Unknown"), of("True")],
+            [Some(PodFault::NodeLost { node: "worker".into() }), Some(PodFault::NotEnding)]
+        );
     }
 
     fn fault(metadata: Value, status: Value) -> Option<PodFault> {
@@ -276,7 +296,7 @@ mod tests {
             serde_json::from_value(json!({ "metadata": { "name": "worker" }, "status": status })).unwrap()
         });
         let events: Vec<Event> = events.iter().map(event).collect();
-        let spec = json!({ "containers": [{ "name": "nexus", "resources": { "limits": { "memory": "1Gi" } } }] });
+        let spec = json!({ "containers": [{ "name": "nexus", "resources": { "limits": { "memory": "1Gi" } }, "livenessProbe": {} }] });
         let pod = serde_json::from_value(json!({ "metadata": metadata, "spec": spec, "status": status })).unwrap();
         let shown = Shown { pod: &pod, events: &events, node: node.as_ref(), now: NOW.parse().unwrap() };
         of(shown, "nexus", Duration::from_secs(300))

@@ -58,6 +58,11 @@ pub(crate) async fn read(ctx: &ReadContext, query: HealthQuery) -> HealthReading
     reading
 }
 
+/// Whether the Nexus at `site` is the known one; none if it does not answer.
+pub(crate) async fn identity(site: &Site<'_>) -> Option<Identity> {
+    site.app().await.ok()?.identity().await?.ok()
+}
+
 impl App<'_> {
     async fn identity(self) -> Option<Result<Identity, NexusError>> {
         let (ctx, app) = (self.site.ctx, self.for_routine());

@@ -70,7 +70,7 @@ impl Play<'_> {
         let has_volume = self.sites.world().a.kube.has("PersistentVolume");
         match act {
             Act::RepairService { .. } | Act::RepairMount { .. } | Act::PromoteImage { .. } => {
-                !has_volume && !self.sites.is_switch
+                !has_volume && !self.sites.is_switch || self.sites.is_ceph_hung()
             }
             Act::RecoverVolume => self.sites.has_empty_nexus(),
             // The command is either a failover from a new volume without the data, or the protection of one that has it.

@@ -3,10 +3,11 @@
 //! Start reading at [`run`].
 
 use understudy_clients::rbd::Cli;
-use understudy_core::ImageName;
-use understudy_core::note::SET_ASIDE;
+use understudy_core::note::{NEEDS_DATA, SET_ASIDE};
+use understudy_core::{Doubt, Identity, ImageName};
 
 use super::{HERE, THERE, active, carry_mode, is_split, standby};
+use crate::nexus::health;
 use crate::rbd::claims::image_at;
 use crate::rbd::held;
 use crate::rbd::images::exists;
@@ -41,6 +42,9 @@ pub(crate) async fn run(
             "{there} at {elsewhere} is a copy itself, so that there is nothing to copy"
         )));
     }
+    if ctx.noted(NEEDS_DATA)? == Some(true) && !ctx.input.images.contains(&there) {
+        refuse_without_data(ctx, &there).await?;
+    }
     let here = match image_at(&ctx.input.images, ctx.standby()?, &bundle).await? {
         Some(image) if exists(&local, &image).await? => Some(image),
         // Even without a claim, a mirrored image of the same name may still exist.
@@ -74,6 +78,23 @@ pub(crate) async fn run(
     later_steps.await?;
     ctx.note(HERE, &here).await?;
     Ok(StepDone::with_detail(format!("{elsewhere} uses {there}; {here} at {site} is set aside")))
+}
+
+/// The pair would follow `there`, and no command could use its present copy any more (X8).
+async fn refuse_without_data(ctx: &Context, there: &ImageName) -> Result<(), StepError> {
+    let (site, elsewhere) = (ctx.standby_site(), ctx.active_site());
+    // A daemon that has never seen the data has nothing to compare.
+    if ctx.pair.nexus.is_none()
+        || matches!(health::identity(&ctx.remote()).await, Some(Identity::Same | Identity::Unknown))
+    {
+        return Ok(());
+    }
+    Err(StepError::permanent(format!(
+        "check that Nexus at {elsewhere} has the users' data: it does not show the daemon the known artifacts on {there}. {site} may have \
+         the only copy. To give that up, run `understudy reprotect {} --accept-doubt {}`",
+        ctx.pair.name,
+        Doubt::ONLY_COPY
+    )))
 }
 
 /// Whether `image` exists, and is no copy.

@@ -142,6 +142,10 @@ fn of_pod(situation: &Situation<'_>, fault: &PodFault) -> Advice {
             let text = format!("Repair what `{describe}` names. Kubernetes then starts the pod by itself");
             or_fail_over(situation, repair, text).named("not created")
         }
+        PodFault::NotEnding => {
+            let text = "Check the node of Nexus, its link to Ceph, and the finalizers of the pod. A pod does not end while its volume hangs";
+            or_fail_over(situation, repair, text.into()).named("ending")
+        }
         PodFault::NodeLost { node } => {
             let text = format!(
                 "Bring node {node} back. Or power it off, and then run `kubectl taint node {node} \
@@ -184,8 +188,7 @@ fn kubectl(situation: &Situation<'_>, arguments: impl FnOnce(&str) -> String) ->
 
 /// For a cause that lies in the site. If it lies in the pod after all, the preflight checks find it at the standby too.
 fn or_fail_over(situation: &Situation<'_>, act: Act, text: String) -> Advice {
-    let may_lie_in_pod =
-        matches!(situation.health.cause, Some(Cause::Pod(fault)) if !matches!(fault, PodFault::NodeLost { .. }));
+    let may_lie_in_pod = matches!(situation.health.cause, Some(Cause::Pod(fault)) if !matches!(fault, PodFault::NodeLost { .. } | PodFault::NotEnding));
     let is_copied = may_lie_in_pod && situation.failover.is_pod_refused;
     if situation.intent.serving == Site::Local || is_copied {
         return Advice::by_hand(act, text);

@@ -132,10 +132,7 @@ pub(super) fn deleted(situation: &Situation<'_>) -> Advice {
     }
     let answers = situation.health.reading.is_some_and(|reading| reading.identity.is_some());
     let start = || match answers {
-        true => format!(
-            "Check whether Nexus at {there} has the users' artifacts. If so, give the daemon its user there with `understudy init --renew`. \
-             Nexus runs on a new volume, and the daemon cannot tell whether the data was moved there"
-        ),
+        true => check_new_volume(there),
         false => format!(
             "Start or repair Nexus at {there}. Its PVC is bound to a new volume, and the data may have been moved there: the daemon \
              checks that once Nexus answers"
@@ -169,6 +166,14 @@ pub(super) fn deleted(situation: &Situation<'_>) -> Advice {
         text = format!("{text}. The clone {} may have newer data: `{declare}` goes on with it", clone.image);
     }
     Advice::run(force, text).named("deleted")
+}
+
+/// For a Nexus at `there` that answers on a new volume, and shows the daemon nothing.
+pub(super) fn check_new_volume(there: &str) -> String {
+    format!(
+        "Check whether Nexus at {there} has the users' artifacts. If so, give the daemon its user there with `understudy init --renew`. \
+         Nexus runs on a new volume, and the daemon cannot tell whether the data was moved there"
+    )
 }
 
 fn loss_of(held: &HeldPoint) -> (String, LossConsent) {

@@ -156,6 +156,15 @@ fn at_other_site(situation: &Situation<'_>) -> Advice {
             Advice::run(force, with_loss(situation, text)).named("storage lost")
         }
         _ if let Some(advice) = causes::remedy(situation) => advice,
+        (Proof::ServiceDown, None, _) if situation.failover.needs_unfenced => {
+            let force = force_in_outage(situation);
+            let text = format!(
+                "Check Ceph at {there}, and repair Nexus there. The daemon cannot see the storage of Nexus, so that may be the cause. If \
+                 Ceph is down, run `{}`",
+                force.command
+            );
+            Advice::choose(repair, force, with_loss(situation, text)).named("storage unseen")
+        }
         (Proof::ServiceDown, None, _) if situation.rules.plan.purpose.is_failover() => {
             let force = force_in_outage(situation);
             let text = format!(

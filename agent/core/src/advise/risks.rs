@@ -3,9 +3,11 @@
 use super::advice::Advice;
 use super::causes;
 use super::commands::{self, read, reprotect, resume, status};
+use super::data;
 use super::steps::halted_move;
 use crate::model::{
-    AccountFault, Act, Activity, Concern, Gate, OPERATOR_STARTS, ProtectionState, Site, Situation, Until, VolumeState,
+    AccountFault, Act, Activity, Concern, Gate, Identity, OPERATOR_STARTS, ProtectionState, Site, Situation, Until,
+    VolumeState,
 };
 
 /// The advice for the first of `concerns` that has any.
@@ -48,6 +50,13 @@ fn about(situation: &Situation<'_>, concern: &Concern) -> Option<Advice> {
                 offer.command
             );
             Advice::choose(Act::CheckData, offer, text)
+        }
+        Concern::WrongVolume
+            if situation.health.reading.is_some_and(|reading| reading.identity == Some(Identity::Hidden)) =>
+        {
+            let (there, force) = (situation.name(Site::Remote), commands::force_in_outage(situation));
+            let text = format!("{}. Only if it is empty, run `{}`", data::check_new_volume(there), force.command);
+            Advice::choose(Act::CheckData, force, text)
         }
         Concern::Paused => run(resume(situation)),
         Concern::NeverDrilled | Concern::DrillOverdue | Concern::DrillOutdated => run(commands::drill(situation)),

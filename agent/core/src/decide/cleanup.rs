@@ -82,7 +82,7 @@ impl PairContext<'_> {
         let is_trial = run.kind.is_isolated() || run.is_preparing() && run.phase != Phase::Forward;
         let is_alerted = self.durable.alert(Problem::Outage).is_some();
         let is_down = matches!(self.watch.verdict, Verdict::ServiceDown | Verdict::StorageDown);
-        if !is_trial || !is_alerted && !is_down || !self.outage().holds() {
+        if !is_trial || !is_alerted && !is_down || !self.outage().holds() || self.may_have_recovered() {
             return false;
         }
         let mut situation = self.situation(Users::NotServed);

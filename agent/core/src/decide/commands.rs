@@ -175,8 +175,9 @@ impl PairContext<'_> {
             }
             OperatorCommand::Stay { reason } => planned::start_kind(pair, RunKind::Stay, by, reason, Vec::new()),
             OperatorCommand::Reprotect { reason, set_aside, copy_uploads, accept_doubts } => {
-                pair.refuse_to_give_up_only_copy(&accept_doubts)?;
+                let needs_data = pair.refuse_to_give_up_only_copy(&accept_doubts)? && set_aside.is_none();
                 let notes = set_aside.iter().map(|image| note::SET_ASIDE.entry(Step::Survey, image));
+                let notes = notes.chain(needs_data.then(|| note::NEEDS_DATA.entry(Step::Survey, &true)));
                 let notes = notes.chain(copy_note(copy_uploads)).collect();
                 planned::start_kind(pair, RunKind::Reprotect, by, reason, notes)
             }

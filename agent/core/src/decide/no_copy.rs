@@ -23,18 +23,21 @@ impl PairContext<'_> {
 
     /// Refuses a `reprotect` after which this site would follow a volume without the users' data, unless `accepted` names that doubt. No
     /// command could use the present copy and its recovery points any more (X8).
-    pub(super) fn refuse_to_give_up_only_copy(&self, accepted: &[String]) -> Result<(), Refusal> {
+    ///
+    /// Returns whether the survey must find the data at the other site. The readings here may be older than a new volume.
+    pub(super) fn refuse_to_give_up_only_copy(&self, accepted: &[String]) -> Result<bool, Refusal> {
         if let Some(name) = accepted.iter().find(|name| *name != Doubt::ONLY_COPY) {
             return Err(Refusal::new(format!("reprotect has no doubt {name:?}: its only one is {}", Doubt::ONLY_COPY)));
         }
         let has_copy =
             !self.listed_points().is_empty() || self.promoted_image().is_none() && self.missing_copy().is_none();
         let is_replaced = self.unprotected_volume().is_some() || self.is_copy_gone();
-        if !accepted.is_empty() || self.durable.role != Role::AtRemote || !has_copy || !is_replaced {
-            return Ok(());
+        if !accepted.is_empty() || self.durable.role != Role::AtRemote || !has_copy {
+            return Ok(false);
         }
         let (pair, here, there) = (&self.rules.name, self.site(Site::Local), self.site(Site::Remote));
         let remedy = match () {
+            () if !is_replaced => return Ok(true),
             () if self.has_empty_nexus() => {
                 format!(
                     "follow `understudy status {pair}` to get the data back: Nexus at {there} lacks the known artifacts"
@@ -44,7 +47,7 @@ impl PairContext<'_> {
                 "check that Nexus at {there} has the users' data: the daemon has not seen the known artifacts on its new volume. It needs its \
                  login there for that, and up to a minute"
             ),
-            () => return Ok(()),
+            () => return Ok(true),
         };
         Err(Refusal::new(format!(
             "{remedy}. {here} may have the only copy of the data, and after `reprotect` no command can use that copy or its recovery \

@@ -3,9 +3,9 @@
 use crate::advise::{self, Advice};
 use crate::detect::PairContext;
 use crate::model::{
-    Activity, CancelledRun, DataState, Demotion, Domain, Ending, HealthState, ImageName, ImageRole, Intent, Left,
-    OperatorCommand, Phase, Reading, Refusal, Role, RouteState, Run, RunKind, Site, SiteState, SitesReading, Situation,
-    Step, StuckStep, Users, VolumeState, Writes, note,
+    Activity, CancelledRun, DataState, Demotion, Domain, Ending, HealthState, ImageRole, Intent, Left, OperatorCommand,
+    Phase, Reading, Refusal, Role, RouteState, Run, RunKind, Site, SiteState, SitesReading, Situation, Step, StuckStep,
+    Users, VolumeState, Writes, note,
 };
 use crate::run::RunState;
 
@@ -212,14 +212,5 @@ impl PairContext<'_> {
             failure: failure.map(|(step, message)| (step, message.to_owned())),
             lasting_changes: run.lasting_changes(&self.rules.sites),
         })
-    }
-
-    /// An image that is primary at this site, by the reading of the sites or else by the probe of the mirror.
-    pub(crate) fn promoted_image(&self) -> Option<&ImageName> {
-        if let Some(mut roles) = self.roles(Site::Local) {
-            return roles.find(|(_, role)| *role == ImageRole::Primary).map(|(image, _)| image);
-        }
-        let (at_ms, facts) = self.watch.seen.mirror.as_ref()?;
-        facts.images.iter().find(|image| image.primary && *at_ms >= self.watch.role_since_ms).map(|image| &image.image)
     }
 }

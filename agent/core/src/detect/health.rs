@@ -8,8 +8,8 @@ use super::context::PairContext;
 use super::watch::{SeenAccount, SeenHealth};
 use crate::model::{
     AccountFault, Domain, ExaminedVolume, HealthQuery, HealthReading, Identity, LoggedError, LoggedFault, Observation,
-    Problem, RECENT_MS, Reading, Record, Run, RunId, Site, Step, VOLUME_FULL_PERCENT, VOLUME_SHORT_PERCENT, Verdict,
-    VolumeState, VolumeSync, Volumes, Writes,
+    PodFault, Problem, RECENT_MS, Reading, Record, Run, RunId, Site, Step, VOLUME_FULL_PERCENT, VOLUME_SHORT_PERCENT,
+    Verdict, VolumeState, VolumeSync, Volumes, Writes,
 };
 
 /// Readings come at least once a minute, and may wait for several timeouts.
@@ -90,6 +90,10 @@ impl PairContext<'_> {
         match reading.sync {
             Some(VolumeSync::Ended) => seen.synced_ms = Some(started_ms),
             Some(VolumeSync::Hangs) => seen.hung_ms = Some(started_ms),
+            // No `sync` can run in such a pod, and it waits for the same writes.
+            None if reading.pod.as_ref().is_some_and(|pod| pod.fault == Some(PodFault::NotEnding)) => {
+                seen.hung_ms = Some(started_ms)
+            }
             None => {}
         }
         // Later errors push the first one out of the part of the log that is read. Each start of Nexus has its own first error.

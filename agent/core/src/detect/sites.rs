@@ -142,6 +142,15 @@ impl PairContext<'_> {
             .filter(|volume| volume.is_unprotected() && self.durable.role != Role::AtLocal)
     }
 
+    /// An image that is primary at this site, by the reading of the sites or else by the probe of the mirror.
+    pub fn promoted_image(&self) -> Option<&ImageName> {
+        if let Some(mut roles) = self.roles(Site::Local) {
+            return roles.find(|(_, role)| *role == ImageRole::Primary).map(|(image, _)| image);
+        }
+        let (at_ms, facts) = self.watch.seen.mirror.as_ref()?;
+        facts.images.iter().find(|image| image.primary && *at_ms >= self.watch.role_since_ms).map(|image| &image.image)
+    }
+
     /// What is wrong with that volume.
     pub fn why_unprotected(&self) -> Option<String> {
         let there = self.site(Site::Remote);

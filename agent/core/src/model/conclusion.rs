@@ -57,6 +57,7 @@ pub(crate) enum Fact<'a> {
     /// Nexus has refused an upload at once. On storage that hangs, an upload hangs too.
     UploadRefused(&'a str),
     VolumeSynced,
+    StorageNotTested,
     SnapshotArrived,
     OutageAlerted,
     LinkAlerted,
@@ -70,7 +71,7 @@ pub(crate) enum Fact<'a> {
     ArtifactsMissing,
     ArtifactsFound,
     FoundWithoutData,
-    LoginRefusedBefore,
+    NoLoginBefore,
     LoginRefusedOnOtherVolume,
     CopyGone,
     PvcOnMirroredImage,
@@ -86,11 +87,14 @@ impl fmt::Display for Fact<'_> {
             Self::UploadStored(probe) => return write!(f, "Nexus has stored an upload of probe {probe}"),
             Self::UploadRefused(probe) => return write!(f, "Nexus refuses probe {probe} at once, and does not hang"),
             Self::VolumeSynced => "the pod of Nexus has written its volume to the storage",
+            Self::StorageNotTested => {
+                "the pod of Nexus runs, and a sync in it has not shown yet that the storage hangs"
+            }
             Self::SnapshotArrived => "a new mirror snapshot has arrived",
             Self::OutageAlerted => "the open alert names the beginning of an outage",
             Self::LinkAlerted => "the open alert of the link says that Ceph has worked for Nexus",
             Self::FoundWithoutData => "Nexus on the new volume was found to lack its data",
-            Self::LoginRefusedBefore => "Nexus has refused the daemon's user on the former volume too",
+            Self::NoLoginBefore => "nothing shows that Nexus took the daemon's login on the former volume",
             Self::WrongRoute => "the route points to a site that cannot serve",
             Self::NoCephClient => "Ceph has lost the client that had the image open",
             Self::NodeNotReady => "Kubernetes reports that the node of Nexus is not ready",

@@ -143,6 +143,8 @@ pub enum PodFault {
     NotCreated {
         why: String,
     },
+    /// It was deleted, and its grace period is long over.
+    NotEnding,
     /// The node of the pod is not Ready.
     NodeLost {
         node: String,
@@ -248,6 +250,7 @@ impl Cause<'_> {
                 format!("The pod of Nexus at {site} cannot mount a volume ({why})")
             }
             Self::Pod(PodFault::NotCreated { why }) => format!("The pod of Nexus at {site} cannot start ({why})"),
+            Self::Pod(PodFault::NotEnding) => format!("The pod of Nexus at {site} was deleted, and does not end"),
             Self::Pod(PodFault::NodeLost { node }) => format!("Node {node}, which runs Nexus at {site}, is not ready"),
             Self::Hangs => format!("Nexus at {site} hangs: its pod runs, and it does not answer inside the pod either"),
             Self::NoPod => format!("Nexus at {site} is down, and has no pod"),

@@ -86,6 +86,8 @@ pub const MARKED: Note<bool> = Note::text("marked");
 pub const COPIED_BACK: Note<RecoveryPoint> = Note::point("copied-back");
 /// Of `promote`: the attempt that was under way at another replica, whose processes cannot be seen here.
 pub const PROMOTED_ELSEWHERE: Note<u32> = Note::text("at-other-replica");
+/// Of `survey`: nobody has accepted that a new volume at the active site may lack the users' data.
+pub const NEEDS_DATA: Note<bool> = Note::text("needs-data");
 /// Of `survey`: the local image that an operator allows the run to take out of use.
 pub const SET_ASIDE: Note<ImageName> = Note::image("set-aside");
 /// Of `survey`: an operator has declared this site active, whatever the route says. A return may then fence the other site.

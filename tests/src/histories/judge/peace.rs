@@ -22,6 +22,8 @@ pub struct Peace {
     /// Since when users have been served, and every daemon could see that.
     since: Option<Duration>,
     is_outage_open: bool,
+    /// When sh last could not reach Ceph at gz.
+    link_cut_at: Option<Duration>,
     /// When Nexus was restarted after a long peace, unless something else has happened since.
     restarted_at: Option<Duration>,
 }
@@ -29,6 +31,9 @@ pub struct Peace {
 impl Peace {
     /// - `is_served`: whether users are served, and every daemon runs.
     pub(super) fn watch(&mut self, sites: &Sites, is_served: bool) {
+        if sites.lacks(STORAGE_LINK.1) || sites.lacks("link on") {
+            self.link_cut_at = Some(now());
+        }
         let is_in_view = sites.faults.borrow().iter().all(|end| HARMLESS.contains(end));
         self.since = (is_served && is_in_view).then(|| self.since.unwrap_or_else(now));
     }
@@ -50,6 +55,10 @@ impl Peace {
                 ensure!(!is_new || self.length() < SETTLES_WITHIN, "false alarm: users are served: {text}");
                 let is_restart = self.restarted_at.is_some_and(|at| now() < at + HOLD_DOWN);
                 ensure!(!is_new || !is_restart, "false alarm: Nexus only restarts: {text}");
+            }
+            Record::Alerted { alert, .. } if alert.problem() == Problem::StorageLink => {
+                let is_true = self.link_cut_at.is_some_and(|at| now() < at + SETTLES_WITHIN);
+                ensure!(is_true, "false alarm: the storage link works: {}", alert.full_text());
             }
             Record::AlertResolved { kind: AlertKind::Outage, .. } => self.is_outage_open = false,
             _ => {}

@@ -15,7 +15,7 @@ impl PairContext<'_> {
         };
         let supports = Vec::from_iter(fact.map(|fact| self.health_sign(fact)));
         Conclusion::new(Statement::DataMissing, supports, || {
-            let refused = self.durable.volumes.refused_login.then(|| self.sites_sign(Fact::LoginRefusedBefore));
+            let refused = (!self.durable.volumes.took_login).then(|| self.sites_sign(Fact::NoLoginBefore));
             self.sign_of_moved_data()
                 .into_iter()
                 .chain(refused)

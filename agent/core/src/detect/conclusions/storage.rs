@@ -22,7 +22,8 @@ impl PairContext<'_> {
     /// Ceph at the other site does not answer, although it has worked for Nexus since.
     pub fn storage_link_down(&self) -> Conclusion<'_> {
         let mut supports = self.ceph_failures();
-        let proofs = if supports.is_empty() { Vec::new() } else { self.proofs_that_ceph_works() };
+        let proofs =
+            if supports.is_empty() || self.may_be_recovering() { Vec::new() } else { self.proofs_that_ceph_works() };
         supports.retain(|_| !proofs.is_empty());
         supports.extend(proofs);
         // The rest of the site may have followed.
@@ -53,19 +54,21 @@ impl PairContext<'_> {
 
     /// Whether Nexus at the other site fails because it has lost its storage.
     pub fn has_lost_storage(&self) -> bool {
-        let is_ceph_the_cause = self.ceph_down().holds() && !self.has_nexus_failed_first();
+        let is_ceph_the_cause = self.ceph_down().holds() && !self.has_other_cause();
         self.cannot_see_release() && (is_ceph_the_cause || self.node_lost_ceph().holds())
     }
 
-    /// Whether Nexus had failed long before Ceph fell silent, and nothing shows that its storage hangs. It then has a cause of its own.
-    fn has_nexus_failed_first(&self) -> bool {
-        let alert = self.durable.alert(Problem::Outage);
-        let Some((alert, fell_ms)) = alert.zip(self.ceph_fell_ms()) else { return false };
-        let outage_for = Duration::from_millis(self.now.wall_ms.abs_diff(alert.since_wall_ms));
-        let lead = self.ceph_probes().map(|(probe, _)| probe.period + probe.timeout).max().unwrap_or_default();
-        self.watch.health.hung_ms.is_none_or(|hung_ms| hung_ms < fell_ms)
-            && self.health().is_some()
-            && outage_for > self.now.since(fell_ms) + lead + self.rules.hold_down
+    /// Whether Nexus has a cause of its own, and nothing shows that its storage hangs: its node is lost, or Ceph has still answered long
+    /// after the outage began.
+    fn has_other_cause(&self) -> bool {
+        let outage_for =
+            self.durable.alert(Problem::Outage).map(|alert| self.now.wall_ms.abs_diff(alert.since_wall_ms));
+        let answered_ms = self.ceph_probes().filter_map(|(_, signal)| signal.last_up_ms).max();
+        let has_failed_first = outage_for
+            .zip(answered_ms)
+            .is_some_and(|(outage_for, at_ms)| outage_for > millis(self.now.since(at_ms) + self.rules.hold_down));
+        matches!(self.pod_fault(), Some(PodFault::NodeLost { .. }))
+            || has_failed_first && self.health().is_some() && !self.has_hung()
     }
 
     /// Whether Nexus at the other site fails, and a fence could not see its volume being released. The reason does not matter for that:
@@ -98,9 +101,9 @@ impl PairContext<'_> {
             return proofs;
         }
         let mut signs = Vec::from_iter(self.stored_uploads(Site::Remote));
-        let unhung = self.ceph_fell_ms().filter(|fell_ms| self.hung_ms().is_none_or(|hung_ms| hung_ms < *fell_ms));
-        if let Some(fell_ms) = unhung.filter(|_| signs.is_empty()) {
+        if let Some(fell_ms) = self.ceph_fell_ms().filter(|_| signs.is_empty() && !self.has_hung()) {
             signs.extend(self.prompt_refusals().chain(self.answers_without_timeout(fell_ms)));
+            signs.extend(self.is_test_pending(fell_ms).then(|| self.health_sign(Fact::StorageNotTested)));
         }
         signs
     }
@@ -155,6 +158,27 @@ impl PairContext<'_> {
         let alert = self.durable.alert(Problem::StorageLink).filter(|_| writes.is_empty());
         writes.extend(alert.map(|alert| self.stored_sign(Fact::LinkAlerted, alert.since_wall_ms)));
         writes
+    }
+
+    /// Whether the storage was seen to hang after Ceph fell silent.
+    fn has_hung(&self) -> bool {
+        self.hung_ms().zip(self.ceph_fell_ms()).is_some_and(|(hung_ms, fell_ms)| hung_ms >= fell_ms)
+    }
+
+    /// Whether a Ceph that has hung may work again, and its probes are only slower to show that than the writes of Nexus.
+    fn may_be_recovering(&self) -> bool {
+        let histories = self.failure_histories(Site::Remote, |domain| domain == Domain::Storage);
+        let (failed_ms, hung_ms) = (histories.map(|history| history.failed_at_ms).max(), self.hung_ms());
+        let last_sign_ms = hung_ms.max(self.watch.health.timed_out_ms).unwrap_or(0);
+        self.has_hung() && failed_ms < Some(last_sign_ms + millis(TESTED_WITHIN))
+    }
+
+    /// Whether a `sync` in a pod that runs will soon show whether the storage hangs.
+    fn is_test_pending(&self, fell_ms: u64) -> bool {
+        let pod = self.health().and_then(|health| health.pod.as_ref());
+        pod.is_some_and(|pod| matches!(pod.fault, None | Some(PodFault::Restarting)))
+            && self.now.since(fell_ms) < TESTED_WITHIN
+            && self.watch.seen.remote(self.rules, Domain::ControlPlane).all(|(_, signal)| signal.last.is_up())
     }
 
     /// When the storage was last seen to hang for Nexus.

@@ -116,6 +116,16 @@ impl PairContext<'_> {
             && !self.service_probes(site).any(|(_, signal)| signal.last.is_down() && signal.read_since(held_ms))
     }
 
+    /// Whether the last reading of Nexus has found no cause, and no probe has failed since it began. A cause ends before the probes notice.
+    pub fn may_have_recovered(&self) -> bool {
+        let Some((read_ms, _)) = self.watch.health.newest.as_ref().filter(|_| self.health().is_some()) else {
+            return false;
+        };
+        let has_failed_since =
+            self.probes_of_users().any(|history| history.fault.is_some() && history.failed_at_ms >= *read_ms);
+        !has_failed_since && !self.is_read_unusable() && self.outage_cause().is_none() && !self.has_lost_storage()
+    }
+
     /// The last failure of a probe, unless the probe has recovered since.
     pub(super) fn failure_sign<'s>(&self, history: &'s FailureHistory) -> Option<Sign<'s>> {
         let ProbeFault { probe, reason, .. } = history.fault.as_ref()?;

@@ -34,10 +34,12 @@ impl NexusOperator {
             Ending::Memory => ("OOMKilled", 137),
             Ending::LivenessProbe => {
                 self.record_event(store, pod, "Killing", "Container nexus failed liveness probe, will be restarted");
-                ("Error", 143)
+                // A Nexus that gets SIGTERM during its start exits like this.
+                ("Completed", 0)
             }
         };
-        let ended = json!({ "terminated": { "reason": reason, "exitCode": exit_code, "finishedAt": now() } });
+        let started = &pod["metadata"]["creationTimestamp"];
+        let ended = json!({ "terminated": { "reason": reason, "exitCode": exit_code, "startedAt": started, "finishedAt": now() } });
         json!([{ "name": "nexus", "restartCount": 2, "state": { "waiting": { "reason": "CrashLoopBackOff" } }, "lastState": ended }])
     }
 
