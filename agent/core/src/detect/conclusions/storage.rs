@@ -13,6 +13,9 @@ use crate::model::{
 /// In this time after Ceph has fallen silent, a `sync` in the pod has ended or is known to hang.
 const TESTED_WITHIN: Duration = Duration::from_secs(60);
 
+/// The probes of Ceph succeed within this time after the others.
+const RECOVERS_WITHIN: Duration = Duration::from_secs(30);
+
 impl PairContext<'_> {
     /// Ceph at the other site does not answer, and nothing shows that it still works for Nexus.
     pub fn ceph_down(&self) -> Conclusion<'_> {
@@ -165,12 +168,16 @@ impl PairContext<'_> {
         self.hung_ms().zip(self.ceph_fell_ms()).is_some_and(|(hung_ms, fell_ms)| hung_ms >= fell_ms)
     }
 
-    /// Whether a Ceph that has hung may work again, and its probes are only slower to show that than the writes of Nexus.
+    /// Whether Ceph may be back from a hang or from an outage of its site, and its probes are only slower to show that than the others.
     fn may_be_recovering(&self) -> bool {
-        let histories = self.failure_histories(Site::Remote, |domain| domain == Domain::Storage);
-        let (failed_ms, hung_ms) = (histories.map(|history| history.failed_at_ms).max(), self.hung_ms());
-        let last_sign_ms = hung_ms.max(self.watch.health.timed_out_ms).unwrap_or(0);
-        self.has_hung() && failed_ms < Some(last_sign_ms + millis(TESTED_WITHIN))
+        let of_ceph = self.failure_histories(Site::Remote, |domain| domain == Domain::Storage);
+        let failed_ms = of_ceph.map(|history| history.failed_at_ms).max();
+        let hung_ms = self.hung_ms().max(self.watch.health.timed_out_ms).filter(|_| self.has_hung());
+        let others = self.failure_histories(Site::Remote, |domain| domain != Domain::Storage);
+        let recovered = others.filter(|history| history.worked.0 > 0 && history.failed_at_ms > 0);
+        let last_trouble_ms = recovered.map(|history| history.failed_at_ms).max().max(hung_ms);
+        self.ceph_probes().any(|(_, signal)| signal.last.is_up())
+            || last_trouble_ms.is_some_and(|at_ms| failed_ms < Some(at_ms + millis(RECOVERS_WITHIN)))
     }
 
     /// Whether a `sync` in a pod that runs will soon show whether the storage hangs.
