@@ -257,7 +257,7 @@ pub fn every_kind() -> Vec<Record> {
                 local: understudy_core::VolumeState::Absent,
                 remote: understudy_core::VolumeState::Other { image: Some("rbd/new".into()) },
                 examined: None,
-                took_login: false,
+                lacked_login: false,
             },
         },
         Record::ClientsRead {

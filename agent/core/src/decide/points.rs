@@ -139,13 +139,6 @@ impl PairContext<'_> {
         )));
     }
 
-    /// The newest point that was complete here while Nexus worked. After a restart in an outage, only the journal knows it.
-    pub(super) fn healthy_point(&self) -> Option<RecoveryPoint> {
-        let is_listed =
-            |point: &RecoveryPoint| self.watch.seen.mirror.is_none() || self.listed_points().contains(point);
-        self.watch.points.healthy.or(self.durable.healthy_point.filter(is_listed))
-    }
-
     /// The points that must not expire: the newest complete one, the one that was cloned, those of the comparison, and the last one of a healthy
     /// Nexus. Points of a Nexus with a full disk or a damaged database must not replace that last one.
     fn protected_points(&self) -> Vec<RecoveryPoint> {

@@ -56,7 +56,9 @@ impl PairContext<'_> {
         if sites.remote.volume == VolumeState::Mirrored {
             // A newer alert may be about the Nexus on a volume that this reading has not seen yet.
             let is_older = |alert: &Alert| self.now.wall_ms.saturating_sub(alert.since_wall_ms) > READ_WITHIN_MS;
-            volumes.took_login = !self.durable.alert(Problem::RefusedLogin).is_some_and(is_older);
+            volumes.lacked_login = self.durable.alert(Problem::RefusedLogin).is_some_and(is_older);
+        } else if self.durable.volumes.remote == VolumeState::Unknown {
+            volumes.lacked_login |= matches!(volumes.remote, VolumeState::Other { .. });
         }
         if volumes.remote != self.durable.volumes.remote {
             self.watch.sites.volume_since_ms = self.now.boot_ms;

@@ -8,12 +8,9 @@ use super::context::PairContext;
 use super::watch::{SeenAccount, SeenHealth};
 use crate::model::{
     AccountFault, Domain, ExaminedVolume, HealthQuery, HealthReading, Identity, LoggedError, LoggedFault, Observation,
-    PodFault, Problem, RECENT_MS, Reading, Record, Run, RunId, Site, Step, VOLUME_FULL_PERCENT, VOLUME_SHORT_PERCENT,
-    Verdict, VolumeState, VolumeSync, Volumes, Writes,
+    PodFault, Problem, RECENT_MS, Reading, Record, Run, RunId, Site, VOLUME_FULL_PERCENT, VOLUME_SHORT_PERCENT,
+    Verdict, VolumeState, VolumeSync, Volumes,
 };
-
-/// Readings come at least once a minute, and may wait for several timeouts.
-const READING_VALID: Duration = Duration::from_secs(120);
 
 impl SeenHealth {
     /// Forgets what is known of another site than `site`.
@@ -140,31 +137,9 @@ impl PairContext<'_> {
         seen.account.as_ref().filter(|_| seen.site == Some(self.serving_site())).map(|account| account.fault.as_ref())
     }
 
-    /// The newest reading of the Nexus that users are routed to, if it is recent.
-    pub fn health(&self) -> Option<&HealthReading> {
-        let (at_ms, reading) = self.watch.health.newest.as_ref()?;
-        (self.watch.health.site == Some(self.serving_site()) && self.now.since(*at_ms) < READING_VALID)
-            .then_some(reading)
-    }
-
     /// The first error that Nexus has logged in this outage.
     pub fn first_error(&self) -> Option<&LoggedError> {
         self.health().and(self.watch.health.first_error.as_ref())
-    }
-
-    /// Whether users reach a read-only Nexus at this site, and no run is about to change that. Often no probe writes here.
-    pub(super) fn refuses_writes_here(&self) -> bool {
-        let is_late = |run: &Run| {
-            let began = run.entry(Step::HandOver).and_then(|entry| entry.began);
-            began.map_or(run.follows_hand_over(), |at| {
-                Duration::from_millis(self.now.wall_ms.abs_diff(at.wall_ms)) >= self.policy.blind_page
-            })
-        };
-        self.serving_site() == Site::Local
-            && self.durable.open_run().is_none_or(|run| run.stuck().next().is_some() || is_late(run))
-            && self
-                .sites()
-                .is_some_and(|sites| sites.local.nexus == Writes::Refused && sites.route.site() != Some(Site::Remote))
     }
 
     /// Journals whether the data was found on a volume other than the mirrored one, so that a restart does not forget it.

@@ -32,6 +32,13 @@ impl PairContext<'_> {
         self.watch.seen.mirror.as_ref()?.1.images.iter().find(|image| image.gone || is_new(image))
     }
 
+    /// The newest point that was complete here while Nexus worked. After a restart in an outage, only the journal knows it.
+    pub fn healthy_point(&self) -> Option<RecoveryPoint> {
+        let is_listed =
+            |point: &RecoveryPoint| self.watch.seen.mirror.is_none() || self.listed_points().contains(point);
+        self.watch.points.healthy.or(self.durable.healthy_point.filter(is_listed))
+    }
+
     /// Whether an image of the pair does not exist at this site.
     pub fn is_copy_gone(&self) -> bool {
         self.missing_copy().is_some_and(|image| image.gone)

@@ -39,7 +39,6 @@ pub use self::quorum::DomainState;
 
 pub(crate) use self::alarms::{ConditionTimer, due};
 pub(crate) use self::context::PairContext;
-pub(crate) use self::failure_history::FailureHistory;
 pub(crate) use self::quorum::{QuorumRecheck, recheck_quorum};
 pub(crate) use self::readings::MIN_CLOCK_JUMP_MS;
 pub(crate) use self::self_check::SelfCheckState;

@@ -255,9 +255,9 @@ pub struct Volumes {
     /// What Nexus has shown on the volume at the other site, if that is not the mirrored one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub examined: Option<ExaminedVolume>,
-    /// Whether Nexus at the other site took the daemon's login when it last ran on the mirrored volume.
+    /// Whether Nexus at the other site refused the daemon's login on the mirrored volume, or was never seen on that volume.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub took_login: bool,
+    pub lacked_login: bool,
 }
 
 /// Whether a volume has the users' data.
@@ -283,6 +283,6 @@ impl Volumes {
             self.remote == VolumeState::Other { image: None } && reading.remote.nexus != Writes::Accepted;
         let remote = if is_still_without { self.remote.clone() } else { newer(&self.remote, &reading.remote.volume) };
         let examined = self.examined.filter(|_| remote == self.remote);
-        Self { local: newer(&self.local, &reading.local.volume), remote, examined, took_login: self.took_login }
+        Self { local: newer(&self.local, &reading.local.volume), remote, examined, lacked_login: self.lacked_login }
     }
 }

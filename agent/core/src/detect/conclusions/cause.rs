@@ -2,7 +2,7 @@
 //!
 //! Start reading at [`PairContext::outage_cause`].
 
-use crate::detect::PairContext;
+use crate::detect::context::PairContext;
 use crate::model::{
     Cause, ClaimSpace, HealthReading, LoggedFault, PodFault, Site, VOLUME_FULL_PERCENT, VOLUME_SHORT_PERCENT,
 };
@@ -37,11 +37,6 @@ impl PairContext<'_> {
         })
     }
 
-    /// What Kubernetes shows to be wrong with the pod of the serving Nexus.
-    pub(super) fn pod_fault(&self) -> Option<&PodFault> {
-        self.health()?.pod.as_ref()?.fault.as_ref()
-    }
-
     fn full_claim<'h>(&self, health: &'h HealthReading) -> Option<&'h ClaimSpace> {
         let was_full = health.logged == Some(LoggedFault::NoSpace);
         health.claim.as_ref().filter(|claim| match claim.free {
@@ -64,5 +59,15 @@ impl PairContext<'_> {
             _ if health.hangs_inside => Cause::Hangs,
             _ => return None,
         })
+    }
+
+    /// Whether the last reading of Nexus has found no cause, and no probe has failed since it began. A cause ends before the probes notice.
+    pub fn may_have_recovered(&self) -> bool {
+        let Some((read_ms, _)) = self.watch.health.newest.as_ref().filter(|_| self.health().is_some()) else {
+            return false;
+        };
+        let has_failed_since =
+            self.probes_of_users().any(|history| history.fault.is_some() && history.failed_at_ms >= *read_ms);
+        !has_failed_since && !self.is_read_unusable() && self.outage_cause().is_none() && !self.has_lost_storage()
     }
 }

@@ -1,7 +1,7 @@
 //! Whether the users' data is still at the site that serves them. Neither the name of a PVC nor a missing copy shows that: the data may
 //! have been moved to a new volume. Start reading at [`PairContext::data_missing`].
 
-use crate::detect::PairContext;
+use crate::detect::context::PairContext;
 use crate::model::{Conclusion, ExaminedVolume, Fact, Identity, Sign, Site, Statement, Verdict, VolumeState, Writes};
 
 impl PairContext<'_> {
@@ -15,7 +15,7 @@ impl PairContext<'_> {
         };
         let supports = Vec::from_iter(fact.map(|fact| self.health_sign(fact)));
         Conclusion::new(Statement::DataMissing, supports, || {
-            let refused = (!self.durable.volumes.took_login).then(|| self.sites_sign(Fact::NoLoginBefore));
+            let refused = self.durable.volumes.lacked_login.then(|| self.sites_sign(Fact::NoLoginBefore));
             self.sign_of_moved_data()
                 .into_iter()
                 .chain(refused)
@@ -71,7 +71,7 @@ impl PairContext<'_> {
     }
 
     /// Whether Nexus at the active site does not use the mirrored image, or that image is deleted.
-    pub(in crate::detect) fn has_left_its_volume(&self) -> bool {
+    pub fn has_left_its_volume(&self) -> bool {
         self.serving_site() == Site::Remote
             && self.sites().is_some_and(|sites| match sites.remote.volume {
                 VolumeState::Other { .. } => true,

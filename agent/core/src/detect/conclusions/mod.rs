@@ -7,19 +7,19 @@
 //! | `data.rs` | Nexus lacks its data; its volume was deleted |
 //! | `cause.rs` | the cause of an outage, from these and from the pod, the volume and the log |
 //!
+//! `signs.rs` makes the readings that they list.
+//!
 //! To add one: a [`Statement`](crate::model::Statement), a function that lists the readings for and against it, and an entry in
 //! [`PairContext::conclusions`].
 
 mod cause;
 mod data;
+mod signs;
 mod storage;
 mod users;
 
-use std::time::Duration;
-
 use super::context::PairContext;
-use super::signal::Signal;
-use crate::model::{ConclusionView, Domain, Fact, ProbePolicy, Reading, Sign, Site};
+use crate::model::ConclusionView;
 
 impl PairContext<'_> {
     /// Every statement that a reading supports.
@@ -35,48 +35,5 @@ impl PairContext<'_> {
             self.volume_deleted(),
         ];
         all.iter().filter_map(|conclusion| conclusion.view()).collect()
-    }
-
-    /// A fact from a reading that began at `boot_ms`.
-    fn sign<'s>(&self, fact: Fact<'s>, boot_ms: u64) -> Sign<'s> {
-        Sign { fact, age: self.now.since(boot_ms) }
-    }
-
-    /// A fact that the journal has kept since `wall_ms`.
-    fn stored_sign<'s>(&self, fact: Fact<'s>, wall_ms: i64) -> Sign<'s> {
-        Sign { fact, age: Duration::from_millis(self.now.wall_ms.abs_diff(wall_ms)) }
-    }
-
-    /// A fact from the newest reading of Nexus and its pod.
-    fn health_sign<'s>(&self, fact: Fact<'s>) -> Sign<'s> {
-        self.sign(fact, self.watch.health.newest.as_ref().map_or(self.now.boot_ms, |(at_ms, _)| *at_ms))
-    }
-
-    /// A fact from the newest reading of both sites.
-    fn sites_sign<'s>(&self, fact: Fact<'s>) -> Sign<'s> {
-        self.sign(fact, self.watch.sites.newest.as_ref().map_or(self.now.boot_ms, |(at_ms, _)| *at_ms))
-    }
-
-    /// A fact from the last reading of a probe.
-    fn probe_sign<'s>(&self, fact: Fact<'s>, signal: &Signal) -> Sign<'s> {
-        self.sign(fact, signal.last_started_ms.unwrap_or(self.now.boot_ms))
-    }
-
-    /// The sign of a probe that is Down.
-    fn down_sign<'s>(&self, (probe, signal): (&'s ProbePolicy, &Signal)) -> Option<Sign<'s>> {
-        let Reading::Down(reason) = signal.state else { return None };
-        Some(self.probe_sign(Fact::ProbeFails(&probe.name, reason), signal))
-    }
-
-    /// The probes of Nexus at `site`, with their signals.
-    pub(super) fn service_probes(&self, site: Site) -> impl Iterator<Item = (&ProbePolicy, &Signal)> {
-        self.watch.seen.voters(self.rules, site).filter(|(probe, _)| probe.domain == Domain::Service)
-    }
-
-    /// The probes at `site` whose last reading has stored an upload, and is not stale.
-    fn stored_uploads(&self, site: Site) -> impl Iterator<Item = Sign<'_>> {
-        let has_stored = |(probe, signal): &(&ProbePolicy, &Signal)| probe.uploads && signal.is_up_now();
-        let probes = self.service_probes(site).filter(has_stored);
-        probes.map(|(probe, signal)| self.probe_sign(Fact::UploadStored(&probe.name), signal))
     }
 }

@@ -5,7 +5,8 @@
 
 use std::time::Duration;
 
-use crate::detect::{PairContext, Signal};
+use crate::detect::context::PairContext;
+use crate::detect::signal::Signal;
 use crate::model::{
     Conclusion, Domain, Fact, PodFault, ProbePolicy, Problem, Reading, Reason, Sign, Site, Statement, millis,
 };
@@ -82,7 +83,7 @@ impl PairContext<'_> {
     }
 
     /// Whether only a `sync` in the pod can tell a cut link from a Ceph that is down, because no upload is stored.
-    pub(in crate::detect) fn needs_sync(&self) -> bool {
+    pub fn needs_sync(&self) -> bool {
         let is_failing = self.ceph_probes().any(|(_, signal)| signal.last.is_down());
         is_failing && self.serving_site() == Site::Remote && self.stored_uploads(Site::Remote).next().is_none()
     }
@@ -195,7 +196,7 @@ impl PairContext<'_> {
 
     /// Since when uploads have timed out, if Nexus has answered another probe after that. That is how it behaves on storage that hangs,
     /// while a JVM that hangs answers nothing.
-    pub(in crate::detect) fn uploads_hang_alone_since(&self) -> Option<u64> {
+    pub fn uploads_hang_alone_since(&self) -> Option<u64> {
         let probes = || self.service_probes(Site::Remote);
         let hanging =
             probes().filter(|(probe, signal)| probe.uploads && signal.state.is_timeout() && signal.last.is_timeout());

@@ -1,9 +1,12 @@
 //! Whether users are served, and whether more than Nexus is down. Start reading at [`PairContext::outage`].
 
-use crate::detect::{FailureHistory, PairContext};
+use std::time::Duration;
+
+use crate::detect::context::PairContext;
+use crate::detect::failure_history::FailureHistory;
 use crate::model::{
-    Alert, Conclusion, Domain, Fact, INTERMITTENT, MISROUTED, Now, ProbeFault, Problem, Sign, Site, Statement, Step,
-    millis,
+    Alert, Conclusion, Domain, Fact, INTERMITTENT, MISROUTED, Now, ProbeFault, Problem, Run, Sign, Site, Statement,
+    Step, Writes, millis,
 };
 
 impl PairContext<'_> {
@@ -116,22 +119,6 @@ impl PairContext<'_> {
             && !self.service_probes(site).any(|(_, signal)| signal.last.is_down() && signal.read_since(held_ms))
     }
 
-    /// Whether the last reading of Nexus has found no cause, and no probe has failed since it began. A cause ends before the probes notice.
-    pub fn may_have_recovered(&self) -> bool {
-        let Some((read_ms, _)) = self.watch.health.newest.as_ref().filter(|_| self.health().is_some()) else {
-            return false;
-        };
-        let has_failed_since =
-            self.probes_of_users().any(|history| history.fault.is_some() && history.failed_at_ms >= *read_ms);
-        !has_failed_since && !self.is_read_unusable() && self.outage_cause().is_none() && !self.has_lost_storage()
-    }
-
-    /// The last failure of a probe, unless the probe has recovered since.
-    pub(super) fn failure_sign<'s>(&self, history: &'s FailureHistory) -> Option<Sign<'s>> {
-        let ProbeFault { probe, reason, .. } = history.fault.as_ref()?;
-        Some(self.sign(Fact::ProbeFails(probe, *reason), history.failed_at_ms))
-    }
-
     fn signs_of_unusable_nexus(&self) -> Vec<Sign<'_>> {
         if self.health().is_none() {
             return Vec::new();
@@ -143,5 +130,20 @@ impl PairContext<'_> {
         signs
             .extend((seen.stays_read_only && self.refuses_writes_here()).then(|| self.health_sign(Fact::ReadOnlyMode)));
         signs
+    }
+
+    /// Whether users reach a read-only Nexus at this site, and no run is about to change that. Often no probe writes here.
+    pub fn refuses_writes_here(&self) -> bool {
+        let is_late = |run: &Run| {
+            let began = run.entry(Step::HandOver).and_then(|entry| entry.began);
+            began.map_or(run.follows_hand_over(), |at| {
+                Duration::from_millis(self.now.wall_ms.abs_diff(at.wall_ms)) >= self.policy.blind_page
+            })
+        };
+        self.serving_site() == Site::Local
+            && self.durable.open_run().is_none_or(|run| run.stuck().next().is_some() || is_late(run))
+            && self
+                .sites()
+                .is_some_and(|sites| sites.local.nexus == Writes::Refused && sites.route.site() != Some(Site::Remote))
     }
 }
