@@ -191,7 +191,8 @@ impl PairContext<'_> {
 
     /// When the storage was last seen to hang for Nexus.
     fn hung_ms(&self) -> Option<u64> {
-        self.watch.health.hung_ms.max(self.uploads_hang_alone_since())
+        // No `sync` outweighs uploads that still hang: it may touch only the part of Ceph that works.
+        self.watch.health.hung_ms.max(self.uploads_hang_alone_since().map(|_| self.now.boot_ms))
     }
 
     /// Since when uploads have timed out, if Nexus has answered another probe after that. That is how it behaves on storage that hangs,
