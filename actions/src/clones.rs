@@ -16,16 +16,13 @@ pub(crate) mod serving;
 use understudy_clients::rbd::{Cli, pool_of};
 use understudy_core::note::MADE_BY;
 pub(crate) use understudy_core::note::POINT;
-use understudy_core::{ImageName, Note, Notes, RecoveryPoint, Step};
+use understudy_core::{CLONE_PREFIX, ImageName, Note, Notes, OwnClone, RecoveryPoint, Step};
 
 use self::provision::Provisioned;
 use crate::context::json_note;
 use crate::context::read::NO_RUN;
 use crate::manifests::bundle::Bundle;
 use crate::{Context, ReadContext, Site, StepError};
-
-/// The prefix of the names of our objects. The name of the run follows.
-const PREFIX: &str = "understudy-";
 
 /// Notes of the step `clone`, after [`MADE_BY`]: the name of the clone's objects, and then either its provisioned volume or the image of
 /// a static one.
@@ -51,7 +48,7 @@ pub(crate) struct CloneRef {
 }
 
 impl CloneRef {
-    /// The clone that the step works on: this run's own, or that of the preceding takeover.
+    /// The clone that this run has made or found.
     ///
     /// # Errors
     /// [`StepError::Permanent`] if no step has noted one.
@@ -65,11 +62,10 @@ impl CloneRef {
         found.find_map(Result::transpose).transpose()
     }
 
-    /// The recovery point that the journal names for the clone, unless the claim is on another one by now.
-    pub(crate) fn noted_point(ctx: &Context) -> Result<Option<RecoveryPoint>, StepError> {
-        let made = Self::noted_by(ctx.notes(), Step::Clone)?;
-        let is_same = made.zip(Self::noted(ctx.notes())?).is_some_and(|(made, current)| made.image == current.image);
-        Ok(ctx.noted_by(Step::Clone, POINT)?.filter(|_| is_same).as_deref().and_then(RecoveryPoint::named))
+    /// The recovery point that the journal names for this clone, unless the journal is about another clone.
+    pub(crate) fn noted_point(&self, ctx: &Context) -> Option<RecoveryPoint> {
+        let known = ctx.earlier_clone().filter(|known| known.made_by.as_str() == self.run)?;
+        RecoveryPoint::named(known.point.as_ref()?)
     }
 
     /// Notes the clone for the later steps of this run. The name is written last, and makes the other notes valid.
@@ -83,16 +79,29 @@ impl CloneRef {
     }
 
     pub(crate) fn noted_by(notes: Notes<'_>, step: Step) -> Result<Option<Self>, StepError> {
-        let image = notes.get(step, &IMAGE)?;
-        // Earlier releases noted the image and the run, or the image alone.
-        let of_image = || Some(image.as_ref()?.as_str().rsplit('/').next()?.to_owned());
-        let Some(name) = notes.get(step, &NAME)?.or_else(of_image) else { return Ok(None) };
-        let of_name = || name.strip_prefix(PREFIX).map(str::to_owned);
-        let Some(run) = notes.get(step, &MADE_BY)?.or_else(of_name) else { return Ok(None) };
-        let provisioned = notes.get(step, &VOLUME)?;
-        let image = provisioned.as_ref().map(|volume| volume.image.clone()).or(image);
-        let more_images = notes.get(step, &MORE_IMAGES)?.unwrap_or_default();
-        Ok(Some(Self { run, name, image, provisioned, more_images }))
+        OwnClone::noted(notes, step).map_or(Ok(None), |own| Self::of_entry(&own))
+    }
+
+    /// The clone of an entry of the journal; `None` if the entry names only its run.
+    pub(crate) fn of_entry(own: &OwnClone) -> Result<Option<Self>, StepError> {
+        let Some(name) = own.name.clone() else { return Ok(None) };
+        let unreadable = |error| {
+            StepError::permanent(format!("the journal's notes of the clone {name} cannot be read")).because(error)
+        };
+        let provisioned: Option<Provisioned> =
+            own.volume.as_deref().map(serde_json::from_str).transpose().map_err(unreadable)?;
+        let more_images =
+            own.more_images.as_deref().map_or(Ok(Vec::new()), serde_json::from_str).map_err(unreadable)?;
+        let image = provisioned.as_ref().map(|volume| volume.image.clone()).or_else(|| own.image.clone());
+        Ok(Some(Self { run: own.made_by.to_string(), name, image, provisioned, more_images }))
+    }
+
+    /// The clone that a return or a `stay` has found, or else the one that the journal has from earlier runs.
+    pub(crate) fn known(ctx: &Context) -> Result<Option<Self>, StepError> {
+        match Self::noted(ctx.notes())? {
+            Some(found) => Ok(Some(found)),
+            None => ctx.earlier_clone().map_or(Ok(None), Self::of_entry),
+        }
     }
 
     /// The clone that this run creates. Its name includes the site: the other site's daemon numbers its runs the same
@@ -104,7 +113,7 @@ impl CloneRef {
     pub(crate) fn named(ctx: &ReadContext, run: &str) -> Self {
         let run = run.to_owned();
         let site = ctx.sites.local.iter().map(|site| format!("-{}", as_label(site)));
-        let name = format!("{PREFIX}{run}{}", site.collect::<String>());
+        let name = format!("{CLONE_PREFIX}{run}{}", site.collect::<String>());
         Self { name, run, image: None, provisioned: None, more_images: Vec::new() }
     }
 

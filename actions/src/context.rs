@@ -21,7 +21,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use understudy_clients::permit::Permit;
 use understudy_core::note::{FOLLOW_UP, WAITS, WARNING};
-use understudy_core::{Note, Notes, Step, StepInput};
+use understudy_core::{Note, Notes, OwnClone, RestoredData, RunKind, Step, StepInput};
 
 use self::read::ReadContext;
 use self::site::Move;
@@ -103,6 +103,20 @@ impl Context {
     /// The notes of earlier attempts and steps.
     pub(crate) fn notes(&self) -> Notes<'_> {
         Notes::of(&self.input.notes)
+    }
+
+    /// The data that a restore has completely written, and on which this run starts Nexus.
+    pub(crate) fn restored(&self) -> Option<RestoredData> {
+        let restored = match self.input.kind {
+            RunKind::Restart => self.input.outstanding.remote.restored.clone()?,
+            _ => RestoredData::noted(self.notes()),
+        };
+        restored.is_complete.then_some(restored)
+    }
+
+    /// The clone that a return or a `stay` takes over from an earlier run, as far as the journal knows it.
+    pub(crate) fn earlier_clone(&self) -> Option<&OwnClone> {
+        self.input.outstanding.local.clone.as_ref().filter(|_| self.input.kind.continues_on_clone())
     }
 
     /// What an earlier attempt of this step has noted.

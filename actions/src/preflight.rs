@@ -43,13 +43,14 @@ use std::time::Duration;
 use futures::future::{BoxFuture, join_all};
 use tokio::time::timeout;
 use understudy_config::{CheckResult, Storage};
-use understudy_core::Purpose;
+use understudy_core::{CheckFault, FailedCheck, Purpose};
 
 use crate::ReadContext;
 use crate::context::check::at_standby;
 use crate::exports::dry_run;
 use crate::k8s::lease;
 use crate::k8s::object::Object;
+use crate::nexus::verify::{ARTIFACTS_CHECK, REPOSITORIES_CHECK};
 use crate::steps::storage::{self, volume_replication};
 
 /// A group of checks that takes longer is skipped.
@@ -64,6 +65,18 @@ pub const EXPORTS: &str = "exports";
 /// Whether a failover would serve users in spite of this failure. It makes the pair At risk, and closes no gate.
 pub fn is_only_a_risk(result: &CheckResult) -> bool {
     [EXPORTS, mirror::DIRECTION, mirror::SCHEDULE, nexus::SAMPLE, version::NAME].contains(&result.key.as_str())
+}
+
+/// A failed check as the core gets it.
+pub fn for_core(result: CheckResult) -> FailedCheck {
+    let text = result.to_string();
+    let fault = match result.key.as_str() {
+        REPOSITORIES_CHECK | ARTIFACTS_CHECK => Some(CheckFault::LostByProduction),
+        "pod" | "nodes" => Some(CheckFault::PodRefused),
+        version::NAME => Some(CheckFault::OlderOperator),
+        _ => result.fault,
+    };
+    FailedCheck { name: result.key, text, fault }
 }
 
 /// Runs all checks of the pair concurrently. For a pair that is only monitored, only the receivers and the canaries are checked.

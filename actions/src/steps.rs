@@ -17,7 +17,7 @@ pub(crate) mod workload;
 use std::future::ready;
 
 use futures::future::{BoxFuture, join_all};
-use understudy_core::note::{DELETED, FROZEN, ROUTE_IGNORED, STOPPED};
+use understudy_core::note::{DELETED, FROZEN, ROUTE_IGNORED};
 use understudy_core::{Part, Row, RunKind, Step, StepResult, Writes};
 
 use self::route::route_check;
@@ -81,9 +81,8 @@ fn check_later_steps(ctx: &Context) -> BoxFuture<'_, Result<(), StepError>> {
 
 /// Whether an earlier return has left users without uploads. The step `carry` ends that, so the checks wait for `preserve` (L6).
 async fn is_needed_to_serve(ctx: &Context) -> bool {
-    let follows_hand_over =
-        ctx.has_noted(Step::HandOver, FROZEN) || ctx.notes().leftover().has(Step::HandOver, &STOPPED);
-    ctx.input.kind.is_return() && follows_hand_over && ctx.local().writes().await != Writes::Accepted
+    let is_restricted = ctx.input.outstanding.is_clone_restricted();
+    ctx.input.kind.is_return() && is_restricted && ctx.local().writes().await != Writes::Accepted
 }
 
 /// Runs the checks of `steps` concurrently, and returns the warnings. Each step comes with whether its failure refuses the run.
@@ -93,12 +92,13 @@ async fn run_checks(
     steps: Vec<(Step, bool)>,
 ) -> Result<Vec<(Step, String)>, StepError> {
     let checks = steps.iter().map(|(step, _)| check_of(ctx, kind, *step));
-    let (mut refusals, mut warnings, mut is_permanent) = (Vec::new(), Vec::new(), false);
+    let (mut refusals, mut warnings, mut is_permanent, mut fault) = (Vec::new(), Vec::new(), false, None);
     for (checked, (step, refuses)) in join_all(checks).await.into_iter().zip(steps) {
         let Err(error) = checked else { continue };
         let (name, why) = (step.spec().name, error.with_causes());
         if refuses {
             is_permanent |= error.is_permanent();
+            fault = fault.or(error.fault());
             refusals.push(format!("the step {name} would fail: {why}"));
         } else {
             warnings.push((step, format!("the step {name} may need an operator: {why}")));
@@ -106,7 +106,7 @@ async fn run_checks(
     }
     match (refusals.is_empty(), is_permanent) {
         (true, _) => Ok(warnings),
-        (false, true) => Err(StepError::permanent(refusals.join("; "))),
+        (false, true) => Err(StepError::of_fault(fault, refusals.join("; "))),
         (false, false) => Err(StepError::transient(refusals.join("; "))),
     }
 }
@@ -274,8 +274,7 @@ fn dispatch(ctx: &Context) -> BoxFuture<'_, Result<StepDone, StepError>> {
         Step::Copy => Box::pin(reprotect::copy::run(ctx)),
         Step::Unfence => Box::pin(async {
             // A fault at this site must not keep the active one read-only, so only what was read counts.
-            let is_set_aside = ctx.input.kind == RunKind::Restart && ctx.notes().leftover().keeps_image();
-            if !is_set_aside && let Ok(Some(clone)) = serving::served(ctx).await {
+            if let Ok(Some(clone)) = serving::served(ctx).await {
                 return Err(serving::has_served(ctx, &clone));
             }
             fence::unfence::run(ctx).await

@@ -18,3 +18,4 @@ pub(crate) mod way_back;
 
 #[cfg(test)]
 mod tests;
+pub(crate) mod writes;

@@ -32,8 +32,8 @@ use tokio_util::task::AbortOnDropHandle;
 use understudy_actions::replicas::lease_refusal;
 use understudy_config::Loaded;
 use understudy_core::{
-    AlertKind, Command, DataEffect, DurablePair, Ending, Event, Notice, Now, OperatorCommand, PairId, PairName, Policy,
-    Reading, Reason, Record, Refusal, Role, State, Ticket, Writes, resume, step,
+    Accepted, AlertKind, Command, DataEffect, DurablePair, Ending, Event, Notice, Now, OperatorCommand, PairId,
+    PairName, Policy, Reading, Reason, Record, Refusal, Role, State, Ticket, Writes, resume, step,
 };
 use understudy_probes::clock;
 use understudy_words::sites::Sites;
@@ -277,7 +277,7 @@ struct EventLoop {
 type ReloadReply = oneshot::Sender<Result<(), String>>;
 
 enum Waiter {
-    Answer(oneshot::Sender<Result<String, Refusal>>),
+    Answer(oneshot::Sender<Result<Accepted, Refusal>>),
     Ack(oneshot::Sender<bool>),
 }
 
@@ -449,6 +449,11 @@ impl EventLoop {
                 LoopRequest::View { reply } => looks.push(reply),
                 LoopRequest::Command { reply, .. } if self.is_halted() => give(reply, Err(halted::refusal())),
                 LoopRequest::Command { pair, by, command, reply } => self.command(&pair, by, command, reply),
+                LoopRequest::Allowed { pair, reply } => {
+                    let pair = self.pair_named(pair.as_str()).filter(|_| !self.is_halted());
+                    let allowed = pair.map(|pair| self.state().allowed_commands(&self.policy, pair, clock::now()));
+                    give(reply, allowed.unwrap_or_default());
+                }
                 LoopRequest::Reload { reply } if self.is_halted() => give(reply, Err(halted::refusal().why)),
                 LoopRequest::Reload { reply } => {
                     self.wait_for_reload.push(reply);
@@ -478,7 +483,7 @@ impl EventLoop {
         pair: &PairName,
         by: String,
         command: OperatorCommand,
-        reply: oneshot::Sender<Result<String, Refusal>>,
+        reply: oneshot::Sender<Result<Accepted, Refusal>>,
     ) {
         let Some(replica) = self.replica.clone().filter(|_| !self.leads(PairId(0))) else {
             return self.command_here(pair, by, command, reply);
@@ -492,7 +497,7 @@ impl EventLoop {
         pair: &PairName,
         by: String,
         command: OperatorCommand,
-        reply: oneshot::Sender<Result<String, Refusal>>,
+        reply: oneshot::Sender<Result<Accepted, Refusal>>,
     ) {
         let reply = match self.replica.clone().zip(self.pair_named(pair.as_str())) {
             Some((replica, pair)) => leadership::once_stored(replica, pair, reply),

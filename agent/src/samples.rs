@@ -132,6 +132,7 @@ pub fn steps() -> Vec<Step> {
 
 pub fn run() -> Run {
     let entry = |step| StepEntry {
+        fault: None,
         step,
         began: None,
         unsure: None,
@@ -140,6 +141,7 @@ pub fn run() -> Run {
         data_fault: None,
     };
     Run {
+        removed_clone: None,
         id: run_id(),
         kind: RunKind::default(),
         destination: sites().local,
@@ -186,7 +188,8 @@ pub fn done(step: Step, attempt: u32, finding: Finding) -> Record {
 }
 
 pub fn failed(step: Step, attempt: u32, again_ms: Option<u64>) -> Record {
-    let result = StepResult::Failed { failure: Failure::Transient, message: format!("{step} was refused") };
+    let result =
+        StepResult::Failed { fault: None, failure: Failure::Transient, message: format!("{step} was refused") };
     Record::Outcome { pair: pair(), run: run_id(), step, attempt, result, again_ms }
 }
 
@@ -273,6 +276,8 @@ pub fn every_kind() -> Vec<Record> {
             },
         },
         Record::RouteConfirmed { pair: pair() },
+        Record::WritesResumed { pair: pair(), site: Site::Remote },
+        Record::RefenceNoted { pair: pair(), run: run_id(), key: "frozen".into() },
         Record::Overruled { pair: pair(), run: run_id() },
         Record::RouteNotSwitched { pair: pair(), run: run_id() },
         Record::Declared {
@@ -312,7 +317,7 @@ pub fn every_kind() -> Vec<Record> {
         Record::OldSiteRead { pair: pair(), writes: Writes::Accepted, after_wall_ms: 1_700_000_000_000 },
         Record::RefenceBegun { pair: pair(), writers: Writers::default(), epoch: 2, lease_until_ms: None },
         Record::RefenceEnded { pair: pair(), outcome: FenceOutcome::Unconfirmed { why: "no answer".into() } },
-        Record::OldPrimaryReturned { pair: pair(), seen: "web is Up".into() },
+        Record::OldPrimaryReturned { pair: pair(), seen: "web is Up".into(), is_image_only: false },
         Record::PolicyLoaded { policy: Box::new(policy()) },
         Record::Witness { pair: pair(), witness: "third".into(), says: WitnessSays::Down, speaker: None },
         Record::SignOfLife { pair: pair(), what: "probe web".into(), behind_fence: false },
@@ -348,6 +353,8 @@ pub fn view() -> View {
         self_check_failure: None,
         self_checks: vec![SignalView { site: None, domain: None, votes: false, ..signal_view("own-api", Reading::Up) }],
         pairs: vec![PairView {
+            allowed: Vec::new(),
+            outstanding: Default::default(),
             name: "nexus".into(),
             protection: protection(vec![Concern::ProbesNotUp]),
             url: None,

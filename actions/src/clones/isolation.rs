@@ -188,7 +188,7 @@ pub(crate) fn name_of_way(clone: &CloneRef) -> String {
 
 /// Whether it exists only for the request of a drill.
 pub(crate) fn is_of_drill(object: &impl ResourceExt) -> bool {
-    object.name_any().starts_with(super::PREFIX) && object.name_any().ends_with(WAY)
+    object.name_any().starts_with(understudy_core::CLONE_PREFIX) && object.name_any().ends_with(WAY)
 }
 
 /// Deletes the policies that a run has left before it had a claim, and that no journal knows of. They would keep users from the next Nexus.

@@ -10,8 +10,7 @@ use k8s_openapi::api::storage::v1::VolumeAttachment;
 use kube::{Api, ResourceExt};
 use serde_json::json;
 use understudy_clients::rbd::pool_of;
-use understudy_core::note::MADE_BY;
-use understudy_core::{CloneUsage, ImageMark, ImageName, Step};
+use understudy_core::{CloneState, CloneUsage, ImageMark, ImageName, Step};
 
 use super::objects::{delete, delete_and_wait, delete_claim};
 use super::{CloneRef, cli, isolation, provision, serving};
@@ -55,10 +54,7 @@ pub(crate) enum Fate {
 /// # Errors
 /// [`StepError`] if an object is left.
 pub(crate) async fn leftover(ctx: &Context) -> Result<(), StepError> {
-    let notes = ctx.notes().leftover();
-    // After `declare` only the run is known.
-    let declared = notes.get(Step::Clone, &MADE_BY)?.map(|run| CloneRef::named(ctx, &run));
-    let Some(clone) = CloneRef::noted(notes)?.or(declared) else {
+    let Some(left) = ctx.input.outstanding.leftover_for(&ctx.input.run) else {
         // An account of an earlier release may not list them.
         if ctx.input.step != Step::Discard
             && let Err(error) = isolation::remove_forgotten(ctx).await
@@ -67,9 +63,11 @@ pub(crate) async fn leftover(ctx: &Context) -> Result<(), StepError> {
         }
         return Ok(());
     };
+    // After `declare` only the run is known.
+    let clone = CloneRef::of_entry(left)?.unwrap_or_else(|| CloneRef::named(ctx, left.made_by.as_str()));
     ctx.may_wait("leftover", WITHIN).await?;
     ctx.gate.progress(format!("removing what run {} has left", clone.run));
-    let (clone, fate) = if notes.keeps_image() || CloneRef::noted_by(notes, Step::Survey)?.is_some() {
+    let (clone, fate) = if left.state == CloneState::Retired {
         (as_retired(ctx, clone).await?, Fate::Kept("it may hold uploads that the other site lacks"))
     } else {
         as_preparation(ctx, clone).await?

@@ -5,8 +5,8 @@
 
 use serde_json::json;
 use understudy_clients::rbd::Cli;
-use understudy_core::note::{FROZEN, STOPPED};
-use understudy_core::{CloneEvidence, CloneUsage, FoundClone, ImageName, Routed, Step, Writes};
+use understudy_core::note::RESUMED;
+use understudy_core::{CloneEvidence, CloneUsage, FoundClone, ImageName, Routed, Writes};
 
 use super::provision::Provisioned;
 use super::{CloneRef, cli, isolation};
@@ -15,7 +15,6 @@ use crate::manifests::bundle::Claim;
 use crate::rbd::images::exists;
 use crate::rbd::{claims, marks, snapshots};
 use crate::route::current;
-use crate::workload::start::{Saved, Until};
 use crate::{Context, ReadContext, StepError};
 
 /// The clone behind the claim, for the regular reading of the sites. `None` if it leads to an ordinary image.
@@ -149,8 +148,8 @@ pub(crate) fn has_served(ctx: &ReadContext, clone: &CloneRef) -> StepError {
 /// [`StepError::Permanent`] if there is none, or nothing shows that it is the one that serves users.
 pub(crate) async fn find(ctx: &Context) -> Result<CloneRef, StepError> {
     let clone = by_claim(ctx).await?;
-    let is_known = CloneRef::noted(ctx.notes())?.is_some_and(|noted| noted.image == clone.image)
-        || ctx.has_noted(Step::HandOver, FROZEN);
+    let is_known = CloneRef::known(ctx)?.is_some_and(|known| known.image == clone.image)
+        || ctx.input.outstanding.is_clone_restricted();
     if !is_known {
         confirm_writable(ctx).await?;
     }
@@ -190,10 +189,12 @@ pub(crate) async fn confirm_writable(ctx: &ReadContext) -> Result<(), StepError>
     Ok(())
 }
 
-/// Starts Nexus on `clone`, if the return before this run has stopped it and was abandoned.
-pub(crate) async fn start_if_left_stopped(ctx: &Context, clone: &CloneRef) -> Result<(), StepError> {
-    if ctx.notes().leftover().get(Step::HandOver, &STOPPED)?.is_some() {
-        ctx.local().start(ctx, Saved::OfClone { made_by: &clone.run }, Until::Ready).await?;
+/// Lets Nexus on the clone take uploads again, if an earlier return has stopped them.
+pub(crate) async fn resume_uploads(ctx: &Context) -> Result<(), StepError> {
+    let local = ctx.local();
+    if !local.is_to_be_resumed(ctx) {
+        return Ok(());
     }
-    Ok(())
+    local.resume_writes(ctx).await?;
+    ctx.note(RESUMED, &true).await
 }

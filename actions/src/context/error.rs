@@ -4,7 +4,7 @@ use understudy_clients::dns::DnsError;
 use understudy_clients::http::HttpError;
 use understudy_clients::permit::Expired;
 use understudy_clients::text::{chain, one_line};
-use understudy_core::{Failure, StepResult, UnreadableNote};
+use understudy_core::{Failure, StepFault, StepResult, UnreadableNote};
 
 /// Why a step failed. [`StepError::failure`] says what can be done about it.
 #[derive(Debug, thiserror::Error)]
@@ -43,6 +43,8 @@ pub enum StepError {
     Permanent {
         /// What is wrong, and how to fix it.
         what: String,
+        /// The cause, where the core must know it.
+        fault: Option<StepFault>,
         #[source]
         source: Option<Box<dyn std::error::Error + Send + Sync>>,
     },
@@ -64,7 +66,20 @@ impl StepError {
 
     /// A [`StepError::Permanent`] without a source.
     pub fn permanent(what: impl Into<String>) -> Self {
-        StepError::Permanent { what: what.into(), source: None }
+        StepError::Permanent { what: what.into(), fault: None, source: None }
+    }
+
+    /// The same with a cause that changes a decision or the advice.
+    pub(crate) fn of_fault(fault: Option<StepFault>, what: impl Into<String>) -> Self {
+        StepError::Permanent { what: what.into(), fault, source: None }
+    }
+
+    /// That cause, also if another error wraps it.
+    pub(crate) fn fault(&self) -> Option<StepFault> {
+        match self {
+            StepError::Permanent { fault: Some(fault), .. } => Some(*fault),
+            _ => std::error::Error::source(self)?.downcast_ref::<Self>()?.fault(),
+        }
     }
 
     /// Adds a cause. Only for transient, unknown and permanent errors; the others hold just a text.
@@ -102,7 +117,7 @@ impl StepError {
 
     /// The error with its causes, for the journal.
     pub fn into_result(self) -> StepResult {
-        StepResult::Failed { failure: self.failure(), message: self.with_causes() }
+        StepResult::Failed { failure: self.failure(), message: self.with_causes(), fault: self.fault() }
     }
 }
 
@@ -165,7 +180,7 @@ mod tests {
     #[test]
     fn what_goes_into_the_journal_is_one_line_of_bounded_length_whatever_a_cause_repeats() {
         let cause = format!("invalid type: string \"\u{1b}[2J\n{}\"", "ä".repeat(100_000));
-        let error = StepError::Permanent { what: "failed to look".into(), source: Some(cause.into()) };
+        let error = StepError::Permanent { what: "failed to look".into(), fault: None, source: Some(cause.into()) };
 
         let whole = error.with_causes();
 

@@ -10,8 +10,8 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use understudy_clients::clock;
 use understudy_config::Pair;
-use understudy_core::note::{HELD_POINT, SNAPSHOT};
-use understudy_core::{Note, RecoveryPoint, Step};
+use understudy_core::note::{EXPORTS, HELD_POINT, SNAPSHOT};
+use understudy_core::{RecoveryPoint, Step};
 
 use super::store::{Validation, Version, time_of_snapshot, versions, with_version};
 use crate::manifests::bundle::Bundle;
@@ -19,13 +19,6 @@ use crate::manifests::manifest::Fault;
 use crate::manifests::workload_objects::WorkloadObjects;
 use crate::workload::version::{self, OF_ITS_TIME};
 use crate::{Context, ReadContext, StepError};
-
-/// The journal note with the name of the run and that of its version.
-const NOTE: Note<(String, String)> = Note::new(
-    "exports",
-    |(run, version)| format!("{run} {version}"),
-    |text| text.split_once(' ').map(|(run, version)| (run.into(), version.into())),
-);
 
 /// Noted instead of a version if the run uses the files of the settings.
 const FILES: &str = "files";
@@ -90,7 +83,7 @@ pub async fn of_run(mut ctx: Context, began: Timestamp) -> Result<Context, StepE
             unusable.iter().for_each(|why| tracing::error!(pair = ctx.pair.name, "a failover cannot use {why}"));
             let version = of_named_snapshot(&mut ctx).await?.or(version);
             let name = version.map_or(FILES.to_owned(), |version| version.name);
-            ctx.note(NOTE, &(ctx.input.run.to_string(), name.clone())).await?;
+            ctx.note(EXPORTS, &(ctx.input.run.to_string(), name.clone())).await?;
             name
         }
     };
@@ -112,7 +105,9 @@ fn with_newer_nexus(ctx: &Context, chosen: &Pair) -> Option<Arc<Pair>> {
 async fn of_named_snapshot(ctx: &mut Context) -> Result<Option<Version>, StepError> {
     // After a deletion, GitOps may have installed another Nexus.
     let held = ctx.noted_by(Step::Clone, HELD_POINT)?.map(|point| point.to_string());
-    let Some(snapshot) = ctx.noted_by(Step::Clone, SNAPSHOT)?.or(held) else { return Ok(None) };
+    let Some(snapshot) = ctx.noted_by(Step::Clone, SNAPSHOT)?.or(held).or_else(|| ctx.restored()?.point) else {
+        return Ok(None);
+    };
     let Some(time) = time_of_snapshot(&snapshot) else { return Ok(None) };
     let mut usable = usable(ctx);
     if let Some(version) = usable.iter().find(|version| version.was_current_at(time)) {
@@ -163,18 +158,18 @@ fn usable(ctx: &ReadContext) -> Vec<Version> {
 pub(crate) fn noted_versions(notes: &BTreeMap<String, String>) -> impl Iterator<Item = (&str, &str)> {
     notes
         .iter()
-        .filter(|(key, _)| key.rsplit('/').next() == Some(NOTE.key()))
+        .filter(|(key, _)| key.rsplit('/').next() == Some(EXPORTS.key()))
         .filter_map(|(_, note)| note.split_once(' '))
 }
 
 /// What the run has chosen. One that takes a clone back, or keeps it, continues with the objects of that clone.
 fn noted(ctx: &Context) -> Result<Option<String>, StepError> {
     for step in Step::ALL {
-        if let Some((_, version)) = ctx.noted_by(*step, NOTE)?.filter(|(run, _)| run == ctx.input.run.as_str()) {
+        if let Some((_, version)) = ctx.noted_by(*step, EXPORTS)?.filter(|(run, _)| run == ctx.input.run.as_str()) {
             return Ok(Some(version));
         }
     }
-    Ok(ctx.noted_by(Step::Clone, NOTE)?.filter(|_| ctx.input.kind.continues_on_clone()).map(|(_, version)| version))
+    Ok(ctx.earlier_clone().and_then(|clone| clone.exports.clone()))
 }
 
 #[cfg(test)]

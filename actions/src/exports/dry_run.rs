@@ -5,9 +5,11 @@
 use serde_json::json;
 use understudy_clients::rbd::ENOENT;
 use understudy_config::CheckResult;
+use understudy_core::CheckFault;
 
 use crate::clones::{removal, serving};
 use crate::context::check::at_standby;
+use crate::k8s::call::lacks_namespace;
 use crate::k8s::object::{Object, run_of};
 use crate::manifests::bundle::{Bundle, Item};
 use crate::manifests::compare::{controller_of, differences, is_issued, of_data};
@@ -52,10 +54,6 @@ pub(crate) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
         }
     }
     results
-}
-
-fn lacks_namespace(error: &StepError, namespace: &str) -> bool {
-    error.with_causes().contains(&format!("namespaces \"{namespace}\" not found"))
 }
 
 fn without_namespace(ctx: &ReadContext, namespace: &str) -> CheckResult {
@@ -130,10 +128,17 @@ async fn object(
     if changed::is_left_over(ctx, item, &current).await? && at.try_apply(site, object).await.is_ok() {
         return Ok(CheckResult::ok("exists already, and can be changed".into()));
     }
-    Err(StepError::permanent(format!(
+    let differs = CheckResult::error(format!(
         "it exists at {site} already and differs: {}. Correct the bundle, or delete the object if it is a left-over",
         differ.join("; ")
-    )))
+    ));
+    Ok(match kind.as_str() {
+        "Secret" | "ConfigMap" => {
+            let (kind, namespace, name) = (kind.clone(), namespace.to_owned(), name.clone());
+            differs.with_fault(CheckFault::ObjectDiffers { kind, namespace, name })
+        }
+        _ => differs,
+    })
 }
 
 /// While the other site serves from a clone, the objects here are no left-overs: its return needs them.

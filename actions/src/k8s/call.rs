@@ -37,7 +37,13 @@ const MAX_MESSAGE: usize = 400;
 pub(crate) enum CallFault {
     /// The server refused it.
     #[error("{code} {reason}: {message}")]
-    Refused { code: u16, reason: String, message: String },
+    Refused {
+        code: u16,
+        reason: String,
+        message: String,
+        /// The kind and the name of the object that the refusal is about.
+        subject: Option<Box<(String, String)>>,
+    },
     /// No connection: nothing was sent.
     #[error("no connection")]
     NotSent(#[source] kube::Error),
@@ -52,11 +58,12 @@ impl CallFault {
     pub(crate) fn of(error: kube::Error) -> Self {
         match error {
             kube::Error::Api(status) => {
-                let Status { code, mut reason, message, .. } = *status;
+                let Status { code, mut reason, message, details, .. } = *status;
+                let subject = details.map(|details| Box::new((details.kind, details.name)));
                 if reason.is_empty() {
                     reason.push_str("(no reason)");
                 }
-                CallFault::Refused { code, reason: shortened(&reason), message: shortened(&message) }
+                CallFault::Refused { code, reason: shortened(&reason), message: shortened(&message), subject }
             }
             other if never_sent(&other) => CallFault::NotSent(other),
             other => CallFault::Lost(other),
@@ -81,9 +88,9 @@ impl CallFault {
     /// Removes the server's message, which may repeat the values of a Secret.
     pub(crate) fn without_content(self) -> Self {
         match self {
-            CallFault::Refused { code: code @ (400 | 422 | 500..), reason, .. } => {
+            CallFault::Refused { code: code @ (400 | 422 | 500..), reason, subject, .. } => {
                 let message = "what the server said is left out, for it may repeat a value of the Secret".into();
-                CallFault::Refused { code, reason, message }
+                CallFault::Refused { code, reason, message, subject }
             }
             other => other,
         }
@@ -192,6 +199,12 @@ fn never_sent(error: &kube::Error) -> bool {
 /// machine.
 pub(crate) fn is_silence(error: &(dyn StdError + 'static)) -> bool {
     matches!(cause(error), Some(CallFault::NotSent(_) | CallFault::TimedOut(_)))
+}
+
+/// Whether the server refused an object because its namespace does not exist.
+pub(crate) fn lacks_namespace(error: &(dyn StdError + 'static), namespace: &str) -> bool {
+    let Some(CallFault::Refused { code: 404, subject: Some(subject), .. }) = cause(error) else { return false };
+    subject.0 == "namespaces" && subject.1 == namespace
 }
 
 /// Whether RBAC refused the call. Admission control uses 403 too, but with other messages.

@@ -14,7 +14,6 @@ use understudy_clients::clock;
 use understudy_clients::nexus::assets::Asset;
 use understudy_clients::nexus::copy::Upload;
 use understudy_clients::nexus::{FileInfo, NexusError};
-use understudy_core::note::FROZEN;
 use understudy_core::{Doubt, Note};
 
 use super::blobs::Searched;
@@ -35,6 +34,9 @@ const LIST: &str = "only-at-the-old-site.txt";
 /// The note of how far the search has come, which is written this often.
 const SEARCHED: Note<Searched> = json_note("searched");
 const NOTED_EVERY: Duration = Duration::from_secs(60);
+
+/// The note that the Nexus which is searched is read-only.
+pub(crate) const UNCHANGING: Note<bool> = Note::text("unchanging");
 
 /// What happens to the files that only the old site has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -133,7 +135,7 @@ async fn copy_all(copier: &Copier<'_>, diverged: Timestamp, mode: Carry) -> Resu
     let Copier { ctx, from, to } = copier;
     let (wanted, at_target) = (since_then(&from.api, diverged).await?, by_clock_of(&to.api, diverged).await?);
     // Only a Nexus that was read-only has nothing new in the directories that are done.
-    let searched = ctx.noted(SEARCHED)?.filter(|_| ctx.has_noted(ctx.input.step, FROZEN)).unwrap_or_default();
+    let searched = ctx.noted(SEARCHED)?.filter(|_| ctx.has_noted(ctx.input.step, UNCHANGING)).unwrap_or_default();
     let mut uploads =
         Uploads::open(&from.site, &from.api, wanted, searched).await.map_err(failed("list repositories"))?;
     let (mut sum, mut maven) = (Totals::begin(ctx, LIST)?, Maven::default());

@@ -18,7 +18,7 @@ use kube::Api;
 use kube::api::LogParams;
 use serde_json::json;
 use tokio::time::timeout;
-use understudy_core::{LoggedFault, OLDER_NEXUS};
+use understudy_core::{LoggedFault, StepFault};
 
 use crate::k8s::call::shortened;
 use crate::k8s::{nexus_container, pods};
@@ -73,9 +73,12 @@ pub(crate) async fn fault(site: &Site<'_>, namespace: &str, pods: &[Pod], nexus:
     Some(match timeout(WITHIN, fault_in_logs(&api, pods, nexus)).await.ok()?? {
         Fault::Database(fault) => StepError::Damaged(at_site(fault)),
         Fault::Disk(fault) => StepError::permanent(at_site(fault)),
-        Fault::NewerData => StepError::permanent(format!(
-            "Nexus at {site} {OLDER_NEXUS}, and refuses it: upgrade it there, or the operator that chooses its version"
-        )),
+        Fault::NewerData => StepError::of_fault(
+            Some(StepFault::OlderNexus),
+            format!(
+                "Nexus at {site} is older than its data, and refuses it: upgrade it there, or the operator that chooses its version"
+            ),
+        ),
     })
 }
 

@@ -6,14 +6,12 @@ use serde_json::json;
 use tokio::time::{Instant, timeout};
 use understudy_clients::clock;
 use understudy_clients::nexus::{Again, NexusError, ReadOnly, Writable};
-use understudy_core::note::FROZEN;
 
 use super::App;
 use super::verify::LOGIN;
 use crate::context::poller::Poller;
-use crate::context::verdict::Verdict;
 use crate::k8s::pods;
-use crate::{Context, Failed, Site, StepError};
+use crate::{Context, Failed, StepError};
 
 /// What [`App::protection`] says of a Nexus that refuses uploads.
 pub(crate) const READ_ONLY: &str = "Nexus is read-only";
@@ -25,12 +23,12 @@ const WITHIN: Duration = Duration::from_secs(3);
 const MARKED_WITHIN: Duration = Duration::from_millis(500);
 
 impl App<'_> {
-    /// Makes it read-only, and reads the state back. Returns the reason that Nexus gives for it.
-    pub(crate) async fn freeze(&self, ctx: &Context) -> Result<String, StepError> {
+    /// Makes it read-only, and reads the state back. Steps call [`Site::stop_writes`](crate::Site::stop_writes), which journals it first.
+    pub(crate) async fn freeze(&self, ctx: &Context) -> Result<(), StepError> {
         let sent = self.api.freeze(ctx.gate.permit().await?).await;
         sent.map_err(|error| of_command("failed to make Nexus read-only", error))?;
         match self.read_only().await? {
-            ReadOnly::Frozen { reason } => Ok(reason),
+            ReadOnly::Frozen { .. } => Ok(()),
             ReadOnly::Absent => Err(StepError::permanent("this Nexus has no read-only mode")),
             ReadOnly::Off | ReadOnly::ByTask => {
                 Err(StepError::transient("Nexus was set to read-only, but does not report it"))
@@ -135,6 +133,15 @@ impl App<'_> {
         Ok(self.read_only().await? != ReadOnly::Absent)
     }
 
+    /// Whether somebody has made it read-only; `None` if it has no such mode.
+    pub(crate) async fn is_frozen(&self) -> Result<Option<bool>, StepError> {
+        Ok(match self.read_only().await? {
+            ReadOnly::Absent => None,
+            ReadOnly::Frozen { .. } => Some(true),
+            ReadOnly::Off | ReadOnly::ByTask => Some(false),
+        })
+    }
+
     /// Whether it has the mode, and is not in it.
     pub(crate) async fn is_released(&self) -> bool {
         matches!(self.read_only().await, Ok(ReadOnly::Off))
@@ -173,33 +180,6 @@ impl App<'_> {
         match timeout(WITHIN, self.api.read_only()).await {
             Ok(state) => state.map_err(|error| StepError::transient(error.to_string())),
             Err(_late) => Err(StepError::transient("it does not answer")),
-        }
-    }
-}
-
-impl Site<'_> {
-    /// Fences the site by making its Nexus read-only. `None` if it has no such mode; nothing was done then.
-    ///
-    /// # Errors
-    /// Only if the lease is lost or the journal is not writable.
-    pub(crate) async fn make_read_only(&self, ctx: &Context) -> Result<Option<Verdict>, StepError> {
-        let site = self.name();
-        let confirmed = || Ok(Some(Verdict::Confirmed(format!("Nexus at {site} is read-only"))));
-        let unconfirmed = |why: &str| Ok(Some(Verdict::Unconfirmed(format!("Nexus at {site}: {why}"))));
-        let Ok(app) = self.app().await else { return unconfirmed("its login cannot be read") };
-        // The password may have been changed at the other site since users left this one.
-        let app = app.on_older_data();
-        match app.read_only().await {
-            Ok(ReadOnly::Absent) => return Ok(None),
-            Ok(ReadOnly::Frozen { .. }) => return confirmed(),
-            Ok(ReadOnly::Off | ReadOnly::ByTask) => {}
-            Err(error) => return unconfirmed(&error.with_causes()),
-        }
-        ctx.note(FROZEN, &format!("Nexus at {site}")).await?;
-        match app.freeze(ctx).await {
-            Ok(_reason) => confirmed(),
-            Err(error @ StepError::NoLease(_)) => Err(error),
-            Err(error) => unconfirmed(&error.with_causes()),
         }
     }
 }

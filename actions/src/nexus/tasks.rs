@@ -5,14 +5,11 @@
 
 use understudy_clients::nexus::{Again, NexusError};
 use understudy_clients::text::brief;
-use understudy_core::Note;
+use understudy_core::note::HAS_TASKS;
 
 use super::App;
 use super::expected::Expected;
 use crate::{Context, StepError};
-
-/// The note that the data had enabled tasks that delete artifacts.
-pub(crate) const HAS_TASKS: Note<bool> = Note::text("has-tasks");
 
 impl App<'_> {
     /// The tasks that have deleted since the data was taken at `point_ms`, each in a sentence.

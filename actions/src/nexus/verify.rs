@@ -17,7 +17,7 @@ use tokio::time::Instant;
 use understudy_clients::nexus::{AT_LIMIT, Again, NamedChecks, NexusError, ReadOnly, Writable};
 use understudy_clients::text::brief;
 use understudy_core::note::POINT;
-use understudy_core::{ARTIFACTS_CHECK, Finding, REPOSITORIES_CHECK, RecoveryPoint, Step};
+use understudy_core::{Finding, RecoveryPoint, Step};
 
 use self::artifacts::Faults;
 use self::checks::Checks;
@@ -28,6 +28,11 @@ use crate::nexus::expected::Expected;
 use crate::nexus::nonce::{NONCE, Nonce, REFUSED};
 use crate::nexus::{App, last_write};
 use crate::{Context, Failed, Gatekeeper, ReadContext, StepError};
+
+/// The name of the preflight check that production has `verify.repositories`.
+pub(crate) const REPOSITORIES_CHECK: &str = "nexus repositories";
+/// The same for `verify.artifacts`.
+pub(crate) const ARTIFACTS_CHECK: &str = "nexus artifacts";
 
 /// The name of the doubt about a refused login.
 pub(super) const LOGIN: &str = "login";
@@ -132,7 +137,7 @@ impl App<'_> {
             expected.push(nexus.canary_repository.clone());
         }
         let fix = |error| match error {
-            StepError::Permanent { what, source: None } => {
+            StepError::Permanent { what, source: None, .. } => {
                 StepError::permanent(format!("{what}: create it, or remove it from verify.repositories"))
             }
             error => error,

@@ -9,6 +9,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use understudy_clients::rbd::Cli;
 use understudy_core::ImageName;
+use understudy_core::note::DEMOTED;
 
 pub use crate::context::verdict::Verdict;
 use crate::rbd::change;
@@ -27,7 +28,7 @@ pub(crate) const CLOSED_WITHIN: Duration = Duration::from_secs(2);
 /// Demotes every image of the pair at the active site unless one is in use, and reads its role back.
 ///
 /// # Errors
-/// Only if the lease is lost.
+/// Only if the lease is lost or the journal is not writable.
 pub async fn demote_primary(ctx: &Context, rbd: &[String]) -> Result<Verdict, StepError> {
     let cli = crate::Site::rbd_by(rbd, READ_WITHIN);
     let site = ctx.remote().with_rbd(rbd);
@@ -38,6 +39,7 @@ pub async fn demote_primary(ctx: &Context, rbd: &[String]) -> Result<Verdict, St
     if let Some(verdict) = unless_closed().await {
         return Ok(verdict);
     }
+    ctx.note(DEMOTED, &site.name().to_owned()).await?;
     let results = join_all(ctx.input.images.iter().map(|image| demote(ctx, &cli, image))).await;
     let mut open = Vec::new();
     for (image, result) in ctx.input.images.iter().zip(results) {

@@ -12,7 +12,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 use understudy_config::Pair;
-use understudy_core::Run;
+use understudy_core::{Outstanding, Run};
 
 use crate::context::state_file::{PRIVATE, as_file_name, make_folder, replace};
 use crate::exports::{Validation, noted_versions, versions};
@@ -46,23 +46,26 @@ pub struct Files {
     images: Option<Replacement>,
 }
 
-/// The files of `pair`, whose open or last run is `run`.
+/// The files of `pair`: those of its open or last run, and those that a later run needs to undo what is `outstanding`.
 ///
 /// # Errors
 /// If the state directory cannot be read.
-pub fn list(state: &Path, pair: &Pair, run: Option<&Run>) -> io::Result<Listing> {
+pub fn list(state: &Path, pair: &Pair, run: Option<&Run>, outstanding: &Outstanding) -> io::Result<Listing> {
     let name = &pair.name;
     let mut paths: Vec<PathBuf> = vec![format!("pods/{name}.json").into(), format!("second-nexus/{name}.json").into()];
     paths.extend(["local", "remote"].map(|site| format!("stopped/{}.{site}.json", as_file_name(name)).into()));
     paths.extend([expected::file(name), passwords::file(name)]);
-    let noted: Vec<(&str, &str)> = run.iter().flat_map(|run| noted_versions(&run.notes)).collect();
+    let mut noted: Vec<(&str, &str)> = run.iter().flat_map(|run| noted_versions(&run.notes)).collect();
+    let clone = outstanding.local.clone.as_ref();
+    noted.extend(clone.and_then(|clone| Some((clone.made_by.as_str(), clone.exports.as_deref()?))));
+    let stopped_by = outstanding.remote.stopped.iter().map(|stop| stop.by.as_str());
     let proven = versions(pair, state).into_iter().find(|version| matches!(version.trial, Validation::Proven { .. }));
     for version in proven.iter().map(|version| version.name.as_str()).chain(noted.iter().map(|(_, version)| *version)) {
         let folder = Path::new("exports").join(name).join(version);
         paths.extend(json_files(state, &folder.join("objects"))?);
         paths.extend(json_files(state, &folder)?);
     }
-    for run in run.iter().map(|run| run.id.as_str()).chain(noted.iter().map(|(run, _)| *run)) {
+    for run in run.iter().map(|run| run.id.as_str()).chain(noted.iter().map(|(run, _)| *run)).chain(stopped_by) {
         paths.extend(json_files(state, &Path::new("runs").join(run))?);
     }
     Ok(Listing { files: sizes_and_times(state, paths)?, images: images_in_use::entry(state, name)? })
@@ -163,15 +166,19 @@ mod tests {
             save(&from.path().join(path), "{}").unwrap();
         }
 
-        let listing = list(from.path(), &pair, None).unwrap();
+        let listing = list(from.path(), &pair, None, &Outstanding::default()).unwrap();
         listing.read(from.path()).unwrap().write(to.path(), name).unwrap();
 
         let has = |path: &str| to.path().join(path).exists();
         assert!(has(&format!("pods/{name}.json")) && has(&format!("{}/objects/000-secret.json", version(2))));
         assert!(!has("pods/other.json") && !has(&version(1)));
         assert_eq!(versions(&pair, to.path()), versions(&pair, from.path())[..1]);
-        assert_eq!(list(from.path(), &pair, None).unwrap(), listing, "nothing has changed");
-        assert_eq!(list(to.path(), &pair, None).unwrap(), listing, "the copies have the times of their originals");
+        assert_eq!(list(from.path(), &pair, None, &Outstanding::default()).unwrap(), listing, "nothing has changed");
+        assert_eq!(
+            list(to.path(), &pair, None, &Outstanding::default()).unwrap(),
+            listing,
+            "the copies have the times of their originals"
+        );
     }
 
     #[test]

@@ -23,6 +23,7 @@ use crate::context::verdict::Verdict;
 use crate::rbd::beside_writer;
 use crate::rbd::demote::demote_primary;
 use crate::workload::stop::{GIVE_UP, Stop, is_gone, is_stopped_by_fence};
+use crate::workload::writes::Method;
 use crate::{Context, ReadContext, StepDone, StepError, TemplateVars, hook};
 
 /// The limit for the whole fence, if none is configured: during an outage a longer wait for the active site only delays
@@ -113,7 +114,7 @@ pub(crate) async fn apply(ctx: &Context, parts: &[Part<'_>], method: FenceMethod
 async fn apply_part(ctx: &Context, part: &Part<'_>, share: Duration) -> Result<Verdict, StepError> {
     let site = ctx.remote();
     match part {
-        Part::ReadOnly => Ok(site.make_read_only(ctx).await?.unwrap_or_else(|| {
+        Part::ReadOnly => Ok(site.fence_by_read_only(ctx).await?.unwrap_or_else(|| {
             let fix = if ctx.pair.fence.workload { "" } else { ": set fence.workload to have it stopped instead" };
             Verdict::Unconfirmed(format!("Nexus at {} has no read-only mode{fix}", ctx.active_site()))
         })),
@@ -126,7 +127,7 @@ async fn apply_part(ctx: &Context, part: &Part<'_>, share: Duration) -> Result<V
             if let Some(failed) = stop::upload_last(ctx).await? {
                 return Ok(failed);
             }
-            match site.make_read_only(ctx).await? {
+            match site.fence_by_read_only(ctx).await? {
                 Some(verdict) => Ok(verdict),
                 None => stop::gracefully(ctx).await,
             }
@@ -138,7 +139,9 @@ async fn apply_part(ctx: &Context, part: &Part<'_>, share: Duration) -> Result<V
             match timeout(GIVE_UP, site.why_claims_would_go()).await {
                 Ok(Ok(Some(why))) => not_stopped(why),
                 Ok(Err(error)) if matches!(part, Part::WorkloadKeepingClaims) => not_stopped(error.with_causes()),
-                Ok(Ok(None) | Err(_)) => site.stop(ctx, Stop::Forcibly, share).await,
+                Ok(Ok(None) | Err(_)) => {
+                    site.stop_writes(ctx, Method::Delete { pods: Stop::Forcibly, within: share }).await
+                }
                 Err(_late) => Ok(Verdict::Unconfirmed(format!("{} does not answer", part.target(ctx.active_site())))),
             }
         }

@@ -12,8 +12,3 @@ mod newest;
 mod roles;
 pub(crate) mod roll_back;
 pub(crate) mod stop;
-
-use understudy_core::Note;
-
-/// The note that a step may have changed something at this site, which `roll-back` must then undo.
-const BEGUN: Note<String> = Note::text("begun");

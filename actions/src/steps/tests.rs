@@ -52,7 +52,7 @@ async fn a_switchover_fails_before_its_stop_for_what_a_later_step_lacks() {
 
         let result = run(sites.ctx.clone()).await;
 
-        let StepResult::Failed { failure, message } = result else { panic!("{cause}: {result:?}") };
+        let StepResult::Failed { failure, message, .. } = result else { panic!("{cause}: {result:?}") };
         // A quota may be free again at the next attempt.
         assert_eq!(failure == Failure::Permanent, step != "deploy", "{message}");
         assert!(message.starts_with(&format!("the step {step} would fail")) && message.contains(cause), "{message}");

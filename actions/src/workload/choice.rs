@@ -113,7 +113,8 @@ pub(crate) fn choose(site: &Site<'_>, found: Value, data: Data<'_>) -> Result<Ch
 pub(crate) fn for_restore(ctx: &Context, recorded: &Recorded) -> Result<Choice, StepError> {
     let site = ctx.remote();
     let mut choice = choose(&site, site.saved_resource()?, recorded.restored(ctx)?)?;
-    if let Some(tried) = ctx.noted_by(Step::Start, TRIED)? {
+    let of_earlier_run = || serde_json::from_str(&ctx.restored()?.tried_version?).ok();
+    if let Some(tried) = ctx.noted_by(Step::Start, TRIED)?.or_else(of_earlier_run) {
         choice.changes_version |= version::adopt(&ctx.pair, &mut choice.resource, &tried);
     }
     Ok(choice)

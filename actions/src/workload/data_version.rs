@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 use understudy_clients::clock::wall_ms;
-use understudy_core::{ImageName, OLDER_NEXUS, RecoveryPoint};
+use understudy_core::{ImageName, RecoveryPoint, StepFault};
 
 use super::version::{self, Release};
 use crate::context::state_file::{as_file_name, load, save};
@@ -58,9 +58,12 @@ impl Writer {
     /// Refuses a Nexus from `image` at `site` on its data, if that is an older one.
     pub(crate) fn refuse_older(&self, image: &str, site: &str) -> Result<(), StepError> {
         match Release::of_image(image).zip(self.release()) {
-            Some((found, needed)) if found.is_older_than(needed) => Err(StepError::permanent(format!(
-                "Nexus {found} at {site} {OLDER_NEXUS}, which {needed} may have written: upgrade it there, or the operator that chooses its version"
-            ))),
+            Some((found, needed)) if found.is_older_than(needed) => Err(StepError::of_fault(
+                Some(StepFault::OlderNexus),
+                format!(
+                    "Nexus {found} at {site} is older than its data, which {needed} may have written: upgrade it there, or the operator that chooses its version"
+                ),
+            )),
             _ => Ok(()),
         }
     }

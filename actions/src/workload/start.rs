@@ -8,7 +8,6 @@ use std::time::{Duration, SystemTime};
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::{Api, ResourceExt};
 use serde_json::{Value, json};
-use understudy_core::note::STOPPED_BY;
 use understudy_core::{Failure, ImageName, Step, VolumeState};
 
 use crate::context::poller::Poller;
@@ -24,8 +23,8 @@ use crate::{Context, Site, StepError};
 /// The copy of the resource that Nexus is started from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Saved<'a> {
-    /// The one that the fence of this run has deleted, or that of the run which a restart cleans up after.
-    ByFence,
+    /// The one that the fence of this run has deleted.
+    ByFence { run: &'a str },
     /// The one that a planned move has saved at this site.
     ByMove,
     /// The same, for Nexus on a clone. It keeps the mark of the run that made the clone, or no `discard` would remove it.
@@ -45,10 +44,7 @@ impl Site<'_> {
     /// Creates the resource, unless it exists, or scales it up. Safe to repeat.
     pub(crate) async fn start(&self, ctx: &Context, saved: Saved<'_>, until: Until) -> Result<String, StepError> {
         let object = match saved {
-            Saved::ByFence => {
-                let fenced_by = ctx.noted_by(Step::Fence, STOPPED_BY)?;
-                self.load_resource(&copy_path(ctx, fenced_by.as_deref().unwrap_or(ctx.input.run.as_str())))?
-            }
+            Saved::ByFence { run } => self.load_resource(&copy_path(ctx, run))?,
             Saved::ByMove | Saved::OfClone { .. } => {
                 self.refuse_overwritten().await.and_then(|()| self.saved_resource())?
             }
@@ -57,10 +53,10 @@ impl Site<'_> {
         let workload = self.workload().await?;
         let nexus = &workload.nexus;
         let site = self.name();
-        let is_checked = AtomicBool::new(saved == Saved::ByFence);
+        let is_checked = AtomicBool::new(matches!(saved, Saved::ByFence { .. }));
         let put = || async {
             let put = match saved {
-                Saved::ByFence => workload.put_back(ctx, owner, &object).await,
+                Saved::ByFence { .. } => workload.put_back(ctx, owner, &object).await,
                 Saved::ByMove | Saved::OfClone { .. } => workload.put(ctx, owner, &object).await,
             };
             put.inspect(|()| is_checked.store(true, Relaxed))

@@ -8,7 +8,7 @@
 //! With a full disk Nexus does not stop gracefully, and its pod is deleted by force. Then a missing pod proves nothing:
 //! the object is deleted at once, but the process may still run. The proof is then a volume that was attached before
 //! and is now detached from a node that is Ready: the kubelet releases a volume only when the process has ended. Start
-//! reading at [`Site::stop`].
+//! reading at [`Site::delete_workload`].
 //!
 //! A pod of somebody else on the volume, such as that of a backup, is never deleted. While it runs, the stop is not confirmed.
 
@@ -21,8 +21,7 @@ use kube::api::{DeleteParams, PropagationPolicy};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tokio::time::{Instant, sleep_until, timeout_at};
-pub(crate) use understudy_core::note::DELETED;
-use understudy_core::note::{STORAGE_LOST, TOLD_TO_STOP};
+use understudy_core::note::{DELETED, GRACE, STORAGE_LOST, TOLD_TO_STOP};
 use understudy_core::{Domain, Note, Step};
 
 use crate::context::poller::Poller;
@@ -59,9 +58,6 @@ const DEFAULT_GRACE_S: u64 = 30;
 /// A resource that is restored this often is restored by something else.
 const MAX_DELETES: u32 = 5;
 
-/// The note with the grace period of the pod in seconds, which the core adds to the time limit of the step.
-pub(crate) const GRACE: Note<u64> = Note::text("waits-grace");
-
 /// The note that pods were deleted by force. It survives a crash, because the fence then needs another proof.
 const FORCED: Note<Forced> = json_note("forced");
 
@@ -93,7 +89,12 @@ impl Site<'_> {
     ///
     /// # Errors
     /// If the lease is lost or the journal is not writable.
-    pub(crate) async fn stop(&self, ctx: &Context, how: Stop, within: Duration) -> Result<Verdict, StepError> {
+    pub(super) async fn delete_workload(
+        &self,
+        ctx: &Context,
+        how: Stop,
+        within: Duration,
+    ) -> Result<Verdict, StepError> {
         // Without its storage no pod ends, and no volume is released (L7).
         let (is_hung, run) = (ctx.input.has_lost_storage, ctx.input.run.to_string());
         if is_hung {
@@ -168,18 +169,6 @@ impl Site<'_> {
                 (Stop::Forcibly, Verdict::Confirmed(how), open) => Verdict::Confirmed(format!("{how} (but: {open})")),
                 (.., why) => Verdict::Unconfirmed(why),
             },
-        }
-    }
-
-    /// Stops the workload of a planned move, and waits until its volumes are released.
-    pub(crate) async fn stop_for_move(&self, ctx: &Context) -> Result<String, StepError> {
-        let within = self.start_limit();
-        match self.stop(ctx, Stop::Gracefully, within).await? {
-            Verdict::Confirmed(how) => Ok(how),
-            Verdict::Shown(why) => Err(StepError::permanent(format!("Nexus is not proven to have stopped: {why}"))),
-            Verdict::Reported(why) | Verdict::Unconfirmed(why) | Verdict::Incomplete(why) => {
-                Err(StepError::transient(why))
-            }
         }
     }
 

@@ -2,7 +2,7 @@
 //! may not open the database of a newer one. Start reading at [`check`].
 
 use serde_json::{Value, json};
-use understudy_core::OLDER_NEXUS;
+use understudy_core::StepFault;
 
 use crate::k8s::object::Object;
 use crate::manifests::helm;
@@ -83,9 +83,12 @@ async fn refuse_older(from: &Site<'_>, to: &Site<'_>) -> Result<bool, StepError>
         return Ok(true);
     }
     let (here, there) = (from.name(), to.name());
-    Err(StepError::permanent(format!(
-        "Nexus {theirs} at {there} {OLDER_NEXUS}, which {ours} at {here} has written: upgrade it at {there} first"
-    )))
+    Err(StepError::of_fault(
+        Some(StepFault::OlderNexus),
+        format!(
+            "Nexus {theirs} at {there} is older than its data, which {ours} at {here} has written: upgrade it at {there} first"
+        ),
+    ))
 }
 
 /// A proxy may hide the version that Nexus reports.

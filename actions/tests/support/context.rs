@@ -19,6 +19,7 @@ pub fn step_input(run: &str, step: Step) -> StepInput {
         images: vec![],
         points: vec![],
         nonce: None,
+        outstanding: Default::default(),
         notes: Default::default(),
         bound: None,
         start_before_ms: None,

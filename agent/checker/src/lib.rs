@@ -13,6 +13,7 @@
 //! lib  records                                        pass each record to its check
 //! run_start  step_start  run_events                   the checks of a run
 //! detection  approval  between_runs  replica          the other checks
+//! outstanding                                         the stops that runs have left
 //! pair: run  observed  permission  storage            the state of a pair
 //! steps                                               the step table: rules for each step in any run
 //! ```
@@ -26,6 +27,7 @@ mod detection;
 mod invariant;
 mod loss;
 mod observed;
+mod outstanding;
 mod pair;
 mod permission;
 mod records;

@@ -4,6 +4,7 @@ use understudy_core::{DurablePair, Now, PageKind, PairPolicy, Role, RunId, Step,
 
 use crate::invariant::Invariant;
 use crate::observed::Observed;
+use crate::outstanding::LeftStops;
 use crate::permission::{OpenRequest, Permission};
 use crate::run::{StepState, TrackedRun};
 use crate::storage::Storage;
@@ -23,6 +24,7 @@ pub struct Pair {
     pub observed: Observed,
     pub permission: Permission,
     pub storage: Storage,
+    pub left_stops: LeftStops,
     pub run: Option<TrackedRun>,
     /// Another replica leads.
     pub follows: bool,
@@ -68,6 +70,7 @@ impl Pair {
                 ..Permission::default()
             },
             storage: Storage::of(durable),
+            left_stops: LeftStops::of(durable),
             run: durable.run.as_ref().map(|run| TrackedRun::of(run, durable.epoch, at)),
             follows: !durable.leadership.leads(),
             is_copy: false,

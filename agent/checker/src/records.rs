@@ -12,6 +12,9 @@ use crate::tally::{Checked, between, ms};
 impl Pair {
     pub fn take(&mut self, context: &mut Context<'_>, record: &Record) -> Checked {
         self.check_next_record(context, record)?;
+        if !self.follows {
+            self.check_outstanding(context, record)?;
+        }
         match record {
             _ if self.follows && !record.is_observation() => self.take_as_follower(context, record),
             Record::Following { .. } => {
@@ -150,6 +153,8 @@ impl Pair {
             | Record::PointRequested { .. }
             | Record::PinRequested { .. }
             | Record::RouteConfirmed { .. }
+            | Record::RefenceNoted { .. }
+            | Record::WritesResumed { .. }
             | Record::RepairEnded { .. }
             | Record::Refused { .. }
             | Record::Alerted { .. }

@@ -2,7 +2,7 @@
 //! (S1, S2, S4, S6–S11, L1, L2).
 
 use understudy_core::{
-    Authority, Consent, Domain, Ending, Failure, FenceOutcome, Finding, ImageName, LossBound, MirrorFacts, Now,
+    Actor, Authority, Consent, Domain, Ending, Failure, FenceOutcome, Finding, ImageName, LossBound, MirrorFacts, Now,
     PageKind, PairPolicy, RecheckReading, Record, Role, RunId, Step, StepResult,
 };
 
@@ -16,9 +16,6 @@ use crate::run::{Progress, StepState, TrackedRun};
 use crate::step_start::check_attempt;
 use crate::steps::{Need, rule};
 use crate::tally::{Checked, between, ms};
-
-/// The prefix of `by` when the core itself repeats a step.
-const AUTOMATIC_PREFIX: &str = "understudy: ";
 
 impl Pair {
     pub fn check_run_event(&mut self, context: &mut Context<'_>, record: &Record) -> Checked {
@@ -320,11 +317,11 @@ impl Pair {
     }
 
     /// Checks a retry: an operator may retry a stuck step, and the core a step whose result is too old (S10, S11).
-    fn check_retry(&mut self, context: &mut Context<'_>, id: &RunId, step: Step, by: &str) -> Checked {
+    fn check_retry(&mut self, context: &mut Context<'_>, id: &RunId, step: Step, by: &Actor) -> Checked {
         let epoch = self.epoch;
         let run = self.open_mut(id)?;
         let state = run.state(step);
-        let is_automatic = by.starts_with(AUTOMATIC_PREFIX);
+        let is_automatic = matches!(by, Actor::Renewal(_));
         let fits = match is_automatic {
             true => rule(step).may_be_renewed && matches!(state, Some(StepState::Done { .. })),
             false => state == Some(StepState::Stuck),
@@ -340,16 +337,16 @@ impl Pair {
         Ok(())
     }
 
-    fn skip(&mut self, context: &mut Context<'_>, id: &RunId, step: Step, by: &str) -> Checked {
+    fn skip(&mut self, context: &mut Context<'_>, id: &RunId, step: Step, by: &Actor) -> Checked {
         let run = self.open_mut(id)?;
-        let allowed = rule(step).may_be_skipped && !by.is_empty();
+        let allowed = rule(step).may_be_skipped && by.is_named();
         context.rule(Invariant::S7, allowed, || format!("{step} was skipped although safety depends on it"))?;
         let failed = matches!(run.state(step), Some(StepState::Stuck | StepState::Failed));
         context.rule(Invariant::S7, failed, || format!("{step} was skipped although it had not failed"))?;
         if let Some(progress) = run.steps.get_mut(&step) {
             progress.state = StepState::Skipped;
         }
-        if step == Step::MirrorBack && by != understudy_core::BY_OUTAGE {
+        if step == Step::MirrorBack && *by != Actor::Daemon {
             self.storage.quiesced.clear();
         }
         Ok(())
@@ -391,7 +388,7 @@ impl Pair {
                 })?;
             }
             Ending::Abandoned { by, .. } => {
-                let begun = (run.is_moving() || run.overruled) && !by.is_empty();
+                let begun = (run.is_moving() || run.overruled) && by.is_named();
                 context
                     .rule(Invariant::S7, begun, || format!("run {id} was abandoned before its promote had begun"))?;
                 let moving = run.under_way().any(|(step, _)| rule(step).once);

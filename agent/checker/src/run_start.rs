@@ -42,7 +42,7 @@ impl Pair {
         let unapproved = run.authority == Authority::Unapproved;
         context.rule(Invariant::X3, !unapproved, || format!("run {id} was started without authority"))?;
         if let Authority::Commanded { by, reason } = &run.authority {
-            self.check_commanded(context, run, !by.is_empty() && !reason.is_empty())?;
+            self.check_commanded(context, run, by.is_named() && !reason.is_empty())?;
         } else if steps::has(run, |step| step.changes_service) {
             self.check_change(context, run)?;
         }

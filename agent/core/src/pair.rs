@@ -1,6 +1,6 @@
 //! The state of one pair, and how an event passes through its parts.
 
-use crate::decide::{DecisionState, block};
+use crate::decide::{DecisionState, block, handle_command};
 use crate::detect::{PairContext, WatchState};
 use crate::model::{Command, DurablePair, Event, Mode, Now, PageKind, PairPolicy, Record, Refusal, Step, millis};
 use crate::problems;
@@ -115,7 +115,7 @@ impl Pair<'_> {
                 // event.
                 self.evaluate();
                 self.decision.reconcile_request(self.run, &mut self.context);
-                self.context.handle_command(self.run, by, command, ticket);
+                handle_command(&mut self.context, self.run, by, command, ticket);
             }
             Event::Tick | Event::SelfRead { .. } => {}
         }

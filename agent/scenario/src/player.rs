@@ -3,7 +3,7 @@
 //! Input: a [`Scenario`]. Output: [`Played`], with the failed expectations and a [`Chart`]. The player simulates the
 //! daemon around the core (probes, lease, readiness, steps, restart from the journal), and decides nothing.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use understudy_core::{
@@ -69,6 +69,8 @@ pub struct Played {
     pub chart: Chart,
     /// Messages of records and notices, with their time from 0s.
     pub transcript: Vec<(i64, String)>,
+    /// The positions in `transcript` of the many lines about rounds and gates. The chart shows their result.
+    pub routine: BTreeSet<usize>,
     /// How many events the core took.
     pub events: u64,
 }
@@ -169,6 +171,7 @@ impl<'a> Player<'a> {
                 verdicts: vec![],
                 chart: Chart::new(scenario),
                 transcript: vec![],
+                routine: BTreeSet::new(),
                 events: 0,
             },
             policy,
@@ -455,7 +458,9 @@ impl<'a> Player<'a> {
                 Command::RunStep { pair, input } => self.run_step(pair.at(), &input),
                 Command::Notify { pair, notice } => self.notify(pair.as_ref().map(|pair| pair.as_str()), notice),
                 Command::TakePoint { pair, point, .. } => self.take_point(pair, point),
-                Command::Answer { ticket, answer } => drop(self.answers.insert(ticket, answer)),
+                Command::Answer { ticket, answer } => {
+                    drop(self.answers.insert(ticket, answer.map(|accepted| accepted.text)))
+                }
                 Command::CompareCopy { pair, input } => {
                     let results = equal_copies(*input, self.now());
                     self.soon(Event::CopyCompared { pair, results }, AT_ONCE);
@@ -479,6 +484,9 @@ impl<'a> Player<'a> {
         self.sites.learn(&record);
         if let Some(line) = sentence(&record, self.sites.of_pair(record.pair())) {
             let named = record.pair().filter(|_| self.policy.pairs.len() > 1);
+            if matches!(record, Record::Round { .. } | Record::Gates { .. }) {
+                self.out.routine.insert(self.out.transcript.len());
+            }
             self.out.transcript.push((at_ms, named.map_or(line.clone(), |pair| format!("{pair}: {line}"))));
         }
         if let Record::Verdict { pair, to, cause, .. } = &record

@@ -22,7 +22,8 @@ pub fn render_report(scenario: &Scenario, played: &Played) -> String {
     }
     let marks: Vec<i64> = played.failures.iter().map(|failure| failure.at_ms).collect();
     let _ = writeln!(out, "\n{}", played.chart.drawn(&marks));
-    let shown: Vec<&(i64, String)> = played.transcript.iter().filter(|(at, line)| *at >= 0 && is_shown(line)).collect();
+    let lines = played.transcript.iter().enumerate().filter(|(n, (at, _))| *at >= 0 && !played.routine.contains(n));
+    let shown: Vec<&(i64, String)> = lines.map(|(_, line)| line).collect();
     for (at_ms, line) in shown.iter().take(LINES) {
         let _ = writeln!(out, "  {:>11}  {line}", at(*at_ms));
     }
@@ -30,11 +31,6 @@ pub fn render_report(scenario: &Scenario, played: &Played) -> String {
         let _ = writeln!(out, "  … and {} more", shown.len() - LINES);
     }
     out
-}
-
-/// Hides the many lines about rounds and gates. The chart shows their result.
-fn is_shown(line: &str) -> bool {
-    !line.contains("hold-down: round") && !line.contains("gates checked at")
 }
 
 fn at(ms: i64) -> String {

@@ -263,7 +263,9 @@ impl World {
     pub fn run(&mut self, pair: usize, rules: &PairPolicy, step: Step, now: Now) -> Option<(StepResult, Duration)> {
         let (after, finding) = match self.next_result(pair, step) {
             ScriptedResult::Hangs => return None,
-            ScriptedResult::Fails(failure, message) => return Some((StepResult::Failed { failure, message }, STEP)),
+            ScriptedResult::Fails(failure, message) => {
+                return Some((StepResult::Failed { fault: None, failure, message }, STEP));
+            }
             ScriptedResult::Done(after) => (after, Finding::Nothing),
             ScriptedResult::Fence { confirmed: true } => {
                 self.pairs[pair].is_fenced = true;

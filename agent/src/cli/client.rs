@@ -14,6 +14,7 @@ use serde::de::DeserializeOwned;
 use tokio::net::UnixStream;
 use tokio::time::timeout;
 use understudy_clients::tls::{RootsIn, explained};
+use understudy_core::Accepted;
 use understudy_words::text::one_line;
 use url::Url;
 
@@ -67,15 +68,15 @@ pub async fn status(daemon: &Endpoint) -> Result<Status, Failure> {
 }
 
 /// Sends a command and returns the answer.
-pub async fn command(daemon: &Endpoint, command: &CommandBody) -> Result<String, Failure> {
+pub async fn command(daemon: &Endpoint, command: &CommandBody) -> Result<Accepted, Failure> {
     let body = serde_json::to_vec(command).map_err(|error| Failure::new(Exit::Failed, error))?;
-    let AnswerBody { answer } = parse(&request(daemon, Method::POST, "/v1/orders", body).await?)?;
-    Ok(one_line(&answer).into_owned())
+    let AnswerBody { answer, run } = parse(&request(daemon, Method::POST, "/v1/orders", body).await?)?;
+    Ok(Accepted::of_any_release(one_line(&answer).into_owned(), run))
 }
 
 /// Sends a request without arguments, and returns the answer.
 pub async fn post(daemon: &Endpoint, path: &str) -> Result<String, Failure> {
-    let AnswerBody { answer } = parse(&request(daemon, Method::POST, path, b"{}".to_vec()).await?)?;
+    let AnswerBody { answer, .. } = parse(&request(daemon, Method::POST, path, b"{}".to_vec()).await?)?;
     Ok(one_line(&answer).into_owned())
 }
 

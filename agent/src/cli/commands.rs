@@ -1,7 +1,7 @@
 //! Sends a command to the daemon, which may refuse it.
 
 use serde_json::json;
-use understudy_core::{OperatorCommand, PairName, PairView, Phase, Purpose, Role, RunId};
+use understudy_core::{Accepted, OperatorCommand, PairName, PairView, Phase, Purpose, Role, RunId};
 
 use super::client::Endpoint;
 use super::outcome::{Exit, Failure, Outcome, print_json, progress};
@@ -58,8 +58,11 @@ pub async fn send(daemon: &Endpoint, mut typed: arguments::Change, json: bool) -
         OperatorCommand::PinNow { .. } => client::status(daemon).await?.view.now.wall_ms,
         _ => 0,
     };
+    let mut named_run = None;
     for pair in &pairs {
-        let answer = client::command(daemon, &CommandBody { pair: pair.clone(), command: command.clone() }).await?;
+        let body = CommandBody { pair: pair.clone(), command: command.clone() };
+        let Accepted { text: answer, run } = client::command(daemon, &body).await?;
+        named_run = named_run.or(run);
         let named = if pairs.len() > 1 { format!("{pair}: ") } else { String::new() };
         show(&format!("{named}{answer}\n"));
         answers.push(json!({ "pair": pair, "answer": answer }));
@@ -68,7 +71,6 @@ pub async fn send(daemon: &Endpoint, mut typed: arguments::Change, json: bool) -
         repair::until_equal(daemon, first, json).await?;
         return finish(daemon, answers, None, json).await;
     }
-    let mut named_run = answers[0]["answer"].as_str().and_then(wait::run_begun_by);
     match command {
         OperatorCommand::Retry { run, .. } | OperatorCommand::Skip { run, .. } => named_run = Some(run),
         OperatorCommand::Pin { point, pinned, .. } => {

@@ -44,7 +44,7 @@ pub async fn declare(daemon: &Endpoint, wanted: Wanted, json: bool) -> Outcome {
         }
         Some(site) => {
             let command = OperatorCommand::Declare { site, reason };
-            Some(client::command(daemon, &CommandBody { pair: pair.as_str().into(), command }).await?)
+            Some(client::command(daemon, &CommandBody { pair: pair.as_str().into(), command }).await?.text)
         }
     };
     answer.iter().for_each(|answer| progress(json, &format!("{answer}\n")));

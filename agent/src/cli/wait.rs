@@ -71,12 +71,6 @@ pub async fn until_run_ends(
     }
 }
 
-/// The run that the answer to a command announces.
-pub fn run_begun_by(answer: &str) -> Option<RunId> {
-    let (before, name) = answer.split_once(" begins")?.0.rsplit_once(' ')?;
-    matches!(before, "run" | "approved: run").then(|| name.into())
-}
-
 /// The status, with the run `id` in place of a later one. The next run can begin in the instant in which one ends.
 async fn status_with_run(
     daemon: &Endpoint,
@@ -342,13 +336,6 @@ mod tests {
         let answers = [status(ended("nexus-9", Ending::Succeeded)), status(ours.clone())];
 
         assert_eq!(follow(Some(ours.id.clone()), &answers).await.unwrap(), (Exit::Failed, ours));
-    }
-
-    #[test]
-    fn the_answer_names_the_run_to_follow() {
-        let answers = ["run nexus-3 begins", "approved: run dry-run-5 begins", "paused: no new step begins", "resumed"];
-
-        assert_eq!(answers.map(run_begun_by), [Some("nexus-3".into()), Some("dry-run-5".into()), None, None]);
     }
 
     /// - `answers`: of the daemon, each with the path that must be asked for.

@@ -8,7 +8,8 @@ use tokio_util::sync::CancellationToken;
 use understudy_actions::recovery_point::{self, Taken};
 use understudy_actions::{Context, Gatekeeper, Permit, StepError, compare, exports, history, repair, standing_fence};
 use understudy_core::{
-    CompareInput, Comparison, Event, HistoryInput, ImageName, PairId, RecoveryPoint, RoundResult, StepInput,
+    CompareInput, Comparison, Event, HistoryInput, ImageName, PairId, RecoveryPoint, RoundResult, RunId, Step,
+    StepInput, note,
 };
 use understudy_probes::clock;
 
@@ -122,8 +123,9 @@ impl Background {
         self.spawn("standing fence", async move |this| {
             let pair = this.pair;
             let read = this.resources.with_exports().await.context();
+            let gate = Arc::new(StandingFence { run: order.run.clone(), work: this });
             // Only a promotion starts this program again.
-            let ctx = Context { read, input: Arc::new(order), program: PathBuf::new(), gate: this };
+            let ctx = Context { read, input: Arc::new(order), program: PathBuf::new(), gate };
             Event::Refenced { pair, outcome: standing_fence::apply(&ctx).await }
         });
     }
@@ -160,5 +162,41 @@ impl Gatekeeper for Background {
 
     fn progress(&self, text: String) {
         tracing::debug!(pair = self.resources.pair.name, "{text}");
+    }
+}
+
+/// An attempt of the standing fence. It journals the notes that announce a stop or a read-only mode, so that those can be undone.
+struct StandingFence {
+    /// The run whose folder gets the copy of the resource.
+    run: RunId,
+    work: Arc<Background>,
+}
+
+impl Gatekeeper for StandingFence {
+    fn permit(&self) -> BoxFuture<'_, Result<Permit, StepError>> {
+        self.work.permit()
+    }
+
+    fn note<'a>(&'a self, key: &'a str, value: String) -> BoxFuture<'a, Result<(), StepError>> {
+        if !note::announces_restriction(key) {
+            return self.work.note(key, value);
+        }
+        Box::pin(async move {
+            match self
+                .work
+                .access
+                .inbox
+                .note(self.work.pair, self.run.clone(), Step::Fence, key.to_owned(), value)
+                .await
+            {
+                Ok(true) => Ok(()),
+                Ok(false) => Err(StepError::NotNoted("the standing fence has ended".into())),
+                Err(stopping) => Err(StepError::NotNoted(stopping.to_string())),
+            }
+        })
+    }
+
+    fn progress(&self, text: String) {
+        self.work.progress(text);
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use tokio::sync::oneshot;
-use understudy_core::{DurablePair, Event, Now, PairId, Record, Refusal, Role};
+use understudy_core::{Accepted, DurablePair, Event, Now, PairId, Record, Refusal, Role};
 use understudy_probes::clock;
 
 use super::{EventLoop, give, open_run};
@@ -32,12 +32,12 @@ pub(super) fn leave(directory: &Path) -> anyhow::Result<()> {
 pub(super) fn once_stored(
     replica: Arc<Replica>,
     pair: PairId,
-    reply: oneshot::Sender<Result<String, Refusal>>,
-) -> oneshot::Sender<Result<String, Refusal>> {
-    let (inner, answer) = oneshot::channel::<Result<String, Refusal>>();
+    reply: oneshot::Sender<Result<Accepted, Refusal>>,
+) -> oneshot::Sender<Result<Accepted, Refusal>> {
+    let (inner, answer) = oneshot::channel::<Result<Accepted, Refusal>>();
     tokio::spawn(async move {
         let Ok(mut answer) = answer.await else { return };
-        if let Ok(text) = &mut answer
+        if let Ok(Accepted { text, .. }) = &mut answer
             && !matches!(tokio::time::timeout(STORE_WITHIN, replica.permit(pair)).await, Ok(Ok(_)))
         {
             text.push_str(

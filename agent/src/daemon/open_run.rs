@@ -188,8 +188,15 @@ mod tests {
         new.pairs[0].mode = Mode::Observe;
         for (step, is_refused) in [(Step::Fence, false), (Step::Promote, true)] {
             let status = understudy_core::StepStatus::Running { attempt: 1, since: samples::at(1) };
-            let entry =
-                StepEntry { step, began: Some(samples::at(1)), unsure: None, unended: false, status, data_fault: None };
+            let entry = StepEntry {
+                fault: None,
+                step,
+                began: Some(samples::at(1)),
+                unsure: None,
+                unended: false,
+                status,
+                data_fault: None,
+            };
             let run = Box::new(Run { steps: vec![entry], phase: understudy_core::Phase::Forward, ..samples::run() });
             let started = Record::RunStarted { pair: old.pairs[0].name.clone(), run };
             let state = State::restore(&old, [(samples::at(1), started)], samples::at(2));

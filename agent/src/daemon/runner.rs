@@ -242,8 +242,8 @@ async fn reported(ctx: &Context) -> StepResult {
                 finding: Finding::Nothing,
             }
         }
-        Ok(Err(error)) => StepResult::Failed { failure: Failure::Transient, message: error.to_string() },
-        Err(error) => StepResult::Failed { failure: Failure::Unknown, message: error.to_string() },
+        Ok(Err(error)) => StepResult::Failed { fault: None, failure: Failure::Transient, message: error.to_string() },
+        Err(error) => StepResult::Failed { fault: None, failure: Failure::Unknown, message: error.to_string() },
     }
 }
 
@@ -252,6 +252,7 @@ async fn run_guarded(ctx: Context) -> StepResult {
     match AssertUnwindSafe(understudy_actions::run(ctx)).catch_unwind().await {
         Ok(result) => result,
         Err(_) => StepResult::Failed {
+            fault: None,
             failure: Failure::Unknown,
             message: "the step ended with a bug in understudy: see the log".into(),
         },
@@ -344,7 +345,7 @@ mod tests {
         let (step, message, by) = (Step::Quiesce, || "late".to_owned(), || "anna".to_owned());
         for record in [
             Record::Stuck { pair: pair(), run: run.clone(), step, message: message() },
-            Record::Skipped { pair: pair(), run: run.clone(), step, by: by(), reason: message() },
+            Record::Skipped { pair: pair(), run: run.clone(), step, by: by().into(), reason: message() },
             Record::RunStopping { pair: pair(), run: run.clone(), why: message() },
             Record::RunEnded { pair: pair(), run: run.clone(), ending: Ending::Stopped { why: message() } },
         ] {
@@ -554,6 +555,7 @@ mod tests {
 
     fn gate(runner: &mut Runner, run: &RunId, step: Step) -> StepGate {
         let order = StepInput {
+            outstanding: Default::default(),
             run: run.clone(),
             kind: RunKind::Failover,
             step,

@@ -9,7 +9,9 @@ use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::task::{JoinHandle, block_in_place};
 use tokio::time::timeout;
-use understudy_core::{Observation, OperatorCommand, PairName, Reading, Run, StepEntry, StepStatus, possible_steps};
+use understudy_core::{
+    Accepted, Observation, OperatorCommand, PairName, Reading, Run, StepEntry, StepStatus, possible_steps,
+};
 
 use super::*;
 use crate::samples;
@@ -180,6 +182,7 @@ async fn a_reload_may_mend_a_value_of_an_open_run_and_not_change_its_plan() {
     let steps = possible_steps(plan).into_iter();
     let steps = steps
         .map(|step| StepEntry {
+            fault: None,
             step,
             began: None,
             unsure: None,
@@ -391,7 +394,7 @@ fn reload(daemon: &mut Daemon, path: &Path) -> anyhow::Result<()> {
     daemon.event_loop.follow(fresh)
 }
 
-fn pause(reply: oneshot::Sender<Result<String, Refusal>>) -> LoopRequest {
+fn pause(reply: oneshot::Sender<Result<Accepted, Refusal>>) -> LoopRequest {
     let order = OperatorCommand::Pause { for_ms: None, reason: "a trial".into() };
     LoopRequest::Command { pair: PairName::from("nexus"), by: "uid 0".into(), command: order, reply }
 }

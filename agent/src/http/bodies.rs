@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use understudy_core::{OperatorCommand, PairName, Step, View};
+use understudy_core::{OperatorCommand, PairName, RunId, Step, View};
 
 /// What `GET /v1/status` answers.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -44,6 +44,9 @@ pub struct CommandBody {
 pub struct AnswerBody {
     /// What the daemon has done, in a sentence.
     pub answer: String,
+    /// The run that the command has started.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub run: Option<RunId>,
 }
 
 /// The body of every error.

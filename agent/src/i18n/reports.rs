@@ -1,6 +1,6 @@
 //! The texts of the report of a run and of the report of a period.
 
-use understudy_core::{ANY_LOSS, Answer, Authority, COPY, ImagePoint, LossBound, NO_REASON, RunKind, SCHEDULE};
+use understudy_core::{ANY_LOSS, Actor, Answer, Authority, COPY, ImagePoint, LossBound, NO_REASON, RunKind};
 use understudy_words::text::date_time;
 
 use super::language::{Language, messages};
@@ -88,7 +88,7 @@ messages! {
     list_pending: "Not known yet. The daemon adds the list as soon as it can be read.", "尚未得知。一旦可以读取，守护进程会补充该列表。";
     list_summary(found, checked, time): "{found} of {checked} recent artifacts, checked at {time}", "最近的 {checked} 个制品中有 {found} 个，检查于 {time}";
     list_unnamed(count): "up to {count} more are damaged and have lost their names", "另有最多 {count} 个已损坏且名称丢失";
-    list_unverified(count): "{count} more have no checksum in Nexus and could not be compared", "另有 {count} 个在 Nexus 中没有校验和，无法比较";
+    list_unverified(count): "{count} more could not be compared, because Nexus has no checksum for them or fails to read them", "另有 {count} 个无法比较，因为 Nexus 没有其校验和或无法读取它们";
     at_least(time): "at least {time}", "至少 {time}";
     list_uploaded_again(count): "{count} more were uploaded again", "另有 {count} 个已重新上传";
     list_may_grow: "that site still took uploads, so there may be more", "当时该站点仍在接受上传，因此可能还有更多";
@@ -129,10 +129,15 @@ messages! {
 }
 
 impl Language {
+    /// Who has acted.
+    pub(crate) fn actor(self, by: &Actor) -> String {
+        self.person(&by.to_string())
+    }
+
     /// Who `by` of the journal is: `token maria`, `user maria`, `uid 0 (maria)` or `link from ADDRESS`.
     pub(crate) fn person(self, by: &str) -> String {
         match by.split_once(' ') {
-            _ if by == SCHEDULE => self.by_schedule().into(),
+            _ if Actor::from(by) == Actor::Schedule => self.by_schedule().into(),
             Some(("token", name)) => self.by_token(name),
             Some(("user", name)) => name.into(),
             Some(("link", from)) => self.by_link(from.trim_start_matches("from ")),
@@ -151,7 +156,7 @@ impl Language {
             Authority::Automatic { witness } => self.by_witness(witness),
             Authority::Approved { request, by } => self.approved_by(self.person(by), request),
             Authority::Forced { by, reason } => self.forced_by(self.person(by), self.given_reason(reason)),
-            Authority::Commanded { by, reason } => self.commanded_by(self.person(by), self.given_reason(reason)),
+            Authority::Commanded { by, reason } => self.commanded_by(self.actor(by), self.given_reason(reason)),
             Authority::Unapproved => self.by_nobody().into(),
         }
     }

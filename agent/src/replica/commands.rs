@@ -9,7 +9,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 use understudy_actions::replicas::{StoreError, Stored};
-use understudy_core::{OperatorCommand, PairName, Refusal};
+use understudy_core::{Accepted, OperatorCommand, PairName, Refusal, RunId};
 
 use super::checkpoint::Author;
 use super::group::{Change, Replica, lock};
@@ -26,6 +26,9 @@ struct Forwarded {
     by: String,
     command: OperatorCommand,
     answer: Option<Result<String, Refusal>>,
+    /// The run that the command has started. It stands beside the answer, which older replicas read as text.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    run: Option<RunId>,
 }
 
 /// It is named after the leader's first pair, which need not be ours.
@@ -42,7 +45,7 @@ pub async fn forward(
     pair: PairName,
     by: String,
     command: OperatorCommand,
-) -> Result<String, Refusal> {
+) -> Result<Accepted, Refusal> {
     let exchange = async {
         // A leader stores every pair when it is elected.
         let leads = |author: &Author| replica.status().leader.as_ref() == Some(&author.replica);
@@ -54,8 +57,11 @@ pub async fn forward(
             .expect("the replica keeps the sender")
             .process
             .clone();
-        exchange(replica, &Forwarded { id: uuid::Uuid::new_v4().to_string(), to, pair, by, command, answer: None })
-            .await
+        exchange(
+            replica,
+            &Forwarded { id: uuid::Uuid::new_v4().to_string(), to, pair, by, command, answer: None, run: None },
+        )
+        .await
     };
     match tokio::time::timeout(ANSWER_WITHIN, exchange).await {
         Ok(Ok(answer)) => answer,
@@ -69,7 +75,7 @@ pub async fn forward(
     }
 }
 
-async fn exchange(replica: &Replica, forwarded: &Forwarded) -> Result<Result<String, Refusal>, StoreError> {
+async fn exchange(replica: &Replica, forwarded: &Forwarded) -> Result<Result<Accepted, Refusal>, StoreError> {
     let _alone = replica.forwarding.lock().await;
     let name = secret_name(replica);
     let mut answers = replica.answers.subscribe();
@@ -98,6 +104,7 @@ impl Commands {
             return tracing::warn!(secret = stored.name, "a forwarded command cannot be read, and is ignored");
         };
         if let Some(answer) = forwarded.answer {
+            let answer = answer.map(|text| Accepted::of_any_release(text, forwarded.run));
             replica.answers.send_replace(Some((forwarded.id, answer)));
             return;
         }
@@ -112,7 +119,8 @@ impl Commands {
             let command = forwarded.command.clone();
             replica.send(Change::Command { pair, by, command, reply }).await;
             let Ok(answer) = answer.await else { return };
-            forwarded.answer = Some(answer);
+            forwarded.run = answer.as_ref().ok().and_then(|accepted| accepted.run.clone());
+            forwarded.answer = Some(answer.map(|accepted| accepted.text));
             if let Err(error) = replica.secrets.put(&stored.name, &encode(&forwarded), Some(&stored.version)).await {
                 tracing::warn!("failed to answer a forwarded command: {error}");
             }

@@ -17,7 +17,7 @@ use understudy_actions::replicas::{SecretStore, StoreError, Stored, leader_lease
 use understudy_actions::{Permit, StepError};
 use understudy_config::{Config, Loaded, Pair};
 use understudy_core::{
-    DurablePair, Now, OperatorCommand, PairId, PairName, Purpose, Record, Refusal, SharedRecord, signed,
+    Accepted, DurablePair, Now, OperatorCommand, PairId, PairName, Purpose, Record, Refusal, SharedRecord, signed,
 };
 use understudy_probes::clock;
 
@@ -46,7 +46,7 @@ pub enum Change {
     /// Decide from now on: with the Lease, or else only to alert. `from` is by pair.
     Lead { from: Vec<Option<Resume>>, is_elected: bool, done: oneshot::Sender<()> },
     /// A follower has forwarded a command.
-    Command { pair: PairName, by: String, command: OperatorCommand, reply: oneshot::Sender<Result<String, Refusal>> },
+    Command { pair: PairName, by: String, command: OperatorCommand, reply: oneshot::Sender<Result<Accepted, Refusal>> },
     /// Alert: the state cannot be stored.
     Failed { pair: PairId, why: String },
     /// Alert: the stored state was older than ours, and is replaced.
@@ -111,7 +111,7 @@ pub struct Replica {
     /// Who has stored a state last.
     pub(super) last_author: watch::Sender<Author>,
     /// The answer to the last forwarded command, with its id.
-    pub(super) answers: watch::Sender<Option<(String, Result<String, Refusal>)>>,
+    pub(super) answers: watch::Sender<Option<(String, Result<Accepted, Refusal>)>>,
     pub(super) forwarding: tokio::sync::Mutex<()>,
     /// When this process started, and the number of its journal's last record then.
     pub(super) opened: (Now, u64),
@@ -391,12 +391,12 @@ impl Replica {
         let store = self.pair(pair);
         let known = written.files.clone();
         let author = self.author.clone();
-        let (run, seq, author) = {
+        let ((run, outstanding), seq, author) = {
             let (checkpoint, _) = &mut *lock(&store.pending);
             self.stamp(checkpoint);
             let position = Some(Position { epoch: 0, ..checkpoint.position() });
             (
-                checkpoint.state.run.clone(),
+                (checkpoint.state.run.clone(), checkpoint.state.outstanding.clone()),
                 checkpoint.seq,
                 FilesAuthor { author, position, hash: checkpoint.hash.clone() },
             )
@@ -404,7 +404,7 @@ impl Replica {
         let position = author.position.unwrap_or_default();
         let read = spawn_blocking(move || {
             let state = &loaded.config.state.file;
-            let listing = files::list(state, &store.settings, run.as_ref())?;
+            let listing = files::list(state, &store.settings, run.as_ref(), &outstanding)?;
             if known.as_ref() == Some(&listing) {
                 return std::io::Result::Ok(None);
             }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
-use understudy_core::{OperatorCommand, PairName, Record, Refusal, View};
+use understudy_core::{Accepted, OperatorCommand, PairName, Record, Refusal, View};
 
 use super::pair::PairResources;
 
@@ -42,7 +42,14 @@ pub enum LoopRequest {
         /// The operator's command.
         command: OperatorCommand,
         /// Who waits for the answer.
-        reply: oneshot::Sender<Result<String, Refusal>>,
+        reply: oneshot::Sender<Result<Accepted, Refusal>>,
+    },
+    /// The commands of the web UI that the core would accept now.
+    Allowed {
+        /// The pair.
+        pair: PairName,
+        /// Who waits for them.
+        reply: oneshot::Sender<Vec<OperatorCommand>>,
     },
     /// Read the settings again.
     Reload {
@@ -107,6 +114,14 @@ impl Handle {
         self.ask(|reply| LoopRequest::View { reply }).await
     }
 
+    /// The commands of the web UI that the core would accept for `pair` now.
+    ///
+    /// # Errors
+    /// [`LoopUnavailable`] if the loop does not answer.
+    pub async fn allowed(&self, pair: PairName) -> Result<Vec<OperatorCommand>, LoopUnavailable> {
+        self.ask(|reply| LoopRequest::Allowed { pair, reply }).await
+    }
+
     /// The settings and clients of `pair`, if it is configured.
     ///
     /// # Errors
@@ -124,7 +139,7 @@ impl Handle {
         pair: PairName,
         by: String,
         command: OperatorCommand,
-    ) -> Result<Result<String, Refusal>, LoopUnavailable> {
+    ) -> Result<Result<Accepted, Refusal>, LoopUnavailable> {
         self.ask(|reply| LoopRequest::Command { pair, by, command, reply }).await
     }
 
@@ -221,12 +236,12 @@ mod tests {
             else {
                 return false;
             };
-            reply.send(Ok(format!("{pair} by {by}"))).is_ok()
+            reply.send(Ok(format!("{pair} by {by}").into())).is_ok()
         });
 
         let answer = handle.command("nexus".into(), "uid 1".into(), OperatorCommand::Resume).await.unwrap();
 
-        assert_eq!(answer, Ok("nexus by uid 1".to_owned()));
+        assert_eq!(answer, Ok("nexus by uid 1".into()));
         assert!(answering.await.unwrap());
     }
 }

@@ -38,8 +38,15 @@ mod tests {
 
     #[test]
     fn the_time_left_follows_the_last_drill_and_is_not_named_when_it_is_far_exceeded() {
-        let entry =
-            |step, began, status| StepEntry { step, began, status, unsure: None, unended: false, data_fault: None };
+        let entry = |step, began, status| StepEntry {
+            fault: None,
+            step,
+            began,
+            status,
+            unsure: None,
+            unended: false,
+            data_fault: None,
+        };
         let starting = entry(Step::Deploy, Some(at(0)), StepStatus::Running { attempt: 1, since: at(0) });
         let run = Run { steps: vec![starting, entry(Step::Verify, None, StepStatus::Pending)], ..run() };
         let drill = Some(Drill { at_wall_ms: 0, ready_after_ms: 200_000 });

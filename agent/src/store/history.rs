@@ -160,7 +160,8 @@ fn begun(entry: &Entry) -> Option<HistoryItem> {
 fn word_of(authority: &Authority) -> String {
     match authority {
         Authority::Automatic { witness } => format!("automatic, witness {witness}"),
-        Authority::Approved { by, .. } | Authority::Commanded { by, .. } => by.clone(),
+        Authority::Approved { by, .. } => by.clone(),
+        Authority::Commanded { by, .. } => by.to_string(),
         Authority::Forced { by, .. } => format!("{by}, forced"),
         Authority::Unapproved => "nobody yet".into(),
     }

@@ -126,6 +126,7 @@ pub fn sentence(record: &Record, sites: &SiteNames) -> Option<String> {
         }
         Record::ClientsRead { .. } => return None,
         Record::RouteConfirmed { .. } => "the route points to the active site".into(),
+        Record::WritesResumed { .. } => "Nexus at the active site takes writes again".into(),
         Record::Overruled { run, .. } => format!("run {run} ends, and nothing of it is undone"),
         Record::RouteNotSwitched { run, .. } => format!("run {run} has not switched the route, and can be undone"),
         Record::Declared { role, consent, .. } => {
@@ -150,6 +151,7 @@ pub fn sentence(record: &Record, sites: &SiteNames) -> Option<String> {
             };
             format!("Nexus at {from} {answer}")
         }
+        Record::RefenceNoted { .. } => return None,
         Record::RefenceBegun { .. } => format!("fencing {from} again"),
         Record::RefenceEnded { outcome: FenceOutcome::Confirmed { how, .. }, .. } => format!("fence confirmed: {how}"),
         Record::RefenceEnded { outcome: FenceOutcome::Unconfirmed { why }, .. } => {

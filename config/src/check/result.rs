@@ -3,6 +3,7 @@
 use std::fmt;
 
 use serde::Serialize;
+use understudy_core::CheckFault;
 
 use crate::yaml::explain::bounded;
 use crate::{Key, Loaded};
@@ -36,6 +37,9 @@ pub struct CheckResult {
     pub message: String,
     /// What to do; empty if nothing, or if `message` says it.
     pub remedy: String,
+    /// What has failed, where the core must know that.
+    #[serde(skip)]
+    pub fault: Option<CheckFault>,
     #[serde(skip)]
     pub(super) setting: Option<Key>,
 }
@@ -76,7 +80,20 @@ impl CheckResult {
     }
 
     fn unnamed(severity: Severity, message: String) -> Self {
-        Self { severity, location: None, key: String::new(), message, remedy: String::new(), setting: None }
+        Self {
+            severity,
+            location: None,
+            key: String::new(),
+            message,
+            remedy: String::new(),
+            fault: None,
+            setting: None,
+        }
+    }
+
+    /// Sets what has failed.
+    pub fn with_fault(self, fault: CheckFault) -> Self {
+        Self { fault: Some(fault), ..self }
     }
 
     /// Sets the name of the check.

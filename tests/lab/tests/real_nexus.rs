@@ -162,7 +162,7 @@ fn doubts(result: StepResult, part: &str) {
 }
 
 fn fails(result: StepResult, expected: Failure, part: &str) {
-    let StepResult::Failed { failure, message } = result else { panic!("{part}: {result:?}") };
+    let StepResult::Failed { failure, message, .. } = result else { panic!("{part}: {result:?}") };
     println!("{message}");
     assert_eq!(failure, expected, "{message}");
     assert!(message.contains(part), "{part}: {message}");

@@ -124,7 +124,9 @@ async fn a_refusal_of_newer_data_is_recognised_in_our_pod_only() {
     let ours = pod(1, json!({ "running": {} }));
     let other = serde_json::from_str(&json!(ours).to_string().replace("\"data\"", "\"other\"")).unwrap();
 
-    assert!(message("sh", &client, "nexus-dr", &[ours], Nexus::Fails).await.unwrap().contains(OLDER_NEXUS));
+    assert!(
+        message("sh", &client, "nexus-dr", &[ours], Nexus::Fails).await.unwrap().contains("is older than its data")
+    );
     assert_eq!(message("sh", &client, "nexus-dr", &[other], Nexus::Fails).await, None);
 }
 

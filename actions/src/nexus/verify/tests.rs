@@ -516,7 +516,7 @@ impl Tried {
     /// The message of the failure, which must be of this class.
     fn fails(self, expected: Failure) -> String {
         match self.result.expect_err("it did not fail").into_result() {
-            StepResult::Failed { failure, message } => {
+            StepResult::Failed { failure, message, .. } => {
                 assert_eq!(failure, expected, "{message}");
                 message
             }

@@ -4,16 +4,18 @@
 //! If Nexus there does not answer or refuses the login, the step waits for an operator, who may repair that or accept it: the step
 //! `preserve` keeps a snapshot of everything. Start reading at [`run`].
 
-use understudy_core::note::{COPY_UPLOADS, FROZEN, SNAPSHOT, WAITS};
+use understudy_core::note::{COPY_UPLOADS, WAITS};
 use understudy_core::{ImageMark, Note, RecoveryPoint, Step};
 
 use super::sites::{Of, ReturnSites};
 use super::users;
 use crate::clones::origin::Origin;
-use crate::clones::{CloneRef, serving};
-use crate::nexus::late_uploads::{self, Carry};
+use crate::clones::serving;
+use crate::context::verdict::Verdict;
+use crate::nexus::late_uploads::{self, Carry, UNCHANGING};
 use crate::rbd::{marks, snapshots};
 use crate::workload::start::{Saved, Until};
+use crate::workload::writes::Method;
 use crate::{Context, ReadContext, StepDone, StepError};
 
 /// The note that nothing was searched, because the old site had written nothing since the recovery point.
@@ -30,7 +32,7 @@ pub(crate) async fn check(ctx: &ReadContext) -> Result<(), StepError> {
 /// [`StepError::Transient`] if a site stops answering.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     users::confirm_on_clone(ctx).await?;
-    serving::start_if_left_stopped(ctx, &CloneRef::of(ctx)?).await?;
+    serving::resume_uploads(ctx).await?;
     let sites = ReturnSites::of(ctx).await?;
     let there = sites.there.name();
     let of_image = sites.there.rbd()?.snapshots(&sites.image).await?;
@@ -91,24 +93,21 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         };
     }
     // Later uploads would be missing from the list.
-    match old.freeze(ctx).await {
-        // From now on the standing fence keeps it read-only.
-        Ok(_) => ctx.note(FROZEN, &there.to_owned()).await?,
-        Err(error @ StepError::Permanent { .. }) => {
-            let why = error.with_causes();
-            ctx.warn(
-                Some("writable"),
-                format!(
-                    "Nexus at {there} takes writes until it is stopped, and those stay only in the kept snapshot: {why}"
-                ),
-            )
-            .await?;
-        }
+    let why_writable = match sites.there.stop_writes(ctx, Method::ReadOnly).await {
+        Ok(Verdict::Confirmed(_)) => None,
+        Ok(_) => Some("this Nexus has no read-only mode".to_owned()),
+        Err(error @ StepError::Permanent { .. }) => Some(error.with_causes()),
         Err(error) => return Err(error),
-    }
-    // An abandoned return has left the clone read-only.
-    if ctx.has_noted(Step::HandOver, FROZEN) {
-        ctx.local().app().await?.release(ctx).await?;
+    };
+    match why_writable {
+        // From now on the standing fence keeps it read-only.
+        None => ctx.note(UNCHANGING, &true).await?,
+        Some(why) => {
+            let warning = format!(
+                "Nexus at {there} takes writes until it is stopped, and those stay only in the kept snapshot: {why}"
+            );
+            ctx.warn(Some("writable"), warning).await?;
+        }
     }
     old.copy_late_uploads(ctx, &sites.here, diverged, mode(ctx, &sites).await?).await
 }
@@ -116,8 +115,8 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 /// What the step does with the files that it finds.
 pub(super) async fn mode(ctx: &Context, sites: &ReturnSites<'_>) -> Result<Carry, StepError> {
     // Earlier releases did not mark the clone.
-    let is_older =
-        ctx.has_noted(Step::Clone, SNAPSHOT) || Origin::OlderPoint.is_marked(&sites.here.rbd()?, &sites.clone).await?;
+    let is_noted = ctx.earlier_clone().is_some_and(|clone| clone.is_point_chosen);
+    let is_older = is_noted || Origin::OlderPoint.is_marked(&sites.here.rbd()?, &sites.clone).await?;
     Ok(Carry::of(is_older, ctx.has_noted(Step::Survey, COPY_UPLOADS)))
 }
 

@@ -18,6 +18,7 @@ use crate::nexus::App;
 use crate::rbd::clients;
 use crate::rbd::mirror::Mirror;
 use crate::workload::data_version;
+use crate::workload::writes::Method;
 use crate::{Context, ReadContext, StepDone, StepError, recovery_point};
 
 /// The note with the recovery point.
@@ -63,7 +64,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     follow_upgrade(ctx, understudy_clients::clock::timestamp()).await?;
     data_version::note(ctx, &sites.there, wall_ms(), data_version::running(&sites.here).await).await?;
     let app = sites.here.app().await?;
-    let frozen = stop_writes(ctx, &sites, &app).await?;
+    let frozen = stop_uploads(ctx, &sites, &app).await?;
     let point = RecoveryPoint { taken_ms: wall_ms() };
     let Written { bytes, writer } = passes.run(ctx, &sites, Kind::Last).await?;
     let unchanged = || Box::pin(confirm_unchanged(ctx, &sites, &app, frozen.as_deref()));
@@ -147,13 +148,16 @@ async fn is_frozen_for(app: &App<'_>, noted: Option<&str>) -> Result<bool, StepE
 }
 
 /// Afterwards the clone holds all that Nexus has acknowledged. Returns the reason of its read-only mode, unless it is stopped.
-async fn stop_writes(ctx: &Context, sites: &ReturnSites<'_>, app: &App<'_>) -> Result<Option<String>, StepError> {
+async fn stop_uploads(ctx: &Context, sites: &ReturnSites<'_>, app: &App<'_>) -> Result<Option<String>, StepError> {
     let here = sites.here.name();
     if !ctx.has_noted(Step::HandOver, STOPPED) {
         app.upload_last(ctx).await?;
         if app.can_freeze().await? {
+            // `confirm` needs this note also if somebody else has set the mode.
             ctx.note(FROZEN, &format!("Nexus at {here}")).await?;
-            let reason = app.freeze(ctx).await?;
+            sites.here.stop_writes(ctx, Method::ReadOnly).await?;
+            let released = || StepError::transient(format!("the read-only mode was released at {here}"));
+            let reason = app.frozen_reason().await?.ok_or_else(released)?;
             ctx.note(REASON, &reason).await?;
             // The database flushes acknowledged writes to its file within this time.
             sleep(Duration::from_millis(DB_FLUSH_MS)).await;

@@ -8,6 +8,7 @@ use super::users;
 use crate::clones::CloneRef;
 use crate::context::verdict::Verdict;
 use crate::workload::stop::Stop;
+use crate::workload::writes::Method;
 use crate::{Context, StepDone, StepError};
 
 /// Users may be waiting for `unfence`, which comes next. A pod that is still terminating after this time gets no
@@ -27,14 +28,16 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         return ctx.warn(None, warning).await.map(StepDone::with_detail);
     }
     let old = ctx.remote();
-    if let Some(Verdict::Confirmed(how)) = old.make_read_only(ctx).await? {
+    if let Some(Verdict::Confirmed(how)) = old.fence_by_read_only(ctx).await? {
         return Ok(StepDone::with_detail(how));
     }
-    Ok(StepDone::with_detail(match old.stop(ctx, Stop::Gracefully, STOP_WITHIN).await? {
-        Verdict::Confirmed(how) => how,
-        Verdict::Shown(why) | Verdict::Reported(why) | Verdict::Unconfirmed(why) | Verdict::Incomplete(why) => {
-            let warning = format!("fencing of {} is not confirmed: {why}", ctx.active_site());
-            ctx.warn(None, warning).await?
-        }
-    }))
+    Ok(StepDone::with_detail(
+        match old.stop_writes(ctx, Method::Delete { pods: Stop::Gracefully, within: STOP_WITHIN }).await? {
+            Verdict::Confirmed(how) => how,
+            Verdict::Shown(why) | Verdict::Reported(why) | Verdict::Unconfirmed(why) | Verdict::Incomplete(why) => {
+                let warning = format!("fencing of {} is not confirmed: {why}", ctx.active_site());
+                ctx.warn(None, warning).await?
+            }
+        },
+    ))
 }

@@ -6,7 +6,7 @@ use kube::ResourceExt;
 use understudy_clients::rbd::blocks::Detail;
 use understudy_clients::rbd_diff::{Extent, total, union};
 use understudy_core::note::COPIED_BACK;
-use understudy_core::{ImageName, OLDER_NEXUS, OPERATOR_STARTS, RecoveryPoint, Step};
+use understudy_core::{ImageName, OPERATOR_STARTS, RecoveryPoint, Step, StepFault};
 
 use crate::clones::CloneRef;
 use crate::clones::origin::Origin;
@@ -122,7 +122,7 @@ impl<'a> ReturnSites<'a> {
 
     pub async fn with(ctx: &'a Context, clone: &CloneRef) -> Result<Self, StepError> {
         let progress = |text| ctx.gate.progress(text);
-        Self::new(ctx.way_back(), clone, &ctx.input.images, CloneRef::noted_point(ctx)?, progress).await
+        Self::new(ctx.way_back(), clone, &ctx.input.images, clone.noted_point(ctx), progress).await
     }
 
     /// Refuses if `old`, a Nexus of the old site, is older than the one here although their resources select the same version.
@@ -148,11 +148,14 @@ impl<'a> ReturnSites<'a> {
         if confirmed.is_some_and(|confirmed| !confirmed.is_older_than(needed)) {
             return Ok(());
         }
-        Err(StepError::permanent(format!(
-            "no pod of Nexus runs at {there}, so it is unknown whether the operator there starts a Nexus that {OLDER_NEXUS}. Make sure \
+        Err(StepError::of_fault(
+            Some(StepFault::UnknownOperator),
+            format!(
+                "no pod of Nexus runs at {there}, so it is unknown whether the operator there starts a Nexus that is older than its data. Make sure \
              that it starts {needed} or later, and confirm that at {there} by `kubectl annotate --overwrite namespace {namespace} \
              {OPERATOR_STARTS}={needed}`"
-        )))
+            ),
+        ))
     }
 
     /// The Nexus on the clone, if its operator has chosen its version.

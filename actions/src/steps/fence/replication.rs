@@ -17,6 +17,7 @@ use kube::api::DynamicObject;
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout_at};
 use understudy_config::VolumeReplication;
+use understudy_core::note::DEMOTED;
 
 use crate::context::verdict::Verdict;
 use crate::k8s::call::try_write;
@@ -126,6 +127,7 @@ impl Demoter<'_> {
         }
         if !others.is_empty() && self.attempts < MAX_ATTEMPTS {
             self.attempts += 1;
+            self.ctx.note(DEMOTED, &self.ctx.active_site().to_owned()).await?;
             self.make_secondary(&others, &wanted).await?;
         }
         left.extend(self.faults.iter().cloned());

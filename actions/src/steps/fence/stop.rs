@@ -7,11 +7,13 @@ use std::time::Duration;
 
 use kube::ResourceExt;
 use serde_json::json;
+use understudy_core::note::GRACE;
 
 use crate::context::verdict::Verdict;
 use crate::k8s::object::{Object, written};
 use crate::nexus::second_instance;
-use crate::workload::stop::{BEYOND_GRACE, GRACE, Stop, grace_period};
+use crate::workload::stop::{BEYOND_GRACE, Stop, grace_period};
+use crate::workload::writes::Method;
 use crate::{Context, ReadContext, StepError};
 
 /// Stops Nexus at the active site, or refuses before any effect.
@@ -36,7 +38,8 @@ pub(super) async fn gracefully(ctx: &Context) -> Result<Verdict, StepError> {
         },
     };
     ctx.note(GRACE, &grace).await?;
-    ctx.remote().stop(ctx, Stop::Gracefully, Duration::from_secs(grace) + BEYOND_GRACE).await
+    let within = Duration::from_secs(grace) + BEYOND_GRACE;
+    ctx.remote().stop_writes(ctx, Method::Delete { pods: Stop::Gracefully, within }).await
 }
 
 /// Uploads the file that proves a planned move complete. Returns the verdict of the fence if that has failed.

@@ -28,6 +28,7 @@ use crate::route::current;
 use crate::workload::changed::keep_secret;
 use crate::workload::stop::Stop;
 use crate::workload::uninstall::Removed;
+use crate::workload::writes::Method;
 use crate::{Context, ReadContext, StepDone, StepError};
 
 /// Nexus is given time to stop, and its node time to release the volume.
@@ -91,7 +92,7 @@ async fn refuse_if_routed_here(ctx: &ReadContext) -> Result<(), StepError> {
 }
 
 async fn stop(ctx: &Context) -> Result<(), StepError> {
-    match ctx.local().stop(ctx, Stop::Forcibly, WITHIN).await? {
+    match ctx.local().stop_writes(ctx, Method::Delete { pods: Stop::Forcibly, within: WITHIN }).await? {
         Verdict::Confirmed(_) => Ok(()),
         Verdict::Reported(why) | Verdict::Shown(why) | Verdict::Unconfirmed(why) | Verdict::Incomplete(why) => {
             Err(StepError::transient(format!("Nexus at {} is not proven to be stopped: {why}", ctx.standby_site())))

@@ -10,6 +10,7 @@ use understudy_clients::clock::wall_ms;
 use understudy_clients::rbd::objects::Image;
 use understudy_clients::rbd::writer::Writer;
 use understudy_clients::rbd_diff::{Extent, total};
+use understudy_core::note::EQUAL;
 use understudy_core::note::{ACCEPTED_MS, COPIED};
 use understudy_core::{ImageMark, KeptSnapshot, Note, RecoveryPoint, Step};
 
@@ -23,9 +24,6 @@ use crate::{Context, StepDone, StepError};
 
 /// The note with the point that keeps what is overwritten.
 const UNDO: Note<RecoveryPoint> = Note::point(understudy_core::note::UNDO_POINT);
-
-/// The note that the image has been equal to the point.
-pub(super) const EQUAL: Note<bool> = Note::text("equal");
 
 /// No pod is created, mounts the volume and is gone again in less time.
 const CHECKED_EVERY: Duration = Duration::from_secs(10);

@@ -1,32 +1,27 @@
 //! The part of `start-up` that keeps the tasks of the restored data from deleting files again.
 
 use tokio::time::Instant;
-use understudy_core::note::SNAPSHOT;
-use understudy_core::{Doubt, Note, RunKind, Step};
+use understudy_core::note::SUSPENDED;
+use understudy_core::{Doubt, RestoredData, RunKind};
 
 use crate::nexus::expected::Expected;
-use crate::nexus::tasks::HAS_TASKS;
 use crate::workload::data_version::time_of;
 use crate::workload::start::{Saved, Until};
 use crate::{Context, StepError};
-
-/// The note that the tasks were dealt with. An administrator may have enabled them again since.
-const SUSPENDED: Note<bool> = Note::text("suspended");
 
 /// Starts Nexus read-only and disables those tasks, if it may have any. The caller ends the read-only mode.
 ///
 /// # Errors
 /// [`StepError::Permanent`] if they cannot be disabled, although the trial could. Nexus then stays read-only, and serves the files.
-pub(super) async fn start_without(ctx: &Context, deadline: Instant) -> Result<(), StepError> {
+pub(super) async fn start_without(ctx: &Context, restored: &RestoredData, deadline: Instant) -> Result<(), StepError> {
     let is_tried = ctx.input.kind == RunKind::Restore;
     let known = Expected::load(ctx);
     let is_unknown = !known.has_read_tasks && ctx.pair.nexus.as_ref().is_some_and(|nexus| nexus.credentials.is_some());
-    let may_have_tasks =
-        ctx.has_noted(Step::Check, HAS_TASKS) || !is_tried && (is_unknown || !known.schedules.is_empty());
-    if !may_have_tasks || ctx.has_noted(Step::StartUp, SUSPENDED) {
+    let may_have_tasks = restored.has_tasks || !is_tried && (is_unknown || !known.schedules.is_empty());
+    if !may_have_tasks || restored.are_tasks_suspended {
         return Ok(());
     }
-    let (site, point) = (ctx.remote(), ctx.noted_by(Step::Clone, SNAPSHOT)?.unwrap_or_default());
+    let (site, point) = (ctx.remote(), restored.point.clone().unwrap_or_default());
     let (app, there, pair) = (site.app().await?.on_older_data(), site.name(), &ctx.pair.name);
     site.start(ctx, Saved::ByMove, Until::Created(site.start_limit())).await?;
     app.mark_during_start(ctx, deadline).await?;

@@ -1,8 +1,9 @@
 //! Step `clean-promote`: promotes the images at the destination, without force.
 
 use understudy_core::Step;
+use understudy_core::note::BEGUN;
 
-use super::{BEGUN, roles};
+use super::roles;
 use crate::rbd::schedule;
 use crate::{Context, Move, StepDone, StepError};
 

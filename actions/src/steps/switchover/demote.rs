@@ -1,8 +1,9 @@
 //! Step `demote`: demotes the images at the source site, and waits until the destination has all of their data.
 
 use understudy_core::Step;
+use understudy_core::note::BEGUN;
 
-use super::{BEGUN, roles};
+use super::roles;
 use crate::{Context, Move, StepDone, StepError};
 
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {

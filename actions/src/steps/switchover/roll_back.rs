@@ -1,16 +1,15 @@
 //! Step `roll-back`: undoes a cancelled move, so that Nexus runs at the source site again.
 
-use understudy_core::{Site, Step};
+use understudy_core::{DemotionUndo, Site};
 
-use super::{BEGUN, roles};
+use super::roles;
 use crate::rbd::images::exists;
 use crate::route::current;
-use crate::workload::start::{Saved, Until};
 use crate::{Context, Move, StepDone, StepError};
 
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let Move { from, to } = ctx.direction().planned()?;
-    if !ctx.has_noted(Step::Stop, BEGUN) {
+    if !from.is_to_be_resumed(ctx) {
         return Ok(StepDone::with_detail(format!("Nexus at {} was not stopped by this run", from.name())));
     }
     // An operator, or the daemon of the other site, has completed the move meanwhile (X6).
@@ -24,9 +23,10 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         )));
     }
     // A deleted image is not primary, and has no data to wait for.
-    let has_demoted = ctx.has_noted(Step::Demote, BEGUN);
+    let demotion = ctx.input.outstanding.demotion_to_undo(ctx.input.kind, &ctx.input.run);
+    let has_demoted = demotion.is_some();
     let may_be_promoted = has_demoted && !is_deleted(ctx, &to).await;
-    if may_be_promoted && ctx.has_noted(Step::CleanPromote, BEGUN) {
+    if may_be_promoted && demotion == Some(DemotionUndo::SwapBack) {
         roles::until_followed(ctx, &to, &from).await?;
         to.stop_for_move(ctx).await?;
         roles::demote(ctx, &to).await?;
@@ -37,7 +37,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     if has_demoted {
         roles::promote(ctx, &from).await?;
     }
-    from.start(ctx, Saved::ByMove, Until::Ready).await.map(StepDone::with_detail)
+    from.resume_writes(ctx).await.map(StepDone::with_detail)
 }
 
 /// Whether the Ceph of `site` says that it has none of the images.

@@ -1,8 +1,8 @@
 //! Step `stop`: saves a copy of Nexus' resource, then stops Nexus at the source site.
 
 use understudy_core::Step;
+use understudy_core::note::BEGUN;
 
-use super::BEGUN;
 use crate::exports::follow_upgrade;
 use crate::rbd::claims;
 use crate::workload::{data_version, version};

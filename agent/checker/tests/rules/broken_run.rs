@@ -160,7 +160,7 @@ fn a_fence_without_an_outcome_breaks_l1_and_one_that_is_left_out_breaks_s6() {
 
     let failed = changed(&approved(), |record| {
         if let Record::Outcome { step: Step::Fence, result, .. } = record {
-            *result = StepResult::Failed { failure: Failure::Transient, message: "no route".into() }
+            *result = StepResult::Failed { fault: None, failure: Failure::Transient, message: "no route".into() }
         }
     });
     breaks(&failed, L1, "a fence that failed holds the run up");
@@ -358,7 +358,7 @@ fn a_primary_image_that_no_run_promoted_breaks_s8() {
     let at = position(&in_vain, is_promoted);
     let failed = |record: &mut Record| {
         if let Record::Outcome { step: Step::Promote, result, .. } = record {
-            *result = StepResult::Failed { failure: Failure::Permanent, message: "it died".into() };
+            *result = StepResult::Failed { fault: None, failure: Failure::Permanent, message: "it died".into() };
         }
     };
     let page = Record::Paged { pair: Some(name()), kind: PageKind::Stuck };
@@ -475,7 +475,7 @@ fn an_automatically_retried_promote_breaks_s10() {
 
     let will_be = changed(&approved(), |record| {
         if let Record::Outcome { step: Step::Promote, result, again_ms, .. } = record {
-            *result = StepResult::Failed { failure: Failure::Unknown, message: "it hangs".into() };
+            *result = StepResult::Failed { fault: None, failure: Failure::Unknown, message: "it hangs".into() };
             *again_ms = Some(1)
         }
     });
@@ -502,7 +502,11 @@ fn only_a_promote_that_never_started_may_be_retried_automatically() {
             if let Record::Outcome { step: ended, result, again_ms, .. } = record
                 && *ended == step
             {
-                *result = StepResult::Failed { failure: Failure::NotBegun, message: "the recheck is too old".into() };
+                *result = StepResult::Failed {
+                    fault: None,
+                    failure: Failure::NotBegun,
+                    message: "the recheck is too old".into(),
+                };
                 *again_ms = Some(1)
             }
         })
@@ -674,7 +678,7 @@ fn repeating_verify_or_fence_while_waiting_for_an_operator_breaks_s11() {
         world.play_until(Some(stuck));
         world.fail(stuck, Failure::Permanent);
         let mut journal = world.journal.clone();
-        let by = "understudy: it is old".to_owned();
+        let by = understudy_core::Actor::Renewal("it is old".into());
         journal.push((world.now, Record::Retried { pair: name(), run: world.run_state().id, step, by }));
 
         breaks(&journal, S11, "is repeated automatically while the run waits for an operator");

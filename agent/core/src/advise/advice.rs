@@ -10,6 +10,8 @@ pub(crate) struct Advice {
     pub text: String,
     /// The command that only reads, and shows more.
     pub see: Option<String>,
+    /// The other commands that the text names. They are tried, too.
+    pub alternatives: Vec<Offer>,
     /// The situation in short. An alert is sent again when it changes.
     pub state: String,
 }
@@ -45,6 +47,12 @@ impl Advice {
 
     pub(super) fn see(self, command: String) -> Self {
         Self { see: Some(command), ..self }
+    }
+
+    /// The text also names `offer`.
+    pub(super) fn or(mut self, offer: Offer) -> Self {
+        self.alternatives.push(offer);
+        self
     }
 
     pub(super) fn named(self, state: impl Into<String>) -> Self {

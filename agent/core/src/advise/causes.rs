@@ -2,7 +2,9 @@
 
 use super::advice::Advice;
 use super::commands::{self, force_in_outage};
-use crate::model::{Act, Cause, MountFault, PodFault, PodReading, Site, Situation, Until, VolumeState, Writes};
+use crate::model::{
+    Act, Cause, CheckFault, MountFault, PodFault, PodReading, Site, Situation, Until, VolumeState, Writes,
+};
 
 /// The remedy for the Nexus that serves at this site, unless a run of ours may have stopped it or made it read-only.
 pub(super) fn fault_here(situation: &Situation<'_>) -> Option<Advice> {
@@ -60,7 +62,7 @@ pub(super) fn remedy(situation: &Situation<'_>) -> Option<Advice> {
             Advice::by_hand(Act::RaiseMemory { site }, text)
         }
         // It may be a fence.
-        Cause::ReadOnlyMode if situation.intent.can_restart || situation.at(site.other()).nexus == Writes::Accepted => {
+        Cause::ReadOnlyMode if situation.left.can_restart || situation.at(site.other()).nexus == Writes::Accepted => {
             return None;
         }
         Cause::ReadOnlyMode => {
@@ -189,7 +191,7 @@ fn kubectl(situation: &Situation<'_>, arguments: impl FnOnce(&str) -> String) ->
 /// For a cause that lies in the site. If it lies in the pod after all, the preflight checks find it at the standby too.
 fn or_fail_over(situation: &Situation<'_>, act: Act, text: String) -> Advice {
     let may_lie_in_pod = matches!(situation.health.cause, Some(Cause::Pod(fault)) if !matches!(fault, PodFault::NodeLost { .. } | PodFault::NotEnding));
-    let is_copied = may_lie_in_pod && situation.failover.is_pod_refused;
+    let is_copied = may_lie_in_pod && situation.failover.faults.contains(&CheckFault::PodRefused);
     if situation.intent.serving == Site::Local || is_copied {
         return Advice::by_hand(act, text);
     }

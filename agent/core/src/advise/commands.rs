@@ -101,9 +101,21 @@ pub(super) fn retry(run: &RunId, step: Step, doubts: &[Doubt]) -> Offer {
     offer(&format!("retry {run} {step}{}", Doubt::options(doubts)), order)
 }
 
+pub(super) fn skip(run: &RunId, step: Step, reason: &str) -> Offer {
+    let order = OperatorCommand::Skip { run: run.clone(), step, reason: reason.into() };
+    offer(&format!("skip {run} {step} --reason {reason}"), order)
+}
+
 pub(super) fn abandon(run: &RunId, reason: &str) -> Offer {
     let order = OperatorCommand::Abandon { run: run.clone(), reason: reason.into() };
     offer(&format!("abandon {run} --reason {reason}"), order)
+}
+
+/// The commands of Ceph that make the images of the pair primary at `site`, in a sentence.
+pub(super) fn how_to_promote(situation: &Situation<'_>, site: Site) -> String {
+    let commands: Vec<_> =
+        situation.rules.images.iter().map(|image| format!("rbd mirror image promote {image}")).collect();
+    format!("To promote it, run `{}` at {}", commands.join(" && "), situation.name(site))
 }
 
 /// A command that only reads, such as `why`.

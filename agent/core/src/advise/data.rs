@@ -157,13 +157,15 @@ pub(super) fn deleted(situation: &Situation<'_>) -> Advice {
         );
         return Advice::choose(Act::CheckData, force, text).see(commands::status(situation)).named("new volume");
     }
-    let mut text = format!(
+    let text = format!(
         "The next command starts Nexus at {here} on {point}, which is held there. Later uploads are lost; the possible loss is {loss}. \
          If {there} still has the image, also in its trash, you may bring that back instead"
     );
     if let Some(clone) = situation.local.volume.served_clone() {
-        let declare = commands::declare(situation, Site::Local).command;
-        text = format!("{text}. The clone {} may have newer data: `{declare}` goes on with it", clone.image);
+        let declare = commands::declare(situation, Site::Local);
+        let text =
+            format!("{text}. The clone {} may have newer data: `{}` goes on with it", clone.image, declare.command);
+        return Advice::run(force, text).or(declare).named("deleted");
     }
     Advice::run(force, text).named("deleted")
 }
@@ -213,5 +215,6 @@ pub(super) fn demoted(situation: &Situation<'_>) -> Advice {
             Advice::choose(promote, force, commands::with_loss(situation, text))
         }
     };
-    advice.see(commands::read(situation, "why")).named("promoted")
+    let text = format!("{}. {}", advice.text, commands::how_to_promote(situation, Site::Remote));
+    Advice { text, ..advice }.see(commands::read(situation, "why")).named("promoted")
 }

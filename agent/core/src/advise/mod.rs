@@ -3,6 +3,7 @@
 //! [`next`] is the table. Each of its rows names a file with the rows of that topic. The first row that matches wins, and some rows have
 //! guards, so the compiler does not notice every new fact. `tests/decisions/situations.rs` enumerates the situations.
 
+mod abandoned;
 mod advice;
 mod causes;
 mod commands;
@@ -16,13 +17,14 @@ mod route;
 mod steps;
 mod writers;
 
+pub(crate) use self::abandoned::{after_restore, how_to_continue, no_return};
 pub(crate) use self::advice::Advice;
 use self::data::Data;
 pub(crate) use self::data::IF_DEMOTED;
 pub(crate) use self::risks::repair_link;
 pub(crate) use self::steps::{after_stuck_promotion, not_retried, stuck};
 use crate::model::{
-    Act, Activity, Left, Next, OPERATOR_STARTS, OperatorCommand, Question, Routed, Site, Situation, Until, Users,
+    Act, Activity, Left, Next, Offer, OperatorCommand, Question, Routed, Site, Situation, StepFault, Until, Users,
 };
 
 /// The advice. Its command has not been tried yet.
@@ -125,8 +127,8 @@ fn after_upgrade(situation: &Situation<'_>, advice: Advice) -> Advice {
         offer.command
     );
     // The step could not see the version, and has said how to confirm it.
-    let failure = situation.data.cancelled.as_ref().and_then(|run| run.failure.as_ref());
-    let text = match failure.filter(|(_, message)| message.contains(OPERATOR_STARTS)) {
+    let cancelled = situation.data.cancelled.as_ref().filter(|run| run.fault == Some(StepFault::UnknownOperator));
+    let text = match cancelled.and_then(|run| run.failure.as_ref()) {
         Some((step, message)) => format!("The step {step} has failed: {message}. Then run `{}`", offer.command),
         None => text,
     };
@@ -157,4 +159,10 @@ pub(crate) fn refused(situation: &Situation<'_>, advice: Advice, why: &str) -> A
         Users::Served(_) | Users::NotServed => Advice::by_hand(Act::RemoveObstacle, text),
     };
     Advice { state: format!("{}, refused", advice.state), ..instead }
+}
+
+/// Adds that the daemon refuses a command which the text of `advice` names beside its own.
+pub(crate) fn refused_alternative(advice: Advice, offer: &Offer, why: &str) -> Advice {
+    let command = &offer.command;
+    Advice { text: format!("{}. `{command}` is not possible now: {why}", advice.text), ..advice }
 }

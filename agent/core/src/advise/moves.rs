@@ -116,12 +116,13 @@ pub(super) fn settle(situation: &Situation<'_>) -> Advice {
 
 /// Either site may have the newest uploads.
 fn ask(situation: &Situation<'_>) -> Advice {
-    let (local, remote) = (declare(situation, Site::Local).command, declare(situation, Site::Remote).command);
+    let (here, there) = (declare(situation, Site::Local), declare(situation, Site::Remote));
+    let (local, remote) = (&here.command, &there.command);
     let text = format!(
         "Find out at which site users have worked last, then run `{local}` or `{remote}`. The daemon cannot tell that. Uploads that only \
          the other site has stay on its image"
     );
-    Advice::by_hand(Act::FindActiveSite, text).see(commands::status(situation)).named("unsettled")
+    Advice::by_hand(Act::FindActiveSite, text).or(here).or(there).see(commands::status(situation)).named("unsettled")
 }
 
 fn go_on_at(situation: &Situation<'_>, site: Site) -> Advice {

@@ -8,8 +8,8 @@ use super::route::{point_back, switch, wait_for_role};
 use super::steps::halted_move;
 use super::writers::without_fence;
 use crate::model::{
-    Act, Activity, Cause, Demotion, Denial, Gate, GateState, Intent, Mode, PodFault, Proof, Reason, Site, Situation,
-    Until, VolumeState, Writes, millis,
+    Act, Activity, Cause, Demotion, Denial, Gate, GateState, Mode, PodFault, Proof, Reason, Site, Situation, Until,
+    VolumeState, Writes, millis,
 };
 
 pub(super) fn remedy(situation: &Situation<'_>) -> Advice {
@@ -22,7 +22,7 @@ pub(super) fn remedy(situation: &Situation<'_>) -> Advice {
             Advice::wait(Until::RunEnds, "A run is moving the service").named("moving")
         }
         (Site::Local, ..) => return at_this_site(situation),
-        (Site::Remote, Activity::Running, false) if intent.is_returning && is_stopped_by_run(situation) => {
+        (Site::Remote, Activity::Running, false) if is_stopped_by_run(situation) => {
             Advice::wait(Until::RunEnds, "A run is moving the service").named("moving")
         }
         (Site::Remote, Activity::Moving, false) if let Some(advice) = halted_move(situation) => advice.named("moving"),
@@ -57,15 +57,16 @@ pub(super) fn remedy(situation: &Situation<'_>) -> Advice {
 
 /// Whether a move is under way, and Nexus shows nothing that a move does not cause.
 fn is_stopped_by_run(situation: &Situation<'_>) -> bool {
-    is_move_under_way(&situation.intent) && has_no_other_fault(situation)
+    is_move_under_way(situation) && has_no_other_fault(situation)
 }
 
 fn has_no_other_fault(Situation { health, .. }: &Situation<'_>) -> bool {
     matches!(health.cause, None | Some(Cause::ReadOnlyMode | Cause::NoPod | Cause::Pod(PodFault::Restarting)))
 }
 
-fn is_move_under_way(intent: &Intent) -> bool {
-    intent.is_running() && (intent.activity == Activity::Moving || intent.is_returning)
+/// Whether a run that needs no operator takes the service over, or works while a return has stopped uploads.
+fn is_move_under_way(Situation { intent, left, .. }: &Situation<'_>) -> bool {
+    intent.is_running() && (intent.activity == Activity::Moving || left.uploads.is_some())
 }
 
 fn after_pause(situation: &Situation<'_>, text: &str) -> Advice {
@@ -77,8 +78,8 @@ fn at_this_site(situation: &Situation<'_>) -> Advice {
     let Situation { local, remote, intent, .. } = situation;
     let works_only_there = (local.serves, remote.serves) == (Some(false), Some(true));
     let has_left =
-        *local.volume == VolumeState::Mirrored && local.demotion == Demotion::Read && !is_move_under_way(intent);
-    let is_left_by_return = intent.is_returning && has_no_other_fault(situation);
+        *local.volume == VolumeState::Mirrored && local.demotion == Demotion::Read && !is_move_under_way(situation);
+    let is_left_by_return = situation.left.uploads.is_some() && has_no_other_fault(situation);
     let advice = match local.volume.as_clone() {
         _ if let Some(wait) = wait_for_role(situation, Site::Remote) => return wait,
         _ if has_left && works_only_there => {
@@ -92,6 +93,7 @@ fn at_this_site(situation: &Situation<'_>) -> Advice {
                 "Do not start Nexus at {here}: its image is demoted. If Nexus can work at {there}, route users to it. Promote the image \
                  at {here} only if {there} is lost, or has no primary image and no move under way"
             );
+            let text = format!("{text}. {}", commands::how_to_promote(situation, Site::Local));
             Advice::by_hand(Act::RepairService { site: Site::Remote }, text).named("demoted")
         }
         _ if (is_left_by_return || situation.health.cause == Some(Cause::NoPod)) && situation.data.is_unread => {
@@ -124,7 +126,7 @@ fn at_other_site(situation: &Situation<'_>) -> Advice {
     let repair = Act::RepairService { site: Site::Remote };
     match (&failover.evidence, &failover.standby_fault, failover.denial) {
         (Proof::Watched(reason), ..) => Advice::by_hand(repair, hint(*reason)).see(status(situation)).named("down"),
-        _ if intent.can_restart && intent.is_declared && !failover.is_site_down && is_beside_clone => {
+        _ if situation.left.can_restart && intent.is_declared && !failover.is_site_down && is_beside_clone => {
             let text = format!("Stop Nexus at {here}. The daemon then ends its fence of {there}");
             Advice::by_hand(Act::StopNexus { site: Site::Local }, text).see(status(situation)).named("fenced")
         }

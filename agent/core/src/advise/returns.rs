@@ -5,11 +5,11 @@ use super::advice::Advice;
 use super::risks::stay;
 use super::steps::stuck;
 use super::{causes, commands};
-use crate::model::{Act, Activity, Cause, Site, Situation, Step, StuckCause, StuckStep, Until, Users, VolumeState};
+use crate::model::{Act, Activity, Cause, Site, Situation, StuckCause, StuckStep, Until, Users, VolumeState};
 
 /// A return that has stopped uploads must go on, or be undone.
 pub(super) fn while_stuck(situation: &Situation<'_>) -> Option<Advice> {
-    let at = situation.intent.stuck_return.as_ref()?;
+    let at = situation.left.uploads.as_ref()?.stuck.as_ref()?;
     let (advice, step) = (past_step(situation, at), at.step);
     Some(Advice {
         text: format!("The run is stuck at {step}. {}", advice.text),
@@ -25,22 +25,32 @@ pub(super) fn past_step(situation: &Situation<'_>, at: &StuckStep) -> Advice {
     if let Some(remedy) = causes::fault_here(situation).filter(|remedy| is_active_here && remedy.next.act().is_some()) {
         return remedy.named(", fault");
     }
-    let (advice, site, id) = (stuck(at), situation.name(Site::Remote), &at.run);
+    let (advice, site) = (stuck(at), situation.name(Site::Remote));
+    let waits_for_site = situation.left.uploads.is_some() && situation.intent.is_returning && !situation.remote.is_up;
+    if !waits_for_site {
+        return advice;
+    }
     let is_promoted_there = *situation.local.volume == VolumeState::Mirrored;
-    let text = match at.cause {
-        _ if situation.intent.stuck_return.is_none() || situation.remote.is_up => return advice,
-        // A `stay` does not need the other site.
-        _ if at.step == Step::Flatten => return advice,
+    match at.cause {
         // To abandon the run would not give the image back.
         StuckCause::Route { .. } if is_promoted_there => {
-            format!("{site} does not answer, so check first that users can reach its Nexus. {}", advice.text)
+            let text =
+                format!("{site} does not answer, so check first that users can reach its Nexus. {}", advice.text);
+            Advice { text, ..advice }.named(", down")
         }
-        StuckCause::Route { .. } | StuckCause::Failed { may_cancel: true, .. } => format!(
-            "Do not route users to {site} while it does not answer. Retry once it does, or run `understudy abandon {id} --reason stuck`"
-        ),
-        _ => return advice,
-    };
-    Advice { text, ..advice }.named(", down")
+        StuckCause::Route { .. } | StuckCause::Failed { may_cancel: true, .. } => {
+            let (offer, retry) = (commands::abandon(&at.run, "stuck"), commands::retry(&at.run, at.step, &[]));
+            let text = format!(
+                "Do not route users to {site} while it does not answer. `{}` ends the return, so that users can upload at {} again. If \
+                 {site} is back first, `{}` goes on",
+                offer.command,
+                situation.name(Site::Local),
+                retry.command
+            );
+            Advice::run(offer, text).or(retry).named(", down")
+        }
+        _ => advice,
+    }
 }
 
 /// For a Nexus here that a return has left without uploads. None if no command would start it.
@@ -49,7 +59,7 @@ pub(super) fn finish(situation: &Situation<'_>) -> Option<Advice> {
     let volume = situation.local.volume;
     let is_clone_gone = *volume != VolumeState::Unknown && volume.served_clone().is_none();
     Some(match &situation.data.why_no_return {
-        _ if !intent.is_returning => return None,
+        _ if situation.left.uploads.is_none() => return None,
         _ if intent.is_stuck => while_stuck(situation)?.named(", stuck"),
         _ if intent.is_running() && intent.is_paused => {
             Advice::run(commands::resume(situation), "The run waits until the pause ends").named(", paused")
@@ -70,10 +80,11 @@ pub(super) fn finish(situation: &Situation<'_>) -> Option<Advice> {
 /// Corrects the usual `advice` for a stopped or read-only Nexus, while the other site is not seen to take uploads.
 pub(super) fn before_start(situation: &Situation<'_>, advice: Advice) -> Advice {
     let Situation { intent, health, remote, .. } = situation;
-    if !intent.is_returning || !matches!(health.cause, Some(Cause::NoPod | Cause::ReadOnlyMode)) {
-        return advice;
-    }
-    let has_command = intent.is_left_stopped && intent.activity == Activity::Idle && health.cause == Some(Cause::NoPod);
+    let is_restricted = matches!(health.cause, Some(Cause::NoPod | Cause::ReadOnlyMode));
+    let Some(uploads) = situation.left.uploads.as_ref().filter(|_| is_restricted) else { return advice };
+    // A return or a `stay` undoes only what the daemon has done. Somebody else may have stopped a Nexus that it made read-only.
+    let is_ours = uploads.is_nexus_stopped || health.cause == Some(Cause::ReadOnlyMode);
+    let has_command = is_ours && intent.activity == Activity::Idle;
     if remote.is_up {
         return finish(situation).filter(|_| has_command).map_or(advice, |finish| finish.named("returning"));
     }
@@ -81,8 +92,10 @@ pub(super) fn before_start(situation: &Situation<'_>, advice: Advice) -> Advice 
     let advice = match has_command {
         true => {
             let offer = commands::stay(situation);
-            let text =
-                format!("If {there} is not back soon, `{}` starts Nexus at {here}, and keeps it there", offer.command);
+            let text = format!(
+                "If {there} is not back soon, `{}` lets Nexus at {here} take uploads again, and keeps it there",
+                offer.command
+            );
             Advice::choose(Act::RepairService { site: Site::Remote }, offer, text).named("returning, down")
         }
         false => advice,

@@ -6,7 +6,7 @@ use super::commands::{self, read, reprotect, resume, status};
 use super::data;
 use super::steps::halted_move;
 use crate::model::{
-    AccountFault, Act, Activity, Concern, Gate, Identity, OPERATOR_STARTS, ProtectionState, Site, Situation, Until,
+    AccountFault, Act, Activity, CheckFault, Concern, Gate, Identity, ProtectionState, Site, Situation, Until,
     VolumeState,
 };
 
@@ -63,10 +63,11 @@ fn about(situation: &Situation<'_>, concern: &Concern) -> Option<Advice> {
         Concern::DrillFailed { run: id } => drill_again(situation).see(format!("understudy report {id}")),
         Concern::NotReady { .. } => set_image_aside(situation)
             .or_else(|| free_claim(situation))
+            .or_else(|| replace_object(situation))
             .unwrap_or_default()
             .see(read(situation, "preflight")),
         Concern::LossUnknown => set_image_aside(situation).unwrap_or_else(|| see(read(situation, "why"))),
-        Concern::Degraded { findings } if findings.iter().any(|one| one.contains(OPERATOR_STARTS)) => {
+        Concern::Degraded { .. } if situation.failover.faults.contains(&CheckFault::OlderOperator) => {
             let here = situation.name(Site::Local);
             let text = format!("Upgrade the operator of Nexus at {here}, and confirm that as `preflight` shows");
             Advice::by_hand(Act::UpgradeNexus { site: Site::Local }, text).see(read(situation, "preflight"))
@@ -120,7 +121,7 @@ fn renew(situation: &Situation<'_>, fault: &AccountFault) -> Option<Advice> {
 /// A return or a `stay` needs a Nexus that works here.
 fn start_nexus(situation: &Situation<'_>) -> Option<Advice> {
     let is_read = situation.rules.plan.reads_sites && !situation.data.is_unread;
-    (is_read && situation.local.serves == Some(false) && !situation.intent.is_returning)
+    (is_read && situation.local.serves == Some(false) && situation.left.uploads.is_none())
         .then(|| causes::start_here(situation))
 }
 
@@ -197,4 +198,18 @@ fn free_claim(situation: &Situation<'_>) -> Option<Advice> {
     let text =
         format!("The claim of Nexus at {here} leads to {image}. The next command frees its name, and keeps that image");
     Some(Advice::run(reprotect(situation, Some(image)), text))
+}
+
+/// A failover stops at a Secret or ConfigMap that somebody else has created here with other content.
+fn replace_object(situation: &Situation<'_>) -> Option<Advice> {
+    let (here, there) = situation.names();
+    situation.failover.faults.iter().find_map(|fault| {
+        let CheckFault::ObjectDiffers { kind, namespace, name } = fault else { return None };
+        let text = format!(
+            "{kind} {name} at {here} differs from the one at {there}, and the daemon does not overwrite it. Give it the same content, or \
+             delete it if no pod at {here} needs it: `kubectl -n {namespace} delete {kind} {name}`. Then run `understudy preflight`"
+        );
+        let act = Act::ReplaceObject { kind: kind.clone(), namespace: namespace.clone(), object: name.clone() };
+        Some(Advice::by_hand(act, text))
+    })
 }

@@ -31,7 +31,7 @@ pub(super) fn halted_move(situation: &Situation<'_>) -> Option<Advice> {
 /// How to get past a stuck step. The text names each command, because a page has nothing else.
 pub(crate) fn stuck(StuckStep { run: id, step, cause }: &StuckStep) -> Advice {
     let again = retry(id, *step, &[]);
-    let skip = || format!("understudy skip {id} {step} --reason done-by-hand");
+    let skip = commands::skip(id, *step, "done-by-hand");
     match cause {
         StuckCause::ImageGone => {
             let offer = abandon(id, "the-image-is-gone");
@@ -62,7 +62,7 @@ pub(crate) fn stuck(StuckStep { run: id, step, cause }: &StuckStep) -> Advice {
                  before its policy. If you do not need those files, `{}` goes on",
                 offer.command, accept.command
             );
-            Advice::run(offer, text)
+            Advice::run(offer, text).or(accept)
         }
         StuckCause::Damage { has_other_way: true } => {
             let offer = abandon(id, "the-copy-is-damaged");
@@ -82,23 +82,24 @@ pub(crate) fn stuck(StuckStep { run: id, step, cause }: &StuckStep) -> Advice {
             Advice::run(if *reads_result { again } else { abandon(id, reason) }, not_retried(id, *step, why))
         }
         StuckCause::Route { to: site } => {
-            let skip = skip();
             let text = format!(
-                "Fix the cause that the step names, then retry. Or route users to {site} by hand, and run `{skip}`"
+                "Fix the cause that the step names, then retry. Or route users to {site} by hand, and run `{}`",
+                skip.command
             );
-            Advice::run(again, text)
+            Advice::run(again, text).or(skip)
         }
         StuckCause::Failed { may_skip: true, .. } => {
-            let skip = skip();
-            let text =
-                format!("Fix the cause that the step names, then retry. Or do its work by hand, and run `{skip}`");
-            Advice::run(again, text)
+            let text = format!(
+                "Fix the cause that the step names, then retry. Or do its work by hand, and run `{}`",
+                skip.command
+            );
+            Advice::run(again, text).or(skip)
         }
         StuckCause::Failed { may_skip: false, may_cancel: true } => {
             let text = format!(
                 "Fix the cause that the step names, then retry. `understudy abandon {id} --reason stuck` cancels the run instead"
             );
-            Advice::run(again, text)
+            Advice::run(again, text).or(abandon(id, "stuck"))
         }
         StuckCause::Failed { may_skip: false, may_cancel: false } => {
             Advice::run(again, "Fix the cause that the step names, then retry")

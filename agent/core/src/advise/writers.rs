@@ -61,6 +61,7 @@ pub(super) fn without_fence(situation: &Situation<'_>) -> Advice {
     let is_routed_there = situation.route.leads_to(Site::Remote);
     let Situation { intent, route, .. } = situation;
     let is_about_to_serve = intent.activity == Activity::Moving && !intent.is_stuck && !intent.is_cancelled;
+    let has_stopped_uploads = situation.left.uploads.is_some();
     let has_only_nexus = situation.local.serves == Some(false) && !route.leads_to(Site::Local);
     let stays_there = match intent.active {
         None => has_only_nexus || route.site == Some(Site::Remote),
@@ -86,8 +87,13 @@ pub(super) fn without_fence(situation: &Situation<'_>) -> Advice {
         (None, false, Some(false)) if let Some(advice) = returns::finish(situation) => advice,
         (None, false, Some(false)) => causes::start_here(situation).named(", stopped here"),
         // The probes do not show yet whether that return has stopped Nexus here.
-        (None, false, _) if intent.is_returning && intent.activity == Activity::Idle && situation.data.is_unread => {
+        (None, false, _) if has_stopped_uploads && intent.activity == Activity::Idle && situation.data.is_unread => {
             Advice::wait_for_sites().named(", unread")
+        }
+        // To stop that Nexus by hand would keep the return from copying its last uploads.
+        (None, false, _) if intent.is_returning && intent.is_running() && !intent.is_paused && !intent.is_cancelled => {
+            let text = format!("Wait: the open return copies the last uploads of {remote}, and then stops Nexus there");
+            Advice::wait(Until::RunEnds, text).named(", moving")
         }
         (None, false, Some(true) | None) if situation.rules.plan.reads_sites && situation.route.site.is_none() => {
             let text = format!(

@@ -5,8 +5,8 @@ use std::time::Duration;
 use super::state::DecisionState;
 use crate::detect::PairContext;
 use crate::model::{
-    Evidence, FenceOutlook, LossBound, Notice, Phase, Record, Request, RequestId, RequestKind, Run, RunKind, Site,
-    bound_after, is_lost_by_production, millis,
+    CheckFault, Evidence, FenceOutlook, LossBound, Notice, Phase, Record, Request, RequestId, RequestKind, Run,
+    RunKind, Site, bound_after, millis,
 };
 use crate::run::RunState;
 
@@ -46,7 +46,7 @@ impl PairContext<'_> {
             bound_on_clone: self.bound_on_older_clone(),
             ready_since_wall_ms: self.durable.open_run().and_then(Run::ready_at).map(|ready| ready.wall_ms),
             route_ttl_s: self.watch.route_ttl_s,
-            obstacles: self.known_obstacles().into_iter().filter(|fault| !is_lost_by_production(fault)).collect(),
+            obstacles: self.obstacles(|check| !check.is(&CheckFault::LostByProduction)),
             unproven: self.unproven().filter(|_| self.durable.moving_run().is_none()),
             copy: self.durable.moving_run().map_or_else(|| self.copy_status(), |run| run.copy.clone()),
             outage: self.outage_facts(),

@@ -1,12 +1,12 @@
 //! An outage takes priority over the rest of a run: no cleanup or undo step may block an approval request (L4).
 //!
-//! A leftover clone is removed by the next run that needs its names: see [`LEFTOVER`](crate::model::note::LEFTOVER). Start
+//! A leftover clone is removed by the next run that needs its names: see [`CloneState`](crate::model::CloneState). Start
 //! reading at [`PairContext::yield_to_outage`].
 
 use crate::advise;
 use crate::detect::PairContext;
 use crate::model::{
-    Activity, BY_OUTAGE, Ending, OperatorCommand, PageKind, Phase, Problem, Record, Role, Run, RunKind, Site, Step,
+    Activity, Actor, Ending, OperatorCommand, PageKind, Phase, Problem, Record, Role, Run, RunKind, Site, Step,
     StepStatus, Users, Verdict, VolumeState,
 };
 use crate::run::RunState;
@@ -41,7 +41,7 @@ impl PairContext<'_> {
         };
         match run.phase {
             Phase::RollingBack { .. } => self.skip_undo(why),
-            Phase::Forward if run.kind == RunKind::Restart => self.overrule_run(memory, BY_OUTAGE, why),
+            Phase::Forward if run.kind == RunKind::Restart => self.overrule_run(memory, Actor::Daemon, why),
             _ if !is_down => {}
             // The recovery points at this site are intact, so a takeover on a clone needs nothing of the run.
             Phase::Forward if run.kind.is_restore() && run.is_past_no_return() => {
@@ -51,7 +51,7 @@ impl PairContext<'_> {
                      use-point {} {point}`",
                     run.id, self.rules.name
                 );
-                self.overrule_run(memory, BY_OUTAGE, why);
+                self.overrule_run(memory, Actor::Daemon, why);
                 self.page(PageKind::Warning, message);
             }
             Phase::Forward if run.kind.is_restore() || !run.is_over(Step::LastPoint) => memory.stop(self, &why),
@@ -64,7 +64,7 @@ impl PairContext<'_> {
                         "{message}. The image of its clone is kept until you delete it, and may have uploads that a failover lacks"
                     );
                 }
-                let (by, reason) = (BY_OUTAGE.to_owned(), why);
+                let (by, reason) = (Actor::Daemon, why);
                 let how = format!("abandoned by {by}: {reason}");
                 self.journal(Record::RunEnded { pair, run: id, ending: Ending::Abandoned { by, reason } });
                 self.notify_end(how, false);
@@ -113,7 +113,7 @@ impl PairContext<'_> {
             _ => format!("`understudy status {}` shows how to get Nexus back", self.rules.name),
         };
         let message = format!("run {id}: {step} has failed and is skipped, because {why}. {left}");
-        self.journal(Record::Skipped { pair: self.name(), run: id, step, by: BY_OUTAGE.into(), reason: why });
+        self.journal(Record::Skipped { pair: self.name(), run: id, step, by: Actor::Daemon, reason: why });
         self.page(PageKind::Warning, message);
     }
 }

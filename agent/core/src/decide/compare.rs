@@ -43,6 +43,7 @@ impl PairContext<'_> {
         let images = self.rules.images.iter().map(|image| (image.clone(), self.known_comparison(image))).collect();
         let state = &mut self.watch.comparing;
         state.under_way = true;
+        state.began_ms = Some(self.now.boot_ms);
         state.requested = point;
         state.point = point;
         let input = CompareInput { point, images, policy, clients: self.durable.clients.clone() };
@@ -98,6 +99,7 @@ impl PairContext<'_> {
         state.due_ms = (self.now + if problem.is_some() { every.min(AFTER_FAILURE) } else { wait }).boot_ms;
         state.failing = problem.map(|why| (state.failing.as_ref().map_or(self.now, |(since, _)| *since), why));
         state.under_way = false;
+        state.began_ms = None;
         state.point = None;
         state.has_ended = true;
     }
@@ -125,49 +127,6 @@ impl PairContext<'_> {
         }
     }
 
-    /// Handles the command `repair`.
-    pub(super) fn repair(&mut self, by: &str, reason: String, dry_run: bool) -> Result<String, Refusal> {
-        let (here, there) = (self.site(Site::Local).to_owned(), self.site(Site::Remote).to_owned());
-        if self.durable.role != Role::AtRemote {
-            return Err(Refusal::new(format!("{here} does not stand by: run the command at the standby site")));
-        }
-        let known = |image: &ImageName| Some((image.clone(), self.durable.comparisons.get(image)?.clone()));
-        let images: Vec<_> = self.differing_images().filter_map(known).collect();
-        if images.is_empty() {
-            return Err(Refusal::new("no difference is known: `understudy status` shows what was compared"));
-        }
-        if self.rules.plan.compare.is_none() {
-            return Err(Refusal::new("the comparison is switched off: set `compare.enabled: true` and reload"));
-        }
-        if self.watch.comparing.repairing {
-            return Err(Refusal::new("a repair is under way"));
-        }
-        if let Some(run) = self.durable.open_run().filter(|run| !run.kind.is_isolated()) {
-            return Err(Refusal::new(format!("run {} is open: wait until it has ended", run.id)));
-        }
-        if !self.is_storage_up() {
-            return Err(Refusal::new(format!("the storage of {there} must be up for it: see `understudy why`")));
-        }
-        let gates: [GateState; 3] = [self.mode_gate(false), self.pause_gate(), self.lease_gate()];
-        refuse_if_closed(&gates)?;
-        let what: Vec<_> = images.iter().map(|(image, one)| format!("{} of {image}", one.differing_amount())).collect();
-        let what = what.join(", ");
-        if dry_run {
-            return Ok(format!(
-                "a repair would write {what} again at {there}, with the bytes that they have there, so that rbd-mirror copies \
-                 them to {here}. That takes as much space at both sites until older snapshots expire. Nexus keeps running; if the \
-                 image has exclusive-lock, its writes are delayed. Nothing was changed"
-            ));
-        }
-        self.journal(Record::RepairBegun { pair: self.name(), consent: Consent { by: by.into(), reason } });
-        self.watch.comparing.repairing = true;
-        self.watch.comparing.repair_problem = None;
-        self.out.push(Command::RepairCopy { pair: self.id, images, epoch: self.durable.epoch });
-        Ok(format!(
-            "writing {what} again at {there}. Nexus keeps running. The alert ends when they have been copied and compared"
-        ))
-    }
-
     /// A repair has ended.
     pub(crate) fn copy_repaired(&mut self, written_bytes: u64, problem: Option<String>) {
         self.watch.comparing.repairing = false;
@@ -179,4 +138,52 @@ impl PairContext<'_> {
     pub(crate) fn is_copy_unproven(&self) -> bool {
         self.rules.mode != Mode::Observe && self.copy_status().is_some_and(|copy| copy.state == CopyState::Incomplete)
     }
+}
+
+/// Refuses the command `repair`.
+pub(super) fn refuse_repair(pair: &PairContext<'_>) -> Result<(), Refusal> {
+    let (here, there) = (pair.site(Site::Local), pair.site(Site::Remote));
+    if pair.durable.role != Role::AtRemote {
+        return Err(Refusal::new(format!("{here} does not stand by: run the command at the standby site")));
+    }
+    if pair.differing_images().next().is_none() {
+        return Err(Refusal::new("no difference is known: `understudy status` shows what was compared"));
+    }
+    if pair.rules.plan.compare.is_none() {
+        return Err(Refusal::new("the comparison is switched off: set `compare.enabled: true` and reload"));
+    }
+    if pair.watch.comparing.repairing {
+        return Err(Refusal::new("a repair is under way"));
+    }
+    if let Some(run) = pair.durable.open_run().filter(|run| !run.kind.is_isolated()) {
+        return Err(Refusal::new(format!("run {} is open: wait until it has ended", run.id)));
+    }
+    if !pair.is_storage_up() {
+        return Err(Refusal::new(format!("the storage of {there} must be up for it: see `understudy why`")));
+    }
+    let gates: [GateState; 3] = [pair.mode_gate(false), pair.pause_gate(), pair.lease_gate()];
+    refuse_if_closed(&gates)
+}
+
+/// Executes the command `repair`.
+pub(super) fn repair(pair: &mut PairContext<'_>, consent: Consent, dry_run: bool) -> String {
+    let (here, there) = (pair.site(Site::Local).to_owned(), pair.site(Site::Remote).to_owned());
+    let known = |image: &ImageName| Some((image.clone(), pair.durable.comparisons.get(image)?.clone()));
+    let images: Vec<_> = pair.differing_images().filter_map(known).collect();
+    let what: Vec<_> = images.iter().map(|(image, one)| format!("{} of {image}", one.differing_amount())).collect();
+    let what = what.join(", ");
+    if dry_run {
+        return format!(
+            "a repair would write {what} again at {there}, with the bytes that they have there, so that rbd-mirror copies \
+             them to {here}. That takes as much space at both sites until older snapshots expire. Nexus keeps running; if the \
+             image has exclusive-lock, its writes are delayed. Nothing was changed"
+        );
+    }
+    pair.journal(Record::RepairBegun { pair: pair.name(), consent });
+    pair.watch.comparing.repairing = true;
+    pair.watch.comparing.repair_problem = None;
+    pair.out.push(Command::RepairCopy { pair: pair.id, images, epoch: pair.durable.epoch });
+    format!(
+        "writing {what} again at {there}. Nexus keeps running. The alert ends when they have been copied and compared"
+    )
 }

@@ -2,58 +2,64 @@
 //!
 //! Start reading at [`declare`].
 
-use std::collections::BTreeMap;
-
-use super::advice::after_restore;
+use crate::advise::after_restore;
 use crate::detect::PairContext;
 use crate::model::{
-    Consent, DataEffect, Now, Phase, Record, Refusal, Role, Run, RunId, RunKind, Site, Step, StepStatus, VolumeState,
-    Writers, Writes, note,
+    Actor, CloneState, Consent, DataEffect, DurablePair, Now, Phase, Record, Refusal, Role, Run, RunId, RunKind, Site,
+    Step, StepStatus, VolumeState, Writers, Writes,
 };
 use crate::run::RunState;
 
-/// Makes the site with the name `site` the active one.
-pub(super) fn declare(
-    memory: &mut RunState,
-    pair: &mut PairContext<'_>,
-    site: &str,
-    consent: Consent,
-) -> Result<String, Refusal> {
+/// Refuses to make the site with the name `site` the active one.
+pub(super) fn refuse_declaration(pair: &PairContext<'_>, site: &str) -> Result<(), Refusal> {
     let names = &pair.rules.sites;
     let Some(site) = names.named(site) else {
         let local = names.argument(Site::Local);
         let remote = names.argument(Site::Remote);
         return Err(Refusal::new(format!("the pair has no site {site:?}: write {local} or {remote}")));
     };
-    let open_run = pair.durable.open_run();
-    if open_run.is_some_and(|run| run.running().any(|(step, ..)| step == Step::Promote)) {
+    let Some(run) = pair.durable.open_run() else { return Ok(()) };
+    if run.running().any(|(step, ..)| step == Step::Promote) {
         return Err(Refusal::new("a promote is under way and cannot be called back: wait until it ends or is stuck"));
     }
-    let is_return_undone =
-        site == Site::Local && pair.durable.role == Role::AtLocal && open_run.is_some_and(is_unswitched);
-    let is_swap_undone = open_run.is_some_and(|run| needs_roll_back(pair, run, site));
-    if (is_return_undone || is_swap_undone) && open_run.is_some_and(is_switching) {
+    if is_switching(run) && (undoes_return(pair.durable, site) || needs_roll_back(pair, run, site)) {
         return Err(Refusal::new(
             "the route is being switched just now: repeat the command when that attempt has ended",
         ));
     }
+    Ok(())
+}
+
+/// Whether declaring `site` cancels an open return from the clone at this site.
+fn undoes_return(durable: &DurablePair, site: Site) -> bool {
+    site == Site::Local && durable.role == Role::AtLocal && durable.open_run().is_some_and(is_unswitched)
+}
+
+/// Makes the site with the name `site` the active one.
+pub(super) fn declare(pair: &mut PairContext<'_>, memory: &mut RunState, site: &str, consent: Consent) -> String {
+    let names = &pair.rules.sites;
+    let site = names.named(site).expect("`allowed` has found the site");
+    let open_run = pair.durable.open_run();
+    let is_return_undone = undoes_return(pair.durable, site);
+    let is_swap_undone = open_run.is_some_and(|run| needs_roll_back(pair, run, site));
+    let is_undone_by_hand = open_run.is_some_and(|run| run.kind.swaps_roles() && serves_again(pair, run, site));
     let why = format!("{} has declared {} active", consent.by, names.argument(site));
     let active = names.argument(site);
     if is_swap_undone {
         cancel_run(memory, pair, &why);
-        return Ok(format!(
+        return format!(
             "{active} stays the active site: the run is cancelled, and its step `roll-back` starts Nexus there again. `understudy status` shows whether that step waits for you"
-        ));
+        );
     }
     if site == Site::Remote && open_run.is_some_and(|run| run.kind == RunKind::Restart && run.stuck().next().is_none())
     {
-        return Ok(format!("{active} stays the active site: the open run starts Nexus there again"));
+        return format!("{active} stays the active site: the open run starts Nexus there again");
     }
     let mut left_to_do = left_to_do(pair, site);
-    let unused_clone = clone_here(pair).filter(|_| site == Site::Remote);
+    let unused_clone = clone_to_set_aside(pair).filter(|_| site == Site::Remote);
     let role = if site == Site::Local { Role::AtLocal } else { Role::AtRemote };
     if !is_return_undone {
-        pair.overrule_run(memory, &consent.by, why.clone());
+        pair.overrule_run(memory, Actor::operator(&consent.by), why.clone());
     }
     pair.void_request("an operator has declared the active site");
     // The alert about the old site ends with this command, and the one about the standby must follow it.
@@ -64,6 +70,9 @@ pub(super) fn declare(
     let keeps_clone = unused_clone.is_some();
     pair.journal(Record::Declared { pair: pair.name(), role: role.clone(), consent, unused_clone });
     pair.journal(Record::RoleChanged { pair: pair.name(), role, epoch: pair.durable.epoch });
+    if is_undone_by_hand {
+        pair.journal(Record::WritesResumed { pair: pair.name(), site });
+    }
     pair.watch.hold = None;
     pair.watch.alarms.forget();
     pair.watch.alarms.routed_to = None;
@@ -71,9 +80,9 @@ pub(super) fn declare(
     let other = names.argument(site.other());
     if is_return_undone {
         cancel_run(memory, pair, &why);
-        return Ok(format!(
+        return format!(
             "{active} stays the active site: the return is cancelled, {other} is fenced, and {active} takes uploads again"
-        ));
+        );
     }
     if keeps_clone {
         left_to_do
@@ -83,7 +92,7 @@ pub(super) fn declare(
         ));
     }
     left_to_do.insert(0, format!("{active} is the active site. This command has changed nothing at either site"));
-    Ok(left_to_do.join(". "))
+    left_to_do.join(". ")
 }
 
 /// What an operator must do at the sites so that `site` serves, and what the open run leaves undone.
@@ -96,7 +105,7 @@ fn left_to_do(pair: &PairContext<'_>, site: Site) -> Vec<String> {
     };
     let is_marked = pair.sites().is_some_and(|sites| matches!(sites.at(site).volume, VolumeState::Overwritten { .. }));
     if let Some(run) = open_run.filter(|run| run.was_begun(Step::ShutDown) && site == Site::Remote) {
-        return vec![after_restore(pair, run)];
+        return vec![after_restore(pair.rules, &pair.durable.volumes.remote, run)];
     }
     if is_marked || site == Site::Remote && is_between(Step::Preserve, Step::HandOver) {
         return vec![format!(
@@ -126,50 +135,51 @@ fn left_to_do(pair: &PairContext<'_>, site: Site) -> Vec<String> {
     left
 }
 
-/// The run that has made the clone at this site, if there may be one. A run removes what is left before it makes its own, and the
-/// last reading may be older than that.
-fn clone_here(pair: &PairContext<'_>) -> Option<RunId> {
+/// The run that has made the clone at this site, if there may be one.
+fn clone_to_set_aside(pair: &PairContext<'_>) -> Option<RunId> {
     let durable = &*pair.durable;
-    // The end of a run makes the volume unknown, until the next reading.
-    let is_unread = pair.is_move_abandoned() && durable.volumes.local == VolumeState::Unknown;
-    let begun = durable.run.as_ref().filter(|run| (!run.has_ended() || is_unread) && run.was_begun(Step::Clone));
-    let maker = begun.filter(|run| run.has_own_clone());
-    let removed = maker.and_then(|run| named_by(&run.notes, note::LEFTOVER));
-    let left = named_by(&durable.leftover, "");
-    let is_reading_newest = pair.sites_since_last_run().is_some() || maker.is_none() && left.is_none();
-    let stayed = pair.stayed_clone_in_outage().filter(|_| is_reading_newest);
+    let last_run = durable.run.as_ref();
+    let known = durable.outstanding.local.clone.as_ref();
+    // A reading from before the last run may show a clone that this run has replaced.
+    let is_reading_current = pair.sites_since_last_run().is_some() || known.is_none();
+    let stayed = pair.stayed_clone_in_outage().filter(|_| is_reading_current);
     let found = stayed.or(durable.volumes.local.as_clone().map(|clone| &clone.run));
-    let given_up = pair.watch.sites.newest.as_ref().and_then(|(_, sites)| sites.stayed.as_ref());
-    found
-        .filter(|run| Some(*run) != removed.as_ref())
-        .or(maker.map(|run| &run.id))
-        .or(left.as_ref().filter(|run| begun.is_some() || given_up == Some(run)))
-        .or(begun.map(|run| &run.id))
-        .cloned()
-}
-
-/// The run that has made the clone that `notes` name behind `prefix`.
-fn named_by(notes: &BTreeMap<String, String>, prefix: &str) -> Option<RunId> {
-    let named = |step| notes.get(&format!("{prefix}{}", note::MADE_BY.key_of(step)));
-    named(Step::Survey).or_else(|| named(Step::Clone)).map(|run| run.as_str().into())
+    if let Some(found) = found.filter(|found| last_run.is_none_or(|run| run.removed_clone.as_ref() != Some(found))) {
+        return Some(found.clone());
+    }
+    let known = known?;
+    // The end of a run makes the volume unknown, until the next reading.
+    let is_unread = durable.volumes.local == VolumeState::Unknown || durable.open_run().is_some();
+    let may_be_there = match known.state {
+        CloneState::Retired => true,
+        CloneState::Released => is_unread,
+        // The next run removes the unused clone of an earlier one by itself, with its image.
+        CloneState::Prepared => is_unread && durable.open_run().is_some_and(|run| run.id == known.made_by),
+    };
+    may_be_there.then(|| known.made_by.clone())
 }
 
 /// Whether `run` is a move by promote that has begun to stop Nexus at `site`, and nobody has undone that by hand. Without the step
 /// `roll-back` the images may stay demoted.
 fn needs_roll_back(pair: &PairContext<'_>, run: &Run, site: Site) -> bool {
-    let read_ms = pair.watch.sites.newest.as_ref().map(|(at_ms, _)| *at_ms);
-    let is_read_since = |stopped: Now| stopped.boot_id != pair.now.boot_id || read_ms > Some(stopped.boot_ms);
-    // Nexus can also work on a demoted image (X11).
-    let is_promoted = if site == Site::Local { pair.is_sole_primary() } else { !pair.may_be_demoted() };
-    let serves_again = run.done_at(Step::Stop).is_some_and(is_read_since)
-        && (!run.was_begun(Step::Demote) || is_promoted && run.stuck().next().is_some())
-        && pair.sites().is_some_and(|sites| sites.can_serve(site) == Some(true));
     run.kind.swaps_roles()
         && run.plan().destination == Some(site.other())
         && run.was_begun(Step::Stop)
         && routes(run).all(|status| !status.is_over())
         && (run.kind.is_return() || !run.is_past_no_return())
-        && !serves_again
+        && !serves_again(pair, run, site)
+}
+
+/// Whether Nexus at `site` was read to work on a primary image after the move `run` had stopped it.
+fn serves_again(pair: &PairContext<'_>, run: &Run, site: Site) -> bool {
+    let read_ms = pair.watch.sites.newest.as_ref().map(|(at_ms, _)| *at_ms);
+    let is_read_since = |stopped: Now| stopped.boot_id != pair.now.boot_id || read_ms > Some(stopped.boot_ms);
+    // Nexus can also work on a demoted image (X11).
+    let is_promoted = if site == Site::Local { pair.is_sole_primary() } else { !pair.may_be_demoted() };
+    run.plan().destination == Some(site.other())
+        && run.done_at(Step::Stop).is_some_and(is_read_since)
+        && (!run.was_begun(Step::Demote) || is_promoted && run.stuck().next().is_some())
+        && pair.sites().is_some_and(|sites| sites.can_serve(site) == Some(true))
 }
 
 /// Whether `run` is a return from a clone that goes on, and has not switched any target of the route.

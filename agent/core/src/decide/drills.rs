@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::start::begin;
 use crate::detect::PairContext;
 use crate::model::{
-    Authority, DrillFailure, DrillSchedule, Mode, PageKind, Phase, Record, Role, Run, RunKind, SCHEDULE, Site, Step,
+    Actor, Authority, DrillFailure, DrillSchedule, Mode, PageKind, Phase, Record, Role, Run, RunKind, Site, Step,
     StepStatus, Verdict, backoff, millis, signed,
 };
 use crate::run::RunState;
@@ -148,7 +148,7 @@ impl PairContext<'_> {
             begin(
                 self,
                 RunKind::Drill,
-                Authority::Commanded { by: SCHEDULE.into(), reason: reason.into() },
+                Authority::Commanded { by: Actor::Schedule, reason: reason.into() },
                 Vec::new(),
             );
         }
@@ -208,7 +208,7 @@ impl PairContext<'_> {
             let pair = self.name();
             let run = run.id.clone();
             let step = Step::Discard;
-            let by = SCHEDULE.to_owned();
+            let by = Actor::Schedule;
             self.journal(Record::Retried { pair, run, step, by });
         }
     }

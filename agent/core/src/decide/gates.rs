@@ -1,10 +1,10 @@
 //! The gates that must be open before a run starts. Each reports whether it is open, and if not, what would open it.
 
-use super::advice::how_to_continue;
+use crate::advise::how_to_continue;
 use crate::detect::PairContext;
 use crate::model::{
-    ANY_LOSS, Doubt, Gate, GateAnswer, GateState, LossBound, Phase, Refusal, Role, RunKind, Step, Verdict, closed,
-    millis,
+    ANY_LOSS, Doubt, FailedCheck, Gate, GateAnswer, GateState, LossBound, Phase, Refusal, Role, RunKind, Step, Verdict,
+    closed, millis,
 };
 
 /// Who wants to start a run. The gates differ by this.
@@ -70,7 +70,9 @@ impl PairContext<'_> {
         if self.watch.broken.is_empty() {
             return self.readiness_gate(false);
         }
-        T::of(Gate::Readiness, false, || format!("it would stop at: {}", self.watch.broken.join("; ")))
+        T::of(Gate::Readiness, false, || {
+            format!("it would stop at: {}", FailedCheck::texts(&self.watch.broken).join("; "))
+        })
     }
 
     fn role_gate<T: GateAnswer>(&self, forced: bool) -> T {

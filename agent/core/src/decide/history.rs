@@ -1,6 +1,6 @@
 //! The commands about one recovery point, and the space of the older ones.
 //!
-//! Start reading at [`PairContext::pin`].
+//! Start reading at [`pin`].
 
 use std::time::Duration;
 
@@ -8,8 +8,8 @@ use super::gates::refuse_if_closed;
 use super::points::leaves_image_alone;
 use crate::detect::{Measured, PairContext};
 use crate::model::{
-    Command, Consent, MAX_PINS, PIN_NOW_WITHIN, Phase, Record, RecoveryPoint, Refusal, Request, Role, Run, Site,
-    Verdict, millis, signed,
+    Command, Consent, MAX_PINS, PIN_NOW_WITHIN, Phase, Record, RecoveryPoint, Refusal, Request, Role, Site, Verdict,
+    millis, signed,
 };
 use crate::run::RunState;
 
@@ -50,20 +50,7 @@ impl PairContext<'_> {
         Ok(())
     }
 
-    /// Handles `pin` and `unpin`. The pin is written with the next recovery point, which is due at once.
-    pub(super) fn pin(&mut self, point: RecoveryPoint, pinned: bool, consent: Consent) -> Result<String, Refusal> {
-        self.refuse_unlisted(point)?;
-        self.refuse_pin(pinned && !self.durable.history.pinned.contains(&point))?;
-        let there = self.site(Site::Remote).to_owned();
-        self.journal(Record::PinRequested { pair: self.name(), point, pinned, consent });
-        let seen = &mut self.watch.history;
-        seen.pins.retain(|(other, _)| *other != point);
-        seen.pins.push((point, pinned));
-        seen.has_new_pins = true;
-        Ok(if pinned { format!("pinning {point} at {there}") } else { format!("unpinning {point} at {there}") })
-    }
-
-    fn refuse_pin(&self, is_new: bool) -> Result<(), Refusal> {
+    fn refuse_change_of_pins(&self, is_new: bool) -> Result<(), Refusal> {
         if self.is_copy_gone() {
             return Err(Refusal::new(format!(
                 "the copy at {} is gone, and no held point expires meanwhile",
@@ -86,69 +73,16 @@ impl PairContext<'_> {
         refuse_if_closed(&[self.mode_gate(false), self.pause_gate(), self.lease_gate()])
     }
 
-    /// Handles `pin now`.
-    pub(super) fn pin_now(&mut self, consent: Consent) -> Result<String, Refusal> {
-        self.refuse_without_points()?;
-        self.refuse_pin(true)?;
-        self.journal(Record::PointRequested { pair: self.name(), from_ms: (self.now + WRITE_DELAY).wall_ms, consent });
-        let (here, there) = (self.site(Site::Local), self.site(Site::Remote));
-        Ok(format!("taking a recovery point at {there}. It is pinned once it has arrived at {here}"))
-    }
-
     /// Pins the point of `pin now` once it is listed. Called on every tick.
     pub(crate) fn pin_arrived_point(&mut self) {
         let Some((from_ms, consent)) = self.durable.pin_from.clone() else { return };
         // A clock that was set back may have left points in the future.
         let times = from_ms..=self.now.wall_ms.min(from_ms + signed(millis(PIN_NOW_WITHIN)));
-        if let Some(point) = self.listed_points().iter().copied().find(|point| times.contains(&point.taken_ms)) {
-            // After a refusal the next tick tries again.
-            drop(self.pin(point, true, consent));
+        let arrived = self.listed_points().iter().copied().find(|point| times.contains(&point.taken_ms));
+        // After a refusal the next tick tries again.
+        if let Some(point) = arrived.filter(|point| refuse_pin(self, *point, true).is_ok()) {
+            pin(self, point, true, consent);
         }
-    }
-
-    /// Handles `use-point`. A preparation on another point is discarded, and the next request names the new loss (S8).
-    pub(super) fn use_point(
-        &mut self,
-        memory: &mut RunState,
-        point: RecoveryPoint,
-        consent: Consent,
-    ) -> Result<String, Refusal> {
-        self.refuse_unlisted(point)?;
-        let pair = self.name();
-        if !self.listed_points().contains(&point) || self.durable.history.is_clone_refused {
-            let here = self.site(Site::Local);
-            return Err(Refusal::new(format!("{point} cannot be cloned at {here}: see `understudy status`")));
-        }
-        if self.watch.verdict == Verdict::Up {
-            let there = self.site(Site::Remote);
-            return Err(Refusal::new(match self.rules.plan.clone {
-                Some(_) => format!("{there} is up: `understudy restore {pair} {point}` takes it back to that point"),
-                None => format!("{there} is up: `understudy inspect {pair} {point}` opens that point"),
-            }));
-        }
-        let why = "an operator chose another recovery point";
-        let uses_it = |run: &Run| run.named_point().or(run.cloned_point()) == Some(point);
-        match self.durable.open_run() {
-            Some(run) if run.is_moving() => {
-                return Err(Refusal::new(format!("run {} is open: wait until it has ended", run.id)));
-            }
-            Some(run) if run.is_preparing() && run.phase == Phase::Forward && !uses_it(run) => {
-                self.void_request(why);
-                memory.stop(self, why);
-            }
-            _ => {}
-        }
-        let names_it = |request: &Request| {
-            request.kind.is_takeover()
-                && request.evidence.points.iter().all(|one| one.source_time_ms == Some(point.taken_ms))
-        };
-        if !self.durable.request.as_ref().is_some_and(names_it) {
-            self.void_request(why);
-        }
-        let given_up = self.durable.run.as_ref().filter(|run| run.phase != Phase::Forward);
-        self.watch.history.superseded = given_up.map(|run| run.id.clone());
-        self.journal(Record::PointChosen { pair, point: Some(point), by: Some(consent) });
-        Ok(format!("a failover in this outage uses {point}. Its possible loss is {}", self.bound_on(point)))
     }
 
     /// Measures one older point at a time: how much has changed between it and the next one. Of the newest point that is only
@@ -184,4 +118,81 @@ impl PairContext<'_> {
         let took = self.watch.history.measuring_since_ms.take().map_or(Duration::ZERO, |since| self.now.since(since));
         self.watch.history.measure_from_ms = (self.now + PAUSE_FACTOR * took).boot_ms;
     }
+}
+
+/// Refuses `pin` or `unpin`.
+pub(super) fn refuse_pin(pair: &PairContext<'_>, point: RecoveryPoint, pinned: bool) -> Result<(), Refusal> {
+    pair.refuse_unlisted(point)?;
+    pair.refuse_change_of_pins(pinned && !pair.durable.history.pinned.contains(&point))
+}
+
+/// Executes `pin` or `unpin`. The pin is written with the next recovery point, which is due at once.
+pub(super) fn pin(pair: &mut PairContext<'_>, point: RecoveryPoint, pinned: bool, consent: Consent) -> String {
+    pair.journal(Record::PinRequested { pair: pair.name(), point, pinned, consent });
+    let seen = &mut pair.watch.history;
+    seen.pins.retain(|(other, _)| *other != point);
+    seen.pins.push((point, pinned));
+    seen.has_new_pins = true;
+    let there = pair.site(Site::Remote);
+    if pinned { format!("pinning {point} at {there}") } else { format!("unpinning {point} at {there}") }
+}
+
+/// Refuses `pin now`.
+pub(super) fn refuse_pin_now(pair: &PairContext<'_>) -> Result<(), Refusal> {
+    pair.refuse_without_points()?;
+    pair.refuse_change_of_pins(true)
+}
+
+/// Executes `pin now`.
+pub(super) fn pin_now(pair: &mut PairContext<'_>, consent: Consent) -> String {
+    pair.journal(Record::PointRequested { pair: pair.name(), from_ms: (pair.now + WRITE_DELAY).wall_ms, consent });
+    let (here, there) = (pair.site(Site::Local), pair.site(Site::Remote));
+    format!("taking a recovery point at {there}. It is pinned once it has arrived at {here}")
+}
+
+/// Refuses `use-point`.
+pub(super) fn refuse_use_point(pair: &PairContext<'_>, point: RecoveryPoint) -> Result<(), Refusal> {
+    pair.refuse_unlisted(point)?;
+    let name = &pair.rules.name;
+    if !pair.listed_points().contains(&point) || pair.durable.history.is_clone_refused {
+        let here = pair.site(Site::Local);
+        return Err(Refusal::new(format!("{point} cannot be cloned at {here}: see `understudy status`")));
+    }
+    if pair.watch.verdict == Verdict::Up {
+        let there = pair.site(Site::Remote);
+        return Err(Refusal::new(match pair.rules.plan.clone {
+            Some(_) => format!("{there} is up: `understudy restore {name} {point}` takes it back to that point"),
+            None => format!("{there} is up: `understudy inspect {name} {point}` opens that point"),
+        }));
+    }
+    match pair.durable.moving_run() {
+        Some(run) => Err(Refusal::new(format!("run {} is open: wait until it has ended", run.id))),
+        None => Ok(()),
+    }
+}
+
+/// Executes `use-point`. A preparation on another point is discarded, and the next request names the new loss (S8).
+pub(super) fn use_point(
+    pair: &mut PairContext<'_>,
+    memory: &mut RunState,
+    point: RecoveryPoint,
+    consent: Consent,
+) -> String {
+    let why = "an operator chose another recovery point";
+    let prepared = pair.durable.open_run().filter(|run| run.is_preparing() && run.phase == Phase::Forward);
+    if prepared.is_some_and(|run| run.named_point().or(run.cloned_point()) != Some(point)) {
+        pair.void_request(why);
+        memory.stop(pair, why);
+    }
+    let names_it = |request: &Request| {
+        request.kind.is_takeover()
+            && request.evidence.points.iter().all(|one| one.source_time_ms == Some(point.taken_ms))
+    };
+    if !pair.durable.request.as_ref().is_some_and(names_it) {
+        pair.void_request(why);
+    }
+    let given_up = pair.durable.run.as_ref().filter(|run| run.phase != Phase::Forward);
+    pair.watch.history.superseded = given_up.map(|run| run.id.clone());
+    pair.journal(Record::PointChosen { pair: pair.name(), point: Some(point), by: Some(consent) });
+    format!("a failover in this outage uses {point}. Its possible loss is {}", pair.bound_on(point))
 }

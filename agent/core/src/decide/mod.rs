@@ -2,7 +2,8 @@
 //!
 //! Start reading at [`DecisionState::decide`].
 
-mod advice;
+mod accepts;
+mod allowed;
 mod approval;
 mod cleanup;
 mod commands;
@@ -31,6 +32,8 @@ mod start;
 mod state;
 mod stopped;
 
+pub(crate) use self::allowed::allowed;
+pub(crate) use self::commands::handle_command;
 pub use self::drills::{DrillObstacle, DrillState, DrillStatus};
 pub(crate) use self::gates::Initiator;
 pub(crate) use self::start::block;

@@ -1,6 +1,6 @@
 //! What follows when the copy at this site is gone, because the active site has deleted its image or no longer mirrors it (L6).
 
-use super::stopped::restore_minutes;
+use super::stopped::failover_minutes;
 use crate::detect::PairContext;
 use crate::model::{Doubt, Fact, HeldPoint, LossBound, Refusal, Role, Run, RunKind, Site, Step, VolumeState, note};
 
@@ -12,7 +12,7 @@ impl PairContext<'_> {
     pub(super) fn held_point(&self) -> Option<HeldPoint> {
         let is_only_here = |point: &_| self.is_copy_gone() || self.held_only().contains(point);
         let point = self.point_to_clone().filter(|point| is_only_here(point) && self.run_kind().is_takeover())?;
-        let offered = restore_minutes(self.durable.drill, point, self.now)
+        let offered = failover_minutes(self.durable.drill, point, self.now)
             + if self.rules.plan.clone.is_some() { 0 } else { FULL_COPY_MINUTES };
         let lost = match self.bound() {
             LossBound::AtMost(ms) => Some(ms.div_ceil(60_000)),
@@ -23,21 +23,16 @@ impl PairContext<'_> {
 
     /// Refuses a `reprotect` after which this site would follow a volume without the users' data, unless `accepted` names that doubt. No
     /// command could use the present copy and its recovery points any more (X8).
-    ///
-    /// Returns whether the survey must find the data at the other site. The readings here may be older than a new volume.
-    pub(super) fn refuse_to_give_up_only_copy(&self, accepted: &[String]) -> Result<bool, Refusal> {
+    pub(super) fn refuse_to_give_up_only_copy(&self, accepted: &[String]) -> Result<(), Refusal> {
         if let Some(name) = accepted.iter().find(|name| *name != Doubt::ONLY_COPY) {
             return Err(Refusal::new(format!("reprotect has no doubt {name:?}: its only one is {}", Doubt::ONLY_COPY)));
         }
-        let has_copy =
-            !self.listed_points().is_empty() || self.promoted_image().is_none() && self.missing_copy().is_none();
         let is_replaced = self.unprotected_volume().is_some() || self.is_copy_gone();
-        if !accepted.is_empty() || self.durable.role != Role::AtRemote || !has_copy {
-            return Ok(false);
+        if !self.may_give_up_only_copy(accepted) || !is_replaced {
+            return Ok(());
         }
         let (pair, here, there) = (&self.rules.name, self.site(Site::Local), self.site(Site::Remote));
         let remedy = match () {
-            () if !is_replaced => return Ok(true),
             () if self.has_empty_nexus() => {
                 format!(
                     "follow `understudy status {pair}` to get the data back: Nexus at {there} lacks the known artifacts"
@@ -47,13 +42,21 @@ impl PairContext<'_> {
                 "check that Nexus at {there} has the users' data: the daemon has not seen the known artifacts on its new volume. It needs its \
                  login there for that, and up to a minute"
             ),
-            () => return Ok(true),
+            () => return Ok(()),
         };
         Err(Refusal::new(format!(
             "{remedy}. {here} may have the only copy of the data, and after `reprotect` no command can use that copy or its recovery \
              points. To give them up, add `--accept-doubt {}`",
             Doubt::ONLY_COPY
         )))
+    }
+
+    /// Whether this site has a copy, and nobody has accepted to give it up. The survey of a `reprotect` must then find the data at the
+    /// other site, because the readings here may be older than a new volume.
+    pub(super) fn may_give_up_only_copy(&self, accepted: &[String]) -> bool {
+        let has_image = self.promoted_image().is_none() && self.missing_copy().is_none();
+        let has_copy = has_image || !self.listed_points().is_empty();
+        accepted.is_empty() && self.durable.role == Role::AtRemote && has_copy
     }
 
     /// Why the service cannot return from its clone, so that it must stay.

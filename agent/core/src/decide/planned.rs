@@ -1,6 +1,6 @@
 //! Planned runs, such as a drill or a switchover: started by a command, now or at a scheduled time.
 //!
-//! Start reading at [`start_kind`].
+//! Start reading at [`refuse_run`].
 
 use std::time::Duration;
 
@@ -8,8 +8,9 @@ use super::gates::refuse_if_closed;
 use super::start::{begin, last_run};
 use crate::detect::PairContext;
 use crate::model::{
-    Authority, GateState, KeptSnapshot, PageKind, Phase, PlannedSwitchover, Purpose, Reading, Record, RecoveryPoint,
-    Refusal, Role, Routed, RunKind, Site, Step, Verdict, VolumeState, Writes, millis, note, signed,
+    Accepted, Actor, Authority, Consent, GateState, KeptSnapshot, PageKind, Phase, PlannedSwitchover, Purpose, Reading,
+    Record, RecoveryPoint, Refusal, Role, Routed, RunKind, Site, Step, Verdict, VolumeState, Writes, millis, note,
+    signed,
 };
 
 /// How long a scheduled switchover waits for an obstacle to clear.
@@ -25,25 +26,25 @@ const CANNOT_DEMOTE: &str = "a planned move by promote needs RBD images, restore
                               site (`ceph` under sites, or fence.demote). Without them `failover --force` moves the service, and loses \
                               the last uploads";
 
-/// Starts a drill, a switchover or a reprotect while the other site is active, or a return or a stay after the service
-/// has moved here.
+/// Starts a drill, a switchover or a reprotect while the other site is active, or a return or a stay after the service has moved here.
+/// [`refuse_run`] has allowed it.
 ///
 /// - `notes`: the operator's arguments, for the steps of the run.
-pub(super) fn start_kind(
+pub(super) fn start_run(
     pair: &mut PairContext<'_>,
-    kind: RunKind,
-    by: &str,
-    reason: String,
+    requested: RunKind,
+    Consent { by, reason }: Consent,
     notes: Vec<(String, String)>,
-) -> Result<String, Refusal> {
-    let kind = effective_kind(pair, kind);
-    refuse_kind(pair, kind)?;
-    begin(pair, kind, Authority::Commanded { by: by.into(), reason }, notes);
-    Ok(format!("run {} begins", last_run(pair)))
+) -> Accepted {
+    let kind = effective_kind(pair, requested);
+    begin(pair, kind, Authority::Commanded { by: Actor::operator(&by), reason }, notes);
+    let run = last_run(pair.durable);
+    Accepted { text: format!("run {run} begins"), run: Some(run) }
 }
 
 /// Refuses unless a run of this kind may start now.
-pub(super) fn refuse_kind(pair: &PairContext<'_>, kind: RunKind) -> Result<(), Refusal> {
+pub(super) fn refuse_run(pair: &PairContext<'_>, requested: RunKind) -> Result<(), Refusal> {
+    let kind = effective_kind(pair, requested);
     let refuse = |why: String| Err(Refusal::new(why));
     let rerouted = pair.rules.plan.purpose == Purpose::Route && pair.durable.role == Role::AtLocal;
     let is_routed_away = pair.durable.role == Role::AtRemote && pair.watch.alarms.routed_to == Some(Site::Remote);
@@ -177,18 +178,16 @@ pub(super) fn switchover(promote: bool) -> RunKind {
     if promote { RunKind::SwitchoverByPromote } else { RunKind::Switchover }
 }
 
-/// Opens a recovery point, or a snapshot that a return has kept.
+/// Refuses `inspect`.
 ///
-/// - `recover`: the path whose lost files are copied back, and whether that is a dry run.
-pub(super) fn inspect(
-    pair: &mut PairContext<'_>,
-    by: &str,
-    reason: String,
+/// - `recover`: the path whose lost files are to be copied back, as it was typed.
+pub(super) fn refuse_inspection(
+    pair: &PairContext<'_>,
     snapshot: &str,
     for_ms: u64,
-    recover: Option<(String, bool)>,
-) -> Result<String, Refusal> {
-    let snapshot = snapshot.rsplit('@').next().unwrap_or(snapshot);
+    recover: Option<&str>,
+) -> Result<(), Refusal> {
+    let snapshot = without_image(snapshot);
     if let Some(point) = RecoveryPoint::named(snapshot) {
         pair.refuse_unlisted(point)?;
     } else if KeptSnapshot::named(snapshot).is_none() {
@@ -199,19 +198,40 @@ pub(super) fn inspect(
     if for_ms > millis(MAX_INSPECTION) {
         return Err(Refusal::new("a snapshot stays open for 24 hours at most"));
     }
+    if recover.map(repository_path).is_some_and(|path| path.is_empty() || path.contains(char::is_control)) {
+        return Err(Refusal::new("name a repository, or a path in one, such as maven-releases/com/example"));
+    }
+    refuse_run(pair, RunKind::Inspect)
+}
+
+/// Opens a recovery point, or a snapshot that a return has kept.
+///
+/// - `recover`: the path whose lost files are copied back, and whether that is a dry run.
+pub(super) fn inspect(
+    pair: &mut PairContext<'_>,
+    consent: Consent,
+    snapshot: &str,
+    for_ms: u64,
+    recover: Option<(String, bool)>,
+) -> Accepted {
     let waits = note::WAITS.entry(Step::Hold, &for_ms.div_ceil(1000));
-    let mut notes = vec![note::SNAPSHOT.entry(Step::Clone, &snapshot.into()), waits];
+    let mut notes = vec![note::SNAPSHOT.entry(Step::Clone, &without_image(snapshot).into()), waits];
     if let Some((typed, is_dry_run)) = recover {
-        // The error of a build has the whole URL.
-        let of_url = typed.split_once("://").map(|(_, rest)| rest.split_once("/repository/").unwrap_or_default().1);
-        let path = of_url.unwrap_or(&typed).trim().trim_matches('/');
-        if path.is_empty() || path.contains(char::is_control) {
-            return Err(Refusal::new("name a repository, or a path in one, such as maven-releases/com/example"));
-        }
-        notes.push(note::RECOVER.entry(Step::Hold, &path.into()));
+        notes.push(note::RECOVER.entry(Step::Hold, &repository_path(&typed).into()));
         notes.extend(is_dry_run.then(|| note::DRY_RUN.entry(Step::Hold, &true)));
     }
-    start_kind(pair, RunKind::Inspect, by, reason, notes)
+    start_run(pair, RunKind::Inspect, consent, notes)
+}
+
+/// The name of a snapshot that may be typed as `IMAGE@NAME`.
+fn without_image(snapshot: &str) -> &str {
+    snapshot.rsplit('@').next().unwrap_or(snapshot)
+}
+
+/// `REPOSITORY/PATH` from what was typed. The error of a build has the whole URL.
+fn repository_path(typed: &str) -> &str {
+    let of_url = typed.split_once("://").map(|(_, rest)| rest.split_once("/repository/").unwrap_or_default().1);
+    of_url.unwrap_or(typed).trim().trim_matches('/')
 }
 
 /// The kind of run to use. A pair without clones moves by promotion, and a return uses the method of the last move.
@@ -224,26 +244,20 @@ fn effective_kind(pair: &PairContext<'_>, requested: RunKind) -> RunKind {
     }
 }
 
-/// Schedules a switchover.
-pub(super) fn plan(pair: &mut PairContext<'_>, plan: PlannedSwitchover, why: String) -> Result<String, Refusal> {
-    let at_wall_ms = plan.at_wall_ms;
+/// Refuses to schedule a switchover for `at_wall_ms`.
+pub(super) fn refuse_plan(pair: &PairContext<'_>, at_wall_ms: i64, promote: bool) -> Result<(), Refusal> {
     if at_wall_ms <= pair.now.wall_ms {
         return Err(Refusal::new("that time is over: leave `--at` out to begin now"));
     }
-    refuse_switchover(pair, effective_kind(pair, switchover(plan.promote)))?;
-    refuse_if_closed(&[pair.mode_gate(false)])?;
-    pair.journal(Record::SwitchoverPlanned { pair: pair.name(), plan: Some(plan), why });
-    let minutes = at_wall_ms.saturating_sub(pair.now.wall_ms) / 60_000;
-    Ok(format!("planned: it begins in {} h {} min, if both sites are healthy then", minutes / 60, minutes % 60))
+    refuse_switchover(pair, effective_kind(pair, switchover(promote)))?;
+    refuse_if_closed(&[pair.mode_gate(false)])
 }
 
-/// Cancels the scheduled switchover.
-pub(super) fn cancel(pair: &mut PairContext<'_>, why: String) -> Result<String, Refusal> {
-    if pair.durable.planned.is_none() {
-        return Err(Refusal::new("no switchover is planned"));
-    }
-    pair.journal(Record::SwitchoverPlanned { pair: pair.name(), plan: None, why });
-    Ok("cancelled: no switchover is planned any more".into())
+/// Schedules a switchover.
+pub(super) fn plan(pair: &mut PairContext<'_>, plan: PlannedSwitchover, why: String) -> String {
+    let minutes = plan.at_wall_ms.saturating_sub(pair.now.wall_ms) / 60_000;
+    pair.journal(Record::SwitchoverPlanned { pair: pair.name(), plan: Some(plan), why });
+    format!("planned: it begins in {} h {} min, if both sites are healthy then", minutes / 60, minutes % 60)
 }
 
 /// Refuses a switchover for reasons that do not depend on its time.
@@ -279,18 +293,19 @@ impl PairContext<'_> {
         if !late && self.durable.open_run().is_some_and(|run| !run.is_preparing()) {
             return;
         }
-        // The start of the run also clears the schedule, so a crash cannot lose one of the two.
-        let begun = match late {
-            true => Err(Refusal::new("its time was more than 10 minutes ago")),
-            false => start_kind(self, switchover(planned.promote), &planned.by, "as planned".into(), Vec::new()),
-        };
-        // Right after a restart, the daemon does not know the state of the sites yet.
-        if let Err(refusal) = begun
-            && waited_ms >= signed(millis(OBSTACLE_WAIT))
-        {
-            self.journal(Record::SwitchoverPlanned { pair: self.name(), plan: None, why: refusal.why.clone() });
-            let message = format!("The planned switchover did not begin: {}. Run the command again", refusal.why);
-            self.page(PageKind::Warning, message);
+        let kind = switchover(planned.promote);
+        let allowed =
+            if late { Err(Refusal::new("its time was more than 10 minutes ago")) } else { refuse_run(self, kind) };
+        match allowed {
+            // The start of the run also clears the schedule, so a crash cannot lose one of the two.
+            Ok(()) => drop(start_run(self, kind, Consent { by: planned.by, reason: "as planned".into() }, Vec::new())),
+            // Right after a restart, the daemon does not know the state of the sites yet.
+            Err(_) if waited_ms < signed(millis(OBSTACLE_WAIT)) => {}
+            Err(refusal) => {
+                self.journal(Record::SwitchoverPlanned { pair: self.name(), plan: None, why: refusal.why.clone() });
+                let message = format!("The planned switchover did not begin: {}. Run the command again", refusal.why);
+                self.page(PageKind::Warning, message);
+            }
         }
     }
 }

@@ -19,7 +19,7 @@ impl PairContext<'_> {
             needs_unfenced: self.rules.plan.fence_stops && self.watch.hold.is_none() && self.cannot_see_release(),
             denial,
             standby_fault: self.standby_fault(),
-            is_pod_refused: self.watch.broken.iter().any(|fault| fault.starts_with("pod") || fault.starts_with("node")),
+            faults: self.watch.broken.iter().chain(&self.watch.risks).filter_map(|check| check.fault.clone()).collect(),
             consent: self.loss_consent(),
             failed_point: self.point_to_try_again(),
         }

@@ -4,14 +4,14 @@
 
 use super::start::begin;
 use crate::detect::PairContext;
-use crate::model::{Authority, BY_OUTAGE, RunKind};
+use crate::model::{Actor, Authority, RunKind};
 
 impl PairContext<'_> {
     /// Called after every event.
     pub(crate) fn restart_nexus(&mut self) {
         if self.is_restart_due() && self.is_idle() {
             let reason = "an earlier run has left Nexus stopped or read-only".into();
-            begin(self, RunKind::Restart, Authority::Commanded { by: BY_OUTAGE.into(), reason }, Vec::new());
+            begin(self, RunKind::Restart, Authority::Commanded { by: Actor::Daemon, reason }, Vec::new());
         }
     }
 }

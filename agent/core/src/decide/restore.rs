@@ -1,22 +1,26 @@
 //! The command `restore`: the active site goes back to a recovery point, with a consent that names the loss.
 //!
-//! Start reading at [`restore`].
+//! Start reading at [`refuse_restore`].
 
 use std::time::Duration;
 
-use super::planned::{refuse_kind, start_kind};
+use super::planned::{refuse_run, start_run};
 use super::stopped::restore_minutes;
 use crate::detect::PairContext;
-use crate::model::{ANY_LOSS, RecoveryPoint, Refusal, RunKind, Site, Step, in_words, note};
+use crate::model::{ANY_LOSS, Accepted, Consent, RecoveryPoint, Refusal, RunKind, Site, Step, in_words, note};
 
-/// Starts a restore, or says what it would undo and which command accepts that.
-pub(super) fn restore(
-    pair: &mut PairContext<'_>,
-    (by, reason): (&str, String),
+/// The kind of run that an operator asks for, with or without `--no-check`.
+pub(super) fn restore_kind(no_check: bool) -> RunKind {
+    if no_check { RunKind::RestoreUnchecked } else { RunKind::Restore }
+}
+
+/// Refuses a restore. Without a consent, the refusal says what the restore would undo, and which command accepts that.
+pub(super) fn refuse_restore(
+    pair: &PairContext<'_>,
     kind: RunKind,
     point: RecoveryPoint,
     accept_loss_ms: Option<u64>,
-) -> Result<String, Refusal> {
+) -> Result<(), Refusal> {
     pair.refuse_unlisted(point)?;
     let there = pair.site(Site::Remote);
     if pair.rules.plan.clone.is_none() || pair.held_only().contains(&point) {
@@ -36,24 +40,33 @@ pub(super) fn restore(
     if pair.watch.comparing.repairing {
         return Err(Refusal::new("a repair is under way"));
     }
-    refuse_kind(pair, kind)?;
+    refuse_run(pair, kind)?;
     let age_ms = pair.now.wall_ms.abs_diff(point.taken_ms);
     match accept_loss_ms.filter(|accepted| *accepted >= age_ms && *accepted != ANY_LOSS) {
         None => Err(Refusal::new(what_it_undoes(pair, kind, point, age_ms))),
-        Some(accepted) => {
-            let notes = vec![
-                note::SNAPSHOT.entry(Step::Clone, &point.to_string()),
-                note::ACCEPTED_MS.entry(Step::Survey, &accepted),
-            ];
-            start_kind(pair, kind, by, reason, notes)
-        }
+        Some(_) => Ok(()),
     }
+}
+
+/// Starts a restore that may undo the changes of `accepted_ms`.
+pub(super) fn restore(
+    pair: &mut PairContext<'_>,
+    consent: Consent,
+    kind: RunKind,
+    point: RecoveryPoint,
+    accepted_ms: u64,
+) -> Accepted {
+    let notes = vec![
+        note::SNAPSHOT.entry(Step::Clone, &point.to_string()),
+        note::ACCEPTED_MS.entry(Step::Survey, &accepted_ms),
+    ];
+    start_run(pair, kind, consent, notes)
 }
 
 fn what_it_undoes(pair: &PairContext<'_>, kind: RunKind, point: RecoveryPoint, age_ms: u64) -> String {
     let there = pair.site(Site::Remote);
     let age = in_words(Duration::from_millis(age_ms));
-    let minutes = restore_minutes(pair.durable.drill, point, pair.now);
+    let minutes = restore_minutes(pair.durable.drill, pair.copy_status().as_ref(), point, pair.now);
     let (proof, flag) = match kind {
         RunKind::Restore => (format!("First Nexus is tried on that point at {}", pair.site(Site::Local)), ""),
         _ => (

@@ -8,8 +8,8 @@ use std::time::Duration;
 use super::route::SETTLED;
 use crate::detect::{PairContext, due};
 use crate::model::{
-    Alert, BY_OUTAGE, CloneUsage, Ending, PageKind, Phase, Problem, Record, Role, Routed, Run, Site, SitesReading,
-    Step, VolumeState,
+    Actor, Alert, CloneUsage, Ending, ImageRole, PageKind, Phase, Problem, Record, Role, Routed, Run, Site,
+    SitesReading, Step, VolumeState,
 };
 use crate::run::RunState;
 
@@ -37,9 +37,10 @@ impl PairContext<'_> {
         }
         let adopts = self.should_adopt_clone(sites);
         if let Some(why) = self.why_run_is_outdated(sites, adopts) {
-            self.overrule_run(memory, BY_OUTAGE, why);
+            self.overrule_run(memory, Actor::Daemon, why);
         }
         self.record_volumes(sites);
+        self.record_resumed_writes(sites);
         let has_missed_readings = clients_ms.is_none_or(|at_ms| self.now.since(at_ms) > CLIENTS_MISSED_AFTER);
         // A run that stops Nexus explains why its watch has gone.
         self.record_clients(sites, has_missed_readings && !self.is_run_moving_users());
@@ -65,6 +66,24 @@ impl PairContext<'_> {
         }
         if volumes != self.durable.volumes {
             self.journal(Record::VolumesRead { pair: self.name(), volumes });
+        }
+    }
+
+    /// Closes what is outstanding at the active site, if somebody has undone it by hand.
+    fn record_resumed_writes(&mut self, sites: &SitesReading) {
+        let site = self.durable.role.active_site();
+        let outstanding = self.durable.outstanding.at(site);
+        let is_settled =
+            !matches!(self.durable.role, Role::Moving { .. }) && !self.durable.may_be_stopping_writes(self.now);
+        if !outstanding.hinders_writes() || !is_settled || sites.can_serve(site) != Some(true) {
+            return;
+        }
+        // Nexus can also work on a demoted image (X11).
+        let roles = &sites.at(site).roles;
+        let is_primary = !roles.is_empty() && roles.values().all(|role| *role != ImageRole::NonPrimary);
+        let serves_from_clone = sites.at(site).volume.as_clone().is_some();
+        if outstanding.demoted.is_none() || is_primary || serves_from_clone {
+            self.journal(Record::WritesResumed { pair: self.name(), site });
         }
     }
 
@@ -115,14 +134,14 @@ impl PairContext<'_> {
     }
 
     /// Ends the open run at once, and undoes nothing of it.
-    pub(super) fn overrule_run(&mut self, memory: &mut RunState, by: &str, reason: String) {
+    pub(super) fn overrule_run(&mut self, memory: &mut RunState, by: Actor, reason: String) {
         let Some(run) = self.durable.open_run() else { return };
         let id = run.id.clone();
         let was_announced = !run.is_preparing();
         let how = format!("abandoned by {by}: {reason}");
         self.void_request("its run has ended");
         self.journal(Record::Overruled { pair: self.name(), run: id.clone() });
-        let ending = Ending::Abandoned { by: by.into(), reason };
+        let ending = Ending::Abandoned { by, reason };
         self.journal(Record::RunEnded { pair: self.name(), run: id.clone(), ending });
         *memory = RunState::new(self.durable, self.now);
         if was_announced {
@@ -174,7 +193,7 @@ impl PairContext<'_> {
             Some(_) => {}
             None => {
                 // Nexus here serves users, so nothing of a drill or a preparation may be removed.
-                self.overrule_run(memory, BY_OUTAGE, "the service was moved".into());
+                self.overrule_run(memory, Actor::Daemon, "the service was moved".into());
                 self.record_volumes(sites);
                 self.watch.alarms.elsewhere = None;
                 self.follow_route(if routed_to == Site::Local { Role::AtLocal } else { Role::AtRemote });

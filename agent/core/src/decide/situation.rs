@@ -1,35 +1,27 @@
 //! Reads the [`Situation`] of a pair, and tries the command that `advise` offers for it (L5). Start reading at [`PairContext::advise`].
 
+use super::allowed::allowed;
 use crate::advise::{self, Advice};
 use crate::detect::PairContext;
 use crate::model::{
-    Activity, CancelledRun, DataState, Demotion, Domain, Ending, HealthState, ImageRole, Intent, Left, OperatorCommand,
-    Phase, Reading, Refusal, Role, RouteState, Run, RunKind, Site, SiteState, SitesReading, Situation, Step, StuckStep,
-    Users, VolumeState, Writes, note,
+    Activity, CancelledRun, DataState, Demotion, Domain, Ending, HealthState, ImageRole, Intent, Left, LeftByDaemon,
+    Phase, Reading, Refusal, Restriction, Role, RouteState, Run, Site, SiteState, SitesReading, Situation, Step,
+    StopPurpose, StoppedUploads, Users, VolumeState, Writes, note,
 };
-use crate::run::RunState;
 
 impl PairContext<'_> {
-    /// The advice for `situation`. The daemon accepts each command in it.
+    /// The advice for `situation`. The daemon accepts each command in it, or the advice says why not.
     pub(crate) fn advise(&self, situation: &Situation<'_>) -> Advice {
-        let advice = advise::next(situation);
-        match advice.next.offer().map(|offer| self.try_on_copy(&offer.order)) {
+        let mut advice = advise::next(situation);
+        for offer in std::mem::take(&mut advice.alternatives) {
+            if let Err(Refusal { why }) = allowed(self, &offer.order) {
+                advice = advise::refused_alternative(advice, &offer, &why);
+            }
+        }
+        match advice.next.offer().map(|offer| allowed(self, &offer.order)) {
             Some(Err(Refusal { why })) => advise::refused(situation, advice, &why),
             Some(Ok(())) | None => advice,
         }
-    }
-
-    fn try_on_copy(&self, order: &OperatorCommand) -> Result<(), Refusal> {
-        // A follower has the leader judge the command.
-        if !self.leads() {
-            return Ok(());
-        }
-        let (durable, watch, out) = (&mut self.durable.clone(), &mut self.watch.clone(), &mut Vec::new());
-        let Self { id, rules, policy, self_check, automatic_wall_ms, now, .. } = *self;
-        let others = &|_| None;
-        let mut copy =
-            PairContext { id, rules, policy, self_check, automatic_wall_ms, others, now, durable, watch, out };
-        copy.execute(&mut RunState::new(self.durable, self.now), "", order.clone()).map(drop)
     }
 
     /// The situation, without a second writer and without a question. An alert adds what it is about, and `status` adds both.
@@ -41,6 +33,7 @@ impl PairContext<'_> {
             second_writer: None,
             question: None,
             intent: self.intent(),
+            left: LeftByDaemon { can_restart: self.can_restart(), uploads: self.stopped_uploads() },
             local: self.site_state(Site::Local, sites),
             remote: self.site_state(Site::Remote, sites),
             route: self.route_state(),
@@ -59,12 +52,6 @@ impl PairContext<'_> {
 
     fn intent(&self) -> Intent {
         let durable = &*self.durable;
-        let has_begun_return = |run: &Run| match run.kind {
-            RunKind::Return => run.is_done(Step::Survey) || run.follows_hand_over(),
-            RunKind::ReturnByPromote => run.was_begun(Step::Stop) && !run.has_ended(),
-            RunKind::Stay => run.follows_hand_over() && !run.has_resumed_uploads(),
-            _ => false,
-        };
         Intent {
             active: (!self.is_move_abandoned()).then(|| durable.role.active_site()),
             serving: self.serving_site(),
@@ -73,25 +60,30 @@ impl PairContext<'_> {
             activity: self.activity(),
             is_stuck: durable.open_run().and_then(Run::step_for_operator).is_some(),
             is_cancelled: durable.open_run().is_some_and(|run| matches!(run.phase, Phase::RollingBack { .. })),
-            can_restart: self.can_restart(),
-            is_returning: durable.role == Role::AtLocal && durable.run.as_ref().is_some_and(has_begun_return),
-            is_left_stopped: durable.run.as_ref().and_then(Run::stopped_nexus).is_some(),
-            stuck_return: self.stuck_return(),
+            is_returning: durable.open_run().is_some_and(|run| run.kind.is_return()),
         }
     }
 
-    fn stuck_return(&self) -> Option<StuckStep> {
-        let is_of_return = |run: &Run| run.kind.is_return() || run.kind == RunKind::Stay && !run.has_resumed_uploads();
-        let run = self.durable.open_run().filter(|run| is_of_return(run) && self.serving_site() == Site::Local)?;
-        let has_stopped_uploads = run.was_begun(Step::HandOver)
-            || run.was_begun(Step::Stop)
-            || run.follows_hand_over() && (run.kind == RunKind::Stay || !run.is_over(Step::Carry));
-        run.step_for_operator().filter(|_| has_stopped_uploads).map(|step| self.stuck_step(run, step))
+    /// How a return has stopped the uploads to this site, while it is still the active one.
+    fn stopped_uploads(&self) -> Option<StoppedUploads> {
+        let (durable, run) = (&*self.durable, self.durable.open_run());
+        let local = &durable.outstanding.local;
+        let is_swapping =
+            |stop: &Restriction| stop.purpose == StopPurpose::SwapRoles && run.is_some_and(|run| run.id == stop.by);
+        let is_stopped = durable.outstanding.is_clone_restricted() || local.stopped.as_ref().is_some_and(is_swapping);
+        if durable.role != Role::AtLocal || !is_stopped {
+            return None;
+        }
+        let stuck = run.and_then(|run| Some(self.stuck_step(run, run.step_for_operator()?)));
+        Some(StoppedUploads {
+            is_nexus_stopped: local.stopped.is_some(),
+            stuck: stuck.filter(|_| self.serving_site() == Site::Local),
+        })
     }
 
     fn activity(&self) -> Activity {
         let is_held_back =
-            self.durable.pause.is_some() && !self.durable.stopped.is_empty() && self.watch.hold.is_none();
+            self.durable.pause.is_some() && self.durable.outstanding.needs_restart() && self.watch.hold.is_none();
         match self.durable.open_run() {
             Some(run) if run.is_moving() => Activity::Moving,
             Some(run) if run.kind.is_restore() => Activity::Restoring,
@@ -210,6 +202,7 @@ impl PairContext<'_> {
             point: run.named_point(),
             set_aside: run.noted(Step::Survey, &note::SET_ASIDE),
             failure: failure.map(|(step, message)| (step, message.to_owned())),
+            fault: run.step_fault().map(|(_, fault)| fault),
             lasting_changes: run.lasting_changes(&self.rules.sites),
         })
     }

@@ -4,8 +4,8 @@ use super::gates::Initiator;
 use super::state::DecisionState;
 use crate::detect::PairContext;
 use crate::model::{
-    Authority, Command, Consent, DB_FLUSH_MS, Gate, GateState, LossBound, Mode, PageKind, Phase, Record, RequestKind,
-    Role, Run, RunId, RunKind, Site, Step, StepEntry, Verdict, millis, note,
+    Authority, Command, Consent, DB_FLUSH_MS, DurablePair, Gate, GateState, LossBound, Mode, PageKind, Phase, Record,
+    RequestKind, Role, Run, RunId, RunKind, Site, Step, StepEntry, Verdict, millis, note,
 };
 
 impl DecisionState {
@@ -198,10 +198,11 @@ pub(super) fn new_run(pair: &PairContext<'_>, kind: RunKind, authority: Authorit
         copy: pair.copy_status().filter(|_| kind.is_takeover() || kind.is_failover() || kind.is_drill()),
         doubts: Vec::new(),
         accepted_doubts: Vec::new(),
+        removed_clone: None,
     }
 }
 
 /// The name of the most recent run.
-pub(super) fn last_run<'p>(pair: &'p PairContext<'_>) -> &'p str {
-    pair.durable.run.as_ref().map_or("", |run| run.id.as_str())
+pub(super) fn last_run(durable: &DurablePair) -> RunId {
+    durable.run.as_ref().map_or_else(|| "".into(), |run| run.id.clone())
 }

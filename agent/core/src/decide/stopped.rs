@@ -4,21 +4,30 @@ use std::time::Duration;
 
 use crate::detect::PairContext;
 use crate::model::{
-    Drill, Ending, NO_REASON, Notes, Now, Offer, OperatorCommand, Phase, RecoveryPoint, Routed, Run, RunKind, Step,
-    Verdict, VolumeState, Writes, millis, note,
+    CopyStatus, DemotionUndo, Drill, Ending, NO_REASON, Now, Offer, OperatorCommand, Phase, RecoveryPoint, Routed, Run,
+    RunKind, Step, Verdict, VolumeState, Writes, millis,
 };
 
-/// What the offered consent allows for beside the start of Nexus: a scan of several terabytes, and a graceful stop.
-const UNTIL_STOPPED: Duration = Duration::from_secs(1800);
+/// What the offered consent allows for the operator to read it, and for the checks and the graceful stop of a small volume.
+const BASE_MARGIN: Duration = Duration::from_secs(300);
+
+/// What it allows for each GiB of the image: the survey of a restore visits every object. That is 30 minutes for 5 TiB.
+const MARGIN_PER_GIB: Duration = Duration::from_millis(350);
+
+/// What it allows while the size of the image is unknown.
+const MARGIN_WITHOUT_SIZE: Duration = Duration::from_secs(1800);
+
+/// What it allows for the start of Nexus until a drill has measured that.
+const UNMEASURED_START: Duration = Duration::from_secs(300);
 
 impl PairContext<'_> {
-    /// Whether a run has left Nexus stopped or read-only, and a restart could undo that. It cannot if a failover has promoted this site's
-    /// image since a switchover has demoted the other.
+    /// Whether a run has left Nexus at the other site stopped or read-only, and a restart could undo that.
     pub(super) fn can_restart(&self) -> bool {
-        let is_demoted = self.durable.has_to_undo(Step::Stop)
-            && !self.durable.has_to_undo(Step::CleanPromote)
-            && self.is_sole_primary();
-        !self.durable.stopped.is_empty() && !is_demoted
+        let outstanding = &self.durable.outstanding;
+        let swaps_back = outstanding.remote.demoted.as_ref().is_some_and(|one| one.undo == DemotionUndo::SwapBack);
+        // A failover has promoted the image here since the other one was demoted, so this site may have newer data.
+        let is_superseded = self.is_sole_primary() && !swaps_back;
+        outstanding.needs_restart() && !is_superseded
     }
 
     /// Whether a reading shows that the site answers, that its image has no mark, and that users are not routed here (X9).
@@ -59,8 +68,8 @@ impl PairContext<'_> {
         if !is_marked || self.watch.hold.is_some() || !self.is_storage_up() || self.durable.open_run().is_some() {
             return None;
         }
-        let point = match Notes::of(&self.durable.stopped).get(Step::Clone, &note::SNAPSHOT).ok()? {
-            Some(snapshot) => RecoveryPoint::named(&snapshot)?,
+        let point = match self.durable.outstanding.remote.restored.as_ref().and_then(|one| one.point.as_ref()) {
+            Some(snapshot) => RecoveryPoint::named(snapshot)?,
             // The journal is lost. No point is taken of a marked image, so the newest is from before that restore.
             None => self.durable.point.filter(|_| match &self.durable.volumes.local {
                 VolumeState::Clone(clone) => !clone.may_have_served(),
@@ -81,7 +90,8 @@ impl PairContext<'_> {
     }
 
     fn restore_offer(&self, point: RecoveryPoint, no_check: bool) -> Offer {
-        let (pair, minutes) = (&self.rules.name, restore_minutes(self.durable.drill, point, self.now));
+        let (pair, minutes) =
+            (&self.rules.name, restore_minutes(self.durable.drill, self.copy_status().as_ref(), point, self.now));
         let flag = if no_check { " --no-check" } else { "" };
         let command = format!("understudy restore {pair} {point} --accept-loss {minutes}m{flag}");
         let accept_loss_ms = Some(minutes.saturating_mul(60_000));
@@ -89,10 +99,25 @@ impl PairContext<'_> {
     }
 }
 
-/// The value that is offered for `--accept-loss`. Users go on while the operator reads it, Nexus starts on the clone, and Nexus stops at
-/// the active site.
-pub fn restore_minutes(drill: Option<Drill>, point: RecoveryPoint, now: Now) -> u64 {
-    let of_drill = Duration::from_millis(drill.map_or(0, |drill| drill.ready_after_ms));
-    let until_stopped = UNTIL_STOPPED + of_drill.saturating_mul(2);
-    now.wall_ms.abs_diff(point.taken_ms).saturating_add(millis(until_stopped)).div_ceil(60_000)
+/// The value that is offered for `--accept-loss` with `point`. Users go on uploading while the operator reads it, while Nexus starts on
+/// the clone, and until Nexus has stopped at the active site.
+///
+/// - `copy`: what the comparison knows of the image, which includes its size.
+pub fn restore_minutes(drill: Option<Drill>, copy: Option<&CopyStatus>, point: RecoveryPoint, now: Now) -> u64 {
+    let for_size = match copy.map(|copy| copy.total_bytes).filter(|bytes| *bytes > 0) {
+        Some(bytes) => BASE_MARGIN + MARGIN_PER_GIB * u32::try_from(bytes >> 30).unwrap_or(u32::MAX),
+        None => MARGIN_WITHOUT_SIZE,
+    };
+    minutes_with_start(drill, point, now, for_size)
+}
+
+/// The same for a failover to a held point, which scans nothing and stops no working Nexus.
+pub(super) fn failover_minutes(drill: Option<Drill>, point: RecoveryPoint, now: Now) -> u64 {
+    minutes_with_start(drill, point, now, BASE_MARGIN)
+}
+
+fn minutes_with_start(drill: Option<Drill>, point: RecoveryPoint, now: Now, margin: Duration) -> u64 {
+    let start = drill.map_or(UNMEASURED_START, |drill| Duration::from_millis(drill.ready_after_ms));
+    let margin = margin.saturating_add(start.saturating_mul(2));
+    now.wall_ms.abs_diff(point.taken_ms).saturating_add(millis(margin)).div_ceil(60_000)
 }

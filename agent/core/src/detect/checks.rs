@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::context::PairContext;
-use crate::model::{ImageName, Phase, Record, Role, Run, is_lost_by_production};
+use crate::model::{CheckFault, FailedCheck, ImageName, Phase, Record, Role, Run};
 
 /// A preflight that began during a run may end this long after the run.
 const SETTLES_WITHIN: Duration = Duration::from_secs(120);
@@ -16,7 +16,7 @@ impl PairContext<'_> {
     }
 
     /// Applies the result of a preflight.
-    pub fn take_preflight(&mut self, mut broken: Vec<String>, mut risks: Vec<String>) {
+    pub fn take_preflight(&mut self, mut broken: Vec<FailedCheck>, mut risks: Vec<FailedCheck>) {
         let busy = |run: &Run| match &run.phase {
             Phase::Ended { at, .. } => self.now.since(at.boot_ms) < SETTLES_WITHIN,
             _ => true,
@@ -29,7 +29,7 @@ impl PairContext<'_> {
         }
         // While the objects of a run may still be in the way, only what production has lost counts.
         let is_busy = !broken.is_empty() && self.durable.run.as_ref().is_some_and(busy);
-        broken.retain(|fault| !is_busy || is_lost_by_production(fault));
+        broken.retain(|check| !is_busy || check.is(&CheckFault::LostByProduction));
         if self.durable.role == Role::AtRemote && !(is_busy && broken.is_empty()) {
             (self.watch.inputs.preflight_done, self.watch.broken) = (true, broken);
             self.watch.inputs.reviewed_ms = 0;

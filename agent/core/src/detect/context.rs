@@ -72,6 +72,21 @@ impl PairContext<'_> {
         Some(self.watch.deferred_until?.since(self.now.boot_ms)).filter(|left| !left.is_zero())
     }
 
+    /// An operator has denied the failover for this outage.
+    pub fn deny_failover(&mut self) {
+        self.watch.denied = self.watch.hold.map(|hold| hold.since);
+    }
+
+    /// An operator has put the failover off for this long.
+    pub fn defer_failover(&mut self, time: std::time::Duration) {
+        self.watch.deferred_until = Some(self.now + time);
+    }
+
+    /// Ends both kinds of denial.
+    pub fn lift_denial(&mut self) {
+        (self.watch.denied, self.watch.deferred_until) = (None, None);
+    }
+
     /// Whether this replica decides, alerts and acts.
     pub fn leads(&self) -> bool {
         self.durable.leadership.leads()

@@ -31,7 +31,11 @@ impl PairContext<'_> {
         let hold =
             self.watch.hold.filter(|_| self.rules.plan.purpose.is_failover() && self.served_until().is_none())?;
         let LossBound::AtMost(ms) = self.bound() else { return None };
-        ms.checked_sub(millis(self.now.since(self.watch.inputs.first_held_ms.unwrap_or(hold.since.boot_ms))))
+        let seen_ms = millis(self.now.since(self.watch.inputs.first_held_ms.unwrap_or(hold.since.boot_ms)));
+        // The outage may have begun before a restart of the daemon.
+        let journaled = self.durable.silent_since_wall_ms.filter(|_| self.watch.seen.life_ms(self.rules).is_none());
+        let journaled_ms = journaled.and_then(|since_ms| u64::try_from(self.now.wall_ms - since_ms).ok());
+        journaled_ms.and_then(|silent_ms| ms.checked_sub(silent_ms.max(seen_ms))).or(ms.checked_sub(seen_ms))
     }
 
     /// What a takeover on the chosen `point` would lose.

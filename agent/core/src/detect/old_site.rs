@@ -25,6 +25,7 @@ impl PairContext<'_> {
         self.watch.alarms.returned.serving = still_reported;
         self.note_two_primaries(both.is_some());
         let remote = self.site(Site::Remote).to_owned();
+        let is_image_only = served.is_none();
         let seen = match (served, both) {
             (Some(seen), _) if !still_reported => {
                 self.watch.alarms.returned.serving = true;
@@ -35,7 +36,7 @@ impl PairContext<'_> {
             }
             _ => return,
         };
-        self.journal(Record::OldPrimaryReturned { pair: self.name(), seen: seen.clone() });
+        self.journal(Record::OldPrimaryReturned { pair: self.name(), seen: seen.clone(), is_image_only });
         let rest = match self.durable.role {
             Role::AtLocal => format!("The route stays at {}", self.site(Site::Local)),
             Role::AtRemote | Role::Moving { .. } => {

@@ -5,8 +5,7 @@ use std::time::Duration;
 use super::context::PairContext;
 use super::quorum::DomainState;
 use crate::model::{
-    Domain, ImageName, ImageRole, Reading, Role, RunId, Site, SiteReading, SitesReading, Step, TargetReading,
-    VolumeState, note,
+    Domain, ImageName, ImageRole, Reading, Role, RunId, Site, SiteReading, SitesReading, TargetReading, VolumeState,
 };
 
 /// Readings come every 20 s, and may wait for several timeouts.
@@ -125,10 +124,9 @@ impl PairContext<'_> {
     pub fn stayed_clone(&self) -> Option<&RunId> {
         let (_, sites) = self.watch.sites.newest.as_ref().filter(|_| self.durable.role != Role::AtLocal)?;
         let run = sites.stayed.as_ref()?;
-        let key = note::MADE_BY.key_of(Step::Clone);
-        let of_last_run =
-            self.durable.run.as_ref().and_then(|last| last.notes.get(&format!("{}{key}", note::LEFTOVER)));
-        self.durable.leftover.get(&key).or(of_last_run).is_none_or(|left| left != run.as_str()).then_some(run)
+        let is_removable = self.durable.outstanding.removable_clone().is_some_and(|clone| clone.made_by == *run);
+        let is_removed = self.durable.run.as_ref().is_some_and(|last| last.removed_clone.as_ref() == Some(run));
+        (!is_removable && !is_removed).then_some(run)
     }
 
     /// Takes it as read that both sites take writes, until the next reading.

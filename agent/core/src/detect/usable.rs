@@ -5,7 +5,7 @@
 
 use super::context::PairContext;
 use super::failure_history::FailureHistory;
-use crate::model::{Domain, Phase, Purpose, Role, Run, Site, Step};
+use crate::model::{Domain, FailedCheck, Phase, Purpose, Role, Run, Site, Step};
 
 impl PairContext<'_> {
     /// Whether each image is mirrored, and primary only at this site.
@@ -72,11 +72,12 @@ impl PairContext<'_> {
         Some(format!("{} would not serve: {}", self.site(Site::Local), fault.in_short()))
     }
 
-    /// The known problems at which a failover would stop.
-    pub fn known_obstacles(&self) -> Vec<String> {
+    /// The known problems at which a failover would stop, with those failed checks that `counts` accepts.
+    pub fn obstacles(&self, counts: impl Fn(&FailedCheck) -> bool) -> Vec<String> {
         if self.durable.role != Role::AtRemote {
             return Vec::new();
         }
-        self.standby_fault().into_iter().chain(self.watch.broken.iter().cloned()).collect()
+        let checks = self.watch.broken.iter().filter(|check| counts(check)).map(|check| check.text.clone());
+        self.standby_fault().into_iter().chain(checks).collect()
     }
 }

@@ -9,8 +9,8 @@ use super::clock::ClockDoubt;
 use super::failure_history::AlertInputs;
 use super::observations::Observations;
 use crate::model::{
-    AccountFault, HealthReading, HistoryReading, LoggedError, Now, PairPolicy, PoolSpace, RecoveryPoint, RunId, Site,
-    SitesReading, TargetReading, Verdict, Writers,
+    AccountFault, FailedCheck, HealthReading, HistoryReading, LoggedError, Now, PairPolicy, PoolSpace, RecoveryPoint,
+    RunId, Site, SitesReading, TargetReading, Verdict, Writers, legacy,
 };
 
 /// A hold-down that is running.
@@ -129,6 +129,9 @@ pub(crate) struct Comparing {
     pub due_ms: u64,
     /// At least one has ended since the last outage or move.
     pub has_ended: bool,
+    /// When the round that is under way began, in milliseconds of `Now::boot_ms`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub began_ms: Option<u64>,
     /// Since when each one has failed, and why the last one did.
     pub failing: Option<(Now, String)>,
     /// A repair is under way.
@@ -246,10 +249,12 @@ pub(crate) struct WatchState {
     pub missing: Option<Vec<String>>,
     /// The failures of the last preflight.
     #[serde(default)]
-    pub broken: Vec<String>,
+    #[serde(deserialize_with = "legacy::failed_checks")]
+    pub broken: Vec<FailedCheck>,
     /// Those of its failures that do not stop a failover.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub risks: Vec<String>,
+    #[serde(deserialize_with = "legacy::failed_checks")]
+    pub risks: Vec<FailedCheck>,
     /// The last warning of each probe that has been checked for one, by its name.
     #[serde(default)]
     pub warned: BTreeMap<String, Option<String>>,

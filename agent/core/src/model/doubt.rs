@@ -3,16 +3,6 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The name of the preflight check that production has `verify.repositories`.
-pub const REPOSITORIES_CHECK: &str = "nexus repositories";
-/// The same for `verify.artifacts`.
-pub const ARTIFACTS_CHECK: &str = "nexus artifacts";
-
-/// Whether a fault of the preflight is one of those two checks. It stops no failover: later points are not expected to have what is lost.
-pub(crate) fn is_lost_by_production(fault: &str) -> bool {
-    [REPOSITORIES_CHECK, ARTIFACTS_CHECK].iter().any(|name| fault.contains(name))
-}
-
 /// Something that is not as expected in a Nexus that runs, such as a missing artifact.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct Doubt {
@@ -28,6 +18,9 @@ impl Doubt {
 
     /// The name of the doubt that the last uploads to the old site cannot be searched.
     pub const LATE_UPLOADS: &str = "late-uploads";
+
+    /// The name of the doubt that Nexus at the old site may still take uploads, after a return has started it.
+    pub const SECOND_WRITER: &str = "second-writer";
 
     /// The name of the doubt that a command puts the only copy of the users' data out of reach.
     pub const ONLY_COPY: &str = "only-copy";

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::alert::Alert;
 use super::approval::{Consent, Request};
@@ -12,16 +12,19 @@ use super::copies::Interrupted;
 use super::drills::Drills;
 use super::fence::OldSite;
 use super::history::{History, Pin};
+use super::legacy::{self, OlderNotes};
 use super::mirror::{Promoted, SourceTimes};
 use super::names::{ImageName, RunId};
+use super::outstanding::Outstanding;
 use super::recovery::RecoveryPoint;
 use super::role::{Leadership, Pause, Role};
-use super::run::Run;
+use super::run::{Run, StepStatus};
 use super::sites::Volumes;
 use super::time::Now;
 
 /// The state of a pair that must survive a restart.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(remote = "Self")]
 pub struct DurablePair {
     /// Which site is active.
     pub role: Role,
@@ -129,12 +132,12 @@ pub struct DurablePair {
     /// A switchover that is to begin later.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub planned: Option<PlannedSwitchover>,
-    /// The notes of a run that has ended without removing its clone: see [`LEFTOVER`](super::note::LEFTOVER).
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub leftover: BTreeMap<String, String>,
-    /// The notes of a run that has ended while it had Nexus at the active site stopped or read-only.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub stopped: BTreeMap<String, String>,
+    /// When the first hold-down since the last sign of life of the other site began, in milliseconds since the Unix epoch.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub silent_since_wall_ms: Option<i64>,
+    /// What the daemon has left at each site. It is always stored, because its absence marks the state of an earlier release.
+    #[serde(default)]
+    pub outstanding: Outstanding,
     /// What is known of the site that the service has left.
     #[serde(default, skip_serializing_if = "OldSite::is_unread")]
     pub old_site: OldSite,
@@ -150,6 +153,40 @@ pub struct DurablePair {
     /// The number of the last record of another replica that this state includes.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub copied: u64,
+}
+
+impl Serialize for DurablePair {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        Self::serialize(self, serializer)
+    }
+}
+
+impl<'de> Deserialize<'de> for DurablePair {
+    /// Converts the state of an earlier release, wherever it is stored: in a snapshot, a recording or a Secret.
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        #[derive(Deserialize)]
+        struct Stored {
+            outstanding: Option<Outstanding>,
+            #[serde(flatten)]
+            older: OlderNotes,
+            #[serde(flatten, deserialize_with = "DurablePair::deserialize")]
+            state: DurablePair,
+        }
+        let Stored { outstanding, older, mut state } = Stored::deserialize(deserializer)?;
+        if let Some(outstanding) = outstanding {
+            return Ok(Self { outstanding, ..state });
+        }
+        state.outstanding = older.outstanding(&state.role, state.run.as_ref(), &state.fence_notes);
+        if let Some(run) = &mut state.run {
+            run.removed_clone = older.removed_clone(run);
+            for entry in &mut run.steps {
+                if let StepStatus::Stuck { message, .. } = &entry.status {
+                    entry.fault = legacy::step_fault(message);
+                }
+            }
+        }
+        Ok(state)
+    }
 }
 
 fn is_zero(number: &u64) -> bool {

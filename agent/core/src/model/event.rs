@@ -3,22 +3,24 @@
 use serde::{Deserialize, Serialize};
 
 use super::account::AccountFault;
+use super::check::FailedCheck;
 use super::comparison::{CompareInput, Comparison, RoundResult};
 use super::durable::DurablePair;
 use super::fence::Writers;
 use super::health::HealthReading;
 use super::history::{HistoryInput, HistoryReading, PoolSpace};
+use super::legacy;
 use super::mirror::MirrorFacts;
 use super::names::{ImageName, PairId, PairName, RunId, Ticket};
 use super::notice::Notice;
-use super::operator::OperatorCommand;
+use super::operator::{Accepted, OperatorCommand};
 use super::reading::{Observation, Site};
 use super::record::{Predecessor, Record, SharedRecord};
 use super::recovery::RecoveryPoint;
 use super::result::{FenceOutcome, StepResult};
-use super::run::StepInput;
 use super::sites::{SitesReading, TargetReading};
 use super::step::Step;
+use super::step_input::StepInput;
 use super::witness::{Speaker, WitnessReport};
 
 /// An input of the core.
@@ -121,10 +123,11 @@ pub enum Event {
         /// The pair.
         pair: PairId,
         /// The problems at which a failover would stop, each with its fix.
-        broken: Vec<String>,
+        #[serde(deserialize_with = "legacy::failed_checks")]
+        broken: Vec<FailedCheck>,
         /// The problems in spite of which it would serve users.
-        #[serde(default, skip_serializing_if = "Vec::is_empty")]
-        risks: Vec<String>,
+        #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "legacy::failed_checks")]
+        risks: Vec<FailedCheck>,
     },
     /// A pod of Nexus is ready at the other site.
     ImageRead {
@@ -469,7 +472,7 @@ pub enum Command {
         /// The waiting caller.
         ticket: Ticket,
         /// The result of the command.
-        answer: Result<String, Refusal>,
+        answer: Result<Accepted, Refusal>,
     },
 }
 

@@ -174,6 +174,15 @@ pub enum Act {
     CheckData,
     /// Run `understudy reprotect` at the other site.
     ReprotectOtherSite,
+    /// Make a Secret or ConfigMap at this site equal to the one at the active site, or delete it.
+    ReplaceObject {
+        /// `Secret` or `ConfigMap`.
+        kind: String,
+        /// Its namespace.
+        namespace: String,
+        /// Its name.
+        object: String,
+    },
     /// Repair the damaged data.
     RepairData,
     /// Fix the cause that the report of the failed drill names.

@@ -31,6 +31,14 @@ pub const DRY_RUN: Note<bool> = Note::text("dry-run");
 pub const INCOMPLETE: Note<bool> = Note::text("incomplete");
 /// Of `clone`, `survey` and `flatten`: the run that has made the clone.
 pub const MADE_BY: Note<String> = Note::text("run");
+/// Of the same steps: the name of the clone's objects.
+pub const CLONE_NAME: Note<String> = Note::text("name");
+/// Of the same steps: the image of a clone whose volume is static.
+pub const CLONE_IMAGE: Note<String> = Note::text("image");
+/// Of the same steps: the provisioned volume of any other clone, as JSON.
+pub const CLONE_VOLUME: Note<String> = Note::text("volume");
+/// Of `clone`, in a drill on full copies: the images of the PVCs after the first, as JSON.
+pub const MORE_IMAGES: Note<String> = Note::text("more-images");
 /// Of `clone`: it must clone a recovery point that is older than this one.
 pub const OLDER_THAN: Note<RecoveryPoint> = Note::point("older-than");
 /// Of `clone`: which recovery point it clones, if not the newest.
@@ -66,7 +74,7 @@ pub const PUBLISHED_AFTER_MS: Note<u64> = Note::text("published-after-ms");
 pub const FROZEN: Note<String> = Note::text("frozen");
 /// Of `hand-over`: the step has stopped this Nexus, which has no read-only mode.
 pub const STOPPED: Note<String> = Note::text("stopped");
-/// Of `flatten`: Nexus takes uploads again, after a return had stopped them.
+/// Of `carry` and `flatten`: Nexus on the clone takes uploads again, after a return had stopped them.
 pub const RESUMED: Note<bool> = Note::text("resumed");
 /// Of `fence` and `shut-down`: the resource of Nexus was deleted, and a copy kept.
 pub const DELETED: Note<String> = Note::text("deleted");
@@ -76,8 +84,28 @@ pub const CHECKED: Note<bool> = Note::text("checked");
 pub const STORAGE_LOST: Note<String> = Note::text("storage-lost");
 /// Of `fence`: that run has read that the resource of Nexus is deleted, although its pod or its volume may stay.
 pub const TOLD_TO_STOP: Note<String> = Note::text("told-to-stop");
-/// Of `fence`, in a restart: the run whose folder has that copy.
-pub const STOPPED_BY: Note<String> = Note::text("stopped-by");
+/// Of `fence`: it demotes the images of this site.
+pub const DEMOTED: Note<String> = Note::text("demoted");
+/// Of `fence`: the grace period of the pod that it stops gracefully, in seconds. It is one of the [`WAITS`].
+pub const GRACE: Note<u64> = Note::text("waits-grace");
+/// Of `stop`, `demote` and `clean-promote`: the step may have changed something at this site.
+pub const BEGUN: Note<String> = Note::text("begun");
+/// Of `unfence`, in a return: whether users are routed to the other site, so that the step does not let the clone take writes.
+pub const LEFT_RESTRICTED: Note<bool> = Note::text("left-restricted");
+/// Of `overwrite`: the image was found equal to the recovery point.
+pub const EQUAL: Note<bool> = Note::text("equal");
+/// Of `check`: the data has tasks that may delete files.
+pub const HAS_TASKS: Note<bool> = Note::text("has-tasks");
+/// Of `start-up`: those tasks were dealt with. An administrator may have enabled them again since.
+pub const SUSPENDED: Note<bool> = Note::text("suspended");
+/// Of `start`, in a restore: the version of Nexus that it has tried, as JSON.
+pub const TRIED_VERSION: Note<String> = Note::text("tried-version");
+/// Of the first step that needs the exported objects: its run, and the version of the objects that this run uses.
+pub const EXPORTS: Note<(String, String)> = Note::new(
+    "exports",
+    |(run, version)| format!("{run} {version}"),
+    |text| text.split_once(' ').map(|(run, version)| (run.into(), version.into())),
+);
 /// Of `preserve`: the snapshot that keeps what the old site had.
 pub const KEPT: Note<KeptSnapshot> = Note::new("kept", ToString::to_string, KeptSnapshot::named);
 /// Of `preserve`: the image of the old site has the mark that it is being overwritten.
@@ -103,13 +131,10 @@ pub const COPIED: Note<u64> = Note::text("copied");
 /// Of `route-N`, if its switch cannot be read back.
 pub const SENT: Note<SentUnread> = Note::new("sent", ToString::to_string, SentUnread::decode);
 
-/// The prefix of notes from an earlier run whose clone still exists. That clone uses the names that this run needs, so the first
-/// step that creates anything removes it.
-pub const LEFTOVER: &str = "leftover/";
-/// Among those notes, without a step: the name of the earlier run.
-pub const LEFT_BY: &str = "run";
-/// Among those notes, without a step: the clone's image may hold the only copy of some data, and must be kept (X8).
-pub const KEEP_IMAGE: &str = "keep-image";
+/// Whether a fence announces with the note `key` that it makes Nexus read-only or stops it.
+pub fn announces_restriction(key: &str) -> bool {
+    key == FROZEN.key() || key == DELETED.key()
+}
 
 /// The key of a note, and how its value is encoded.
 #[derive(Debug, Clone)]
@@ -192,23 +217,12 @@ pub struct UnreadableNote {
 #[derive(Debug, Clone, Copy)]
 pub struct Notes<'a> {
     all: &'a BTreeMap<String, String>,
-    prefix: &'static str,
 }
 
 impl<'a> Notes<'a> {
     /// The notes of a run or of a step's input.
     pub fn of(all: &'a BTreeMap<String, String>) -> Self {
-        Self { all, prefix: "" }
-    }
-
-    /// The notes of the earlier run whose clone is left over.
-    pub fn leftover(self) -> Self {
-        Self { prefix: LEFTOVER, ..self }
-    }
-
-    /// Whether the image of that clone must be kept.
-    pub fn keeps_image(self) -> bool {
-        self.text(KEEP_IMAGE).is_some()
+        Self { all }
     }
 
     /// Whether `step` has written `note`.
@@ -225,6 +239,11 @@ impl<'a> Notes<'a> {
         self.text(&key).map(|text| (note.decode)(text).ok_or(UnreadableNote { key })).transpose()
     }
 
+    /// The same for a note of text, which can always be read.
+    pub fn text_of(self, step: Step, note: &Note<String>) -> Option<String> {
+        self.text(&note.key_of(step)).map(str::to_owned)
+    }
+
     /// What any step has noted.
     ///
     /// # Errors
@@ -235,12 +254,12 @@ impl<'a> Notes<'a> {
 
     /// The texts of `note` and of each that is [`Note::about`] something.
     pub(crate) fn texts<T>(self, step: Step, note: &Note<T>) -> impl Iterator<Item = &'a str> + use<'a, T> {
-        let start = format!("{}{}", self.prefix, note.key_of(step));
+        let start = note.key_of(step);
         self.all.iter().filter(move |(key, _)| key.starts_with(&start)).map(|(_, value)| value.as_str())
     }
 
     fn text(self, key: &str) -> Option<&'a str> {
-        self.all.get(&format!("{}{key}", self.prefix)).map(String::as_str)
+        self.all.get(key).map(String::as_str)
     }
 }
 
@@ -304,16 +323,6 @@ mod tests {
         assert_eq!(notes.get(Step::Check, &READ_MS), Err(UnreadableNote { key: "check/read-ms".into() }));
         assert!(notes.get(Step::Route(0), &SENT).is_err());
         assert_eq!(notes.get(Step::Start, &READ_MS), Ok(None));
-    }
-
-    #[test]
-    fn the_notes_of_a_leftover_clone_are_apart_from_those_of_the_run() {
-        let all = [("clone/run", "new"), ("leftover/clone/run", "old"), ("leftover/keep-image", "true")];
-        let all = all.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
-        let read = |notes: Notes<'_>| (notes.get(Step::Clone, &MADE_BY).unwrap().unwrap(), notes.keeps_image());
-
-        assert_eq!(read(Notes::of(&all)), ("new".into(), false));
-        assert_eq!(read(Notes::of(&all).leftover()), ("old".into(), true));
     }
 
     #[test]

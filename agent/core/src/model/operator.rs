@@ -9,6 +9,22 @@ use super::step::Step;
 /// What the journal has for a reason that was left out.
 pub const NO_REASON: &str = "no reason given";
 
+/// The answer to a command that the daemon has accepted.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Accepted {
+    /// What the daemon has done, in a sentence.
+    pub text: String,
+    /// The run that the command has started.
+    pub run: Option<RunId>,
+}
+
+impl<T: Into<String>> From<T> for Accepted {
+    /// The answer to a command that starts no run.
+    fn from(text: T) -> Self {
+        Self { text: text.into(), run: None }
+    }
+}
+
 /// An operator's command.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename = "Order", rename_all = "snake_case", tag = "order", deny_unknown_fields)]

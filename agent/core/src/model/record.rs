@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::actor::Actor;
 use super::alert::{Alert, AlertKind};
 use super::approval::{Answer, Consent, Request};
 use super::clients::Clients;
@@ -17,7 +18,7 @@ use super::loss::LossBound;
 use super::names::{ImageName, PairName, RequestId, RunId};
 use super::notice::PageKind;
 use super::policy::Policy;
-use super::reading::Reading;
+use super::reading::{Reading, Site};
 use super::recovery::RecoveryPoint;
 use super::result::{FenceOutcome, FenceProof, StepResult};
 use super::role::{Pause, Role};
@@ -334,7 +335,7 @@ pub enum Record {
         /// The step.
         step: Step,
         /// The operator who retried the step.
-        by: String,
+        by: Actor,
     },
     /// A step was skipped.
     Skipped {
@@ -345,7 +346,7 @@ pub enum Record {
         /// The step.
         step: Step,
         /// The operator who skipped the step.
-        by: String,
+        by: Actor,
         /// The reason, for the journal.
         reason: String,
     },
@@ -421,6 +422,13 @@ pub enum Record {
         pair: PairName,
         /// What is known now.
         clients: Clients,
+    },
+    /// A reading shows that Nexus at the active site takes writes, so nothing that the daemon has done there hinders it any more.
+    WritesResumed {
+        /// The pair.
+        pair: PairName,
+        /// The site.
+        site: Site,
     },
     /// The route points to the active site, after its switch was skipped or an operator declared that site active.
     RouteConfirmed {
@@ -640,6 +648,9 @@ pub enum Record {
         pair: PairName,
         /// What was seen.
         seen: String,
+        /// Whether only its image is primary, and its Nexus was not seen to serve.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_image_only: bool,
     },
     /// The old site has changed its answer to whether it accepts writes (X7).
     OldSiteRead {
@@ -660,6 +671,15 @@ pub enum Record {
         epoch: u64,
         /// Until when the lease was ours, in milliseconds of `Now::boot_ms` (S1).
         lease_until_ms: Option<u64>,
+    },
+    /// That attempt is about to make Nexus read-only, or to stop it.
+    RefenceNoted {
+        /// The pair.
+        pair: PairName,
+        /// The run whose folder gets the copy of the resource.
+        run: RunId,
+        /// The key of the note, as the step `fence` has it.
+        key: String,
     },
     /// That attempt has ended.
     RefenceEnded {
@@ -769,7 +789,9 @@ impl Record {
             | Record::PointChosen { pair, .. }
             | Record::OldSiteRead { pair, .. }
             | Record::RefenceBegun { pair, .. }
+            | Record::RefenceNoted { pair, .. }
             | Record::RefenceEnded { pair, .. }
+            | Record::WritesResumed { pair, .. }
             | Record::Intent { pair, .. }
             | Record::Noted { pair, .. }
             | Record::Outcome { pair, .. }

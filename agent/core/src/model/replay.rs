@@ -2,8 +2,11 @@
 //!
 //! The core applies exactly the record that it journals, so replaying the journal always gives the same state.
 
+mod outstanding;
+
 use std::collections::BTreeMap;
 
+use super::actor::Actor;
 use super::alert::Alert;
 use super::approval::{Answer, RequestKind};
 use super::comparison::Comparison;
@@ -15,10 +18,12 @@ use super::event::Event;
 use super::fence::OldSite;
 use super::history::{MAX_PINS, Pin};
 use super::kind::RunKind;
+use super::legacy;
 use super::loss::{LossBound, LossTerms, loss_bound, skew_ms};
 use super::mirror::{ImageFacts, consistency_point};
-use super::names::{ImageName, PairId, RunId};
-use super::note::{self, KEEP_IMAGE, LEFT_BY, LEFTOVER};
+use super::names::{ImageName, PairId};
+use super::note;
+use super::outstanding::CloneState;
 use super::plan::DataEffect;
 use super::problem::Problem;
 use super::reading::Site;
@@ -26,7 +31,7 @@ use super::record::{Record, SharedRecord};
 use super::recovery::RecoveryPoint;
 use super::result::{Failure, FenceOutcome, Finding, StepResult};
 use super::role::{Leadership, Role};
-use super::run::{Authority, BY_OUTAGE, Ending, Phase, Run, StepEntry, StepStatus};
+use super::run::{Authority, Ending, Phase, Run, StepEntry, StepStatus};
 use super::sites::{FoundClone, VolumeState};
 use super::step::Step;
 use super::time::{Now, signed};
@@ -92,6 +97,25 @@ impl DurablePair {
 
     /// Applies a record as the replica that wrote it did.
     fn apply_own(&mut self, record: &Record, at: Now) {
+        let role_before = self.role.clone();
+        self.apply_to_pair(record, at);
+        self.fold_outstanding(record, &role_before, at);
+        self.follow_silence(record, at);
+    }
+
+    fn follow_silence(&mut self, record: &Record, at: Now) {
+        match record {
+            Record::HoldDownBegan { .. } => drop(self.silent_since_wall_ms.get_or_insert(at.wall_ms)),
+            Record::SignOfLife { .. }
+            | Record::PointArrived { .. }
+            | Record::SourceTime { .. }
+            | Record::RoleChanged { .. }
+            | Record::Verdict { to: Verdict::Up | Verdict::ServiceDown, .. } => self.silent_since_wall_ms = None,
+            _ => {}
+        }
+    }
+
+    fn apply_to_pair(&mut self, record: &Record, at: Now) {
         self.remember_pin(record);
         self.drills.take(record, self.run.as_ref(), at);
         match record {
@@ -125,7 +149,10 @@ impl DurablePair {
                 if run.kind.is_switchover() {
                     self.planned = None;
                 }
-                (self.epoch, self.run) = (run.epoch, Some((**run).clone()));
+                // An approval starts the run that was prepared.
+                let removed_clone =
+                    self.run.take().filter(|last| last.id == run.id).and_then(|last| last.removed_clone);
+                (self.epoch, self.run) = (run.epoch, Some(Run { removed_clone, ..(**run).clone() }));
             }
             Record::PreparationBegan { run, .. } => (self.epoch, self.run) = (run.epoch, Some((**run).clone())),
             Record::PointArrived { point, .. } => self.point = Some(*point),
@@ -139,8 +166,6 @@ impl DurablePair {
             Record::RunEnded { ending, .. } => {
                 self.epoch += 1;
                 self.forget_volumes();
-                self.keep_leftover();
-                self.keep_stopped(ending);
                 if self.run.as_ref().is_some_and(|run| run.was_begun(Step::Overwrite)) {
                     self.restored_wall_ms = Some(at.wall_ms);
                 }
@@ -158,9 +183,6 @@ impl DurablePair {
                 if *role == Role::AtRemote {
                     self.old_site = OldSite::default();
                 }
-                if *role == Role::AtLocal {
-                    self.stopped.clear();
-                }
                 self.at_home &= *role == Role::AtLocal;
                 self.role = role.clone();
                 self.epoch = *epoch;
@@ -172,10 +194,6 @@ impl DurablePair {
                 // After this change, neither the health of the active site nor any copy of it is known.
                 (self.seen_alive, self.point) = (false, None);
                 self.declared = false;
-                let has_stayed = matches!(self.volumes.local, VolumeState::Other { .. });
-                if *role == Role::AtLocal && (has_stayed || self.volumes.local.served_clone().is_some()) {
-                    self.leftover.clear();
-                }
             }
             Record::VolumesRead { volumes, .. } => {
                 self.volumes.clone_from(volumes);
@@ -183,7 +201,7 @@ impl DurablePair {
             }
             Record::ClientsRead { clients, .. } => self.clients.clone_from(clients),
             Record::RouteConfirmed { .. } => self.route_skipped = false,
-            Record::Declared { role, unused_clone, .. } => self.declare(role, unused_clone.as_ref()),
+            Record::Declared { role, .. } => self.declare(role),
             Record::LeaseTakenOver { epoch, .. } => {
                 self.epoch = *epoch;
                 if let Some(run) = self.run.as_mut().filter(|run| !run.has_ended()) {
@@ -234,11 +252,6 @@ impl DurablePair {
             Record::SeenAlive { .. } => self.seen_alive = true,
             Record::Verdict { to: Verdict::Up, .. } => {
                 self.fence_notes.clear();
-                // A Nexus that has mapped its image before the demotion works on it, and nothing is copied (X11).
-                let is_demoted = self.has_to_undo(Step::Demote) && !self.has_to_undo(Step::CleanPromote);
-                if !is_demoted && !self.run.as_ref().is_some_and(|run| run.has_just_ended(at)) {
-                    self.stopped.clear();
-                }
                 self.denied = false;
             }
             Record::SignOfLife { behind_fence, .. } => {
@@ -275,16 +288,8 @@ impl DurablePair {
                 self.route_skipped = true;
                 self.apply_to_run(record, at);
             }
-            Record::Outcome {
-                step: Step::Clone | Step::Restore | Step::Discard,
-                result: StepResult::Done { .. },
-                ..
-            } => {
-                self.leftover.clear();
-                self.apply_to_run(record, at);
-            }
             // Keep the notes of the quiesce for the next run.
-            Record::Skipped { step: Step::MirrorBack, by, .. } if by == BY_OUTAGE => self.apply_to_run(record, at),
+            Record::Skipped { step: Step::MirrorBack, by: Actor::Daemon, .. } => self.apply_to_run(record, at),
             Record::CopyTrusted { image, .. } => {
                 self.interrupted.forget(image);
                 self.comparisons.get_mut(image).into_iter().for_each(Comparison::accept_differences);
@@ -337,69 +342,7 @@ impl DurablePair {
         }
     }
 
-    /// Remembers that the run which ends has stopped or fenced Nexus at the active site, and has not undone that.
-    fn keep_stopped(&mut self, ending: &Ending) {
-        let Some(run) = &self.run else { return };
-        let is_undone = |step| match run.entry(step).map(|entry| &entry.status) {
-            Some(StepStatus::Done { .. }) => true,
-            Some(StepStatus::Skipped { by, .. }) => by != BY_OUTAGE,
-            _ => false,
-        };
-        let has_noted = |step, note| run.was_begun(step) && run.noted(step, note).is_some();
-        // An operator may overrule a move before it has changed any data.
-        let is_overruled = run.kind.takes_over() && !run.is_past_no_return() && !run.was_begun(Step::Demote);
-        let is_given_up = (matches!(ending, Ending::Stopped { .. }) || is_overruled) && self.incomplete_run.is_none();
-        if run.kind.takes_over() && run.is_past_no_return() {
-            // This site may have newer data now, so a late roll-back may only start Nexus, and must leave the images alone.
-            self.stopped.retain(|key, _| !is_of(key, &[Step::Demote, Step::CleanPromote]));
-        }
-        if run.kind == RunKind::Restart {
-            if !matches!(ending, Ending::Abandoned { by, .. } if by == BY_OUTAGE) {
-                self.stopped.clear();
-            }
-        } else if run.kind.is_restore() {
-            let shut_down = note::DELETED.key_of(Step::ShutDown);
-            // Nexus may have been stopped already, by the restore that this one finishes.
-            let was_stopped = has_noted(Step::ShutDown, &note::DELETED) || self.stopped.contains_key(&shut_down);
-            if run.is_done(Step::Overwrite) && is_undone(Step::StartUp) {
-                self.stopped.clear();
-            } else if run.was_begun(Step::ShutDown) && was_stopped && !is_undone(Step::StartUp) {
-                self.stopped = run.notes.iter().filter(|(key, _)| !is_of(key, &[Step::Fence])).map(owned).collect();
-                self.stopped.entry(shut_down).or_default();
-            }
-        } else if run.kind == RunKind::SwitchoverByPromote {
-            let is_skipped =
-                run.entry(Step::RollBack).is_some_and(|one| one.status.is_over()) && !is_undone(Step::RollBack);
-            if is_skipped && has_noted(Step::Stop, &note::DELETED) {
-                let steps = [Step::Stop, Step::Demote, Step::CleanPromote];
-                self.stopped = run.notes.iter().filter(|(key, _)| is_of(key, &steps)).map(owned).collect();
-            }
-        } else if is_given_up && !is_undone(Step::Unfence) {
-            self.keep_stopped_by_fence();
-        }
-    }
-
-    /// Whether a restart would undo what `step` of an earlier run has done.
-    pub(crate) fn has_to_undo(&self, step: Step) -> bool {
-        self.stopped.keys().any(|key| is_of(key, &[step]))
-    }
-
-    /// Remembers what the fence of the last run has done.
-    fn keep_stopped_by_fence(&mut self) {
-        let Some(run) = self.run.as_ref().filter(|run| run.was_begun(Step::Fence)) else { return };
-        if [&note::DELETED, &note::FROZEN].into_iter().any(|note| run.noted(Step::Fence, note).is_some()) {
-            // A later run inherits the notes of a fence, but not the copy of the resource.
-            let (key, id) = note::STOPPED_BY.entry(Step::Fence, &run.id.to_string());
-            self.stopped.entry(key).or_insert(id);
-            self.stopped.extend(run.notes.iter().filter(|(key, _)| is_of(key, &[Step::Fence])).map(owned));
-        }
-    }
-
-    fn declare(&mut self, role: &Role, unused_clone: Option<&RunId>) {
-        // The move was abandoned, and its fence still stands.
-        if unused_clone.is_some() && self.incomplete_run.is_some() && !self.fence_notes.is_empty() {
-            self.keep_stopped_by_fence();
-        }
+    fn declare(&mut self, role: &Role) {
         if self.role.active_site() != role.active_site() {
             self.seen_alive = false;
             self.point = None;
@@ -410,34 +353,8 @@ impl DurablePair {
         self.at_home = false;
         self.declared = true;
         self.route_skipped = true;
-        if let Some(run) = unused_clone {
-            let made_by = note::MADE_BY.entry(Step::Clone, &run.to_string());
-            self.leftover = [(LEFT_BY.into(), run.to_string()), made_by, (KEEP_IMAGE.into(), "true".into())].into();
-        } else if *role == Role::AtLocal {
-            self.leftover.clear();
-        }
         if let Some(run) = self.run.as_mut().filter(|run| !run.has_ended()) {
             run.notes.extend([note::ROUTE_IGNORED.entry(Step::Survey, &true)]);
-        }
-    }
-
-    /// Remembers the clone of a run that ends before it was removed. One that an operator has decided to keep is not touched again.
-    fn keep_leftover(&mut self) {
-        let Some(run) = self.run.as_ref().filter(|run| self.leftover.is_empty() || run.has_own_clone()) else { return };
-        let is_left = match run.entry(Step::Discard).map(|entry| &entry.status) {
-            None | Some(StepStatus::Done { .. }) => false,
-            Some(StepStatus::Skipped { by, .. }) => by == BY_OUTAGE,
-            // Until the route of a return is switched, the clone serves users.
-            Some(_) => self.role == Role::AtRemote && run.kind.is_return() && run.is_past_no_return(),
-        };
-        if !is_left {
-            return;
-        }
-        let of_clone = run.notes.iter().filter(|(key, _)| is_of(key, &[Step::Clone, Step::Survey, Step::Discard]));
-        self.leftover = of_clone.map(owned).collect();
-        self.leftover.insert(LEFT_BY.into(), run.id.to_string());
-        if run.kind.is_return() && !run.is_done(Step::Replicate) {
-            self.leftover.insert(KEEP_IMAGE.into(), "true".into());
         }
     }
 
@@ -484,29 +401,18 @@ impl DurablePair {
         }
     }
 
-    /// The notes that a new run inherits from earlier runs.
+    /// The notes that a new run inherits: the evidence of earlier fences and of a quiesce (S6). What those have changed at a site is in
+    /// [`Self::outstanding`].
     pub(crate) fn inherited_notes(&self, kind: RunKind) -> BTreeMap<String, String> {
-        let left = self.leftover.iter().map(|(key, value)| (format!("{LEFTOVER}{key}"), value.clone()));
-        if kind == RunKind::Restart {
-            return self.stopped.iter().map(owned).chain(left.filter(|(key, _)| key.ends_with(KEEP_IMAGE))).collect();
-        }
-        // If the service runs on a clone, the notes of the run that made it say what to undo or keep.
-        if let Some(run) = self.run.as_ref().filter(|_| kind.continues_on_clone()) {
-            // An old journal may lack that run, and end with one that has tried another recovery point (X9).
-            let is_of_other_run = |clone: &FoundClone| match run.notes.get(&note::MADE_BY.key_of(Step::Clone)) {
-                Some(maker) => maker != clone.run.as_str(),
-                None => clone.run != run.id && (run.kind.is_isolated() || run.kind.is_restore()),
-            };
-            if self.volumes.local.served_clone().is_some_and(is_of_other_run) {
-                return BTreeMap::new();
-            }
-            let frozen = note::FROZEN.key_of(Step::HandOver);
-            let notes = run.notes.iter().filter(|(key, _)| is_of(key, &[Step::Clone, Step::Fence]) || **key == frozen);
-            let key = format!("{LEFTOVER}{}", note::STOPPED.key_of(Step::HandOver));
-            return notes.map(owned).chain(run.stopped_nexus().map(|value| (key, value))).collect();
-        }
-        let notes = self.fence_notes.iter().chain(&self.quiesce_notes);
-        notes.map(owned).chain(left).collect()
+        let of_last_run = self.run.iter().flat_map(|run| &run.notes);
+        let notes: Vec<_> = match kind {
+            RunKind::Restart => Vec::new(),
+            // The standing fence goes on with the notes of the last run.
+            _ if kind.continues_on_clone() => of_last_run.filter(|(key, _)| is_of(key, Step::Fence)).collect(),
+            _ => self.fence_notes.iter().chain(&self.quiesce_notes).collect(),
+        };
+        let effects = [&note::FROZEN, &note::DELETED, &note::DEMOTED].map(|note| note.key_of(Step::Fence));
+        notes.into_iter().filter(|(key, _)| !effects.contains(key)).map(owned).collect()
     }
 
     /// Invalidates the open run's recheck and the end of its loss window. Either the remote site showed a sign of life,
@@ -560,7 +466,7 @@ impl DurablePair {
                     run.doubts.clear();
                 }
                 if let Some(entry) = run.entry_mut(*step) {
-                    entry.data_fault = None;
+                    (entry.data_fault, entry.fault) = (None, None);
                     entry.began = entry.began.or(Some(at));
                     entry.status = StepStatus::Running { attempt: *attempt, since: at };
                 }
@@ -706,20 +612,21 @@ impl DurablePair {
         self.declared && self.route_skipped && self.role.active_site() == site
     }
 
-    /// The clone at this site that no run will remove, while the other site is active. It has the names that a
-    /// takeover needs.
+    /// The clone at this site that no run will remove, while the other site is active. It has the names that a takeover needs.
     pub fn stray_clone(&self) -> Option<&FoundClone> {
         let clone = self.volumes.local.as_clone().filter(|_| self.role == Role::AtRemote)?;
-        // The last reading may be older than the step that has removed what an earlier run had left.
-        let made_by = format!("{LEFTOVER}{}", note::MADE_BY.key_of(Step::Clone));
-        let has_removed =
-            |run: &Run| self.leftover.is_empty() && run.notes.get(&made_by).is_some_and(|id| id == clone.run.as_str());
-        let is_of_open_run =
-            self.open_run().is_some_and(|run| run.id == clone.run || run.kind.continues_on_clone() || has_removed(run));
-        let names = |step| self.leftover.get(&note::MADE_BY.key_of(step)).is_some_and(|run| run == clone.run.as_str());
-        let is_left_over = names(Step::Survey)
-            || names(Step::Clone) && (!clone.may_have_served() || self.leftover.contains_key(KEEP_IMAGE));
-        (!is_of_open_run && !is_left_over).then_some(clone)
+        let deals_with_it = |run: &Run| {
+            run.id == clone.run || run.kind.continues_on_clone() || run.removed_clone.as_ref() == Some(&clone.run)
+        };
+        if self.open_run().is_some_and(deals_with_it) {
+            return None;
+        }
+        let known = self.outstanding.local.clone.as_ref().filter(|known| known.made_by == clone.run);
+        match known.map(|known| known.state) {
+            Some(CloneState::Retired) => None,
+            Some(CloneState::Prepared) if !clone.may_have_served() => None,
+            Some(CloneState::Prepared | CloneState::Released) | None => Some(clone),
+        }
     }
 
     /// The open alert about `problem`.
@@ -738,9 +645,9 @@ fn owned((key, value): (&String, &String)) -> (String, String) {
     (key.clone(), value.clone())
 }
 
-/// Whether the note `key` is of one of `steps`.
-fn is_of(key: &str, steps: &[Step]) -> bool {
-    key.split_once('/').is_some_and(|(name, _)| steps.iter().any(|step| step.spec().name == name))
+/// Whether `step` has written the note `key`.
+fn is_of(key: &str, step: Step) -> bool {
+    key.split_once('/').is_some_and(|(name, _)| name == step.spec().name)
 }
 
 impl Drills {
@@ -812,6 +719,9 @@ impl Run {
         self.verify_invalid &= step != Step::Verify || !matches!(result, StepResult::Done { .. });
         let Some(entry) = self.entry_mut(step) else { return };
         entry.unended = false;
+        if let StepResult::Failed { fault, message, .. } = result {
+            entry.fault = fault.or_else(|| legacy::step_fault(message));
+        }
         match result {
             StepResult::Failed { failure: Failure::NotBegun | Failure::Refused, .. } => entry.began = None,
             StepResult::Doubted { .. } => entry.data_fault = Some(DataFault::Doubt),

@@ -32,7 +32,27 @@ pub enum StepResult {
         failure: Failure,
         /// The message for operators.
         message: String,
+        /// The cause, where the core must know it.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        fault: Option<StepFault>,
     },
+}
+
+impl StepResult {
+    /// A failure whose cause changes no decision.
+    pub fn failed(failure: Failure, message: impl Into<String>) -> Self {
+        Self::Failed { failure, message: message.into(), fault: None }
+    }
+}
+
+/// The causes of a failed step that change a decision or the advice.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum StepFault {
+    /// The Nexus that would start is older than its data.
+    OlderNexus,
+    /// It may be older: no pod shows which version its operator starts. The message says how to confirm that.
+    UnknownOperator,
 }
 
 /// The class of a failure, which decides what happens next.

@@ -5,34 +5,22 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::actor::Actor;
 use super::approval::Consent;
-use super::clients::Mapping;
 use super::comparison::{CopyStatus, Preference};
 use super::doubt::{AcceptedDoubt, DataFault, Doubt};
 use super::evidence::Evidence;
 use super::kind::RunKind;
 use super::loss::LossBound;
 use super::mirror::ImagePoint;
-use super::names::{ImageName, RequestId, RunId};
+use super::names::{RequestId, RunId};
 use super::note::{self, Note, Notes};
 use super::plan::Plan;
-use super::reading::{Domain, Site};
+use super::reading::Site;
 use super::recovery::RecoveryPoint;
-use super::result::FenceOutcome;
+use super::result::{FenceOutcome, StepFault};
 use super::step::Step;
 use super::time::Now;
-
-/// The value of `by` when the daemon skips a step or ends a run that blocks a failover.
-pub const BY_OUTAGE: &str = "understudy";
-
-/// The value of `by` for drills that start automatically.
-pub const SCHEDULE: &str = "the schedule";
-
-/// In the message of a step that has refused to start Nexus for its version. Journals hold it, so it must not change.
-pub const OLDER_NEXUS: &str = "is older than its data";
-
-/// The annotation of a namespace by which an administrator confirms the version of Nexus that the operator there starts.
-pub const OPERATOR_STARTS: &str = "understudy/operator-starts";
 
 /// A durable run of a plan.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
@@ -109,6 +97,9 @@ pub struct Run {
     /// The doubts that operators have accepted.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub accepted_doubts: Vec<AcceptedDoubt>,
+    /// The run whose clone this run has removed. A reading that began before the removal may still show that clone.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub removed_clone: Option<RunId>,
 }
 
 /// The default for runs journaled before this field existed. Only the policy limited their skew.
@@ -122,15 +113,16 @@ impl Run {
         Notes::of(&self.notes).get(step, note).ok().flatten()
     }
 
-    /// The site at which it has failed because Nexus there is older than the data.
+    /// The site at which it has failed because Nexus there is, or may be, older than the data.
     pub fn older_nexus(&self) -> Option<Site> {
-        let (step, _) = self.failure().filter(|(_, message)| message.contains(OLDER_NEXUS))?;
+        let (step, _) = self.step_fault()?;
         Some(if self.kind.is_return() || step == Step::StartUp { Site::Remote } else { Site::Local })
     }
 
-    /// Whether it has begun to make a clone. What earlier runs had left is removed by then.
-    pub(crate) fn has_own_clone(&self) -> bool {
-        self.notes.get(&note::MADE_BY.key_of(Step::Clone)).is_some_and(|maker| maker == self.id.as_str())
+    /// The first step that is stuck, if the cause of its failure is known.
+    pub(crate) fn step_fault(&self) -> Option<(Step, StepFault)> {
+        let step = self.stuck().next()?;
+        Some((step, self.entry(step)?.fault?))
     }
 
     /// Which recovery point it clones, if not the newest.
@@ -176,25 +168,6 @@ impl Run {
     /// Whether `step` was begun at all.
     pub fn was_begun(&self, step: Step) -> bool {
         self.entry(step).is_some_and(|entry| entry.began.is_some())
-    }
-
-    /// Whether an earlier return may have left Nexus at this site read-only or stopped. Valid until this run's own `hand-over`.
-    pub(crate) fn follows_hand_over(&self) -> bool {
-        let notes = Notes::of(&self.notes);
-        notes.has(Step::HandOver, &note::FROZEN) || notes.leftover().has(Step::HandOver, &note::STOPPED)
-    }
-
-    /// Whether this `stay` has undone what a return did to Nexus. Its copy may go on for hours after that.
-    pub(crate) fn has_resumed_uploads(&self) -> bool {
-        self.is_done(Step::Flatten) || Notes::of(&self.notes).has(Step::Flatten, &note::RESUMED)
-    }
-
-    /// The Nexus that this return or an earlier one may have left stopped. The next `carry` or `flatten` starts it.
-    pub(crate) fn stopped_nexus(&self) -> Option<String> {
-        let key = note::STOPPED.key_of(Step::HandOver);
-        let is_started = self.is_done(Step::Carry) || self.has_resumed_uploads();
-        let inherited = self.notes.get(&format!("{}{key}", note::LEFTOVER)).filter(|_| !is_started);
-        self.notes.get(&key).or(inherited).cloned()
     }
 
     /// Whether an attempt of `step` is pending and due.
@@ -285,7 +258,7 @@ impl Run {
 
     /// Whether the daemon started it on its own schedule.
     pub fn is_scheduled(&self) -> bool {
-        matches!(&self.authority, Authority::Commanded { by, .. } if by == SCHEDULE)
+        matches!(self.authority, Authority::Commanded { by: Actor::Schedule, .. })
     }
 
     /// Those of its warnings that an operator must act on.
@@ -403,7 +376,7 @@ pub enum Authority {
     #[serde(rename = "ordered")]
     Commanded {
         /// Who sent the command.
-        by: String,
+        by: Actor,
         /// The reason, for the journal.
         reason: String,
     },
@@ -454,7 +427,7 @@ pub enum Ending {
     /// Abandoned by an operator after the promotion: the pair stays `Moving`.
     Abandoned {
         /// The operator who abandoned the run.
-        by: String,
+        by: Actor,
         /// The reason, for the journal.
         reason: String,
     },
@@ -476,6 +449,9 @@ pub struct StepEntry {
     /// What its last attempt has found in the data.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub data_fault: Option<DataFault>,
+    /// The cause of the failure of its last attempt, if that is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fault: Option<StepFault>,
     /// The state of the step.
     pub status: StepStatus,
 }
@@ -483,7 +459,15 @@ pub struct StepEntry {
 impl StepEntry {
     /// One that was not begun.
     pub(crate) fn new(step: Step) -> Self {
-        Self { step, began: None, unsure: None, unended: false, data_fault: None, status: StepStatus::Pending }
+        Self {
+            step,
+            began: None,
+            unsure: None,
+            unended: false,
+            data_fault: None,
+            fault: None,
+            status: StepStatus::Pending,
+        }
     }
 }
 
@@ -528,7 +512,7 @@ pub enum StepStatus {
     /// Skipped by an operator.
     Skipped {
         /// The operator who skipped the step.
-        by: String,
+        by: Actor,
         /// The reason, for the journal.
         reason: String,
     },
@@ -548,56 +532,4 @@ impl StepStatus {
     pub fn is_over(&self) -> bool {
         matches!(self, StepStatus::Done { .. } | StepStatus::Skipped { .. })
     }
-}
-
-/// The input of a step.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct StepInput {
-    /// The run.
-    pub run: RunId,
-    /// What it is for.
-    #[serde(default)]
-    pub kind: RunKind,
-    /// The step.
-    pub step: Step,
-    /// The number of the attempt, from 1.
-    pub attempt: u32,
-    /// The epoch that each write carries.
-    pub epoch: u64,
-    /// The same for every attempt and across restarts.
-    pub key: String,
-    /// An earlier attempt may have taken effect, so read the actual state before sending anything.
-    pub resumed: bool,
-    /// The pair's images.
-    pub images: Vec<ImageName>,
-    /// The consistency point of each image.
-    pub points: Vec<ImagePoint>,
-    /// Path of the nonce artifact, once `verify` uploaded it.
-    pub nonce: Option<String>,
-    /// The notes of earlier attempts and steps, by `STEP/KEY`.
-    pub notes: BTreeMap<String, String>,
-    /// The loss bound that was named. The simulation checks it against what a promotion loses.
-    pub bound: Option<LossBound>,
-    /// A deadline, in milliseconds of `Now::boot_ms`. A promotion starts nothing after it, but waits for what is
-    /// running. A route target or a release writes nothing after it.
-    pub start_before_ms: Option<u64>,
-    /// The other site's storage answers, so a copy under way can still complete, and the step waits for it (X5).
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub other_storage_up: bool,
-    /// For a fence that may stay unconfirmed: the domains of the other site that answer no probe. The fence does not
-    /// wait for them; the standing fence takes over when they answer (X7).
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub silent: Vec<Domain>,
-    /// The names of the doubts that operators have accepted.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub accepted_doubts: Vec<String>,
-    /// The mappings of the images at the other site that were not seen to be removed (X11).
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub mappings: Vec<Mapping>,
-    /// Whether the copy is known to lack data, or is being compared again after a node has lost Ceph.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub is_copy_suspect: bool,
-    /// Whether Nexus at the other site fails and has lost its storage, in a forced run. No fence can be confirmed then (L7).
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub has_lost_storage: bool,
 }

@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use super::check::CheckFault;
 use super::doubt::Doubt;
 use super::fence::Writes;
 use super::gate::GateState;
@@ -15,6 +16,7 @@ use super::policy::PairPolicy;
 use super::protection::Concern;
 use super::reading::{Reason, Site};
 use super::recovery::RecoveryPoint;
+use super::result::StepFault;
 use super::sites::{TargetReading, VolumeState};
 use super::step::Step;
 
@@ -25,6 +27,7 @@ pub(crate) struct Situation<'a> {
     pub second_writer: Option<SecondWriter>,
     pub question: Option<Question>,
     pub intent: Intent,
+    pub left: LeftByDaemon,
     pub local: SiteState<'a>,
     pub remote: SiteState<'a>,
     pub route: RouteState<'a>,
@@ -147,14 +150,26 @@ pub(crate) struct Intent {
     pub is_stuck: bool,
     /// Whether the open run was cancelled, and is being undone.
     pub is_cancelled: bool,
+    /// Whether the open run moves the service back to the other site.
+    pub is_returning: bool,
+}
+
+/// What the advice needs of [`Outstanding`](super::Outstanding).
+#[derive(Debug, Clone)]
+pub(crate) struct LeftByDaemon {
     /// Whether a run has left Nexus at the other site stopped or read-only, and the daemon could undo that.
     pub can_restart: bool,
-    /// Whether a return has begun to change the sites, and the service is still here.
-    pub is_returning: bool,
-    /// Whether a return may have left Nexus here stopped, so that the next one or a `stay` starts it.
-    pub is_left_stopped: bool,
-    /// The step at which a return or a `stay` waits for an operator, after a return has stopped uploads and while the service is still here.
-    pub stuck_return: Option<StuckStep>,
+    /// Whether a return has stopped the uploads to this site, and the service is still here.
+    pub uploads: Option<StoppedUploads>,
+}
+
+/// Uploads that a return has stopped. It has to finish, or be undone.
+#[derive(Debug, Clone)]
+pub(crate) struct StoppedUploads {
+    /// Whether Nexus is stopped, and not only read-only.
+    pub is_nexus_stopped: bool,
+    /// The step at which the open run waits for an operator.
+    pub stuck: Option<StuckStep>,
 }
 
 impl Intent {
@@ -276,6 +291,8 @@ pub(crate) struct CancelledRun {
     pub set_aside: Option<ImageName>,
     /// The step whose failure has cancelled it, and its message.
     pub failure: Option<(Step, String)>,
+    /// The cause of that failure, if it is known.
+    pub fault: Option<StepFault>,
     /// What it has left changed.
     pub lasting_changes: Option<String>,
 }
@@ -326,8 +343,8 @@ pub(crate) struct FailoverState {
     pub denial: Option<Denial>,
     /// Why the standby of a switch would not serve.
     pub standby_fault: Option<String>,
-    /// Whether the preflight checks have found that the pod of Nexus would not run at this site.
-    pub is_pod_refused: bool,
+    /// The findings of the preflight checks that change the advice.
+    pub faults: Vec<CheckFault>,
     /// The loss that a forced failover must accept.
     pub consent: LossConsent,
     /// The recovery point whose clone has failed, and is the only way left.

@@ -47,7 +47,7 @@ impl Description {
     /// With the state and the words of `advice`. A notice is read later, when a command that changes something may be wrong, so it
     /// leaves that to `status`.
     pub fn following(self, pair: &PairContext<'_>, advice: Advice) -> Self {
-        let Advice { next, mut text, see, state } = advice;
+        let Advice { next, mut text, see, state, .. } = advice;
         let is_unnamed = next.command().is_some_and(|offer| !text.contains(&offer.command));
         if is_unnamed {
             text = format!("{text}. `understudy status {}` shows the command", pair.rules.name);

@@ -2,7 +2,7 @@
 
 use super::presence::{Description, Presence, has_lasted, is_in_outage, stands_by};
 use crate::detect::PairContext;
-use crate::model::{GateState, Mode, ProbeFault, Problem, Purpose, Reading, Reason, Role, Site, Step};
+use crate::model::{FailedCheck, GateState, Mode, ProbeFault, Problem, Purpose, Reading, Reason, Role, Site, Step};
 
 pub(super) fn self_check(pair: &PairContext<'_>) -> Presence {
     match pair.self_check.failing_since().filter(|_| pair.id.at() == 0 && pair.distrusts_readings()) {
@@ -63,8 +63,8 @@ pub(super) fn preflight(pair: &PairContext<'_>) -> Presence {
     if !stands_by(pair) || broken.is_empty() {
         return Presence::absent_if(!stands_by(pair) || pair.watch.inputs.preflight_done);
     }
-    let names: Vec<&str> = broken.iter().filter_map(|fault| fault.split(':').next()).collect();
-    let cause = format!("A failover would stop at: {}", broken.join("; "));
+    let names: Vec<&str> = broken.iter().map(|check| check.name.as_str()).collect();
+    let cause = format!("A failover would stop at: {}", FailedCheck::texts(broken).join("; "));
     Description { state: names.join(", "), ..Description::new(Site::Local, cause, "preflight") }.into()
 }
 
@@ -73,7 +73,7 @@ pub(super) fn degraded(pair: &PairContext<'_>) -> Presence {
     if !stands_by(pair) || risks.is_empty() {
         return Presence::absent_if(!stands_by(pair) || pair.watch.inputs.preflight_done);
     }
-    let cause = format!("A failover would work only in part: {}", risks.join("; "));
+    let cause = format!("A failover would work only in part: {}", FailedCheck::texts(risks).join("; "));
     unless_in_outage(pair, Description::new(Site::Local, cause, "preflight"))
 }
 

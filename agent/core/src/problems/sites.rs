@@ -101,7 +101,7 @@ pub(super) fn wrong_volume(pair: &PairContext<'_>) -> Presence {
 pub(super) fn stray_clone(pair: &PairContext<'_>) -> Presence {
     let Some(why) = pair.why_clone_is_in_the_way() else {
         let is_unread = pair.durable.volumes.local == VolumeState::Unknown && pair.durable.role == Role::AtRemote;
-        return Presence::absent_if(!is_unread || !pair.durable.leftover.is_empty());
+        return Presence::absent_if(!is_unread || pair.durable.outstanding.removable_clone().is_some());
     };
     let found = Description::new(Site::Local, format!("No failover can start: {why}"), "status");
     Description { command: Some(pair.declare_command(Site::Remote)), ..found }.into()

@@ -87,6 +87,7 @@ impl PairContext<'_> {
             points: run.points.clone(),
             nonce: run.nonce.clone(),
             notes: run.notes.clone(),
+            outstanding: self.durable.outstanding.clone(),
             bound: run.bound,
             start_before_ms: None,
             other_storage_up: self.remote_storage_is_up(&run.authority),
@@ -111,11 +112,22 @@ impl PairContext<'_> {
         probes.any(|(_, signal)| signal.state.is_up())
     }
 
+    /// The standing fence belongs to no open step, so only what it leaves outstanding is journaled.
+    fn note_standing_fence(&mut self, run: &RunId, key: String, ticket: Ticket) {
+        if note::announces_restriction(&key) {
+            self.journal(Record::RefenceNoted { pair: self.name(), run: run.clone(), key });
+        }
+        self.out.push(Command::Ack { ticket, go_on: true });
+    }
+
     /// Journals a step's note, if the run may still write. A note from `promote` is accepted even during a pause,
     /// because it describes something that has already started.
     pub(crate) fn note(&mut self, run: &RunId, step: Step, key: String, value: String, ticket: Ticket) {
         let open = self.durable.open_run().filter(|open| open.id == *run);
         let running = open.is_some_and(|open| open.running().any(|(s, ..)| s == step));
+        if !running && step == Step::Fence && self.watch.fence.under_way {
+            return self.note_standing_fence(run, key, ticket);
+        }
         let go_on = running && (self.durable.pause.is_none() || step == Step::Promote);
         if go_on {
             let is_takeover = open.is_some_and(|open| open.kind.is_takeover());

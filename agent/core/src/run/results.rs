@@ -4,8 +4,8 @@ use super::fence::fence_always_ends;
 use crate::advise;
 use crate::detect::PairContext;
 use crate::model::{
-    DataEffect, Doubt, Ending, Failure, FenceOutcome, Finding, PageKind, Phase, Record, Role, Run, RunId, Site, Step,
-    StepResult, StepStatus, backoff, millis,
+    Actor, DataEffect, Doubt, Ending, Failure, FenceOutcome, Finding, PageKind, Phase, Record, Role, Run, RunId, Site,
+    Step, StepResult, StepStatus, backoff, millis,
 };
 
 impl PairContext<'_> {
@@ -115,7 +115,7 @@ impl PairContext<'_> {
     /// Repeats a step that is already done.
     pub(super) fn repeat(&mut self, step: Step, why: &str) {
         let Some(run) = self.durable.open_run().map(|run| run.id.clone()) else { return };
-        self.journal(Record::Retried { pair: self.name(), run, step, by: format!("understudy: {why}") });
+        self.journal(Record::Retried { pair: self.name(), run, step, by: Actor::Renewal(why.into()) });
     }
 
     /// Ends the running preparation steps at once. Nothing depends on them, and the shell does not wait for them.
@@ -123,7 +123,7 @@ impl PairContext<'_> {
         let running = self.durable.open_run().into_iter().flat_map(Run::running);
         let called_off: Vec<_> = running.filter(|(step, ..)| step.is_preparation()).collect();
         for (step, attempt, _) in called_off {
-            let result = StepResult::Failed { failure: Failure::Unknown, message: "called off".into() };
+            let result = StepResult::failed(Failure::Unknown, "called off");
             self.end_step(step, attempt, result, Some(self.now.boot_ms));
         }
     }

@@ -114,7 +114,7 @@ fn hand_over_unread(pair: &mut PairContext<'_>, step: Step, attempt: u32) {
 }
 
 fn end_unsent(pair: &mut PairContext<'_>, step: Step, attempt: u32, failure: Failure, message: &str) {
-    let result = StepResult::Failed { failure, message: message.to_owned() };
+    let result = StepResult::failed(failure, message);
     let (result, again) = pair.classify_result(step, attempt, result);
     pair.end_step(step, attempt, result, again);
 }

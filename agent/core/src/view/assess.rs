@@ -6,8 +6,9 @@ use super::estimate::{loss_at_request, targets};
 use crate::decide::{DrillObstacle, DrillState};
 use crate::detect::PairContext;
 use crate::model::{
-    AlertSeverity, Concern, Demotion, Ending, GateState, ImageName, LossBound, Mode, Phase, Problem, Protection,
-    ProtectionState, Purpose, Reading, Role, Run, RunKind, Site, Step, Verdict, VolumeState, Writes, millis,
+    AlertSeverity, Concern, Demotion, Ending, FailedCheck, GateState, ImageName, LossBound, Mode, Phase, Problem,
+    Protection, ProtectionState, Purpose, Reading, Role, Run, RunKind, Site, Step, Verdict, VolumeState, Writes,
+    millis,
 };
 use crate::problems::missed_rpo;
 
@@ -32,7 +33,7 @@ pub(super) struct Observed {
 
 impl Observed {
     pub fn live(pair: &PairContext<'_>) -> Self {
-        let mut findings = pair.known_obstacles();
+        let mut findings = pair.obstacles(|_| true);
         let readiness: GateState = pair.readiness_gate(false);
         findings.extend((!readiness.open && findings.is_empty()).then_some(readiness.value));
         // A daemon that holds the lease instead of this one would fail over.
@@ -97,6 +98,9 @@ pub(super) fn assess(pair: &PairContext<'_>, observed: Observed) -> Protection {
         }
     } else if pair.durable.role == Role::AtLocal && pair.durable.open_run().is_none() {
         reasons.extend(while_active(pair, &observed).into_iter().filter(|one| *one != Concern::JudgedByPeer));
+    } else if pair.durable.open_run().is_some_and(|run| run.kind == RunKind::Stay) {
+        // Its copy may take hours, and does not fence the other site.
+        reasons.extend(while_active(pair, &observed).into_iter().filter(|one| *one == Concern::OldSiteNotFenced));
     }
     let missing = pair.missing_copy().filter(|_| pair.durable.role == Role::AtRemote);
     reasons.extend(missing.map(|copy| Concern::CopyMissing { image: copy.image.clone() }));
@@ -223,7 +227,7 @@ fn risks(pair: &PairContext<'_>, observed: Observed) -> Vec<Concern> {
         (pair.durable.pause.is_some(), Concern::Paused),
         (pair.node_lost_ceph().holds(), Concern::NodeSilent),
         (!findings.is_empty(), Concern::NotReady { findings }),
-        (!pair.watch.risks.is_empty(), Concern::Degraded { findings: pair.watch.risks.clone() }),
+        (!pair.watch.risks.is_empty(), Concern::Degraded { findings: FailedCheck::texts(&pair.watch.risks) }),
     ];
     let mut reasons: Vec<Concern> = flags.into_iter().filter_map(|(holds, reason)| holds.then_some(reason)).collect();
     let of_alerts = pair.durable.alerts.iter().filter_map(|alert| alert.problem().concern());

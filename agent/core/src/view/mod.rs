@@ -1,5 +1,6 @@
 //! The state as people and programs read it: `status`, `why`, the API.
 
+mod allowed;
 mod assess;
 mod estimate;
 mod history;
@@ -15,8 +16,9 @@ use crate::decide::{DrillStatus, Initiator};
 use crate::detect::{DomainState, MIN_ROUNDS, PairContext, Signal};
 use crate::model::{
     Alert, CopyStatus, Domain, Drill, GateState, HealthQuery, ImageName, ImagePoint, LossBound, MirrorFacts, Mode, Now,
-    PairId, Pause, PlannedSwitchover, Policy, Protection, Purpose, Reading, RecoveryPoint, Request, Role, Run, RunKind,
-    Site, SiteNames, SitesReading, Targets, Verdict, WitnessKind, WitnessReport, millis,
+    OperatorCommand, Outstanding, PairId, Pause, PlannedSwitchover, Policy, Protection, Purpose, Reading,
+    RecoveryPoint, Request, Role, Run, RunKind, Site, SiteNames, SitesReading, Targets, Verdict, WitnessKind,
+    WitnessReport, millis,
 };
 use crate::step::State;
 
@@ -160,6 +162,12 @@ pub struct PairView {
     pub request: Option<Request>,
     /// The run under way, or the last one.
     pub run: Option<Run>,
+    /// What the daemon has done to each site and has not undone yet.
+    #[serde(default, skip_serializing_if = "Outstanding::is_empty")]
+    pub outstanding: Outstanding,
+    /// The commands of the web UI that the daemon would accept now. They are only filled in for the page of one pair.
+    #[serde(skip)]
+    pub allowed: Vec<OperatorCommand>,
     /// How a yes would take the service over now.
     #[serde(default)]
     pub takeover: RunKind,
@@ -228,6 +236,12 @@ impl State {
     #[must_use]
     pub fn protection(&self, policy: &Policy, pair: PairId, now: Now) -> Option<Protection> {
         self.on_copy(pair.at(), policy, now, next::describe)
+    }
+
+    /// The commands that the daemon would accept now for one pair, of those that need no further input.
+    #[must_use]
+    pub fn allowed_commands(&self, policy: &Policy, pair: PairId, now: Now) -> Vec<OperatorCommand> {
+        self.on_copy(pair.at(), policy, now, allowed::commands).unwrap_or_default()
     }
 
     /// What is to be read of the Nexus that serves users.
@@ -310,12 +324,14 @@ impl PairView {
             copy: pair.copy_status(),
             bound: pair.bound(),
             clock_error_ms: durable.clock_error_ms,
-            broken: pair.known_obstacles(),
+            broken: pair.obstacles(|_| true),
             gates: gates(pair, Initiator::Operator { accept_loss_ms: None }),
             automatic: gates(pair, Initiator::Automatic),
             would_flip: would_flip(pair),
             request: durable.request.clone().map(|request| pair.as_of_now(request)),
             run: durable.run.clone(),
+            outstanding: durable.outstanding.clone(),
+            allowed: Vec::new(),
             takeover: pair.run_kind(),
             point: durable.point.filter(|_| rules.plan.clone.is_some()),
             history: HistoryView::of(pair),

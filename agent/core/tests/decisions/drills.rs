@@ -268,7 +268,8 @@ fn a_drill_that_cannot_be_removed_is_tried_once_more_in_an_outage_and_then_left_
     world.run(16);
 
     assert!(world.request().is_some() && is_running(&world, Step::Clone));
-    assert_eq!(world.run_state().notes["leftover/run"], "nexus-1");
+    let left = world.durable().outstanding.leftover_for(&world.run_state().id);
+    assert_eq!(left.map(|clone| clone.made_by.as_str()), Some("nexus-1"));
 }
 
 #[test]

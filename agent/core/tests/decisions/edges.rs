@@ -392,7 +392,7 @@ fn the_result_of_an_earlier_attempt_does_not_end_a_later_one() {
     assert_eq!(world.status(Step::ConsistencyPoint).attempt(), 2);
     assert!(is_running(&world, Step::ConsistencyPoint));
 
-    let failed = StepResult::Failed { failure: Failure::Permanent, message: "late".into() };
+    let failed = StepResult::Failed { fault: None, failure: Failure::Permanent, message: "late".into() };
     world.end(Step::ConsistencyPoint, 1, failed);
 
     assert!(is_running(&world, Step::ConsistencyPoint));

@@ -263,7 +263,7 @@ fn a_warning_is_paged_once_a_week_until_its_cause_is_gone() {
 fn a_preflight_failure_is_paged_once_and_blocks_automatic_failover() {
     let mut world = World::healthy(auto());
     let tried = |world: &mut World, broken: &[&str]| {
-        let broken = broken.iter().map(|fault| (*fault).to_owned()).collect();
+        let broken = broken.iter().map(|text| crate::common::failed_check(text, None)).collect();
         world.event(Event::Tried { pair: PAIR, risks: Vec::new(), broken });
     };
 
@@ -284,7 +284,11 @@ fn refused_exports_put_the_pair_at_risk_and_close_no_gate() {
     let mut world = World::healthy(auto());
     let findings = vec!["exports: refused".to_owned()];
 
-    world.event(Event::Tried { pair: PAIR, risks: findings.clone(), broken: Vec::new() });
+    world.event(Event::Tried {
+        pair: PAIR,
+        risks: vec![crate::common::failed_check(&findings[0], None)],
+        broken: Vec::new(),
+    });
 
     assert_eq!(world.view().protection.reasons[0], understudy_core::Concern::Degraded { findings });
     assert!(world.view().automatic.iter().all(|gate| gate.open || gate.gate != Gate::Readiness));

@@ -1,5 +1,6 @@
 //! A return from a clone: its order of steps, the role, and what an outage does to a run that only cleans up.
 
+use understudy_core::CloneState;
 use understudy_core::*;
 
 use crate::common::*;
@@ -54,7 +55,7 @@ fn an_outage_before_the_mirror_is_done_requests_approval_and_keeps_the_clone() {
     world.run(25);
 
     assert!(world.request().is_some());
-    assert!(world.run_state().notes.contains_key("leftover/keep-image"));
+    assert_eq!(clone_state(&world), Some(CloneState::Retired));
 }
 
 #[test]
@@ -94,7 +95,7 @@ fn a_failure_while_uploads_are_refused_gives_the_clone_back_and_fences_the_old_s
 
     let run = world.run_state();
     assert!(run.is_done(Step::Refence) && run.is_done(Step::Unfence) && !run.was_begun(Step::Discard));
-    assert!(world.durable().runs_on_a_clone() && world.durable().leftover.is_empty());
+    assert!(world.durable().runs_on_a_clone() && clone_state(&world) == Some(CloneState::Released));
 }
 
 #[test]
@@ -181,7 +182,6 @@ fn a_copy_that_fails_waits_for_an_operator_while_users_work() {
 fn an_outage_after_the_route_switch_requests_approval_and_the_next_run_removes_the_old_clone() {
     for stuck in [Step::RouteCheck, Step::Discard] {
         let mut world = returning(stuck);
-        let of_return = world.run_state().id;
         world.fail(stuck, Failure::Permanent);
         world.run(5);
 
@@ -189,11 +189,10 @@ fn an_outage_after_the_route_switch_requests_approval_and_the_next_run_removes_t
         world.run(25);
 
         assert!(world.request().is_some(), "{stuck}");
-        let notes = world.run_state().notes;
-        assert_eq!(notes.get("leftover/run").map(String::as_str), Some(of_return.as_str()));
-        assert!(!notes.contains_key("leftover/keep-image"));
+        assert_eq!(clone_state(&world), Some(CloneState::Retired));
+        assert!(world.run_state().notes.is_empty(), "a run inherits no note about a clone");
         world.done(Step::Clone);
-        assert!(world.durable().leftover.is_empty());
+        assert_eq!(world.durable().outstanding.leftover_for(&world.run_state().id), None);
     }
 }
 
@@ -266,7 +265,7 @@ fn a_return_of_an_earlier_release_is_cancelled_or_ends_without_deleting_the_imag
     world.fail(Step::Discard, Failure::Permanent);
     world.sees = DEAD;
     world.run(25);
-    assert!(world.run_state().notes.contains_key("leftover/keep-image"));
+    assert_eq!(clone_state(&world), Some(CloneState::Retired));
 }
 
 #[test]
@@ -372,6 +371,7 @@ fn by_files(done: &[Step]) -> World {
     let Some((at, Record::RunStarted { pair, run })) = world.journal.last_mut() else { unreachable!() };
     run.steps = steps
         .map(|step| StepEntry {
+            fault: None,
             step,
             began: None,
             unsure: None,
@@ -394,4 +394,8 @@ fn by_files(done: &[Step]) -> World {
     world.restart();
     world.run(3);
     world
+}
+
+fn clone_state(world: &World) -> Option<CloneState> {
+    world.durable().outstanding.local.clone.as_ref().map(|clone| clone.state)
 }

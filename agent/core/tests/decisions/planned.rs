@@ -216,7 +216,11 @@ fn an_abandoned_move_says_how_to_continue() {
 fn a_preflight_result_during_or_right_after_a_run_is_ignored() {
     let mut world = World::with_a_point(cloning());
     let believed = |world: &mut World| {
-        world.event(Event::Tried { pair: PAIR, risks: Vec::new(), broken: vec!["a claim is in the way".into()] });
+        world.event(Event::Tried {
+            pair: PAIR,
+            risks: Vec::new(),
+            broken: vec![crate::common::failed_check("a claim is in the way", None)],
+        });
         !world.view().broken.is_empty()
     };
     world.command(drill()).expect("all is well");

@@ -442,7 +442,11 @@ fn an_overdue_promote_is_checked_after_a_restart_and_when_a_retry_was_held_back(
     held.command(OperatorCommand::Pause { for_ms: None, reason: "wait".into() }).expect("it is not paused");
     let run = held.run_state().id;
     held.command(OperatorCommand::Retry { run, step: None, accept_doubts: Vec::new() }).expect("it is stuck");
-    held.end(Step::Promote, 1, StepResult::Failed { failure: Failure::NotBegun, message: "too late".into() });
+    held.end(
+        Step::Promote,
+        1,
+        StepResult::Failed { fault: None, failure: Failure::NotBegun, message: "too late".into() },
+    );
     held.sees = ALIVE;
     held.sent.clear();
     held.run(2);

@@ -334,7 +334,7 @@ fn a_late_result_of_a_finished_step_changes_nothing() {
     world.done(Step::Fence);
     let before = world.durable().clone();
 
-    world.end(Step::Fence, 1, StepResult::Failed { failure: Failure::Permanent, message: "late".into() });
+    world.end(Step::Fence, 1, StepResult::Failed { fault: None, failure: Failure::Permanent, message: "late".into() });
 
     assert_eq!(*world.durable(), before);
 }

@@ -107,7 +107,7 @@ impl Two {
     fn fail(&mut self, pair: PairId, step: Step, failure: Failure) {
         let run = self.state.durable(pair).and_then(|durable| durable.run.clone()).expect("it runs").id;
         let attempt = self.status(pair, step).attempt();
-        let result = StepResult::Failed { failure, message: "it went wrong".into() };
+        let result = StepResult::Failed { fault: None, failure, message: "it went wrong".into() };
         self.event(Event::StepEnded { pair, run, step, attempt, result });
     }
 

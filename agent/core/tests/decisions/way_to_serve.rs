@@ -135,7 +135,11 @@ fn what_production_has_lost_counts_right_after_a_run_too() {
     let broken =
         ["error: nexus artifacts: a.jar is missing", "error: restore: a claim is in the way"].map(String::from);
 
-    world.event(Event::Tried { pair: PAIR, risks: Vec::new(), broken: broken.to_vec() });
+    let checks = vec![
+        crate::common::failed_check(&broken[0], Some(understudy_core::CheckFault::LostByProduction)),
+        crate::common::failed_check(&broken[1], None),
+    ];
+    world.event(Event::Tried { pair: PAIR, risks: Vec::new(), broken: checks });
 
     assert_eq!(world.view().broken, broken[..1]);
 }

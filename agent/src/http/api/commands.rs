@@ -22,7 +22,8 @@ pub async fn confirm(
     target: Target,
 ) -> Result<Response, Response> {
     let view = state.view().await.map_err(|error| browser.error_page(error, "/"))?;
-    let (pair, action) = find(&browser, &view, &target).map_err(|page| *page)?;
+    let (pair, action) = find(&state, &browser, &view, &target).await.map_err(|page| *page)?;
+    let pair = &pair;
     let dry_run = match action.restored_point().filter(|_| browser.reader.may_operate) {
         Some(point) => state.dry_run.of(&state.deps.handle, &pair.name, point).await,
         None => None,
@@ -38,7 +39,8 @@ pub async fn carry_out(
     FullBody(body): FullBody,
 ) -> Result<Response, Response> {
     let view = state.view().await.map_err(|error| browser.error_page(error, "/"))?;
-    let (pair, action) = find(&browser, &view, &target).map_err(|page| *page)?;
+    let (pair, action) = find(&state, &browser, &view, &target).await.map_err(|page| *page)?;
+    let pair = &pair;
     let (fields, language, back) = (Fields::read(&body), browser.reader.language, format!("/pairs/{}", pair.name));
     let refuse = |status, what, why| html(status, note(what, why, Some(&back), &browser.reader));
     if !browser.cookies.fits(fields.get("form")) {
@@ -67,13 +69,16 @@ pub async fn carry_out(
 }
 
 /// The pair and the action, if the pair offers it now.
-fn find<'v>(
+async fn find(
+    state: &SharedState,
     browser: &Browser,
-    view: &'v View,
+    view: &View,
     Path((name, action)): &Target,
-) -> Result<(&'v PairView, Action), Box<Response>> {
+) -> Result<(PairView, Action), Box<Response>> {
     let pair = pair_of(view, name).map_err(|error| browser.error_page(error, "/"))?;
+    let pair = state.with_allowed(pair).await.map_err(|error| browser.error_page(error, "/"))?;
     let (reader, back) = (&browser.reader, format!("/pairs/{}", pair.name));
     let gone = || note(reader.language.not_offered(), reader.language.not_offered_how(), Some(&back), reader);
-    Ok((pair, Action::named(pair, action).ok_or_else(|| html(StatusCode::CONFLICT, gone()))?))
+    let action = Action::named(&pair, action).ok_or_else(|| html(StatusCode::CONFLICT, gone()))?;
+    Ok((pair, action))
 }

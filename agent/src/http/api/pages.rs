@@ -115,7 +115,7 @@ async fn pair(
 ) -> Result<Response, Response> {
     let error_page = |answer| browser.error_page(answer, "/");
     let status = state.shown().await.map_err(error_page)?;
-    let pair = pair_of(&status.view, &name).map_err(error_page)?;
+    let pair = &state.with_allowed(pair_of(&status.view, &name).map_err(error_page)?).await.map_err(error_page)?;
     let traces = state.deps.metrics.recent.of(&name, status.view.now.boot_ms);
     let days = state.days.get(&state.settings.directory, status.view.now.wall_ms).await;
     Ok(html(StatusCode::OK, page::pair(&status, pair, &traces, &days, &browser.reader)))

@@ -276,20 +276,20 @@ async fn command(
         ApiError::error(StatusCode::BAD_REQUEST, format!("failed to read the command: {why}. An example is {EXAMPLE}"))
     };
     let CommandBody { pair, command } = CommandBody::read(&body).map_err(unreadable)?;
-    let answer = state.command(caller, pair, command).await?;
-    Ok(Json(AnswerBody { answer }))
+    let accepted = state.command(caller, pair, command).await?;
+    Ok(Json(AnswerBody { answer: accepted.text, run: accepted.run }))
 }
 
 async fn reload(state: SharedState, Authenticated(caller): Authenticated) -> Result<Json<AnswerBody>, ApiError> {
     require_operator(&caller)?;
     state.deps.handle.reload().await?.map_err(|why| ApiError::error(StatusCode::CONFLICT, why))?;
-    Ok(Json(AnswerBody { answer: "reloaded: the new settings are in force".into() }))
+    Ok(Json(AnswerBody { answer: "reloaded: the new settings are in force".into(), run: None }))
 }
 
 async fn preflight(state: SharedState, Authenticated(caller): Authenticated) -> Result<Json<AnswerBody>, ApiError> {
     require_operator(&caller)?;
     state.deps.handle.preflight().await?;
-    Ok(Json(AnswerBody { answer: "the preflight checks are repeated".into() }))
+    Ok(Json(AnswerBody { answer: "the preflight checks are repeated".into(), run: None }))
 }
 
 fn require_operator(caller: &Caller) -> Result<(), ApiError> {

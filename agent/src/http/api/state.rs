@@ -16,7 +16,7 @@ use axum::response::{IntoResponse, Response};
 use secrecy::{ExposeSecret, SecretString};
 use tokio::sync::{Mutex, Semaphore};
 use understudy_config::{ApiRole, Config, LoginProxy, Token, WitnessServer};
-use understudy_core::{OperatorCommand, PairName, PairView, Record, Speaker, View};
+use understudy_core::{Accepted, OperatorCommand, PairName, PairView, Record, Speaker, View};
 use understudy_probes::clock;
 use understudy_words::text::no_such_pair;
 
@@ -126,6 +126,11 @@ impl State {
         Ok(self.deps.handle.view().await?)
     }
 
+    /// `pair` with the commands that the core would accept now, for a page that has buttons.
+    pub async fn with_allowed(&self, pair: &PairView) -> Result<PairView, ApiError> {
+        Ok(PairView { allowed: self.deps.handle.allowed(pair.name.as_str().into()).await?, ..pair.clone() })
+    }
+
     /// What `status` says.
     pub async fn status(&self) -> Result<Status, ApiError> {
         let view = self.view().await?;
@@ -155,7 +160,12 @@ impl State {
     }
 
     /// Sends a command in the name of `caller`, if the caller's role allows it; returns the core's answer.
-    pub async fn command(&self, caller: Caller, pair: PairName, command: OperatorCommand) -> Result<String, ApiError> {
+    pub async fn command(
+        &self,
+        caller: Caller,
+        pair: PairName,
+        command: OperatorCommand,
+    ) -> Result<Accepted, ApiError> {
         let needed = role_for(&command);
         if caller.role < needed {
             return Err(forbid(self, caller, pair, &command, needed).await);

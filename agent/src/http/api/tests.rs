@@ -466,7 +466,7 @@ async fn answer(mut asks: mpsc::Receiver<LoopRequest>, heard: Arc<Mutex<Heard>>)
             }
             LoopRequest::Command { pair, by, command, reply } => {
                 let answer = match &command {
-                    OperatorCommand::Resume => Ok("resumed".to_owned()),
+                    OperatorCommand::Resume => Ok("resumed".into()),
                     OperatorCommand::Approve { request, .. } if *request == RequestId::from("nexus-1") => {
                         Ok("approved".into())
                     }
@@ -475,6 +475,7 @@ async fn answer(mut asks: mpsc::Receiver<LoopRequest>, heard: Arc<Mutex<Heard>>)
                 heard.lock().unwrap().commands.push((pair, by, command));
                 drop(reply.send(answer));
             }
+            LoopRequest::Allowed { reply, .. } => drop(reply.send(samples::view().pairs.remove(0).allowed)),
             LoopRequest::Resources { reply, .. } => drop(reply.send(None)),
             LoopRequest::Note { record } => heard.lock().unwrap().noted.push(record),
             LoopRequest::Reload { reply } => drop(reply.send(Err("line 3: unknown key".into()))),

@@ -2,15 +2,14 @@
 
 use maud::{Markup, html};
 use understudy_core::{
-    ANY_LOSS, Concern, Doubt, DrillState, DrillStatus, Mode, NO_REASON, Now, OperatorCommand, PairView, Phase,
-    PointView, Purpose, RecoveryPoint, Role, Run, RunKind, Step, Verdict, restore_minutes,
+    ANY_LOSS, Doubt, DrillStatus, NO_REASON, Now, OperatorCommand, PairView, PointView, Purpose, RecoveryPoint, Role,
+    Run, RunKind, Step, restore_minutes,
 };
 use understudy_words::text::one_line;
 
 use super::frame::{Page, Reader};
 use super::point_actions::{Form, OnPoint, minutes_in_ms};
 use super::restore::{self, DryRun};
-use super::sites::lacks_copy;
 use super::state::{badge, old_and_new_site};
 use crate::i18n::{Language, with_code};
 
@@ -69,18 +68,18 @@ impl Action {
         }
     }
 
-    /// The actions that fit the state of `pair`, without those on a point. The core may still refuse one.
+    /// The actions that `pair` offers now, without those on a point.
     pub(super) fn offered(pair: &PairView) -> impl Iterator<Item = Self> {
-        NAMES.into_iter().map(|(action, _)| action).filter(|action| action.fits(pair))
+        NAMES.into_iter().map(|(action, _)| action).filter(|action| action.is_offered(pair))
     }
 
-    /// Those that fit a recovery point.
+    /// The actions that a recovery point offers now.
     pub(super) fn of_point(pair: &PairView, listed: &PointView) -> Vec<Self> {
-        let fitting = OnPoint::ALL.into_iter().filter(|action| action.fits(pair, listed));
-        fitting.map(|action| Self::On(action, listed.point)).collect()
+        let useful = OnPoint::ALL.into_iter().filter(|action| action.changes_something(pair, listed));
+        useful.map(|action| Self::On(action, listed.point)).filter(|action| action.is_offered(pair)).collect()
     }
 
-    /// The action of this name, if it fits.
+    /// The action of this name, if it is offered.
     pub fn named(pair: &PairView, name: &str) -> Option<Self> {
         let points = pair.history.iter().flat_map(|history| &history.points);
         Self::offered(pair).chain(points.flat_map(|listed| Self::of_point(pair, listed))).find(|one| one.name() == name)
@@ -109,42 +108,35 @@ impl Action {
             OperatorCommand::Drill { .. } => Self::Drill,
             OperatorCommand::Resume => Self::Resume,
             OperatorCommand::Unblock => Self::LiftDenial,
+            OperatorCommand::Skip { .. } => Self::Skip,
+            OperatorCommand::PinNow { .. } => Self::PinNow,
+            OperatorCommand::Switchover { .. } => Self::Switchover,
+            OperatorCommand::CancelSwitchover { .. } => Self::CancelSwitchover,
+            OperatorCommand::Pause { .. } => Self::Pause,
+            OperatorCommand::Silence { .. } => Self::Silence,
+            OperatorCommand::EndSilence => Self::EndSilence,
+            OperatorCommand::UsePoint { point, .. } => Self::On(OnPoint::Use, *point),
+            OperatorCommand::Pin { point, pinned: true, .. } => Self::On(OnPoint::Pin, *point),
+            OperatorCommand::Pin { point, pinned: false, .. } => Self::On(OnPoint::Unpin, *point),
+            OperatorCommand::Inspect { snapshot, .. } => Self::On(OnPoint::Inspect, RecoveryPoint::named(snapshot)?),
+            OperatorCommand::Restore { point, no_check: false, .. } => Self::On(OnPoint::Restore, *point),
             _ => return None,
         })
     }
 
-    pub(super) fn fits(self, pair: &PairView) -> bool {
-        let moves = pair.purpose != Purpose::Watch;
-        let can_start = moves && pair.mode != Mode::Observe && open_run(pair).is_none();
-        let stands_by = can_start && pair.purpose.is_failover() && pair.role == Role::AtRemote && !lacks_copy(pair);
-        let has = |concern| pair.protection.reasons.contains(&concern);
+    /// Whether the core would accept its command, and the command would change something.
+    fn is_offered(self, pair: &PairView) -> bool {
+        let is_allowed = || pair.allowed.iter().any(|command| Self::of_order(command) == Some(self));
         match self {
-            Self::Retry => stuck(pair).is_some(),
-            Self::AcceptDoubts => !doubts(pair).is_empty(),
-            Self::Skip => stuck(pair).is_some_and(|(run, step)| run.may_be_skipped(step)),
-            Self::Abandon => open_run(pair).is_some_and(|run| run.phase == Phase::Forward && !run.is_preparing()),
-            Self::Return => {
-                let has_moved = has(Concern::OnClone) || has(Concern::Rerouted) || has_swapped(pair);
-                let must_stay = matches!(advised(pair), Some(OperatorCommand::Stay { .. }));
-                can_start && has_moved && !must_stay && !has(Concern::StandbyDown)
-            }
-            Self::Force => can_start && matches!(advised(pair), Some(OperatorCommand::Failover { .. })),
-            Self::LiftDenial => advised(pair) == Some(&OperatorCommand::Unblock),
-            Self::Repair => pair.protection.reasons.iter().any(|reason| matches!(reason, Concern::CopyDiffers { .. })),
-            Self::Stay => can_start && has(Concern::OnClone),
-            Self::Drill => {
-                stands_by
-                    && pair.hold.is_none()
-                    && pair.drill_status.as_ref().is_some_and(|one| one.state != DrillState::Impossible)
-            }
-            Self::PinNow => stands_by && pair.hold.is_none() && pair.history.is_some(),
-            Self::Switchover => stands_by && pair.verdict == Verdict::Up,
-            Self::CancelSwitchover => pair.planned.is_some(),
-            Self::Pause => moves && pair.pause.is_none(),
-            Self::Resume => pair.pause.is_some(),
-            Self::Silence => pair.silence.is_none(),
-            Self::EndSilence => pair.silence.is_some(),
-            Self::On(..) => false,
+            // These need consents, which only the advice has.
+            Self::Force | Self::LiftDenial => advised(pair).and_then(Self::of_order) == Some(self),
+            Self::AcceptDoubts => !doubts(pair).is_empty() && Self::Retry.is_offered(pair),
+            Self::Abandon => is_allowed() && open_run(pair).is_some_and(|run| !run.is_preparing()),
+            Self::Return => is_allowed() && !matches!(advised(pair), Some(OperatorCommand::Stay { .. })),
+            Self::Pause => is_allowed() && pair.pause.is_none(),
+            Self::Silence => is_allowed() && pair.silence.is_none(),
+            Self::On(OnPoint::Recover, point) => Self::On(OnPoint::Inspect, point).is_offered(pair),
+            _ => is_allowed(),
         }
     }
 
@@ -362,7 +354,7 @@ pub fn confirmation(pair: &PairView, action: Action, dry_run: &DryRun, now: Now,
                     }
                     @if let Action::On(OnPoint::Restore, point) = action {
                         label {
-                            span { (language.type_undone()) " " code #consent { (restore_minutes(pair.drill, point, now)) "m" } }
+                            span { (language.type_undone()) " " code #consent { (restore_minutes(pair.drill, pair.copy.as_ref(), point, now)) "m" } }
                             input name="loss" required pattern="[0-9]+m" autocomplete="off" autocapitalize="none";
                         }
                     }

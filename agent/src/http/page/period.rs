@@ -251,7 +251,7 @@ fn drills(pair: &PairPeriod, language: Language) -> Markup {
         html! {
             tr {
                 (when(run.at_wall_ms))
-                td { (ending(run, language)) " " span.soft { (run.run) @if let Authority::Commanded { by, .. } = &run.authority { ", " (one_line(&language.person(by))) } } }
+                td { (ending(run, language)) " " span.soft { (run.run) @if let Authority::Commanded { by, .. } = &run.authority { ", " (one_line(&language.actor(by))) } } }
                 td.number { (ready) }
                 td.number { (run.seq) }
             }

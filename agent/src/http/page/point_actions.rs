@@ -1,9 +1,8 @@
 //! What an operator can do with one recovery point.
 
-use understudy_core::{DrillStatus, Mode, OperatorCommand, PairView, PointView, RecoveryPoint, Role, Run, Verdict};
+use understudy_core::{OperatorCommand, PairView, PointView, RecoveryPoint};
 use understudy_words::text::date_time;
 
-use super::sites::lacks_copy;
 use super::state::old_and_new_site;
 use crate::i18n::Language;
 
@@ -45,20 +44,17 @@ impl OnPoint {
         }
     }
 
-    pub(super) fn fits(self, pair: &PairView, listed: &PointView) -> bool {
-        let run = pair.run.as_ref().filter(|run| !run.has_ended());
-        let is_outage = pair.verdict != Verdict::Up && (pair.hold.is_some() || pair.protection.outage.is_some());
+    /// Whether the action is of use for this point. The core says whether it is possible.
+    pub(super) fn changes_something(self, pair: &PairView, listed: &PointView) -> bool {
+        let is_outage = pair.hold.is_some() || pair.protection.outage.is_some();
         let proven = pair.copy.as_ref().filter(|copy| copy.uses_proven).and_then(|copy| copy.proven);
         let used = pair.history.as_ref().and_then(|all| all.chosen.or(proven).or(Some(all.points.last()?.point)));
-        let promotes = pair.drill_status.as_ref().is_some_and(DrillStatus::is_of_promotion);
-        let fits = match self {
-            Self::Use => is_outage && used != Some(listed.point) && run.is_none_or(Run::is_preparing),
-            Self::Pin => !listed.pinned && pair.hold.is_none() && !lacks_copy(pair),
-            Self::Unpin => listed.pinned && pair.hold.is_none() && !lacks_copy(pair),
-            Self::Inspect | Self::Recover => run.is_none() && pair.hold.is_none(),
-            Self::Restore => run.is_none() && pair.hold.is_none() && !listed.held_only && !promotes,
-        };
-        fits && pair.role == Role::AtRemote && pair.mode != Mode::Observe
+        match self {
+            Self::Use => is_outage && used != Some(listed.point),
+            Self::Pin => !listed.pinned,
+            Self::Unpin => listed.pinned,
+            Self::Inspect | Self::Recover | Self::Restore => true,
+        }
     }
 
     /// None if a restore lacks its consent, which is a number of minutes such as `32m`.

@@ -68,7 +68,7 @@ fn step(run: &Run, entry: &StepEntry, now: Now, progress: Option<&String>, langu
         StepStatus::Done { at, .. } => ("done", language.step_done().to_owned(), took(*at), String::new()),
         StepStatus::Stuck { message, .. } => ("stuck", language.step_stuck().to_owned(), took(now), message.clone()),
         StepStatus::Skipped { by, reason } => {
-            let by = language.skipped_by(language.person(by), reason);
+            let by = language.skipped_by(language.actor(by), reason);
             ("done", format!("{} · {}", language.step_skipped(), one_line(&by)), String::new(), String::new())
         }
     };

@@ -85,7 +85,7 @@ pub fn run_state<'a>(pair: &PairView, run: &'a Run, now: Now, language: Language
         }
         Phase::Ended { ending: Ending::Stopped { why }, .. } => return (language.run_stopped().into(), Some(why)),
         Phase::Ended { ending: Ending::Abandoned { by, reason }, .. } => {
-            language.run_abandoned(language.person(by), reason)
+            language.run_abandoned(language.actor(by), reason)
         }
         Phase::RollingBack { why } => return (language.run_stopping().into(), Some(why)),
         Phase::Forward => match run.stuck().next() {

@@ -41,7 +41,7 @@ pub async fn renew(
         }
         let is_broken = !failures.is_empty();
         let (risks, broken): (Vec<_>, Vec<_>) = failures.into_iter().partition(preflight::is_only_a_risk);
-        let [risks, broken] = [risks, broken].map(|all| all.iter().map(ToString::to_string).collect());
+        let [risks, broken] = [risks, broken].map(|all| all.into_iter().map(preflight::for_core).collect());
         inbox.event(Event::Tried { pair, broken, risks }).await;
         tokio::select! {
             () = tokio::time::sleep(if is_broken { WHILE_BROKEN } else { EVERY }) => {}

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use understudy_core::{
     Authority, CopyStatus, Drill, DurablePair, Ending, Evidence, LossBound, Mode, Now, PairName, PairPolicy, Phase,
-    Record, RequestId, Run, RunId, SiteNames, Step, StepEntry, StepStatus, Verdict,
+    Record, RequestId, Run, RunId, SiteNames, Step, StepEntry, StepStatus, Verdict, legacy,
 };
 use understudy_words::records::{sentence, step_word};
 use understudy_words::text::{between, ended_at};
@@ -222,7 +222,7 @@ impl Account {
         let is_automatic = self.range.rules.as_ref().is_none_or(|rules| rules.mode != Mode::Confirm);
         let is_of_auto = matches!(entry.record, Record::Shadow { .. } | Record::Blocked { .. });
         if let Some(what) = sentence(&entry.record, &self.range.sites).filter(|_| is_automatic || !is_of_auto) {
-            let (after_ms, what) = (between(began, entry.at), without_measured_loss(&what));
+            let (after_ms, what) = (between(began, entry.at), legacy::without_measured_loss(&what));
             self.timeline.push(Moment { seq: entry.seq, at_wall_ms: entry.at.wall_ms, after_ms, what });
         }
     }
@@ -344,7 +344,7 @@ impl Account {
         let (done, detail) = match &entry.status {
             StepStatus::Pending | StepStatus::Running { .. } => (None, String::new()),
             StepStatus::Waiting { message, .. } | StepStatus::Stuck { message, .. } => (None, message.clone()),
-            StepStatus::Done { at, detail } => (Some(*at), without_measured_loss(detail)),
+            StepStatus::Done { at, detail } => (Some(*at), legacy::without_measured_loss(detail)),
             StepStatus::Skipped { by, reason } => (None, format!("by {by}: {reason}")),
         };
         StepReport {
@@ -360,16 +360,9 @@ impl Account {
     }
 }
 
-/// Releases before 0.4.0 stored a loss that they had derived from a canary. It was too small.
-fn without_measured_loss(text: &str) -> String {
-    let is_measured =
-        |part: &&str| part.starts_with("measured by it, ") || part.starts_with("THIS IS MORE THAN WAS REPORTED");
-    Vec::from_iter(text.split("; ").filter(|part| !is_measured(part))).join("; ")
-}
-
-/// Those releases had this warning among the details of a step.
+/// Releases before 0.4.0 had this warning among the details of a step.
 fn warning_in_detail(entry: &StepEntry) -> Option<&'static str> {
-    matches!(&entry.status, StepStatus::Done { detail, .. } if detail.contains("THIS IS MORE THAN WAS REPORTED"))
+    matches!(&entry.status, StepStatus::Done { detail, .. } if legacy::has_canary_warning(detail))
         .then_some("the newest canary was older than the possible loss explains")
 }
 

@@ -2,7 +2,9 @@
 //!
 //! A site that does not answer may take writes, unless its fence was confirmed. Start reading at [`OldSiteAccount::see`].
 
-use understudy_core::{FenceOutcome, Finding, Now, OldSite, PairName, Record, Role, RunId, Step, StepResult, Writes};
+use understudy_core::{
+    FenceOutcome, Finding, Now, OldSite, PairName, Record, Role, RunId, Step, StepResult, Writes, legacy,
+};
 use understudy_words::text::between;
 
 use super::content::OldSiteReport;
@@ -63,7 +65,9 @@ impl OldSiteAccount {
             }
             Record::Outcome { step: Step::Preserve, result: StepResult::Done { .. }, .. } => self.close(*at),
             // Without the standing fence only the probes see it.
-            Record::OldPrimaryReturned { seen, .. } if self.seen.is_unread() && seen.contains("serves") => {
+            Record::OldPrimaryReturned { seen, is_image_only: false, .. }
+                if self.seen.is_unread() && !legacy::is_about_image(seen) =>
+            {
                 self.open_since = self.open_since.or(self.unread_since);
             }
             Record::RefenceBegun { .. } => self.is_unfenced = true,

@@ -5,7 +5,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use understudy_core::{
-    Authority, Drill, ImagePoint, LossBound, LossTerms, PairPolicy, Run, RunKind, SCHEDULE, Step, Verdict, bound_after,
+    Actor, Authority, Drill, ImagePoint, LossBound, LossTerms, PairPolicy, Run, RunKind, Step, Verdict, bound_after,
     estimate_recovery, loss_bound, millis, note,
 };
 
@@ -44,6 +44,9 @@ pub struct Results {
     /// From when the data may lack uploads, and its time. None if the old site may have lost what came after it.
     #[serde(skip)]
     data_wall_ms: Option<[i64; 2]>,
+    /// Whether the run has not taken the data over yet, so that its loss may still grow.
+    #[serde(skip)]
+    is_loss_open: bool,
     #[serde(skip)]
     pub(super) clock_error_ms: Option<u64>,
 }
@@ -102,6 +105,7 @@ impl Results {
             found: None,
             lost_at_least_ms: None,
             old_site_wrote_wall_ms: None,
+            is_loss_open: !run.has_ended() && run.plan().no_return.is_some_and(|step| !run.is_done(step)),
             data_wall_ms: run
                 .points
                 .iter()
@@ -127,6 +131,7 @@ impl Results {
         let uploads = list.found + list.uploaded_again;
         let is_complete = list.basis == Basis::Fenced
             && list.unnamed == 0
+            && list.unverified == 0
             && lost.damaged.as_ref().is_none_or(|damaged| damaged.found <= uploads)
             && self.old_site_wrote_wall_ms < Some(list.at_wall_ms);
         self.found = span_ms
@@ -145,7 +150,7 @@ impl Results {
     fn loss_row(&self, limit_ms: u64, old: &str, language: Language) -> (String, Option<bool>) {
         let is_within = self.loss.map(|loss| !loss.exceeds(LossBound::AtMost(limit_ms)));
         // What the old site has taken after the takeover is in no bound.
-        let is_within = is_within.filter(|is| !is || self.old_site_wrote_wall_ms.is_none());
+        let is_within = is_within.filter(|is| !is || self.old_site_wrote_wall_ms.is_none() && !self.is_loss_open);
         let is_beyond_bound = |ms| self.loss.is_some_and(|loss| LossBound::AtMost(ms).exceeds(loss));
         match (self.found, self.loss, self.loss_if_down_ms) {
             (Some(FoundLoss { uploads: 0, .. }), ..) => (language.no_loss_found(old), Some(true)),
@@ -207,9 +212,8 @@ pub(super) fn loss_until(run: &Run, points: &[ImagePoint], end_wall_ms: i64, clo
 /// The person who approved or started a run.
 pub fn approver(authority: &Authority) -> Option<String> {
     match authority {
-        Authority::Approved { by, .. } | Authority::Forced { by, .. } | Authority::Commanded { by, .. } => {
-            (by != SCHEDULE).then(|| Language::English.person(by))
-        }
-        Authority::Automatic { .. } | Authority::Unapproved => None,
+        Authority::Commanded { by: Actor::Schedule, .. } | Authority::Automatic { .. } | Authority::Unapproved => None,
+        Authority::Approved { by, .. } | Authority::Forced { by, .. } => Some(Language::English.person(by)),
+        Authority::Commanded { by, .. } => Some(Language::English.actor(by)),
     }
 }

@@ -24,7 +24,7 @@ impl Report {
         let decision = match &self.authority {
             Authority::Approved { by, .. } => language.has_approved(language.person(by), run),
             Authority::Forced { by, .. } => language.has_forced(language.person(by), run),
-            Authority::Commanded { by, .. } => language.has_started(language.person(by), run),
+            Authority::Commanded { by, .. } => language.has_started(language.actor(by), run),
             Authority::Automatic { .. } => language.has_started("understudy", run),
             Authority::Unapproved => language.has_prepared("understudy", run),
         };

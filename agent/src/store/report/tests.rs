@@ -70,7 +70,7 @@ fn a_step_that_was_tried_twice_counts_from_its_first_try() {
 #[test]
 fn a_run_that_needs_a_human_is_stuck() {
     let message = "refused".to_owned();
-    let result = StepResult::Failed { failure: Failure::Permanent, message };
+    let result = StepResult::Failed { fault: None, failure: Failure::Permanent, message };
     let outcome =
         Record::Outcome { pair: pair(), run: run_id(), step: Step::Recheck, attempt: 1, result, again_ms: None };
     let range = vec![

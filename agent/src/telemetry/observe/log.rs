@@ -81,8 +81,10 @@ pub fn line(record: &Record, sites: &SiteNames) {
             }
         },
         Record::Stuck { run, step, message, .. } => error!(pair, %run, %step, cause = message, "step is stuck"),
-        Record::Retried { run, step, by, .. } => info!(pair, %run, %step, by, "step is tried again"),
-        Record::Skipped { run, step, by, reason, .. } => warn!(pair, %run, %step, by, cause = reason, "step skipped"),
+        Record::Retried { run, step, by, .. } => info!(pair, %run, %step, by = by.to_string(), "step is tried again"),
+        Record::Skipped { run, step, by, reason, .. } => {
+            warn!(pair, %run, %step, by = by.to_string(), cause = reason, "step skipped")
+        }
         Record::UnfencedAccepted { run, consent, .. } => {
             warn!(pair, %run, by = consent.by, cause = consent.reason, "unconfirmed fence accepted");
         }
@@ -120,6 +122,8 @@ pub fn line(record: &Record, sites: &SiteNames) {
         }
         Record::PointsLost { .. } => warn!(pair, "no recovery point is complete at this site any more"),
         Record::OldSiteRead { writes, .. } => info!(pair, ?writes, "the old site was asked whether it takes writes"),
+        Record::RefenceNoted { key, .. } => debug!(pair, key, "standing fence"),
+        Record::WritesResumed { .. } => info!(pair, "Nexus at the active site takes writes again"),
         Record::RefenceBegun { .. } => warn!(pair, "fencing the old site again"),
         Record::RefenceEnded { outcome: FenceOutcome::Confirmed { how, .. }, .. } => {
             info!(pair, cause = how, "the old site has confirmed its fence");
@@ -195,7 +199,7 @@ fn ended(pair: &str, run: &str, ending: &Ending) {
         Ending::Succeeded => info!(pair, run, "run succeeded"),
         Ending::Stopped { why } => warn!(pair, run, cause = why, "run was cancelled"),
         Ending::Abandoned { by, reason } => {
-            error!(pair, run, by, cause = reason, "run abandoned half-way")
+            error!(pair, run, by = by.to_string(), cause = reason, "run abandoned half-way")
         }
     }
 }

@@ -282,7 +282,7 @@ async fn a_cluster_id_or_a_pool_that_the_standby_does_not_know_is_reported_until
 
 #[track_caller]
 fn failed(lab: &Lab, result: StepResult) -> (Failure, String) {
-    let StepResult::Failed { failure, message } = result else { panic!("it came about: {result:?}") };
+    let StepResult::Failed { failure, message, .. } = result else { panic!("it came about: {result:?}") };
     lab.say(&format!("{failure:?}: {message}"));
     (failure, message)
 }
@@ -290,7 +290,7 @@ fn failed(lab: &Lab, result: StepResult) -> (Failure, String) {
 /// Retries a step that is refused, as an operator would: a killed manager takes its Lease back after 15 s.
 async fn until_done(lab: &Lab, mut step: impl AsyncFnMut() -> StepResult) {
     let began = Instant::now();
-    while let StepResult::Failed { failure, message } = step().await {
+    while let StepResult::Failed { failure, message, .. } = step().await {
         lab.say(&message);
         assert_eq!(failure, Failure::Refused, "{message}");
         assert!(began.elapsed() < lab::PATIENCE, "{message}");

@@ -306,7 +306,7 @@ pub fn finding(result: StepResult) -> Finding {
 
 pub fn failure(result: StepResult) -> (Failure, String) {
     match result {
-        StepResult::Failed { failure, message } => (failure, message),
+        StepResult::Failed { failure, message, .. } => (failure, message),
         other => panic!("{other:?}"),
     }
 }

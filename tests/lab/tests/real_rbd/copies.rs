@@ -241,7 +241,7 @@ impl Trial<'_> {
     /// Runs a step that must fail in this way; its message.
     async fn refused(&self, step: Step, expected: Failure) -> String {
         let result = understudy_actions::run(self.context(step, 1)).await;
-        let StepResult::Failed { failure, message } = result else { panic!("{step}: {result:?}") };
+        let StepResult::Failed { failure, message, .. } = result else { panic!("{step}: {result:?}") };
         self.lab.say(&format!("{step}: {message}"));
         assert_eq!(failure, expected);
         message

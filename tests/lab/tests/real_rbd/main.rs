@@ -144,7 +144,7 @@ async fn a_workload_at_the_standby_is_never_blocklisted() {
 
     workload.kill().unwrap();
     workload.wait().unwrap();
-    let StepResult::Failed { failure, message } = result else { panic!("quiesced: {result:?}") };
+    let StepResult::Failed { failure, message, .. } = result else { panic!("quiesced: {result:?}") };
     lab.say(&message);
     assert_eq!(failure, Failure::Permanent);
     assert!(message.contains("is not an rbd-mirror"), "{message}");

@@ -165,7 +165,7 @@ pub fn detail(result: StepResult) -> String {
 /// How a step failed, and its message.
 pub fn failed(result: StepResult) -> (Failure, String) {
     match result {
-        StepResult::Failed { failure, message } => (failure, message),
+        StepResult::Failed { failure, message, .. } => (failure, message),
         done => panic!("{done:?}"),
     }
 }

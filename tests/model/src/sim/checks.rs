@@ -258,7 +258,7 @@ impl Sim<'_> {
             {
                 self.stats.meet(DRILLED);
             }
-            Record::Skipped { step, by, .. } if by == understudy_core::BY_OUTAGE => {
+            Record::Skipped { step, by, .. } if *by == understudy_core::Actor::Daemon => {
                 self.check_state.not_undone.push(*step)
             }
             Record::OldPrimaryReturned { .. } => self.check_state.returned = true,
@@ -603,7 +603,7 @@ impl Sim<'_> {
         }
         if role == Role::AtRemote && !open {
             // The next run removes a clone that the journal names as left.
-            let is_left = self.durable().is_some_and(|pair| !pair.leftover.is_empty());
+            let is_left = self.durable().is_some_and(|pair| pair.outstanding.removable_clone().is_some());
             let gone = (self.world.clone.is_none() || is_left)
                 && (!self.world.a_frozen || self.check_state.not_undone.contains(&Step::Unfence));
             self.check_that("world X3: what was prepared is gone", gone, || {

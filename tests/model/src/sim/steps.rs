@@ -167,7 +167,7 @@ fn found(detail: &str, finding: Finding) -> Next {
 }
 
 fn failed(failure: Failure, message: impl Into<String>) -> Next {
-    Next::End(StepResult::Failed { failure, message: message.into() })
+    Next::End(StepResult::Failed { fault: None, failure, message: message.into() })
 }
 
 impl Sim<'_> {

@@ -273,7 +273,12 @@ impl World {
                 return self.end(scope, one.pair, Step::Fence, done(Finding::Fence(outcome)));
             }
             (Act::Failed(step, failure), ..) => {
-                return self.end(scope, one.pair, step, StepResult::Failed { failure, message: "it failed".into() });
+                return self.end(
+                    scope,
+                    one.pair,
+                    step,
+                    StepResult::Failed { fault: None, failure, message: "it failed".into() },
+                );
             }
             (Act::Approve { .. } | Act::Deny | Act::Abandon | Act::Retry | Act::Skip(_), ..) => return,
         };

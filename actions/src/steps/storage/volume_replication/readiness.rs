@@ -22,7 +22,7 @@ pub(crate) async fn fitness(
     let Some(client) = client else { return Ok(Vec::new()) };
     let namespace = pair.namespace.as_deref().unwrap_or_default();
     observe(client, settings, namespace, site).await.map_err(|error| match error {
-        StepError::Permanent { what, source: None } => what,
+        StepError::Permanent { what, source: None, .. } => what,
         error => format!("csi-addons at {site}: {}", error.with_causes()),
     })
 }

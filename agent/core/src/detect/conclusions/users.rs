@@ -136,7 +136,7 @@ impl PairContext<'_> {
     pub fn refuses_writes_here(&self) -> bool {
         let is_late = |run: &Run| {
             let began = run.entry(Step::HandOver).and_then(|entry| entry.began);
-            began.map_or(run.follows_hand_over(), |at| {
+            began.map_or(self.durable.outstanding.is_clone_restricted(), |at| {
                 Duration::from_millis(self.now.wall_ms.abs_diff(at.wall_ms)) >= self.policy.blind_page
             })
         };

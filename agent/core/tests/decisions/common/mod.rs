@@ -280,7 +280,7 @@ impl World {
             Command::Answer { ticket: given, answer } if *given == ticket => Some(answer.clone()),
             _ => None,
         });
-        answer.expect("every order is answered")
+        answer.expect("every order is answered").map(|accepted| accepted.text)
     }
 
     pub fn approve(&mut self) -> Result<String, Refusal> {
@@ -359,6 +359,10 @@ impl World {
     }
 
     pub fn done(&mut self, step: Step) {
+        let run = self.run_state();
+        if step == Step::Clone && !run.notes.contains_key("clone/run") {
+            self.note(step, "run", run.id.as_str());
+        }
         let finding = match step {
             Step::Fence => Finding::Fence(FenceOutcome::Unconfirmed { why: "A does not answer".into() }),
             Step::ConsistencyPoint => Finding::Mirror(MirrorFacts { images: vec![self.image()] }),
@@ -382,7 +386,7 @@ impl World {
 
     pub fn fail(&mut self, step: Step, failure: Failure) {
         let attempt = self.status(step).attempt();
-        self.end(step, attempt, StepResult::Failed { failure, message: "it went wrong".into() });
+        self.end(step, attempt, StepResult::Failed { fault: None, failure, message: "it went wrong".into() });
     }
 
     /// Ends every running step with success, up to but excluding `until`, with readings in between.
@@ -527,4 +531,9 @@ pub fn restore(point: RecoveryPoint, accept_loss_ms: Option<u64>) -> OperatorCom
 /// The machine reboots, and its wall clock advances by `wall_ms`.
 pub fn reboot(world: &mut World, wall_ms: i64) {
     world.now = Now { boot_ms: 20_000, wall_ms: world.now.wall_ms + wall_ms, boot_id: world.now.boot_id + 1 };
+}
+
+/// A failed preflight check with this line, which begins with its name.
+pub fn failed_check(text: &str, fault: Option<understudy_core::CheckFault>) -> understudy_core::FailedCheck {
+    understudy_core::FailedCheck { name: text.split(':').next().unwrap_or_default().into(), text: text.into(), fault }
 }

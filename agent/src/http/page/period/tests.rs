@@ -46,6 +46,7 @@ impl Year {
     fn run(&mut self, minute: i64, kind: RunKind, by: &str, ending: Ending) {
         let (id, step) = (RunId::from(format!("nexus-{}", self.seq).as_str()), Step::Check);
         let steps = vec![StepEntry {
+            fault: None,
             step,
             began: None,
             unsure: None,
@@ -110,8 +111,8 @@ fn year() -> PeriodReport {
                 year.run(minute, RunKind::Return, "token li", Ending::Succeeded);
                 year.add(minute, 58_000, Record::RoleChanged { pair: pair(), role: Role::AtRemote, epoch: 9 });
             }
-            (99, 120) => year.run(minute, RunKind::Drill, SCHEDULE, Ending::Stopped { why: "no quota".into() }),
-            (_, 180) if day % 7 == 1 => year.run(minute, RunKind::Drill, SCHEDULE, Ending::Succeeded),
+            (99, 120) => year.run(minute, RunKind::Drill, "the schedule", Ending::Stopped { why: "no quota".into() }),
+            (_, 180) if day % 7 == 1 => year.run(minute, RunKind::Drill, "the schedule", Ending::Succeeded),
             _ => {}
         }
         let point = RecoveryPoint { taken_ms: year.now(minute, 0).wall_ms - day * 7919 % 600 * 1000 };

@@ -1,6 +1,6 @@
 //! Recovery points, and the steps of a Nexus on a clone.
 
-use understudy_core::note::LEFTOVER;
+use understudy_core::note::MADE_BY;
 use understudy_core::{
     Domain, Event, Failure, FenceOutcome, Finding, ImagePoint, RecoveryPoint, Retention, Step, millis, retention,
     signed,
@@ -113,6 +113,10 @@ impl Sim<'_> {
             (Step::Clone, None) if self.data_to_clone().is_none() => {
                 failed(Failure::Permanent, "there is no recovery point")
             }
+            (Step::Clone, None) if task.stage == 0 => {
+                task.stage = 1;
+                Next::Note(MADE_BY.key().into(), task.input.run.to_string())
+            }
             (Step::Clone, None) => {
                 task.sent += 1;
                 Next::Send(Write::Clone)
@@ -219,5 +223,5 @@ impl Sim<'_> {
 
 /// Whether an earlier run has left its clone, which this one removes first.
 pub(super) fn has_leftover(task: &Task) -> bool {
-    task.input.notes.keys().any(|key| key.starts_with(LEFTOVER))
+    task.input.outstanding.leftover_for(&task.input.run).is_some()
 }

@@ -117,11 +117,11 @@ impl Sim<'_> {
         let next = self.try_promote(task, wakeup);
         let begun = self.promotes.iter().any(|p| p.run == task.input.run.as_str()) || elsewhere(task).is_some();
         match next {
-            Next::End(StepResult::Failed { failure: Failure::Permanent, message }) if !begun => {
+            Next::End(StepResult::Failed { failure: Failure::Permanent, message, .. }) if !begun => {
                 failed(Failure::Refused, message)
             }
             Next::End(StepResult::Failed { message, .. }) if !begun => failed(Failure::NotBegun, message),
-            Next::End(StepResult::Failed { failure: Failure::NotBegun, message }) => {
+            Next::End(StepResult::Failed { failure: Failure::NotBegun, message, .. }) => {
                 failed(Failure::Permanent, message)
             }
             next => next,

@@ -1,10 +1,9 @@
 //! Advice for an operator whose run was abandoned after its point of no return.
 
-use crate::detect::PairContext;
 use crate::model::{DataEffect, PairPolicy, Run, RunKind, Step, VolumeState, note};
 
 /// How to continue after such a run.
-pub(super) fn how_to_continue(rules: &PairPolicy, kind: RunKind) -> String {
+pub(crate) fn how_to_continue(rules: &PairPolicy, kind: RunKind) -> String {
     let pair = &rules.name;
     match kind.plan().data {
         DataEffect::Untouched => {
@@ -39,17 +38,17 @@ pub(super) fn how_to_continue(rules: &PairPolicy, kind: RunKind) -> String {
 }
 
 /// What a restore leaves if it ends now, without its undo steps.
-pub(super) fn after_restore(pair: &PairContext<'_>, run: &Run) -> String {
-    let was_marked = matches!(pair.durable.volumes.remote, VolumeState::Overwritten { .. });
+pub(crate) fn after_restore(rules: &PairPolicy, volume: &VolumeState, run: &Run) -> String {
+    let was_marked = matches!(volume, VolumeState::Overwritten { .. });
     match run.noted(Step::Overwrite, &note::COPIED) {
         _ if run.is_done(Step::Overwrite) => "the image is restored, and the daemon starts Nexus on it".into(),
-        copied if copied.is_some() || was_marked => how_to_continue(pair.rules, run.kind),
+        copied if copied.is_some() || was_marked => how_to_continue(rules, run.kind),
         _ => "this run has overwritten nothing, and the daemon starts Nexus again if it has stopped it".into(),
     }
 }
 
 /// Names the point of no return in a run of this kind.
-pub(super) fn no_return(kind: RunKind) -> &'static str {
+pub(crate) fn no_return(kind: RunKind) -> &'static str {
     match kind.plan().no_return {
         Some(Step::Route(_)) => "the route switch had started",
         Some(Step::Release) => "Nexus took uploads on the clone",
