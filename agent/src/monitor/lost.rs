@@ -279,9 +279,16 @@ async fn only_at(
                 list.add(asset);
                 continue;
             }
-            let at_old = modified(old, &asset).await?.or(asset.blob_created);
-            if modified(new, &asset).await?.zip(at_old).is_some_and(|(new, old)| new > old) {
-                list.add_uploaded_again(&asset);
+            match tokio::try_join!(modified(old, &asset), modified(new, &asset)) {
+                Ok((at_old, at_new))
+                    if at_new.zip(at_old.or(asset.blob_created)).is_some_and(|(new, old)| new > old) =>
+                {
+                    list.add_uploaded_again(&asset);
+                }
+                Ok(_) => {}
+                // One damaged blob must not hold up the list. Its upload may have been lost and repeated.
+                Err(NexusError::Status { .. }) => list.unverified += 1,
+                Err(error) => return Err(error),
             }
         }
     }
@@ -289,11 +296,7 @@ async fn only_at(
 }
 
 async fn modified(api: &NexusApi, asset: &Asset) -> Result<Option<Timestamp>, NexusError> {
-    match api.known(&asset.name()).await {
-        // One damaged blob must not hold up the list.
-        Err(NexusError::Status { .. }) => Ok(None),
-        known => Ok(known?.and_then(|known| known.last_modified)),
-    }
+    Ok(api.known(&asset.name()).await?.and_then(|known| known.last_modified))
 }
 
 /// Lists the uploads that a restore is about to undo. It goes on without the list if Nexus is down or slow.

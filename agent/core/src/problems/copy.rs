@@ -123,7 +123,11 @@ pub(super) fn failing_comparison(pair: &PairContext<'_>) -> Presence {
     let state = &pair.watch.comparing;
     let mut known = pair.rules.images.iter().filter_map(|image| pair.durable.comparisons.get(image));
     let why = match &state.failing {
-        _ if !state.has_ended || pair.watch.hold.is_some() => return Presence::Undecided,
+        _ if pair.watch.hold.is_some() => return Presence::Undecided,
+        _ if state.began_ms.is_some_and(|began_ms| pair.now.since(began_ms) > policy.within) => {
+            "a round of the comparison does not end. Check that Ceph answers at both sites, and restart the daemon"
+        }
+        _ if !state.has_ended => return Presence::Undecided,
         Some((since, _)) if !has_lasted(pair, *since) => return Presence::Undecided,
         Some((_, why)) => why,
         None if known.any(|one| one.is_overdue(policy, pair.now.wall_ms)) => {

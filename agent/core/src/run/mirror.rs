@@ -18,9 +18,9 @@ enum Mirroring {
 impl Mirroring {
     fn of(pair: &DurablePair) -> Self {
         let Some(run) = pair.open_run() else { return Mirroring::Untouched };
-        // A run that waits for an operator blocks no other pair, because changes are detected right before its
+        // A run that is paused or waits for an operator blocks no other pair, because changes are detected right before its
         // promotion. But a promotion that may still be running hangs forever if rbd-mirror is restored.
-        let goes_on = run.phase == Phase::Forward && run.stuck().next().is_none();
+        let goes_on = run.phase == Phase::Forward && run.stuck().next().is_none() && pair.pause.is_none();
         let held_off = run.may_be_promoting() || goes_on && run.was_begun(Step::Quiesce) && !run.is_over(Step::Promote);
         match () {
             () if run.running().any(|(step, ..)| step == Step::MirrorBack) => Mirroring::ComingBack,
