@@ -3,10 +3,12 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, ensure};
+use serde_json::Value;
 use tokio::time::sleep;
 use understudy_agent::parse_commands;
 use understudy_core::{
     Act, Concern, Gate, Next, Offer, OperatorCommand, PairView, Phase, Problem, ProtectionState, RunKind, Site,
+    StepEntry, StepStatus,
 };
 use understudy_fakes::side::Side;
 
@@ -121,7 +123,8 @@ impl Play<'_> {
             Act::OpenGate { gate: Gate::Witness } => sites.start_witness(),
             Act::RepairNode => sites.end_hang(),
             Act::PromoteImage { .. } => has_lost_state && sites.promote_at_gz().await,
-            Act::CheckData | Act::CorrectPassword if sites.lacks_daemon_user() => {
+            // The advice names `init --apply` for a user that is gone.
+            Act::CheckData | Act::CorrectPassword if sites.lacks_daemon_user() && names_init(pair) => {
                 sites.renew_account(sites.routed());
                 self.enter("understudy reload", pair, host).await
             }
@@ -129,7 +132,14 @@ impl Play<'_> {
                 sites.renew_account(side(site));
                 self.enter("understudy reload", pair, host).await
             }
-            Act::CorrectPassword => self.enter("understudy reload", pair, host).await,
+            Act::CorrectPassword => {
+                sites.set_password(sites.routed());
+                self.enter("understudy reload", pair, host).await
+            }
+            Act::ReplaceObject { kind, object, .. } => {
+                let is_it = |one: &Value| one["kind"] == **kind && one["metadata"]["name"] == **object;
+                !sites.world().b.kube.delete_all(is_it).is_empty()
+            }
             Act::FindActiveSite => {
                 let site = if self.judge.borrow().uploads.last_site() == Side::A { "gz" } else { "sh" };
                 self.enter(&format!("understudy declare PAIR {site} --yes"), pair, host).await
@@ -161,6 +171,11 @@ impl Play<'_> {
         if self.sites.delete_jobs(|job| shown.contains(&format!("delete job {}`", job.name))) {
             self.count_by_hand("delete_job");
         }
+        let asks_for_password = |entry: &StepEntry| matches!(&entry.status, StepStatus::Stuck { message, .. } if message.contains("password"));
+        if pair.run.iter().filter(|run| !run.has_ended()).flat_map(|run| &run.steps).any(asks_for_password) {
+            self.sites.set_password(self.sites.routed());
+            self.count_by_hand("set_password");
+        }
         // A missing task is no risk for a failover, so only its alert has the remedy.
         if pair.alerts.iter().any(|alert| alert.problem() == Problem::GrowingCanaries) {
             self.sites.renew_account(self.sites.routed());
@@ -191,12 +206,6 @@ impl Play<'_> {
             let protection = &pair.protection;
             say(&format!("status: {}", serde_json::json!(protection)));
             let is_served = is_idle(&pair) && self.sites.is_served().await;
-            if is_served && !self.sites.lacks_daemon_user()
-                || pair.alerts.iter().any(|alert| alert.problem() == Problem::StuckRun)
-            {
-                // The runbook asks for that after a doubt about the login, and so does a step that it stops.
-                self.sites.set_password(self.sites.routed());
-            }
             self.follow_messages(&pair);
             self.end_long_inspection(&pair, host).await;
             let is_peer_asked = protection.action.act() == Some(&Act::ReprotectOtherSite);
@@ -227,4 +236,8 @@ impl Play<'_> {
         let is_served = self.sites.is_served().await;
         Err(anyhow!("{}: {}", if is_served { "not protected" } else { "dead end" }, serde_json::json!(protection)))
     }
+}
+
+fn names_init(pair: &PairView) -> bool {
+    serde_json::json!(pair.protection).to_string().contains("init --apply")
 }

@@ -151,6 +151,9 @@ const FORCE_WITHOUT_CONSENT: &str = "understudy failover --force --reason test";
 /// Only written histories have it. In a random one, the operator does that when the daemon at sh asks for it.
 pub const START_PEER: &str = "start the daemon at gz";
 
+/// Only written histories have it. The next line comes before the daemon has noticed the upgrade.
+pub const LATE_UPGRADE: &str = "upgrade at the last moment";
+
 /// Changes that the resource of Nexus does not show.
 const UNSEEN_CHANGES: [&str; 2] = ["upgrade the operator", "renew the Secret"];
 
@@ -246,7 +249,7 @@ pub fn all_acts() -> Vec<&'static str> {
         .chain(TIME_PASSES.map(|(act, _)| act))
         .chain(COMMANDS)
         .chain(REMEDIES)
-        .chain([SET_POLICY, PIN_NOW, NEED_FILES, FORCE_WITHOUT_CONSENT, START_PEER, LOST_FOR_GOOD])
+        .chain([SET_POLICY, PIN_NOW, NEED_FILES, FORCE_WITHOUT_CONSENT, LATE_UPGRADE, START_PEER, LOST_FOR_GOOD])
         .collect()
 }
 

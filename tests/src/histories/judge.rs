@@ -23,7 +23,7 @@ use serde_json::Value;
 use understudy_agent::journal::{self, Entry};
 use understudy_checker::{Checker, JournalEntry};
 use understudy_core::{
-    Authority, Concern, Ending, LossBound, OperatorCommand, PairView, PointComparison, ProtectionState, Record,
+    Authority, Concern, Doubt, Ending, LossBound, OperatorCommand, PairView, PointComparison, ProtectionState, Record,
     RecoveryPoint, Role, Run, RunKind, Step, StepResult,
 };
 use understudy_fakes::ceph::model::Image;
@@ -79,6 +79,8 @@ pub struct Judge {
     run_began_at: Duration,
     /// Whether a return since the last successful one has said that uploads were not searched, and had a reason.
     has_not_searched: bool,
+    /// Whether an operator has accepted that in the open run.
+    has_accepted_no_search: bool,
     /// When the first of them began that got beyond its search. What gz takes later stays in the kept snapshot, as each return says.
     searched_at: Option<Duration>,
     /// Whether the open run has begun to overwrite the image.
@@ -158,9 +160,11 @@ impl Judge {
             {
                 return self.uploads.give_up_site(Side::B, self.diverged_at.unwrap_or_default());
             }
-            OperatorCommand::Skip { step: Step::Route(_) | Step::RouteCheck | Step::Report, .. } => return,
-            // Each gives up a guard, and says so.
-            OperatorCommand::Skip { .. } | OperatorCommand::TrustCopy { .. } => (false, Duration::ZERO, Some(now())),
+            // It gives up the search for late uploads, and nothing else.
+            OperatorCommand::Skip { step: Step::Carry, .. } => return self.has_not_searched = true,
+            OperatorCommand::Retry { accept_doubts, .. } => {
+                return self.has_accepted_no_search |= accept_doubts.iter().any(|name| name == Doubt::LATE_UPLOADS);
+            }
             _ => return,
         };
         self.consent(Consent { is_failover, from, until });
@@ -239,6 +243,7 @@ impl Judge {
 
     pub fn lose_state(&mut self) {
         (self.has_lost_state, self.stop) = (true, advice::Stop::default());
+        self.failovers.forget();
     }
 
     /// Follows the runs.
@@ -273,10 +278,13 @@ impl Judge {
                 // the two passwords before the current one, if it has seen them work.
                 let may_lack_password =
                     self.has_lost_state || self.new_passwords > 2 - u32::from(self.has_unseen_password);
-                self.has_not_searched |= value.contains("has partly overwritten the image")
-                    || value.contains("does not answer") && !sites.faults.borrow().is_empty()
+                let has_reason = value.contains("does not answer") && !sites.faults.borrow().is_empty()
                     || value.contains("each known password") && may_lack_password
                     || value.contains("neither copied nor listed") && sites.lacks_daemon_user_at(Side::A);
+                let world = sites.world();
+                let is_mixture = world.ceph.inspect(Side::A, &world.plan.image(), is_marked) == Some(true);
+                self.has_not_searched |= has_reason && self.has_accepted_no_search
+                    || is_mixture && value.contains("has partly overwritten the image");
             }
             // Without the password of the clone's Nexus, a return cannot prove that it is still read-only (X8).
             Record::Noted { step: Step::Discard, value, .. } => {
@@ -297,6 +305,7 @@ impl Judge {
             return;
         }
         self.disturbed_at = now();
+        self.has_accepted_no_search = false;
         let has_moved = sites.routed() == Side::B;
         let has_overwritten = take(&mut self.has_overwritten);
         let was_used = |consent: &Consent| if consent.is_failover { has_moved } else { has_overwritten };
@@ -428,7 +437,6 @@ impl Judge {
             two_in_view < NOTICED_WITHIN || state == ProtectionState::TwoWriters,
             "two writers: the pair is {state:?}"
         );
-        let is_marked = |copy: &Image| copy.metadata.values().any(|value| value.starts_with("overwriting"));
         let is_mixture = sites.world().ceph.inspect(Side::B, &sites.world().plan.image(), is_marked) == Some(true);
         ensure!(
             !is_mixture || pair.request.as_ref().is_none_or(|one| !one.kind.is_failover()),
@@ -500,8 +508,10 @@ impl Judge {
             holders.len() <= listed + 1 && (holders.is_empty() == (listed == 0)),
             "left over: {holders:?} hold {listed} points"
         );
-        // The daemon deletes nothing that it has said it keeps, or that no run in its journal has made (X9).
+        // The daemon deletes no data that it has said it keeps, or that no run in its journal has made (X9).
         if self.has_kept_image || self.has_lost_state {
+            let is_nexus = |object: &Value| object["kind"] == "Pod" && !is_of_job(object);
+            ensure!(!world.b.kube.objects().iter().any(is_nexus), "left over: a pod at sh");
             return Ok(());
         }
         let kinds =
@@ -524,6 +534,11 @@ impl Judge {
         ensure!(left.is_empty(), "left over: {left:?} in the pool at sh");
         Ok(())
     }
+}
+
+/// Whether a return or a restore has not finished overwriting it.
+fn is_marked(image: &Image) -> bool {
+    image.metadata.values().any(|value| value.starts_with("overwriting"))
 }
 
 /// Has the checker read the journal in `state`, as `understudy journal verify` does.

@@ -14,7 +14,6 @@ use understudy_fakes::side::Side;
 
 use super::machine::{Host, PEER_STATE, now};
 use super::play::{Play, is_idle, say};
-use super::sites::SECRET;
 
 impl Play<'_> {
     /// Does one thing at gz. Returns whether nothing is left to do there: its daemon calls the pair Protected, or nobody has asked for one.
@@ -27,13 +26,9 @@ impl Play<'_> {
         say(&format!("status at gz: {}", json!(pair.protection)));
         let stops_production = pair.protection.action.act() == Some(&Act::StopNexus { site: Site::Remote });
         ensure!(!stops_production, "harmful advice: the daemon at gz says to stop the Nexus that serves users");
-        // The daemon does not overwrite a Secret that users have created.
-        if json!(pair.protection.reasons)
-            .to_string()
-            .contains(&format!("Secret {SECRET}: it exists at gz already and differs"))
-        {
-            say("=== at gz: the old Secret is deleted, as the finding says");
-            self.sites.world().a.kube.delete_all(|one| one["kind"] == "Secret" && one["metadata"]["name"] == SECRET);
+        if let Some(Act::ReplaceObject { kind, object, .. }) = pair.protection.action.act() {
+            say(&format!("=== at gz: {kind} {object} is deleted"));
+            self.sites.world().a.kube.delete_all(|one| one["kind"] == **kind && one["metadata"]["name"] == **object);
         }
         // The refusal of a plain `reprotect` names it.
         let set_aside = match pair.reading.as_ref().map(|reading| &reading.sites.local.volume) {

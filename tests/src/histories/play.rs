@@ -17,8 +17,8 @@ use understudy_core::{Act, Next, OperatorCommand, PairView, Phase, ProtectionSta
 use understudy_fakes::side::Side;
 
 use super::history::{
-    ACCIDENTS, CURES, History, JOB_ENDS, JOB_HAS_RUN, JOB_STARTS, LOST_FOR_GOOD, MOVES, NEED_FILES, PARTIAL_FAULTS,
-    REMOVALS, SET_POLICY, START_PEER, TIME_PASSES, When, is_other_work, lasting_faults,
+    ACCIDENTS, CURES, History, JOB_ENDS, JOB_HAS_RUN, JOB_STARTS, LATE_UPGRADE, LOST_FOR_GOOD, MOVES, NEED_FILES,
+    PARTIAL_FAULTS, REMOVALS, SET_POLICY, START_PEER, TIME_PASSES, When, is_other_work, lasting_faults,
 };
 use super::judge::{CLOCK_ERROR, Judge, NOTICED_WITHIN, check_journal};
 use super::machine::{CallFault, Host, drive, now, simulated};
@@ -320,6 +320,7 @@ impl Play<'_> {
         let has_effect = match act {
             _ if is_end && !sites.faults.borrow_mut().remove(act) => false,
             LOST_FOR_GOOD => return Box::pin(self.act("power off")).await,
+            LATE_UPGRADE => return Box::pin(self.act("upgrade")).await,
             _ if act.starts_with("understudy ") => match self.operator.status().await {
                 Some((pair, host)) => self.enter(act, &pair, host).await,
                 None => false,

@@ -25,7 +25,6 @@ use understudy_fakes::site::{Plan, World};
 use understudy_fakes::volume::Volume;
 use understudy_fakes::{ceph, kube, lb};
 
-pub(super) use self::maintenance::SECRET;
 pub use self::neighbour::NEIGHBOUR;
 use self::neighbour::Neighbour;
 use self::other_work::OtherWork;

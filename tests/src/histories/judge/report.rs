@@ -47,6 +47,13 @@ pub(super) struct Failovers {
     served_at: Duration,
 }
 
+impl Failovers {
+    /// The reports so far are lost with the state, and later runs get the same names.
+    pub(super) fn forget(&mut self) {
+        self.unchecked.clear();
+    }
+}
+
 impl Judge {
     pub(super) fn follow_failovers(&mut self, record: &Record, sites: &Sites) {
         let Failovers { unchecked, is_down_since_hold, served_at, .. } = &mut self.failovers;
@@ -103,8 +110,7 @@ impl Judge {
     /// Reads each report as `understudy report` does. Returns how many it has checked.
     pub fn check_figures(&mut self, state: &Path) -> anyhow::Result<usize> {
         let mut checked = 0;
-        // A journal from a backup has other runs of the same names.
-        for seen in std::mem::take(&mut self.failovers.unchecked).into_iter().filter(|_| !self.has_lost_state) {
+        for seen in std::mem::take(&mut self.failovers.unchecked) {
             if let Some(report) = report::read(state, Some(&seen.run))? {
                 seen.check(&report)?;
                 checked += 1;
